@@ -14,31 +14,31 @@ use std::ops::Range;
 use std::sync::LazyLock;
 
 use bytes::Bytes;
-use database::mysql::split::{Contents, Split};
-use database::redis::rdb::Rdb;
+use database::mysql::split::{DumpMetadata, DumpSplitter};
+use database::redis::rdb::RdbReader;
 use engine::base::role::Role;
 use engine::base::secret::Secret32;
 use engine::compress::{Decompressor, compress_record};
 use engine::crypto::sealed;
 use engine::crypto::sign::{SigningKey, signature_to_text};
 use engine::crypto::x25519::{Identity, Recipient};
-use engine::index::run_writer::{Keep, Source, make_run};
+use engine::index::run_writer::{KeepFilter, MergeSource, make_run};
 use engine::index::segment::{decode_segment, encode_segment};
-use engine::pack::directory::{Directory, TRAILER_BYTES, Trailer};
+use engine::pack::directory::{PackDirectory, PackTrailer, TRAILER_BYTES};
 use engine::pack::reader::PackReader;
 use engine::repo::config::RepositoryId;
 use engine::repo::keys::certificate::{Certificate, SignedCertificate};
-use engine::repo::keys::rights;
-use engine::repo::objects::evidence::Evidence;
+use engine::repo::keys::permissions;
+use engine::repo::objects::evidence::EvidenceRecord;
 use engine::repo::objects::record::decode_for;
 use engine::repo::snapshot::Snapshot;
 use engine::repo::snapshot::session::SessionRecord;
 use engine::repo::tree::{decode_directory, encode_entry, entry_lines};
+use engine::repo::validity::decisions::{Decision, Decisions};
 use engine::repo::validity::epoch::Epoch;
-use engine::repo::validity::forget::{Decision, Decisions};
-use engine::store::serve::access::{Access, Job};
-use engine::store::serve::wire::{self, Hello, LINE_MAX_BYTES, Request};
-use engine::store::side::file::SideFile;
+use engine::store::serve::access::{AccessPolicy, AuthorizedRequest};
+use engine::store::serve::wire::{self, ClientHello, LINE_MAX_BYTES, ServeRequest};
+use engine::store::sidecar::file::Sidecar;
 use engine::text::format;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -74,8 +74,9 @@ pub fn segment(body: &[u8]) -> bool {
     let again = encode_segment(&segment.header, &segment.rows, &KEYS.recipient, |_| [0; 64]).unwrap();
     assert_eq!(decode_segment(&KEYS.identities, &again).unwrap().rows, segment.rows);
 
-    let keep = Keep { present: &HashSet::new(), needless: &HashSet::new() };
-    let run = make_run(&[Source::Rows(&[], &segment.rows, &[])], &keep).expect("accepted rows make a run");
+    let keep = KeepFilter { present: &HashSet::new(), obsolete: &HashSet::new() };
+    let run =
+        make_run(&[MergeSource::Rows(&[], &segment.rows, &[])], &keep).expect("accepted rows make a run");
     for chunk in &segment.rows.chunks {
         let found = run.find(&chunk.id, &mut |place| {
             assert!(u64::from(place.block_offset) + u64::from(place.frame_len) <= place.pack_len);
@@ -113,14 +114,14 @@ pub fn tree(lines: &[u8]) -> bool {
 /// directory describes exactly those blocks, and reading them ends with a result or an error.
 pub fn pack(input: &[u8]) -> bool {
     if let Some(trailer) = input.last_chunk::<TRAILER_BYTES>()
-        && let Ok(trailer) = Trailer::decode(trailer, 1 << 30)
+        && let Ok(trailer) = PackTrailer::decode(trailer, 1 << 30)
     {
         assert!(trailer.directory_offset + u64::from(trailer.directory_len) <= 1 << 30);
     }
     let Some((blocks_len, plain)) = input.split_first_chunk::<2>() else { return false };
     let blocks_len = usize::from(u16::from_le_bytes(*blocks_len)).min(plain.len());
     let directory_len = (plain.len() - blocks_len) as u32;
-    let trailer = Trailer { directory_offset: blocks_len as u64, directory_len };
+    let trailer = PackTrailer { directory_offset: blocks_len as u64, directory_len };
     let object = Bytes::from(sealed::seal(&KEYS.recipient, &[plain, &trailer.encode()].concat()).unwrap());
     let mut fetch =
         |range: Range<u64>| Ok::<_, Infallible>(object.slice(range.start as usize..range.end as usize));
@@ -129,7 +130,7 @@ pub fn pack(input: &[u8]) -> bool {
 
     let mut again = Vec::new();
     directory.encode(&mut again);
-    assert_eq!(Directory::decode(&again, blocks_len as u64).as_ref(), Ok(&directory));
+    assert_eq!(PackDirectory::decode(&again, blocks_len as u64).as_ref(), Ok(&directory));
     let mut decompressor = Decompressor::new().unwrap();
     // Each block may claim 16 MiB, which makes many of them slow but shows nothing new.
     for block in directory.blocks.iter().take(4) {
@@ -148,7 +149,7 @@ pub fn record(body: &[u8]) -> bool {
     assert!(decode_for::<serde_json::Value>(&root, REPOSITORY, "snapshot", body).is_err());
     let mut is_accepted = false;
     if let Some(snapshot) = signed::<Snapshot>("snapshot", body) {
-        snapshot.root.read();
+        snapshot.root.decode();
         snapshot.number();
         snapshot.lineage(REPOSITORY, true);
         assert!(!format::weekday(snapshot.time, snapshot.finished).is_empty());
@@ -164,7 +165,7 @@ pub fn record(body: &[u8]) -> bool {
     is_accepted
         | signed::<Epoch>("epoch", body).is_some()
         | signed::<SessionRecord>("session", body).is_some()
-        | signed::<Evidence<Option<String>>>("evidence", body).is_some()
+        | signed::<EvidenceRecord<Option<String>>>("evidence", body).is_some()
 }
 
 /// Signs `body` with the writer's key and reads it as a `T`, which must survive being written again.
@@ -196,8 +197,8 @@ impl Read for Trickle<'_> {
 
 /// A dump splits the same way however it arrives, into each database once, and only if it has its end mark.
 pub fn mysql_dump(dump: &[u8]) -> bool {
-    fn databases(input: impl Read) -> io::Result<Vec<(String, Vec<u8>, Contents)>> {
-        let mut split = Split::new(input)?;
+    fn databases(input: impl Read) -> io::Result<Vec<(String, Vec<u8>, DumpMetadata)>> {
+        let mut split = DumpSplitter::new(input)?;
         let mut all = Vec::new();
         while let Some(name) = split.next_database()? {
             let mut script = Vec::new();
@@ -220,7 +221,7 @@ pub fn mysql_dump(dump: &[u8]) -> bool {
 /// A Redis file passes unchanged, without the mark that ends a stream, however it arrives.
 pub fn rdb(stream: &[u8]) -> bool {
     fn passed(input: impl Read) -> Option<(Vec<u8>, Option<String>)> {
-        let (mut rdb, mut file) = (Rdb::new(input), Vec::new());
+        let (mut rdb, mut file) = (RdbReader::new(input), Vec::new());
         let read = rdb.read_to_end(&mut file);
         let offset = rdb.field("repl-offset");
         read.ok().map(|_| (file, offset))
@@ -236,16 +237,16 @@ pub fn rdb(stream: &[u8]) -> bool {
 /// Whatever a stolen host sends to `lifeboat serve`, no request is let through that harms a backup, reads
 /// contents or leaves the directory. Accepted means that every request was let through.
 pub fn serve(mut input: &[u8]) -> bool {
-    let grants = rights::grants(Role::Writer, "web1");
-    let access = Access { roles: Some(vec![Role::Writer]), grants, object_max_bytes: 1 << 20 };
-    let mut is_accepted = matches!(wire::read::<Hello>(&mut input), Ok(Some(_)));
+    let grants = permissions::grants(Role::Writer, "web1");
+    let access = AccessPolicy { roles: Some(vec![Role::Writer]), grants, object_max_bytes: 1 << 20 };
+    let mut is_accepted = matches!(wire::read::<ClientHello>(&mut input), Ok(Some(_)));
     loop {
         let before = input.len();
-        let read = wire::read::<Request>(&mut input);
+        let read = wire::read::<ServeRequest>(&mut input);
         assert!((before - input.len()) as u64 <= LINE_MAX_BYTES);
         let Ok(Some(request)) = read else { return is_accepted && read.is_ok() };
         input = input.get(usize::try_from(request.bytes).unwrap_or(usize::MAX)..).unwrap_or_default();
-        let Ok(job) = access.admit(&request) else {
+        let Ok(job) = access.authorize(&request) else {
             is_accepted = false;
             continue;
         };
@@ -253,10 +254,12 @@ pub fn serve(mut input: &[u8]) -> bool {
         assert!(request.bytes <= 1 << 20 && !request.key.starts_with('/') && !names.contains(&".."));
         assert!(names[0] != "tmp" && !request.key.contains('\0'));
         match (job, &names[..]) {
-            (Job::Create(_), ["packs", _, _] | ["index", _] | ["wal", _, ..]) => {}
-            (Job::Create(_), ["snapshots" | "sessions" | "hosts", "web1", _]) => {}
-            (Job::Delete(_), ["sessions", "web1", ..]) | (Job::Stat(_) | Job::List(_), _) => {}
-            (Job::Get(..) | Job::Range(..), [folder, ..]) if *folder != "packs" => {}
+            (AuthorizedRequest::Create(_), ["packs", _, _] | ["index", _] | ["wal", _, ..]) => {}
+            (AuthorizedRequest::Create(_), ["snapshots" | "sessions" | "hosts", "web1", _]) => {}
+            (AuthorizedRequest::Delete(_), ["sessions", "web1", ..])
+            | (AuthorizedRequest::Stat(_) | AuthorizedRequest::List(_), _) => {}
+            (AuthorizedRequest::Get(..) | AuthorizedRequest::Range(..), [folder, ..])
+                if *folder != "packs" => {}
             (job, _) => panic!("a writer may {job:?}"),
         }
     }
@@ -274,13 +277,13 @@ pub fn side(input: &[u8]) -> bool {
         bytes[208..216]
             .copy_from_slice(&crc_fast::crc64_nvme(&[&input[..208], table].concat()).to_le_bytes());
     }
-    let Some(side) = SideFile::parse(&bytes.into()) else { return false };
+    let Some(side) = Sidecar::parse(&bytes.into()) else { return false };
     let mut damaged: Vec<u8> =
         (1..=side.layout.object_bytes.min(1 << 16)).map(|at| (at * at % 251) as u8).collect();
     damaged[0] ^= 1;
     let is_intact = side.is_intact();
-    let Some(object) = side.mend(&damaged) else { return false };
+    let Some(object) = side.reconstruct(&damaged) else { return false };
     assert!(object.len() as u64 == side.layout.object_bytes && object.len() <= damaged.len() + input.len());
-    assert!(is_intact || !side.is_of(&object));
+    assert!(is_intact || !side.matches_object(&object));
     is_intact
 }

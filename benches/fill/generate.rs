@@ -14,7 +14,7 @@ use engine::base::time::{Clock as _, Timestamp};
 use engine::compress::Compressor;
 use engine::crypto::derive::random_bytes;
 use engine::crypto::identities::IdentitySet;
-use engine::crypto::prompts::{NoPrompts, Prompts};
+use engine::crypto::prompts::{KeyPrompts, NoPrompts};
 use engine::index::rows::PackRow;
 use engine::index::segment::SegmentRows;
 use engine::maintain::collect::segments;
@@ -25,10 +25,10 @@ use engine::repo::keys::keyring::Keyring;
 use engine::repo::keys::slots::NewSlot;
 use engine::repo::open::{LocalPaths, Repository};
 use engine::repo::snapshot::{self, RootChunks};
-use engine::repo::tree::{ChunkList, Entry, EntryKind, encode_entry};
+use engine::repo::tree::{ChunkList, EntryKind, TreeEntry, encode_entry};
 use engine::store::client::Client;
-use engine::store::key::Key;
-use engine::store::side::share::Share;
+use engine::store::key::ObjectKey;
+use engine::store::sidecar::ratio::ParityRatio;
 use engine::sys::clock::SystemClock;
 use engine::sys::{parallel, process};
 
@@ -56,8 +56,8 @@ impl Shape {
 /// Fills `work/repo`, which `work/identity` opens.
 pub fn fill(work: &Path, shape: Shape) -> Result<(), Failure> {
     let store = engine::store::open(&work.join("repo").to_string_lossy(), false, &Default::default())?;
-    let client = Client::new(store)?.with_sides(Share::USUAL, None);
-    let prompts: Arc<dyn Prompts> = Arc::new(NoPrompts);
+    let client = Client::new(store)?.with_sidecars(ParityRatio::DEFAULT, None);
+    let prompts: Arc<dyn KeyPrompts> = Arc::new(NoPrompts);
     let identities = IdentitySet::parse(&std::fs::read(work.join("identity"))?, "identity", &prompts)?;
     let local = tempfile::tempdir()?;
     let paths =
@@ -94,7 +94,7 @@ fn fill_host(repository: &Repository, shape: Shape, number: u64) -> Result<(), F
         folders.truncate((night / FOLDER_NIGHTS) as usize);
         folders.push(packer.directory(&format!("{:03}", night / FOLDER_NIGHTS), &nights)?);
         let data = packer.directory("data", &folders)?;
-        let root = RootChunks::spell(&packer.directory("", &[data])?.chunks);
+        let root = RootChunks::encode(&packer.directory("", &[data])?.chunks);
         packer.store(ChunkKind::Meta)?;
 
         let (id, time) = (
@@ -131,14 +131,14 @@ impl Packer<'_> {
         ChunkList { ids: self.chunks[first..].iter().map(|(id, _)| *id).collect(), indirect: false }
     }
 
-    fn file(&mut self, name: &str, contents: &[u8], chunk_bytes: usize) -> Entry {
-        Entry {
+    fn file(&mut self, name: &str, contents: &[u8], chunk_bytes: usize) -> TreeEntry {
+        TreeEntry {
             size: contents.len() as u64,
             ..entry(name, EntryKind::File, self.put(ChunkKind::Data, contents, chunk_bytes))
         }
     }
 
-    fn directory(&mut self, name: &str, entries: &[Entry]) -> Result<Entry, Failure> {
+    fn directory(&mut self, name: &str, entries: &[TreeEntry]) -> Result<TreeEntry, Failure> {
         let mut tree = Vec::new();
         entries.iter().try_for_each(|entry| encode_entry(entry, &mut tree))?;
         Ok(entry(name, EntryKind::Dir, self.put(ChunkKind::Meta, &tree, tree.len())))
@@ -152,10 +152,13 @@ impl Packer<'_> {
         let pack = writer.finish(self.repository.keyring().pack_recipient(kind))?;
         self.rows
             .add_pack(PackRow { name: pack.name, kind, sealed_len: pack.body.len() as u64 }, &pack.directory);
-        Ok(self.repository.client().create(&Key::new(pack_key(&pack.name))?, pack.body)?)
+        Ok(self.repository.client().create(&ObjectKey::new(pack_key(&pack.name))?, pack.body)?)
     }
 }
 
-fn entry(name: &str, kind: EntryKind, chunks: ChunkList) -> Entry {
-    Entry { chunks, ..Entry::bare(name.as_bytes(), kind, 0o755, process::own_ids(), Timestamp::default()) }
+fn entry(name: &str, kind: EntryKind, chunks: ChunkList) -> TreeEntry {
+    TreeEntry {
+        chunks,
+        ..TreeEntry::minimal(name.as_bytes(), kind, 0o755, process::own_ids(), Timestamp::default())
+    }
 }

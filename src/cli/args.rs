@@ -10,9 +10,9 @@ use std::ffi::OsString;
 
 use clap::{Args as _, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use config::global::{GLOBAL_HEADING, GlobalArgs};
-use engine::sys::home::Home;
+use engine::sys::home::HomeDir;
 
-use crate::cli::typed::{doubts_of_options, with_home};
+use crate::cli::preprocess::{lint_options, with_home_expansion};
 use crate::cli::{commands, other_tools};
 
 const ABOUT: &str = "Encrypted, deduplicated backups, and restores that can be relied on";
@@ -58,20 +58,20 @@ pub struct Cli {
 }
 
 impl Cli {
-    fn of(mut matches: clap::ArgMatches) -> Result<Self, clap::Error> {
-        let doubts = doubts_of_options(&matches);
+    fn from_matches(mut matches: clap::ArgMatches) -> Result<Self, clap::Error> {
+        let doubts = lint_options(&matches);
         Ok(Self { doubts, ..Self::from_arg_matches_mut(&mut matches)? })
     }
 }
 
 /// Help footer that points to the list of global options.
-const OPTIONS_ELSEWHERE: &str = "`lifeboat help options` lists the options that every command takes.";
+const GLOBAL_OPTIONS_FOOTER: &str = "`lifeboat help options` lists the options that every command takes.";
 
 /// The parser. The help of a command shows only its own options; the global ones have a separate page,
 /// because there are so many.
 pub fn parser() -> clap::Command {
     let hidden = |arg: &clap::Arg| arg.get_help_heading() == Some(GLOBAL_HEADING);
-    let root = brief(Cli::command()).mut_args(|arg| if hidden(&arg) { arg.hide(true) } else { arg });
+    let root = with_footer(Cli::command()).mut_args(|arg| if hidden(&arg) { arg.hide(true) } else { arg });
     let template = help_template(&root);
     root.help_template(template)
 }
@@ -99,30 +99,33 @@ fn help_template(root: &clap::Command) -> String {
     template + &format!("{style}Options:{style:#}\n{{options}}{{after-help}}")
 }
 
-fn brief(command: clap::Command) -> clap::Command {
+fn with_footer(command: clap::Command) -> clap::Command {
     let examples = command.get_after_help().map(|examples| format!("{examples}\n\n")).unwrap_or_default();
-    command.after_help(format!("{examples}{OPTIONS_ELSEWHERE}")).mut_subcommands(brief)
+    command.after_help(format!("{examples}{GLOBAL_OPTIONS_FOOTER}")).mut_subcommands(with_footer)
 }
 
 /// Parses with only the subcommand that the arguments appear to name. Building every subcommand and its help
 /// takes several times as long as the rest of start-up.
-fn parse_named(typed: &[OsString], home: &Home) -> Result<Cli, clap::Error> {
+fn parse_one_subcommand(typed: &[OsString], home: &HomeDir) -> Result<Cli, clap::Error> {
     let named = typed.iter().skip(1).find_map(|word| Command::definition(word.to_str()?));
     let root =
         clap::Command::new("lifeboat").version(env!("CARGO_PKG_VERSION")).disable_help_subcommand(true);
-    Cli::of(with_home(GlobalArgs::augment_args(root).subcommands(named), home).try_get_matches_from(typed)?)
+    Cli::from_matches(
+        with_home_expansion(GlobalArgs::augment_args(root).subcommands(named), home)
+            .try_get_matches_from(typed)?,
+    )
 }
 
-pub fn parse(typed: Vec<OsString>, home: &Home) -> Result<Cli, clap::Error> {
-    match parse_named(&typed, home) {
+pub fn parse(typed: Vec<OsString>, home: &HomeDir) -> Result<Cli, clap::Error> {
+    match parse_one_subcommand(&typed, home) {
         // Help and errors need the whole parser, and so does a value that only looked like a command.
         Err(error) if error.kind() != clap::error::ErrorKind::DisplayVersion => {}
         parsed => return parsed,
     }
-    let mut parser = with_home(parser(), home);
+    let mut parser = with_home_expansion(parser(), home);
     let parsed = parser.try_get_matches_from_mut(&typed);
-    let matches = parsed.map_err(|error| other_tools::explain(error, &typed, &parser))?;
-    Cli::of(matches).map_err(|error| error.format(&mut parser))
+    let matches = parsed.map_err(|error| other_tools::add_suggestion(error, &typed, &parser))?;
+    Cli::from_matches(matches).map_err(|error| error.format(&mut parser))
 }
 
 /// Defines the enum of all commands, their headings in the help, and a way to build the parser of just one.
@@ -159,17 +162,17 @@ commands! {
         Init(commands::init::Args),
         Backup(Box<commands::backup::Args>),
         /// Archive PostgreSQL's write-ahead log, for recoveries to a point in time
-        Wal(commands::wal::Command): subcommand,
+        Wal(commands::wal::WalCommand): subcommand,
         /// Run backups, checks and drills automatically
-        Schedule(commands::schedule::Command): subcommand,
+        Schedule(commands::schedule::ScheduleCommand): subcommand,
         /// Check the configuration file, and store a copy in the repository
-        Config(commands::config::Command): subcommand,
+        Config(commands::config::ConfigCommand): subcommand,
         /// Manage the keys that open the repository
-        Key(commands::key::Command): subcommand,
+        Key(commands::key::KeyCommand): subcommand,
         /// Add hosts to a repository, list them, and retire or pause them
-        Host(commands::host::Command): subcommand,
+        Host(commands::host::HostCommand): subcommand,
         /// Make a recovery kit for starting on an empty machine, and test it
-        Kit(commands::kit::Command): subcommand,
+        Kit(commands::kit::KitCommand): subcommand,
     }
     "Look into snapshots" {
         Snapshots(commands::snapshots::Args),
@@ -184,30 +187,30 @@ commands! {
         Stats(commands::stats::Args),
         Growth(commands::growth::Args),
         /// Examine a machine: disks, boot loader, packages, services, accounts
-        System(commands::system::Command): subcommand,
+        System(commands::system::SystemCommand): subcommand,
     }
     "Restore" {
         Restore(Box<commands::restore::Args>),
         Rescue(commands::rescue::Args),
         /// List the database dumps of a snapshot, and load them
-        Database(commands::database::Command): subcommand,
+        Database(commands::database::DatabaseCommand): subcommand,
         Bootstrap(commands::bootstrap::Args),
         /// Plan restores: build, review and apply them step by step
-        Plan(commands::plan::Command): subcommand,
+        Plan(commands::plan::PlanSubcommand): subcommand,
         /// Run a recovery step by step, with approvals and a journal
-        Runbook(commands::runbook::Command): subcommand,
+        Runbook(commands::runbook::RunbookCommand): subcommand,
     }
     "Check and monitor" {
         Status(commands::status::Args),
         Check(commands::check::Args),
         Drill(Box<commands::drill::Args>),
         /// Rehearse restores in a CI system
-        Ci(commands::ci::Command): subcommand,
+        Ci(commands::ci::CiCommand): subcommand,
         Watch(commands::watch::Args),
         /// Report the state of all backups to Prometheus, Nagios or Zabbix
-        Monitor(commands::monitor::Command): subcommand,
+        Monitor(commands::monitor::MonitorCommand): subcommand,
         /// Send notifications, and see who acknowledged them
-        Notify(commands::notify::Command): subcommand,
+        Notify(commands::notify::NotifyCommand): subcommand,
     }
     "Maintain the repository" {
         Forget(Box<commands::forget::Args>),
@@ -218,16 +221,16 @@ commands! {
         Recover(commands::recover::Args),
         Copy(Box<commands::copy::Args>),
         /// Take over the history of restic, or a tar archive, as snapshots
-        Import(commands::import::Command): subcommand,
+        Import(commands::import::ImportCommand): subcommand,
         Rewrite(commands::rewrite::Args),
         /// Let several disks take turns at one mount point
-        Disk(commands::disk::Command): subcommand,
+        Disk(commands::disk::DiskCommand): subcommand,
         /// Manage the replicas of a repository on several stores
-        Replica(commands::replica::Command): subcommand,
+        Replica(commands::replica::ReplicaCommand): subcommand,
         /// Keep the objects that snapshots need locked (S3 Object Lock), and report those that are not
-        Lock(commands::lock::Command): subcommand,
+        Lock(commands::lock::LockCommand): subcommand,
         /// Test a repository's store, and print a bucket's policies and lifecycle rules
-        Store(commands::store::Command): subcommand,
+        Store(commands::store::StoreCommand): subcommand,
         Serve(commands::serve::Args),
     }
     "About Lifeboat" {
@@ -313,7 +316,9 @@ mod tests {
     #[test]
     fn global_flags_are_understood_on_either_side_of_the_command() {
         for words in [["lifeboat", "--json", "version"], ["lifeboat", "version", "--json"]] {
-            assert!(super::parse_named(&words.map(Into::into), &Default::default()).unwrap().global.json);
+            assert!(
+                super::parse_one_subcommand(&words.map(Into::into), &Default::default()).unwrap().global.json
+            );
         }
         let cli = super::parse(
             ["lifeboat", "--repo", "prune", "version"].map(Into::into).into(),

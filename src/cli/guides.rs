@@ -42,7 +42,7 @@ pub fn overview() -> String {
 
 /// Converts `markdown` to the body of a manual page.
 pub fn roff(markdown: &str) -> String {
-    let mut page = Page::default();
+    let mut page = RoffWriter::default();
     for event in Parser::new_ext(markdown, Options::ENABLE_TABLES) {
         page.event(event);
     }
@@ -51,7 +51,7 @@ pub fn roff(markdown: &str) -> String {
 
 /// A manual page being built, event by event.
 #[derive(Default)]
-struct Page {
+struct RoffWriter {
     roff: String,
     /// The text of the current block.
     text: String,
@@ -60,7 +60,7 @@ struct Page {
     cells: Vec<String>,
 }
 
-impl Page {
+impl RoffWriter {
     fn event(&mut self, event: Event<'_>) {
         match event {
             Event::Text(text) => self.text.push_str(&escape(&text)),

@@ -17,21 +17,21 @@ use crate::cli::guides::{GUIDES, roff};
 use crate::cli::manual_files;
 
 #[derive(Clone, Debug)]
-pub struct Page {
+pub struct ManPage {
     /// The page's name, such as `lifeboat-backup`.
     pub name: String,
     pub section: u8,
     pub roff: String,
 }
 
-impl Page {
+impl ManPage {
     pub fn file_name(&self) -> String {
         format!("{}.{}", self.name, self.section)
     }
 }
 
 /// Every page; those of section 1 are about `root` and its commands.
-pub fn pages(mut root: clap::Command) -> Vec<Page> {
+pub fn pages(mut root: clap::Command) -> Vec<ManPage> {
     root.build();
     let mut pages = Vec::new();
     collect(&root, &mut pages);
@@ -42,15 +42,15 @@ pub fn pages(mut root: clap::Command) -> Vec<Page> {
     pages
 }
 
-fn collect(command: &clap::Command, pages: &mut Vec<Page>) {
+fn collect(command: &clap::Command, pages: &mut Vec<ManPage>) {
     let name = command.get_display_name().unwrap_or(command.get_name());
     // Writing to memory cannot fail, and the test of the generated pages would catch an incomplete page.
     pages.push(page(name, 1, &render(command, name).unwrap_or_default()));
-    shown(command).for_each(|command| collect(command, pages));
+    visible_subcommands(command).for_each(|command| collect(command, pages));
 }
 
 /// The subcommands that are not hidden.
-fn shown(command: &clap::Command) -> impl Iterator<Item = &clap::Command> {
+fn visible_subcommands(command: &clap::Command) -> impl Iterator<Item = &clap::Command> {
     command.get_subcommands().filter(|command| !command.is_hide_set())
 }
 
@@ -88,7 +88,7 @@ fn render(command: &clap::Command, name: &str) -> io::Result<String> {
 /// Adds the title, and emits the preamble once instead of in every section.
 ///
 /// The title is written here because the library omits an empty date, which moves the following fields.
-fn page(name: &str, section: u8, body: &str) -> Page {
+fn page(name: &str, section: u8, body: &str) -> ManPage {
     const PREAMBLE: &str = ".ie \\n(.g .ds Aq \\(aq\n.el .ds Aq '\n";
     let title = name.to_uppercase();
     let source = concat!("lifeboat ", env!("CARGO_PKG_VERSION"));
@@ -96,7 +96,7 @@ fn page(name: &str, section: u8, body: &str) -> Page {
     // Roff is ASCII, so other characters are written as groff code point escapes.
     let spell = |c: char| if c.is_ascii() { c.to_string() } else { format!("\\[u{:04X}]", u32::from(c)) };
     let roff = head + &body.replace(PREAMBLE, "").chars().map(spell).collect::<String>();
-    Page { name: name.to_owned(), section, roff }
+    ManPage { name: name.to_owned(), section, roff }
 }
 
 fn synopsis(usage: &str) -> Roff {
@@ -163,7 +163,7 @@ fn files(roff: &mut Roff) {
 
 fn see_also(command: &clap::Command, is_root: bool, name: &str, roff: &mut Roff) {
     let parent = name.rsplit_once('-').map_or("lifeboat", |(parent, _)| parent);
-    let own = shown(command).filter_map(|command| command.get_display_name());
+    let own = visible_subcommands(command).filter_map(|command| command.get_display_name());
     let mut names: Vec<&str> = own.collect();
     if !is_root {
         names.insert(0, parent);

@@ -4,12 +4,12 @@ use clap_mangen::roff::{Roff, bold, roman};
 use config::model::Settings;
 use recovery::plan::file::schema::FILE as PLAN_FILE;
 use recovery::runbook::schema::FILE as RUNBOOK;
-use support::schema::{Field, Kind};
+use support::schema::{SchemaField, ValueKind};
 
 use crate::cli::guides;
 
 /// Each page's name, Markdown text and schema.
-const PAGES: [(&str, &str, &[Field]); 3] = [
+const PAGES: [(&str, &str, &[SchemaField]); 3] = [
     ("lifeboat.toml", include_str!("../../docs/lifeboat.toml.md"), Settings::KEYS),
     ("lifeboat-plan-file", include_str!("../../docs/lifeboat-plan-file.md"), PLAN_FILE),
     ("lifeboat-runbook-file", include_str!("../../docs/lifeboat-runbook-file.md"), RUNBOOK),
@@ -22,9 +22,9 @@ pub fn pages() -> impl Iterator<Item = (&'static str, String)> {
     })
 }
 
-fn all_keys(keys: &[Field]) -> Roff {
+fn all_keys(keys: &[SchemaField]) -> Roff {
     let mut roff = Roff::new();
-    let (tables, plain): (Vec<Field>, Vec<Field>) =
+    let (tables, plain): (Vec<SchemaField>, Vec<SchemaField>) =
         keys.iter().copied().partition(|field| keys_of(field.kind).is_some());
     if !plain.is_empty() {
         section("THE FILE", "", &plain, &mut roff);
@@ -35,30 +35,33 @@ fn all_keys(keys: &[Field]) -> Roff {
     roff
 }
 
-fn keys_of(kind: Kind) -> Option<&'static [Field]> {
+fn keys_of(kind: ValueKind) -> Option<&'static [SchemaField]> {
     match kind {
-        Kind::Table(fields) | Kind::List(fields) | Kind::Rules(fields) | Kind::Named(fields) => Some(fields),
+        ValueKind::Table(fields)
+        | ValueKind::List(fields)
+        | ValueKind::Rules(fields)
+        | ValueKind::Named(fields) => Some(fields),
         _ => None,
     }
 }
 
-fn header(path: &str, field: &Field) -> String {
+fn header(path: &str, field: &SchemaField) -> String {
     match field.kind {
-        Kind::Named(_) => format!("[{path}{}.NAME]", field.name),
-        Kind::List(_) => format!("[[{path}{}]]", field.name),
+        ValueKind::Named(_) => format!("[{path}{}.NAME]", field.name),
+        ValueKind::List(_) => format!("[[{path}{}]]", field.name),
         _ => format!("[{path}{}]", field.name),
     }
 }
 
 /// Writes a section listing every key. Tables whose keys depend on their type get their own sections.
-fn section(title: &str, help: &str, fields: &[Field], roff: &mut Roff) {
+fn section(title: &str, help: &str, fields: &[SchemaField], roff: &mut Roff) {
     roff.control("SH", [title]);
     if !help.is_empty() {
         roff.text([roman(help)]);
     }
     fields.iter().for_each(|field| entry(field, "", roff));
     for field in fields {
-        if let Kind::Variant(variants) = field.kind {
+        if let ValueKind::Variant(variants) = field.kind {
             for variant in variants.iter().filter(|variant| !variant.fields.is_empty()) {
                 let title = format!("{title}, {} {}", field.name, variant.word);
                 section(&title, variant.help, &variant.fields.concat(), roff);
@@ -70,12 +73,12 @@ fn section(title: &str, help: &str, fields: &[Field], roff: &mut Roff) {
     }
 }
 
-fn has_variants(fields: &[Field]) -> bool {
-    fields.iter().any(|field| matches!(field.kind, Kind::Variant(_)))
+fn has_variants(fields: &[SchemaField]) -> bool {
+    fields.iter().any(|field| matches!(field.kind, ValueKind::Variant(_)))
 }
 
 /// Writes one key and, if it is a table, its nested keys.
-fn entry(field: &Field, path: &str, roff: &mut Roff) {
+fn entry(field: &SchemaField, path: &str, roff: &mut Roff) {
     if field.is_former {
         return;
     }
@@ -98,7 +101,7 @@ fn entry(field: &Field, path: &str, roff: &mut Roff) {
 
 #[cfg(test)]
 mod tests {
-    use recovery::runbook::lint::{Context, lint};
+    use recovery::runbook::lint::{LintContext, lint};
 
     use super::PAGES;
 
@@ -112,6 +115,6 @@ mod tests {
         assert_eq!(settings.unwrap_or_else(|mistakes| panic!("{mistakes:#?}")).job.len(), 2);
         let plan = recovery::plan::file::check::check(plan);
         plan.unwrap_or_else(|mistakes| panic!("{mistakes:#?}"));
-        assert_eq!(lint("shop", runbook, &Context::default()).1, []);
+        assert_eq!(lint("shop", runbook, &LintContext::default()).1, []);
     }
 }

@@ -14,10 +14,10 @@ pub mod manual;
 pub mod manual_files;
 mod other_tools;
 mod plain_manual;
+mod preprocess;
 pub mod progress;
 pub mod system_report;
 pub mod terminal;
-mod typed;
 pub mod values;
 pub mod warm_up;
 
@@ -28,13 +28,13 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::CommandFactory as _;
-use config::environment::Environment;
+use config::environment::ProcessEnvironment;
 use context::Context;
-use context::deadline::Deadline;
-use context::exit::{CommandResult, Failure, Outcome};
+use context::deadline::ExitDeadline;
+use context::exit::{CommandOutcome, CommandResult, Failure};
 use context::rotation;
 use engine::base::error_kind::ErrorKind;
-use engine::base::setbacks;
+use engine::base::warnings;
 use engine::sys::clock::SystemClock;
 use engine::sys::{process, signal, watchdog};
 use operations::notify;
@@ -45,49 +45,51 @@ use crate::cli::commands::wal::fetch;
 pub fn main() -> ExitCode {
     panic::set_hook(Box::new(report_panic));
     process::forbid_core_dumps();
-    let typed: Vec<OsString> = std::env::args_os().collect();
-    let after_panic = if fetch::is_meant(&typed) { fetch::FATAL } else { 1 };
-    let status = panic::catch_unwind(|| run(typed, Environment::of_process()));
+    let raw_args: Vec<OsString> = std::env::args_os().collect();
+    let after_panic = if fetch::is_invoked(&raw_args) { fetch::FATAL } else { 1 };
+    let status = panic::catch_unwind(|| run(raw_args, ProcessEnvironment::of_process()));
     ExitCode::from(status.unwrap_or(after_panic))
 }
 
 /// Runs one command line and returns the exit status.
-fn run(typed: Vec<OsString>, environment: Environment) -> u8 {
-    if typed.get(1).is_some_and(|word| word == watchdog::WORD) {
+fn run(raw_args: Vec<OsString>, environment: ProcessEnvironment) -> u8 {
+    if raw_args.get(1).is_some_and(|word| word == watchdog::WATCHDOG_FLAG) {
         return watchdog::watch();
     }
     // If this fails, signals still end the process, just with the default status.
-    let _ = signal::end_with(ErrorKind::Interrupted.exit_status());
-    let wants_json = typed.iter().take_while(|word| *word != "--").any(|word| word == "--json");
-    let is_fetch = fetch::is_meant(&typed);
-    let cli = match args::parse(typed, &environment.home()) {
+    let _ = signal::exit_on_termination(ErrorKind::Interrupted.exit_status());
+    let wants_json = raw_args.iter().take_while(|word| *word != "--").any(|word| word == "--json");
+    let is_fetch = fetch::is_invoked(&raw_args);
+    let cli = match args::parse(raw_args, &environment.home()) {
         Ok(cli) => cli,
-        Err(error) if is_fetch && error.use_stderr() => return refuse(&error, wants_json).max(fetch::FATAL),
-        Err(error) => return refuse(&error, wants_json),
+        Err(error) if is_fetch && error.use_stderr() => {
+            return report_parse_error(&error, wants_json).max(fetch::FATAL);
+        }
+        Err(error) => return report_parse_error(&error, wants_json),
     };
     let output = terminal::output(&cli.global, &environment);
     let context = Context::new(cli.global, environment, output, &SystemClock);
-    for doubt in cli.doubts.into_iter().chain(typed::doubts_of_variables(&context.environment)) {
-        context.output.warning(&doubt);
+    for warning in cli.doubts.into_iter().chain(preprocess::lint_variables(&context.environment)) {
+        context.output.warning(&warning);
     }
-    let deadline =
-        grace(&cli.command).map(|(grace, status)| Deadline::start(context.interrupt_flag(), grace, status));
+    let deadline = grace_period(&cli.command)
+        .map(|(grace, status)| ExitDeadline::start(context.interrupt_flag(), grace, status));
     let result = dispatch(&cli.command, &context);
     drop(deadline);
     if matches!(cli.command, Command::Find(_) | Command::History(_)) {
-        rotation::name_unsearched(&context);
+        rotation::report_unsearched_disks(&context);
     }
     report_stores(&context);
     context.report_memory();
-    setbacks::take().iter().for_each(|text| context.output.warning(text));
-    if let Command::Wal(commands::wal::Command::Fetch(_)) = &cli.command {
+    warnings::take().iter().for_each(|text| context.output.warning(text));
+    if let Command::Wal(commands::wal::WalCommand::Fetch(_)) = &cli.command {
         if let Err(failure) = &result {
             context.output.failure(failure);
         }
         return fetch::status(&result);
     }
     let status = match result {
-        Ok(Outcome::Done) => context.skipped_kind().map_or(0, ErrorKind::exit_status),
+        Ok(CommandOutcome::Done) => context.skipped_kind().map_or(0, ErrorKind::exit_status),
         Ok(outcome) => outcome.exit_status(),
         Err(failure) => {
             if !failure.is_broken_pipe {
@@ -109,22 +111,22 @@ fn run(typed: Vec<OsString>, environment: Environment) -> u8 {
 
 /// The grace period after an interrupt, and the exit status when it expires. `None` for commands that may
 /// have work to undo.
-fn grace(command: &Command) -> Option<(Duration, u8)> {
+fn grace_period(command: &Command) -> Option<(Duration, u8)> {
     let interrupted = ErrorKind::Interrupted.exit_status();
     match command {
-        Command::Watch(_) | Command::Monitor(_) => Some((Deadline::SHORT, 0)),
+        Command::Watch(_) | Command::Monitor(_) => Some((ExitDeadline::SHORT, 0)),
         // Safe to abort, because the next restore resumes where this one stopped.
         Command::Restore(_) => Some((Duration::from_secs(10), interrupted)),
         // It has to unmount first.
         Command::Mount(_) => Some((Duration::from_secs(10), interrupted)),
         Command::Recover(_) => None,
-        command if reads_the_past(command) => Some((Deadline::SHORT, interrupted)),
+        command if supports_as_of(command) => Some((ExitDeadline::SHORT, interrupted)),
         _ => None,
     }
 }
 
 /// True if the command supports `--as-of`.
-fn reads_the_past(command: &Command) -> bool {
+fn supports_as_of(command: &Command) -> bool {
     matches!(
         command,
         Command::Snapshots(_)
@@ -143,14 +145,14 @@ fn reads_the_past(command: &Command) -> bool {
             | Command::Recover(_)
             | Command::Rescue(_)
             | Command::Bootstrap(_)
-            | Command::Kit(commands::kit::Command::Open(_))
+            | Command::Kit(commands::kit::KitCommand::Open(_))
             | Command::Database(_)
-            | Command::Wal(commands::wal::Command::List(_) | commands::wal::Command::Fetch(_))
+            | Command::Wal(commands::wal::WalCommand::List(_) | commands::wal::WalCommand::Fetch(_))
     )
 }
 
 fn dispatch(command: &Command, context: &Context) -> CommandResult {
-    if context.global.as_of.is_some() && !reads_the_past(command) {
+    if context.global.as_of.is_some() && !supports_as_of(command) {
         return Err(Failure::usage(
             "--as-of works only with commands that read a repository, and with recover",
         )
@@ -217,7 +219,7 @@ fn dispatch(command: &Command, context: &Context) -> CommandResult {
 }
 
 /// Help and version are not failures; everything else that clap refuses is a usage error.
-fn refuse(error: &clap::Error, json: bool) -> u8 {
+fn report_parse_error(error: &clap::Error, json: bool) -> u8 {
     // Nothing can be done if the output is closed.
     let _ = error.print();
     if !error.use_stderr() {
@@ -228,7 +230,7 @@ fn refuse(error: &clap::Error, json: bool) -> u8 {
     let failure = Failure::usage(message);
     if json {
         // Nothing can be done if standard output is closed.
-        let _ = writeln!(std::io::stdout().lock(), "{}", failure.for_scripts());
+        let _ = writeln!(std::io::stdout().lock(), "{}", failure.to_json());
     }
     failure.exit_status()
 }

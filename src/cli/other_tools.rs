@@ -52,18 +52,18 @@ const COMMANDS: &[(&[&str], &str)] = &[
 ];
 
 /// What to use instead of `command`, such as `unlock` or `repair index`.
-pub fn pointer(command: &str) -> Option<&'static str> {
+pub fn suggestion(command: &str) -> Option<&'static str> {
     COMMANDS.iter().find(|(names, _)| names.contains(&command)).map(|(_, pointer)| *pointer)
 }
 
 /// Replaces clap's suggestion with ours if the rejected argument is part of another tool's command.
-pub fn explain(mut error: clap::Error, typed: &[OsString], root: &clap::Command) -> clap::Error {
+pub fn add_suggestion(mut error: clap::Error, typed: &[OsString], root: &clap::Command) -> clap::Error {
     let refused = error.get(ContextKind::InvalidSubcommand).or_else(|| error.get(ContextKind::InvalidArg));
     let Some(ContextValue::String(refused)) = refused else { return error };
     let before = typed.iter().skip(1).filter_map(|word| word.to_str()).take_while(|word| word != refused);
     let mut words: Vec<&str> = before.filter(|word| root.find_subcommand(word).is_some()).collect();
     words.push(refused);
-    if let Some(pointer) = pointer(&words.join(" ")) {
+    if let Some(pointer) = suggestion(&words.join(" ")) {
         error.remove(ContextKind::SuggestedSubcommand);
         error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![pointer.into()]));
     }

@@ -6,19 +6,19 @@
 const INDENT: usize = 7;
 
 /// The page as text, with lines of at most `width` columns if the words allow it.
-pub fn plain(roff: &str, width: usize) -> String {
-    let mut page = Text { width: width.max(40), ..Text::default() };
+pub fn to_plain_text(roff: &str, width: usize) -> String {
+    let mut page = PlainTextWriter { width: width.max(40), ..PlainTextWriter::default() };
     for line in roff.lines() {
         page.line(line);
     }
     page.flush();
-    page.done.trim_start().to_owned()
+    page.output.trim_start().to_owned()
 }
 
 #[derive(Default)]
-struct Text {
+struct PlainTextWriter {
     width: usize,
-    done: String,
+    output: String,
     /// Words of the current paragraph.
     words: Vec<String>,
     indent: usize,
@@ -28,7 +28,7 @@ struct Text {
     is_tag: bool,
 }
 
-impl Text {
+impl PlainTextWriter {
     fn line(&mut self, line: &str) {
         let (request, rest) = match line.strip_prefix('.') {
             Some(request) => request.split_once(' ').unwrap_or((request, "")),
@@ -38,27 +38,27 @@ impl Text {
             "SH" | "SS" => {
                 self.flush();
                 self.indent = 0;
-                let title = inline(rest.trim_matches('"'));
-                self.done.push_str(&format!("\n{title}\n"));
+                let title = strip_escapes(rest.trim_matches('"'));
+                self.output.push_str(&format!("\n{title}\n"));
                 self.indent = INDENT;
             }
             "PP" | "br" => {
                 self.flush();
                 self.indent = INDENT;
                 if request == "PP" {
-                    self.done.push('\n');
+                    self.output.push('\n');
                 }
             }
             "TP" => {
                 self.flush();
-                self.done.push('\n');
+                self.output.push('\n');
                 self.indent = INDENT;
                 self.is_tag = true;
             }
             "IP" => {
                 self.flush();
                 self.indent = INDENT + 2;
-                self.done.push_str(&format!("{:INDENT$}* ", ""));
+                self.output.push_str(&format!("{:INDENT$}* ", ""));
             }
             "nf" | "fi" => {
                 self.flush();
@@ -69,11 +69,11 @@ impl Text {
     }
 
     fn text(&mut self, line: &str) {
-        let line = inline(line);
+        let line = strip_escapes(line);
         if self.is_verbatim || self.is_tag {
             let indent = self.indent + if self.is_verbatim { 4 } else { 0 };
-            self.done.push_str(format!("{:indent$}{line}", "").trim_end());
-            self.done.push('\n');
+            self.output.push_str(format!("{:indent$}{line}", "").trim_end());
+            self.output.push('\n');
             if self.is_tag {
                 self.indent = 2 * INDENT;
             }
@@ -89,29 +89,29 @@ impl Text {
             return;
         }
         // The bullet of a list item is already on the line.
-        let mut column = self.done.len() - self.done.rfind('\n').map_or(0, |at| at + 1);
+        let mut column = self.output.len() - self.output.rfind('\n').map_or(0, |at| at + 1);
         for word in self.words.drain(..) {
             let length = word.chars().count();
             if column > self.indent && column + 1 + length > self.width {
-                self.done.push('\n');
+                self.output.push('\n');
                 column = 0;
             }
             if column < self.indent {
-                self.done.push_str(&" ".repeat(self.indent - column));
+                self.output.push_str(&" ".repeat(self.indent - column));
                 column = self.indent;
             } else if column > self.indent {
-                self.done.push(' ');
+                self.output.push(' ');
                 column += 1;
             }
-            self.done.push_str(&word);
+            self.output.push_str(&word);
             column += length;
         }
-        self.done.push('\n');
+        self.output.push('\n');
     }
 }
 
 /// Removes the escapes from one line.
-fn inline(line: &str) -> String {
+fn strip_escapes(line: &str) -> String {
     let mut plain = String::with_capacity(line.len());
     let mut rest = line;
     while let Some(at) = rest.find('\\') {
@@ -145,7 +145,7 @@ fn inline(line: &str) -> String {
 mod tests {
     use clap::CommandFactory as _;
 
-    use super::plain;
+    use super::to_plain_text;
     use crate::cli::args::Cli;
     use crate::cli::manual::pages;
 
@@ -156,13 +156,13 @@ mod tests {
                     .IP \\(bu 2\nitem\n.PP\n.nf\na  b\n.fi\n";
         let expected = "EXIT STATUS\n       one two three four five six seven\n       eight\n\n\
                         \x20      0\n\x20             done\n       * item\n\n           a  b\n";
-        assert_eq!(plain(roff, 42), expected);
+        assert_eq!(to_plain_text(roff, 42), expected);
     }
 
     #[test]
     fn nothing_of_roff_is_left_in_any_page() {
         for page in pages(Cli::command()) {
-            let text = plain(&page.roff, 100);
+            let text = to_plain_text(&page.roff, 100);
             let left = text
                 .lines()
                 .find(|line| line.contains("\\f") || line.contains("\\-") || line.starts_with(['.', '\'']));

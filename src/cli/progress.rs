@@ -11,13 +11,13 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use context::console::{Progress, ProgressOptions};
-use engine::base::monitor::{Event, Monitor};
-use engine::store::counters::Counters;
+use context::console::{ProgressDisplay, ProgressOptions};
+use engine::base::monitor::{Monitor, MonitorEvent};
+use engine::store::counters::StoreCounters;
 use engine::sys::parallel::lock;
-use engine::sys::status_line::{StatusLine, say};
+use engine::sys::status_line::{StatusLine, print_line};
 use engine::sys::terminal;
-use engine::text::table::{Shrink, fit};
+use engine::text::table::{Truncation, fit};
 use engine::text::{escape, format};
 use unicode_width::UnicodeWidthStr;
 
@@ -30,18 +30,18 @@ const RATE_WINDOW: Duration = Duration::from_secs(10);
 #[derive(Debug)]
 pub struct ProgressLine {
     options: ProgressOptions,
-    state: Arc<State>,
+    state: Arc<ProgressState>,
     /// The thread that draws, until the display is finished.
     drawer: Mutex<Option<JoinHandle<()>>>,
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct ProgressState {
     files: AtomicU64,
     bytes: AtomicU64,
     total_bytes: AtomicU64,
-    words: Mutex<Words>,
-    traffic: OnceLock<Traffic>,
+    display: Mutex<DisplayState>,
+    traffic: OnceLock<UploadTraffic>,
     /// True while the run only waits for its uploads.
     is_uploading: AtomicBool,
     is_over: AtomicBool,
@@ -49,15 +49,15 @@ struct State {
 
 /// Bytes that the run has sent to its stores. This advances between acknowledgements, which arrive only once per pack.
 #[derive(Debug)]
-struct Traffic {
-    counters: Arc<Counters>,
+struct UploadTraffic {
+    counters: Arc<StoreCounters>,
     /// The counter's value when the run began.
     before_bytes: u64,
     /// To how many stores each byte is sent.
     stores: u64,
 }
 
-impl Traffic {
+impl UploadTraffic {
     fn sent_bytes(&self) -> u64 {
         self.counters.read().sent_bytes.saturating_sub(self.before_bytes) / self.stores.max(1)
     }
@@ -65,24 +65,28 @@ impl Traffic {
 
 /// State that rarely changes, or is read only when drawing.
 #[derive(Debug, Default)]
-struct Words {
+struct DisplayState {
     stage: String,
     current: String,
-    rate: Rate,
+    rate: RateEstimator,
 }
 
 impl ProgressLine {
     pub fn new(options: ProgressOptions) -> Self {
-        let state = Arc::new(State::default());
+        let state = Arc::new(ProgressState::default());
         let drawer = options.draw.then(|| start_drawing(Arc::clone(&state))).flatten();
         Self { options, state, drawer: Mutex::new(drawer) }
     }
 }
 
-impl Progress for ProgressLine {
-    fn watch_traffic(&self, counters: &Arc<Counters>, stores: u64) {
+impl ProgressDisplay for ProgressLine {
+    fn watch_traffic(&self, counters: &Arc<StoreCounters>, stores: u64) {
         let before_bytes = counters.read().sent_bytes;
-        self.state.traffic.get_or_init(|| Traffic { counters: Arc::clone(counters), before_bytes, stores });
+        self.state.traffic.get_or_init(|| UploadTraffic {
+            counters: Arc::clone(counters),
+            before_bytes,
+            stores,
+        });
     }
 
     fn finish(&self) {
@@ -102,43 +106,43 @@ impl Drop for ProgressLine {
 }
 
 impl Monitor for ProgressLine {
-    fn is_watched(&self) -> bool {
+    fn shows_progress(&self) -> bool {
         self.options.draw
     }
 
-    fn event(&self, event: Event<'_>) {
+    fn event(&self, event: MonitorEvent<'_>) {
         match event {
-            Event::Stage(stage) => self.state.begin(stage),
-            Event::Uploaded { bytes, total_bytes } => {
+            MonitorEvent::Stage(stage) => self.state.begin(stage),
+            MonitorEvent::Uploaded { bytes, total_bytes } => {
                 if !self.state.is_uploading.load(Ordering::Relaxed) {
                     self.state.begin("uploading");
                 }
                 // Hold the lock, so that the drawing thread never sees a partial update.
-                let _words = lock(&self.state.words);
+                let _words = lock(&self.state.display);
                 self.state.is_uploading.store(true, Ordering::Relaxed);
                 self.state.bytes.store(bytes, Ordering::Relaxed);
                 self.state.total_bytes.store(total_bytes, Ordering::Relaxed);
             }
-            Event::Total { bytes, .. } => self.state.total_bytes.store(bytes, Ordering::Relaxed),
-            Event::Advance { files, bytes } => {
+            MonitorEvent::Total { bytes, .. } => self.state.total_bytes.store(bytes, Ordering::Relaxed),
+            MonitorEvent::Advance { files, bytes } => {
                 self.state.files.fetch_add(files, Ordering::Relaxed);
                 self.state.bytes.fetch_add(bytes, Ordering::Relaxed);
             }
-            Event::Current(name) => {
+            MonitorEvent::Current(name) => {
                 // If the lock is busy, skip the update: any recent file name will do.
                 if self.options.draw
-                    && let Ok(mut words) = self.state.words.try_lock()
+                    && let Ok(mut display) = self.state.display.try_lock()
                 {
-                    words.current.clear();
-                    words.current.push_str(name);
+                    display.current.clear();
+                    display.current.push_str(name);
                 }
             }
-            Event::Warning(text) => {
-                say(&format!("{} {}", self.options.style.yellow("warning:"), escape::text(text)));
+            MonitorEvent::Warning(text) => {
+                print_line(&format!("{} {}", self.options.style.yellow("warning:"), escape::text(text)));
             }
-            Event::Detail(text) if self.options.details => say(&escape::text(text)),
-            // Only a `Listener` uses these.
-            Event::Detail(_) | Event::Unusable(..) => {}
+            MonitorEvent::Detail(text) if self.options.details => print_line(&escape::text(text)),
+            // Only a `SharedMonitor` uses these.
+            MonitorEvent::Detail(_) | MonitorEvent::Unusable(..) => {}
         }
     }
 }
@@ -150,7 +154,7 @@ pub fn width(is_terminal: bool, columns: Option<usize>) -> Option<usize> {
 }
 
 /// Starts the thread that draws; without one, the command runs without a display.
-fn start_drawing(state: Arc<State>) -> Option<JoinHandle<()>> {
+fn start_drawing(state: Arc<ProgressState>) -> Option<JoinHandle<()>> {
     let (line, begun) = (StatusLine::open(), Instant::now());
     let draw = move || {
         while !state.is_over.load(Ordering::Acquire) {
@@ -162,9 +166,10 @@ fn start_drawing(state: Arc<State>) -> Option<JoinHandle<()>> {
     thread::Builder::new().spawn(draw).ok()
 }
 
-impl State {
+impl ProgressState {
     fn begin(&self, stage: &str) {
-        *lock(&self.words) = Words { stage: escape::text(stage).into_owned(), ..Words::default() };
+        *lock(&self.display) =
+            DisplayState { stage: escape::text(stage).into_owned(), ..DisplayState::default() };
         self.is_uploading.store(false, Ordering::Relaxed);
         for counter in [&self.files, &self.bytes, &self.total_bytes] {
             counter.store(0, Ordering::Relaxed);
@@ -173,21 +178,21 @@ impl State {
 
     /// The line to draw at `now`, shorter than `width`, so that the cursor does not wrap.
     fn line(&self, now: Duration, width: usize) -> String {
-        let mut words = lock(&self.words);
+        let mut display = lock(&self.display);
         let files = self.files.load(Ordering::Relaxed);
         let mut bytes = self.bytes.load(Ordering::Relaxed);
         let total = self.total_bytes.load(Ordering::Relaxed);
-        if words.stage.is_empty() && files == 0 && bytes == 0 {
+        if display.stage.is_empty() && files == 0 && bytes == 0 {
             return String::new();
         }
-        let mut sent = self.traffic.get().map_or(0, Traffic::sent_bytes);
+        let mut sent = self.traffic.get().map_or(0, UploadTraffic::sent_bytes);
         if self.is_uploading.load(Ordering::Relaxed) {
             // The traffic includes other objects and retries, so only acknowledgements complete the upload.
             bytes = bytes.max(std::mem::take(&mut sent).min(total.saturating_sub(1)));
         }
-        let per_second = words.rate.sample(now, bytes);
+        let per_second = display.rate.sample(now, bytes);
         // The elapsed time shows that the command is alive even when there is no progress.
-        let mut line = format!("{}:{:02} {}", now.as_secs() / 60, now.as_secs() % 60, words.stage);
+        let mut line = format!("{}:{:02} {}", now.as_secs() / 60, now.as_secs() % 60, display.stage);
         // Writing to a string cannot fail.
         if total > 0 {
             let percent = (u128::from(bytes) * 100 / u128::from(total)).min(100);
@@ -209,23 +214,23 @@ impl State {
             let _ = write!(line, "  {}", format::counted(files, "file", "files"));
         }
         let room = (width - 1).saturating_sub(line.width() + 2);
-        if !words.current.is_empty() && room > 10 {
+        if !display.current.is_empty() && room > 10 {
             line.push_str("  ");
-            line.push_str(&fit(&escape::text(&words.current), room, Shrink::Start));
+            line.push_str(&fit(&escape::text(&display.current), room, Truncation::Start));
         }
-        fit(&line, width - 1, Shrink::End)
+        fit(&line, width - 1, Truncation::End)
     }
 }
 
 /// Bytes per second over the last few seconds that had progress. On a slow link, updates can be further apart than that
 /// window, so the pause before an update is included.
 #[derive(Debug, Default)]
-struct Rate {
+struct RateEstimator {
     /// Each time at which the count of bytes had changed.
     samples: VecDeque<(Duration, u64)>,
 }
 
-impl Rate {
+impl RateEstimator {
     /// Records that `bytes` were done at `now`, and returns the rate.
     fn sample(&mut self, now: Duration, bytes: u64) -> u64 {
         if self.samples.back().is_none_or(|(_, before)| *before != bytes) {
@@ -247,18 +252,18 @@ mod tests {
     use std::sync::atomic::Ordering;
     use std::time::Duration;
 
-    use context::console::Progress as _;
-    use engine::base::monitor::{Event, Monitor};
+    use context::console::ProgressDisplay as _;
+    use engine::base::monitor::{Monitor, MonitorEvent};
     use unicode_width::UnicodeWidthStr;
 
-    use super::{ProgressLine, ProgressOptions, Rate, lock, width};
+    use super::{ProgressLine, ProgressOptions, RateEstimator, lock, width};
 
     fn running() -> ProgressLine {
         let progress = ProgressLine::new(ProgressOptions::default());
-        progress.event(Event::Stage("restoring"));
-        progress.event(Event::Total { files: 10, bytes: 10 << 20 });
+        progress.event(MonitorEvent::Stage("restoring"));
+        progress.event(MonitorEvent::Total { files: 10, bytes: 10 << 20 });
         progress.state.line(Duration::ZERO, 80);
-        progress.event(Event::Advance { files: 3, bytes: 4 << 20 });
+        progress.event(MonitorEvent::Advance { files: 3, bytes: 4 << 20 });
         progress
     }
 
@@ -271,22 +276,22 @@ mod tests {
     #[test]
     fn a_new_stage_counts_anew_and_an_unknown_total_is_left_out() {
         let progress = running();
-        progress.event(Event::Stage("scanning"));
-        progress.event(Event::Advance { files: 1, bytes: 5 });
+        progress.event(MonitorEvent::Stage("scanning"));
+        progress.event(MonitorEvent::Advance { files: 1, bytes: 5 });
         assert_eq!(progress.state.line(Duration::from_secs(2), 100), "0:02 scanning  5 B  1 file");
     }
 
     #[test]
     fn more_than_was_announced_is_never_more_than_all() {
         let progress = running();
-        progress.event(Event::Advance { files: 0, bytes: u64::MAX / 2 });
+        progress.event(MonitorEvent::Advance { files: 0, bytes: u64::MAX / 2 });
         assert!(progress.state.line(Duration::from_secs(2), 200).contains("100%"));
     }
 
     #[test]
     fn the_line_never_wraps_and_never_commands_the_terminal() {
         let progress = running();
-        progress.state.words.lock().unwrap().current = format!("/{}/日本語\x1b[2J/end", "long/".repeat(50));
+        progress.state.display.lock().unwrap().current = format!("/{}/日本語\x1b[2J/end", "long/".repeat(50));
         for width in 20..300 {
             let line = progress.state.line(Duration::from_secs(2), width);
             assert!(line.width() < width, "{width}: {line}");
@@ -305,7 +310,7 @@ mod tests {
 
     #[test]
     fn the_rate_forgets_what_is_long_ago() {
-        let mut rate = Rate::default();
+        let mut rate = RateEstimator::default();
         for second in 0..=21 {
             rate.sample(Duration::from_secs(second), if second < 10 { 0 } else { (second - 10) * 100 });
         }
@@ -314,7 +319,7 @@ mod tests {
 
     #[test]
     fn the_rate_is_steady_between_distant_steps_and_falls_in_a_stall() {
-        let mut rate = Rate::default();
+        let mut rate = RateEstimator::default();
         for second in 0..100 {
             let measured = rate.sample(Duration::from_secs(second), second / 30 * 3000);
             assert_eq!(measured, if second < 30 { 0 } else { 100 }, "{second}");
@@ -325,9 +330,9 @@ mod tests {
     #[test]
     fn the_line_follows_the_uploads_once_everything_is_read() {
         let progress = running();
-        progress.event(Event::Uploaded { bytes: 0, total_bytes: 8 << 20 });
+        progress.event(MonitorEvent::Uploaded { bytes: 0, total_bytes: 8 << 20 });
         assert_eq!(progress.state.line(Duration::from_secs(60), 100), "1:00 uploading  0%  0 B of 8.0 MiB");
-        progress.event(Event::Uploaded { bytes: 2 << 20, total_bytes: 8 << 20 });
+        progress.event(MonitorEvent::Uploaded { bytes: 2 << 20, total_bytes: 8 << 20 });
         let line = progress.state.line(Duration::from_secs(62), 100);
         assert_eq!(line, "1:02 uploading  25%  2.0 MiB of 8.0 MiB  1.0 MiB/s  6.0 s left");
     }
@@ -335,17 +340,17 @@ mod tests {
     #[test]
     fn many_threads_may_report_while_the_line_is_drawn() {
         let progress = ProgressLine::new(ProgressOptions { draw: true, ..ProgressOptions::default() });
-        progress.event(Event::Stage("testing"));
-        progress.event(Event::Total { files: 4000, bytes: 4000 << 20 });
+        progress.event(MonitorEvent::Stage("testing"));
+        progress.event(MonitorEvent::Total { files: 4000, bytes: 4000 << 20 });
         std::thread::scope(|scope| {
             for thread in 0..4 {
                 let progress = &progress;
                 scope.spawn(move || {
                     for number in 0..1000 {
-                        progress.event(Event::Current(&format!("/thread/{thread}/file/{number}")));
-                        progress.event(Event::Advance { files: 1, bytes: 1 << 20 });
+                        progress.event(MonitorEvent::Current(&format!("/thread/{thread}/file/{number}")));
+                        progress.event(MonitorEvent::Advance { files: 1, bytes: 1 << 20 });
                         if number == 500 {
-                            progress.event(Event::Warning("this warning belongs to a test"));
+                            progress.event(MonitorEvent::Warning("this warning belongs to a test"));
                         }
                     }
                 });

@@ -2,12 +2,12 @@
 
 use std::io::Write;
 
-use config::environment::Environment;
+use config::environment::ProcessEnvironment;
 use config::global::{ColorWhen, GlobalArgs};
-use context::console::{Console, Progress, ProgressOptions};
+use context::console::{Console, ProgressDisplay, ProgressOptions};
 use context::output::Output;
 use engine::sys::error::SysResult;
-use engine::sys::status_line::{Stdout, say};
+use engine::sys::status_line::{StatusAwareStdout, print_line};
 use engine::sys::terminal;
 use engine::text::style::Style;
 
@@ -17,28 +17,28 @@ use crate::cli::progress::{ProgressLine, width};
 struct Terminal;
 
 impl Console for Terminal {
-    fn say(&self, line: &str) {
-        say(line);
+    fn print_message(&self, line: &str) {
+        print_line(line);
     }
 
     fn out(&self) -> Box<dyn Write> {
-        Box::new(Stdout::lock())
+        Box::new(StatusAwareStdout::lock())
     }
 
     fn ask(&self, prompt: &str) -> SysResult<String> {
         terminal::read_answer(prompt)
     }
 
-    fn is_attended(&self) -> bool {
-        terminal::is_attended()
+    fn is_interactive(&self) -> bool {
+        terminal::is_interactive()
     }
 
-    fn progress(&self, options: ProgressOptions) -> Box<dyn Progress> {
+    fn progress(&self, options: ProgressOptions) -> Box<dyn ProgressDisplay> {
         Box::new(ProgressLine::new(options))
     }
 }
 
-pub fn output(global: &GlobalArgs, environment: &Environment) -> Output {
+pub fn output(global: &GlobalArgs, environment: &ProcessEnvironment) -> Output {
     let dumb = environment.get("TERM").is_some_and(|term| term == "dumb");
     let stderr_is_terminal = terminal::stderr_is_terminal();
     let colors = |is_terminal: bool| match global.color.unwrap_or(ColorWhen::Auto) {
@@ -56,6 +56,6 @@ pub fn output(global: &GlobalArgs, environment: &Environment) -> Output {
             .or(columns.filter(|columns| (20..=10_000).contains(columns))),
         style: Style::new(colors(terminal::stdout_is_terminal())),
         error_style: Style::new(colors(stderr_is_terminal)),
-        draws: stderr_is_terminal && !dumb && !global.quiet && !global.no_progress,
+        shows_progress: stderr_is_terminal && !dumb && !global.quiet && !global.no_progress,
     }
 }

@@ -10,10 +10,12 @@ use engine::repo::snapshot::choose::name::SnapshotName;
 use support::schema::values::parse_percent;
 
 /// The values that an option accepts, as (word, value, help text).
-pub type Words<T> = [(&'static str, T, &'static str)];
+pub type Choices<T> = [(&'static str, T, &'static str)];
 
 /// A parser that accepts only `words`.
-pub fn one_of<T: Copy + Send + Sync + 'static>(words: &'static Words<T>) -> impl TypedValueParser<Value = T> {
+pub fn one_of<T: Copy + Send + Sync + 'static>(
+    words: &'static Choices<T>,
+) -> impl TypedValueParser<Value = T> {
     // A value without help text is a deprecated alias, and is hidden.
     let possible =
         words.iter().map(|(word, _, help)| PossibleValue::new(*word).help(*help).hide(help.is_empty()));
@@ -25,7 +27,7 @@ pub fn one_of<T: Copy + Send + Sync + 'static>(words: &'static Words<T>) -> impl
 
 /// The packs that `check --read-data-subset` reads.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub enum Subset {
+pub enum PackSubset {
     /// The `part`th of `parts` equal parts, counted from 1: the same packs each time.
     Part { part: u32, parts: u32 },
     /// This percentage of the packs, chosen at random each time.
@@ -33,16 +35,16 @@ pub enum Subset {
 }
 
 /// `n/m` or `P%`.
-pub fn parse_subset(text: &str) -> Result<Subset, String> {
+pub fn parse_subset(text: &str) -> Result<PackSubset, String> {
     const EXPECTED: &str = "a subset is a part such as 3/10, or a percentage such as 2.5%";
     if text.ends_with('%') {
-        return parse_percent(text).map(Subset::Percent);
+        return parse_percent(text).map(PackSubset::Percent);
     }
     let (part, parts) = text.split_once('/').ok_or(EXPECTED)?;
     let part: u32 = part.parse().map_err(|_| EXPECTED.to_owned())?;
     let parts: u32 = parts.parse().map_err(|_| EXPECTED.to_owned())?;
     if (1..=parts).contains(&part) {
-        Ok(Subset::Part { part, parts })
+        Ok(PackSubset::Part { part, parts })
     } else {
         Err("in n/m, n must be between 1 and m".into())
     }
@@ -109,8 +111,8 @@ mod tests {
 
     #[test]
     fn subsets_stay_within_the_whole() {
-        assert_eq!(parse_subset("3/10"), Ok(Subset::Part { part: 3, parts: 10 }));
-        assert_eq!(parse_subset("2.5%"), Ok(Subset::Percent(2.5)));
+        assert_eq!(parse_subset("3/10"), Ok(PackSubset::Part { part: 3, parts: 10 }));
+        assert_eq!(parse_subset("2.5%"), Ok(PackSubset::Percent(2.5)));
         for text in ["0/10", "11/10", "1/0", "0%", "101%", "NaN%", "inf%", "", "1", "1/2/3"] {
             assert!(parse_subset(text).is_err(), "{text}");
         }

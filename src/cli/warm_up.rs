@@ -4,23 +4,23 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use config::values::parse_duration;
-use context::exit::{Failure, Outcome};
+use context::exit::{CommandOutcome, Failure};
 use context::{Context, RepositoryChoice};
 use engine::base::error_kind::ErrorKind;
 use engine::base::ids::PackName;
 use engine::base::monitor::{Interrupt, Monitor};
 use engine::pack::reader::pack_key;
 use engine::restore::cold::ColdCounts;
-use engine::restore::cold::warming::{Warming, warm_up};
+use engine::restore::cold::warming::{WarmUpOptions, warm_up};
 use engine::restore::plan::RestorePlan;
-use engine::restore::source::{Source, SourceError};
-use engine::store::archive::{WarmUp, WarmUpSpeed};
-use engine::sys::command::{Input, Invocation};
+use engine::restore::source::{RestoreSource, SourceError};
+use engine::store::archive::{WarmUpRequest, WarmUpSpeed};
+use engine::sys::command::{ChildInput, Invocation};
 use engine::text::{escape, format};
 
-use crate::cli::values::{Words, one_of};
+use crate::cli::values::{Choices, one_of};
 
-const SPEEDS: &Words<WarmUpSpeed> = &[
+const SPEEDS: &Choices<WarmUpSpeed> = &[
     (
         "expedited",
         WarmUpSpeed::Expedited,
@@ -34,7 +34,7 @@ const SPEEDS: &Words<WarmUpSpeed> = &[
 /// anything, with exit status 13.
 #[derive(Clone, Debug, Default, clap::Args)]
 #[command(next_help_heading = "Cold storage")]
-pub struct ColdArgs {
+pub struct ColdStorageArgs {
     /// Warm up packs in cold storage, wait until they can be read, and continue
     ///
     /// The store charges for it; --plan shows how much data there is. To continue an interrupted wait, run
@@ -66,21 +66,21 @@ pub struct ColdArgs {
     pub warm_up_command: Option<String>,
 }
 
-impl ColdArgs {
+impl ColdStorageArgs {
     /// Calls `work` with the warm-up options, or with `None` if `--warm-up` was not given.
-    pub fn warming<T>(
+    pub fn with_warm_up<T>(
         &self,
         choice: &RepositoryChoice,
         monitor: &dyn Monitor,
         interrupt: &Interrupt,
-        work: impl FnOnce(Option<&Warming<'_>>) -> T,
+        work: impl FnOnce(Option<&WarmUpOptions<'_>>) -> T,
     ) -> T {
         let Some(speed) = self.warm_up else { return work(None) };
-        let how = WarmUp { speed, days: self.warm_up_days };
+        let how = WarmUpRequest { speed, days: self.warm_up_days };
         let script = self.warm_up_command.as_ref().or(choice.warm_up_command.as_ref());
         let command = script
             .map(|script| move |packs: &[PackName]| run_command(script, packs, how, &choice.url, interrupt));
-        work(Some(&Warming {
+        work(Some(&WarmUpOptions {
             how,
             command: command.as_ref().map(|command| command as _),
             waits: !self.no_wait,
@@ -120,7 +120,7 @@ fn summary(counts: &ColdCounts) -> String {
         let _ = write!(text, ", {} of them already requested", format::count(counts.warming));
     }
     let waits = [WarmUpSpeed::Expedited, WarmUpSpeed::Standard, WarmUpSpeed::Bulk].map(|speed| {
-        let wait = counts.expected_wait(speed).map_or("not offered".into(), within);
+        let wait = counts.expected_wait(speed).map_or("not offered".into(), format_max_wait);
         format!("{} {wait}", speed.as_str())
     });
     // Writing to a string cannot fail.
@@ -128,7 +128,7 @@ fn summary(counts: &ColdCounts) -> String {
     text
 }
 
-fn within(wait: Duration) -> String {
+fn format_max_wait(wait: Duration) -> String {
     match wait.as_secs() {
         seconds if seconds < 3600 => {
             format!("{} at most", format::counted(seconds / 60, "minute", "minutes"))
@@ -140,12 +140,12 @@ fn within(wait: Duration) -> String {
 /// Warms up the plan's cold packs, if that was requested. Returns an outcome if there is nothing else to do
 /// now; fails if packs are cold and `--warm-up` was not given.
 pub fn run(
-    args: &ColdArgs,
+    args: &ColdStorageArgs,
     context: &Context,
-    source: &dyn Source,
+    source: &dyn RestoreSource,
     plan: &mut RestorePlan,
     (monitor, interrupt): (&dyn Monitor, &Interrupt),
-) -> Result<Option<Outcome>, Failure> {
+) -> Result<Option<CommandOutcome>, Failure> {
     // Without `--warm-up`, the restore itself fails later if any pack is cold.
     let Some(speed) = args.warm_up else { return Ok(None) };
     let choice = context.repository(None)?;
@@ -163,7 +163,7 @@ pub fn run(
             context.output.note(&summary(&counts));
         }
     }
-    args.warming(&choice, monitor, interrupt, |warming| {
+    args.with_warm_up(&choice, monitor, interrupt, |warming| {
         warming.map_or(Ok(()), |warming| warm_up(source, plan, warming))
     })?;
     let left = ColdCounts::of(plan.cold());
@@ -174,14 +174,14 @@ pub fn run(
         "requested; nothing was restored yet: {}\nrepeat the command, with or without --no-wait",
         summary(&left)
     ));
-    Ok(Some(Outcome::Told(ErrorKind::Waiting)))
+    Ok(Some(CommandOutcome::Reported(ErrorKind::Waiting)))
 }
 
 /// Warms up `packs` with `script`, instead of asking the store.
 fn run_command(
     script: &str,
     packs: &[PackName],
-    how: WarmUp,
+    how: WarmUpRequest,
     place: &str,
     interrupt: &Interrupt,
 ) -> Result<(), SourceError> {
@@ -200,7 +200,7 @@ fn run_command(
         source,
     };
     let finished = invocation
-        .run(Input::Bytes(keys.as_bytes()), Some(interrupt))
+        .run(ChildInput::Bytes(keys.as_bytes()), Some(interrupt))
         .map_err(|error| failed("cannot be run".into(), Some(Box::new(error))))?;
     match finished.is_success() {
         true => Ok(()),

@@ -5,11 +5,11 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use engine::store::place;
-use engine::store::replicas::spec::{self, PRIMARY, ReplicaSpec, Role};
-use support::schema::Kind;
-use support::schema::check::{finish, listed, named, parse, texts};
-use support::schema::mistake::{Mistake, in_order};
+use engine::store::location;
+use engine::store::replicas::spec::{self, PRIMARY, ReplicaRole, ReplicaSpec};
+use support::schema::ValueKind;
+use support::schema::check::{finish, listed_tables, named_tables, parse, spanned_strings};
+use support::schema::diagnostic::{Diagnostic, locate_and_sort};
 use support::schema::values::integer;
 use toml::Spanned;
 use toml::de::DeTable;
@@ -18,71 +18,72 @@ use crate::model::Settings;
 use crate::notify;
 
 /// Parses a configuration, or returns all its errors in line order.
-pub fn check(source: &str) -> Result<Settings, Vec<Mistake>> {
+pub fn check(source: &str) -> Result<Settings, Vec<Diagnostic>> {
     check_in(source, None)
 }
 
 /// Like [`check`], for a file in the directory `base`.
-pub fn check_in(source: &str, base: Option<&Path>) -> Result<Settings, Vec<Mistake>> {
-    let (document, mut mistakes) = parse(source, Settings::KEYS);
+pub fn check_in(source: &str, base: Option<&Path>) -> Result<Settings, Vec<Diagnostic>> {
+    let (document, mut diagnostics) = parse(source, Settings::KEYS);
     let file = document.get_ref();
     if let Some(base) = base {
-        spare_directories(file, base, &mut mistakes);
+        allow_existing_directories(file, base, &mut diagnostics);
     }
-    repositories(file, &mut mistakes);
-    jobs(file, &mut mistakes);
-    notify::check::check(file, &mut mistakes);
-    let settings = finish(source, mistakes)?;
-    let mut mistakes = Vec::new();
-    buckets(file, &settings, &mut mistakes);
-    databases(file, &settings, &mut mistakes);
-    if mistakes.is_empty() { Ok(settings) } else { Err(in_order(source, mistakes)) }
+    repositories(file, &mut diagnostics);
+    jobs(file, &mut diagnostics);
+    notify::check::check(file, &mut diagnostics);
+    let settings = finish(source, diagnostics)?;
+    let mut diagnostics = Vec::new();
+    buckets(file, &settings, &mut diagnostics);
+    databases(file, &settings, &mut diagnostics);
+    if diagnostics.is_empty() { Ok(settings) } else { Err(locate_and_sort(source, diagnostics)) }
 }
 
 /// A repository that exists in a directory stays in use, even if its name looks like another tool's address.
-fn spare_directories(file: &DeTable<'_>, base: &Path, mistakes: &mut Vec<Mistake>) {
-    for (_, table) in named(file, "repository") {
-        let replicas = listed(table.get("replica")).into_iter().map(|(replica, _)| replica);
-        for (url, span) in replicas.chain([table]).flat_map(|table| texts(table.get("url"))) {
+fn allow_existing_directories(file: &DeTable<'_>, base: &Path, diagnostics: &mut Vec<Diagnostic>) {
+    for (_, table) in named_tables(file, "repository") {
+        let replicas = listed_tables(table.get("replica")).into_iter().map(|(replica, _)| replica);
+        for (url, span) in replicas.chain([table]).flat_map(|table| spanned_strings(table.get("url"))) {
             if !url.is_empty() && !url.contains("://") && base.join(url).is_dir() {
-                mistakes.retain(|mistake| mistake.span != span);
+                diagnostics.retain(|diagnostic| diagnostic.span != span);
             }
         }
     }
 }
 
-fn repositories(file: &DeTable<'_>, mistakes: &mut Vec<Mistake>) {
-    for (_, table) in named(file, "repository") {
+fn repositories(file: &DeTable<'_>, diagnostics: &mut Vec<Diagnostic>) {
+    for (_, table) in named_tables(file, "repository") {
         if let (Some(_), Some(command)) = (table.get("passphrase_file"), table.get("passphrase_command")) {
             let message = "`passphrase_command` and `passphrase_file` exclude each other";
-            mistakes.push(Mistake::at(command.span(), message).expected("only one of them"));
+            diagnostics.push(Diagnostic::at(command.span(), message).expected("only one of them"));
         }
-        mistakes.extend(replicas(table));
+        diagnostics.extend(replicas(table));
     }
 }
 
-fn jobs(file: &DeTable<'_>, mistakes: &mut Vec<Mistake>) {
+fn jobs(file: &DeTable<'_>, diagnostics: &mut Vec<Diagnostic>) {
     let defaults = file.get("defaults").and_then(|value| value.get_ref().as_table());
-    let has_default = named(file, "repository").len() <= 1
+    let has_default = named_tables(file, "repository").len() <= 1
         || defaults.is_some_and(|defaults| defaults.contains_key("repository"));
-    for (key, _) in
-        named(file, "fleet").into_iter().filter(|(_, one)| !has_default && !one.contains_key("repository"))
+    for (key, _) in named_tables(file, "fleet")
+        .into_iter()
+        .filter(|(_, one)| !has_default && !one.contains_key("repository"))
     {
         let message =
             format!("[fleet.{}] lacks the key `repository`, and there is no default one", key.get_ref());
-        mistakes.push(Mistake::at(key.span(), message));
+        diagnostics.push(Diagnostic::at(key.span(), message));
     }
-    for (key, table) in named(file, "job") {
+    for (key, table) in named_tables(file, "job") {
         let sources = table.get("sources").or(table.get("files_from")).or(table.get("compose"));
         match (sources, table.get("stream")) {
             (None, None) if !table.contains_key("database") && !table.contains_key("system") => {
                 let message =
                     format!("[job.{}] lacks the key `sources`, `stream` or `database`", key.get_ref());
-                mistakes.push(Mistake::at(key.span(), message).expected(Kind::Paths.expected()));
+                diagnostics.push(Diagnostic::at(key.span(), message).expected(ValueKind::Paths.expected()));
             }
             (Some(_), Some(stream)) => {
                 let message = "`stream` and `sources` exclude each other";
-                mistakes.push(Mistake::at(stream.span(), message).expected("one job for each"));
+                diagnostics.push(Diagnostic::at(stream.span(), message).expected("one job for each"));
             }
             _ => {}
         }
@@ -90,80 +91,80 @@ fn jobs(file: &DeTable<'_>, mistakes: &mut Vec<Mistake>) {
             sources.filter(|list| list.get_ref().as_array().is_some_and(|list| list.is_empty()))
         {
             let message = "`sources` is empty: the job would back up nothing";
-            mistakes.push(Mistake::at(sources.span(), message).expected(Kind::Paths.expected()));
+            diagnostics.push(Diagnostic::at(sources.span(), message).expected(ValueKind::Paths.expected()));
         }
         if let Some(snapshot) =
             table.get("snapshot").filter(|_| sources.is_none() && !table.contains_key("stream"))
         {
-            mistakes.push(Mistake::at(snapshot.span(), "`snapshot` is for a job with `sources`"));
+            diagnostics.push(Diagnostic::at(snapshot.span(), "`snapshot` is for a job with `sources`"));
         }
         if let Some(pause) = table.get("pause").filter(|pause| pause.get_ref().as_bool() == Some(true)) {
             if !table.contains_key("compose") {
-                mistakes.push(Mistake::at(pause.span(), "`pause` is for a job with `compose`"));
+                diagnostics.push(Diagnostic::at(pause.span(), "`pause` is for a job with `compose`"));
             } else if table.contains_key("freeze") {
-                mistakes.push(Mistake::at(pause.span(), "`pause` and `freeze` exclude each other"));
+                diagnostics.push(Diagnostic::at(pause.span(), "`pause` and `freeze` exclude each other"));
             }
         }
         if !table.contains_key("repository") && !has_default {
             let message =
                 format!("[job.{}] lacks the key `repository`, and there is no default one", key.get_ref());
-            mistakes.push(Mistake::at(key.span(), message));
+            diagnostics.push(Diagnostic::at(key.span(), message));
         }
     }
 }
 
 /// Checks that each repository's URL is consistent with its `s3` table.
-fn buckets(file: &DeTable<'_>, settings: &Settings, mistakes: &mut Vec<Mistake>) {
-    for (key, table) in named(file, "repository") {
+fn buckets(file: &DeTable<'_>, settings: &Settings, diagnostics: &mut Vec<Diagnostic>) {
+    for (key, table) in named_tables(file, "repository") {
         let Some(repository) = settings.repository.get(key.get_ref().as_ref()) else { continue };
         let options = table.get("s3");
-        let folded = repository.s3.fold(&repository.url);
-        let fault = match place::bucket(&folded) {
+        let folded = repository.s3.append_to_url(&repository.url);
+        let fault = match location::bucket(&folded) {
             Some(parsed) => parsed.err(),
             None => options.map(|_| "these options apply only to s3:// repositories".to_owned()),
         };
         if let Some(why) = fault {
             let span = options.map_or(key.span(), Spanned::span);
-            mistakes.push(Mistake::at(span, format!("[repository.{}.s3]: {why}", key.get_ref())));
+            diagnostics.push(Diagnostic::at(span, format!("[repository.{}.s3]: {why}", key.get_ref())));
         }
     }
 }
 
-fn databases(file: &DeTable<'_>, settings: &Settings, mistakes: &mut Vec<Mistake>) {
-    for (key, table) in named(file, "job") {
+fn databases(file: &DeTable<'_>, settings: &Settings, diagnostics: &mut Vec<Diagnostic>) {
+    for (key, table) in named_tables(file, "job") {
         let Some(job) = settings.job.get(key.get_ref().as_ref()) else { continue };
         let mut names = BTreeSet::new();
-        for ((item, span), database) in listed(table.get("database")).into_iter().zip(&job.database) {
-            let place = |key: &str| item.get(key).map_or(span.clone(), Spanned::span);
-            if let Some((key, why)) = database.fault() {
-                mistakes.push(Mistake::at(place(key), why));
+        for ((item, span), database) in listed_tables(table.get("database")).into_iter().zip(&job.database) {
+            let span_of = |key: &str| item.get(key).map_or(span.clone(), Spanned::span);
+            if let Some((key, why)) = database.validation_error() {
+                diagnostics.push(Diagnostic::at(span_of(key), why));
             } else if !names.insert(&database.name) {
                 let why = format!("the job has two databases called `{}`", database.name);
-                mistakes.push(Mistake::at(place("name"), why).expected("a unique name"));
+                diagnostics.push(Diagnostic::at(span_of("name"), why).expected("a unique name"));
             }
         }
     }
 }
 
 /// The first reason why the replicas of a repository cannot work together.
-fn replicas(table: &DeTable<'_>) -> Option<Mistake> {
+fn replicas(table: &DeTable<'_>) -> Option<Diagnostic> {
     let text = |table: &DeTable<'_>, name: &str| table.get(name)?.get_ref().as_str().map(str::to_owned);
-    let role = |word: Option<String>| word.and_then(|word| Role::parse(&word)).unwrap_or_default();
+    let role = |word: Option<String>| word.and_then(|word| ReplicaRole::parse(&word)).unwrap_or_default();
     let first_name = text(table, "replica_name").unwrap_or_else(|| PRIMARY.into());
     let mut specs = vec![ReplicaSpec {
         role: role(text(table, "replica_role")),
         ..ReplicaSpec::new(first_name, text(table, "url").unwrap_or_default())
     }];
-    for (replica, span) in listed(table.get("replica")) {
+    for (replica, span) in listed_tables(table.get("replica")) {
         let spec = ReplicaSpec::new(text(replica, "name")?, text(replica, "url")?);
         specs.push(ReplicaSpec { role: role(text(replica, "role")), ..spec });
-        if let Some(why) = spec::clash(&specs) {
-            return Some(Mistake::at(replica.get("name").map_or(span, Spanned::span), why));
+        if let Some(why) = spec::spec_error(&specs) {
+            return Some(Diagnostic::at(replica.get("name").map_or(span, Spanned::span), why));
         }
     }
     let list = table.get("replica")?;
     let quorum = table.get("write_quorum");
     let number = quorum.and_then(|quorum| usize::try_from(integer(quorum.get_ref())?).ok());
-    let why = spec::fault(&specs, number)?;
-    Some(Mistake::at(quorum.unwrap_or(list).span(), why))
+    let why = spec::validation_error(&specs, number)?;
+    Some(Diagnostic::at(quorum.unwrap_or(list).span(), why))
 }

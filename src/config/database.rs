@@ -3,15 +3,19 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use engine::repo::snapshot::engine::Engine;
+use engine::repo::snapshot::engine::DatabaseEngine;
 use machine::container;
 use support::keys;
-use support::schema::Kind;
+use support::schema::ValueKind;
 
 const ENGINES: &[&str] = &["postgres", "mysql", "mariadb", "sqlite", "redis", "command"];
 const METHODS: &[&str] = &["dump", "base", "stream", "bgsave"];
-const CONTAINER: Kind = Kind::Checked("the name of a container, as `docker ps` shows it", |name| {
-    if container::is_name(name) { Ok(()) } else { Err(format!("`{name}` cannot be the name of a container")) }
+const CONTAINER: ValueKind = ValueKind::Checked("the name of a container, as `docker ps` shows it", |name| {
+    if container::is_valid_name(name) {
+        Ok(())
+    } else {
+        Err(format!("`{name}` cannot be the name of a container"))
+    }
 });
 
 keys! {
@@ -19,11 +23,11 @@ keys! {
         /// The database's name, unique in the job; also the name of its directory in the snapshot.
         name: String [required],
         /// The database engine.
-        engine: String [required] = Kind::Word(ENGINES),
+        engine: String [required] = ValueKind::Word(ENGINES),
         /// The dump method. postgres: `dump` (the default: each database with pg_dump) or `base` (the whole
         /// cluster's files). redis: `stream` (the default), or `bgsave` if the server
         /// refuses SYNC.
-        method: Option<String> = Kind::Word(METHODS),
+        method: Option<String> = ValueKind::Word(METHODS),
         /// postgres: how far back it shall be possible to recover to any second, such as "14d". It implies
         /// `method = "base"`; `lifeboat wal setup` makes the server archive its WAL.
         point_in_time: Option<Duration>,
@@ -41,7 +45,7 @@ keys! {
         /// The server's socket: a directory for postgres, a file for the others.
         socket: Option<PathBuf>,
         /// The server's port.
-        port: Option<u16> = Kind::Integer(1, 65_535),
+        port: Option<u16> = ValueKind::Integer(1, 65_535),
         /// The database user.
         user: Option<String>,
         /// A file whose first line is that user's password.
@@ -88,16 +92,18 @@ impl DatabaseSettings {
     }
 
     /// The engine and dump method; `None` if `engine` is not a known name.
-    pub fn engine(&self) -> Option<Engine> {
-        match (Engine::parse(&self.engine)?, self.method.as_deref()) {
-            (Engine::Postgres, Some("base")) => Some(Engine::PostgresBase),
-            (Engine::Postgres, None) if self.point_in_time.is_some() => Some(Engine::PostgresBase),
+    pub fn engine(&self) -> Option<DatabaseEngine> {
+        match (DatabaseEngine::parse(&self.engine)?, self.method.as_deref()) {
+            (DatabaseEngine::Postgres, Some("base")) => Some(DatabaseEngine::PostgresBase),
+            (DatabaseEngine::Postgres, None) if self.point_in_time.is_some() => {
+                Some(DatabaseEngine::PostgresBase)
+            }
             (engine, _) => Some(engine),
         }
     }
 
     /// The first invalid setting, as (key, reason).
-    pub fn fault(&self) -> Option<(&'static str, String)> {
+    pub fn validation_error(&self) -> Option<(&'static str, String)> {
         let lacks =
             |key: &'static str| Some((key, format!("a {} database lacks the key `{key}`", self.engine)));
         let passwords =
@@ -109,15 +115,15 @@ impl DatabaseSettings {
                            beginning with a dot";
                 return Some(("name", format!("`{}` {why}", self.name)));
             }
-            Some(Engine::Sqlite) if self.path.is_none() => return lacks("path"),
-            Some(Engine::Command) if self.program.is_empty() => return lacks("program"),
+            Some(DatabaseEngine::Sqlite) if self.path.is_none() => return lacks("path"),
+            Some(DatabaseEngine::Command) if self.program.is_empty() => return lacks("program"),
             _ => {}
         }
         if passwords.into_iter().filter(|given| *given).count() > 1 {
             let why = "`password_file`, `password_env` and `password_command` exclude each other";
             return Some(("name", why.to_owned()));
         }
-        if self.point_in_time.is_some() && self.engine() != Some(Engine::PostgresBase) {
+        if self.point_in_time.is_some() && self.engine() != Some(DatabaseEngine::PostgresBase) {
             let why = "only base backups of postgres can be recovered to a point in time";
             return Some(("point_in_time", why.to_owned()));
         }
@@ -129,9 +135,9 @@ impl DatabaseSettings {
         }
         match (self.engine(), self.method.as_deref()) {
             (_, None)
-            | (Some(Engine::Postgres), Some("dump"))
-            | (Some(Engine::PostgresBase), Some("base"))
-            | (Some(Engine::Redis), Some("stream" | "bgsave")) => None,
+            | (Some(DatabaseEngine::Postgres), Some("dump"))
+            | (Some(DatabaseEngine::PostgresBase), Some("base"))
+            | (Some(DatabaseEngine::Redis), Some("stream" | "bgsave")) => None,
             (_, Some(method)) => Some(("method", format!("there is no `{method}` for {}", self.engine))),
         }
     }

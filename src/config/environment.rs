@@ -8,7 +8,7 @@ use std::ffi::{OsStr, OsString};
 use std::path::PathBuf;
 
 use engine::sys::error::{SysError, SysResult};
-use engine::sys::home::Home;
+use engine::sys::home::HomeDir;
 use engine::sys::process;
 
 /// Every variable that is read, with its purpose. Precedence: flag, then variable, then configuration.
@@ -71,7 +71,7 @@ pub const VARIABLES: &[(&str, &str)] = &[
 
 /// Kinds of local files, each with a default directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Base {
+pub enum BaseDirectory {
     /// lifeboat.toml.
     Configuration,
     /// The index and the files cache, which can be rebuilt.
@@ -80,35 +80,39 @@ pub enum Base {
     State,
 }
 
-impl Base {
+impl BaseDirectory {
     /// In order: systemd's variable, the XDG variable, the path under `HOME`, and the fallback for root.
-    fn places(self) -> (&'static str, &'static str, &'static str, &'static str) {
+    fn sources(self) -> (&'static str, &'static str, &'static str, &'static str) {
         match self {
-            Base::Configuration => ("CONFIGURATION_DIRECTORY", "XDG_CONFIG_HOME", ".config", "/etc/lifeboat"),
-            Base::Cache => ("CACHE_DIRECTORY", "XDG_CACHE_HOME", ".cache", "/var/cache/lifeboat"),
-            Base::State => ("STATE_DIRECTORY", "XDG_STATE_HOME", ".local/state", "/var/lib/lifeboat"),
+            BaseDirectory::Configuration => {
+                ("CONFIGURATION_DIRECTORY", "XDG_CONFIG_HOME", ".config", "/etc/lifeboat")
+            }
+            BaseDirectory::Cache => ("CACHE_DIRECTORY", "XDG_CACHE_HOME", ".cache", "/var/cache/lifeboat"),
+            BaseDirectory::State => {
+                ("STATE_DIRECTORY", "XDG_STATE_HOME", ".local/state", "/var/lib/lifeboat")
+            }
         }
     }
 
     /// The setting that gives a systemd unit such a directory.
     pub fn unit_setting(self) -> &'static str {
         match self {
-            Base::Configuration => "ConfigurationDirectory",
-            Base::Cache => "CacheDirectory",
-            Base::State => "StateDirectory",
+            BaseDirectory::Configuration => "ConfigurationDirectory",
+            BaseDirectory::Cache => "CacheDirectory",
+            BaseDirectory::State => "StateDirectory",
         }
     }
 }
 
 /// The variables that were set, and whether the user is root.
 #[derive(Clone, Default)]
-pub struct Environment {
+pub struct ProcessEnvironment {
     variables: BTreeMap<OsString, OsString>,
     /// Root has default directories even without `HOME`.
     pub is_root: bool,
 }
 
-impl Environment {
+impl ProcessEnvironment {
     pub fn of_process() -> Self {
         Self { is_root: process::is_root(), ..Self::new(std::env::vars_os()) }
     }
@@ -128,16 +132,16 @@ impl Environment {
 
     /// Like `get`, as a path that may begin with `~` or `$HOME`.
     pub fn path(&self, name: &str) -> Option<PathBuf> {
-        self.get(name).map(|path| self.home().typed(path.as_ref()))
+        self.get(name).map(|path| self.home().resolve_argument(path.as_ref()))
     }
 
-    pub fn home(&self) -> Home {
-        Home::new(self.get("HOME"))
+    pub fn home(&self) -> HomeDir {
+        HomeDir::new(self.get("HOME"))
     }
 
     /// The default directory for `base`. systemd's takes precedence, because a service may have no home.
-    pub fn base(&self, base: Base) -> Option<PathBuf> {
-        let (unit, xdg, below_home, of_root) = base.places();
+    pub fn default_dir(&self, base: BaseDirectory) -> Option<PathBuf> {
+        let (unit, xdg, below_home, of_root) = base.sources();
         // A unit may have several directories, separated by colons.
         let of_unit =
             self.get(unit).and_then(|paths| std::env::split_paths(paths).find(|path| path.is_absolute()));
@@ -149,7 +153,7 @@ impl Environment {
     }
 }
 
-impl std::fmt::Debug for Environment {
+impl std::fmt::Debug for ProcessEnvironment {
     /// Names only: values may be secret.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_set().entries(self.variables.keys()).finish()
@@ -167,20 +171,20 @@ pub fn names() -> impl Iterator<Item = OsString> {
 }
 
 /// The command line of this process, for a hint that repeats it.
-pub fn typed_words() -> impl Iterator<Item = String> {
+pub fn command_line_args() -> impl Iterator<Item = String> {
     std::env::args_os().map(|word| word.to_string_lossy().into_owned())
 }
 
-pub fn own_program() -> SysResult<PathBuf> {
+pub fn current_exe() -> SysResult<PathBuf> {
     std::env::current_exe().map_err(|error| SysError::new("find", *b"lifeboat", error))
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{Base, Environment};
+    use super::{BaseDirectory, ProcessEnvironment};
 
-    fn environment(pairs: &[(&str, &str)]) -> Environment {
-        Environment::new(pairs.iter().map(|(name, value)| (name.into(), value.into())))
+    fn environment(pairs: &[(&str, &str)]) -> ProcessEnvironment {
+        ProcessEnvironment::new(pairs.iter().map(|(name, value)| (name.into(), value.into())))
     }
 
     #[test]
@@ -194,20 +198,20 @@ mod tests {
     #[test]
     fn relative_xdg_directories_are_passed_over() {
         let environment = environment(&[("HOME", "/h"), ("XDG_CACHE_HOME", "rel"), ("XDG_STATE_HOME", "/s")]);
-        assert_eq!(environment.base(Base::Cache), Some("/h/.cache/lifeboat".into()));
-        assert_eq!(environment.base(Base::State), Some("/s/lifeboat".into()));
+        assert_eq!(environment.default_dir(BaseDirectory::Cache), Some("/h/.cache/lifeboat".into()));
+        assert_eq!(environment.default_dir(BaseDirectory::State), Some("/s/lifeboat".into()));
     }
 
     #[test]
     fn a_service_uses_the_directories_of_its_unit_and_root_those_of_the_system() {
-        let bases = [Base::Configuration, Base::Cache, Base::State];
+        let bases = [BaseDirectory::Configuration, BaseDirectory::Cache, BaseDirectory::State];
         let mut service = environment(&[
             ("CONFIGURATION_DIRECTORY", "/etc/boat"),
             ("CACHE_DIRECTORY", "/var/cache/boat:/var/cache/other"),
             ("STATE_DIRECTORY", "/var/lib/boat"),
             ("HOME", "/nonexistent"),
         ]);
-        let places = |environment: &Environment| bases.map(|base| environment.base(base));
+        let places = |environment: &ProcessEnvironment| bases.map(|base| environment.default_dir(base));
         let paths = |paths: [&str; 3]| paths.map(|path| Some(path.into()));
         assert_eq!(places(&service), paths(["/etc/boat", "/var/cache/boat", "/var/lib/boat"]));
         service = environment(&[]);

@@ -2,12 +2,12 @@
 
 use monitoring::health::objectives::Objectives;
 use support::keys;
-use support::schema::Kind;
+use support::schema::ValueKind;
 
 use crate::retention::RetentionSettings;
 use crate::values::parse_host;
 
-pub const HOSTS: Kind = Kind::CheckedList("a list of host names, or \"*\"", |text| {
+pub const HOSTS: ValueKind = ValueKind::CheckedList("a list of host names, or \"*\"", |text| {
     if text == "*" { Ok(()) } else { parse_host(text).map(drop) }
 });
 
@@ -15,7 +15,7 @@ keys! {
     /// `[fleet.NAME]`.
     pub struct FleetSettings {
         /// The repository that the hosts back up to (default: the default one).
-        repository: Option<String> = Kind::Name(&["repository"]),
+        repository: Option<String> = ValueKind::Name(&["repository"]),
         /// The hosts that this table covers (default: all others).
         hosts: Vec<String> = HOSTS,
         /// The jobs of theirs that it covers (default: all, and their backups without a job).

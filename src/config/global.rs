@@ -4,10 +4,10 @@ use std::path::PathBuf;
 
 use clap::{ArgAction, Args, ValueEnum};
 use engine::base::time::Timestamp;
-use engine::sys::quote::printed;
+use engine::sys::quote::for_display;
 use engine::text::format;
 
-use crate::values::{parse_only_time, parse_size};
+use crate::values::{parse_size, parse_unambiguous_time};
 
 /// The heading in the help for options that every command has.
 pub const GLOBAL_HEADING: &str = "Global options";
@@ -85,7 +85,7 @@ pub struct GlobalArgs {
     /// Show the repository as it was at this time, ignoring later deletions and changes
     ///
     /// For commands that read, on a bucket that keeps versions. The time is that of the store's own clock.
-    #[arg(long, global = true, value_name = "TIME", value_parser = parse_only_time)]
+    #[arg(long, global = true, value_name = "TIME", value_parser = parse_unambiguous_time)]
     pub as_of: Option<Timestamp>,
 
     /// Print one JSON document on standard output, and nothing else there
@@ -123,11 +123,11 @@ pub enum ColorWhen {
 /// configuration may name keys that are not on this machine yet.
 pub fn opening_options(url: Option<&str>, global: &GlobalArgs) -> String {
     let options: [(&str, Vec<String>); 6] = [
-        ("repo", url.or(global.repo.as_deref()).iter().map(printed).collect()),
-        ("identity", global.identity.iter().map(printed).collect()),
-        ("passphrase-file", global.passphrase_file.iter().map(printed).collect()),
-        ("passphrase-command", global.passphrase_command.iter().map(printed).collect()),
-        ("config", global.config.iter().map(printed).collect()),
+        ("repo", url.or(global.repo.as_deref()).iter().map(for_display).collect()),
+        ("identity", global.identity.iter().map(for_display).collect()),
+        ("passphrase-file", global.passphrase_file.iter().map(for_display).collect()),
+        ("passphrase-command", global.passphrase_command.iter().map(for_display).collect()),
+        ("config", global.config.iter().map(for_display).collect()),
         ("as-of", global.as_of.map(format::rfc3339).into_iter().collect()),
     ];
     let words =

@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use chrono::Weekday;
 use engine::base::time::Clock as _;
-use engine::store::tuning::{Rates, Timetable};
+use engine::store::options::{BandwidthSchedule, RateLimits};
 use engine::sys::clock::SystemClock;
-use engine::text::window::Window;
+use engine::text::window::TimeWindow;
 use engine::text::zone::Zone;
 use monitoring::notify::quiet::{DAYS, parse_day, parse_time_of_day};
 use support::keys;
-use support::schema::Kind;
+use support::schema::ValueKind;
 
 use crate::notify::model::TIME_OF_DAY;
 
@@ -21,7 +21,7 @@ keys! {
         /// Their end, such as "18:00"; on the next day unless it is later than `from`.
         until: String [required] = TIME_OF_DAY,
         /// The days on which they start (default: all).
-        days: Vec<String> = Kind::Words(&DAYS),
+        days: Vec<String> = ValueKind::Words(&DAYS),
         /// Upload limit during them, in bytes per second; 0 for none (default: the repository's).
         limit_upload: Option<u64>,
         /// Download limit during them, in bytes per second; 0 for none (default: the repository's).
@@ -30,22 +30,24 @@ keys! {
 }
 
 impl HoursSettings {
-    fn cover(&self, zone: Zone, now: i64) -> bool {
+    fn contains(&self, zone: Zone, now: i64) -> bool {
         let days: Vec<Weekday> = self.days.iter().filter_map(|day| parse_day(day)).collect();
         let times = parse_time_of_day(&self.from).zip(parse_time_of_day(&self.until));
-        times.and_then(|(from, until)| Window { from, until, days: &days }.end(zone, now)).is_some()
+        times.and_then(|(from, until)| TimeWindow { from, until, days: &days }.end(zone, now)).is_some()
     }
 }
 
 /// The timetable for `hours`, if there are any. Limits from the command line apply at all times.
-pub fn timetable(hours: &[HoursSettings], typed: Rates) -> Option<Timetable> {
+pub fn timetable(hours: &[HoursSettings], overrides: RateLimits) -> Option<BandwidthSchedule> {
     let hours = Some(hours.to_vec()).filter(|hours| !hours.is_empty())?;
-    Some(Timetable(Arc::new(move || rates(&hours, typed, Zone::Machine, SystemClock.now().seconds))))
+    Some(BandwidthSchedule(Arc::new(move || {
+        rates(&hours, overrides, Zone::Machine, SystemClock.now().seconds)
+    })))
 }
 
 /// For each direction, the first of `hours` that covers `now` and sets a limit decides.
-fn rates(hours: &[HoursSettings], typed: Rates, zone: Zone, now: i64) -> Rates {
-    hours.iter().filter(|hours| hours.cover(zone, now)).fold(typed, |found, hours| Rates {
+fn rates(hours: &[HoursSettings], overrides: RateLimits, zone: Zone, now: i64) -> RateLimits {
+    hours.iter().filter(|hours| hours.contains(zone, now)).fold(overrides, |found, hours| RateLimits {
         upload: found.upload.or(hours.limit_upload),
         download: found.download.or(hours.limit_download),
     })
@@ -64,7 +66,8 @@ mod tests {
         let hours = hours.map(|text| toml::from_str::<HoursSettings>(text).unwrap());
         let zone = Zone::parse("Europe/Berlin").unwrap();
         let at = |time: &str, upload| {
-            let found = rates(&hours, Rates { upload, download: None }, zone, zone.parse_time(time).unwrap());
+            let found =
+                rates(&hours, RateLimits { upload, download: None }, zone, zone.parse_time(time).unwrap());
             (found.upload, found.download)
         };
         assert_eq!(at("2026-01-05T07:59", None), (None, None));

@@ -6,15 +6,15 @@
 
 pub mod check;
 pub mod database;
-pub mod doubts;
+pub mod deprecated;
 pub mod environment;
 pub mod excludes;
+pub mod external;
 pub mod fleet;
-pub mod former;
 pub mod global;
 pub mod hours;
+pub mod lints;
 pub mod model;
-pub mod needs;
 pub mod notify;
 pub mod protect;
 pub mod repository;
@@ -26,12 +26,12 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use engine::base::error_kind::ErrorKind;
-use engine::base::saved::{self, NotText};
-use engine::sys::home::Home;
+use engine::base::text_decode::{self, EncodingError};
+use engine::sys::home::HomeDir;
 use engine::text::{escape, format};
-use support::schema::mistake::{Mistake, count};
+use support::schema::diagnostic::{Diagnostic, count};
 
-use crate::environment::{Base, Environment};
+use crate::environment::{BaseDirectory, ProcessEnvironment};
 use crate::model::{JobSettings, Settings};
 
 pub const SYSTEM_FILE: &str = "/etc/lifeboat/lifeboat.toml";
@@ -40,7 +40,7 @@ pub const HOOK_FILE: &str = "lifeboat.hook";
 /// The file beside the configuration with the key that `setup` makes.
 pub const KEY_FILE: &str = "lifeboat.key";
 /// The start of a configuration that `setup` has written.
-pub const MARK: &str = "# Made by `lifeboat setup`";
+pub const SETUP_HEADER: &str = "# Made by `lifeboat setup`";
 
 const FILE_MAX_BYTES: u64 = 4 << 20;
 
@@ -52,15 +52,15 @@ pub enum SettingsError {
     #[error("the configuration {} is larger than {}", escape::path(.path), format::size(FILE_MAX_BYTES))]
     TooLarge { path: PathBuf },
     #[error("the configuration {} cannot be read: {why}", escape::path(.path))]
-    NotText { path: PathBuf, why: NotText },
+    NotText { path: PathBuf, why: EncodingError },
     /// Any user could edit the file to run commands.
     #[error("anyone can write the configuration {}, so it is not used (see chmod o-w)", escape::path(.path))]
     Writable { path: PathBuf },
     #[error("the configuration {} has {}", escape::path(.path), count(.mistakes))]
-    Mistakes {
+    Invalid {
         path: PathBuf,
         /// All errors, in line order.
-        mistakes: Vec<Mistake>,
+        mistakes: Vec<Diagnostic>,
     },
 }
 
@@ -71,32 +71,34 @@ impl SettingsError {
 }
 
 /// The configuration to use: the given file, or the first that exists in the search path.
-pub fn locate(flag: Option<&Path>, environment: &Environment) -> Option<PathBuf> {
+pub fn locate(flag: Option<&Path>, environment: &ProcessEnvironment) -> Option<PathBuf> {
     let named = flag.map(Path::to_owned).or_else(|| environment.path("LIFEBOAT_CONFIG"));
-    named.or_else(|| usual_places(environment).into_iter().find(|path| path.exists()))
+    named.or_else(|| search_paths(environment).into_iter().find(|path| path.exists()))
 }
 
 /// The paths searched for a configuration file, in order.
-pub fn usual_places(environment: &Environment) -> Vec<PathBuf> {
-    let own = environment.base(Base::Configuration).map(|directory| directory.join("lifeboat.toml"));
+pub fn search_paths(environment: &ProcessEnvironment) -> Vec<PathBuf> {
+    let own = environment
+        .default_dir(BaseDirectory::Configuration)
+        .map(|directory| directory.join("lifeboat.toml"));
     let system = PathBuf::from(SYSTEM_FILE);
     own.filter(|own| *own != system).into_iter().chain([system]).collect()
 }
 
 /// Reads and checks the file at `path`; relative paths in it become absolute.
-pub fn load(path: &Path, environment: &Environment) -> Result<Settings, SettingsError> {
+pub fn load(path: &Path, environment: &ProcessEnvironment) -> Result<Settings, SettingsError> {
     parse(&read(path)?, path, environment)
 }
 
 /// Checks `source`, the text of the file at `path`.
-pub fn parse(source: &str, path: &Path, environment: &Environment) -> Result<Settings, SettingsError> {
+pub fn parse(source: &str, path: &Path, environment: &ProcessEnvironment) -> Result<Settings, SettingsError> {
     let absolute = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
     let base = absolute.parent().unwrap_or(Path::new("/"));
     let mut settings = check::check_in(source, Some(base))
-        .map_err(|mistakes| SettingsError::Mistakes { path: path.to_owned(), mistakes })?;
+        .map_err(|mistakes| SettingsError::Invalid { path: path.to_owned(), mistakes })?;
     settings.resolve_paths(base, &environment.home());
     for repository in settings.repository.values_mut() {
-        repository.url = repository.s3.fold(&repository.url);
+        repository.url = repository.s3.append_to_url(&repository.url);
     }
     for job in settings.job.values_mut() {
         job.objectives.rpo = job.objectives.rpo.or(job.expect_every);
@@ -113,7 +115,7 @@ impl Settings {
     }
 
     /// The secret files of channels that are missing on this machine, each with its channel's name.
-    pub fn lost_secrets(&self) -> Vec<(String, PathBuf)> {
+    pub fn missing_secret_files(&self) -> Vec<(String, PathBuf)> {
         let mut lost = Vec::new();
         for (name, mut channel) in self.channel.clone() {
             let files = channel.secrets().filter_map(|text| text.strip_prefix("file:").map(PathBuf::from));
@@ -124,8 +126,8 @@ impl Settings {
     }
 
     /// Makes every path absolute: `~` and `$HOME` mean `home`, and other relative paths start at `base`.
-    pub fn resolve_paths(&mut self, base: &Path, home: &Home) {
-        let resolve = |path: &mut PathBuf| *path = home.written(path, base);
+    pub fn resolve_paths(&mut self, base: &Path, home: &HomeDir) {
+        let resolve = |path: &mut PathBuf| *path = home.resolve_setting(path, base);
         self.defaults.cache_dir.iter_mut().for_each(resolve);
         self.defaults.state_dir.iter_mut().for_each(resolve);
         for repository in self.repository.values_mut() {
@@ -136,14 +138,14 @@ impl Settings {
             for url in std::iter::once(&mut repository.url).chain(replicas) {
                 // The state directory identifies a repository below `~/` by its address without a final slash.
                 let written = if url.starts_with("~/") { url.trim_end_matches('/') } else { url.as_str() };
-                *url = home.address(written, base);
+                *url = home.resolve_address(written, base);
             }
         }
         for channel in self.channel.values_mut() {
             channel.ca_file.iter_mut().chain(&mut channel.socket).for_each(resolve);
             for text in channel.secrets() {
                 if let Some(path) = text.strip_prefix("file:") {
-                    *text = format!("file:{}", home.written(Path::new(path), base).display());
+                    *text = format!("file:{}", home.resolve_setting(Path::new(path), base).display());
                 }
             }
         }
@@ -178,7 +180,7 @@ pub fn read(path: &Path) -> Result<String, SettingsError> {
     if bytes.len() as u64 > FILE_MAX_BYTES {
         return Err(SettingsError::TooLarge { path: path.to_owned() });
     }
-    saved::text(&bytes).map_err(|why| SettingsError::NotText { path: path.to_owned(), why })
+    text_decode::text(&bytes).map_err(|why| SettingsError::NotText { path: path.to_owned(), why })
 }
 
 #[cfg(test)]

@@ -8,14 +8,14 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use engine::filter::{Filter, FilterOptions, Rules, read_exclude_file};
-use engine::sys::home::Home;
-use machine::capture::contribute::BootWishes;
+use engine::filter::{ExcludeRules, Filter, FilterOptions, read_exclude_file};
+use engine::sys::home::HomeDir;
+use machine::capture::contribute::BootTestSpec;
 use monitoring::health::objectives::Objectives;
 use support::keys;
-use support::schedule::calendar::{self, Calendar};
+use support::schedule::calendar::{self, CalendarSchedule};
 use support::schema::values::pattern;
-use support::schema::{Kind, PATTERNS};
+use support::schema::{PATTERNS, ValueKind};
 
 use crate::database::DatabaseSettings;
 use crate::fleet::{FleetSettings, HOSTS};
@@ -28,14 +28,16 @@ use crate::repository::RepositorySettings;
 use crate::retention::{RetentionSettings, TAGS};
 use crate::values::parse_host;
 
-const REPOSITORY_NAME: Kind = Kind::Name(&["repository"]);
-const HOST: Kind = Kind::Checked("a host's name in quotes: letters, digits, `.`, `_` and `-`", |text| {
-    parse_host(text).map(drop)
-});
-const EXCLUDED: Kind = Kind::CheckedList(PATTERNS, pattern);
-const COMPRESSION: Kind = Kind::Integer(-7, 22);
-const SCHEDULE: Kind = Kind::Checked(calendar::EXPECTED, |text| Calendar::parse(text).map(drop));
-const READ_CONCURRENCY: Kind = Kind::Integer(1, 1024);
+const REPOSITORY_NAME: ValueKind = ValueKind::Name(&["repository"]);
+const HOST: ValueKind =
+    ValueKind::Checked("a host's name in quotes: letters, digits, `.`, `_` and `-`", |text| {
+        parse_host(text).map(drop)
+    });
+const EXCLUDED: ValueKind = ValueKind::CheckedList(PATTERNS, pattern);
+const COMPRESSION: ValueKind = ValueKind::Integer(-7, 22);
+const SCHEDULE: ValueKind =
+    ValueKind::Checked(calendar::EXPECTED, |text| CalendarSchedule::parse(text).map(drop));
+const READ_CONCURRENCY: ValueKind = ValueKind::Integer(1, 1024);
 
 keys! {
     pub struct Settings {
@@ -199,7 +201,7 @@ keys! {
 }
 
 /// A job with its name.
-pub type Job<'a> = (&'a str, &'a JobSettings);
+pub type NamedJob<'a> = (&'a str, &'a JobSettings);
 
 impl JobSettings {
     /// Whether the machine can be rebuilt from this job's snapshots.
@@ -208,7 +210,7 @@ impl JobSettings {
     }
 
     /// The job's patterns; `home` is for those that begin with `~`.
-    pub fn rules(&self, home: &Home) -> Result<Rules, String> {
+    pub fn rules(&self, home: &HomeDir) -> Result<ExcludeRules, String> {
         let files: Result<_, _> = self.exclude_files.iter().map(|file| read_exclude_file(file)).collect();
         let options = FilterOptions {
             exclude: self.exclude.clone(),
@@ -218,16 +220,16 @@ impl JobSettings {
             home: home.clone(),
             ..FilterOptions::default()
         };
-        Ok(Filter::new(options).map_err(|error| error.to_string())?.kept().unwrap_or_default())
+        Ok(Filter::new(options).map_err(|error| error.to_string())?.snapshot_rules().unwrap_or_default())
     }
 
-    pub fn boot_wishes(&self) -> BootWishes {
-        BootWishes { checks: self.boot_checks.clone(), may_fail: self.boot_may_fail.clone() }
+    pub fn boot_expectations(&self) -> BootTestSpec {
+        BootTestSpec { checks: self.boot_checks.clone(), may_fail: self.boot_may_fail.clone() }
     }
 
-    pub fn calendar(&self) -> Option<Calendar> {
+    pub fn calendar(&self) -> Option<CalendarSchedule> {
         // The schedule was validated when the configuration was read.
-        Calendar::parse(self.schedule.as_ref()?).ok()
+        CalendarSchedule::parse(self.schedule.as_ref()?).ok()
     }
 
     /// The age at which the job's backup is overdue: its `rpo`, or else what its schedule implies.
@@ -258,7 +260,8 @@ mod tests {
              [job.j]\nsources = ['~', '/etc', 'here']",
         )
         .unwrap();
-        settings.resolve_paths(Path::new("/conf"), &engine::sys::home::Home::new(Some("/home/me".as_ref())));
+        settings
+            .resolve_paths(Path::new("/conf"), &engine::sys::home::HomeDir::new(Some("/home/me".as_ref())));
         assert_eq!(settings.repository["a"].url, "/conf/repo");
         assert_eq!(settings.repository["a"].replica[0].url, "/home/me/copy");
         assert_eq!(settings.repository["a"].identity_file, [Path::new("/home/me/key")]);

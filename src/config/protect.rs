@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use serde::Deserialize;
 use support::keys;
-use support::schema::keys::Written;
+use support::schema::keys::SchemaValue;
 use support::schema::values::list;
-use support::schema::{Kind, Variant, field, required, variant};
+use support::schema::{TableVariant, ValueKind, field, required, variant};
 
 keys! {
     /// `[job.NAME.freeze]`.
@@ -40,18 +40,19 @@ pub struct SnapshotSettings {
     pub remove: Vec<String>,
 }
 
-impl Written for SnapshotSettings {
-    const KIND: Kind = Kind::Table(&[required("kind", Kind::Variant(KINDS), "The kind of snapshot.")]);
+impl SchemaValue for SnapshotSettings {
+    const KIND: ValueKind =
+        ValueKind::Table(&[required("kind", ValueKind::Variant(KINDS), "The kind of snapshot.")]);
 }
 
-const KINDS: &[Variant] = &[
+const KINDS: &[TableVariant] = &[
     variant("btrfs", "A subvolume.", &[]),
     variant(
         "lvm",
         "A logical volume.",
         &[&[field(
             "size",
-            Kind::Text,
+            ValueKind::Text,
             "Space for changes while the backup runs, such as \"5G\" (default: \"10%ORIGIN\").",
         )]],
     ),
@@ -60,12 +61,12 @@ const KINDS: &[Variant] = &[
         "command",
         "Anything else, by commands of your own.",
         &[&[
-            required("of", Kind::Path, "The directory, or the block device, to take a snapshot of."),
-            required("create", Kind::Texts, "Commands for `sh -c` that make it."),
-            required("path", Kind::Path, "The path of the snapshot of `of`."),
+            required("of", ValueKind::Path, "The directory, or the block device, to take a snapshot of."),
+            required("create", ValueKind::Texts, "Commands for `sh -c` that make it."),
+            required("path", ValueKind::Path, "The path of the snapshot of `of`."),
             required(
                 "remove",
-                Kind::Texts,
+                ValueKind::Texts,
                 "Commands for `sh -c` that remove it; also run if an earlier run was killed.",
             ),
         ]],

@@ -4,31 +4,35 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use engine::repo::config::fingerprint;
-use engine::store::foreign;
 use engine::store::replicas::spec::{self, ReadPolicy};
 use engine::store::s3::options::with_option;
-use engine::store::side::share::Share;
+use engine::store::sidecar::ratio::ParityRatio;
 use engine::store::ssh::address::SshAddress;
-use engine::sys::home::Home;
+use engine::store::url_hints;
+use engine::sys::home::HomeDir;
 use support::keys;
-use support::schema::Kind;
+use support::schema::ValueKind;
 
 use crate::hours::HoursSettings;
 use crate::notify::model::{RULES, RuleSettings};
 
-const URL: Kind = Kind::Checked("a directory, or an s3://, sftp:// or ssh:// address, in quotes", url);
-const REPLICA_NAME: Kind = Kind::Checked("a name in quotes: letters, digits, `.`, `_` and `-`", |name| {
-    match spec::name_fault(name) {
+const URL: ValueKind =
+    ValueKind::Checked("a directory, or an s3://, sftp:// or ssh:// address, in quotes", url);
+const REPLICA_NAME: ValueKind = ValueKind::Checked(
+    "a name in quotes: letters, digits, `.`, `_` and `-`",
+    |name| match spec::name_error(name) {
         None => Ok(()),
         Some(why) => Err(why.to_owned()),
-    }
-});
-const FINGERPRINT: Kind = Kind::Checked("a fingerprint in quotes: 32 or 64 hexadecimal digits", |text| {
-    fingerprint::digits(text).map(drop).ok_or_else(|| "this is not a fingerprint".to_owned())
-});
-const PARITY: Kind = Kind::Checked("\"on\", \"off\", or a percentage in quotes, such as \"10%\"", |text| {
-    Share::parse(text).map(drop)
-});
+    },
+);
+const FINGERPRINT: ValueKind =
+    ValueKind::Checked("a fingerprint in quotes: 32 or 64 hexadecimal digits", |text| {
+        fingerprint::digits(text).map(drop).ok_or_else(|| "this is not a fingerprint".to_owned())
+    });
+const PARITY: ValueKind =
+    ValueKind::Checked("\"on\", \"off\", or a percentage in quotes, such as \"10%\"", |text| {
+        ParityRatio::parse(text).map(drop)
+    });
 const ROLES: &[&str] = &["required", "mirror"];
 
 fn url(url: &str) -> Result<(), String> {
@@ -38,8 +42,8 @@ fn url(url: &str) -> Result<(), String> {
     match url.split_once("://") {
         Some(("s3" | "file", _)) => Ok(()),
         // Paths in the configuration may start with the home directory.
-        _ if Home::default().address(url, Path::new("")) != url => Ok(()),
-        _ => foreign::explain(url).map_or(Ok(()), Err),
+        _ if HomeDir::default().resolve_address(url, Path::new("")) != url => Ok(()),
+        _ => url_hints::explain(url).map_or(Ok(()), Err),
     }
 }
 
@@ -73,9 +77,9 @@ keys! {
         /// Other limits for certain times of the day, one table each. They take effect during a run too.
         hours: Vec<HoursSettings>,
         /// Concurrent requests to a remote store (default: 32).
-        connections: Option<u16> = Kind::Integer(1, 1024),
+        connections: Option<u16> = ValueKind::Integer(1, 1024),
         /// Retries of a failed request to a remote store (default: as many as `retry_deadline` allows).
-        retries: Option<u32> = Kind::Integer(0, 1000),
+        retries: Option<u32> = ValueKind::Integer(0, 1000),
         /// The time limit for retries (default: 15m).
         retry_deadline: Option<Duration>,
         /// Further stores with the same contents, one table each; `url` above is the first replica. All hosts
@@ -86,15 +90,15 @@ keys! {
         /// The first replica's zone.
         replica_zone: Option<String>,
         /// The first replica's role.
-        replica_role: Option<String> = Kind::Word(ROLES),
+        replica_role: Option<String> = ValueKind::Word(ROLES),
         /// The first replica's share of the reads.
-        replica_weight: Option<u32> = Kind::Integer(0, 1000),
+        replica_weight: Option<u32> = ValueKind::Integer(0, 1000),
         /// How many required replicas must store an object before a write succeeds (default and minimum: more
         /// than half of them).
-        write_quorum: Option<usize> = Kind::Integer(1, 16),
+        write_quorum: Option<usize> = ValueKind::Integer(1, 16),
         /// Which replica is read: the one expected to finish first (`fastest`, the default), each in turn,
         /// the one with the fewest requests under way, or always the same one for an object (`hash`).
-        read_policy: Option<String> = Kind::Word(ReadPolicy::WORDS),
+        read_policy: Option<String> = ValueKind::Word(ReadPolicy::WORDS),
         /// A command for `sh -c` that warms objects up if the store cannot do it itself; `restore --warm-up`
         /// passes their keys, one per line.
         warm_up_command: Option<String>,
@@ -124,9 +128,9 @@ keys! {
         zone: Option<String>,
         /// `required` replicas make up the write quorum; a `mirror` gets everything, but no write waits for
         /// it. The default is `required`.
-        role: Option<String> = Kind::Word(ROLES),
+        role: Option<String> = ValueKind::Word(ROLES),
         /// The replica's share of the reads; with 0, it is read only if no other replica answers.
-        weight: Option<u32> = Kind::Integer(0, 1000),
+        weight: Option<u32> = ValueKind::Integer(0, 1000),
     }
 
     /// `[repository.NAME.s3]`: the options of a bucket as a table. They are added to its URL, and only the
@@ -156,50 +160,50 @@ keys! {
         storage_class: Option<String>,
         /// How long the provider bills an object at least; `prune` rewrites no younger pack (default: by the storage class,
         /// and 90d at Wasabi).
-        billed_for: Option<String> = Kind::Duration,
+        billed_for: Option<String> = ValueKind::Duration,
         /// The checksum of uploads: "crc32" or "on" (the default), "crc32c", "crc64nvme", or "off" for
         /// servers that refuse checksums.
         checksum: Option<String>,
         /// How long the server may be unresponsive (default: 30s).
-        timeout: Option<String> = Kind::Duration,
+        timeout: Option<String> = ValueKind::Duration,
         /// "governance" or "compliance": lock packs, segments, snapshots, key slots, the config, evidence and
         /// runbooks by Object Lock as they are written. Object Lock must be enabled for the bucket. `lifeboat
         /// init` records the setting, and every host follows it.
         lock: Option<String>,
         /// The duration of a lock, from when an object is written or its lock is renewed (default: 30d).
-        lock_for: Option<String> = Kind::Duration,
+        lock_for: Option<String> = ValueKind::Duration,
         /// The storage class for packs of file contents; `storage_class` is then that of the rest.
         storage_class_packs: Option<String> [former],
         /// `timeout` for connecting.
-        connect_timeout: Option<String> [former] = Kind::Duration,
+        connect_timeout: Option<String> [former] = ValueKind::Duration,
         /// `timeout` for the beginning of a response.
-        first_byte_timeout: Option<String> [former] = Kind::Duration,
+        first_byte_timeout: Option<String> [former] = ValueKind::Duration,
         /// `timeout` within a transfer.
-        stall_timeout: Option<String> [former] = Kind::Duration,
+        stall_timeout: Option<String> [former] = ValueKind::Duration,
         /// How much is left of a lock when it is renewed.
-        lock_renew: Option<String> [former] = Kind::Duration,
+        lock_renew: Option<String> [former] = ValueKind::Duration,
         /// Has no effect.
         conditional: Option<String> [former],
         /// Has no effect.
-        settle: Option<String> [former] = Kind::Duration,
+        settle: Option<String> [former] = ValueKind::Duration,
     }
 }
 
 impl RepositorySettings {
-    pub fn names_key(&self) -> bool {
+    pub fn has_key_source(&self) -> bool {
         !self.identity_file.is_empty() || self.passphrase_file.is_some() || self.passphrase_command.is_some()
     }
 
     /// True if key files are configured, none of them exists, and there is no passphrase command.
-    pub fn has_lost_keys(&self) -> bool {
+    pub fn are_key_files_missing(&self) -> bool {
         let mut files = self.identity_file.iter().chain(&self.passphrase_file);
-        self.names_key() && self.passphrase_command.is_none() && !files.any(|file| file.exists())
+        self.has_key_source() && self.passphrase_command.is_none() && !files.any(|file| file.exists())
     }
 }
 
 impl S3Settings {
     /// Returns `url` with this table's options appended.
-    pub fn fold(&self, url: &str) -> String {
+    pub fn append_to_url(&self, url: &str) -> String {
         let path_style = self.path_style.map(|is_wanted| is_wanted.to_string());
         let ca_bundle = self.ca_bundle.as_ref().map(|path| path.to_string_lossy().into_owned());
         let request_payer = self.request_payer.map(|is_wanted| is_wanted.to_string());

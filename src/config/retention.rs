@@ -1,21 +1,22 @@
 //! Retention policies, with the same names on the command line and in `[job.NAME.retention]`.
 
 use engine::base::duration;
-use engine::maintain::retention::interval::{Interval, Keep};
-use engine::maintain::retention::{Period, Policy};
+use engine::maintain::retention::interval::{CalendarInterval, KeepRule};
+use engine::maintain::retention::{RetentionPeriod, RetentionPolicy};
 use engine::text::zone::Zone;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 use support::keys;
-use support::schema::Kind;
-use support::schema::keys::Written;
+use support::schema::ValueKind;
+use support::schema::keys::SchemaValue;
 use support::schema::values::parse_percent;
 
 use crate::values::{parse_tag, parse_time_zone};
 
-pub const TAGS: Kind = Kind::CheckedList("a list of tags, each one word, such as [\"nightly\"]", |text| {
-    parse_tag(text).map(drop)
-});
+pub const TAGS: ValueKind =
+    ValueKind::CheckedList("a list of tags, each one word, such as [\"nightly\"]", |text| {
+        parse_tag(text).map(drop)
+    });
 
 keys! {
     /// A policy as written by the user.
@@ -23,30 +24,30 @@ keys! {
     #[command(next_help_heading = "What to keep")]
     pub struct RetentionSettings {
         /// Keep this many of the newest.
-        keep_last: Option<u32> = Kind::Integer(0, 1_000_000) => #[arg(long, value_name = "N")],
+        keep_last: Option<u32> = ValueKind::Integer(0, 1_000_000) => #[arg(long, value_name = "N")],
         /// Keep all that are younger than this, such as 14d or 1y6mo.
-        keep_within: Option<Within>
-            => #[arg(long, value_name = "INTERVAL", value_parser = Within::typed)],
+        keep_within: Option<KeepWithin>
+            => #[arg(long, value_name = "INTERVAL", value_parser = KeepWithin::parse_argument)],
         /// Keep the newest of each of N hours, or of each hour within an interval such as 2d.
-        keep_hourly: Option<Keep>
-            => #[arg(long, value_name = "N|INTERVAL", value_parser = Keep::parse, allow_negative_numbers = true)],
+        keep_hourly: Option<KeepRule>
+            => #[arg(long, value_name = "N|INTERVAL", value_parser = KeepRule::parse, allow_negative_numbers = true)],
         /// Keep the newest of each of N days, or of each day within an interval; days without a snapshot do
         /// not count.
-        keep_daily: Option<Keep>
-            => #[arg(long, value_name = "N|INTERVAL", value_parser = Keep::parse, allow_negative_numbers = true)],
+        keep_daily: Option<KeepRule>
+            => #[arg(long, value_name = "N|INTERVAL", value_parser = KeepRule::parse, allow_negative_numbers = true)],
         /// Keep the newest of each of N weeks, which begin on Monday, or of each week within an interval.
-        keep_weekly: Option<Keep>
-            => #[arg(long, value_name = "N|INTERVAL", value_parser = Keep::parse, allow_negative_numbers = true)],
+        keep_weekly: Option<KeepRule>
+            => #[arg(long, value_name = "N|INTERVAL", value_parser = KeepRule::parse, allow_negative_numbers = true)],
         /// Keep the newest of each of N months, or of each month within an interval.
-        keep_monthly: Option<Keep>
-            => #[arg(long, value_name = "N|INTERVAL", value_parser = Keep::parse, allow_negative_numbers = true)],
+        keep_monthly: Option<KeepRule>
+            => #[arg(long, value_name = "N|INTERVAL", value_parser = KeepRule::parse, allow_negative_numbers = true)],
         /// Keep the newest of each of N quarters, or of each quarter within an interval.
-        keep_quarterly: Option<Keep>
-            => #[arg(long, value_name = "N|INTERVAL", value_parser = Keep::parse, allow_negative_numbers = true)],
+        keep_quarterly: Option<KeepRule>
+            => #[arg(long, value_name = "N|INTERVAL", value_parser = KeepRule::parse, allow_negative_numbers = true)],
         /// Keep the newest of each of N years, or of each year within an interval. For any period, `unlimited`
         /// keeps one of each for ever.
-        keep_yearly: Option<Keep>
-            => #[arg(long, value_name = "N|INTERVAL", value_parser = Keep::parse, allow_negative_numbers = true)],
+        keep_yearly: Option<KeepRule>
+            => #[arg(long, value_name = "N|INTERVAL", value_parser = KeepRule::parse, allow_negative_numbers = true)],
         /// Keep all with this tag, or with any of several tags.
         keep_tags: Vec<String> = TAGS
             => #[arg(long = "keep-tag", value_name = "TAG", value_parser = parse_tag)],
@@ -61,59 +62,62 @@ keys! {
     }
 }
 
-const TIME_ZONE: Kind = Kind::Checked("the name of a time zone such as \"Europe/Berlin\"", |text| {
-    parse_time_zone(text).map(drop)
-});
+const TIME_ZONE: ValueKind =
+    ValueKind::Checked("the name of a time zone such as \"Europe/Berlin\"", |text| {
+        parse_time_zone(text).map(drop)
+    });
 
 /// The value of `keep_within`. The first release took a duration there, so a configuration may have one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Within {
-    interval: Interval,
+pub struct KeepWithin {
+    interval: CalendarInterval,
     /// True for `6m`, which may be meant as minutes or as months. Such a value never causes a snapshot to be forgotten.
-    pub is_unclear: bool,
+    pub is_ambiguous: bool,
 }
 
-impl Within {
-    fn typed(text: &str) -> Result<Self, String> {
-        Interval::parse(text).map(|interval| Self { interval, is_unclear: false })
+impl KeepWithin {
+    fn parse_argument(text: &str) -> Result<Self, String> {
+        CalendarInterval::parse(text).map(|interval| Self { interval, is_ambiguous: false })
     }
 
-    fn written(text: &str) -> Result<Self, String> {
+    fn parse_setting(text: &str) -> Result<Self, String> {
         const CENTURY_MINUTES: u64 = 36_525 * 24 * 60;
-        Self::typed(text).or_else(|why| {
+        Self::parse_argument(text).or_else(|why| {
             let seconds = duration::parse(text).map_err(|_| why)?.as_secs();
-            let is_unclear = text.trim().strip_suffix('m').is_some_and(|count| count.parse::<u64>().is_ok());
-            let minutes = if is_unclear { u64::MAX } else { seconds.div_ceil(60) };
-            let interval = Interval::parse(&format!("{}min", minutes.min(CENTURY_MINUTES)))?;
-            Ok(Self { interval, is_unclear })
+            let is_ambiguous =
+                text.trim().strip_suffix('m').is_some_and(|count| count.parse::<u64>().is_ok());
+            let minutes = if is_ambiguous { u64::MAX } else { seconds.div_ceil(60) };
+            let interval = CalendarInterval::parse(&format!("{}min", minutes.min(CENTURY_MINUTES)))?;
+            Ok(Self { interval, is_ambiguous })
         })
     }
 }
 
-impl<'de> Deserialize<'de> for Within {
+impl<'de> Deserialize<'de> for KeepWithin {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        Self::written(&String::deserialize(deserializer)?).map_err(D::Error::custom)
+        Self::parse_setting(&String::deserialize(deserializer)?).map_err(D::Error::custom)
     }
 }
 
-impl Written for Within {
-    const KIND: Kind =
-        Kind::Checked("an interval such as \"14d\" or \"1y6mo\"", |text| Within::written(text).map(drop));
+impl SchemaValue for KeepWithin {
+    const KIND: ValueKind = ValueKind::Checked("an interval such as \"14d\" or \"1y6mo\"", |text| {
+        KeepWithin::parse_setting(text).map(drop)
+    });
 }
 
 impl RetentionSettings {
-    pub fn policy(&self) -> Policy {
+    pub fn policy(&self) -> RetentionPolicy {
         let periods = [
-            (Period::Hour, self.keep_hourly),
-            (Period::Day, self.keep_daily),
-            (Period::Week, self.keep_weekly),
-            (Period::Month, self.keep_monthly),
-            (Period::Quarter, self.keep_quarterly),
-            (Period::Year, self.keep_yearly),
+            (RetentionPeriod::Hour, self.keep_hourly),
+            (RetentionPeriod::Day, self.keep_daily),
+            (RetentionPeriod::Week, self.keep_weekly),
+            (RetentionPeriod::Month, self.keep_monthly),
+            (RetentionPeriod::Quarter, self.keep_quarterly),
+            (RetentionPeriod::Year, self.keep_yearly),
         ];
-        Policy {
-            heeds_no_loss: false,
-            takes_imported: false,
+        RetentionPolicy {
+            ignores_data_loss: false,
+            includes_imported: false,
             last: self.keep_last,
             within: self.keep_within.map(|within| within.interval),
             periods: periods.into_iter().filter_map(|(period, keep)| Some((period, keep?))).collect(),

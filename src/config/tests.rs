@@ -4,12 +4,12 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::time::Duration;
 
-use support::schema::{Field, Kind};
+use support::schema::{SchemaField, ValueKind};
 
 use super::check::check;
 use super::model::Settings;
 use super::{SettingsError, load, locate};
-use crate::environment::Environment;
+use crate::environment::ProcessEnvironment;
 
 /// A file with every key of the schema.
 fn full() -> String {
@@ -107,40 +107,42 @@ facility = 'local0'
 
 const BY_HAND: [&str; 6] = ["notify", "contact", "group", "channel", "escalation", "template"];
 
-fn tables(fields: &[Field], path: &str, text: &mut String) {
-    let mut fields: Vec<Field> =
+fn tables(fields: &[SchemaField], path: &str, text: &mut String) {
+    let mut fields: Vec<SchemaField> =
         fields.iter().filter(|field| !(path.is_empty() && BY_HAND.contains(&field.name))).copied().collect();
     let last = fields.iter().find_map(|field| match field.kind {
-        Kind::Variant(variants) => variants.last(),
+        ValueKind::Variant(variants) => variants.last(),
         _ => None,
     });
     fields.extend(last.iter().flat_map(|variant| variant.fields.concat()));
     for field in &fields {
         let value = match field.kind {
-            Kind::Table(_) | Kind::Named(_) | Kind::List(_) => continue,
-            Kind::Rules(_) => "{ to = 'anna', escalation = 'site' }".to_owned(),
-            Kind::Word(words) => format!("'{}'", words[0]),
-            Kind::Variant(_) => format!("'{}'", last.unwrap().word),
+            ValueKind::Table(_) | ValueKind::Named(_) | ValueKind::List(_) => continue,
+            ValueKind::Rules(_) => "{ to = 'anna', escalation = 'site' }".to_owned(),
+            ValueKind::Word(words) => format!("'{}'", words[0]),
+            ValueKind::Variant(_) => format!("'{}'", last.unwrap().word),
             // The repository itself is on S3, because it has a table for that; each replica is elsewhere.
-            Kind::Checked(..) if field.name == "url" && path == "repository.main." => {
+            ValueKind::Checked(..) if field.name == "url" && path == "repository.main." => {
                 "'s3://bucket/prefix'".to_owned()
             }
-            Kind::Checked(..) if field.name == "url" => format!("'/{}'", path.replace('.', "/")),
-            Kind::Value(..) | Kind::Checked(..) if field.name.starts_with("keep_") => "'30d'".to_owned(),
-            Kind::Checked(..) if field.name == "time_zone" => "'UTC'".to_owned(),
-            Kind::Checked(..) if matches!(field.name, "max_forget" | "parity") => "'25%'".to_owned(),
-            Kind::Checked(..) if matches!(field.name, "from" | "until") => "'08:00'".to_owned(),
-            Kind::Words(words) => format!("'{}'", words[0]),
-            Kind::Checked(..) if field.name == "schedule" => "'hourly'".to_owned(),
-            Kind::Checked(..) if field.name == "fingerprint" => format!("'{}'", "5d02a9f1".repeat(4)),
-            Kind::Checked(..) => format!("'n{}'", path.len()),
-            Kind::Bool => "true".to_owned(),
-            Kind::Integer(..) if field.name == "write_quorum" => "2".to_owned(),
-            Kind::Integer(low, _) => low.to_string(),
-            Kind::Size => "'100M'".to_owned(),
-            Kind::Duration if field.name == "lock_renew" => "'45s'".to_owned(),
-            Kind::Duration => "'90s'".to_owned(),
-            Kind::Texts | Kind::Paths | Kind::CheckedList(..) => "['one', 'two']".to_owned(),
+            ValueKind::Checked(..) if field.name == "url" => format!("'/{}'", path.replace('.', "/")),
+            ValueKind::Value(..) | ValueKind::Checked(..) if field.name.starts_with("keep_") => {
+                "'30d'".to_owned()
+            }
+            ValueKind::Checked(..) if field.name == "time_zone" => "'UTC'".to_owned(),
+            ValueKind::Checked(..) if matches!(field.name, "max_forget" | "parity") => "'25%'".to_owned(),
+            ValueKind::Checked(..) if matches!(field.name, "from" | "until") => "'08:00'".to_owned(),
+            ValueKind::Words(words) => format!("'{}'", words[0]),
+            ValueKind::Checked(..) if field.name == "schedule" => "'hourly'".to_owned(),
+            ValueKind::Checked(..) if field.name == "fingerprint" => format!("'{}'", "5d02a9f1".repeat(4)),
+            ValueKind::Checked(..) => format!("'n{}'", path.len()),
+            ValueKind::Bool => "true".to_owned(),
+            ValueKind::Integer(..) if field.name == "write_quorum" => "2".to_owned(),
+            ValueKind::Integer(low, _) => low.to_string(),
+            ValueKind::Size => "'100M'".to_owned(),
+            ValueKind::Duration if field.name == "lock_renew" => "'45s'".to_owned(),
+            ValueKind::Duration => "'90s'".to_owned(),
+            ValueKind::Texts | ValueKind::Paths | ValueKind::CheckedList(..) => "['one', 'two']".to_owned(),
             _ => match field.name {
                 "endpoint" | "proxy" => "'http://127.0.0.1:9000'",
                 "checksum" => "'off'",
@@ -155,14 +157,14 @@ fn tables(fields: &[Field], path: &str, text: &mut String) {
     }
     for field in &fields {
         let (fields, below) = match field.kind {
-            Kind::List(fields) => {
+            ValueKind::List(fields) => {
                 let below = format!("{path}{}", field.name);
                 text.push_str(&format!("[[{below}]]\n"));
                 tables(fields, &format!("{below}."), text);
                 continue;
             }
-            Kind::Table(fields) => (fields, format!("{path}{}", field.name)),
-            Kind::Named(fields) => (fields, format!("{path}{}.main", field.name)),
+            ValueKind::Table(fields) => (fields, format!("{path}{}", field.name)),
+            ValueKind::Named(fields) => (fields, format!("{path}{}.main", field.name)),
             _ => continue,
         };
         text.push_str(&format!("[{below}]\n"));
@@ -178,7 +180,7 @@ fn a_file_with_every_key_of_the_schema_is_understood_whole() {
     assert_eq!(job.hooks.timeout, Some(Duration::from_secs(90)));
     assert_eq!(job.stream.as_ref().unwrap().program, ["one", "two"]);
     assert_eq!(settings.defaults.compression, Some(-7));
-    let directory = super::notify::directory(&settings);
+    let directory = super::notify::notify_config(&settings);
     assert_eq!(directory.channels.len(), settings.channel.len());
     assert_eq!(directory.contacts["anna"].quiet.len(), 1);
     assert!(directory.groups["oncall"].rotate_from > 1_700_000_000);
@@ -200,7 +202,7 @@ fn the_schema_has_every_key_that_the_types_have() {
         let error = toml::from_str::<Settings>(&text).unwrap_err();
         let mut names = known(error);
         let of_variants = fields.iter().filter_map(|field| match field.kind {
-            Kind::Variant(variants) => Some(variants.iter().flat_map(|variant| variant.fields.concat())),
+            ValueKind::Variant(variants) => Some(variants.iter().flat_map(|variant| variant.fields.concat())),
             _ => None,
         });
         let all = fields.iter().copied().chain(of_variants.flatten());
@@ -212,13 +214,15 @@ fn the_schema_has_every_key_that_the_types_have() {
     }
 }
 
-fn sections(fields: &'static [Field], path: &str) -> Vec<(String, &'static [Field], bool)> {
+fn sections(fields: &'static [SchemaField], path: &str) -> Vec<(String, &'static [SchemaField], bool)> {
     let mut all = vec![(path.trim_end_matches('.').to_owned(), fields, false)];
     for field in fields {
         let (below, name, is_list) = match field.kind {
-            Kind::Table(below) | Kind::Rules(below) => (below, format!("{path}{}.", field.name), false),
-            Kind::Named(below) => (below, format!("{path}{}.main.", field.name), false),
-            Kind::List(below) => (below, format!("{path}{}.", field.name), true),
+            ValueKind::Table(below) | ValueKind::Rules(below) => {
+                (below, format!("{path}{}.", field.name), false)
+            }
+            ValueKind::Named(below) => (below, format!("{path}{}.main.", field.name), false),
+            ValueKind::List(below) => (below, format!("{path}{}.", field.name), true),
             _ => continue,
         };
         let mut found = sections(below, &name);
@@ -397,10 +401,10 @@ fn a_flag_beats_the_variable_which_beats_the_usual_places() {
     std::fs::create_dir_all(usual.parent().unwrap()).unwrap();
     std::fs::write(&usual, "").unwrap();
     let home_only = [("HOME".into(), home.path().into())];
-    let environment = Environment::new(home_only.clone());
+    let environment = ProcessEnvironment::new(home_only.clone());
     assert_eq!(locate(None, &environment), Some(usual));
     let environment =
-        Environment::new(home_only.into_iter().chain([("LIFEBOAT_CONFIG".into(), "/v".into())]));
+        ProcessEnvironment::new(home_only.into_iter().chain([("LIFEBOAT_CONFIG".into(), "/v".into())]));
     assert_eq!(locate(None, &environment), Some("/v".into()));
     assert_eq!(locate(Some(Path::new("/f")), &environment), Some("/f".into()));
 }
@@ -409,7 +413,7 @@ fn a_flag_beats_the_variable_which_beats_the_usual_places() {
 fn files_that_anyone_can_write_and_files_that_are_no_text_are_refused() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("lifeboat.toml");
-    let environment = Environment::default();
+    let environment = ProcessEnvironment::default();
     std::fs::write(&file, "").unwrap();
     std::fs::set_permissions(&file, std::fs::Permissions::from_mode(0o666)).unwrap();
     assert!(matches!(load(&file, &environment), Err(SettingsError::Writable { .. })));

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use engine::base::limits::HOST_NAME_MAX_BYTES;
 use engine::base::time::{Clock as _, Timestamp};
-use engine::base::{duration, moment, size};
+use engine::base::{duration, period, size};
 use engine::repo::snapshot::choose::name::SnapshotName;
 use engine::sys::clock::SystemClock;
 use engine::text::zone::Zone;
@@ -25,17 +25,17 @@ pub fn parse_duration(text: &str) -> Result<Duration, String> {
 
 /// Parses a time. A day or a minute stands for its first instant.
 pub fn parse_time(text: &str) -> Result<Timestamp, String> {
-    moment::parse_loosely(text, SystemClock.now()).map(|moment| moment.first)
+    period::parse_lenient(text, SystemClock.now()).map(|moment| moment.first)
 }
 
 /// The same for a time to recover to, which must not be ambiguous.
-pub fn parse_only_time(text: &str) -> Result<Timestamp, String> {
-    moment::parse(text, SystemClock.now()).map(|moment| moment.first)
+pub fn parse_unambiguous_time(text: &str) -> Result<Timestamp, String> {
+    period::parse(text, SystemClock.now()).map(|moment| moment.first)
 }
 
 /// The end of the day or minute that `text` names.
-pub fn parse_end(text: &str) -> Result<Timestamp, String> {
-    moment::parse_loosely(text, SystemClock.now()).map(|moment| moment.last)
+pub fn parse_end_time(text: &str) -> Result<Timestamp, String> {
+    period::parse_lenient(text, SystemClock.now()).map(|moment| moment.last)
 }
 
 /// A host's name, limited to characters that are valid in object keys.
@@ -101,7 +101,7 @@ mod tests {
             Ok(Timestamp { seconds: 0, nanos: 500_000_000 })
         );
         assert_eq!(parse_time("2026-01-31 00:00"), parse_time("2026-01-31"));
-        assert_eq!(parse_end("2026-01-31"), parse_end("2026-01-31 23:59"));
+        assert_eq!(parse_end_time("2026-01-31"), parse_end_time("2026-01-31 23:59"));
         for text in ["", "2026-02-30", "2026-01-31 25:00", "31.01.2026"] {
             assert!(parse_time(text).is_err(), "{text}");
         }

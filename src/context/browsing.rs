@@ -11,49 +11,49 @@ use config::values::SnapshotPath;
 use engine::base::error_kind::ErrorKind;
 use engine::base::role::Role;
 use engine::base::time::Clock as _;
+use engine::browse::browse_context::{BrowseContext, root_of};
 use engine::browse::path::SnapPath;
-use engine::browse::reading::{Reading, root_of};
-use engine::browse::row::{Row, decode_path};
-use engine::browse::walk::{Unreadable, look_through};
-use engine::repo::open::prefetch::Purpose;
+use engine::browse::row::{EntryRow, decode_path};
+use engine::browse::walk::{UnreadableDirs, look_up_following};
+use engine::repo::open::prefetch::OpenPurpose;
 use engine::repo::read::IndexedRepository;
-use engine::repo::read::damage::{self, Kept, KnownDamage};
+use engine::repo::read::damage::{self, DamageSavedTo, KnownDamage};
 use engine::repo::snapshot::Snapshot;
 use engine::repo::snapshot::choose::name::SnapshotName;
-use engine::repo::tree::{Entry, EntryKind};
+use engine::repo::tree::{EntryKind, TreeEntry};
 use engine::sys::clock::SystemClock;
 use engine::sys::parallel;
 use engine::text::{escape, format};
 
 use crate::Context;
-use crate::choosing::{self, FilterArgs};
-use crate::console::Progress;
-use crate::exit::{Failure, Outcome};
+use crate::console::ProgressDisplay;
+use crate::exit::{CommandOutcome, Failure};
 use crate::opening;
+use crate::selection::{self, FilterArgs};
 
 /// Maximum number of unreadable directories reported by name.
 const REASONS_LISTED_MAX: usize = 3;
 
 /// An opened repository with its index, and the progress display.
-pub struct Opened<'a> {
+pub struct BrowseSession<'a> {
     context: &'a Context,
     indexed: IndexedRepository,
-    progress: Box<dyn Progress>,
+    progress: Box<dyn ProgressDisplay>,
     /// The snapshots chosen so far, by name, so that each choice is reported once.
     chosen: RefCell<HashMap<String, Snapshot>>,
 }
 
-impl<'a> Opened<'a> {
+impl<'a> BrowseSession<'a> {
     /// Opens the repository with a key of at least `role`. `doing` names the operation in errors.
     pub fn new(context: &'a Context, role: Role, doing: &str) -> Result<Self, Failure> {
         context.interrupt()?;
-        let repository = opening::able(context, None, role, doing)?;
-        let indexed = repository.load_for_reading(Purpose::Other)?;
+        let repository = opening::with_role(context, None, role, doing)?;
+        let indexed = repository.load_for_reading(OpenPurpose::Other)?;
         Ok(Self { context, indexed, progress: context.output.progress(), chosen: RefCell::default() })
     }
 
-    pub fn reading(&self) -> Result<Reading<'_>, Failure> {
-        Ok(Reading {
+    pub fn browse_context(&self) -> Result<BrowseContext<'_>, Failure> {
+        Ok(BrowseContext {
             repository: &self.indexed,
             monitor: &*self.progress,
             interrupt: self.context.interrupt()?,
@@ -75,41 +75,42 @@ impl<'a> Opened<'a> {
         if let Some(snapshot) = self.chosen.borrow().get(&key) {
             return Ok(snapshot.clone());
         }
-        let snapshot = choosing::choose_for(self.context, &self.reading()?, wanted, filter)?;
+        let snapshot = selection::choose_for(self.context, &self.browse_context()?, wanted, filter)?;
         self.chosen.borrow_mut().insert(key, snapshot.clone());
         Ok(snapshot)
     }
 
     /// Finds the snapshot and the path in `typed`; the path must exist.
-    pub fn place(
+    pub fn resolve_path(
         &self,
         typed: &SnapshotPath,
         filter: &FilterArgs,
         verb: &str,
     ) -> Result<(Snapshot, SnapPath), Failure> {
         let snapshot = self.snapshot_for((&typed.snapshot, typed.path.as_deref()), filter)?;
-        let path = choosing::expect_path(&self.reading()?, &snapshot, typed.path.as_deref(), (verb, &[]))?;
+        let path =
+            selection::expect_path(&self.browse_context()?, &snapshot, typed.path.as_deref(), (verb, &[]))?;
 
         Ok((snapshot, path))
     }
 
     /// The named snapshots, oldest first; without names, all that `filter` matches.
     pub fn snapshots(&self, names: &[SnapshotName], filter: &FilterArgs) -> Result<Vec<Snapshot>, Failure> {
-        Ok(choosing::select(self.context, self.indexed.repository(), names, filter)?.snapshots)
+        Ok(selection::select(self.context, self.indexed.repository(), names, filter)?.snapshots)
     }
 
     /// The newest snapshot of each job on each host.
     pub fn newest_of_each(&self) -> Result<Vec<Snapshot>, Failure> {
         let all = FilterArgs::default();
-        let snapshot_list = choosing::select(self.context, self.indexed.repository(), &[], &all)?;
+        let snapshot_list = selection::select(self.context, self.indexed.repository(), &[], &all)?;
         let now = SystemClock.now();
-        snapshot_list.wrong_dates(now).iter().for_each(|warning| self.context.output.warn(warning));
+        snapshot_list.date_warnings(now).iter().for_each(|warning| self.context.output.warn(warning));
         Ok(snapshot_list.newest_of_each(now).into_iter().cloned().collect())
     }
 
-    /// Names another snapshot for which `has` is true; see `choosing::other`.
-    pub fn other(&self, has: impl Fn(&Snapshot) -> bool) -> Option<String> {
-        choosing::other(self.indexed.repository(), has)
+    /// Names another snapshot for which `has` is true; see `selection::suggest_other`.
+    pub fn suggest_other(&self, has: impl Fn(&Snapshot) -> bool) -> Option<String> {
+        selection::suggest_other(self.indexed.repository(), has)
     }
 
     pub fn finish(&self) {
@@ -117,7 +118,7 @@ impl<'a> Opened<'a> {
     }
 
     /// Ends the progress display, and reports unreadable directories.
-    pub fn finish_past(&self, unreadable: &Unreadable) {
+    pub fn finish_with_unreadable(&self, unreadable: &UnreadableDirs) {
         self.progress.finish();
         if unreadable.count == 0 {
             return;
@@ -129,20 +130,24 @@ impl<'a> Opened<'a> {
             more => format!("; and {} more", format::count(more)),
         };
         let listed = listed.join("; ");
-        self.context.read_past(&format!("skipped: {listed}{more}; `lifeboat check` lists the damage"));
+        self.context.report_damage(&format!("skipped: {listed}{more}; `lifeboat check` lists the damage"));
     }
 }
 
-impl Drop for Opened<'_> {
+impl Drop for BrowseSession<'_> {
     /// Records newly found damage, however the command ends.
     fn drop(&mut self) {
-        remember_met(self.context, &self.indexed);
+        save_new_damage(self.context, &self.indexed);
     }
 }
 
 /// The entry at `path` in `snapshot`, or what it leads to if it is a link; `None` for the root.
-pub fn followed(reading: &Reading<'_>, snapshot: &Snapshot, path: &Path) -> Result<Option<Entry>, Failure> {
-    Ok(look_through(reading, &root_of(snapshot)?, &choosing::path_of(Some(path))?)?)
+pub fn resolve_entry(
+    reading: &BrowseContext<'_>,
+    snapshot: &Snapshot,
+    path: &Path,
+) -> Result<Option<TreeEntry>, Failure> {
+    Ok(look_up_following(reading, &root_of(snapshot)?, &selection::path_of(Some(path))?)?)
 }
 
 /// The path of a row as listings print it. It is made from the exact bytes, so that it matches its file as a pattern.
@@ -151,7 +156,7 @@ pub fn listed_path(text: &str, base64: Option<&str>) -> String {
 }
 
 /// Prints one entry, as text or as one JSON object.
-pub fn write_row(out: &mut dyn Write, row: &Row, json: bool, long: bool) -> io::Result<()> {
+pub fn write_row(out: &mut dyn Write, row: &EntryRow, json: bool, long: bool) -> io::Result<()> {
     if json {
         serde_json::to_writer(&mut *out, row)?;
         return out.write_all(b"\n");
@@ -166,7 +171,7 @@ pub fn write_row(out: &mut dyn Write, row: &Row, json: bool, long: bool) -> io::
     writeln!(
         out,
         "{}{} {:<8} {:<8} {:>12} {} {path}{target}",
-        letter(row.kind),
+        type_letter(row.kind),
         mode_text(row.mode),
         escape::text(&owner),
         escape::text(&group),
@@ -175,7 +180,7 @@ pub fn write_row(out: &mut dyn Write, row: &Row, json: bool, long: bool) -> io::
     )
 }
 
-fn letter(kind: EntryKind) -> char {
+fn type_letter(kind: EntryKind) -> char {
     match kind {
         EntryKind::File => '-',
         EntryKind::Dir => 'd',
@@ -207,12 +212,12 @@ fn mode_text(mode: u32) -> String {
 }
 
 /// Saves the known damage: in the repository if the key allows it, otherwise on this machine.
-pub fn remember_damage(context: &Context, indexed: &IndexedRepository, known: &KnownDamage) {
+pub fn save_damage(context: &Context, indexed: &IndexedRepository, known: &KnownDamage) {
     let (repository, before) = (indexed.repository(), indexed.damage());
-    let kept = damage::save(repository, before, known, &choosing::host(context), context.clock.now());
+    let kept = damage::save(repository, before, known, &selection::event_host(context), context.clock.now());
     let text = match kept {
-        Ok(Kept::InRepository) => return,
-        Ok(Kept::Here(error)) => {
+        Ok(DamageSavedTo::Repository) => return,
+        Ok(DamageSavedTo::StateDir(error)) => {
             let why = Failure::of(error.kind(), &error);
             format!("the damage found is recorded on this machine only: {}", why.message())
         }
@@ -228,24 +233,24 @@ pub fn remember_damage(context: &Context, indexed: &IndexedRepository, known: &K
 }
 
 /// Records damage found while reading from `indexed`, if it was not known before.
-pub fn remember_met(context: &Context, indexed: &IndexedRepository) {
+pub fn save_new_damage(context: &Context, indexed: &IndexedRepository) {
     // Damage seen with `--as-of` says nothing about the repository's current state.
     if context.global.as_of.is_none()
-        && let Some(known) = indexed.newly_known(context.clock.now())
+        && let Some(known) = indexed.updated_damage(context.clock.now())
     {
-        remember_damage(context, indexed, &known);
+        save_damage(context, indexed, &known);
     }
 }
 
 /// The outcome of a command that has already printed its totals, and found `missing` chunks without a pack.
-pub fn counted(missing: u64, context: &Context) -> Outcome {
+pub fn outcome_for_missing(missing: u64, context: &Context) -> CommandOutcome {
     if missing == 0 {
-        return Outcome::Done;
+        return CommandOutcome::Done;
     }
     let missing = format::counted(missing, "chunk is", "chunks are");
     let failure = Failure::new(ErrorKind::Damage, format!("{missing} in no known pack"))
         .hint("run `lifeboat check` to find out which files are affected");
     // Returning it would print a second JSON document.
-    context.output.warn(&failure.for_people());
-    Outcome::Told(ErrorKind::Damage)
+    context.output.warn(&failure.to_text());
+    CommandOutcome::Reported(ErrorKind::Damage)
 }

@@ -5,26 +5,26 @@ use std::io::Write;
 use std::sync::Arc;
 
 use engine::base::monitor::Monitor;
-use engine::store::counters::Counters;
+use engine::store::counters::StoreCounters;
 use engine::sys::error::SysResult;
 use engine::text::style::Style;
 
 pub trait Console: Debug + Sync {
     /// Shows a line that is no part of the result.
-    fn say(&self, line: &str);
+    fn print_message(&self, line: &str);
     /// Where the result goes.
     fn out(&self) -> Box<dyn Write>;
     /// Prompts for a line; fails if there is no user to ask.
     fn ask(&self, prompt: &str) -> SysResult<String>;
     /// Whether a user sees the messages and can answer prompts.
-    fn is_attended(&self) -> bool;
-    fn progress(&self, options: ProgressOptions) -> Box<dyn Progress>;
+    fn is_interactive(&self) -> bool;
+    fn progress(&self, options: ProgressOptions) -> Box<dyn ProgressDisplay>;
 }
 
 /// Shows the events of some work until it is finished or dropped.
-pub trait Progress: Monitor {
+pub trait ProgressDisplay: Monitor {
     /// Also shows what is sent from now on, to each of `stores` object stores.
-    fn watch_traffic(&self, counters: &Arc<Counters>, stores: u64);
+    fn watch_traffic(&self, counters: &Arc<StoreCounters>, stores: u64);
     /// Ends the display.
     fn finish(&self);
 }

@@ -9,12 +9,12 @@ use engine::base::monitor::Interrupt;
 
 /// A guard that, until dropped, exits the process a grace period after an interrupt. For work that is safe to
 /// abort but may block without checking for interrupts, e.g. on a dead mount or a mail server.
-pub struct Deadline(Arc<AtomicBool>);
+pub struct ExitDeadline(Arc<AtomicBool>);
 
-impl Deadline {
+impl ExitDeadline {
     /// Grace period for commands with nothing to finish.
     pub const SHORT: Duration = Duration::from_millis(1500);
-    const LOOK: Duration = Duration::from_millis(100);
+    const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
     /// Exits the process with `status` once `interrupt` has been set for `grace`.
     pub fn start(interrupt: &Interrupt, grace: Duration, status: u8) -> Self {
@@ -24,16 +24,16 @@ impl Deadline {
             let mut since: Option<Instant> = None;
             while !over.load(Ordering::Relaxed) {
                 if interrupt.is_set() && since.get_or_insert_with(Instant::now).elapsed() >= grace {
-                    engine::sys::status_line::aside(|| std::process::exit(status.into()));
+                    engine::sys::status_line::suspend(|| std::process::exit(status.into()));
                 }
-                thread::sleep(Self::LOOK);
+                thread::sleep(Self::POLL_INTERVAL);
             }
         });
         Self(is_over)
     }
 }
 
-impl Drop for Deadline {
+impl Drop for ExitDeadline {
     fn drop(&mut self) {
         self.0.store(true, Ordering::Relaxed);
     }

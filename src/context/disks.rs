@@ -19,7 +19,7 @@ const FILE_MAX_BYTES: u64 = 64 << 10;
 
 /// The mount point and owner of a repository's directory when it was last seen.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct Disk {
+struct DiskMount {
     /// The mount point, as bytes; empty for the root file system.
     top: Vec<u8>,
     owner: u32,
@@ -30,12 +30,12 @@ fn file(context: &Context, dir: &Path) -> Option<PathBuf> {
     Some(context.state_dir().ok()?.join("disks").join(&name[..32]))
 }
 
-fn recall(context: &Context, dir: &Path) -> Option<Disk> {
+fn load(context: &Context, dir: &Path) -> Option<DiskMount> {
     read_json(&file(context, dir)?, FILE_MAX_BYTES)
 }
 
 /// Whether `dir` is on another device than its parent.
-fn is_top(dir: &Path) -> bool {
+fn is_mount_point(dir: &Path) -> bool {
     let device = |dir: &Path| fs::metadata(dir).ok().map(|found| found.dev());
     device(dir).zip(dir.parent().and_then(device)).is_some_and(|(own, above)| own != above)
 }
@@ -48,9 +48,12 @@ pub fn has_repository(dir: &Path) -> bool {
 pub fn remember(context: &Context, choice: &RepositoryChoice) {
     let note = |dir: PathBuf| {
         let real = dir.canonicalize().ok().filter(|real| has_repository(real))?;
-        let top = real.ancestors().find(|above| is_top(above)).map(|top| top.as_os_str().as_bytes().to_vec());
-        let disk = Disk { top: top.unwrap_or_default(), owner: real.metadata().ok()?.uid() };
-        let file = file(context, &dir).filter(|_| recall(context, &dir).as_ref() != Some(&disk))?;
+        let top = real
+            .ancestors()
+            .find(|above| is_mount_point(above))
+            .map(|top| top.as_os_str().as_bytes().to_vec());
+        let disk = DiskMount { top: top.unwrap_or_default(), owner: real.metadata().ok()?.uid() };
+        let file = file(context, &dir).filter(|_| load(context, &dir).as_ref() != Some(&disk))?;
         write_json(&file, &disk).ok()
     };
     for dir in choice.urls().filter_map(directory_of) {
@@ -59,14 +62,15 @@ pub fn remember(context: &Context, choice: &RepositoryChoice) {
 }
 
 /// Whether the repository in `dir` is missing because nothing is mounted where its disk used to be.
-pub fn is_away(context: &Context, dir: &Path) -> bool {
-    let is_unmounted =
-        |disk: Disk| !disk.top.is_empty() && !is_top(Path::new(std::ffi::OsStr::from_bytes(&disk.top)));
-    !has_repository(dir) && recall(context, dir).is_some_and(is_unmounted)
+pub fn is_disk_unmounted(context: &Context, dir: &Path) -> bool {
+    let is_unmounted = |disk: DiskMount| {
+        !disk.top.is_empty() && !is_mount_point(Path::new(std::ffi::OsStr::from_bytes(&disk.top)))
+    };
+    !has_repository(dir) && load(context, dir).is_some_and(is_unmounted)
 }
 
 /// The owner of the repository's directory: now if the repository is there, else when it was last seen.
 pub fn owner(context: &Context, dir: &Path) -> Option<u32> {
     let now = dir.metadata().ok().filter(|_| has_repository(dir)).map(|found| found.uid());
-    now.or_else(|| Some(recall(context, dir)?.owner))
+    now.or_else(|| Some(load(context, dir)?.owner))
 }

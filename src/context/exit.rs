@@ -11,22 +11,22 @@ use engine::base::password;
 use engine::repo::remedy::Remedy;
 use engine::text::escape;
 
-pub type CommandResult = Result<Outcome, Failure>;
+pub type CommandResult = Result<CommandOutcome, Failure>;
 
 /// The outcome of a command that did not fail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Outcome {
+pub enum CommandOutcome {
     /// Success: exit status 0.
     Done,
     /// The command already reported a problem, such as damage; this only sets the exit status.
-    Told(ErrorKind),
+    Reported(ErrorKind),
 }
 
-impl Outcome {
+impl CommandOutcome {
     pub fn exit_status(self) -> u8 {
         match self {
-            Outcome::Done => 0,
-            Outcome::Told(kind) => kind.exit_status(),
+            CommandOutcome::Done => 0,
+            CommandOutcome::Reported(kind) => kind.exit_status(),
         }
     }
 }
@@ -43,9 +43,9 @@ pub struct Failure {
     /// True if the message begins with the job that failed.
     names_job: bool,
     /// True if the repository's location is empty or missing, so that the message advises creating one.
-    pub is_vacant: bool,
+    pub is_location_empty: bool,
     /// True if the repository was deleted from a bucket that keeps versions.
-    pub is_hidden: bool,
+    pub is_soft_deleted: bool,
 }
 
 impl Failure {
@@ -53,13 +53,13 @@ impl Failure {
     pub fn new(kind: ErrorKind, message: impl Into<String>) -> Self {
         Self {
             kind,
-            message: password::hidden_in(&message.into()),
+            message: password::redact_all(&message.into()),
             hint: None,
             remedy: None,
             is_broken_pipe: false,
             names_job: false,
-            is_vacant: false,
-            is_hidden: false,
+            is_location_empty: false,
+            is_soft_deleted: false,
         }
     }
 
@@ -73,12 +73,12 @@ impl Failure {
         if self.names_job { self } else { Self { names_job: true, ..self.context(format!("job {name}")) } }
     }
 
-    pub fn hidden_if(self, is_hidden: bool) -> Self {
-        Self { is_hidden, ..self }
+    pub fn soft_deleted_if(self, is_soft_deleted: bool) -> Self {
+        Self { is_soft_deleted, ..self }
     }
 
-    pub fn vacant_if(self, is_vacant: bool) -> Self {
-        Self { is_vacant, ..self }
+    pub fn location_empty_if(self, is_location_empty: bool) -> Self {
+        Self { is_location_empty, ..self }
     }
 
     /// An error in the command line or the configuration.
@@ -107,7 +107,7 @@ impl Failure {
     }
 
     /// Sets the remedy, and uses its advice as the hint.
-    pub fn remedied_by(self, remedy: Remedy) -> Self {
+    pub fn with_remedy(self, remedy: Remedy) -> Self {
         if remedy == Remedy::None {
             return self;
         }
@@ -120,7 +120,7 @@ impl Failure {
     }
 
     /// Appends a hint below any existing hint.
-    pub fn also_hint(self, hint: &str) -> Self {
+    pub fn add_hint(self, hint: &str) -> Self {
         let both = self.hint.as_ref().map_or_else(|| hint.to_owned(), |first| format!("{first}\n{hint}"));
         self.hint(both)
     }
@@ -133,7 +133,7 @@ impl Failure {
 
     /// Prefixes the message with the operation that failed.
     pub fn context(mut self, what: impl std::fmt::Display) -> Self {
-        self.message = format!("{}: {}", password::hidden_in(&what.to_string()), self.message);
+        self.message = format!("{}: {}", password::redact_all(&what.to_string()), self.message);
         self
     }
 
@@ -150,18 +150,18 @@ impl Failure {
         if self.is_broken_pipe { 0 } else { self.kind.exit_status() }
     }
 
-    pub fn for_people(&self) -> String {
-        format!("lifeboat: {}\n", self.with_its_hint())
+    pub fn to_text(&self) -> String {
+        format!("lifeboat: {}\n", self.message_with_hint())
     }
 
     /// The message, and the hint on a line of its own.
-    pub fn with_its_hint(&self) -> String {
+    pub fn message_with_hint(&self) -> String {
         let hint = self.hint.as_ref().map(|hint| format!("\nhint: {}", escape::lines(hint)));
         format!("{}{}", escape::lines(&self.message), hint.unwrap_or_default())
     }
 
     /// The document for standard output with `--json`.
-    pub fn for_scripts(&self) -> String {
+    pub fn to_json(&self) -> String {
         #[derive(serde::Serialize)]
         struct Document<'a> {
             schema: &'a str,
@@ -188,7 +188,7 @@ mod tests {
 
     use engine::base::error_kind::ErrorKind;
 
-    use super::{Failure, Outcome};
+    use super::{CommandOutcome, Failure};
 
     #[derive(Debug, thiserror::Error)]
     #[error("cannot read /a\u{1b}[2J")]
@@ -199,11 +199,11 @@ mod tests {
         let failure = Failure::of(ErrorKind::Damage, &Outer(io::Error::other("the disk is gone")))
             .hint("call somebody");
         assert_eq!(
-            failure.for_people(),
+            failure.to_text(),
             "lifeboat: cannot read /a\\x1b[2J: the disk is gone\nhint: call somebody\n"
         );
         assert_eq!(failure.exit_status(), 4);
-        let document: serde_json::Value = serde_json::from_str(&failure.for_scripts()).unwrap();
+        let document: serde_json::Value = serde_json::from_str(&failure.to_json()).unwrap();
         assert_eq!(document["schema"], "lifeboat.error/1");
         assert_eq!(document["kind"], "damage");
         assert_eq!(document["message"], "cannot read /a\u{1b}[2J: the disk is gone");
@@ -219,7 +219,7 @@ mod tests {
 
     #[test]
     fn what_a_command_told_itself_still_has_its_exit_status() {
-        assert_eq!(Outcome::Told(ErrorKind::Partial).exit_status(), 3);
-        assert_eq!(Outcome::Done.exit_status(), 0);
+        assert_eq!(CommandOutcome::Reported(ErrorKind::Partial).exit_status(), 3);
+        assert_eq!(CommandOutcome::Done.exit_status(), 0);
     }
 }

@@ -6,16 +6,16 @@ use std::collections::VecDeque;
 use std::io::{self, Write};
 use std::sync::{Arc, Mutex};
 
-use config::environment::Environment;
+use config::environment::ProcessEnvironment;
 use config::global::GlobalArgs;
-use engine::base::monitor::Silent;
-use engine::store::counters::Counters;
+use engine::base::monitor::NullMonitor;
+use engine::store::counters::StoreCounters;
 use engine::sys::clock::SystemClock;
 use engine::sys::error::{SysError, SysResult};
 use engine::text::style::Style;
 
 use crate::Context;
-use crate::console::{Console, Progress, ProgressOptions};
+use crate::console::{Console, ProgressDisplay, ProgressOptions};
 use crate::output::Output;
 
 #[derive(Debug)]
@@ -45,15 +45,16 @@ impl Scripted {
             width: None,
             style,
             error_style: style,
-            draws: false,
+            shows_progress: false,
         };
-        let environment = Environment::new(variables.iter().map(|(name, value)| (name.into(), value.into())));
+        let environment =
+            ProcessEnvironment::new(variables.iter().map(|(name, value)| (name.into(), value.into())));
         Context::new(global, environment, output, &SystemClock)
     }
 }
 
 impl Console for Scripted {
-    fn say(&self, line: &str) {
+    fn print_message(&self, line: &str) {
         self.said.lock().unwrap().push(line.to_owned());
     }
 
@@ -62,22 +63,22 @@ impl Console for Scripted {
     }
 
     fn ask(&self, prompt: &str) -> SysResult<String> {
-        self.say(prompt);
+        self.print_message(prompt);
         let nobody = || SysError::new("read", "an answer", io::Error::other("there is none"));
         self.answers.lock().unwrap().pop_front().ok_or_else(nobody)
     }
 
-    fn is_attended(&self) -> bool {
+    fn is_interactive(&self) -> bool {
         !self.answers.lock().unwrap().is_empty()
     }
 
-    fn progress(&self, _: ProgressOptions) -> Box<dyn Progress> {
-        Box::new(Silent)
+    fn progress(&self, _: ProgressOptions) -> Box<dyn ProgressDisplay> {
+        Box::new(NullMonitor)
     }
 }
 
-impl Progress for Silent {
-    fn watch_traffic(&self, _: &Arc<Counters>, _: u64) {}
+impl ProgressDisplay for NullMonitor {
+    fn watch_traffic(&self, _: &Arc<StoreCounters>, _: u64) {}
 
     fn finish(&self) {}
 }

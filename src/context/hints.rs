@@ -26,8 +26,8 @@ use engine::repo::read::ReadError;
 use engine::repo::remedy::Remedy;
 use engine::repo::snapshot::SnapshotError;
 use engine::repo::snapshot::session::SessionError;
+use engine::repo::validity::decisions::DecisionError;
 use engine::repo::validity::epoch_store::EpochError;
-use engine::repo::validity::forget::DecisionError;
 use engine::repo::wal::error::WalError;
 use engine::restore::error::RestoreError;
 use engine::restore::source::SourceError;
@@ -35,11 +35,11 @@ use engine::store::error::StoreError;
 use engine::sys::error::SysError;
 use engine::sys::http::HttpError;
 use engine::sys::journal::JournalError;
-use engine::sys::lock::{LockError, holder};
+use engine::sys::lock::{FileLockError, describe_holder};
 use engine::text::style::Style;
 use machine::model::ModelError;
 use machine::rebuild::error::RebuildError;
-use monitoring::health::logs::LogError;
+use monitoring::health::wal::WalStatusError;
 use monitoring::notify::error::NotifyError;
 use recovery::drill::error::DrillError;
 use recovery::plan::error::PlanError;
@@ -79,9 +79,9 @@ macro_rules! by_value {
 
 without_hint! {
     CertificateError, CheckError, CryptoError, DecisionError, EpochError,
-    EvidenceError, FilterError, HttpError, JournalError, KeyError, LockError, LogError, ModelError, NotifyError,
+    EvidenceError, FilterError, HttpError, JournalError, KeyError, FileLockError, WalStatusError, ModelError, NotifyError,
     PinError, ReadError, RebuildError, RevokeError, SessionError, SlotError, SnapshotError,
-    HostsError, ImportError, SysError, WalError, lock::LockError,
+    HostsError, ImportError, SysError, WalError, lock::ObjectLockError,
 }
 
 by_value! { ConnectError, OpenError, PlanError, RemakeError, RunbookError, BrowseError, BackupError, RestoreError, SourceError,
@@ -90,20 +90,20 @@ by_value! { ConnectError, OpenError, PlanError, RemakeError, RunbookError, Brows
 
 impl From<&ConfigError> for Failure {
     fn from(error: &ConfigError) -> Self {
-        let is_vacant = match error {
+        let is_location_empty = match error {
             ConfigError::NoRepository { .. } => true,
-            ConfigError::Store { source } => Failure::from(&**source).is_vacant,
+            ConfigError::Store { source } => Failure::from(&**source).is_location_empty,
             _ => false,
         };
         Failure::of(error.kind(), error)
-            .vacant_if(is_vacant)
-            .hidden_if(matches!(error, ConfigError::Deleted { .. }))
+            .location_empty_if(is_location_empty)
+            .soft_deleted_if(matches!(error, ConfigError::Deleted { .. }))
     }
 }
 
 impl From<&StoreError> for Failure {
     fn from(error: &StoreError) -> Self {
-        Failure::of(error.kind(), error).vacant_if(matches!(error, StoreError::NoStore { .. }))
+        Failure::of(error.kind(), error).location_empty_if(matches!(error, StoreError::NoStore { .. }))
     }
 }
 
@@ -119,10 +119,10 @@ impl From<&ConnectError> for Failure {
 
 impl From<&CollectError> for Failure {
     fn from(error: &CollectError) -> Self {
-        let failure = Failure::of(error.kind(), error).remedied_by(error.remedy());
+        let failure = Failure::of(error.kind(), error).with_remedy(error.remedy());
         match error {
             CollectError::Damaged { .. } if error.remedy() == Remedy::Repair => {
-                failure.also_hint("if the data is gone for good, that step is `lifeboat repair --snapshots`")
+                failure.add_hint("if the data is gone for good, that step is `lifeboat repair --snapshots`")
             }
             _ => failure,
         }
@@ -139,8 +139,8 @@ impl From<&OpenError> for Failure {
             OpenError::Config(ConfigError::Fingerprint { .. }) => {
                 failure.hint("compare with what `lifeboat init` showed, and correct the configuration")
             }
-            OpenError::Config(error) => failure.vacant_if(Failure::from(error).is_vacant),
-            OpenError::Store(error) => failure.vacant_if(Failure::from(error).is_vacant),
+            OpenError::Config(error) => failure.location_empty_if(Failure::from(error).is_location_empty),
+            OpenError::Store(error) => failure.location_empty_if(Failure::from(error).is_location_empty),
             OpenError::Slot(SlotError::NoIdentity { .. }) => {
                 failure.hint("name a key with --identity, --passphrase-file or LIFEBOAT_PASSPHRASE")
             }
@@ -167,8 +167,8 @@ impl From<&BackupError> for Failure {
     fn from(error: &BackupError) -> Self {
         match error {
             BackupError::Open(error) => error.into(),
-            BackupError::Lock(LockError::Busy { pid, .. }) => {
-                let who = holder(*pid);
+            BackupError::Lock(FileLockError::Busy { pid, .. }) => {
+                let who = describe_holder(*pid);
                 Failure::new(ErrorKind::Busy, format!("these sources are being backed up already ({who})"))
             }
             BackupError::Empty { .. } => {
@@ -234,12 +234,12 @@ impl From<&PlanError> for Failure {
                 failure.hint(refusal.remedy())
             }
             PlanError::Cold { .. } => failure.hint(WARM_UP_HINT_OF_PLAN),
-            PlanError::Speed { .. } => failure.hint("use --warm-up=standard or --warm-up=bulk"),
+            PlanError::UnsupportedSpeed { .. } => failure.hint("use --warm-up=standard or --warm-up=bulk"),
             PlanError::NoStep { .. } => failure.hint("`lifeboat plan show` lists them"),
             PlanError::NoPlan { .. } => {
                 failure.hint("`lifeboat plan build PLANFILE` makes one and prints its id")
             }
-            PlanError::Broken { .. } => failure.hint("build it again from its plan file"),
+            PlanError::Invalid { .. } => failure.hint("build it again from its plan file"),
             PlanError::PastRun { .. } | PlanError::Log(_) => {
                 failure.hint("--restart starts again; first check what the earlier run has done")
             }
@@ -257,7 +257,7 @@ impl From<&DrillError> for Failure {
             DrillError::Rescue(error) => error.into(),
             DrillError::Plan(error) => error.into(),
             DrillError::Browse(error) => error.into(),
-            DrillError::Room { .. } => Failure::of(error.kind(), error)
+            DrillError::NoSpace { .. } => Failure::of(error.kind(), error)
                 .hint("name another directory with --dir, or restore a part of the files with --sample 5%"),
             error => Failure::of(error.kind(), error),
         }
@@ -269,7 +269,7 @@ impl From<&RescueError> for Failure {
     fn from(error: &RescueError) -> Self {
         match error {
             RescueError::Plan(error) => error.into(),
-            RescueError::Uninstalled { programs } => {
+            RescueError::MissingPrograms { programs } => {
                 let command = install_command(programs).unwrap_or_else(|| "install them".into());
                 Failure::of(error.kind(), error).hint(format!("nothing was changed; first: {command}"))
             }
@@ -286,13 +286,13 @@ impl From<&RunbookError> for Failure {
         match error {
             RunbookError::NoRunbook { .. } => failure
                 .hint("`lifeboat runbook list` shows what there is, `lifeboat runbook init` writes starters"),
-            RunbookError::Mistakes { name } => {
+            RunbookError::Invalid { name } => {
                 failure.hint(format!("`lifeboat runbook lint {name}` lists them"))
             }
             RunbookError::NoRun { .. } => {
                 failure.hint("`lifeboat runbook history` lists the runs of this machine")
             }
-            RunbookError::Over { run, .. } => {
+            RunbookError::AlreadyEnded { run, .. } => {
                 failure.hint(format!("`lifeboat runbook report {run}` shows it"))
             }
             RunbookError::Journal(_) if error.kind() == ErrorKind::Damage => failure.hint(
@@ -315,9 +315,9 @@ impl From<&SettingsError> for Failure {
     fn from(error: &SettingsError) -> Self {
         const SHOWN: usize = 3;
         let failure = Failure::of(error.kind(), error);
-        let SettingsError::Mistakes { path, mistakes } = error else { return failure };
+        let SettingsError::Invalid { path, mistakes } = error else { return failure };
         let shown: Vec<String> =
-            mistakes.iter().take(SHOWN).map(|mistake| mistake.for_people(path, Style::default())).collect();
+            mistakes.iter().take(SHOWN).map(|mistake| mistake.render(path, Style::default())).collect();
         let failure = Failure::new(error.kind(), format!("{error}\n{}", shown.concat().trim_end()));
         if mistakes.len() > SHOWN { failure.hint("lifeboat config check lists them all") } else { failure }
     }

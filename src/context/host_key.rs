@@ -8,28 +8,29 @@ use engine::crypto::recipients::SlotRecipient;
 use engine::crypto::x25519::Identity;
 use engine::repo::hosts;
 use engine::repo::keys::slots::NewSlot;
-use engine::repo::keys::slots::repeat::{self, Held};
+use engine::repo::keys::slots::idempotent::{self, SlotLookup};
 use engine::repo::open::Repository;
-use engine::sys::file::{atomic_write, create_private_dir, fitting_name, read_text};
+use engine::sys::file::{atomic_write, bounded_file_name, create_private_dir, read_text};
 
 use crate::exit::Failure;
-use crate::joining::Invitation;
+use crate::join_file::JoinFile;
 
 const KEY_MAX_BYTES: u64 = 4096;
 
 /// The key that was made for the host before, unless it has been removed since; or else a new one.
 pub fn identity(
     adds_another: bool,
-    earlier: Option<&Invitation>,
+    earlier: Option<&JoinFile>,
     repository: &Repository,
     new: &NewSlot<'_>,
 ) -> Result<Identity, Failure> {
     let directory = repository.state_dir().join("hosts");
-    let file = directory.join(fitting_name(new.host, "key"));
+    let file = directory.join(bounded_file_name(new.host, "key"));
     let kept =
         read_text(&file, KEY_MAX_BYTES).ok().and_then(|text| Identity::parse(&SecretText::new(text)).ok());
-    for identity in earlier.and_then(Invitation::identity).into_iter().chain(kept) {
-        if let Held::Yes(_) = repeat::find(repository, &SlotRecipient::X25519(identity.to_recipient()), new)?
+    for identity in earlier.and_then(JoinFile::identity).into_iter().chain(kept) {
+        if let SlotLookup::Exists(_) =
+            idempotent::find(repository, &SlotRecipient::X25519(identity.to_recipient()), new)?
         {
             return Ok(identity);
         }

@@ -7,17 +7,16 @@
 //! read lazily, so `version` works even if the file is broken.
 
 pub mod browsing;
-pub mod choosing;
 pub mod console;
 pub mod deadline;
 pub mod disks;
 pub mod epochs;
 pub mod exit;
 pub mod fixture;
-pub mod guarding;
+pub mod fresh_opener;
 pub mod hints;
 pub mod host_key;
-pub mod joining;
+pub mod join_file;
 pub mod locks;
 pub mod missing_jobs;
 pub mod new_keys;
@@ -27,37 +26,38 @@ pub mod output;
 pub mod passwords;
 pub mod plan_file;
 pub mod published;
+pub mod repair_log;
 pub mod replicas;
 mod repositories;
 pub mod restic;
 pub mod rotation;
+pub mod safeguards;
 pub mod scratch;
 pub mod secrets;
-pub mod stranger;
+pub mod selection;
 pub mod system_state;
 pub mod versions;
-pub mod wear;
 
 use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use config::environment::{Base, Environment};
+use config::environment::{BaseDirectory, ProcessEnvironment};
 use config::global::GlobalArgs;
 use config::model::{JobSettings, Settings};
-use engine::base::budget::Budget;
+use engine::base::budget::MemoryBudget;
 use engine::base::error_kind::ErrorKind;
-use engine::base::monitor::{Interrupt, Listener};
+use engine::base::monitor::{Interrupt, SharedMonitor};
 use engine::base::time::{Clock, Timestamp};
-use engine::maintain::lock::windows::Windows;
+use engine::maintain::lock::windows::LockWindows;
 use engine::repo::open::LocalPaths;
-use engine::repo::snapshot::choose::Skipped;
-use engine::store::counters::Counters;
-use engine::store::place;
-use engine::store::replicas::spec::{ReplicaSpec, SetOptions};
-use engine::store::tuning::Tuning;
-use engine::sys::{memory, signal, table};
+use engine::repo::snapshot::choose::SkipWarning;
+use engine::store::counters::StoreCounters;
+use engine::store::location;
+use engine::store::options::StoreOptions;
+use engine::store::replicas::spec::{ReplicaSetOptions, ReplicaSpec};
+use engine::sys::{memory, signal, spill_vec};
 use engine::text::format;
 #[cfg(test)]
 use testutils as _;
@@ -68,20 +68,20 @@ use crate::secrets::PassphraseSource;
 
 /// Marker file in the state directory while `setup` tests the schedule. It disables ssh connection sharing, because a
 /// connection that is open now may be gone when the real run starts.
-pub const ON_TRIAL: &str = "schedule-on-trial";
+pub const SCHEDULE_TRIAL_MARKER: &str = "schedule-on-trial";
 
 pub struct Context {
     /// Options typed before or after the command.
     pub global: GlobalArgs,
-    pub environment: Environment,
+    pub environment: ProcessEnvironment,
     pub output: Output,
     pub clock: &'static dyn Clock,
     /// Counters for retries, waits and other activity in the store wrappers.
-    pub counters: Arc<Counters>,
+    pub counters: Arc<StoreCounters>,
     /// Non-fatal damage that has already been reported.
-    past_damage: RefCell<BTreeMap<String, ErrorKind>>,
+    reported_damage: RefCell<BTreeMap<String, ErrorKind>>,
     /// Reports each non-fatal local problem once.
-    pub listener: Listener,
+    pub listener: SharedMonitor,
     /// True if the repository lacks snapshots that this machine made, and the loss has not been acknowledged.
     pub has_lost_snapshots: Cell<bool>,
     /// True if the command was told to trust the snapshots of removed keys.
@@ -106,23 +106,23 @@ pub struct RepositoryChoice {
     pub identity_files: Vec<PathBuf>,
     pub passphrase: Option<PassphraseSource>,
     /// Configured key files that are missing on this machine.
-    pub lost_keys: Vec<PathBuf>,
+    pub missing_keys: Vec<PathBuf>,
     /// Limits, retries and other store options.
-    pub tuning: Tuning,
+    pub store_options: StoreOptions,
     /// The replicas, if the repository has several stores.
     pub replicas: Vec<ReplicaSpec>,
-    pub set: SetOptions,
+    pub replica_options: ReplicaSetOptions,
     /// A command that warms up cold objects, replacing the store's own mechanism.
     pub warm_up_command: Option<String>,
     /// View the stores as they were at this time.
     pub as_of: Option<Timestamp>,
-    pub windows: Windows,
+    pub lock_windows: LockWindows,
 }
 
 impl Context {
     pub fn new(
         global: GlobalArgs,
-        environment: Environment,
+        environment: ProcessEnvironment,
         output: Output,
         clock: &'static dyn Clock,
     ) -> Self {
@@ -132,8 +132,8 @@ impl Context {
             environment,
             output,
             counters: Arc::default(),
-            past_damage: RefCell::default(),
-            listener: Listener::new(Arc::new(WarningFilter::new(output))),
+            reported_damage: RefCell::default(),
+            listener: SharedMonitor::new(Arc::new(WarningFilter::new(output))),
             has_lost_snapshots: Cell::new(false),
             trusts_removed_keys: Cell::new(false),
             lists_damage: Cell::new(false),
@@ -145,7 +145,7 @@ impl Context {
     }
 
     /// A fresh context with other options, which reads the configuration again.
-    pub fn with(&self, global: GlobalArgs) -> Self {
+    pub fn with_global_args(&self, global: GlobalArgs) -> Self {
         Self::new(global, self.environment.clone(), self.output, self.clock)
     }
 
@@ -162,29 +162,29 @@ impl Context {
     }
 
     /// Warns about configuration values that are probably mistakes; for commands that act on them irreversibly.
-    pub fn question_settings(&self) {
+    pub fn lint_settings(&self) {
         let Some(path) = config::locate(self.global.config.as_deref(), &self.environment) else { return };
         // Settings come first: a pipe can be read only once. The command itself reports what is wrong.
         let Ok(loaded) = self.settings() else { return };
         let source = path.is_file().then(|| config::read(&path).ok()).flatten().unwrap_or_default();
-        for doubt in config::doubts::of_values(&source, loaded) {
-            self.output.warning(&doubt.in_a_line(&path));
+        for lint in config::lints::lint_values(&source, loaded) {
+            self.output.warning(&lint.render_short(&path));
         }
     }
 
     /// Uses `settings` in place of a configuration that could not be read.
-    pub fn fall_back_on(&self, settings: Settings) {
+    pub fn use_fallback_settings(&self, settings: Settings) {
         self.settings.get_or_init(|| settings);
     }
 
     /// Reports non-fatal damage once. The command continues, but exits with a non-zero status.
-    pub fn read_past(&self, damage: &str) {
-        self.skip(&Skipped { text: damage.to_owned(), kind: ErrorKind::Damage });
+    pub fn report_damage(&self, damage: &str) {
+        self.report_skipped(&SkipWarning { text: damage.to_owned(), kind: ErrorKind::Damage });
     }
 
-    /// Like [`Self::read_past`], for snapshots that may be intact although they cannot be read.
-    pub fn skip(&self, skipped: &Skipped) {
-        if self.past_damage.borrow_mut().insert(skipped.text.clone(), skipped.kind).is_none() {
+    /// Like [`Self::report_damage`], for snapshots that may be intact although they cannot be read.
+    pub fn report_skipped(&self, skipped: &SkipWarning) {
+        if self.reported_damage.borrow_mut().insert(skipped.text.clone(), skipped.kind).is_none() {
             self.output.warn(&skipped.text);
         }
     }
@@ -193,11 +193,16 @@ impl Context {
     /// takes precedence.
     pub fn skipped_kind(&self) -> Option<ErrorKind> {
         let lost = self.has_lost_snapshots.get().then_some(ErrorKind::Damage);
-        self.past_damage.borrow().values().copied().chain(lost).max_by_key(|kind| *kind == ErrorKind::Damage)
+        self.reported_damage
+            .borrow()
+            .values()
+            .copied()
+            .chain(lost)
+            .max_by_key(|kind| *kind == ErrorKind::Damage)
     }
 
-    pub fn has_read_past_damage(&self) -> bool {
-        !self.past_damage.borrow().is_empty()
+    pub fn has_reported_damage(&self) -> bool {
+        !self.reported_damage.borrow().is_empty()
     }
 
     /// True if the configuration has been read.
@@ -221,13 +226,13 @@ impl Context {
     /// The directory of local caches, such as the index.
     pub fn cache_dir(&self) -> Result<PathBuf, Failure> {
         let configured = &self.settings()?.defaults.cache_dir;
-        self.directory(&self.global.cache_dir, "LIFEBOAT_CACHE_DIR", configured, Base::Cache)
+        self.directory(&self.global.cache_dir, "LIFEBOAT_CACHE_DIR", configured, BaseDirectory::Cache)
     }
 
     /// The directory of pinned fingerprints and journals.
     pub fn state_dir(&self) -> Result<PathBuf, Failure> {
         let configured = &self.settings()?.defaults.state_dir;
-        self.directory(&self.global.state_dir, "LIFEBOAT_STATE_DIR", configured, Base::State)
+        self.directory(&self.global.state_dir, "LIFEBOAT_STATE_DIR", configured, BaseDirectory::State)
     }
 
     fn directory(
@@ -235,10 +240,10 @@ impl Context {
         flag: &Option<PathBuf>,
         variable: &str,
         configured: &Option<PathBuf>,
-        base: Base,
+        base: BaseDirectory,
     ) -> Result<PathBuf, Failure> {
         let named = flag.clone().or_else(|| self.environment.path(variable)).or_else(|| configured.clone());
-        named.or_else(|| self.environment.base(base)).ok_or_else(|| {
+        named.or_else(|| self.environment.default_dir(base)).ok_or_else(|| {
             let unit = base.unit_setting();
             Failure::usage(format!(
                 "neither {variable} nor HOME is set: there is no directory for local files"
@@ -252,8 +257,8 @@ impl Context {
         // An unknown repository is reported when it is opened.
         let Ok(choice) = self.repository(job) else { return Vec::new() };
         let urls = choice.replicas.iter().map(|replica| &replica.url).chain([&choice.url]);
-        let places = urls.filter_map(|url| match place::parse(url) {
-            Ok(place::Place::Directory(path)) => Some(path),
+        let places = urls.filter_map(|url| match location::parse(url) {
+            Ok(location::StoreLocation::Directory(path)) => Some(path),
             _ => None,
         });
         places.collect()
@@ -262,7 +267,8 @@ impl Context {
     /// Whether `setup` has written the configuration in use.
     pub fn is_made_by_setup(&self) -> bool {
         let path = config::locate(self.global.config.as_deref(), &self.environment);
-        path.and_then(|path| config::read(&path).ok()).is_some_and(|text| text.starts_with(config::MARK))
+        path.and_then(|path| config::read(&path).ok())
+            .is_some_and(|text| text.starts_with(config::SETUP_HEADER))
     }
 
     pub fn local_paths(&self) -> Result<LocalPaths, Failure> {
@@ -279,24 +285,25 @@ impl Context {
     pub fn report_memory(&self) {
         // Only a command that applied a limit has already read the configuration.
         let configured = || self.settings().ok()?.defaults.memory_limit;
-        if Budget::of_process().limit_bytes() < u64::MAX
-            && let Some(asked) = self.global.memory_limit.or_else(configured).filter(|bytes| *bytes > 0)
-            && let Some(peak) = memory::peak_bytes().filter(|peak| *peak > asked)
+        if MemoryBudget::current().limit_bytes() < u64::MAX
+            && let Some(requested) = self.global.memory_limit.or_else(configured).filter(|bytes| *bytes > 0)
+            && let Some(peak) = memory::peak_bytes().filter(|peak| *peak > requested)
         {
-            let (asked, peak) = (format::size(asked), format::size(peak));
+            let (requested, peak) = (format::size(requested), format::size(peak));
             self.output
-                .warning(&format!("the memory limit of {asked} could not be kept: this run took {peak}"));
+                .warning(&format!("the memory limit of {requested} could not be kept: this run took {peak}"));
         }
     }
 
     /// Sets the memory that the process may use from here on, and where large tables go.
     pub fn limit_memory(&self) -> Result<(), Failure> {
-        let asked = self.global.memory_limit.or(self.settings()?.defaults.memory_limit);
-        Budget::new(asked.filter(|bytes| *bytes > 0).unwrap_or_else(memory::fair_bytes)).apply();
-        if Budget::of_process().is_tight() {
+        let requested = self.global.memory_limit.or(self.settings()?.defaults.memory_limit);
+        MemoryBudget::new(requested.filter(|bytes| *bytes > 0).unwrap_or_else(memory::default_limit_bytes))
+            .apply();
+        if MemoryBudget::current().is_tight() {
             memory::return_large_buffers();
         }
-        self.cache_dir().into_iter().for_each(table::allow_in);
+        self.cache_dir().into_iter().for_each(spill_vec::set_spill_dir);
         Ok(())
     }
 }
@@ -375,11 +382,11 @@ mod tests {
         let (id, pass) = (directory.path().join("id"), directory.path().join("pass"));
         std::fs::remove_file(&id).unwrap();
         let found = choice();
-        assert_eq!((found.identity_files, found.lost_keys), (Vec::new(), vec![id.clone()]));
+        assert_eq!((found.identity_files, found.missing_keys), (Vec::new(), vec![id.clone()]));
         assert_eq!(found.passphrase, Some(PassphraseSource::File(pass.clone())));
         std::fs::remove_file(&pass).unwrap();
         let found = choice();
-        assert_eq!((found.passphrase, found.lost_keys), (None, vec![id, pass]));
+        assert_eq!((found.passphrase, found.missing_keys), (None, vec![id, pass]));
     }
 
     #[test]
@@ -387,7 +394,7 @@ mod tests {
         let (_directory, file) = file("[repository.a]\nurl = '/a'\n[repository.b]\nurl = '/b'");
         let failure = context(&file, GlobalArgs::default(), &[]).repository(None).unwrap_err();
         assert_eq!(failure.kind(), ErrorKind::Usage);
-        assert!(failure.for_people().contains("a, b"));
+        assert!(failure.to_text().contains("a, b"));
     }
 
     #[test]
@@ -395,7 +402,7 @@ mod tests {
         let text = "[repository.a]\nurl = '/a'\nlimit_upload = '5M'\nlimit_download = 1000\n\
             connections = 7\nretries = 2\nretry_deadline = '90s'";
         let (_directory, file) = file(text);
-        let tuning = |global| context(&file, global, &[]).repository(None).unwrap().tuning;
+        let tuning = |global| context(&file, global, &[]).repository(None).unwrap().store_options;
         let configured = tuning(GlobalArgs::default());
         assert_eq!(configured.upload_bytes_per_second, Some(5 << 20));
         assert_eq!(configured.download_bytes_per_second, Some(1000));
@@ -433,7 +440,7 @@ mod tests {
         let (_directory, file) = file("a=1\nb=1\nc=1\nd=1");
         let failure = context(&file, GlobalArgs::default(), &[]).settings().unwrap_err();
         assert_eq!(failure.kind(), ErrorKind::Usage);
-        let text = failure.for_people();
+        let text = failure.to_text();
         assert!(
             text.contains("has 4 mistakes") && text.contains("toml:3:1:") && !text.contains("toml:4:1:"),
             "{text}"
@@ -446,6 +453,6 @@ mod tests {
         let mut context = context(&file, GlobalArgs::default(), &[]);
         context.environment.is_root = false;
         let failure = context.cache_dir().unwrap_err();
-        assert!(failure.for_people().contains("LIFEBOAT_CACHE_DIR"));
+        assert!(failure.to_text().contains("LIFEBOAT_CACHE_DIR"));
     }
 }

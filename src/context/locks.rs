@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use engine::base::error_kind::ErrorKind;
+use engine::maintain::lock::cache::LockCache;
 use engine::maintain::lock::extend::ObjectFailure;
-use engine::maintain::lock::ledger::Ledger;
-use engine::maintain::lock::windows::{Ages, Windows};
-use engine::maintain::lock::{self, LockError, Place, hidden_log, renew};
+use engine::maintain::lock::windows::{LockAges, LockWindows};
+use engine::maintain::lock::{self, LockStore, ObjectLockError, hidden_wal, renew};
 use engine::repo::open::Repository;
-use engine::repo::open::stores::Expect;
-use engine::repo::snapshot::choose::Skipped;
+use engine::repo::open::stores::ExpectedContents;
+use engine::repo::snapshot::choose::SkipWarning;
 use engine::text::format;
 
 use crate::exit::Failure;
@@ -18,37 +18,39 @@ use crate::opening;
 use crate::{Context, RepositoryChoice};
 
 /// Opens each store of `choice` separately. A replica that cannot be opened is reported and skipped.
-pub fn places(context: &Context, choice: &RepositoryChoice) -> Result<Vec<Place>, Failure> {
-    let client = opening::store(context, choice, Expect::Anything)?;
+pub fn open_stores(context: &Context, choice: &RepositoryChoice) -> Result<Vec<LockStore>, Failure> {
+    let client = opening::store(context, choice, ExpectedContents::Anything)?;
     let members = client.store().replicas().into_iter().flat_map(|replicas| replicas.set().members());
-    for (member, why) in members.filter_map(|member| Some((member, member.trouble()?))) {
+    for (member, why) in members.filter_map(|member| Some((member, member.last_error()?))) {
         context.output.warning(&format!("replica {} is left out: {why}", member.spec.name));
     }
-    Ok(Place::all(&client, context.interrupt_flag())?)
+    Ok(LockStore::all(&client, context.interrupt_flag())?)
 }
 
 /// The ages up to which locks are renewed; `typed` is that of `--window`.
-pub fn ages(typed: Option<Duration>, choice: &RepositoryChoice, places: &[Place]) -> Ages {
-    Windows { snapshots: typed.or(choice.windows.snapshots), ..choice.windows }.ages(places)
+pub fn ages(typed: Option<Duration>, choice: &RepositoryChoice, places: &[LockStore]) -> LockAges {
+    LockWindows { snapshots: typed.or(choice.lock_windows.snapshots), ..choice.lock_windows }.resolve(places)
 }
 
 /// A store's cached retention dates; losing them only costs a few more requests.
-pub fn ledger(context: &Context, place: &Place) -> Ledger {
-    context.local_paths().map_or_else(|_| Ledger::default(), |local| Ledger::of(&local, place))
+pub fn ledger(context: &Context, place: &LockStore) -> LockCache {
+    context.local_paths().map_or_else(|_| LockCache::default(), |local| LockCache::of(&local, place))
 }
 
 /// Renews the locks of `repository` as a backup does, for a command that adds snapshots without a backup.
-pub fn renew(context: &Context, repository: &Repository, windows: Windows) -> Result<(), Failure> {
+pub fn renew(context: &Context, repository: &Repository, windows: LockWindows) -> Result<(), Failure> {
     let (client, interrupt) = (repository.client(), context.interrupt_flag());
-    if Place::all(client, interrupt)?.iter().all(|place| place.policy().is_none()) {
+    if LockStore::all(client, interrupt)?.iter().all(|place| place.policy().is_none()) {
         return Ok(());
     }
     let packs = lock::load_index(repository.clone())?.index().live_packs();
-    for unlocked in renew::relied_on(client, None, &packs, windows, &context.local_paths()?, interrupt) {
+    for unlocked in
+        renew::renew_dependencies(client, None, &packs, windows, &context.local_paths()?, interrupt)
+    {
         report_failures(context, &unlocked.store, &unlocked.objects);
         if !unlocked.is_for_old_policy() {
             let text = format!("not all in {} is locked: see `lifeboat lock audit`", unlocked.store);
-            context.skip(&Skipped { text, kind: ErrorKind::Objective });
+            context.report_skipped(&SkipWarning { text, kind: ErrorKind::Objective });
         }
     }
     Ok(())
@@ -56,17 +58,18 @@ pub fn renew(context: &Context, repository: &Repository, windows: Windows) -> Re
 
 /// Marks a recovery of the clusters `systems` to their latest state as partial, if the end of their WAL was deleted
 /// from a versioned bucket.
-pub fn tell_of_hidden_log(context: &Context, repository: &Repository, systems: BTreeSet<u64>) {
+pub fn report_deleted_wal(context: &Context, repository: &Repository, systems: BTreeSet<u64>) {
     for system in systems {
-        let places = Place::all(repository.client(), context.interrupt_flag()).map_err(LockError::Store);
-        match places.and_then(|places| hidden_log::end(&places, repository, system)) {
+        let places =
+            LockStore::all(repository.client(), context.interrupt_flag()).map_err(ObjectLockError::Store);
+        match places.and_then(|places| hidden_wal::hidden_end(&places, repository, system)) {
             Ok(None) => {}
             Ok(Some(name)) => {
                 let text = format!(
                     "the WAL of the cluster {system} went on to the WAL segment {name}, but its end was deleted: the \
                      newest transactions are missing; `lifeboat recover` brings them back"
                 );
-                context.skip(&Skipped { text, kind: ErrorKind::Partial });
+                context.report_skipped(&SkipWarning { text, kind: ErrorKind::Partial });
             }
             // Only a warning, so that the rest is still recovered.
             Err(error) => context.output.warning(Failure::from(&error).message()),
@@ -83,19 +86,19 @@ pub fn no_policy() -> Failure {
 }
 
 /// Reports objects that could not be locked.
-pub fn report_failures(context: &Context, store: &str, troubles: &[ObjectFailure]) {
+pub fn report_failures(context: &Context, store: &str, failures: &[ObjectFailure]) {
     const SHOWN: usize = 5;
-    let (forbidden, troubles): (Vec<_>, Vec<_>) = troubles.iter().partition(|one| one.is_forbidden);
+    let (forbidden, failures): (Vec<_>, Vec<_>) = failures.iter().partition(|one| one.is_forbidden);
     if !forbidden.is_empty() {
         context.output.warning(&format!(
             "the policy of {store} allows no locks on epoch records, decisions and notes about hosts; print it \
              again with `lifeboat store policy`"
         ));
     }
-    for failure in troubles.iter().take(SHOWN) {
+    for failure in failures.iter().take(SHOWN) {
         context.output.warning(&format!("{} is not locked as it should be: {}", failure.key, failure.why));
     }
-    if let Some(more) = troubles.len().checked_sub(SHOWN).filter(|more| *more > 0) {
+    if let Some(more) = failures.len().checked_sub(SHOWN).filter(|more| *more > 0) {
         let more = format::counted(more as u64, "more object", "more objects");
         context.output.warning(&format!("{more} in {store} not locked as they should be"));
     }

@@ -9,26 +9,26 @@ use engine::repo::snapshot::Snapshot;
 use engine::repo::snapshot::choose::SnapshotList;
 use engine::sys::parallel;
 use engine::text::escape;
-use recovery::rescue::record::{FILES, Finding, Problem, Rehearsal, Verdict};
+use recovery::rescue::record::{FILES, FindingCause, JobRecovery, RecoveryFinding, RecoveryVerdict};
 use recovery::runbook::library;
 
 use crate::Context;
-use crate::choosing::own_host;
 use crate::exit::Failure;
 use crate::published::CONFIGURATION;
+use crate::selection::own_host;
 
 const NO_BACKUP: &str = "there is no backup of it";
 
 /// A host with a job that cannot be restored, and the finding that says so.
-pub type Missing = (String, Rehearsal);
+pub type MissingJob = (String, JobRecovery);
 
 /// The jobs without a backup in all published configurations, or only in the one from `publisher`.
-pub fn missing(
+pub fn find_missing(
     context: &Context,
     repository: &Repository,
     snapshot_list: &SnapshotList,
     publisher: Option<&str>,
-) -> Result<Vec<Missing>, Failure> {
+) -> Result<Vec<MissingJob>, Failure> {
     let texts = configurations(context, repository)?;
     let mut missing = Vec::new();
     for (own, text) in texts.iter().filter(|(own, _)| publisher.is_none_or(|wanted| wanted == *own)) {
@@ -46,12 +46,13 @@ pub fn missing(
             let is_its = |one: &Snapshot| is_it(&one.host) || is_it(one.current_host()) || is_shared(one);
             if !snapshot_list.snapshots.iter().any(|one| one.job.as_ref() == Some(job) && is_its(one)) {
                 let (why, problem) = match &settings.repository {
-                    Some(other) => {
-                        (format!("no backup is here; its configuration sends it to {other}"), Problem::Other)
-                    }
-                    None => (NO_BACKUP.to_owned(), Problem::NoBackup),
+                    Some(other) => (
+                        format!("no backup is here; its configuration sends it to {other}"),
+                        FindingCause::Other,
+                    ),
+                    None => (NO_BACKUP.to_owned(), FindingCause::NoBackup),
                 };
-                missing.push((host.clone(), lacking(&host, job, &why, problem)));
+                missing.push((host.clone(), missing_job_result(&host, job, &why, problem)));
             }
         }
     }
@@ -60,16 +61,17 @@ pub fn missing(
 
 /// The jobs that a drill of `repository` should find there, but which have no backup. A machine without jobs of its
 /// own, such as a CI runner, uses the published configurations.
-pub fn undrilled(
+pub fn missing_for_drill(
     context: &Context,
     repository: &Repository,
     snapshot_list: &SnapshotList,
-) -> Result<Vec<Missing>, Failure> {
+) -> Result<Vec<MissingJob>, Failure> {
     let (settings, choice) = (context.settings()?, context.repository(None)?);
     if settings.job.is_empty() {
-        let mut missing = missing(context, repository, snapshot_list, None)?;
+        let mut missing = find_missing(context, repository, snapshot_list, None)?;
         // A job that names a repository may be in another one, which has its own drill.
-        missing.retain(|(_, job)| job.findings.iter().all(|finding| finding.problem == Problem::NoBackup));
+        missing
+            .retain(|(_, job)| job.findings.iter().all(|finding| finding.problem == FindingCause::NoBackup));
         return Ok(missing);
     }
     let mut missing = Vec::new();
@@ -79,7 +81,7 @@ pub fn undrilled(
         if is_here && !snapshot_list.snapshots.iter().any(|one| one.job.as_ref() == Some(name)) {
             let host = job.host.clone().map_or_else(|| own_host(context), Ok)?;
             let why = format!("{NO_BACKUP}; run `lifeboat backup {}`", escape::shell(name));
-            missing.push((host.clone(), lacking(&host, name, &why, Problem::NoBackup)));
+            missing.push((host.clone(), missing_job_result(&host, name, &why, FindingCause::NoBackup)));
         }
     }
     Ok(missing)
@@ -87,12 +89,12 @@ pub fn undrilled(
 
 /// The jobs that `find` reports as missing, checked again with every host's newest snapshots if `snapshot_list` is only
 /// an outline, which cannot prove that a job has no backup.
-pub fn confirmed(
+pub fn confirm_missing(
     context: &Context,
     repository: &Repository,
     snapshot_list: &SnapshotList,
-    find: impl Fn(&SnapshotList) -> Result<Vec<Missing>, Failure>,
-) -> Result<Vec<Missing>, Failure> {
+    find: impl Fn(&SnapshotList) -> Result<Vec<MissingJob>, Failure>,
+) -> Result<Vec<MissingJob>, Failure> {
     let missing = find(snapshot_list)?;
     if missing.is_empty() || !snapshot_list.is_outline {
         return Ok(missing);
@@ -101,7 +103,7 @@ pub fn confirmed(
 }
 
 /// Whether `name` is the job, its host, or `HOST/JOB`.
-pub fn is_named(name: &str, (host, job): &Missing) -> bool {
+pub fn is_named(name: &str, (host, job): &MissingJob) -> bool {
     name == host || name == job.name || job.job.as_deref() == Some(name)
 }
 
@@ -114,7 +116,7 @@ fn configurations(context: &Context, repository: &Repository) -> Result<BTreeMap
     let fetch = |publisher: &String| {
         library::fetch(client, repository.keyring(), &format!("{CONFIGURATION}@{publisher}"), None)
     };
-    let all = parallel::map(client.at_once(publishers.len()), &publishers, fetch);
+    let all = parallel::map(client.concurrency(publishers.len()), &publishers, fetch);
     for (publisher, fetched) in publishers.into_iter().zip(all) {
         match fetched {
             Ok(fetched) => drop(texts.insert(publisher, fetched.published.text)),
@@ -130,10 +132,12 @@ fn warn(context: &Context, publisher: &str, why: &str) {
 }
 
 /// The result of a drill for a job that cannot be restored.
-pub fn lacking(host: &str, job: &str, why: &str, problem: Problem) -> Rehearsal {
+pub fn missing_job_result(host: &str, job: &str, why: &str, problem: FindingCause) -> JobRecovery {
     let name = format!("{host}/{job}");
-    let mut rehearsal = Rehearsal { name: name.clone(), job: Some(job.to_owned()), ..Rehearsal::default() };
+    let mut rehearsal =
+        JobRecovery { name: name.clone(), job: Some(job.to_owned()), ..JobRecovery::default() };
     rehearsal.not_compared.push("a job without a backup".into());
-    rehearsal.add(Finding::new(Verdict::Partial, FILES, name, why).because(problem));
+    rehearsal
+        .add_finding(RecoveryFinding::new(RecoveryVerdict::Partial, FILES, name, why).with_cause(problem));
     rehearsal
 }

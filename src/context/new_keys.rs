@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use engine::base::error_kind::ErrorKind;
-use engine::base::saved;
 use engine::base::secret::SecretText;
+use engine::base::text_decode;
 use engine::crypto::recipients::{SlotRecipient, WORK_FACTOR_DEFAULT};
 use engine::repo::keys::slots::name::is_label;
 use engine::sys::file::read_text;
@@ -52,7 +52,7 @@ impl NewPassphraseArgs {
 pub fn read_recipients(texts: &[String]) -> Result<Vec<SlotRecipient>, Failure> {
     let mut recipients = Vec::new();
     for text in texts {
-        let first = text.trim_start_matches(saved::is_blank);
+        let first = text.trim_start_matches(text_decode::is_blank);
         let is_key = ["age1", "ssh-", "AGE-", "ecdsa-", "sk-"].iter().any(|start| first.starts_with(start));
         let lines = if is_key {
             text.clone()
@@ -63,7 +63,7 @@ pub fn read_recipients(texts: &[String]) -> Result<Vec<SlotRecipient>, Failure> 
             })?
         };
         let before = recipients.len();
-        for (_, key) in saved::entries(&lines) {
+        for (_, key) in text_decode::entries(&lines) {
             let recipient =
                 SlotRecipient::parse(key).map_err(|error| Failure::of(ErrorKind::Usage, &error))?;
             recipients.push(recipient);
@@ -83,8 +83,8 @@ pub fn slot_label(given: Option<&str>, fallback: &str) -> Result<String, Failure
             "{label:?} cannot be a label: it takes up to 64 letters, digits and . _ @ + -"
         ))),
         None => {
-            let fine = |c: char| if c.is_ascii_alphanumeric() || "._@+-".contains(c) { c } else { '-' };
-            let text: String = fallback.chars().take(64).map(fine).collect();
+            let sanitize = |c: char| if c.is_ascii_alphanumeric() || "._@+-".contains(c) { c } else { '-' };
+            let text: String = fallback.chars().take(64).map(sanitize).collect();
             Ok(if is_label(&text) { text } else { "owner".to_owned() })
         }
     }

@@ -6,31 +6,31 @@ use std::sync::Arc;
 use config::model::JobSettings;
 use engine::base::error_kind::ErrorKind;
 use engine::base::role::Role;
-use engine::base::saved;
 use engine::base::secret::SecretText;
+use engine::base::text_decode;
 use engine::base::time::Clock as _;
 use engine::crypto::identities::{IdentitySet, unlock_file};
-use engine::crypto::prompts::Prompts;
-use engine::repo::census::{Census, take};
+use engine::crypto::prompts::KeyPrompts;
 use engine::repo::config::{Config, ConfigError};
+use engine::repo::disk_rotation::DiskKeyCache;
 use engine::repo::keys::revoke;
 use engine::repo::keys::slots::SlotError;
-use engine::repo::keys::slots::export::{Exported, is_export};
+use engine::repo::keys::slots::export::{KeyExport, is_export};
 use engine::repo::objects::copies;
-use engine::repo::open::pin::Known;
-use engine::repo::open::prefetch::{self, Purpose};
-use engine::repo::open::stores::{ConnectError, Expect, Stores, connect, load_config};
+use engine::repo::open::pin::LocationPin;
+use engine::repo::open::prefetch::{self, OpenPurpose};
+use engine::repo::open::stores::{ConnectError, ExpectedContents, StoreSelection, connect, load_config};
 use engine::repo::open::{LocalPaths, OpenError, Repository, check_fingerprint};
-use engine::repo::rotation::CarriedKeys;
 use engine::repo::snapshot::clock;
+use engine::repo::status::{SnapshotStatuses, compute};
 use engine::store;
 use engine::store::client::Client;
 use engine::store::error::StoreError;
-use engine::store::place::Scheme;
-use engine::store::tuning::Tuning;
+use engine::store::location::Scheme;
+use engine::store::options::StoreOptions;
 use engine::sys::clock::SystemClock;
 use engine::sys::file::read_bounded;
-use engine::sys::meta::owners::Owners;
+use engine::sys::meta::owners::OwnerCache;
 use engine::sys::{process, status_line, terminal};
 use engine::text::{escape, format};
 use zeroize::Zeroizing;
@@ -38,7 +38,7 @@ use zeroize::Zeroizing;
 use crate::exit::Failure;
 use crate::secrets::{PassphraseSource, TRIES};
 use crate::{Context, RepositoryChoice};
-use crate::{disks, rotation, wear};
+use crate::{disks, repair_log, rotation};
 
 const IDENTITY_MAX_BYTES: u64 = 1 << 20;
 
@@ -46,9 +46,9 @@ const IDENTITY_MAX_BYTES: u64 = 1 << 20;
 #[derive(Clone, Copy, Debug)]
 pub struct TerminalPrompts;
 
-impl Prompts for TerminalPrompts {
+impl KeyPrompts for TerminalPrompts {
     fn message(&self, text: &str) {
-        status_line::say(&escape::lines(text));
+        status_line::print_line(&escape::lines(text));
     }
 
     fn confirm(&self, text: &str, yes: &str, no: Option<&str>) -> Option<bool> {
@@ -75,50 +75,54 @@ impl Prompts for TerminalPrompts {
 }
 
 /// Terminal prompts for any input needed to unlock a key.
-pub fn prompts() -> Arc<dyn Prompts> {
+pub fn prompts() -> Arc<dyn KeyPrompts> {
     Arc::new(TerminalPrompts)
 }
 
 /// The store of `choice`, or the set of its replicas.
-pub fn store(context: &Context, choice: &RepositoryChoice, expect: Expect<'_>) -> Result<Client, Failure> {
+pub fn store(
+    context: &Context,
+    choice: &RepositoryChoice,
+    expect: ExpectedContents<'_>,
+) -> Result<Client, Failure> {
     context.limit_memory()?;
     let local = context.local_paths().ok();
     let was_here = |location: &str| local.as_ref().is_some_and(|paths| was_used(paths, location));
-    let (parity, observer) = (context.parity(choice)?, Some(wear::observer(context, choice)));
-    let tuning = &Tuning { parity, observer, ..choice.tuning.clone() };
+    let (parity, observer) = (context.parity(choice)?, Some(repair_log::observer(context, choice)));
+    let tuning = &StoreOptions { parity, observer, ..choice.store_options.clone() };
     let replicas = &rotation::expected_replicas(context, choice);
     let client = connect(
-        &Stores { tuning, replicas, ..choice.stores() },
+        &StoreSelection { tuning, replicas, ..choice.stores() },
         expect,
         local.as_ref(),
         context.interrupt_flag(),
     )
     .map_err(|error| match &error {
         ConnectError::Store(StoreError::NoStore { location }) if was_here(location) => {
-            gone(context, location)
+            missing_repository_error(context, location)
         }
-        ConnectError::Store(cause) => another_users(&choice.url, cause).unwrap_or_else(|| cause.into()),
+        ConnectError::Store(cause) => other_owner_error(&choice.url, cause).unwrap_or_else(|| cause.into()),
         error => error.into(),
     })?;
-    if matches!(expect, Expect::Repository) {
-        rotation::welcome(context, choice, &client);
+    if matches!(expect, ExpectedContents::Repository) {
+        rotation::sync_keys_to_disk(context, choice, &client);
     }
     Ok(client)
 }
 
 /// Opens a single store of `choice`, without checking its contents.
-pub fn single(context: &Context, choice: &RepositoryChoice, url: &str) -> Result<Client, Failure> {
-    Ok(connect(&choice.stores().only(url), Expect::Anything, None, context.interrupt_flag())?)
+pub fn single_store(context: &Context, choice: &RepositoryChoice, url: &str) -> Result<Client, Failure> {
+    Ok(connect(&choice.stores().only(url), ExpectedContents::Anything, None, context.interrupt_flag())?)
 }
 
 fn was_used(paths: &LocalPaths, location: &str) -> bool {
-    let known = Known::of(&paths.state, location);
+    let known = LocationPin::of(&paths.state, location);
     // A fingerprint in the configuration takes the place of the pin.
-    matches!(known.pinned(), Ok(Some(_))) || CarriedKeys::load(&known).config().is_some()
+    matches!(known.pinned(), Ok(Some(_))) || DiskKeyCache::load(&known).config().is_some()
 }
 
 /// The error for a repository that has disappeared, most likely because its disk is not mounted.
-fn gone(context: &Context, location: &str) -> Failure {
+fn missing_repository_error(context: &Context, location: &str) -> Failure {
     let what = format!("there is no repository at {location}, where this machine has used one");
     if Scheme::of(location).is_bucket() {
         return Failure::new(ErrorKind::NoRepository, what)
@@ -127,7 +131,7 @@ fn gone(context: &Context, location: &str) -> Failure {
     let what = format!("{what}: is its disk mounted?");
     let add = rotation::add_command(context, location);
     Failure::new(ErrorKind::NoRepository, what).hint(match store::directory_of(location) {
-        Some(dir) if disks::is_away(context, &dir) => "nothing is mounted there now; mount it, and run this again".into(),
+        Some(dir) if disks::is_disk_unmounted(context, &dir) => "nothing is mounted there now; mount it, and run this again".into(),
         _ if Scheme::of(location).has_policy() => {
             "mount it, or put back a copy; if it is gone for good, `lifeboat init` makes a new one".into()
         }
@@ -136,14 +140,14 @@ fn gone(context: &Context, location: &str) -> Failure {
 }
 
 /// If access was denied to another user's directory, returns an error that names the owner.
-fn another_users(url: &str, error: &StoreError) -> Option<Failure> {
+fn other_owner_error(url: &str, error: &StoreError) -> Option<Failure> {
     let StoreError::Denied { .. } = error else { return None };
     let path = store::directory_of(url)?;
     let owner = std::fs::metadata(&path).ok()?.uid();
     if owner == process::own_ids().0 {
         return None;
     }
-    let name = Owners::new().user_name(owner).map_or_else(|| owner.to_string(), |name| name.to_string());
+    let name = OwnerCache::new().user_name(owner).map_or_else(|| owner.to_string(), |name| name.to_string());
     let path = escape::path(&path);
     Some(Failure::new(error.kind(), format!("{path} belongs to {name}; run this as {name}")))
 }
@@ -152,8 +156,11 @@ fn another_users(url: &str, error: &StoreError) -> Option<Failure> {
 pub type LoadedConfig = Result<Config, ConfigError>;
 
 /// Opens the store or replica set of `choice`, and loads the repository's config.
-pub fn in_use(context: &Context, choice: &RepositoryChoice) -> Result<(Client, LoadedConfig), Failure> {
-    let client = store(context, choice, Expect::Repository)?;
+pub fn store_and_config(
+    context: &Context,
+    choice: &RepositoryChoice,
+) -> Result<(Client, LoadedConfig), Failure> {
+    let client = store(context, choice, ExpectedContents::Repository)?;
     let config = load_config(&client);
     Ok((client, config))
 }
@@ -164,7 +171,7 @@ pub struct Credentials {
     /// Identities and passphrases for key slots.
     pub identities: IdentitySet,
     /// Exported keys, which need no slot.
-    pub exports: Vec<Exported>,
+    pub exports: Vec<KeyExport>,
 }
 
 impl Credentials {
@@ -184,10 +191,10 @@ impl Credentials {
     fn add_file(&mut self, contents: &[u8], name: &str) -> Result<(), Failure> {
         let unlocked = unlock_file(contents, name, &prompts())?;
         let contents = unlocked.as_ref().map_or(contents, |unlocked| unlocked.as_slice());
-        let flush = |text: String| SecretText::new(saved::flush_left(&Zeroizing::new(text)));
-        match saved::text(contents).map(flush) {
+        let unindent = |text: String| SecretText::new(text_decode::strip_indentation(&Zeroizing::new(text)));
+        match text_decode::text(contents).map(unindent) {
             Ok(text) if is_export(text.expose()) => {
-                let exported = Exported::parse(&text);
+                let exported = KeyExport::parse(&text);
                 let refused = |error: SlotError| Failure::from(&error).context(name);
                 self.exports.push(exported.map_err(refused)?);
             }
@@ -215,10 +222,10 @@ pub fn passphrase(source: &PassphraseSource, choice: &RepositoryChoice) -> Resul
 /// Reads the passphrase of `choice`. A terminal prompt first lists any missing configured keys.
 pub fn read_passphrase(source: &PassphraseSource, choice: &RepositoryChoice) -> Result<SecretText, Failure> {
     let prompt = format!("Passphrase for {}: ", escape::text(&choice.url));
-    if choice.lost_keys.is_empty() || *source != PassphraseSource::Terminal {
+    if choice.missing_keys.is_empty() || *source != PassphraseSource::Terminal {
         return source.read(&prompt);
     }
-    let lost: Vec<String> = choice.lost_keys.iter().map(escape::path).collect();
+    let lost: Vec<String> = choice.missing_keys.iter().map(escape::path).collect();
     let lost = format!("the configuration names a key that is not on this machine: {}", lost.join(", "));
     source.read(&format!("lifeboat: {lost}\n{prompt}")).map_err(|failure| match failure.kind() {
         ErrorKind::Key => failure.context(&lost).hint(
@@ -231,43 +238,43 @@ pub fn read_passphrase(source: &PassphraseSource, choice: &RepositoryChoice) -> 
 
 /// Opens the chosen repository, preferably through a slot of `role`.
 pub fn repository(context: &Context, job: Option<&JobSettings>, role: Role) -> Result<Repository, Failure> {
-    chosen(context, &context.repository(job)?, role)
+    open_choice(context, &context.repository(job)?, role)
 }
 
 /// Like [`repository`], and prefetches what a backup or a restore reads first.
 pub fn repository_for(
     context: &Context,
     job: Option<&JobSettings>,
-    purpose: Purpose,
+    purpose: OpenPurpose,
 ) -> Result<Repository, Failure> {
-    let role = if purpose == Purpose::Restore { Role::Restorer } else { Role::Writer };
-    chosen_for(context, &context.repository(job)?, role, purpose)
+    let role = if purpose == OpenPurpose::Restore { Role::Restorer } else { Role::Writer };
+    open_choice_for(context, &context.repository(job)?, role, purpose)
 }
 
 /// Opens the chosen repository with a key of at least `role`. `doing` names the operation in errors.
-pub fn able(
+pub fn with_role(
     context: &Context,
     job: Option<&JobSettings>,
     role: Role,
     doing: &str,
 ) -> Result<Repository, Failure> {
     let repository = repository(context, job, role)?;
-    repository.keyring().need(role, doing)?;
+    repository.keyring().require_role(role, doing)?;
     Ok(repository)
 }
 
 /// Opens the chosen repository to change or delete what others have stored. Refuses a removed key, whose slot
 /// can reappear from a replica that was offline during the removal.
-pub fn changing(
+pub fn for_modification(
     context: &Context,
     job: Option<&JobSettings>,
     role: Role,
     doing: &str,
 ) -> Result<Repository, Failure> {
     refuse_single_replica(context, job, doing)?;
-    let repository = able(context, job, role, doing)?;
-    let epoch = revoke::refuse(repository.client(), repository.keyring())?;
-    if let Some(text) = clock::behind(context.clock.now(), [epoch.time].into_iter()) {
+    let repository = with_role(context, job, role, doing)?;
+    let epoch = revoke::ensure_not_revoked(repository.client(), repository.keyring())?;
+    if let Some(text) = clock::behind_warning(context.clock.now(), [epoch.time].into_iter()) {
         context.output.warning(&text);
     }
     Ok(repository)
@@ -289,17 +296,21 @@ pub fn refuse_single_replica(
 
 /// True if the record of a snapshot is gone, and the loss has not been accepted.
 pub fn has_lost_records(context: &Context, repository: &Repository) -> Result<bool, Failure> {
-    Ok(warn_of_losses(context, &census(context, repository)?))
+    Ok(warn_of_losses(context, &snapshot_statuses(context, repository)?))
 }
 
 /// The statuses of the repository's snapshots, at the time of `--as-of` if that is given.
-pub fn census(context: &Context, repository: &Repository) -> Result<Census, Failure> {
-    Ok(if context.global.as_of.is_some() { take::past(repository) } else { take::now(repository) }?)
+pub fn snapshot_statuses(context: &Context, repository: &Repository) -> Result<SnapshotStatuses, Failure> {
+    Ok(if context.global.as_of.is_some() {
+        compute::historical(repository)
+    } else {
+        compute::current(repository)
+    }?)
 }
 
 /// Warns and returns true if the snapshot statuses include a loss that has not been accepted.
-pub fn warn_of_losses(context: &Context, census: &Census) -> bool {
-    warn_if_lost(context, census.open_losses().next().is_some())
+pub fn warn_of_losses(context: &Context, statuses: &SnapshotStatuses) -> bool {
+    warn_if_lost(context, statuses.unaccepted_losses().next().is_some())
 }
 
 /// Like [`warn_of_losses`], for a result that is already known.
@@ -313,19 +324,19 @@ pub fn warn_if_lost(context: &Context, is_lost: bool) -> bool {
 }
 
 /// Opens the repository `choice`.
-pub fn chosen(context: &Context, choice: &RepositoryChoice, role: Role) -> Result<Repository, Failure> {
-    chosen_for(context, choice, role, Purpose::Other)
+pub fn open_choice(context: &Context, choice: &RepositoryChoice, role: Role) -> Result<Repository, Failure> {
+    open_choice_for(context, choice, role, OpenPurpose::Other)
 }
 
-fn chosen_for(
+fn open_choice_for(
     context: &Context,
     choice: &RepositoryChoice,
     role: Role,
-    purpose: Purpose,
+    purpose: OpenPurpose,
 ) -> Result<Repository, Failure> {
     let paths = context.local_paths()?;
-    let client = store(context, choice, Expect::Repository)?;
-    prefetch::beside_config(&client, &paths.state, role);
+    let client = store(context, choice, ExpectedContents::Repository)?;
+    prefetch::with_config(&client, &paths.state, role);
     let config = match load_config(&client) {
         Ok(config) => config,
         Err(error) => return without_config(context, choice, client, paths, &error),
@@ -333,21 +344,21 @@ fn chosen_for(
     let pinned = choice.fingerprint.as_deref();
     // Before asking for a passphrase, make sure that this is the right repository.
     check_fingerprint(&client, &config, pinned, &paths)?;
-    rotation::admit(context, (&client, &config), purpose == Purpose::Backup)?;
-    prefetch::beside_key(&client, &paths.state, &config, purpose);
+    rotation::check_connected_disk(context, (&client, &config), purpose == OpenPurpose::Backup)?;
+    prefetch::with_key(&client, &paths.state, &config, purpose);
     let repository = if choice.identity_files.is_empty()
         && matches!(choice.passphrase, None | Some(PassphraseSource::Terminal))
     {
-        open_by_hand(&client, &config, choice, role, &paths)?
+        open_with_prompt(&client, &config, choice, role, &paths)?
     } else {
         open_with(client, config, &Credentials::of(choice)?, role, pinned, paths)?
     };
-    warn_of_loss(context, &repository);
+    warn_of_rollback(context, &repository);
     Ok(repository)
 }
 
 /// Opens a repository with a passphrase typed at the terminal, asking again after a typo.
-fn open_by_hand(
+fn open_with_prompt(
     client: &Client,
     config: &Config,
     choice: &RepositoryChoice,
@@ -382,7 +393,7 @@ pub fn open_with(
     let own = credentials.exports.iter().find(|export| export.public().id == id);
     let opened = match own {
         Some(export) => {
-            export.complete(&mut config);
+            export.add_missing_generations(&mut config);
             let keyring = export.keyring(&config, SystemClock.now())?;
             Repository::from_parts(client, config, keyring, pinned, paths)
         }
@@ -416,7 +427,7 @@ pub fn without_config(
         (ErrorKind::NoRepository, None)
             if matches!(error, ConfigError::NoRepository { .. }) && was_used(&paths, &client.location()) =>
         {
-            gone(context, &client.location())
+            missing_repository_error(context, &client.location())
         }
         _ => Failure::from(error),
     };
@@ -428,7 +439,7 @@ pub fn without_config(
     let credentials = Credentials::of_files(choice)?;
     let Some(export) = credentials.exports.first() else { return Err(failure) };
     let (config, keyring) = export.rebuild_config(context.clock.now())?;
-    if !copies::is_of(&client, &keyring)? {
+    if !copies::key_matches_repository(&client, &keyring)? {
         let text = format!("the exported key belongs to another repository than {}", client.location());
         return Err(if error.kind() == ErrorKind::Damage {
             Failure::new(ErrorKind::Key, text)
@@ -441,18 +452,18 @@ pub fn without_config(
         "lifeboat: warning: {}; using the settings in the exported key instead",
         escape::lines(failure.message())
     ));
-    warn_of_loss(context, &opened);
+    warn_of_rollback(context, &opened);
     Ok(opened)
 }
 
 /// Warns if the repository has lost snapshots that this machine made. The repository may have been rolled
 /// back, in which case `latest` may be an older snapshot. Every command repeats the warning until it is
 /// acknowledged.
-fn warn_of_loss(context: &Context, repository: &Repository) {
+fn warn_of_rollback(context: &Context, repository: &Repository) {
     if context.global.as_of.is_some() {
         return;
     }
-    let lost = take::lost_heads(repository);
+    let lost = compute::lost_heads(repository);
     let Some(first) = lost.first() else { return };
     context.has_lost_snapshots.set(true);
     let options: Vec<String> = lost.iter().map(|key| format!("--accept {key}")).collect();

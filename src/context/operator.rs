@@ -5,14 +5,14 @@ use std::path::PathBuf;
 use std::sync::{Mutex, PoisonError};
 
 use engine::base::secret::SecretText;
-use engine::sys::meta::owners::Owners;
+use engine::sys::meta::owners::OwnerCache;
 use engine::sys::{process, terminal};
 use engine::text::{escape, format};
 use recovery::plan::apply::context::Operator;
-use recovery::plan::apply::ending::Ending;
 use recovery::plan::apply::log::Completion;
-use recovery::plan::artefact::{Step, Work};
-use recovery::plan::disks::Candidate;
+use recovery::plan::apply::outcome::PlanStepOutcome;
+use recovery::plan::artefact::{PlanStep, StepWork};
+use recovery::plan::disks::DiskToOverwrite;
 
 use crate::output::Output;
 use crate::secrets::read_file;
@@ -21,24 +21,24 @@ use crate::secrets::read_file;
 const TRIES: usize = 3;
 
 /// The operator at the terminal, if any.
-pub struct People {
+pub struct ConsoleOperator {
     output: Output,
     secrets: Vec<(String, PathBuf)>,
     /// Held while prompting, so that prompts do not overlap.
-    asking: Mutex<()>,
+    prompt_lock: Mutex<()>,
     /// Failures already shown. A rescue applies its plan in parts and would repeat a failure in each part.
     failures: Mutex<BTreeSet<String>>,
 }
 
-impl People {
+impl ConsoleOperator {
     /// Shows messages on `output`, and reads secrets from the given files.
     pub fn new(output: Output, secrets: Vec<(String, PathBuf)>) -> Self {
-        Self { output, secrets, asking: Mutex::new(()), failures: Mutex::default() }
+        Self { output, secrets, prompt_lock: Mutex::new(()), failures: Mutex::default() }
     }
 }
 
-impl Operator for People {
-    fn begun(&self, step: &Step, attempt: u32) {
+impl Operator for ConsoleOperator {
+    fn step_started(&self, step: &PlanStep, attempt: u32) {
         let again = if attempt > 1 { format!(" (attempt {attempt})") } else { String::new() };
         if self.output.verbose > 0 || attempt > 1 {
             self.output.note(&format!(
@@ -49,23 +49,25 @@ impl Operator for People {
         }
     }
 
-    fn ended(&self, step: &Step, ending: &Ending, seconds: f64) {
+    fn step_finished(&self, step: &PlanStep, ending: &PlanStepOutcome, seconds: f64) {
         let id = escape::text(&step.id);
         let took = format::seconds(seconds);
         match ending {
-            Ending::Done(Completion::Now) => self.output.note(&format!("done   {id}  {took}")),
-            Ending::Done(_) if matches!(&step.work, Work::Action(action) if action.volatile) => {
+            PlanStepOutcome::Done(Completion::Now) => self.output.note(&format!("done   {id}  {took}")),
+            PlanStepOutcome::Done(_) if matches!(&step.work, StepWork::Action(action) if action.volatile) => {
                 self.output.note(&format!("done   {id}  already"))
             }
-            Ending::Done(_) => self.output.note(&format!("done   {id}  by an earlier run")),
-            Ending::Failed(why) => {
+            PlanStepOutcome::Done(_) => self.output.note(&format!("done   {id}  by an earlier run")),
+            PlanStepOutcome::Failed(why) => {
                 let text = format!("{id} failed: {}", escape::text(why));
                 if self.failures.lock().unwrap_or_else(PoisonError::into_inner).insert(text.clone()) {
                     self.output.warn(&text);
                 }
             }
-            Ending::Waiting(why) => self.output.warn(&format!("{id} needs a person: {}", escape::text(why))),
-            Ending::Skipped(why) => {
+            PlanStepOutcome::Waiting(why) => {
+                self.output.warn(&format!("{id} needs a person: {}", escape::text(why)))
+            }
+            PlanStepOutcome::Skipped(why) => {
                 self.output.note(&format!("skip   {id}  {}", escape::text(&why.to_string())))
             }
         }
@@ -75,10 +77,13 @@ impl Operator for People {
         self.output.note(&escape::text(text));
     }
 
-    fn confirm(&self, disk: &Candidate) -> bool {
-        let _one = self.asking.lock().unwrap_or_else(PoisonError::into_inner);
-        let holds =
-            if disk.holds.is_empty() { "no recognisable data".to_owned() } else { disk.holds.join(", ") };
+    fn confirm_disk(&self, disk: &DiskToOverwrite) -> bool {
+        let _one = self.prompt_lock.lock().unwrap_or_else(PoisonError::into_inner);
+        let holds = if disk.contents.is_empty() {
+            "no recognisable data".to_owned()
+        } else {
+            disk.contents.join(", ")
+        };
         let prompt = format!(
             "\n{}, {}\n  holds {}\nEverything on it will be overwritten. Type its name ({}) to confirm: ",
             escape::text(&disk.describe()),
@@ -97,7 +102,7 @@ impl Operator for People {
     }
 
     fn confirm_system(&self, machine: &str, changes: &[String]) -> bool {
-        let _one = self.asking.lock().unwrap_or_else(PoisonError::into_inner);
+        let _one = self.prompt_lock.lock().unwrap_or_else(PoisonError::into_inner);
         let changes: String = changes.iter().map(|change| format!("  {}\n", escape::text(change))).collect();
         let machine = escape::text(machine);
         let prompt = format!(
@@ -122,13 +127,13 @@ impl Operator for People {
             }
             return read.ok();
         }
-        let _one = self.asking.lock().unwrap_or_else(PoisonError::into_inner);
+        let _one = self.prompt_lock.lock().unwrap_or_else(PoisonError::into_inner);
         let what = if name.starts_with("luks-") { ", the passphrase of that encrypted disk" } else { "" };
         terminal::read_passphrase(&format!("The secret {}{what}: ", escape::text(name))).ok()
     }
 }
 
-pub fn operator(name: Option<&String>) -> String {
-    let user = || Owners::new().user_name(process::own_ids().0).map(|name| name.to_string());
+pub fn operator_name(name: Option<&String>) -> String {
+    let user = || OwnerCache::new().user_name(process::own_ids().0).map(|name| name.to_string());
     name.cloned().or_else(user).unwrap_or_else(|| process::own_ids().0.to_string())
 }

@@ -5,15 +5,15 @@ use std::io::{self, BufWriter, Write};
 use std::sync::{Mutex, PoisonError};
 
 use engine::base::error_kind::ErrorKind;
-use engine::base::monitor::{Event, Local, Monitor};
+use engine::base::monitor::{LocalDir, Monitor, MonitorEvent};
 use engine::base::password;
 use engine::text::escape;
 use engine::text::style::Style;
-use engine::text::table::Table;
+use engine::text::table::TextTable;
 use serde::Serialize;
 
-use crate::console::{Console, Progress, ProgressOptions};
-use crate::exit::{CommandResult, Failure, Outcome};
+use crate::console::{Console, ProgressDisplay, ProgressOptions};
+use crate::exit::{CommandOutcome, CommandResult, Failure};
 
 /// How results are shown.
 #[derive(Clone, Copy, Debug)]
@@ -31,13 +31,13 @@ pub struct Output {
     pub style: Style,
     pub error_style: Style,
     /// True if progress can be drawn: there is a terminal, and `--quiet` was not given.
-    pub draws: bool,
+    pub shows_progress: bool,
 }
 
 impl Output {
-    pub fn progress(&self) -> Box<dyn Progress> {
+    pub fn progress(&self) -> Box<dyn ProgressDisplay> {
         self.console.progress(ProgressOptions {
-            draw: self.draws,
+            draw: self.shows_progress,
             details: self.verbose > 0,
             style: self.error_style,
         })
@@ -54,21 +54,21 @@ impl Output {
         let mut out = BufWriter::with_capacity(64 << 10, self.console.out());
         match write(&mut out).and_then(|()| out.flush()) {
             Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(Failure::output(&error)),
-            _ => Ok(Outcome::Done),
+            _ => Ok(CommandOutcome::Done),
         }
     }
 
     /// Reports a failure after which the command continues.
     pub fn failure(&self, failure: &Failure) {
-        self.console.say(failure.for_people().trim_end_matches('\n'));
+        self.console.print_message(failure.to_text().trim_end_matches('\n'));
         if self.json {
             // If it cannot be written, the exit status still reports the failure.
-            let _ = writeln!(self.console.out(), "{}", failure.for_scripts());
+            let _ = writeln!(self.console.out(), "{}", failure.to_json());
         }
     }
 
     /// A line typed at the terminal, trimmed. Without a terminal, the error says what to do `instead`.
-    pub fn answer(&self, prompt: &str, instead: &str) -> Result<String, Failure> {
+    pub fn prompt(&self, prompt: &str, instead: &str) -> Result<String, Failure> {
         let typed = self.console.ask(prompt).map_err(|error| match error.kind() {
             ErrorKind::Interrupted => Failure::new(ErrorKind::Interrupted, "interrupted"),
             _ => Failure::of(ErrorKind::Usage, &error).hint(instead),
@@ -78,7 +78,8 @@ impl Output {
 
     /// Prints a warning, even with `--quiet`.
     pub fn warn(&self, text: &str) {
-        self.console.say(&format!("lifeboat: {}", self.error_style.yellow(&password::hidden_in(text))));
+        self.console
+            .print_message(&format!("lifeboat: {}", self.error_style.yellow(&password::redact_all(text))));
     }
 
     /// Like `warn`, but escapes `text` and prefixes it with "warning: ".
@@ -88,7 +89,7 @@ impl Output {
 
     /// Prints a line of a log to standard error, even with `--quiet`.
     pub fn log(&self, line: &str) {
-        self.console.say(line);
+        self.console.print_message(line);
     }
 
     /// Prints a note if `--verbose` was given.
@@ -101,7 +102,7 @@ impl Output {
     /// Prints a note to standard error, unless `--quiet` was given.
     pub fn note(&self, text: &str) {
         if !self.quiet {
-            self.console.say(text);
+            self.console.print_message(text);
         }
     }
 }
@@ -110,27 +111,27 @@ impl Output {
 #[derive(Debug)]
 pub struct WarningFilter {
     output: Output,
-    told: Mutex<HashSet<String>>,
+    reported: Mutex<HashSet<String>>,
 }
 
 impl WarningFilter {
     pub fn new(output: Output) -> Self {
-        Self { output, told: Mutex::default() }
+        Self { output, reported: Mutex::default() }
     }
 }
 
 impl Monitor for WarningFilter {
-    fn event(&self, event: Event<'_>) {
-        let (matter, text) = match event {
-            Event::Warning(text) => (text, text.to_owned()),
-            Event::Unusable(Local::Cache, why) => (
+    fn event(&self, event: MonitorEvent<'_>) {
+        let (key, text) = match event {
+            MonitorEvent::Warning(text) => (text, text.to_owned()),
+            MonitorEvent::Unusable(LocalDir::Cache, why) => (
                 "cache",
                 format!(
                     "{why}; the index is kept in memory (about 60 bytes a chunk) and fetched again next \
                      time; name another place with --cache-dir"
                 ),
             ),
-            Event::Unusable(Local::State, why) => (
+            MonitorEvent::Unusable(LocalDir::State, why) => (
                 "state",
                 format!(
                     "{why}; until that works, each backup reads all files; name another place with \
@@ -139,14 +140,14 @@ impl Monitor for WarningFilter {
             ),
             _ => return,
         };
-        if self.told.lock().unwrap_or_else(PoisonError::into_inner).insert(matter.to_owned()) {
+        if self.reported.lock().unwrap_or_else(PoisonError::into_inner).insert(key.to_owned()) {
             self.output.warning(&text);
         }
     }
 }
 
 impl Output {
-    pub fn table(&self, table: &Table) -> CommandResult {
+    pub fn table(&self, table: &TextTable) -> CommandResult {
         self.text(&table.render(self.width, self.style))
     }
 
@@ -162,7 +163,7 @@ impl Output {
     pub fn report<T: Serialize>(&self, document: &T, text: impl FnOnce() -> String) -> CommandResult {
         match () {
             () if self.json => self.document(document),
-            () if self.quiet => Ok(Outcome::Done),
+            () if self.quiet => Ok(CommandOutcome::Done),
             () => self.text(&text()),
         }
     }

@@ -7,7 +7,7 @@ use config::environment;
 use database::engines;
 use engine::base::secret::SecretText;
 use engine::repo::snapshot::attachment::Attachment;
-use recovery::plan::surroundings::Passwords;
+use recovery::plan::command_env::PasswordLookup;
 
 use crate::exit::Failure;
 use crate::secrets::{self, PassphraseSource};
@@ -34,12 +34,12 @@ impl JobPasswords {
     }
 }
 
-impl Passwords for JobPasswords {
+impl PasswordLookup for JobPasswords {
     /// Returns a job's password only if the dump has the job's address, so that a snapshot cannot send it to another
     /// server.
-    fn of(&self, dump: &Attachment) -> Option<SecretText> {
+    fn password_for(&self, dump: &Attachment) -> Option<SecretText> {
         let variable =
-            engines::facts(dump.engine().filter(|engine| engine.has_server())?).password_variable?;
+            engines::properties(dump.engine().filter(|engine| engine.has_server())?).password_variable?;
         if environment::named(variable).is_some() {
             return secrets::read_variable(variable).ok();
         }

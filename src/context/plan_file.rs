@@ -7,7 +7,7 @@ use engine::sys::file::read_text;
 use engine::text::escape;
 use recovery::plan::file::check::{check, warnings};
 use recovery::plan::file::model::PlanFile;
-use support::schema::mistake;
+use support::schema::diagnostic;
 
 use crate::Context;
 use crate::exit::Failure;
@@ -17,15 +17,15 @@ const FILE_MAX_BYTES: u64 = 4 << 20;
 pub fn read(path: &Path, context: &Context) -> Result<(String, PlanFile), Failure> {
     let source = read_text(path, FILE_MAX_BYTES).map_err(|error| Failure::of(ErrorKind::Usage, &error))?;
     let shown = escape::path(path);
-    let mistakes = match check(&source) {
+    let diagnostics = match check(&source) {
         Ok(file) => {
-            warnings(&source).iter().for_each(|warning| context.output.warning(&warning.in_a_line(path)));
+            warnings(&source).iter().for_each(|warning| context.output.warning(&warning.render_short(path)));
             return Ok((source, file));
         }
-        Err(mistakes) => mistakes,
+        Err(diagnostics) => diagnostics,
     };
-    let told: Vec<String> =
-        mistakes.iter().map(|mistake| mistake.for_people(path, context.output.style)).collect();
-    let count = mistake::count(&mistakes);
-    Err(Failure::usage(format!("the plan file {shown} has {count}\n{}", told.concat().trim_end())))
+    let messages: Vec<String> =
+        diagnostics.iter().map(|mistake| mistake.render(path, context.output.style)).collect();
+    let count = diagnostic::count(&diagnostics);
+    Err(Failure::usage(format!("the plan file {shown} has {count}\n{}", messages.concat().trim_end())))
 }

@@ -17,8 +17,8 @@ use recovery::runbook::{library, lint};
 use serde::Serialize;
 
 use crate::Context;
-use crate::choosing::own_host;
 use crate::exit::Failure;
+use crate::selection::own_host;
 
 /// The published name of a host's configuration, whatever the file is called.
 pub const CONFIGURATION: &str = "lifeboat.toml";
@@ -28,7 +28,7 @@ pub const RECOVERED: &str = "recovered";
 /// Identifies plan files without parsing them, because even an invalid plan is worth publishing.
 const PLAN_SCHEMA: &str = "lifeboat.plan-file/";
 /// Maximum size of the local record of the last publication.
-const NOTE_MAX_BYTES: u64 = 4096;
+const RECORD_MAX_BYTES: u64 = 4096;
 
 pub struct SiteFiles {
     pub host: String,
@@ -39,14 +39,14 @@ pub struct SiteFiles {
 }
 
 #[derive(Serialize)]
-pub struct Row {
+pub struct PublishedRow {
     pub name: String,
     pub version: u64,
     pub is_new: bool,
 }
 
-impl Row {
-    pub fn sentence(&self) -> String {
+impl PublishedRow {
+    pub fn describe(&self) -> String {
         let what = if self.is_new { "published as" } else { "is unchanged:" };
         format!("{} {what} version {}", self.name, self.version)
     }
@@ -75,7 +75,7 @@ impl SiteFiles {
                 Err(error) => left_out.push(error.to_string()),
             }
         }
-        let known = lint::Context { runbooks: runbooks.clone(), ..lint::Context::default() };
+        let known = lint::LintContext { runbooks: runbooks.clone(), ..lint::LintContext::default() };
         for (name, text) in runbooks {
             if lint::has_errors(&lint::lint(&name, &text, &known).1) {
                 left_out
@@ -88,26 +88,26 @@ impl SiteFiles {
     }
 
     /// Publishes the files that are missing from `repository` or have changed.
-    pub fn publish(&self, repository: &Repository) -> Result<Vec<Row>, Failure> {
+    pub fn publish(&self, repository: &Repository) -> Result<Vec<PublishedRow>, Failure> {
         let keyring = repository.keyring();
         let signer = if keyring.host() == ANY_HOST { &self.host } else { keyring.host() };
         let mut rows = Vec::new();
         for (name, text) in &self.texts {
             let (version, is_new) = library::publish(repository, signer, name, text, SystemClock.now())?;
-            rows.push(Row { name: name.clone(), version, is_new });
+            rows.push(PublishedRow { name: name.clone(), version, is_new });
         }
         Ok(rows)
     }
 
     /// True if exactly these files were the last ones published to the repository `title`.
     pub fn are_published(&self, title: &str, context: &Context) -> Result<bool, Failure> {
-        let noted = read_bounded(&note(context)?, NOTE_MAX_BYTES).unwrap_or_default();
-        Ok(noted == self.digest(title).as_bytes())
+        let recorded = read_bounded(&record_path(context)?, RECORD_MAX_BYTES).unwrap_or_default();
+        Ok(recorded == self.digest(title).as_bytes())
     }
 
     /// Records that these files are published, so that the next check need not query the repository.
-    pub fn remember(&self, title: &str, context: &Context) -> Result<(), Failure> {
-        Ok(atomic_write(&note(context)?, self.digest(title).as_bytes())?)
+    pub fn record_published(&self, title: &str, context: &Context) -> Result<(), Failure> {
+        Ok(atomic_write(&record_path(context)?, self.digest(title).as_bytes())?)
     }
 
     /// A hash of the files and the repository.
@@ -132,6 +132,6 @@ pub fn mark_recovered(context: &Context) -> Result<(), Failure> {
     Ok(atomic_write(&state.join(RECOVERED), b"")?)
 }
 
-fn note(context: &Context) -> Result<PathBuf, Failure> {
+fn record_path(context: &Context) -> Result<PathBuf, Failure> {
     Ok(context.state_dir()?.join("published"))
 }

@@ -9,18 +9,18 @@ use engine::maintain::replicas::catch_up;
 use engine::repo::open::stores::FIRST_ANSWER_LIMIT;
 use engine::repo::remedy::Remedy;
 use engine::store::client::Client;
-use engine::store::replicas::status::{ReplicaState, SetState};
-use engine::store::replicas::{ReplicatedStore, Set};
+use engine::store::replicas::status::{ReplicaSetState, ReplicaState};
+use engine::store::replicas::{ReplicaSet, ReplicatedStore};
 use engine::text::format;
 use serde::Serialize;
 
-use crate::exit::{Failure, Outcome};
+use crate::exit::{CommandOutcome, Failure};
 use crate::{Context, RepositoryChoice};
 
 /// `choice`, but giving up quickly on a replica that has never responded: the others can be used instead.
-pub fn impatient(choice: &RepositoryChoice) -> RepositoryChoice {
+pub fn with_short_timeout(choice: &RepositoryChoice) -> RepositoryChoice {
     let mut quick = choice.clone();
-    quick.tuning.first_answer_limit = FIRST_ANSWER_LIMIT;
+    quick.store_options.first_answer_limit = FIRST_ANSWER_LIMIT;
     quick
 }
 
@@ -31,26 +31,26 @@ pub fn no_replicas() -> Failure {
 
 /// Makes every listing depend on all required replicas, and fails if one is already known to be unreachable. That is
 /// necessary before snapshots are declared invalid: the missing replica may have the last copy of one.
-pub fn demand_all(client: &Client) -> Result<(), Failure> {
-    Ok(collect::replicas::demand_all(client)?)
+pub fn require_all(client: &Client) -> Result<(), Failure> {
+    Ok(collect::replicas::require_all(client)?)
 }
 
-pub fn set_of(client: &Client) -> Result<&Arc<Set>, Failure> {
+pub fn set_of(client: &Client) -> Result<&Arc<ReplicaSet>, Failure> {
     client.store().replicas().map(ReplicatedStore::set).ok_or_else(no_replicas)
 }
 
 /// Like [`catch_up::finish`], for a command that runs every few seconds: it lists nothing, and waits only briefly.
-pub fn linger(client: &Client, context: &Context) {
+pub fn catch_up_briefly(client: &Client, context: &Context) {
     let briefly = Duration::from_secs(2);
-    catch_up::within(client, context.interrupt_flag(), briefly, briefly);
+    catch_up::drain_within(client, context.interrupt_flag(), briefly, briefly);
     let state = client.store().replicas().map(|replicas| replicas.set().state());
     warn(context, client, state.as_ref());
 }
 
 /// Prints one warning per replica problem, and returns the notes collected during the run.
-pub fn warn(context: &Context, client: &Client, state: Option<&SetState>) -> Vec<String> {
+pub fn warn(context: &Context, client: &Client, state: Option<&ReplicaSetState>) -> Vec<String> {
     let Some(replicas) = client.store().replicas() else { return Vec::new() };
-    let notes = replicas.set().take_notes();
+    let notes = replicas.set().take_warnings();
     for note in &notes {
         context.output.warning(note);
     }
@@ -87,8 +87,8 @@ pub fn warn_of_gaps(context: &Context, client: &Client) {
 }
 
 /// Returns `remedy` or, if there is none and a replica is unreachable, the advice to sync that replica.
-pub fn or_sync(client: &Client, remedy: Remedy) -> Remedy {
-    match (remedy, client.away().into_iter().next()) {
+pub fn remedy_or_sync(client: &Client, remedy: Remedy) -> Remedy {
+    match (remedy, client.unreachable_replicas().into_iter().next()) {
         (Remedy::None, replica @ Some(_)) => Remedy::Sync { replica },
         (remedy, _) => remedy,
     }
@@ -114,26 +114,26 @@ pub struct WithReplicas<'a, T> {
     pub report: &'a T,
     /// The state of the replicas, if there are several.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub replicas: Option<&'a SetState>,
+    pub replicas: Option<&'a ReplicaSetState>,
 }
 
 /// Ends a command that changed the repository, warning about replicas that may have missed writes.
-pub fn ended(context: &Context, client: &Client) -> Outcome {
+pub fn finish(context: &Context, client: &Client) -> CommandOutcome {
     let state = client.store().replicas().map(|replicas| replicas.set().state());
     warn(context, client, state.as_ref());
     // Unlike a backup, such a command does not catch up replicas that were already behind.
     let has_missed =
         |replica: &ReplicaState| !replica.is_reachable || replica.missed_objects > 0 && replica.state != "ok";
     match state {
-        Some(state) if state.replicas.iter().any(has_missed) => Outcome::Told(ErrorKind::Degraded),
-        _ => Outcome::Done,
+        Some(state) if state.replicas.iter().any(has_missed) => CommandOutcome::Reported(ErrorKind::Degraded),
+        _ => CommandOutcome::Done,
     }
 }
 
 /// The outcome of a successful command, considering the state of the replicas.
-pub fn outcome(state: Option<&SetState>) -> Outcome {
+pub fn outcome(state: Option<&ReplicaSetState>) -> CommandOutcome {
     match state {
-        Some(state) if state.is_degraded() => Outcome::Told(ErrorKind::Degraded),
-        _ => Outcome::Done,
+        Some(state) if state.is_degraded() => CommandOutcome::Reported(ErrorKind::Degraded),
+        _ => CommandOutcome::Done,
     }
 }

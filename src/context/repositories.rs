@@ -7,17 +7,17 @@ use config::KEY_FILE;
 use config::hours;
 use config::model::JobSettings;
 use config::repository::RepositorySettings;
-use engine::maintain::lock::windows::Windows;
-use engine::repo::open::stores::Stores;
-use engine::store::place;
-use engine::store::replicas::spec::{PRIMARY, ReadPolicy, ReplicaSpec, Role, SetOptions};
-use engine::store::side::share::Share;
-use engine::store::tuning::{Notice, Rates, Tuning};
-use support::schema::mistake::nearest;
+use engine::maintain::lock::windows::LockWindows;
+use engine::repo::open::stores::StoreSelection;
+use engine::store::location;
+use engine::store::options::{NoticeCallback, RateLimits, StoreOptions};
+use engine::store::replicas::spec::{PRIMARY, ReadPolicy, ReplicaRole, ReplicaSetOptions, ReplicaSpec};
+use engine::store::sidecar::ratio::ParityRatio;
+use support::schema::diagnostic::closest_match;
 
 use crate::exit::Failure;
 use crate::secrets::{OtherKeys, PassphraseSource};
-use crate::{Context, ON_TRIAL, RepositoryChoice};
+use crate::{Context, RepositoryChoice, SCHEDULE_TRIAL_MARKER};
 
 impl Context {
     /// The repository to use: given by flag, variable, job or default, or the only one in the configuration.
@@ -26,7 +26,7 @@ impl Context {
         if let Some(url) = self.named_repository()? {
             return match settings.repository.get_key_value(&url) {
                 Some((name, repository)) => Ok(self.choice(name, repository)),
-                None => match nearest(&url, settings.repository.keys().map(String::as_str)) {
+                None => match closest_match(&url, settings.repository.keys().map(String::as_str)) {
                     Some(near) if !url.contains('/') => {
                         Err(Failure::usage(format!("there is no repository {url}"))
                             .hint(format!("did you mean {near}? Write ./{url} for a directory")))
@@ -58,7 +58,7 @@ impl Context {
     /// The name of the configured repository that has the store `url` among its replicas.
     pub fn replicated_with(&self, url: &str) -> Option<&str> {
         let has_it =
-            |choice: RepositoryChoice| choice.replicas.iter().any(|one| place::is_same(&one.url, url));
+            |choice: RepositoryChoice| choice.replicas.iter().any(|one| location::is_same(&one.url, url));
         let mut all = self.settings().ok()?.repository.iter();
         all.find(|(name, repository)| has_it(self.choice(name, repository))).map(|(name, _)| name.as_str())
     }
@@ -101,7 +101,7 @@ impl Context {
 
     /// The address of a repository as it was typed, with the home directory expanded.
     pub fn address(&self, url: &str) -> String {
-        self.environment.home().address(url, Path::new(""))
+        self.environment.home().resolve_address(url, Path::new(""))
     }
 
     /// The table of `choice` in the configuration, if it has one.
@@ -114,20 +114,20 @@ impl Context {
             .ok()?
             .repository
             .iter()
-            .find(|(_, one)| one.replica.is_empty() && place::is_same(&one.url, url))
+            .find(|(_, one)| one.replica.is_empty() && location::is_same(&one.url, url))
     }
 
     /// The key file that `setup` has made for the repository at `url`, which then has no passphrase to ask for. The key
     /// of a host that has joined a fleet does not count: it has few permissions, and must not gain more.
-    pub fn key_of_setup(&self, url: &str) -> Option<&Path> {
+    pub fn setup_key_file(&self, url: &str) -> Option<&Path> {
         let file = self.configured_at(url)?.1.identity_file.first()?;
         (file.ends_with(KEY_FILE) && file.exists() && self.is_made_by_setup()).then_some(file)
     }
 
     fn choice_at(&self, url: String) -> RepositoryChoice {
-        let mut choice = self.keys(RepositoryChoice { url, ..RepositoryChoice::default() }, None);
+        let mut choice = self.with_keys(RepositoryChoice { url, ..RepositoryChoice::default() }, None);
         if choice.identity_files.is_empty() && choice.passphrase.is_none() {
-            choice.identity_files.extend(self.key_of_setup(&choice.url).map(Path::to_owned));
+            choice.identity_files.extend(self.setup_key_file(&choice.url).map(Path::to_owned));
         }
         choice
     }
@@ -137,30 +137,33 @@ impl Context {
             name: Some(name.to_owned()),
             fingerprint: repository.fingerprint.clone(),
             replicas: replicas(repository),
-            windows: Windows { snapshots: repository.lock_window, evidence: repository.lock_evidence },
+            lock_windows: LockWindows {
+                snapshots: repository.lock_window,
+                evidence: repository.lock_evidence,
+            },
             warm_up_command: repository.warm_up_command.clone(),
-            set: SetOptions {
+            replica_options: ReplicaSetOptions {
                 write_quorum: repository.write_quorum,
                 read_policy: repository
                     .read_policy
                     .as_deref()
                     .and_then(ReadPolicy::parse)
                     .unwrap_or_default(),
-                ..SetOptions::default()
+                ..ReplicaSetOptions::default()
             },
             url: repository.url.clone(),
             ..RepositoryChoice::default()
         };
-        self.keys(choice, Some(repository))
+        self.with_keys(choice, Some(repository))
     }
 
     /// Fills in the store options and the keys that open the repository.
-    fn keys(
+    fn with_keys(
         &self,
         mut choice: RepositoryChoice,
         repository: Option<&RepositorySettings>,
     ) -> RepositoryChoice {
-        choice.tuning = self.tuning(repository);
+        choice.store_options = self.store_options(repository);
         choice.as_of = self.global.as_of;
         let flags = (self.global.identity.clone(), PassphraseSource::of_flags(&self.global));
         let variable = self.environment.path("LIFEBOAT_IDENTITY_FILE");
@@ -184,49 +187,51 @@ impl Context {
     }
 
     /// The options for using a store.
-    pub fn tuning(&self, repository: Option<&RepositorySettings>) -> Tuning {
+    pub fn store_options(&self, repository: Option<&RepositorySettings>) -> StoreOptions {
         let (global, none) = (&self.global, RepositorySettings::default());
         let settings = repository.unwrap_or(&none);
-        let mut tuning = Tuning { counters: Arc::clone(&self.counters), ..Tuning::default() };
-        tuning.upload_bytes_per_second =
+        let mut options = StoreOptions { counters: Arc::clone(&self.counters), ..StoreOptions::default() };
+        options.upload_bytes_per_second =
             global.limit_upload.or(settings.limit_upload).filter(|limit| *limit > 0);
-        tuning.download_bytes_per_second =
+        options.download_bytes_per_second =
             global.limit_download.or(settings.limit_download).filter(|limit| *limit > 0);
-        let typed = Rates { upload: global.limit_upload, download: global.limit_download };
-        tuning.timetable = hours::timetable(&settings.hours, typed);
+        let typed = RateLimits { upload: global.limit_upload, download: global.limit_download };
+        options.schedule = hours::timetable(&settings.hours, typed);
         if let Some(connections) = global.connections.or(settings.connections) {
-            tuning.connections_max = usize::from(connections);
+            options.connections_max = usize::from(connections);
         }
         if let Some(retries) = settings.retries {
-            tuning.attempts = retries.saturating_add(1);
+            options.attempts = retries.saturating_add(1);
         }
         if let Some(deadline) = settings.retry_deadline {
-            tuning.retry_deadline = deadline;
+            options.retry_deadline = deadline;
         }
-        tuning.ca_bundle = self.environment.path("AWS_CA_BUNDLE");
-        tuning.certificates =
+        options.ca_bundle = self.environment.path("AWS_CA_BUNDLE");
+        options.certificates =
             self.environment.path("HOME").map(|home| home.join(".aws/lifeboat-certificates"));
-        tuning.habits = self.cache_dir().ok().map(|cache| cache.join("habits"));
-        tuning.uses_proxy = true;
-        tuning.ssh.logins = self.environment.path("HOME").map(|home| home.join(".ssh/lifeboat"));
-        tuning.ssh.may_prompt = self.output.console.is_attended() && !self.output.json;
-        tuning.ssh.shares_nothing =
-            !tuning.ssh.may_prompt && self.state_dir().is_ok_and(|state| state.join(ON_TRIAL).exists());
+        options.capabilities_dir = self.cache_dir().ok().map(|cache| cache.join("habits"));
+        options.uses_proxy = true;
+        options.ssh.logins = self.environment.path("HOME").map(|home| home.join(".ssh/lifeboat"));
+        options.ssh.may_prompt = self.output.console.is_interactive() && !self.output.json;
+        options.ssh.disables_multiplexing = !options.ssh.may_prompt
+            && self.state_dir().is_ok_and(|state| state.join(SCHEDULE_TRIAL_MARKER).exists());
         let output = self.output;
-        tuning.notice = Some(Notice(Arc::new(move |text| output.note(&format!("lifeboat: {text}")))));
-        tuning
+        options.notice =
+            Some(NoticeCallback(Arc::new(move |text| output.note(&format!("lifeboat: {text}")))));
+        options
     }
 
     /// How much parity new objects of `choice` get, if the variable or the configuration says so.
-    pub fn parity(&self, choice: &RepositoryChoice) -> Result<Option<Share>, Failure> {
+    pub fn parity(&self, choice: &RepositoryChoice) -> Result<Option<ParityRatio>, Failure> {
         let variable =
             self.environment.get("LIFEBOAT_PARITY").map(|text| text.to_string_lossy().into_owned());
         let mut all = self.settings()?.repository.iter();
         let own = all.clone().find(|(name, _)| Some(*name) == choice.name.as_ref());
-        let own = own.or_else(|| all.find(|(_, one)| place::is_same(&one.url, &choice.url)));
+        let own = own.or_else(|| all.find(|(_, one)| location::is_same(&one.url, &choice.url)));
         // The configuration was checked when it was read.
-        let parse =
-            |text: String| Share::parse(&text).map_err(|why| Failure::usage(why).context("LIFEBOAT_PARITY"));
+        let parse = |text: String| {
+            ParityRatio::parse(&text).map_err(|why| Failure::usage(why).context("LIFEBOAT_PARITY"))
+        };
         variable.or_else(|| own?.1.parity.clone()).map(parse).transpose()
     }
 }
@@ -241,10 +246,11 @@ impl RepositoryChoice {
     /// Uses the configured keys. Missing files are only recorded, because another key may still work.
     fn take_keys(&mut self, repository: &RepositorySettings) {
         let is_lost = |path: &PathBuf| matches!(path.try_exists(), Ok(false));
-        (self.lost_keys, self.identity_files) = repository.identity_file.iter().cloned().partition(is_lost);
+        (self.missing_keys, self.identity_files) =
+            repository.identity_file.iter().cloned().partition(is_lost);
         self.passphrase = match PassphraseSource::of_settings(repository) {
             Some(PassphraseSource::File(path)) if is_lost(&path) => {
-                self.lost_keys.push(path);
+                self.missing_keys.push(path);
                 None
             }
             source => source,
@@ -256,9 +262,9 @@ impl RepositoryChoice {
         one.into_iter().chain(self.replicas.iter().map(|spec| spec.url.as_str()))
     }
 
-    pub fn stores(&self) -> Stores<'_> {
-        let Self { url, replicas, set, tuning, as_of, .. } = self;
-        Stores { url, replicas, set: *set, tuning, as_of: *as_of }
+    pub fn stores(&self) -> StoreSelection<'_> {
+        let Self { url, replicas, replica_options: set, store_options: options, as_of, .. } = self;
+        StoreSelection { url, replicas, set: *set, tuning: options, as_of: *as_of }
     }
 }
 
@@ -267,7 +273,7 @@ fn replicas(repository: &RepositorySettings) -> Vec<ReplicaSpec> {
     if repository.replica.is_empty() {
         return Vec::new();
     }
-    let role = |word: &Option<String>| word.as_deref().and_then(Role::parse).unwrap_or_default();
+    let role = |word: &Option<String>| word.as_deref().and_then(ReplicaRole::parse).unwrap_or_default();
     let first = ReplicaSpec {
         name: repository.replica_name.clone().unwrap_or_else(|| PRIMARY.into()),
         url: repository.url.clone(),

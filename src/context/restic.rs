@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use engine::base::error_kind::ErrorKind;
-use engine::base::saved;
+use engine::base::text_decode;
 use engine::remake::import::restic::address;
-use engine::remake::import::restic::files::Locked;
+use engine::remake::import::restic::files::LockedRestic;
 use engine::remake::import::restic::linked::LinkedDirectory;
 use engine::store::client::Client;
 use engine::store::error::StoreError;
@@ -23,7 +23,7 @@ const FILE_MAX_BYTES: u64 = 1 << 20;
 
 /// The options of `lifeboat import restic`, whose help explains them.
 #[derive(Debug, Default)]
-pub struct Request {
+pub struct ResticSourceOptions {
     pub from: Option<String>,
     pub password_file: Option<PathBuf>,
     pub password_command: Option<String>,
@@ -31,7 +31,7 @@ pub struct Request {
 }
 
 /// Finds restic's repository and its address, before prompting for a password.
-pub fn find(request: &Request, context: &Context) -> Result<(String, Locked), Failure> {
+pub fn find(request: &ResticSourceOptions, context: &Context) -> Result<(String, LockedRestic), Failure> {
     let variable = context.environment.get("RESTIC_REPOSITORY").map(|url| url.to_string_lossy().into_owned());
     let typed =
         match (request.from.clone().or(variable), context.environment.path("RESTIC_REPOSITORY_FILE")) {
@@ -39,7 +39,7 @@ pub fn find(request: &Request, context: &Context) -> Result<(String, Locked), Fa
             (None, Some(file)) => {
                 let text = read_text(&file, FILE_MAX_BYTES)
                     .map_err(|error| Failure::of(ErrorKind::Usage, &error))?;
-                text.trim_matches(saved::is_blank).to_owned()
+                text.trim_matches(text_decode::is_blank).to_owned()
             }
             (None, None) => {
                 return Err(Failure::usage("restic's repository is not named")
@@ -55,25 +55,26 @@ pub fn find(request: &Request, context: &Context) -> Result<(String, Locked), Fa
     }
 }
 
-fn find_at(url: &str, context: &Context) -> Result<(String, Locked), Failure> {
+fn find_at(url: &str, context: &Context) -> Result<(String, LockedRestic), Failure> {
     let follow = |store: Arc<dyn Store>| match store::directory_of(url) {
         Some(_) => Arc::new(LinkedDirectory::new(store.location().into())),
         None => store,
     };
-    let client = store::open(url, false, &context.tuning(None)).map(follow).and_then(Client::new).map_err(
-        |error| match error {
+    let client = store::open(url, false, &context.store_options(None))
+        .map(follow)
+        .and_then(Client::new)
+        .map_err(|error| match error {
             StoreError::NoStore { location } => Failure::new(
                 ErrorKind::NoRepository,
                 format!("there is no repository of restic at {location}"),
             ),
             error => Failure::of(error.kind(), &error).context("restic's repository"),
-        },
-    )?;
-    Ok((url.to_owned(), Locked::find(client.with_interrupt(context.interrupt_flag()))?))
+        })?;
+    Ok((url.to_owned(), LockedRestic::find(client.with_interrupt(context.interrupt_flag()))?))
 }
 
 /// The password from the first place that restic would look in.
-pub fn password(request: &Request, context: &Context) -> Result<Zeroizing<Vec<u8>>, Failure> {
+pub fn password(request: &ResticSourceOptions, context: &Context) -> Result<Zeroizing<Vec<u8>>, Failure> {
     let environment = &context.environment;
     let (mut command, mut file) = (request.password_command.clone(), request.password_file.clone());
     if command.is_none() && file.is_none() {
@@ -103,6 +104,6 @@ fn password_in(file: &Path) -> Result<Vec<u8>, Failure> {
     // The file is only decoded if it has a byte order mark: a password may be any bytes.
     let is_marked =
         [&b"\xff\xfe"[..], b"\xfe\xff", b"\xef\xbb\xbf"].iter().any(|mark| read.starts_with(mark));
-    let plain = saved::bytes(&read).ok().filter(|_| is_marked).unwrap_or(read);
+    let plain = text_decode::bytes(&read).ok().filter(|_| is_marked).unwrap_or(read);
     Ok(str::from_utf8(&plain).map_or(plain.trim_ascii(), |text| text.trim().as_bytes()).to_vec())
 }

@@ -1,5 +1,5 @@
 //! Tracks which rotating disk is at a repository's address, and copies the keys from one disk to the next; see
-//! `repo::rotation`.
+//! `repo::disk_rotation`.
 //!
 //! Replicas share one config, so a replica's disk keeps its label in a separate file. Only `status` relies on that
 //! label.
@@ -8,27 +8,27 @@ use std::collections::HashSet;
 use std::path::Path;
 
 use engine::base::error_kind::{ErrorKind, chain};
-use engine::base::monitor::Local;
+use engine::base::monitor::LocalDir;
 use engine::base::role::Role;
 use engine::repo::config::Config;
 use engine::repo::config::disk::DiskLabel;
+use engine::repo::disk_rotation::DiskKeyCache;
 use engine::repo::keys::revoke::revoke;
 use engine::repo::keys::slots::list_slots;
-use engine::repo::open::pin::Known;
+use engine::repo::open::pin::LocationPin;
 use engine::repo::open::{Repository, check_fingerprint};
-use engine::repo::read::wear::Wear;
-use engine::repo::rotation::CarriedKeys;
+use engine::repo::read::repair_log::RepairLog;
 use engine::repo::validity::epoch_store;
 use engine::store::client::Client;
 use engine::store::directory_of;
 use engine::store::key::RESERVED_SEGMENT;
-use engine::store::place::{self, Scheme};
-use engine::store::replicas::Member;
+use engine::store::location::{self, Scheme};
+use engine::store::replicas::Replica;
 use engine::store::replicas::spec::{self, ReplicaSpec};
 use engine::sys::file::{create_private, create_private_dir, read_json, remove_if_present, write_json};
 use engine::sys::lock::acquire_waiting;
 use engine::text::{escape, format};
-use monitoring::health::rotation::{Disk, FIRST, Rotation, Turns};
+use monitoring::health::rotation::{DiskRotation, RotatingDisk, RotationStatus, UNLABELLED_NAME};
 
 use crate::disks;
 use crate::epochs::lock_epochs;
@@ -39,16 +39,16 @@ const FILE: &str = "disks";
 const LABEL: &str = "disk";
 const FILE_MAX_BYTES: u64 = 16 << 20;
 
-pub fn load(context: &Context, location: &str) -> Rotation {
+pub fn load(context: &Context, location: &str) -> DiskRotation {
     context.state_dir().map(|state| load_from(&state, location)).unwrap_or_default()
 }
 
-pub fn load_from(state: &Path, location: &str) -> Rotation {
-    read_json(&Known::of(state, location).file(FILE), FILE_MAX_BYTES).unwrap_or_default()
+pub fn load_from(state: &Path, location: &str) -> DiskRotation {
+    read_json(&LocationPin::of(state, location).file(FILE), FILE_MAX_BYTES).unwrap_or_default()
 }
 
 /// Updates the rotation state of `location`, and returns it.
-pub fn update(context: &Context, location: &str, change: impl Fn(&mut Rotation)) -> Rotation {
+pub fn update(context: &Context, location: &str, change: impl Fn(&mut DiskRotation)) -> DiskRotation {
     let changed = || {
         let before = load(context, location);
         let mut after = before.clone();
@@ -57,31 +57,34 @@ pub fn update(context: &Context, location: &str, change: impl Fn(&mut Rotation))
     };
     let (is_new, rotation) = changed();
     let Some(state) = context.state_dir().ok().filter(|_| is_new) else { return rotation };
-    let file = Known::of(&state, location).file(FILE);
+    let file = LocationPin::of(&state, location).file(FILE);
     // Jobs may run concurrently. Whatever prevents the lock prevents the write too, which is reported.
     let _lock =
         file.parent().map(|dir| create_private_dir(dir).map(|()| acquire_waiting(&dir.join("disks.lock"))));
     let (_, rotation) = changed();
     if let Err(error) = write_json(&file, &rotation) {
-        context.listener.unusable(Local::State, &chain(&error));
+        context.listener.unusable(LocalDir::State, &chain(&error));
     }
     rotation
 }
 
 /// A replica can also be opened on its own, and then its label is not read. So its state is stored under another key.
-fn as_replica(location: &str) -> String {
+fn replica_key(location: &str) -> String {
     format!("replica://{location}")
 }
 
 /// The rotation state of each address of `choice`.
-pub fn turns(context: &Context, choice: &RepositoryChoice) -> Vec<Turns> {
+pub fn rotations(context: &Context, choice: &RepositoryChoice) -> Vec<RotationStatus> {
     let at = |(number, url): (usize, &str)| {
-        let location = place::parse(url).ok()?.location();
-        let location = if choice.replicas.is_empty() { location } else { as_replica(&location) };
-        Some(Turns {
+        let location = location::parse(url).ok()?.location();
+        let location = if choice.replicas.is_empty() { location } else { replica_key(&location) };
+        Some(RotationStatus {
             repository: choice.title(),
             replica: choice.replicas.get(number).map(|spec| spec.name.clone()),
-            is_required: choice.replicas.get(number).is_some_and(|spec| spec.role == spec::Role::Required),
+            is_required: choice
+                .replicas
+                .get(number)
+                .is_some_and(|spec| spec.role == spec::ReplicaRole::Required),
             swap_within: context.settings_of(choice).and_then(|settings| settings.swap_within),
             rotation: load(context, &location),
             location,
@@ -97,12 +100,12 @@ pub fn expected_replicas(context: &Context, choice: &RepositoryChoice) -> Vec<Re
         let limit = context
             .settings_of(choice)?
             .swap_within
-            .filter(|_| spec.role == spec::Role::Mirror && spec.url != choice.url)?;
-        let at = turns(context, choice).into_iter().find(|at| at.replica.as_ref() == Some(&spec.name))?;
+            .filter(|_| spec.role == spec::ReplicaRole::Mirror && spec.url != choice.url)?;
+        let at = rotations(context, choice).into_iter().find(|at| at.replica.as_ref() == Some(&spec.name))?;
         let newest = at.rotation.in_use().filter_map(|disk| disk.backed_up).max()?;
         Some(
             (limit.is_zero() || newest.plus(limit) > context.clock.now())
-                && disks::is_away(context, &directory_of(&spec.url)?),
+                && disks::is_disk_unmounted(context, &directory_of(&spec.url)?),
         )
     };
     choice
@@ -114,9 +117,9 @@ pub fn expected_replicas(context: &Context, choice: &RepositoryChoice) -> Vec<Re
 }
 
 /// Reports the disks that were not searched because they are not connected.
-pub fn name_unsearched(context: &Context) {
-    let all = context.repository(None).map(|choice| turns(context, &choice)).unwrap_or_default();
-    let away = all.iter().filter(|at| at.replica.is_none()).flat_map(|at| at.rotation.away());
+pub fn report_unsearched_disks(context: &Context) {
+    let all = context.repository(None).map(|choice| rotations(context, &choice)).unwrap_or_default();
+    let away = all.iter().filter(|at| at.replica.is_none()).flat_map(|at| at.rotation.disconnected());
     let names = Vec::from_iter(away.map(|disk| disk.name.as_str())).join(", ");
     if !names.is_empty() {
         context.output.note(&format!(
@@ -127,35 +130,40 @@ pub fn name_unsearched(context: &Context) {
 }
 
 /// Whether `client` is one store, behind whose address there may be several disks.
-fn may_turn(client: &Client) -> bool {
+fn may_rotate(client: &Client) -> bool {
     client.store().replicas().is_none() && !Scheme::of(&client.location()).is_bucket()
 }
 
 /// Updates the record of the disk that holds `config`, which is at the address of `client` now.
-pub fn note(context: &Context, (client, config): (&Client, &Config), change: impl Fn(&mut Disk)) -> Rotation {
-    if !may_turn(client) {
-        return Rotation::default();
+pub fn update_disk(
+    context: &Context,
+    (client, config): (&Client, &Config),
+    change: impl Fn(&mut RotatingDisk),
+) -> DiskRotation {
+    if !may_rotate(client) {
+        return DiskRotation::default();
     }
-    let label = config.label().unwrap_or_else(|| DiskLabel { id: config.disk(), name: FIRST.into() });
+    let label =
+        config.label().unwrap_or_else(|| DiskLabel { id: config.disk(), name: UNLABELLED_NAME.into() });
     update(context, &client.location(), |all| {
-        change(all.arrive(config.public.id, label.clone(), context.clock.now()))
+        change(all.record_connected(config.public.id, label.clone(), context.clock.now()))
     })
 }
 
 /// Updates the record of each disk among the replicas of `client`. Returns the rotation state of their addresses.
-fn change_replicas(
+fn update_replica_disks(
     context: &Context,
     (client, config): (&Client, &Config),
-    change: impl Fn(&Member, &mut Disk),
-) -> Vec<Rotation> {
+    change: impl Fn(&Replica, &mut RotatingDisk),
+) -> Vec<DiskRotation> {
     let members = client.store().replicas().map(|replicas| replicas.set().members()).unwrap_or_default();
-    let noted = members.iter().filter_map(|member| {
+    let updated = members.iter().filter_map(|member| {
         let (dir, store) = directory_of(&member.spec.url).zip(member.store())?;
-        let (location, now) = (as_replica(&store.location()), context.clock.now());
+        let (location, now) = (replica_key(&store.location()), context.clock.now());
         let label = label_in(&dir, load(context, &location).free_name(&member.spec.name))?;
         let slots = Client::new(store).ok().and_then(|own| list_slots(&own).ok()).unwrap_or_default();
         Some(update(context, &location, |all| {
-            let disk = all.arrive(config.public.id, label.clone(), now);
+            let disk = all.record_connected(config.public.id, label.clone(), now);
             disk.is_removed = false;
             disk.slots = slots.iter().map(|slot| slot.name.clone()).collect();
             change(member, disk);
@@ -165,31 +173,31 @@ fn change_replicas(
             }
         }))
     });
-    noted.collect()
+    updated.collect()
 }
 
 /// Records the disks among the replicas, and a backup time for those that the callback reports as complete. Returns the
 /// rotating disks that may be damaged.
-pub fn note_replicas(
+pub fn record_replicas(
     context: &Context,
     disk: (&Client, &Config),
-    is_whole: impl Fn(&str) -> bool,
-) -> Vec<Disk> {
+    is_complete: impl Fn(&str) -> bool,
+) -> Vec<RotatingDisk> {
     let now = context.clock.now();
-    let noted = change_replicas(context, disk, |member, disk| {
-        disk.backed_up = is_whole(&member.spec.name).then_some(now).or(disk.backed_up);
+    let updated = update_replica_disks(context, disk, |member, disk| {
+        disk.backed_up = is_complete(&member.spec.name).then_some(now).or(disk.backed_up);
     });
-    let turning = noted.into_iter().filter(|all| all.in_use().count() > 1);
-    turning.filter_map(|mut all| all.disks.pop()).filter(|disk| disk.is_damaged).collect()
+    let rotating = updated.into_iter().filter(|all| all.in_use().count() > 1);
+    rotating.filter_map(|mut all| all.disks.pop()).filter(|disk| disk.is_damaged).collect()
 }
 
 /// Records the result of a check for the connected disks. The check read the replicas as one store, so any of them may
 /// hold the unrepaired objects in `wear`.
-pub fn checked(context: &Context, disk: (&Client, &Config), is_damaged: bool, wear: &Wear) {
+pub fn record_check(context: &Context, disk: (&Client, &Config), is_damaged: bool, wear: &RepairLog) {
     let now = Some(context.clock.now());
-    note(context, disk, |disk| (disk.checked, disk.is_damaged) = (now, is_damaged));
-    change_replicas(context, disk, |_, disk| {
-        disk.suspects = wear.waiting().filter(|_| is_damaged).map(str::to_owned).collect();
+    update_disk(context, disk, |disk| (disk.checked, disk.is_damaged) = (now, is_damaged));
+    update_replica_disks(context, disk, |_, disk| {
+        disk.suspects = wear.unrepaired().filter(|_| is_damaged).map(str::to_owned).collect();
         (disk.checked, disk.is_damaged) = (now, !disk.suspects.is_empty());
     });
 }
@@ -209,10 +217,10 @@ pub fn unlabel(dir: &Path) -> Result<(), Failure> {
 }
 
 /// Copies to a reconnected disk the keys that changed in its absence, before any key is tried on it.
-pub fn welcome(context: &Context, choice: &RepositoryChoice, client: &Client) {
+pub fn sync_keys_to_disk(context: &Context, choice: &RepositoryChoice, client: &Client) {
     let known = load(context, &client.location());
     // Over a network, reading the config again is only worthwhile if another disk is known.
-    if !may_turn(client)
+    if !may_rotate(client)
         || known.disks.is_empty()
         || known.disks.len() == 1 && directory_of(&choice.url).is_none()
     {
@@ -224,9 +232,9 @@ pub fn welcome(context: &Context, choice: &RepositoryChoice, client: &Client) {
         return;
     }
     let is_removed =
-        note(context, (client, &config), |_| ()).disks.last().is_some_and(|disk| disk.is_removed);
+        update_disk(context, (client, &config), |_| ()).disks.last().is_some_and(|disk| disk.is_removed);
     if !is_removed
-        && CarriedKeys::load(&Known::of(&paths.state, &client.location())).is_of(&config)
+        && DiskKeyCache::load(&LocationPin::of(&paths.state, &client.location())).belongs_to(&config)
         && let Err(failure) = exchange_keys(context, (client, &config))
     {
         context.listener.warn(&format!("this disk keeps its older keys: {}", failure.message()));
@@ -234,22 +242,22 @@ pub fn welcome(context: &Context, choice: &RepositoryChoice, client: &Client) {
 }
 
 /// Synchronises the keys on the disk with this machine's copy, and returns them.
-fn exchange_keys(context: &Context, (client, config): (&Client, &Config)) -> Result<CarriedKeys, Failure> {
-    let known = Known::of(&context.state_dir()?, &client.location());
-    let mut carried = CarriedKeys::load(&known);
-    if note(context, (client, config), |_| ()).disks.len() > 1 && carried.is_of(config) {
-        carried.bring(client, &Config::load(client)?)?;
+fn exchange_keys(context: &Context, (client, config): (&Client, &Config)) -> Result<DiskKeyCache, Failure> {
+    let known = LocationPin::of(&context.state_dir()?, &client.location());
+    let mut carried = DiskKeyCache::load(&known);
+    if update_disk(context, (client, config), |_| ()).disks.len() > 1 && carried.belongs_to(config) {
+        carried.sync_to_disk(client, &Config::load(client)?)?;
     }
-    carried.take(client, config)?;
-    carried.save(&known).unwrap_or_else(|error| context.listener.unusable(Local::State, &chain(&error)));
-    note(context, (client, config), |disk| disk.slots = carried.slots());
+    carried.update_from_disk(client, config)?;
+    carried.save(&known).unwrap_or_else(|error| context.listener.unusable(LocalDir::State, &chain(&error)));
+    update_disk(context, (client, config), |disk| disk.slots = carried.slots());
     Ok(carried)
 }
 
 /// Like `exchange_keys`, and does the same for the keys that were revoked. Only a restorer's key carries any.
 pub fn carry_keys(context: &Context, repository: &Repository) -> Result<(), Failure> {
     let (client, config, keyring) = (repository.client(), repository.config(), repository.keyring());
-    if !may_turn(client) || Scheme::of(&client.location()).has_policy() || keyring.role() < Role::Restorer {
+    if !may_rotate(client) || Scheme::of(&client.location()).has_policy() || keyring.role() < Role::Restorer {
         return Ok(());
     }
     let mut carried = exchange_keys(context, (client, config))?;
@@ -263,7 +271,7 @@ pub fn carry_keys(context: &Context, repository: &Repository) -> Result<(), Fail
     }
     carried.revoked.extend(newest.epoch.revoked);
     // `exchange_keys` has reported a state directory that cannot be written.
-    let _ = carried.save(&Known::of(&context.state_dir()?, &client.location()));
+    let _ = carried.save(&LocationPin::of(&context.state_dir()?, &client.location()));
     Ok(())
 }
 
@@ -274,10 +282,11 @@ pub fn keys_changed(context: &Context, repository: &Repository) {
             .output
             .warning(&format!("this change reaches other disks only after a backup: {}", failure.message()));
     }
-    note_replicas(context, (repository.client(), repository.config()), |_| false);
+    record_replicas(context, (repository.client(), repository.config()), |_| false);
     for (location, _) in repository.client().servers() {
-        let location = if may_turn(repository.client()) { location } else { as_replica(&location) };
-        let names = Vec::from_iter(load(context, &location).away().map(|disk| disk.name.clone())).join(", ");
+        let location = if may_rotate(repository.client()) { location } else { replica_key(&location) };
+        let names =
+            Vec::from_iter(load(context, &location).disconnected().map(|disk| disk.name.clone())).join(", ");
         if !names.is_empty() {
             context.output.warning(&format!(
                 "until its next turn, a disk that is away ({names}) opens only with the earlier keys: keep the earlier kit \
@@ -288,12 +297,12 @@ pub fn keys_changed(context: &Context, repository: &Repository) {
 }
 
 /// Refuses a backup to a disk that was removed, and warns other commands if another disk has newer backups.
-pub fn admit(
+pub fn check_connected_disk(
     context: &Context,
     (client, config): (&Client, &Config),
     is_backup: bool,
 ) -> Result<(), Failure> {
-    let rotation = note(context, (client, config), |_| ());
+    let rotation = update_disk(context, (client, config), |_| ());
     let Some(here) = rotation.disks.last() else { return Ok(()) };
     if here.is_removed && is_backup {
         let text = format!("{} holds {}, which `disk remove` has given up", client.location(), here.name);
@@ -305,7 +314,7 @@ pub fn admit(
     }
     if !is_backup
         && context.environment.get("LIFEBOAT_TASK").is_none()
-        && let Some(Disk { name, backed_up: Some(time), .. }) = rotation.newer()
+        && let Some(RotatingDisk { name, backed_up: Some(time), .. }) = rotation.newer()
     {
         let time = format::timestamp(*time);
         context
@@ -323,7 +332,7 @@ pub fn add_command(context: &Context, location: &str) -> String {
         .config
         .iter()
         .map(|path| format!(" --config {}", escape::shell(&path.to_string_lossy())));
-    let repo = match all.iter().find(|(_, one)| place::is_same(&one.url, location)) {
+    let repo = match all.iter().find(|(_, one)| location::is_same(&one.url, location)) {
         Some(_) if all.len() == 1 => String::new(),
         named => format!(" --repo {}", escape::shell(named.map_or(location, |(name, _)| name))),
     };

@@ -6,22 +6,22 @@ use std::path::{Path, PathBuf};
 
 use engine::base::error_kind::ErrorKind;
 use engine::base::hex;
-use engine::base::setbacks;
+use engine::base::warnings;
 use engine::crypto::derive::random_bytes;
 use engine::sys::error::SysResult;
-use engine::sys::target::Target;
+use engine::sys::target::TargetRoot;
 use engine::text::escape;
 
 use crate::Context;
 use crate::exit::Failure;
 
-pub struct Scratch {
+pub struct ScratchDir {
     pub path: PathBuf,
     /// Keep the directory on drop.
     pub keep: bool,
 }
 
-impl Scratch {
+impl ScratchDir {
     /// Creates the directory `named`, which must not exist, or a new one for `purpose` below $TMPDIR.
     pub fn create(named: Option<PathBuf>, purpose: &str, context: &Context) -> Result<Self, Failure> {
         let path = named.unwrap_or_else(|| {
@@ -37,12 +37,12 @@ impl Scratch {
     }
 }
 
-impl Drop for Scratch {
+impl Drop for ScratchDir {
     fn drop(&mut self) {
         if !self.keep {
             // It may hold restored files, or the passphrase of a kit.
             let removed = remove(&self.path);
-            setbacks::note(removed, "remove that temporary directory yourself");
+            warnings::record(removed, "remove that temporary directory yourself");
         }
     }
 }
@@ -52,5 +52,5 @@ fn remove(path: &Path) -> SysResult<()> {
     let Some((above, name)) = path.parent().zip(path.file_name()).filter(|_| path.exists()) else {
         return Ok(());
     };
-    Target::open(above)?.root().remove_tree(name.as_encoded_bytes())
+    TargetRoot::open(above)?.root().remove_tree(name.as_encoded_bytes())
 }

@@ -8,13 +8,13 @@ use std::io::{Read, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use config::environment::{Environment, named};
+use config::environment::{ProcessEnvironment, named};
 use config::global::GlobalArgs;
 use config::repository::RepositorySettings;
 use engine::base::error_kind::ErrorKind;
-use engine::base::saved;
 use engine::base::secret::SecretText;
-use engine::sys::signal::{ASKED_TO_END, UntilSignal};
+use engine::base::text_decode;
+use engine::sys::signal::{SignalAwareReader, TERMINATED};
 use engine::sys::terminal;
 use engine::text::escape;
 use zeroize::Zeroizing;
@@ -75,7 +75,7 @@ impl PassphraseSource {
         file.or_else(command).or_else(|| global.passphrase_fd.map(Self::Descriptor))
     }
 
-    pub fn of_environment(environment: &Environment) -> Option<Self> {
+    pub fn of_environment(environment: &ProcessEnvironment) -> Option<Self> {
         let text = |name: &str| environment.get(name)?.to_str().map(str::to_owned);
         let itself = text("LIFEBOAT_PASSPHRASE").map(|passphrase| Self::Text(SecretText::new(passphrase)));
         itself
@@ -96,7 +96,7 @@ impl PassphraseSource {
     /// Like `read`, for any secret; `kind` names the secret in messages, such as `password`.
     pub fn read_as(&self, kind: &str, prompt: &str) -> Result<SecretText, Failure> {
         match self {
-            Self::Text(passphrase) => of_variable(passphrase),
+            Self::Text(passphrase) => from_variable(passphrase),
             Self::File(path) => read_file(path, kind),
             Self::Command(command) => read_command(command, kind),
             Self::Descriptor(number) => read_file(Path::new(&format!("/dev/fd/{number}")), kind),
@@ -106,10 +106,10 @@ impl PassphraseSource {
 }
 
 /// The passphrase in `LIFEBOAT_PASSPHRASE`. The first release took all of it, not only its first line.
-fn of_variable(whole: &SecretText) -> Result<SecretText, Failure> {
+fn from_variable(whole: &SecretText) -> Result<SecretText, Failure> {
     match first_line(whole.expose().as_bytes(), "LIFEBOAT_PASSPHRASE") {
-        Ok(line) => Ok(line.formerly(whole.expose())),
-        Err(_) if !whole.expose().chars().all(saved::is_blank) => Ok(whole.clone()),
+        Ok(line) => Ok(line.with_legacy(whole.expose())),
+        Err(_) if !whole.expose().chars().all(text_decode::is_blank) => Ok(whole.clone()),
         Err(failure) => Err(failure),
     }
 }
@@ -130,7 +130,7 @@ pub fn ask_new(prompt: &str) -> Result<SecretText, Failure> {
 /// Reads a secret from the first line of a file; `kind` names the secret in messages.
 pub fn read_file(path: &Path, kind: &str) -> Result<SecretText, Failure> {
     let what = || format!("the {kind} file {}", escape::path(path));
-    let file = UntilSignal::open(path)
+    let file = SignalAwareReader::open(path)
         .map_err(|error| Failure::new(ErrorKind::Key, format!("cannot read {}: {error}", what())))?;
     first_line(file, &what())
 }
@@ -153,7 +153,7 @@ fn read_command(command: &str, kind: &str) -> Result<SecretText, Failure> {
         .spawn()
         .map_err(|error| fail(format!("cannot be run: {error}")))?;
     let output = child.stdout.take().ok_or_else(|| fail("has no output".into()))?;
-    let output = UntilSignal::new(output).map_err(|error| fail(format!("cannot be read: {error}")))?;
+    let output = SignalAwareReader::new(output).map_err(|error| fail(format!("cannot be read: {error}")))?;
     let line = first_line(output, &format!("the output of the {kind} command"));
     if line.as_ref().is_err_and(|failure| failure.kind() == ErrorKind::Interrupted) {
         // The child may have exited already.
@@ -173,18 +173,18 @@ pub fn first_line(mut from: impl Read, what: &str) -> Result<SecretText, Failure
     let mut bytes = Zeroizing::new(Vec::with_capacity(MAX_BYTES + 1));
     let read = from.by_ref().take(MAX_BYTES as u64 + 1).read_to_end(&mut bytes);
     read.map_err(|error| match error.kind() {
-        ASKED_TO_END => Failure::new(ErrorKind::Interrupted, "interrupted"),
+        TERMINATED => Failure::new(ErrorKind::Interrupted, "interrupted"),
         _ => fail(&format!("cannot be read: {error}")),
     })?;
-    let passphrase = saved::secret(&bytes).map_err(|why| fail(&why.to_string()))?;
+    let passphrase = text_decode::secret(&bytes).map_err(|why| fail(&why.to_string()))?;
     match passphrase.expose().len() {
         0 => return Err(fail("the first line is empty")),
         length if length > MAX_BYTES => return Err(fail("the first line is too long for a secret")),
         _ => {}
     }
-    if let Some(oddity) = oddity(&passphrase) {
+    if let Some(problem) = suspicious_content(&passphrase) {
         // There is nowhere to report a failed write to standard error.
-        let _ = writeln!(std::io::stderr().lock(), "lifeboat: warning: {} {oddity}", escape::text(what));
+        let _ = writeln!(std::io::stderr().lock(), "lifeboat: warning: {} {problem}", escape::text(what));
     }
     // Errors after the first line do not matter.
     let _ = std::io::copy(&mut from.take(1 << 20), &mut std::io::sink());
@@ -193,7 +193,7 @@ pub fn first_line(mut from: impl Read, what: &str) -> Result<SecretText, Failure
 
 /// Describes characters in the secret that are probably unintended. They are not removed, because a key may already be
 /// encrypted with them.
-fn oddity(secret: &SecretText) -> Option<&'static str> {
+fn suspicious_content(secret: &SecretText) -> Option<&'static str> {
     if secret.expose().contains('\0') {
         return Some("looks like UTF-16 or UTF-32; save it as UTF-8, unless it has always been like this");
     }

@@ -11,27 +11,27 @@ use config::values::parse_snapshot;
 use engine::base::error_kind::ErrorKind;
 use engine::base::limits;
 use engine::base::role::Role;
+use engine::browse::browse_context::BrowseContext;
 use engine::browse::cat::cat;
 use engine::browse::path::SnapPath;
-use engine::browse::reading::Reading;
-use engine::repo::open::prefetch::Purpose;
+use engine::repo::open::prefetch::OpenPurpose;
 use engine::repo::snapshot::Snapshot;
 use engine::repo::snapshot::attachment::KIND_SYSTEM;
 use engine::repo::snapshot::choose::name::SnapshotName;
 use engine::sys::file::{atomic_write, read_text};
 use engine::sys::parallel;
 use engine::text::escape;
-use machine::capture::{Captured, Options, capture};
+use machine::capture::{CaptureOptions, SystemCapture, capture};
 use machine::model::{FILE_NAME, SystemState};
 
 use crate::Context;
-use crate::choosing::{self, FilterArgs};
 use crate::exit::Failure;
 use crate::opening;
+use crate::selection::{self, FilterArgs};
 
 /// A machine's state: from a snapshot, a file, or a live system.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum StateName {
+pub enum SystemStateSource {
     Snapshot(SnapshotName),
     /// A state file, or a directory that contains one.
     File(PathBuf),
@@ -40,19 +40,19 @@ pub enum StateName {
 }
 
 /// Parses `live`, `live:DIR`, a snapshot or a path. A path must contain a slash or end in `.json`.
-pub fn parse_state(text: OsString) -> Result<StateName, String> {
-    let Some(word) = text.to_str() else { return Ok(StateName::File(text.into())) };
+pub fn parse_state(text: OsString) -> Result<SystemStateSource, String> {
+    let Some(word) = text.to_str() else { return Ok(SystemStateSource::File(text.into())) };
     match word.strip_prefix("live") {
-        Some("") => return Ok(StateName::Live("/".into())),
+        Some("") => return Ok(SystemStateSource::Live("/".into())),
         Some(rest) if rest.starts_with(':') => {
             let directory = if rest == ":" { "/" } else { &rest[1..] };
-            return Ok(StateName::Live(directory.into()));
+            return Ok(SystemStateSource::Live(directory.into()));
         }
         _ => {}
     }
     match parse_snapshot(word) {
-        Ok(name) => Ok(StateName::Snapshot(name)),
-        Err(_) if word.contains('/') || word.ends_with(".json") => Ok(StateName::File(word.into())),
+        Ok(name) => Ok(SystemStateSource::Snapshot(name)),
+        Err(_) if word.contains('/') || word.ends_with(".json") => Ok(SystemStateSource::File(word.into())),
         Err(error) => {
             let what = "a state is `live`, `live:DIR`, a file (write ./NAME), or a snapshot";
             Err(format!("{what}; {error}"))
@@ -62,14 +62,14 @@ pub fn parse_state(text: OsString) -> Result<StateName, String> {
 
 /// Reads or captures the state, and returns it with a label such as `snapshot 1f3a9c7e of web1`.
 pub fn load(
-    name: &StateName,
+    name: &SystemStateSource,
     filter: &FilterArgs,
     context: &Context,
 ) -> Result<(SystemState, String), Failure> {
     match name {
-        StateName::Snapshot(name) => of_snapshot(name, filter, context),
-        StateName::File(path) => Ok((of_file(path)?, path.to_string_lossy().into_owned())),
-        StateName::Live(root) => {
+        SystemStateSource::Snapshot(name) => of_snapshot(name, filter, context),
+        SystemStateSource::File(path) => Ok((of_file(path)?, path.to_string_lossy().into_owned())),
+        SystemStateSource::Live(root) => {
             let captured = live(root, None, false, context)?;
             let what =
                 if root == Path::new("/") { "live".to_owned() } else { format!("live:{}", root.display()) };
@@ -84,9 +84,12 @@ pub fn live(
     limit: Option<Duration>,
     keeps_luks_headers: bool,
     context: &Context,
-) -> Result<Captured, Failure> {
-    let mut options =
-        Options { root: root.to_owned(), keeps_luks_headers, ..Options::new(context.clock.now()) };
+) -> Result<SystemCapture, Failure> {
+    let mut options = CaptureOptions {
+        root: root.to_owned(),
+        keeps_luks_headers,
+        ..CaptureOptions::new(context.clock.now())
+    };
     options.time_limit = limit.unwrap_or(options.time_limit);
     let progress = context.output.progress();
     let captured = capture(&options, context.interrupt()?, &*progress)?;
@@ -114,16 +117,16 @@ fn of_snapshot(
     filter: &FilterArgs,
     context: &Context,
 ) -> Result<(SystemState, String), Failure> {
-    let repository = opening::able(context, None, Role::Restorer, "reading the system's state")?;
-    let indexed = repository.load_for_reading(Purpose::Other)?;
+    let repository = opening::with_role(context, None, Role::Restorer, "reading the system's state")?;
+    let indexed = repository.load_for_reading(OpenPurpose::Other)?;
     let progress = context.output.progress();
-    let reading = Reading {
+    let reading = BrowseContext {
         repository: &indexed,
         monitor: &*progress,
         interrupt: context.interrupt()?,
         threads: parallel::workers(0),
     };
-    let snapshot = choosing::choose(context, &reading, name, filter)?;
+    let snapshot = selection::choose(context, &reading, name, filter)?;
     let state = read(&reading, &snapshot);
     progress.finish();
     let id = snapshot.id.to_string();
@@ -131,14 +134,15 @@ fn of_snapshot(
     Ok((state?, what))
 }
 
-pub fn read(reading: &Reading<'_>, snapshot: &Snapshot) -> Result<SystemState, Failure> {
+pub fn read(reading: &BrowseContext<'_>, snapshot: &Snapshot) -> Result<SystemState, Failure> {
     let id = snapshot.id.to_string();
     let Some(attached) = snapshot.attachments.iter().find(|one| one.kind == KIND_SYSTEM) else {
         let what = format!("snapshot {id} has no system state");
         let has_state = |other: &Snapshot| other.attachments.iter().any(|one| one.kind == KIND_SYSTEM);
-        let hint = choosing::other(reading.repository.repository(), has_state).unwrap_or_else(|| {
-            "it is captured by `backup --system`, or with `system = true` in the job".to_owned()
-        });
+        let hint =
+            selection::suggest_other(reading.repository.repository(), has_state).unwrap_or_else(|| {
+                "it is captured by `backup --system`, or with `system = true` in the job".to_owned()
+            });
         return Err(Failure::new(ErrorKind::Failed, what).hint(hint));
     };
     if let Some(fault) = &attached.fault {
@@ -147,18 +151,18 @@ pub fn read(reading: &Reading<'_>, snapshot: &Snapshot) -> Result<SystemState, F
     }
     let place = format!("{}/{FILE_NAME}", attached.path);
     let path = SnapPath::parse(place.as_bytes())?;
-    let mut bytes = Bounded { bytes: Vec::new(), left: limits::SYSTEM_STATE_MAX_BYTES as usize };
+    let mut bytes = BoundedWriter { bytes: Vec::new(), left: limits::SYSTEM_STATE_MAX_BYTES as usize };
     cat(reading, snapshot, &path, &mut bytes)?;
     SystemState::from_json(&bytes.bytes, &format!("{id}:{place}")).map_err(Failure::from)
 }
 
 /// An in-memory writer with a size limit.
-struct Bounded {
+struct BoundedWriter {
     bytes: Vec<u8>,
     left: usize,
 }
 
-impl Write for Bounded {
+impl Write for BoundedWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.left = self
             .left
@@ -174,7 +178,7 @@ impl Write for Bounded {
 }
 
 /// Writes the document and the captured files into an empty directory.
-pub fn write_directory(path: &Path, captured: &mut Captured) -> Result<(), Failure> {
+pub fn write_directory(path: &Path, captured: &mut SystemCapture) -> Result<(), Failure> {
     let failed = |what: &str, path: &Path, error: &std::io::Error| {
         Failure::new(ErrorKind::Failed, format!("cannot {what} {}: {error}", escape::path(path)))
     };
@@ -205,12 +209,12 @@ mod tests {
     #[test]
     fn words_mean_what_their_looks_say() {
         let parse = |text: &str| parse_state(text.into());
-        assert_eq!(parse("live"), Ok(StateName::Live("/".into())));
-        assert_eq!(parse("live:/mnt"), Ok(StateName::Live("/mnt".into())));
-        assert_eq!(parse("a.json"), Ok(StateName::File("a.json".into())));
-        assert_eq!(parse("./live"), Ok(StateName::File("./live".into())));
+        assert_eq!(parse("live"), Ok(SystemStateSource::Live("/".into())));
+        assert_eq!(parse("live:/mnt"), Ok(SystemStateSource::Live("/mnt".into())));
+        assert_eq!(parse("a.json"), Ok(SystemStateSource::File("a.json".into())));
+        assert_eq!(parse("./live"), Ok(SystemStateSource::File("./live".into())));
         for name in ["latest@web1", "latest@web1/nightly", "2026-12-01"] {
-            assert!(matches!(parse(name), Ok(StateName::Snapshot(_))), "{name}");
+            assert!(matches!(parse(name), Ok(SystemStateSource::Snapshot(_))), "{name}");
         }
         assert!(parse("lively").unwrap_err().contains("live:DIR"));
     }

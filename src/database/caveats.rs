@@ -3,26 +3,26 @@
 //! A backup warns about each caveat and also records it with the dump, because the person restoring the dump
 //! will not have seen the warning.
 
-use engine::repo::snapshot::attachment::{Attachment, Sink};
+use engine::repo::snapshot::attachment::{Attachment, AttachmentSink};
 
 /// The key prefix for caveats in a dump's details.
-const KEY: &str = "caveat ";
-const NAMED_MAX: usize = 10;
+const KEY_PREFIX: &str = "caveat ";
+const LISTED_MAX: usize = 10;
 
 /// Records and reports the caveat `what` for the objects in `names`. Does nothing if there are none.
-pub(super) fn record(into: &mut Attachment, sink: &mut dyn Sink, what: &str, names: &[String]) {
+pub(super) fn record(into: &mut Attachment, sink: &mut dyn AttachmentSink, what: &str, names: &[String]) {
     if names.is_empty() {
         return;
     }
-    let (first, rest) = names.split_at(names.len().min(NAMED_MAX));
+    let (first, rest) = names.split_at(names.len().min(LISTED_MAX));
     let more = if rest.is_empty() { String::new() } else { format!(" and {} more", rest.len()) };
     let text = format!("database {}: {what}: {}{more}", into.name, first.join(", "));
     sink.warn(&text);
-    let key = format!("{KEY}{}", of(into).count() + 1);
+    let key = format!("{KEY_PREFIX}{}", of(into).count() + 1);
     into.details.insert(key, text);
 }
 
 /// The caveats of `dump`, as sentences.
 pub fn of(dump: &Attachment) -> impl Iterator<Item = &String> {
-    dump.details.iter().filter(|(key, _)| key.starts_with(KEY)).map(|(_, text)| text)
+    dump.details.iter().filter(|(key, _)| key.starts_with(KEY_PREFIX)).map(|(_, text)| text)
 }

@@ -10,25 +10,25 @@ use std::path::Path;
 use std::time::Duration;
 
 use engine::base::monitor::Interrupt;
-use engine::repo::snapshot::attachment::{AttachedFile, ContributeError, Sink};
-use engine::sys::command::{Input, Invocation};
-use engine::sys::dialogue::Dialogue;
+use engine::repo::snapshot::attachment::{AttachedFile, AttachmentSink, ContributeError};
+use engine::sys::child_session::ChildSession;
+use engine::sys::command::{ChildInput, Invocation};
 use engine::sys::error::SysError;
 
-use crate::spec::{DatabaseSpec, Server};
+use crate::spec::{DatabaseSpec, ServerConnection};
 
 /// Time limit for a program that only reports its version or similar.
-const VERSION_LIMIT: Duration = Duration::from_secs(20);
+const VERSION_TIMEOUT: Duration = Duration::from_secs(20);
 /// Time limit for a query to the server.
-const QUESTION_LIMIT: Duration = Duration::from_secs(300);
-const ANSWER_MAX_BYTES: usize = 16 << 20;
+const QUERY_TIMEOUT: Duration = Duration::from_secs(300);
+const OUTPUT_MAX_BYTES: usize = 16 << 20;
 
 /// An error that names the failed operation.
-pub fn fault(what: impl AsRef<str>) -> impl Fn(io::Error) -> ContributeError {
+pub fn io_context(what: impl AsRef<str>) -> impl Fn(io::Error) -> ContributeError {
     move |error| ContributeError(format!("{}: {error}", what.as_ref()))
 }
 
-impl Server {
+impl ServerConnection {
     pub fn invocation<A: Into<OsString>>(
         &self,
         program: &str,
@@ -49,29 +49,33 @@ impl Server {
     }
 
     /// `invocation` as it is run: in the server's container, if it has one.
-    pub fn placed(&self, invocation: Invocation) -> Invocation {
+    pub fn wrap_for_container(&self, invocation: Invocation) -> Invocation {
         match &self.container {
-            Some(found) => found.inside.invocation(invocation),
+            Some(found) => found.exec.invocation(invocation),
             None => invocation,
         }
     }
 }
 
 /// A database to dump with its own programs.
-pub struct Source {
+pub struct DumpSource {
     pub spec: DatabaseSpec,
     pub interrupt: Interrupt,
 }
 
-impl Source {
+impl DumpSource {
     /// Runs a program and returns its output; fails if the program does.
-    pub fn ask(&self, mut invocation: Invocation, input: &str) -> Result<String, ContributeError> {
+    pub fn output_of(&self, mut invocation: Invocation, input: &str) -> Result<String, ContributeError> {
         let program = Path::new(&invocation.program).display().to_string();
-        invocation.output_max_bytes = Some(ANSWER_MAX_BYTES);
-        invocation.time_limit = invocation.time_limit.or(Some(QUESTION_LIMIT));
-        let input = if input.is_empty() { Input::Nothing } else { Input::Bytes(input.as_bytes()) };
-        let finished =
-            self.spec.server.placed(invocation).run(input, Some(&self.interrupt)).map_err(not_started)?;
+        invocation.output_max_bytes = Some(OUTPUT_MAX_BYTES);
+        invocation.time_limit = invocation.time_limit.or(Some(QUERY_TIMEOUT));
+        let input = if input.is_empty() { ChildInput::Nothing } else { ChildInput::Bytes(input.as_bytes()) };
+        let finished = self
+            .spec
+            .server
+            .wrap_for_container(invocation)
+            .run(input, Some(&self.interrupt))
+            .map_err(spawn_error)?;
         if finished.is_success() {
             Ok(finished.text())
         } else {
@@ -81,13 +85,13 @@ impl Source {
 
     /// The version of a program: the first line of `--version`.
     pub fn version_of(&self, program: &str) -> Result<String, ContributeError> {
-        let invocation = self.spec.server.invocation(program, ["--version"]).within(VERSION_LIMIT);
-        let text = self.ask(invocation, "")?;
+        let invocation = self.spec.server.invocation(program, ["--version"]).with_timeout(VERSION_TIMEOUT);
+        let text = self.output_of(invocation, "")?;
         Ok(text.lines().next().unwrap_or_default().trim().to_owned())
     }
 
     /// The first of `programs` that can be run, with its version.
-    pub fn first_of<'p>(&self, programs: &[&'p str]) -> Result<(&'p str, String), ContributeError> {
+    pub fn first_available<'p>(&self, programs: &[&'p str]) -> Result<(&'p str, String), ContributeError> {
         let mut first = None;
         for program in programs {
             match self.version_of(program) {
@@ -101,15 +105,16 @@ impl Source {
     }
 
     /// Starts a program, subject to the dump's time limit.
-    pub fn start(&self, mut invocation: Invocation) -> Result<Dialogue, ContributeError> {
+    pub fn start(&self, mut invocation: Invocation) -> Result<ChildSession, ContributeError> {
         invocation.time_limit = self.spec.time_limit;
-        Dialogue::start(&self.spec.server.placed(invocation), &self.interrupt).map_err(not_started)
+        ChildSession::start(&self.spec.server.wrap_for_container(invocation), &self.interrupt)
+            .map_err(spawn_error)
     }
 
     /// Starts a program with its standard input closed.
-    pub fn listen(&self, invocation: Invocation) -> Result<Dialogue, ContributeError> {
+    pub fn start_without_stdin(&self, invocation: Invocation) -> Result<ChildSession, ContributeError> {
         let mut dialogue = self.start(invocation)?;
-        dialogue.hang_up();
+        dialogue.close_stdin();
         Ok(dialogue)
     }
 
@@ -118,15 +123,15 @@ impl Source {
         &self,
         invocation: Invocation,
         file: AttachedFile,
-        sink: &mut dyn Sink,
+        sink: &mut dyn AttachmentSink,
     ) -> Result<u64, ContributeError> {
-        let mut output = self.listen(invocation)?;
+        let mut output = self.start_without_stdin(invocation)?;
         let name = if file.subject.is_empty() { file.path.clone() } else { file.subject.clone() };
-        sink.put(file, &mut output).map_err(fault(name))
+        sink.put(file, &mut output).map_err(io_context(name))
     }
 }
 
-fn not_started(error: SysError) -> ContributeError {
+fn spawn_error(error: SysError) -> ContributeError {
     ContributeError(format!("{error}: {}", error.source))
 }
 

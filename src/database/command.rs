@@ -2,20 +2,20 @@
 //!
 //! The program is responsible for the dump's consistency; Lifeboat checks that the program succeeded.
 
-use engine::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
-use machine::action::Action;
-use machine::action::task::Task;
+use engine::repo::snapshot::attachment::{Attachment, AttachmentSink, ContributeError};
+use machine::action::PlanAction;
+use machine::action::task::LoadTask;
 
-use crate::client::{Source, file};
-use crate::driver::{Driver, Facts};
-use crate::manifest::{Database, Manifest};
-use crate::restore::{Restore, RestoreError, wrong};
+use crate::client::{DumpSource, file};
+use crate::driver::{DatabaseDriver, EngineProperties};
+use crate::manifest::{DatabaseEntry, DumpManifest};
+use crate::restore::{LoadPlanner, LoadRequestError, invalid_request};
 
-impl Source {
+impl DumpSource {
     pub(super) fn dump_output(
         &self,
         into: &mut Attachment,
-        sink: &mut dyn Sink,
+        sink: &mut dyn AttachmentSink,
     ) -> Result<(), ContributeError> {
         let Some((program, arguments)) = self.spec.program.split_first() else {
             return Err(ContributeError("there is no program to run".into()));
@@ -27,32 +27,32 @@ impl Source {
         if bytes == 0 {
             sink.warn(&format!("database {}: {program} printed nothing", self.spec.name));
         }
-        let mut manifest = Manifest::of(into);
+        let mut manifest = DumpManifest::of(into);
         let how = self.spec.restore.join(" ");
         manifest.restore.push(if how.is_empty() {
             format!("{name} is what `{}` printed", self.spec.program.join(" "))
         } else {
             format!("{how} < {name}")
         });
-        manifest.databases.push(Database {
+        manifest.databases.push(DatabaseEntry {
             name: self.spec.name.clone(),
             file: name.clone(),
-            ..Database::default()
+            ..DatabaseEntry::default()
         });
         manifest.put(sink)
     }
 }
 
-impl Restore<'_> {
-    fn program(&self) -> Result<Vec<Action>, RestoreError> {
+impl LoadPlanner<'_> {
+    fn command_actions(&self) -> Result<Vec<PlanAction>, LoadRequestError> {
         let target = self.target;
         if target.resumes {
-            return wrong(
+            return invalid_request(
                 "loading was interrupted, so the dump may be partly loaded: check the database first",
             );
         }
         if target.path.is_some() && target.program.is_empty() {
-            return wrong(
+            return invalid_request(
                 "--to cannot redirect the program that loads this dump: name another one after `--`",
             );
         }
@@ -65,35 +65,35 @@ impl Restore<'_> {
         };
         if words.is_empty() {
             let name = &self.attachment.name;
-            return wrong(format!("no program is known that loads {name}: name one"));
+            return invalid_request(format!("no program is known that loads {name}: name one"));
         }
         let title = format!("load {} with {}", self.attachment.name, words[0]);
         let mut command = target.script("", &[]);
         (command.argv, command.user, command.stdin) = (words, target.run_as.clone(), self.entry(file));
         // `repeatable` carries the permission to replace, which the executor requires of this engine.
-        let load = self.action(Task::Whole, title, &[], vec![command]);
-        Ok(vec![Action { repeatable: target.replace, overwrites: self.overwrite(None), ..load }])
+        let load = self.action(LoadTask::LoadWhole, title, &[], vec![command]);
+        Ok(vec![PlanAction { repeatable: target.replace, overwrites: self.overwrite(None), ..load }])
     }
 }
 
-pub struct Program;
+pub struct CommandDriver;
 
-impl Driver for Program {
+impl DatabaseDriver for CommandDriver {
     fn dump(
         &self,
-        source: &Source,
+        source: &DumpSource,
         into: &mut Attachment,
-        sink: &mut dyn Sink,
+        sink: &mut dyn AttachmentSink,
     ) -> Result<(), ContributeError> {
         source.dump_output(into, sink)
     }
 
-    fn load(&self, restore: &Restore<'_>) -> Result<Vec<Action>, RestoreError> {
-        restore.program()
+    fn load(&self, restore: &LoadPlanner<'_>) -> Result<Vec<PlanAction>, LoadRequestError> {
+        restore.command_actions()
     }
 
-    fn facts(&self) -> Facts {
+    fn properties(&self) -> EngineProperties {
         // Releases have passed a password to such programs in this variable.
-        Facts { password_variable: Some("PGPASSWORD"), ..Facts::default() }
+        EngineProperties { password_variable: Some("PGPASSWORD"), ..EngineProperties::default() }
     }
 }

@@ -3,16 +3,16 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use engine::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
-use engine::repo::snapshot::engine::Engine;
-use machine::action::{Action, CommandLine};
+use engine::repo::snapshot::attachment::{Attachment, AttachmentSink, ContributeError};
+use engine::repo::snapshot::engine::DatabaseEngine;
+use machine::action::{CommandLine, PlanAction};
 
-use crate::client::Source;
-use crate::restore::{Restore, RestoreError};
+use crate::client::DumpSource;
+use crate::restore::{LoadPlanner, LoadRequestError};
 
 /// The options of a restore that only some engines have.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Ability {
+pub enum RestoreCapability {
     Only,
     Rename,
     Tables,
@@ -20,18 +20,18 @@ pub enum Ability {
     Jobs,
 }
 
-pub trait Driver: Sync {
+pub trait DatabaseDriver: Sync {
     fn dump(
         &self,
-        source: &Source,
+        source: &DumpSource,
         into: &mut Attachment,
-        sink: &mut dyn Sink,
+        sink: &mut dyn AttachmentSink,
     ) -> Result<(), ContributeError>;
     /// The actions that load a dump, in order.
-    fn load(&self, restore: &Restore<'_>) -> Result<Vec<Action>, RestoreError>;
-    fn facts(&self) -> Facts;
+    fn load(&self, restore: &LoadPlanner<'_>) -> Result<Vec<PlanAction>, LoadRequestError>;
+    fn properties(&self) -> EngineProperties;
     /// Its server, if a restore needs one.
-    fn daemon(&self) -> Option<&dyn Daemon> {
+    fn server_control(&self) -> Option<&dyn ServerControl> {
         None
     }
     /// Where the server in the directory `data` listens, if its files say so. Its clients then run as its account.
@@ -39,49 +39,49 @@ pub trait Driver: Sync {
         None
     }
     /// The command that prints the plain answer to `query`, if the engine takes SQL.
-    fn ask(&self, _query: &Query<'_>) -> Option<CommandLine> {
+    fn query_command(&self, _query: &SqlQuery<'_>) -> Option<CommandLine> {
         None
     }
     /// What is likely to be wrong with a dump whose load has failed with `message`.
-    fn suspect(&self, _message: &str) -> Option<String> {
+    fn diagnose(&self, _message: &str) -> Option<String> {
         None
     }
     /// How to connect instead, if `message` says that the user may not load `dump`.
-    fn as_administrator(&self, _dump: &Attachment, _message: &str) -> Option<String> {
+    fn administrator_hint(&self, _dump: &Attachment, _message: &str) -> Option<String> {
         None
     }
 }
 
 #[derive(Default)]
-pub struct Facts {
-    pub abilities: &'static [Ability],
+pub struct EngineProperties {
+    pub capabilities: &'static [RestoreCapability],
     /// A directory with one of these programs can load a dump.
     pub clients: &'static [&'static str],
     pub password_variable: Option<&'static str>,
     /// The databases that every server has.
-    pub common: &'static [&'static str],
+    pub default_databases: &'static [&'static str],
     /// The one query of a manifest that counts no rows.
     pub table_count: &'static str,
     /// The engine by which a plan names its SQL, and how its client prints "true".
-    pub dialect: Option<(Engine, &'static str)>,
+    pub dialect: Option<(DatabaseEngine, &'static str)>,
     /// The state of a database whose load was cut off after its first change, if repeating the load fixes it.
     pub half_loaded: Option<&'static str>,
-    pub greeting: Option<Greeting>,
+    pub probe: Option<ConnectionProbe>,
 }
 
 /// How to find a running server, and test whether it accepts a login.
-pub struct Greeting {
+pub struct ConnectionProbe {
     pub processes: &'static [&'static str],
     pub clients: &'static [&'static str],
     /// The options for a socket and for a port.
     pub flags: [&'static str; 2],
-    pub question: &'static [&'static str],
-    pub answer: &'static str,
+    pub query: &'static [&'static str],
+    pub expected_output: &'static str,
     /// The user to try if the client's own is refused.
     pub other_user: Option<&'static str>,
 }
 
-pub struct Query<'a> {
+pub struct SqlQuery<'a> {
     pub sql: &'a str,
     /// A name, or the path of a socket.
     pub host: Option<&'a str>,
@@ -90,42 +90,42 @@ pub struct Query<'a> {
     /// A name, or the path of an embedded database.
     pub database: Option<&'a str>,
     /// True for a temporary server, to which this machine's option files do not apply.
-    pub is_ours: bool,
+    pub is_temporary_server: bool,
 }
 
 /// The server of an engine: this machine's own, a temporary one, or that of a machine which is being rebuilt.
-pub trait Daemon {
-    fn usual(&self) -> Usual;
+pub trait ServerControl {
+    fn defaults(&self) -> ServerDefaults;
     /// The engine whose server has made `dump`.
-    fn maker(&self, dump: &Attachment) -> Engine;
+    fn source_engine(&self, dump: &Attachment) -> DatabaseEngine;
     /// Whether `dir` has the server's programs.
-    fn is_in(&self, dir: &Path) -> bool;
+    fn is_installed_in(&self, dir: &Path) -> bool;
     /// The directory of a server that can load dumps of the version `major`; `Some(None)` if it is in `PATH`.
     fn find(&self, major: Option<u32>) -> Option<Option<String>>;
     /// Prints 1 if the server has `database`.
-    fn has(&self, restore: &Restore<'_>, database: &str) -> CommandLine;
+    fn has_database_command(&self, restore: &LoadPlanner<'_>, database: &str) -> CommandLine;
     /// Succeeds if the temporary server answers.
     fn ping(&self, socket: &str, port: &str) -> CommandLine;
     /// The command that starts this machine's server, and the address that the connection error `message` names.
     fn how_to_start<'m>(&self, message: &'m str) -> (Option<String>, Option<&'m str>);
     /// The start command, if the unreachable server in `message` is the packaged one and has no data.
     fn start_if_empty(&self, message: &str) -> Option<String>;
-    /// The last arguments of `Usual::start`: what a temporary server takes over from the original of `dump`.
+    /// The last arguments of `ServerDefaults::start`: what a temporary server takes over from the original of `dump`.
     fn settings(&self, _dump: &Attachment) -> Vec<String> {
         Vec::new()
     }
     /// How a rebuild starts the server of `dump`, with its socket in the directory `place`.
-    fn revival<'a>(&self, dump: &'a Attachment, place: &str) -> Revival<'a>;
+    fn launch<'a>(&self, dump: &'a Attachment, place: &str) -> ServerLaunch<'a>;
 }
 
 /// A server as its package sets it up, and a temporary one like it.
-pub struct Usual {
+pub struct ServerDefaults {
     pub account: &'static str,
     pub superuser: &'static str,
     pub port: u16,
     pub unit: &'static str,
     /// The directory with the data of the package's servers.
-    pub home: &'static str,
+    pub data_root: &'static str,
     /// A condition for `awk -F /`, which the path of a user's table meets.
     pub is_table: &'static str,
     /// The programs that a dump needs, for a message.
@@ -136,10 +136,10 @@ pub struct Usual {
     pub start: &'static [&'static str],
 }
 
-pub struct Revival<'a> {
+pub struct ServerLaunch<'a> {
     pub script: &'static str,
     /// The script's arguments, after those that all have.
-    pub words: Vec<&'a str>,
+    pub arguments: Vec<&'a str>,
     /// The signal that stops the server.
     pub signal: &'static str,
     pub socket: String,

@@ -1,32 +1,32 @@
 //! The driver of each engine.
 
-use engine::repo::snapshot::engine::Engine;
+use engine::repo::snapshot::engine::DatabaseEngine;
 
-use crate::cluster::driver::Cluster;
-use crate::command::Program;
-use crate::driver::{Daemon, Driver, Facts};
-use crate::mysql::daemon::Mysql;
-use crate::postgres::driver::Postgres;
-use crate::redis::Redis;
-use crate::sqlite::Sqlite;
+use crate::cluster::driver::BaseBackupDriver;
+use crate::command::CommandDriver;
+use crate::driver::{DatabaseDriver, EngineProperties, ServerControl};
+use crate::mysql::daemon::MysqlDriver;
+use crate::postgres::driver::PostgresDriver;
+use crate::redis::RedisDriver;
+use crate::sqlite::SqliteDriver;
 
-pub fn driver(engine: Engine) -> &'static dyn Driver {
+pub fn driver(engine: DatabaseEngine) -> &'static dyn DatabaseDriver {
     match engine {
-        Engine::Postgres => &Postgres,
-        Engine::PostgresBase => &Cluster,
-        Engine::Mysql => &Mysql(Engine::Mysql),
-        Engine::Mariadb => &Mysql(Engine::Mariadb),
-        Engine::Sqlite => &Sqlite,
-        Engine::Redis => &Redis,
-        Engine::Command => &Program,
+        DatabaseEngine::Postgres => &PostgresDriver,
+        DatabaseEngine::PostgresBase => &BaseBackupDriver,
+        DatabaseEngine::Mysql => &MysqlDriver(DatabaseEngine::Mysql),
+        DatabaseEngine::Mariadb => &MysqlDriver(DatabaseEngine::Mariadb),
+        DatabaseEngine::Sqlite => &SqliteDriver,
+        DatabaseEngine::Redis => &RedisDriver,
+        DatabaseEngine::Command => &CommandDriver,
     }
 }
 
-pub fn facts(engine: Engine) -> Facts {
-    driver(engine).facts()
+pub fn properties(engine: DatabaseEngine) -> EngineProperties {
+    driver(engine).properties()
 }
 
 /// The running server into which a dump of `engine` is loaded, if it is loaded into one.
-pub fn server(engine: Option<Engine>) -> Option<&'static dyn Daemon> {
-    driver(engine.filter(|engine| engine.has_server())?).daemon()
+pub fn server(engine: Option<DatabaseEngine>) -> Option<&'static dyn ServerControl> {
+    driver(engine.filter(|engine| engine.has_server())?).server_control()
 }

@@ -10,13 +10,13 @@ use engine::restore::error::RestoreError;
 use engine::restore::source::SourceError;
 use engine::sys::error::SysError;
 use engine::text::escape;
-use machine::action::task::Cause;
+use machine::action::task::FailureCause;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LoadError {
     pub kind: ErrorKind,
     pub why: String,
-    pub cause: Option<Cause>,
+    pub cause: Option<FailureCause>,
 }
 
 impl LoadError {
@@ -32,7 +32,7 @@ impl LoadError {
         Self::new(ErrorKind::Usage, why)
     }
 
-    pub fn because(self, cause: impl Into<Option<Cause>>) -> Self {
+    pub fn with_cause(self, cause: impl Into<Option<FailureCause>>) -> Self {
         Self { cause: cause.into(), ..self }
     }
 }

@@ -19,11 +19,11 @@ pub mod command;
 pub mod driver;
 pub mod engines;
 pub mod error;
+mod generator;
 pub mod load;
 pub mod manifest;
 pub mod mysql;
 pub mod postgres;
-mod produced;
 pub mod redis;
 pub mod resident;
 pub mod restore;
@@ -33,18 +33,20 @@ pub mod sqlite;
 pub mod throwaway;
 
 use engine::base::monitor::Interrupt;
-use engine::repo::snapshot::attachment::{Attachment, ContributeError, Contributor, Necessity, Sink};
+use engine::repo::snapshot::attachment::{
+    Attachment, AttachmentSink, ContributeError, Contributor, Necessity,
+};
 #[cfg(test)]
 use testutils as _;
 
-use crate::client::Source;
+use crate::client::DumpSource;
 use crate::spec::DatabaseSpec;
 
 pub fn contributor(spec: &DatabaseSpec, interrupt: &Interrupt) -> Box<dyn Contributor> {
-    Box::new(Source { spec: spec.clone(), interrupt: interrupt.clone() })
+    Box::new(DumpSource { spec: spec.clone(), interrupt: interrupt.clone() })
 }
 
-impl Contributor for Source {
+impl Contributor for DumpSource {
     fn attachment(&self) -> Attachment {
         self.spec.attachment()
     }
@@ -53,9 +55,13 @@ impl Contributor for Source {
         self.spec.necessity
     }
 
-    fn contribute(&mut self, into: &mut Attachment, sink: &mut dyn Sink) -> Result<(), ContributeError> {
+    fn contribute(
+        &mut self,
+        into: &mut Attachment,
+        sink: &mut dyn AttachmentSink,
+    ) -> Result<(), ContributeError> {
         let dumped = engines::driver(self.spec.engine).dump(self, into, sink);
-        self.spec.server.container.iter().for_each(|found| found.record(into));
+        self.spec.server.container.iter().for_each(|found| found.record_in(into));
         dumped
     }
 }

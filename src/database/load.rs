@@ -8,16 +8,16 @@
 use std::path::Path;
 
 use engine::repo::snapshot::attachment::{AttachedFile, Attachment};
-use engine::repo::snapshot::engine::Engine;
-use machine::action::task::Task;
-use machine::action::{Action, Check, CommandLine, Operation, Stdin};
+use engine::repo::snapshot::engine::DatabaseEngine;
+use machine::action::task::LoadTask;
+use machine::action::{ActionOperation, CommandLine, DoneCheck, PlanAction, StdinSource};
 use machine::programs::find_program;
 
-use crate::cluster::PLACE;
-use crate::driver::{Ability, Facts};
+use crate::cluster::DIRECTORY_ROLE;
+use crate::driver::{EngineProperties, RestoreCapability};
 use crate::engines;
-use crate::manifest::Manifest;
-use crate::restore::{ClusterRequest, Restore, RestoreError, Target, wrong};
+use crate::manifest::DumpManifest;
+use crate::restore::{ClusterRequest, LoadPlanner, LoadRequestError, LoadTarget, invalid_request};
 use crate::spec::is_unfinished;
 
 /// The longest name of a database that no server truncates.
@@ -27,54 +27,69 @@ const NAME_MAX_BYTES: usize = 63;
 /// incomplete.
 pub fn actions(
     attachment: &Attachment,
-    manifest: Option<&Manifest>,
-    target: &Target,
-) -> Result<Vec<Action>, RestoreError> {
+    manifest: Option<&DumpManifest>,
+    target: &LoadTarget,
+) -> Result<Vec<PlanAction>, LoadRequestError> {
     let name = attachment.engine.as_deref().unwrap_or_default();
-    let Some(engine) = Engine::parse(name) else {
-        return wrong(format!("{} is of a kind {name:?} that this version does not know", attachment.name));
+    let Some(engine) = DatabaseEngine::parse(name) else {
+        return invalid_request(format!(
+            "{} is of a kind {name:?} that this version does not know",
+            attachment.name
+        ));
     };
-    let target = target.completed(attachment, engine);
-    let Facts { common, table_count, abilities, .. } = engines::facts(engine);
-    let restore = Restore { attachment, manifest, target: &target, engine, common, table_count };
-    if !target.databases.is_empty() && !abilities.contains(&Ability::Only) {
-        return wrong(format!("a dump of {name} is restored whole: leave out the names of databases"));
+    let target = target.with_recorded_defaults(attachment, engine);
+    let EngineProperties { default_databases: common, table_count, capabilities: abilities, .. } =
+        engines::properties(engine);
+    let restore =
+        LoadPlanner { attachment, manifest, target: &target, engine, default_databases: common, table_count };
+    if !target.databases.is_empty() && !abilities.contains(&RestoreCapability::Only) {
+        return invalid_request(format!(
+            "a dump of {name} is restored whole: leave out the names of databases"
+        ));
     }
-    if target.container.is_some() && !engine.loads_by_client() && !target.is_ours {
-        return wrong(format!(
+    if target.container.is_some() && !engine.loads_by_client() && !target.is_temporary_server {
+        return invalid_request(format!(
             "a dump of {name} is restored as files: name their place on this machine with --to"
         ));
     }
-    restore.admit_request()?;
+    restore.validate_request()?;
     let actions = engines::driver(engine).load(&restore);
-    Ok(actions?.into_iter().map(|action| target.placed(action)).collect())
+    Ok(actions?.into_iter().map(|action| target.in_container(action)).collect())
 }
 
 /// A check of whether a server has one database of a dump.
-pub struct Presence {
+pub struct PresenceCheck {
     pub database: String,
     /// Whether every server has this database. It then counts as present only if something was made in it.
-    pub is_common: bool,
+    pub is_default_database: bool,
     /// Changes nothing. It is "done already" if the server has the database, and fails if none answers.
-    pub action: Action,
+    pub action: PlanAction,
 }
 
 /// The checks that show which databases of `attachment` the server has; none for a dump without a server.
-pub fn presence(attachment: &Attachment, target: &Target) -> Vec<Presence> {
+pub fn presence_checks(attachment: &Attachment, target: &LoadTarget) -> Vec<PresenceCheck> {
     let engine = attachment.engine();
     let Some((engine, server)) = engine.zip(engines::server(engine)) else { return Vec::new() };
-    let target = target.completed(attachment, engine);
-    let Facts { common, table_count, .. } = engines::facts(engine);
-    let restore = Restore { attachment, manifest: None, target: &target, engine, common, table_count };
+    let target = target.with_recorded_defaults(attachment, engine);
+    let EngineProperties { default_databases: common, table_count, .. } = engines::properties(engine);
+    let restore = LoadPlanner {
+        attachment,
+        manifest: None,
+        target: &target,
+        engine,
+        default_databases: common,
+        table_count,
+    };
     let ask = |file: &AttachedFile| {
-        let (database, command) = (file.subject.clone(), server.has(&restore, &file.subject));
+        let (database, command) =
+            (file.subject.clone(), server.has_database_command(&restore, &file.subject));
         let title = format!("look for the database {database}");
-        let action = restore.action(Task::Find(database.clone()), title, &[], vec![command.clone()]);
-        let action = Action { check: Some(Check::Prints { command, text: "1".into() }), ..action };
-        Presence {
-            is_common: restore.common.contains(&database.as_str()),
+        let action = restore.action(LoadTask::Find(database.clone()), title, &[], vec![command.clone()]);
+        let action = PlanAction { check: Some(DoneCheck::Prints { command, text: "1".into() }), ..action };
+        PresenceCheck {
+            is_default_database: restore.default_databases.contains(&database.as_str()),
             database,
-            action: target.placed(action),
+            action: target.in_container(action),
         }
     };
     restore.files("dump").map(ask).collect()
@@ -82,44 +97,45 @@ pub fn presence(attachment: &Attachment, target: &Target) -> Vec<Presence> {
 
 /// True if `action` would feed `dump` to the user's own program, and nobody has allowed replacing data.
 /// Unlike the built-in engines, such a program cannot be asked whether its database is empty.
-pub fn replaces_unasked(action: &Action, dump: &Attachment) -> bool {
-    let Operation::Run { commands } = &action.operation else { return false };
+pub fn may_replace_without_consent(action: &PlanAction, dump: &Attachment) -> bool {
+    let ActionOperation::Run { commands } = &action.operation else { return false };
     let reads = |command: &CommandLine| match &command.stdin {
-        Stdin::Entry(path) => Path::new(path).starts_with(&dump.path),
+        StdinSource::Entry(path) => Path::new(path).starts_with(&dump.path),
         _ => false,
     };
-    dump.engine() == Some(Engine::Command) && !action.repeatable && commands.iter().any(reads)
+    dump.engine() == Some(DatabaseEngine::Command) && !action.repeatable && commands.iter().any(reads)
 }
 
 /// True if `task` does not change existing data.
-pub fn touches_nothing(task: &Task) -> bool {
+pub fn leaves_data_unchanged(task: &LoadTask) -> bool {
     match task {
-        Task::Begin
-        | Task::Roles
-        | Task::RolesKept
-        | Task::Tablespaces
-        | Task::Verify(_)
-        | Task::Wait
-        | Task::Trial(_) => true,
-        Task::Load(name) => !is_common(name),
+        LoadTask::Preflight
+        | LoadTask::Roles
+        | LoadTask::CompareRoles
+        | LoadTask::Tablespaces
+        | LoadTask::Verify(_)
+        | LoadTask::Wait
+        | LoadTask::Trial(_) => true,
+        LoadTask::Load(name) => !is_default_database(name),
         _ => false,
     }
 }
 
 /// The database that is restored once `task`, which is that of one of `actions`, is done.
-pub fn completes<'t>(task: &'t Task, actions: &[Action]) -> Option<&'t str> {
-    let is_placed = |name: &String| actions.iter().any(|one| one.task() == Some(&Task::Place(name.clone())));
+pub fn completed_database<'t>(task: &'t LoadTask, actions: &[PlanAction]) -> Option<&'t str> {
+    let is_placed =
+        |name: &String| actions.iter().any(|one| one.task() == Some(&LoadTask::Finalize(name.clone())));
     match task {
-        Task::Place(name) => Some(name),
-        Task::Load(name) if is_common(name) && !is_placed(name) => Some(name),
+        LoadTask::Finalize(name) => Some(name),
+        LoadTask::Load(name) if is_default_database(name) && !is_placed(name) => Some(name),
         _ => None,
     }
 }
 
-impl Target {
-    fn completed(&self, attachment: &Attachment, engine: Engine) -> Self {
+impl LoadTarget {
+    fn with_recorded_defaults(&self, attachment: &Attachment, engine: DatabaseEngine) -> Self {
         let mut target = self.clone();
-        if target.is_ours {
+        if target.is_temporary_server {
             return target;
         }
         target.container = self.container_for(attachment);
@@ -135,7 +151,8 @@ impl Target {
         }
         target.user = target.user.or_else(|| recorded("user"));
         // A cluster belongs to the owner of its files, whoever has made the backup.
-        let is_owner = !engine.is_base_backup() || !attachment.files.iter().any(|file| file.role == PLACE);
+        let is_owner =
+            !engine.is_base_backup() || !attachment.files.iter().any(|file| file.role == DIRECTORY_ROLE);
         target.run_as = target.run_as.or_else(|| recorded("run_as").filter(|_| is_owner));
         target.credentials_file = target.credentials_file.or_else(|| recorded("credentials_file"));
         target.bin_dir = target
@@ -148,9 +165,9 @@ impl Target {
     }
 
     /// Whether `dir`, where the backup found its programs, has those for a load on this machine.
-    fn has_client(&self, dir: &str, engine: Engine) -> bool {
+    fn has_client(&self, dir: &str, engine: DatabaseEngine) -> bool {
         let root = self.chroot.as_deref().unwrap_or_default();
-        let Facts { clients, greeting, .. } = engines::facts(engine);
+        let EngineProperties { clients, probe: greeting, .. } = engines::properties(engine);
         // An engine that prefers the machine's own programs still needs these where there are none.
         let usual = greeting.filter(|_| engine.loads_by_client()).map(|it| it.clients).unwrap_or_default();
         clients
@@ -160,45 +177,53 @@ impl Target {
     }
 }
 
-impl Restore<'_> {
+impl LoadPlanner<'_> {
     /// Refuses an option that the engine would otherwise ignore.
-    fn admit_request(&self) -> Result<(), RestoreError> {
+    fn validate_request(&self) -> Result<(), LoadRequestError> {
         let (target, engine) = (self.target, self.engine.name());
         for (is_asked, ability, what) in [
-            (target.rename.is_some(), Ability::Rename, "under another name (--as); --to names another place"),
-            (!target.tables.is_empty(), Ability::Tables, "table by table (--table)"),
-            (target.accept, Ability::Accept, "with errors (--accept)"),
-            (target.jobs.is_some(), Ability::Jobs, "over several connections (--jobs)"),
+            (
+                target.rename.is_some(),
+                RestoreCapability::Rename,
+                "under another name (--as); --to names another place",
+            ),
+            (!target.tables.is_empty(), RestoreCapability::Tables, "table by table (--table)"),
+            (target.accept, RestoreCapability::Accept, "with errors (--accept)"),
+            (target.jobs.is_some(), RestoreCapability::Jobs, "over several connections (--jobs)"),
         ] {
-            if is_asked && !engines::facts(self.engine).abilities.contains(&ability) {
-                return wrong(format!("a dump of engine {engine} cannot be loaded {what}"));
+            if is_asked && !engines::properties(self.engine).capabilities.contains(&ability) {
+                return invalid_request(format!("a dump of engine {engine} cannot be loaded {what}"));
             }
         }
         if !self.engine.is_base_backup() && target.cluster != ClusterRequest::default() {
-            return wrong(format!(
+            return invalid_request(format!(
                 "--delta, --standby, --map and --set are for base backups, not for a dump of {engine}"
             ));
         }
         if target.tables.iter().any(String::is_empty) {
-            return wrong("the name of a table is empty");
+            return invalid_request("the name of a table is empty");
         }
         match target.rename.as_deref() {
             Some(name)
                 if name.is_empty() || name.len() > NAME_MAX_BYTES || name.contains(char::is_control) =>
             {
-                wrong(format!("{name:?} cannot name a database: use 1 to {NAME_MAX_BYTES} bytes of text"))
+                invalid_request(format!(
+                    "{name:?} cannot name a database: use 1 to {NAME_MAX_BYTES} bytes of text"
+                ))
             }
-            Some(name) if is_unfinished(name) => {
-                wrong(format!("{name:?} is the name of an unfinished load, which backups leave out"))
-            }
+            Some(name) if is_unfinished(name) => invalid_request(format!(
+                "{name:?} is the name of an unfinished load, which backups leave out"
+            )),
             _ => Ok(()),
         }
     }
 }
 
 /// Whether some engine has the database `name` on every server, and so loads it in place.
-fn is_common(name: &str) -> bool {
-    Engine::ALL.into_iter().any(|engine| engines::facts(engine).common.contains(&name))
+fn is_default_database(name: &str) -> bool {
+    DatabaseEngine::ALL
+        .into_iter()
+        .any(|engine| engines::properties(engine).default_databases.contains(&name))
 }
 
 #[cfg(test)]

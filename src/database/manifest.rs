@@ -4,12 +4,12 @@ pub mod layout;
 
 use std::collections::BTreeMap;
 
-use engine::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
-use machine::action::contents::Contents;
+use engine::repo::snapshot::attachment::{Attachment, AttachmentSink, ContributeError};
+use machine::action::checksums::DatabaseChecksums;
 use serde::{Deserialize, Serialize};
 
-use crate::client::{fault, file};
-use crate::manifest::layout::Layout;
+use crate::client::{file, io_context};
+use crate::manifest::layout::ClusterLayout;
 
 pub const FILE: &str = "manifest.json";
 pub const SCHEMA: &str = "lifeboat.database/1";
@@ -20,7 +20,7 @@ pub const OUTER_DIRECTORIES: &str = "tablespace_directories";
 
 /// The origin of a dump, and the expected results of queries on a restored database.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct Manifest {
+pub struct DumpManifest {
     pub schema: String,
     pub engine: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -32,28 +32,28 @@ pub struct Manifest {
     pub position: Option<String>,
     /// Commands that restore the dump using only the database's own tools, one per line.
     pub restore: Vec<String>,
-    pub databases: Vec<Database>,
+    pub databases: Vec<DatabaseEntry>,
     /// For a base backup: the layout of its cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub cluster: Option<Layout>,
+    pub cluster: Option<ClusterLayout>,
     /// PostgreSQL only. False in older snapshots, whose row counts may be recorded against the wrong tables.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub counts_in_order: bool,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct Database {
+pub struct DatabaseEntry {
     pub name: String,
     pub file: String,
     /// Maps each query, such as `SELECT count(*) …`, to its result at the time of the dump.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub expect: BTreeMap<String, String>,
     /// Checksums of what the server had, read separately from the dump but at the same moment.
-    #[serde(default, skip_serializing_if = "Contents::is_empty")]
-    pub contents: Contents,
+    #[serde(default, skip_serializing_if = "DatabaseChecksums::is_empty")]
+    pub contents: DatabaseChecksums,
 }
 
-impl Database {
+impl DatabaseEntry {
     /// The total row count of all tables, without the answer to the query `table_count`.
     pub fn rows(&self, table_count: &str) -> u64 {
         let counts = self.expect.iter().filter(|(query, _)| *query != table_count);
@@ -61,7 +61,7 @@ impl Database {
     }
 }
 
-impl Manifest {
+impl DumpManifest {
     pub fn of(attachment: &Attachment) -> Self {
         Self {
             schema: SCHEMA.into(),
@@ -73,10 +73,10 @@ impl Manifest {
         }
     }
 
-    pub fn put(&self, sink: &mut dyn Sink) -> Result<(), ContributeError> {
+    pub fn put(&self, sink: &mut dyn AttachmentSink) -> Result<(), ContributeError> {
         let mut text =
             serde_json::to_vec_pretty(self).map_err(|error| ContributeError(format!("{FILE}: {error}")))?;
         text.push(b'\n');
-        sink.put(file(FILE, ROLE, ""), &mut text.as_slice()).map(drop).map_err(fault(FILE))
+        sink.put(file(FILE, ROLE, ""), &mut text.as_slice()).map(drop).map_err(io_context(FILE))
     }
 }

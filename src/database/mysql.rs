@@ -20,43 +20,43 @@ pub mod compare;
 pub mod daemon;
 mod definers;
 pub mod driver;
+pub mod dump_filter;
 mod exact;
-mod filling;
-mod granting;
+mod grants;
 pub mod hazards;
+mod in_database;
 pub mod load;
 mod needed_users;
-mod programs;
-mod rights;
+mod parallel_load;
+mod privileges;
 mod schema;
 mod script;
 pub mod session;
 pub mod split;
 mod staging;
+mod stored_programs;
 mod table;
 mod tables;
-pub mod through;
 mod trial;
 mod users;
-mod within;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;
 
-use engine::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
-use engine::repo::snapshot::engine::Engine;
+use engine::repo::snapshot::attachment::{Attachment, AttachmentSink, ContributeError};
+use engine::repo::snapshot::engine::DatabaseEngine;
 use engine::sys::command::Invocation;
 
 use crate::caveats;
-use crate::client::{Source, fault, file};
-use crate::manifest::{Database, Manifest};
-use crate::mysql::exact::Moment;
-use crate::mysql::schema::Schema;
+use crate::client::{DumpSource, file, io_context};
+use crate::manifest::{DatabaseEntry, DumpManifest};
+use crate::mysql::exact::ConsistentRead;
+use crate::mysql::schema::MysqlSchema;
 use crate::mysql::script::unescaped;
-use crate::mysql::session::Session;
-use crate::mysql::split::{Contents, Split};
+use crate::mysql::session::MysqlSession;
+use crate::mysql::split::{DumpMetadata, DumpSplitter};
 pub use crate::mysql::table::quoted;
-use crate::spec::{Server, file_name};
+use crate::spec::{ServerConnection, file_name};
 
 /// Counts MySQL's tables in the current database, excluding the marker table created by a load.
 const MYSQL_TABLES: &str = "SELECT COUNT(*) FROM information_schema.tables \
@@ -74,9 +74,9 @@ const SETTINGS: [&str; 6] = [
     "--max-allowed-packet=1G",
 ];
 /// Prefixes of the connection options, which the client accepts too.
-const CONNECTING: [&str; 5] = ["--ssl", "--skip-ssl", "--tls", "--compress", "--protocol"];
+const CONNECTION_OPTIONS: [&str; 5] = ["--ssl", "--skip-ssl", "--tls", "--compress", "--protocol"];
 /// Prefixes of the other options that do not affect a table's rows.
-const BESIDE_ROWS: [&str; 10] = [
+const ROW_NEUTRAL_OPTIONS: [&str; 10] = [
     "--ignore-table=",
     "--no-tablespaces",
     "--column-statistics",
@@ -89,118 +89,129 @@ const BESIDE_ROWS: [&str; 10] = [
     "--triggers",
 ];
 
-fn begins(option: &str, starts: &[&str]) -> bool {
+fn starts_with_any(option: &str, starts: &[&str]) -> bool {
     starts.iter().any(|start| option.starts_with(start))
 }
 
 /// A server that is being dumped, and the programs for it.
-struct Reach<'a> {
+struct DumpEnvironment<'a> {
     dump: &'a str,
     client: &'a str,
     version: &'a str,
     /// Whether there is a binary log whose position this account may take.
-    has_log: bool,
+    has_binlog: bool,
     /// Whether the programs are MariaDB's. Debian has no others, whatever the server is.
-    has_mariadbs_programs: bool,
+    has_mariadb_tools: bool,
 }
 
-impl Reach<'_> {
+impl DumpEnvironment<'_> {
     fn is_mariadb(&self) -> bool {
         self.version.contains("MariaDB")
     }
 
     /// Each vendor's dump program knows only its own server's generated columns, log and users.
-    fn is_mixed(&self) -> bool {
-        self.is_mariadb() != self.has_mariadbs_programs
+    fn has_vendor_mismatch(&self) -> bool {
+        self.is_mariadb() != self.has_mariadb_tools
     }
 }
 
-impl Source {
+impl DumpSource {
     pub(super) fn rows(&self, client: &str, sql: &str) -> Result<Vec<Vec<String>>, ContributeError> {
-        let answer = self.ask(client_of(&self.spec.server, client), sql)?;
+        let answer = self.output_of(client_of(&self.spec.server, client), sql)?;
         Ok(answer.lines().map(fields).collect())
     }
 
     /// Builds an invocation of the dump program.
-    fn dumping<'w>(&'w self, reach: &Reach<'_>, more: impl IntoIterator<Item = &'w str>) -> Invocation {
+    fn dump_invocation<'w>(
+        &'w self,
+        environment: &DumpEnvironment<'_>,
+        more: impl IntoIterator<Item = &'w str>,
+    ) -> Invocation {
         let options = self.spec.server.options.iter().map(String::as_str);
-        let foreign = (reach.is_mixed() && reach.is_mariadb()).then_some("--loose-skip-column-statistics");
+        let foreign = (environment.has_vendor_mismatch() && environment.is_mariadb())
+            .then_some("--loose-skip-column-statistics");
         let words: Vec<&str> = SETTINGS.into_iter().chain(foreign).chain(options).chain(more).collect();
-        with_server(&self.spec.server, reach.dump, &words)
+        with_server(&self.spec.server, environment.dump, &words)
     }
 
     /// Starts the dump of all databases' tables, as one stream.
     fn stream_tables(
         &self,
-        reach: &Reach<'_>,
-        schemas: &[Schema],
+        environment: &DumpEnvironment<'_>,
+        schemas: &[MysqlSchema],
         into: &mut Attachment,
-        sink: &mut dyn Sink,
+        sink: &mut dyn AttachmentSink,
     ) -> Result<Box<dyn Read>, ContributeError> {
-        let (delicate, options) = (self.delicate(reach.client, schemas)?, &self.spec.server.options);
-        let obstacle = options.iter().find(|it| !begins(it, &CONNECTING) && !begins(it, &BESIDE_ROWS));
-        let is_exact = (delicate.is_any() || reach.is_mixed()) && obstacle.is_none();
+        let (lossy, options) = (self.lossy_columns(environment.client, schemas)?, &self.spec.server.options);
+        let obstacle = options.iter().find(|it| {
+            !starts_with_any(it, &CONNECTION_OPTIONS) && !starts_with_any(it, &ROW_NEUTRAL_OPTIONS)
+        });
+        let is_exact = (lossy.is_any() || environment.has_vendor_mismatch()) && obstacle.is_none();
         if let Some(option) = obstacle {
             let why = format!("with the option {option}, rows are read by the dump program, which");
-            caveats::record(into, sink, &format!("{why} rounds FLOAT to six digits"), &delicate.rounded);
+            caveats::record(into, sink, &format!("{why} rounds FLOAT to six digits"), &lossy.rounded);
             let what = format!("{why} changes characters that have no equal in Unicode");
-            caveats::record(into, sink, &what, &delicate.converted);
-            if reach.is_mixed() && !reach.is_mariadb() {
+            caveats::record(into, sink, &what, &lossy.converted);
+            if environment.has_vendor_mismatch() && !environment.is_mariadb() {
                 let what = format!(
                     "{why} is MariaDB's, so MySQL will refuse the rows that have these generated columns"
                 );
-                caveats::record(into, sink, &what, &self.generated(reach.client, schemas)?);
+                caveats::record(into, sink, &what, &self.generated_columns(environment.client, schemas)?);
             }
         }
         let mut words = vec!["--skip-triggers", "--skip-routines", "--skip-events", "--no-create-db"];
-        let has_log = reach.has_log && !reach.is_mixed();
-        match (is_exact, reach.has_mariadbs_programs) {
+        let has_log = environment.has_binlog && !environment.has_vendor_mismatch();
+        match (is_exact, environment.has_mariadb_tools) {
             (true, true) => words.push("--no-data"),
             (true, false) => words.extend(["--no-data", "--set-gtid-purged=OFF"]),
             (false, true) => {
                 words.extend(has_log.then_some("--master-data=2"));
                 // Include the history of system-versioned tables. Older versions only warn about this option.
-                words.extend((!delicate.has_transaction_history).then_some("--loose-dump-history"));
+                words.extend((!lossy.has_transaction_history).then_some("--loose-dump-history"));
             }
             (false, false) => {
                 words.extend(has_log.then_some("--source-data=2"));
                 // Otherwise the dump would overwrite the record of executed transactions on the target server.
-                let has_gtids = has_log && self.rows(reach.client, "SELECT @@gtid_mode")?.concat() == ["ON"];
+                let has_gtids =
+                    has_log && self.rows(environment.client, "SELECT @@gtid_mode")?.concat() == ["ON"];
                 words.push(if has_gtids { "--set-gtid-purged=COMMENTED" } else { "--set-gtid-purged=OFF" });
             }
         }
-        let ignored: Vec<String> =
-            schemas.iter().flat_map(|it| it.left_out().map(move |name| ignoring(it, name))).collect();
+        let ignored: Vec<String> = schemas
+            .iter()
+            .flat_map(|it| it.left_out().map(move |name| ignore_table_option(it, name)))
+            .collect();
         words.extend(ignored.iter().map(String::as_str).chain(["--databases"]));
         words.extend(schemas.iter().map(|schema| schema.name.as_str()));
-        let dumping = self.dumping(reach, words);
+        let dumping = self.dump_invocation(environment, words);
         if !is_exact {
-            return Ok(Box::new(self.listen(dumping)?));
+            return Ok(Box::new(self.start_without_stdin(dumping)?));
         }
-        let mut client = client_of(&self.spec.server, reach.client);
-        let connecting = options.iter().map(String::as_str).filter(|it| begins(it, &CONNECTING));
+        let mut client = client_of(&self.spec.server, environment.client);
+        let connecting =
+            options.iter().map(String::as_str).filter(|it| starts_with_any(it, &CONNECTION_OPTIONS));
         client.arguments.extend(connecting.chain(session::OPTIONS).map(Into::into));
-        let begun =
-            Session::open(self.start(client)?).and_then(|it| Moment::begin(it, reach.version, reach.has_log));
+        let begun = MysqlSession::open(self.start(client)?)
+            .and_then(|it| ConsistentRead::begin(it, environment.version, environment.has_binlog));
         // The definitions come second, so that their counters are not behind the rows.
-        let (moment, mut definitions) = (begun.map_err(fault("the dump"))?, Vec::new());
-        self.listen(dumping)?.read_to_end(&mut definitions).map_err(fault("the dump"))?;
-        Ok(Box::new(moment.fill(definitions)))
+        let (snapshot, mut definitions) = (begun.map_err(io_context("the dump"))?, Vec::new());
+        self.start_without_stdin(dumping)?.read_to_end(&mut definitions).map_err(io_context("the dump"))?;
+        Ok(Box::new(snapshot.insert_rows(definitions)))
     }
 
     /// Dumps the tables of all databases, and returns what each contains.
-    fn tables(
+    fn dump_tables(
         &self,
-        reach: &Reach<'_>,
-        schemas: &[Schema],
+        environment: &DumpEnvironment<'_>,
+        schemas: &[MysqlSchema],
         into: &mut Attachment,
-        sink: &mut dyn Sink,
-    ) -> Result<BTreeMap<String, Contents>, ContributeError> {
-        let output = self.stream_tables(reach, schemas, into, sink)?;
-        let failed = fault("the dump");
-        let mut split = Split::new(output).map_err(&failed)?;
+        sink: &mut dyn AttachmentSink,
+    ) -> Result<BTreeMap<String, DumpMetadata>, ContributeError> {
+        let output = self.stream_tables(environment, schemas, into, sink)?;
+        let failed = io_context("the dump");
+        let mut split = DumpSplitter::new(output).map_err(&failed)?;
         let preamble = std::mem::take(&mut split.preamble);
-        let mut all: BTreeMap<String, Contents> = BTreeMap::new();
+        let mut all: BTreeMap<String, DumpMetadata> = BTreeMap::new();
         while let Some(name) = split.next_database().map_err(&failed)? {
             let Some(schema) = schemas.iter().find(|schema| schema.name == name) else {
                 return Err(ContributeError(format!(
@@ -209,10 +220,10 @@ impl Source {
             };
             let head = [&preamble[..], schema.character_set.as_bytes()].concat();
             let about = file(format!("{}.sql", file_name(&name)), "dump", &name);
-            sink.put(about, &mut head.chain(&mut split)).map_err(fault(&name))?;
+            sink.put(about, &mut head.chain(&mut split)).map_err(io_context(&name))?;
             all.insert(name, std::mem::take(&mut split.contents));
         }
-        let named = |pick: fn(&Contents) -> &BTreeSet<String>| -> Vec<String> {
+        let named = |pick: fn(&DumpMetadata) -> &BTreeSet<String>| -> Vec<String> {
             all.iter()
                 .flat_map(|(name, its)| pick(its).iter().map(move |one| format!("{name}.{one}")))
                 .collect()
@@ -221,7 +232,7 @@ impl Source {
         caveats::record(into, sink, what, &named(|its| &its.indirect));
         let what = "the history of these tables cannot be loaded, so only their current rows are dumped";
         caveats::record(into, sink, what, &named(|its| &its.lacks_history));
-        hazards::name_mistaken(schemas, &all, sink);
+        hazards::report_name_collisions(schemas, &all, sink);
         hazards::record_ignored(schemas, &all, into);
         into.position = position(&preamble, &split.tail);
         match schemas.iter().find(|schema| !all.contains_key(&schema.name)) {
@@ -231,31 +242,36 @@ impl Source {
     }
 
     /// Dumps views, routines, triggers and events of one database.
-    fn programs(
+    fn dump_stored_programs(
         &self,
-        reach: &Reach<'_>,
-        schema: &Schema,
+        environment: &DumpEnvironment<'_>,
+        schema: &MysqlSchema,
         defaults: &str,
         record: &Attachment,
-        sink: &mut dyn Sink,
+        sink: &mut dyn AttachmentSink,
     ) -> Result<(), ContributeError> {
         // mysqldump inspects every view, whatever it is dumping, and fails at the first broken view.
-        let broken = schema.broken().map(|name| ignoring(schema, name));
+        let broken = schema.broken().map(|name| ignore_table_option(schema, name));
         // The dump would otherwise claim transactions that the target server has not seen.
-        let broken = broken.chain((!reach.has_mariadbs_programs).then(|| "--set-gtid-purged=OFF".to_owned()));
+        let broken =
+            broken.chain((!environment.has_mariadb_tools).then(|| "--set-gtid-purged=OFF".to_owned()));
         let general: Vec<String> = broken.chain(["--no-tablespaces".into()]).collect();
         let general = || general.iter().map(String::as_str);
         let bare = ["--no-data", "--no-create-info", "--no-create-db", "--add-drop-trigger"].into_iter();
         let option = |kind| {
-            format!("--{}{kind}", if rights::is_unseen(record, &schema.name, kind) { "skip-" } else { "" })
+            format!(
+                "--{}{kind}",
+                if privileges::was_hidden(record, &schema.name, kind) { "skip-" } else { "" }
+            )
         };
         let kinds = ["routines", "triggers", "events"].map(option);
         let bare = bare.chain(kinds.iter().map(String::as_str)).chain(general());
         // Read to its end first: it could wait behind a statement that waits for the dump of the views.
         let (what, mut programs) =
             (format!("views, routines, triggers and events of {}", schema.name), Vec::new());
-        let mut output = self.listen(self.dumping(reach, bare.chain([schema.name.as_str()])))?;
-        output.read_to_end(&mut programs).map_err(fault(&what))?;
+        let mut output =
+            self.start_without_stdin(self.dump_invocation(environment, bare.chain([schema.name.as_str()])))?;
+        output.read_to_end(&mut programs).map_err(io_context(&what))?;
         let about = file(format!("{}.programs.sql", file_name(&schema.name)), "programs", &schema.name);
         let head = [schema.character_set.as_str(), schema.properties.as_str(), defaults].concat();
         let mut text = head.as_bytes().chain(programs.as_slice());
@@ -265,21 +281,21 @@ impl Source {
         } else {
             let words = ["--no-data", "--skip-triggers"].into_iter().chain(general()).chain([&*schema.name]);
             let words = words.chain(schema.views.iter().map(String::as_str));
-            let views = self.listen(self.dumping(reach, words))?;
+            let views = self.start_without_stdin(self.dump_invocation(environment, words))?;
             sink.put(about, &mut text.chain(views))
         };
-        put.map(drop).map_err(fault(what))
+        put.map(drop).map_err(io_context(what))
     }
 
     pub(super) fn dump_mysql(
         &self,
         into: &mut Attachment,
-        sink: &mut dyn Sink,
+        sink: &mut dyn AttachmentSink,
     ) -> Result<(), ContributeError> {
-        let (dumpers, clients) = programs(self.spec.engine);
-        let (dump, tool) = self.first_of(dumpers)?;
-        let (client, _) = self.first_of(clients)?;
-        let has_mariadbs_programs = tool.contains("MariaDB");
+        let (dumpers, clients) = tool_names(self.spec.engine);
+        let (dump, tool) = self.first_available(dumpers)?;
+        let (client, _) = self.first_available(clients)?;
+        let has_mariadb_tools = tool.contains("MariaDB");
         into.tool = Some(tool);
         let facts = self.rows(client, "SELECT VERSION(), @@log_bin, @@datadir")?;
         let [version, log, directory] = facts.first().map(Vec::as_slice).unwrap_or_default() else {
@@ -287,10 +303,10 @@ impl Source {
         };
         into.version = Some(version.clone());
         into.details.insert("data_directory".into(), directory.trim_end_matches('/').to_owned());
-        let mut reach = Reach { dump, client, version, has_log: false, has_mariadbs_programs };
+        let mut environment = DumpEnvironment { dump, client, version, has_binlog: false, has_mariadb_tools };
         let mut schemas = self.schemas(client, sink)?;
-        self.check_rights(client, version, &schemas, into, sink)?;
-        self.warn_of_tables(client, &schemas, sink)?;
+        self.check_privileges(client, version, &schemas, into, sink)?;
+        self.warn_nontransactional_tables(client, &schemas, sink)?;
         let has_users = self.spec.globals && self.may_read_users(client);
         if self.spec.globals && !has_users {
             let lacking = ["users and grants (`globals = false` ends this warning)".to_owned()];
@@ -302,10 +318,10 @@ impl Source {
             );
         }
         if has_users {
-            let id = self.rows(client, needed_users::server_id_query(reach.is_mariadb()));
+            let id = self.rows(client, needed_users::server_id_query(environment.is_mariadb()));
             into.details
                 .extend(id.ok().map(|rows| (needed_users::SERVER_ID.to_owned(), rows.concat().concat())));
-            self.users(&reach, sink).map_err(|error| {
+            self.dump_users(&environment, sink).map_err(|error| {
                 let hint = "dumping users needs an account that may read them; `globals = false` leaves \
                     them out";
                 ContributeError(format!("{error} ({hint})"))
@@ -315,15 +331,16 @@ impl Source {
             sink.warn(&format!("database {}: the server has only system databases", self.spec.name));
             return Ok(());
         }
-        self.part_tables(client, &mut schemas, sink)?;
-        self.name_dependent_views(client, &schemas, into, sink)?;
-        self.name_read_only(client, &schemas, into, sink)?;
-        reach.has_log = log == "1" && (reach.is_mariadb() || self.may_take_position(client)?);
-        let contents = self.tables(&reach, &schemas, into, sink)?;
-        let mut manifest = Manifest::of(into);
+        self.classify_tables(client, &mut schemas, sink)?;
+        self.record_dependent_views(client, &schemas, into, sink)?;
+        self.record_read_only(client, &schemas, into, sink)?;
+        environment.has_binlog =
+            log == "1" && (environment.is_mariadb() || self.may_read_binlog_position(client)?);
+        let contents = self.dump_tables(&environment, &schemas, into, sink)?;
+        let mut manifest = DumpManifest::of(into);
         for schema in &schemas {
             let contents = &contents[&schema.name];
-            self.programs(&reach, schema, &contents.defaults, into, sink)?;
+            self.dump_stored_programs(&environment, schema, &contents.defaults, into, sink)?;
             let (name, file) = (quoted(&schema.name), file_name(&schema.name));
             manifest.restore.push(format!("{client} -e 'CREATE DATABASE {name}'"));
             manifest.restore.push(format!("{client} {:?} < {file:?}.sql", schema.name));
@@ -337,11 +354,11 @@ impl Source {
             let expect =
                 if self.spec.verify { own.map(count).chain([tables]).collect() } else { BTreeMap::new() };
             let file = format!("{file}.sql");
-            manifest.databases.push(Database {
+            manifest.databases.push(DatabaseEntry {
                 name: schema.name.clone(),
                 file,
                 expect,
-                ..Database::default()
+                ..DatabaseEntry::default()
             });
         }
         if has_users {
@@ -355,7 +372,7 @@ impl Source {
     }
 }
 
-fn ignoring(schema: &Schema, table: &str) -> String {
+fn ignore_table_option(schema: &MysqlSchema, table: &str) -> String {
     format!("--ignore-table={}.{table}", schema.name)
 }
 
@@ -370,15 +387,15 @@ pub fn literal(text: &str) -> String {
 }
 
 /// The possible names of the dump program and of the client.
-pub fn programs(engine: Engine) -> (&'static [&'static str], &'static [&'static str]) {
+pub fn tool_names(engine: DatabaseEngine) -> (&'static [&'static str], &'static [&'static str]) {
     match engine {
-        Engine::Mysql => (&["mysqldump"], &["mysql"]),
+        DatabaseEngine::Mysql => (&["mysqldump"], &["mysql"]),
         _ => (&["mariadb-dump", "mysqldump"], &["mariadb", "mysql"]),
     }
 }
 
 /// Builds an invocation of `program`, with the connection options before `arguments`.
-pub fn with_server(server: &Server, program: &str, arguments: &[&str]) -> Invocation {
+pub fn with_server(server: &ServerConnection, program: &str, arguments: &[&str]) -> Invocation {
     let mut words: Vec<String> = Vec::new();
     // `--defaults-extra-file` must be the first option.
     words.extend(
@@ -397,7 +414,7 @@ pub fn with_server(server: &Server, program: &str, arguments: &[&str]) -> Invoca
 }
 
 /// Builds an invocation of the client that prints plain, tab-separated rows.
-pub fn client_of(server: &Server, client: &str) -> Invocation {
+pub fn client_of(server: &ServerConnection, client: &str) -> Invocation {
     with_server(server, client, &["--batch", "--skip-column-names", "--default-character-set=utf8mb4"])
 }
 
@@ -446,11 +463,11 @@ mod tests {
 
     #[test]
     fn the_file_of_credentials_comes_first_and_no_password_is_an_argument() {
-        let server = Server {
+        let server = ServerConnection {
             credentials_file: Some("/etc/my.cnf".into()),
             password: Some(engine::base::secret::SecretText::new("hunter2".into())),
             user: Some("backup".into()),
-            ..Server::default()
+            ..ServerConnection::default()
         };
         let shown = client_of(&server, "mariadb").display();
         assert!(shown.starts_with("mariadb --defaults-extra-file=/etc/my.cnf --user=backup"), "{shown}");

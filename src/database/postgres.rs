@@ -19,38 +19,38 @@ pub mod daemon;
 pub mod driver;
 pub mod load;
 pub mod needed_roles;
+pub mod parallel_load;
 mod pooler;
+mod privileges;
 pub mod records;
-mod rights;
 pub mod roles;
 pub mod session;
-pub mod sharing;
 
 use std::io::Read as _;
 
-use engine::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
+use engine::repo::snapshot::attachment::{Attachment, AttachmentSink, ContributeError};
 use engine::repo::wal::name::Lsn;
 use engine::sys::command::Invocation;
 use serde::Deserialize;
 
 use crate::caveats;
-use crate::client::{Source, fault, file};
-use crate::manifest::{Database, Manifest, OUTER_DIRECTORIES};
+use crate::client::{DumpSource, file, io_context};
+use crate::manifest::{DatabaseEntry, DumpManifest, OUTER_DIRECTORIES};
 use crate::postgres::daemon::{CLUSTER_FACTS, LOAD_SETTINGS};
-use crate::postgres::records::Caveats;
-use crate::postgres::roles::Globals;
-use crate::postgres::session::Session;
-use crate::spec::{Server, file_name};
+use crate::postgres::records::PgCaveats;
+use crate::postgres::roles::PgGlobals;
+use crate::postgres::session::PsqlSession;
+use crate::spec::{ServerConnection, file_name};
 
 /// Maximum number of databases with a snapshot open at once; each needs a connection.
 const DATABASES_MAX: usize = 64;
 /// The client encoding that takes bytes as the server has them.
-const RAW: &str = "SQL_ASCII";
+const RAW_ENCODING: &str = "SQL_ASCII";
 /// A transaction sits idle while other databases are dumped. Not every version knows each of these limits.
-const NO_LIMITS: &str = "SELECT set_config(name, '0', false) FROM pg_settings WHERE name IN ('statement_timeout', \
+const DISABLE_TIMEOUTS: &str = "SELECT set_config(name, '0', false) FROM pg_settings WHERE name IN ('statement_timeout', \
     'lock_timeout', 'transaction_timeout', 'idle_session_timeout', 'idle_in_transaction_session_timeout')";
 /// The databases that belong to PostgreSQL itself, or to the provider of a managed server.
-const NOT_THE_USERS: [&str; 9] = [
+const SYSTEM_DATABASES: [&str; 9] = [
     "template0",
     "rdsadmin",
     "cloudsqladmin",
@@ -62,10 +62,10 @@ const NOT_THE_USERS: [&str; 9] = [
     "_dodb",
 ];
 /// Maximum number of attempts at a dump, which restarts if tables are truncated as it begins.
-const BEGINNINGS_MAX: usize = 8;
+const ATTEMPTS_MAX: usize = 8;
 
 #[derive(Debug, Deserialize)]
-struct Cluster {
+struct PgServerInfo {
     version: String,
     system: String,
     /// The encoding of the queried database.
@@ -80,42 +80,43 @@ struct Cluster {
     makes_roles: bool,
     /// The directories of tablespaces, one on each line.
     spaces: Option<String>,
-    databases: Vec<Found>,
+    databases: Vec<PgDatabase>,
 }
 
 #[derive(Debug, Deserialize)]
-struct Found {
+struct PgDatabase {
     name: String,
     is_template: bool,
     is_open: bool,
 }
 
-struct Moment {
+struct ExportedSnapshot {
     database: String,
-    session: Session,
+    session: PsqlSession,
     encoding: String,
     snapshot: String,
     position: String,
 }
 
-impl Source {
-    fn session(&self, database: &str) -> Result<Session, ContributeError> {
-        let dialogue = self.start(psql(&self.spec.server, database).variable("PGCLIENTENCODING", RAW))?;
-        Ok(Session::new(dialogue, database))
+impl DumpSource {
+    fn session(&self, database: &str) -> Result<PsqlSession, ContributeError> {
+        let dialogue =
+            self.start(psql(&self.spec.server, database).variable("PGCLIENTENCODING", RAW_ENCODING))?;
+        Ok(PsqlSession::new(dialogue, database))
     }
 
     /// A session that may sit idle for as long as a backup takes.
-    pub(super) fn held_session(&self, database: &str) -> Result<Session, ContributeError> {
+    pub(super) fn long_lived_session(&self, database: &str) -> Result<PsqlSession, ContributeError> {
         let mut session = self.session(database)?;
-        session.ask(NO_LIMITS).map_err(|error| self.with_hint(error))?;
+        session.query(DISABLE_TIMEOUTS).map_err(|error| self.with_hint(error))?;
         Ok(session)
     }
 
-    fn cluster(&self) -> Result<Cluster, ContributeError> {
+    fn server_info(&self) -> Result<PgServerInfo, ContributeError> {
         let first = self.spec.databases.first().map_or("postgres", String::as_str);
         let mut session = self.session(first)?;
-        self.expect_no_pooler(&mut session, first).map_err(|error| self.with_hint(error))?;
-        let asked = session.ask(
+        self.ensure_no_pooler(&mut session, first).map_err(|error| self.with_hint(error))?;
+        let asked = session.query(
             "SELECT json_build_object('version', current_setting('server_version'), \
              'system', (SELECT system_identifier::text FROM pg_control_system()), \
              'encoding', getdatabaseencoding(), 'directory', \
@@ -135,7 +136,7 @@ impl Source {
         );
         let answer = asked.map_err(|error| self.with_hint(error))?;
         session.close()?;
-        let cluster: Cluster = serde_json::from_str(&answer)
+        let cluster: PgServerInfo = serde_json::from_str(&answer)
             .map_err(|error| ContributeError(format!("unexpected answer from psql: {error}")))?;
         let there: Vec<&str> = cluster.databases.iter().map(|one| one.name.as_str()).collect();
         match self.spec.databases.iter().find(|name| !there.contains(&name.as_str())) {
@@ -147,27 +148,34 @@ impl Source {
     }
 
     /// The databases to dump, in groups that are snapshotted together. Reports any that refuse connections.
-    fn groups(&self, all: Vec<Found>, sink: &mut dyn Sink) -> Result<Vec<Vec<String>>, ContributeError> {
+    fn groups(
+        &self,
+        all: Vec<PgDatabase>,
+        sink: &mut dyn AttachmentSink,
+    ) -> Result<Vec<Vec<String>>, ContributeError> {
         let is_named = |name: &str| self.spec.databases.iter().any(|one| one == name);
-        let meant = all.into_iter().filter(|one| self.spec.is_selected(&one.name));
-        let meant = meant.filter(|one| !NOT_THE_USERS.contains(&one.name.as_str()) || is_named(&one.name));
-        let (garbled, meant): (Vec<Found>, Vec<Found>) =
-            meant.partition(|one| one.name.contains(char::REPLACEMENT_CHARACTER));
-        for Found { name, .. } in garbled {
-            sink.lack(&format!(
+        let selected = all.into_iter().filter(|one| self.spec.is_selected(&one.name));
+        let selected =
+            selected.filter(|one| !SYSTEM_DATABASES.contains(&one.name.as_str()) || is_named(&one.name));
+        let (garbled, selected): (Vec<PgDatabase>, Vec<PgDatabase>) =
+            selected.partition(|one| one.name.contains(char::REPLACEMENT_CHARACTER));
+        for PgDatabase { name, .. } in garbled {
+            sink.report_omission(&format!(
                 "not dumped, because its name is not UTF-8: {name} (ALTER DATABASE … RENAME)"
             ));
         }
-        let (open, closed): (Vec<Found>, Vec<Found>) = meant.into_iter().partition(|one| one.is_open);
+        let (open, closed): (Vec<PgDatabase>, Vec<PgDatabase>) =
+            selected.into_iter().partition(|one| one.is_open);
         if !closed.is_empty() {
             let names: Vec<&str> = closed.iter().map(|one| one.name.as_str()).collect();
-            sink.lack(&format!(
+            sink.report_omission(&format!(
                 "not dumped, because the server allows no connections to them: {} (ALTER DATABASE … \
                  ALLOW_CONNECTIONS true, or name them in `exclude`)",
                 names.join(", ")
             ));
         }
-        let (templates, others): (Vec<Found>, Vec<Found>) = open.into_iter().partition(|one| one.is_template);
+        let (templates, others): (Vec<PgDatabase>, Vec<PgDatabase>) =
+            open.into_iter().partition(|one| one.is_template);
         if others.len() > DATABASES_MAX {
             sink.warn(&format!(
                 "database {}: {} databases are dumped from snapshots of several moments, {DATABASES_MAX} \
@@ -178,7 +186,7 @@ impl Source {
         }
         let others: Vec<String> = others.into_iter().map(|one| one.name).collect();
         let mut groups: Vec<Vec<String>> = others.chunks(DATABASES_MAX).map(<[String]>::to_vec).collect();
-        for Found { name, .. } in templates {
+        for PgDatabase { name, .. } in templates {
             if name != "template1" || is_named(&name) || self.has_contents(&name)? {
                 groups.push(vec![name]);
             }
@@ -191,13 +199,13 @@ impl Source {
         let mut arguments: Vec<String> = ["--schema-only", "--no-password"].map(String::from).into();
         arguments.extend(connection(&self.spec.server));
         arguments.push(format!("--dbname={}", conninfo(database)));
-        Ok(self.ask(self.invocation("pg_dump", arguments), "")?.contains("\n-- Name: "))
+        Ok(self.output_of(self.invocation("pg_dump", arguments), "")?.contains("\n-- Name: "))
     }
 
     /// Adds a `run_as` hint to `error` if the server has rejected the current system account.
     fn with_hint(&self, error: ContributeError) -> ContributeError {
-        let is_stranger = ["Peer authentication failed", "role \""].iter().any(|mark| error.0.contains(mark));
-        if is_stranger && self.spec.server.run_as.is_none() {
+        let is_rejected = ["Peer authentication failed", "role \""].iter().any(|mark| error.0.contains(mark));
+        if is_rejected && self.spec.server.run_as.is_none() {
             ContributeError(format!("{error} (`run_as = \"postgres\"` runs the programs as that account)"))
         } else {
             error
@@ -205,50 +213,54 @@ impl Source {
     }
 
     /// Opens a transaction in `database`, and exports its snapshot.
-    fn moment(&self, database: &str) -> Result<Moment, ContributeError> {
-        let mut session = self.held_session(database)?;
-        let encoding = session.ask("SHOW server_encoding")?;
-        session.ask("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY")?;
-        let snapshot = session.ask("SELECT pg_export_snapshot()")?;
-        let position = session.ask(
+    fn export_snapshot(&self, database: &str) -> Result<ExportedSnapshot, ContributeError> {
+        let mut session = self.long_lived_session(database)?;
+        let encoding = session.query("SHOW server_encoding")?;
+        session.query("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY")?;
+        let snapshot = session.query("SELECT pg_export_snapshot()")?;
+        let position = session.query(
             "SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() \
              ELSE pg_current_wal_lsn() END::text",
         )?;
-        Ok(Moment { database: database.to_owned(), session, encoding, snapshot, position })
+        Ok(ExportedSnapshot { database: database.to_owned(), session, encoding, snapshot, position })
     }
 
-    fn pg_dump(&self, moment: &Moment) -> Invocation {
+    fn pg_dump(&self, exported: &ExportedSnapshot) -> Invocation {
         let mut arguments: Vec<String> =
             ["--format=custom", "--compress=0", "--no-password"].map(String::from).into();
-        arguments.push(format!("--snapshot={}", moment.snapshot));
-        arguments.push(format!("--encoding={}", moment.encoding));
+        arguments.push(format!("--snapshot={}", exported.snapshot));
+        arguments.push(format!("--encoding={}", exported.encoding));
         arguments.extend(connection(&self.spec.server));
         arguments.extend(self.spec.server.options.iter().cloned());
-        arguments.push(format!("--dbname={}", conninfo(&moment.database)));
+        arguments.push(format!("--dbname={}", conninfo(&exported.database)));
         self.invocation("pg_dump", arguments)
     }
 
     /// A snapshot does not protect from TRUNCATE. If one has come before `pg_dump` had its locks, the dump would have
     /// an empty table, so it restarts from a new snapshot.
-    fn dump_database(&self, moment: &mut Moment, sink: &mut dyn Sink) -> Result<Database, ContributeError> {
-        let (name, whose) = (moment.database.clone(), &self.spec.name);
+    fn dump_database(
+        &self,
+        exported: &mut ExportedSnapshot,
+        sink: &mut dyn AttachmentSink,
+    ) -> Result<DatabaseEntry, ContributeError> {
+        let (name, whose) = (exported.database.clone(), &self.spec.name);
         let file_name = format!("{}.dump", file_name(&name));
-        let mut database = Database { name: name.clone(), file: file_name, ..Database::default() };
-        let (is_whole, mut beginnings) = (records::is_whole(&self.spec.server.options), 1);
+        let mut database = DatabaseEntry { name: name.clone(), file: file_name, ..DatabaseEntry::default() };
+        let (is_whole, mut attempts) = (records::dumps_all_rows(&self.spec.server.options), 1);
         let (output, first, is_locked, emptied) = loop {
             // It writes nothing until it has all its locks.
-            let (mut output, mut first) = (self.listen(self.pg_dump(moment))?, [0]);
+            let (mut output, mut first) = (self.start_without_stdin(self.pg_dump(exported))?, [0]);
             let begun = output.read_exact(&mut first);
             let is_locked =
-                begun.is_ok() && self.spec.verify && is_whole && records::lock(&mut moment.session)?;
-            let emptied = records::rewritten(&mut moment.session)?;
-            if emptied.is_empty() || beginnings == BEGINNINGS_MAX {
-                begun.map_err(fault(&name))?;
+                begun.is_ok() && self.spec.verify && is_whole && records::lock(&mut exported.session)?;
+            let emptied = records::rewritten_tables(&mut exported.session)?;
+            if emptied.is_empty() || attempts == ATTEMPTS_MAX {
+                begun.map_err(io_context(&name))?;
                 break (output, first, is_locked, emptied);
             }
             drop(output);
-            moment.session.ask("ROLLBACK")?;
-            (*moment, beginnings) = (self.moment(&name)?, beginnings + 1);
+            exported.session.query("ROLLBACK")?;
+            (*exported, attempts) = (self.export_snapshot(&name)?, attempts + 1);
         };
         if !emptied.is_empty() {
             let text = format!(
@@ -257,30 +269,31 @@ impl Source {
                 emptied.join(", ")
             );
             // The options may leave them out anyway.
-            if is_whole { sink.lack(&text) } else { sink.warn(&text) }
+            if is_whole { sink.report_omission(&text) } else { sink.warn(&text) }
         } else if self.spec.verify && is_whole && !is_locked {
             sink.warn(&format!("database {whose}: a statement was waiting for a table of {name}, so no checksums are recorded"));
         }
         let stored = file(&database.file, "dump", &name);
-        let dump = || sink.put(stored, &mut first.as_slice().chain(output)).map(drop).map_err(fault(&name));
+        let dump =
+            || sink.put(stored, &mut first.as_slice().chain(output)).map(drop).map_err(io_context(&name));
         if !is_locked {
             dump()?;
-        } else if let Err(error) = records::beside(&mut moment.session, &mut database, dump)? {
-            self.do_without("checksums", &name, error, sink)?;
-            if let Ok(later) = self.moment(&name) {
-                moment.session = later.session;
+        } else if let Err(error) = records::dump_with_checksums(&mut exported.session, &mut database, dump)? {
+            self.warn_not_recorded("checksums", &name, error, sink)?;
+            if let Ok(later) = self.export_snapshot(&name) {
+                exported.session = later.session;
             }
         }
         Ok(database)
     }
 
     /// Warns that `what` could not be recorded for `database`. Its dump is kept regardless.
-    fn do_without(
+    fn warn_not_recorded(
         &self,
         what: &str,
         database: &str,
         error: ContributeError,
-        sink: &mut dyn Sink,
+        sink: &mut dyn AttachmentSink,
     ) -> Result<(), ContributeError> {
         if self.interrupt.is_set() {
             return Err(error);
@@ -294,17 +307,17 @@ impl Source {
 
     fn bytes_of(&self, invocation: Invocation) -> Result<Vec<u8>, ContributeError> {
         let mut bytes = Vec::new();
-        self.listen(invocation)?
+        self.start_without_stdin(invocation)?
             .read_to_end(&mut bytes)
             .map_err(|error| ContributeError(error.to_string()))?;
         Ok(bytes)
     }
 
-    fn globals(
+    fn dump_globals(
         &self,
         encoding: &str,
         with_passwords: bool,
-        sink: &mut dyn Sink,
+        sink: &mut dyn AttachmentSink,
     ) -> Result<(), ContributeError> {
         let first = self.spec.databases.first().map_or("postgres", String::as_str);
         let mut arguments: Vec<String> = ["--globals-only", "--no-password"].map(String::from).into();
@@ -320,13 +333,13 @@ impl Source {
              THEN value ELSE quote_literal(value) END) \
              FROM pg_db_role_setting, unnest(setconfig) AS its, split_part(its, '=', 1) AS name, \
              substr(its, length(name) + 2) AS value WHERE setdatabase = 0 AND setrole = 0";
-        let mut asking = psql(&self.spec.server, first).variable("PGCLIENTENCODING", RAW);
+        let mut asking = psql(&self.spec.server, first).variable("PGCLIENTENCODING", RAW_ENCODING);
         asking.arguments.push(format!("--command={for_all}").into());
         text.push(b'\n');
         text.extend(self.bytes_of(asking)?);
-        let [roles, tablespaces] = globals_in(text, encoding);
+        let [roles, tablespaces] = split_globals(text, encoding);
         let mut put = |name: &str, role: &str, mut text: &[u8]| {
-            sink.put(file(name, role, "roles"), &mut text).map(drop).map_err(fault(name))
+            sink.put(file(name, role, "roles"), &mut text).map(drop).map_err(io_context(name))
         };
         put("globals.sql", "globals", &roles)?;
         if tablespaces.is_empty() { Ok(()) } else { put("tablespaces.sql", "tablespaces", &tablespaces) }
@@ -334,16 +347,16 @@ impl Source {
 
     fn invocation(&self, program: &str, arguments: Vec<String>) -> Invocation {
         with_secrets(&self.spec.server, self.spec.server.invocation(program, arguments))
-            .variable("PGCLIENTENCODING", RAW)
+            .variable("PGCLIENTENCODING", RAW_ENCODING)
     }
 
     pub(super) fn dump_postgres(
         &self,
         into: &mut Attachment,
-        sink: &mut dyn Sink,
+        sink: &mut dyn AttachmentSink,
     ) -> Result<(), ContributeError> {
         into.tool = Some(self.version_of("pg_dump")?);
-        let cluster = self.cluster()?;
+        let cluster = self.server_info()?;
         into.version = Some(cluster.version);
         into.details.insert("system_identifier".into(), cluster.system);
         into.details.extend(cluster.directory.map(|path| ("data_directory".to_owned(), path)));
@@ -358,7 +371,7 @@ impl Source {
         // The roles of a server that this account neither administers nor backs up may be those of other customers.
         let has_globals = self.spec.globals && (cluster.reads_passwords || cluster.makes_roles);
         if has_globals {
-            self.globals(&cluster.encoding, cluster.reads_passwords, sink)?;
+            self.dump_globals(&cluster.encoding, cluster.reads_passwords, sink)?;
         }
         if self.spec.globals && !cluster.reads_passwords {
             let lacking = if has_globals {
@@ -375,22 +388,24 @@ impl Source {
         }
         let mut databases = Vec::new();
         let mut positions: Vec<String> = Vec::new();
-        let mut caveats = Caveats::default();
+        let mut caveats = PgCaveats::default();
         for group in &groups {
-            let mut moments = Vec::new();
+            let mut snapshots = Vec::new();
             for name in group {
-                moments.push(self.moment(name)?);
+                snapshots.push(self.export_snapshot(name)?);
             }
-            for mut moment in moments {
-                let dumped = self.dump_database(&mut moment, sink);
-                databases.push(dumped.map_err(|error| self.with_rights(&moment.database, error))?);
-                into.details.insert(format!("lsn {}", moment.database), moment.position.clone());
-                positions.push(moment.position.clone());
-                let Moment { mut session, database, .. } = moment;
-                let looked = caveats.look(&mut session, &self.spec.server.options);
-                if let Err(error) = looked.and_then(|()| session.ask("COMMIT")).and_then(|_| session.close())
+            for mut exported in snapshots {
+                let dumped = self.dump_database(&mut exported, sink);
+                databases
+                    .push(dumped.map_err(|error| self.with_missing_privileges(&exported.database, error))?);
+                into.details.insert(format!("lsn {}", exported.database), exported.position.clone());
+                positions.push(exported.position.clone());
+                let ExportedSnapshot { mut session, database, .. } = exported;
+                let collected = caveats.collect(&mut session, &self.spec.server.options);
+                if let Err(error) =
+                    collected.and_then(|()| session.query("COMMIT")).and_then(|_| session.close())
                 {
-                    self.do_without("caveats", &database, error, sink)?;
+                    self.warn_not_recorded("caveats", &database, error, sink)?;
                 }
             }
         }
@@ -400,7 +415,7 @@ impl Source {
             (Some(first), Some(last)) if first != last => Some(format!("{first} to {last}")),
             (first, _) => first.cloned(),
         };
-        let mut manifest = Manifest { counts_in_order: true, ..Manifest::of(into) };
+        let mut manifest = DumpManifest { counts_in_order: true, ..DumpManifest::of(into) };
         if has_globals {
             manifest.restore.push("psql -d postgres -f globals.sql   # tablespaces.sql likewise".into());
         }
@@ -417,24 +432,28 @@ impl Source {
 
 /// The roles and tablespaces in the output of `pg_dumpall`, whose bytes are kept. Names that are not UTF-8 are
 /// taken to have the `encoding` of the database that they were read in.
-fn globals_in(bytes: Vec<u8>, encoding: &str) -> [Vec<u8>; 2] {
+fn split_globals(bytes: Vec<u8>, encoding: &str) -> [Vec<u8>; 2] {
     match String::from_utf8(bytes) {
         Ok(text) => {
-            let Globals { roles, tablespaces } = Globals::read(&text);
+            let PgGlobals { roles, tablespaces } = PgGlobals::read(&text);
             [roles, tablespaces].map(String::into_bytes)
         }
         Err(other) => {
             // Decode as Latin-1, so that every byte survives.
             let text: String = other.into_bytes().into_iter().map(char::from).collect();
-            let text = text.replacen(&format!("encoding = '{RAW}'"), &format!("encoding = '{encoding}'"), 1);
-            let Globals { roles, tablespaces } = Globals::read(&text);
+            let text = text.replacen(
+                &format!("encoding = '{RAW_ENCODING}'"),
+                &format!("encoding = '{encoding}'"),
+                1,
+            );
+            let PgGlobals { roles, tablespaces } = PgGlobals::read(&text);
             [roles, tablespaces].map(|text| text.chars().map(|c| c as u8).collect())
         }
     }
 }
 
 /// The server's address as arguments for all PostgreSQL programs.
-pub fn connection(server: &Server) -> Vec<String> {
+pub fn connection(server: &ServerConnection) -> Vec<String> {
     let socket = server.socket.as_ref().map(|dir| dir.to_string_lossy().into_owned());
     let host = socket.or_else(|| server.host.clone());
     [
@@ -448,7 +467,7 @@ pub fn connection(server: &Server) -> Vec<String> {
 }
 
 /// Adds the variables in which libpq finds passwords.
-pub fn with_secrets(server: &Server, mut invocation: Invocation) -> Invocation {
+pub fn with_secrets(server: &ServerConnection, mut invocation: Invocation) -> Invocation {
     if let Some(file) = &server.credentials_file {
         invocation = invocation.variable("PGPASSFILE", file);
     }
@@ -459,7 +478,7 @@ pub fn with_secrets(server: &Server, mut invocation: Invocation) -> Invocation {
 }
 
 /// `psql` on `database`, quiet, unaligned, and stopping at the first error.
-pub fn psql(server: &Server, database: &str) -> Invocation {
+pub fn psql(server: &ServerConnection, database: &str) -> Invocation {
     let mut arguments: Vec<String> =
         ["--no-psqlrc", "--quiet", "--no-align", "--tuples-only", "--no-password", "--set=ON_ERROR_STOP=1"]
             .map(String::from)
@@ -485,11 +504,11 @@ mod tests {
 
     #[test]
     fn a_password_is_in_no_argument() {
-        let server = Server {
+        let server = ServerConnection {
             password: Some(engine::base::secret::SecretText::new("hunter2".into())),
             port: Some(5433),
             user: Some("backup".into()),
-            ..Server::default()
+            ..ServerConnection::default()
         };
         let invocation = psql(&server, "postgres");
         assert!(!invocation.display().contains("hunter2"), "{}", invocation.display());

@@ -18,17 +18,17 @@ use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use engine::repo::snapshot::attachment::{AttachedFile, Attachment, ContributeError, Sink};
+use engine::repo::snapshot::attachment::{AttachedFile, Attachment, AttachmentSink, ContributeError};
 use engine::sys::command::Invocation;
-use machine::action::Action;
+use machine::action::PlanAction;
 
 use crate::caveats;
-use crate::client::{Source, fault, file};
-use crate::driver::{Ability, Driver, Facts, Greeting};
-use crate::manifest::{Database, Manifest};
-use crate::redis::rdb::Rdb;
-use crate::restore::{Restore, RestoreError};
-use crate::spec::Server;
+use crate::client::{DumpSource, file, io_context};
+use crate::driver::{ConnectionProbe, DatabaseDriver, EngineProperties, RestoreCapability};
+use crate::manifest::{DatabaseEntry, DumpManifest};
+use crate::redis::rdb::RdbReader;
+use crate::restore::{LoadPlanner, LoadRequestError};
+use crate::spec::ServerConnection;
 
 pub const FILE: &str = "dump.rdb";
 /// The role of the files of a cluster's other shards.
@@ -39,9 +39,9 @@ const SAVE_LIMIT: Duration = Duration::from_secs(3600);
 /// How often to check whether BGSAVE has finished.
 const SAVE_POLL: Duration = Duration::from_millis(100);
 
-impl Source {
+impl DumpSource {
     fn query(&self, client: &str, words: &[&str]) -> Result<String, ContributeError> {
-        let answer = self.ask(invocation(&self.spec.server, client, words), "")?;
+        let answer = self.output_of(invocation(&self.spec.server, client, words), "")?;
         let first = answer.lines().next().unwrap_or_default();
         // redis-cli always exits with 0, whatever the server answers.
         let refused = ["NOAUTH", "WRONGPASS", "NOPERM", "ERR", "LOADING", "MISCONF", "AUTH failed"];
@@ -73,7 +73,7 @@ impl Source {
     }
 
     /// Makes the server write its file, and returns the path.
-    fn save(&self, client: &str, sink: &dyn Sink) -> Result<PathBuf, ContributeError> {
+    fn save(&self, client: &str, sink: &dyn AttachmentSink) -> Result<PathBuf, ContributeError> {
         let path = self.file_of_server(client)?;
         let last = || self.query(client, &["LASTSAVE"]).map(|answer| answer.trim().to_owned());
         let before = last()?;
@@ -111,12 +111,16 @@ impl Source {
         client: &str,
         is_valkey: bool,
         about: &AttachedFile,
-        sink: &mut dyn Sink,
+        sink: &mut dyn AttachmentSink,
     ) -> Result<Option<String>, ContributeError> {
         let server = &self.spec.server;
         let is_here = matches!(server.host.as_deref(), None | Some("localhost" | "127.0.0.1" | "::1"));
         if !self.spec.bgsave {
-            match take(about, sink, self.listen(invocation(server, client, &["--rdb", "-"]))?) {
+            match store_rdb(
+                about,
+                sink,
+                self.start_without_stdin(invocation(server, client, &["--rdb", "-"]))?,
+            ) {
                 Err(_) if is_valkey && is_here && !sink.is_interrupted() => {}
                 Err(error) if is_valkey => {
                     let hint = "Valkey does not send hash fields with an expiry: dump it on its own machine";
@@ -127,8 +131,8 @@ impl Source {
         }
         let path = self.save(client, sink)?;
         // The server replaces its file by renaming, so the file that is read cannot change.
-        let reading = Server { run_as: None, ..server.clone() }.invocation("/bin/cat", [path]);
-        take(about, sink, self.listen(reading)?)
+        let reading = ServerConnection { run_as: None, ..server.clone() }.invocation("/bin/cat", [path]);
+        store_rdb(about, sink, self.start_without_stdin(reading)?)
     }
 
     /// Stores the shards of the cluster other than the server's own, and returns the name of that one.
@@ -136,7 +140,7 @@ impl Source {
         &self,
         (client, is_valkey): (&str, bool),
         into: &mut Attachment,
-        sink: &mut dyn Sink,
+        sink: &mut dyn AttachmentSink,
     ) -> Result<Option<String>, ContributeError> {
         let shards = shards(&self.query(client, &["CLUSTER", "NODES"])?);
         for shard in shards.iter().filter(|shard| !shard.is_own) {
@@ -144,15 +148,15 @@ impl Source {
             (spec.server.socket, spec.server.host) = (None, Some(shard.host.clone()));
             (spec.server.port, spec.bgsave) = (Some(shard.port), false);
             let about = file(format!("{}.rdb", shard.name), SHARD, &shard.name);
-            let source = Source { spec, interrupt: self.interrupt.clone() };
+            let source = DumpSource { spec, interrupt: self.interrupt.clone() };
             // Without a port, the client would fall back on another server.
             let fetched = match shard.port {
                 0 => Err(ContributeError("the cluster has no address for them".into())),
                 _ => source.fetch(client, is_valkey, &about, sink),
             };
             if let Err(error) = fetched {
-                let Shard { host, port, slots, .. } = shard;
-                sink.lack(&format!(
+                let RedisShard { host, port, slots, .. } = shard;
+                sink.report_omission(&format!(
                     "the cluster's slots {slots} are not dumped, from {host}:{port}: {error}"
                 ));
             }
@@ -170,9 +174,9 @@ impl Source {
     pub(super) fn dump_redis(
         &self,
         into: &mut Attachment,
-        sink: &mut dyn Sink,
+        sink: &mut dyn AttachmentSink,
     ) -> Result<(), ContributeError> {
-        let (client, tool) = self.first_of(CLIENTS)?;
+        let (client, tool) = self.first_available(CLIENTS)?;
         into.tool = Some(tool);
         let server = self.query(client, &["INFO", "server"])?;
         let version = info(&server, "valkey_version").or_else(|| info(&server, "redis_version"));
@@ -194,32 +198,36 @@ impl Source {
         let own = if is_cluster { self.other_shards((client, is_valkey), into, sink)? } else { None };
         into.position =
             self.fetch(client, is_valkey, &file(FILE, "dump", own.as_deref().unwrap_or("redis")), sink)?;
-        let mut manifest = Manifest::of(into);
+        let mut manifest = DumpManifest::of(into);
         manifest.restore = vec![
             "stop the server".into(),
             format!("put {FILE} into its directory, owned by its account"),
             "where it keeps an append-only file, move that away, and start it once with appendonly no".into(),
             "start the server".into(),
         ];
-        manifest.databases.push(Database { name: "redis".into(), file: FILE.into(), ..Database::default() });
+        manifest.databases.push(DatabaseEntry {
+            name: "redis".into(),
+            file: FILE.into(),
+            ..DatabaseEntry::default()
+        });
         manifest.put(sink)
     }
 }
 
-fn take(
+fn store_rdb(
     about: &AttachedFile,
-    sink: &mut dyn Sink,
+    sink: &mut dyn AttachmentSink,
     input: impl Read,
 ) -> Result<Option<String>, ContributeError> {
-    let mut rdb = Rdb::new(input);
-    sink.put(about.clone(), &mut rdb).map_err(fault(&about.path))?;
+    let mut rdb = RdbReader::new(input);
+    sink.put(about.clone(), &mut rdb).map_err(io_context(&about.path))?;
     let place = rdb.field("repl-id").zip(rdb.field("repl-offset"));
     Ok(place.map(|(id, offset)| format!("offset {offset} of {id}")))
 }
 
 /// A primary of a cluster that holds keys.
 #[derive(Debug, PartialEq, Eq)]
-struct Shard {
+struct RedisShard {
     /// Named after its first slot: `shard-5461`.
     name: String,
     slots: String,
@@ -231,14 +239,14 @@ struct Shard {
 
 /// The shards in an answer to `CLUSTER NODES`, whose lines have id, address, flags, the id of the primary,
 /// four more fields, and the slots.
-fn shards(nodes: &str) -> Vec<Shard> {
+fn shards(nodes: &str) -> Vec<RedisShard> {
     let nodes: Vec<Vec<&str>> = nodes.lines().map(|line| line.split_whitespace().collect()).collect();
     let own = nodes.iter().find(|node| node.len() >= 8 && node[2].contains("myself"));
     let shard = |node: &Vec<&str>| {
         let slots = node.get(8..)?;
         let first: u16 = slots.first()?.split('-').next()?.parse().ok()?;
         let (host, port) = node[1].split('@').next()?.rsplit_once(':').unwrap_or_default();
-        Some(Shard {
+        Some(RedisShard {
             name: format!("shard-{first}"),
             slots: slots.join(" "),
             host: host.to_owned(),
@@ -246,17 +254,17 @@ fn shards(nodes: &str) -> Vec<Shard> {
             is_own: own.is_some_and(|own| node[0] == own[0] || node[0] == own[3]),
         })
     };
-    let mut all: Vec<Shard> = nodes.iter().filter_map(shard).collect();
+    let mut all: Vec<RedisShard> = nodes.iter().filter_map(shard).collect();
     all.sort_by(|one, other| one.name.cmp(&other.name));
     all
 }
 
-fn pause(sink: &dyn Sink) -> Result<(), ContributeError> {
+fn pause(sink: &dyn AttachmentSink) -> Result<(), ContributeError> {
     thread::sleep(SAVE_POLL);
     if sink.is_interrupted() { Err(ContributeError("interrupted".into())) } else { Ok(()) }
 }
 
-pub fn invocation(server: &Server, client: &str, words: &[&str]) -> Invocation {
+pub fn invocation(server: &ServerConnection, client: &str, words: &[&str]) -> Invocation {
     let mut arguments: Vec<String> = Vec::new();
     let mut option = |flag: &str, value: Option<String>| {
         arguments.extend(value.into_iter().flat_map(|value| [flag.to_owned(), value]));
@@ -286,37 +294,37 @@ fn keys(text: &str) -> u64 {
     counts.sum()
 }
 
-pub struct Redis;
+pub struct RedisDriver;
 
-impl Driver for Redis {
+impl DatabaseDriver for RedisDriver {
     fn dump(
         &self,
-        source: &Source,
+        source: &DumpSource,
         into: &mut Attachment,
-        sink: &mut dyn Sink,
+        sink: &mut dyn AttachmentSink,
     ) -> Result<(), ContributeError> {
         source.dump_redis(into, sink)
     }
 
-    fn load(&self, restore: &Restore<'_>) -> Result<Vec<Action>, RestoreError> {
-        restore.redis()
+    fn load(&self, restore: &LoadPlanner<'_>) -> Result<Vec<PlanAction>, LoadRequestError> {
+        restore.redis_actions()
     }
 
-    fn facts(&self) -> Facts {
+    fn properties(&self) -> EngineProperties {
         let clients = &["redis-cli", "valkey-cli"];
-        Facts {
-            abilities: &[Ability::Only],
+        EngineProperties {
+            capabilities: &[RestoreCapability::Only],
             clients,
             password_variable: Some("REDISCLI_AUTH"),
-            greeting: Some(Greeting {
+            probe: Some(ConnectionProbe {
                 processes: &["redis-server", "valkey-server"],
                 clients,
                 flags: ["-s", "-p"],
-                question: &["PING"],
-                answer: "PONG",
+                query: &["PING"],
+                expected_output: "PONG",
                 other_user: None,
             }),
-            ..Facts::default()
+            ..EngineProperties::default()
         }
     }
 }
@@ -330,10 +338,10 @@ mod tests {
         let text = "# Keyspace\r\ndb0:keys=3,expires=0,avg_ttl=0\r\ndb2:keys=40,expires=1,avg_ttl=9\r\n";
         assert_eq!(keys(text), 43);
         assert_eq!(info("# Server\r\nredis_version:7.0.15\r\n", "redis_version").as_deref(), Some("7.0.15"));
-        let server = Server {
+        let server = ServerConnection {
             password: Some(engine::base::secret::SecretText::new("hunter2".into())),
             port: Some(6380),
-            ..Server::default()
+            ..ServerConnection::default()
         };
         let shown = invocation(&server, "redis-cli", &["INFO", "server"]).display();
         assert_eq!(shown, "redis-cli -p 6380 INFO server");

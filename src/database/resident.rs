@@ -7,13 +7,13 @@
 use engine::base::hex;
 use engine::repo::snapshot::attachment::Attachment;
 use engine::text::escape;
-use machine::action::task::{DumpTask, Task};
-use machine::action::{Action, CommandLine, Stage, Stdin};
+use machine::action::task::{DumpTask, LoadTask};
+use machine::action::{CommandLine, PlanAction, RestoreStage, StdinSource};
 
-use crate::driver::{Daemon, Revival};
+use crate::driver::{ServerControl, ServerLaunch};
 use crate::engines;
 use crate::manifest::OUTER_DIRECTORIES;
-use crate::restore::Target;
+use crate::restore::LoadTarget;
 
 /// What a data directory may hold besides data.
 const SETTINGS: [&str; 5] = ["*.conf", "conf.d", "*.crt", "*.key", "*.pem"];
@@ -22,9 +22,9 @@ const BARE: &str = include_str!("resident/bare.sh");
 const BEGIN: &str = include_str!("resident/begin.sh");
 const STOP: &str = include_str!("resident/stop.sh");
 
-pub struct Resident<'a> {
+pub struct ResidentServer<'a> {
     dump: &'a Attachment,
-    daemon: &'static dyn Daemon,
+    daemon: &'static dyn ServerControl,
     data: &'a str,
     root: &'a str,
 }
@@ -38,7 +38,7 @@ pub fn directory(dump: &Attachment) -> Option<&str> {
 }
 
 /// Patterns of the files that the server of `dump` was writing to. Its settings and certificates are not among them.
-pub fn torn(dump: &Attachment) -> Vec<String> {
+pub fn inconsistent_files(dump: &Attachment) -> Vec<String> {
     let Some(data) = directory(dump).map(escape::glob) else { return Vec::new() };
     let spaces = dump.details.get(OUTER_DIRECTORIES).into_iter().flat_map(|all| all.lines());
     unusable_files(&data).into_iter().chain(spaces.map(escape::glob)).collect()
@@ -50,14 +50,14 @@ pub fn unusable_files(data: &str) -> Vec<String> {
     [format!("{data}/*")].into_iter().chain(kept).collect()
 }
 
-impl<'a> Resident<'a> {
+impl<'a> ResidentServer<'a> {
     /// The server of `dump`, in the machine below `root`.
     pub fn of(dump: &'a Attachment, root: &'a str) -> Option<Self> {
         Some(Self { dump, daemon: engines::server(dump.engine())?, data: directory(dump)?, root })
     }
 
     /// Where it has its socket, as seen below the root. Several dumps of one server share it.
-    fn place(&self) -> String {
+    fn socket_dir(&self) -> String {
         format!("/tmp/.lifeboat-{}", hex::encode(&blake3::hash(self.data.as_bytes()).as_bytes()[..6]))
     }
 
@@ -65,18 +65,18 @@ impl<'a> Resident<'a> {
         self.dump.details.get(name).map_or("", String::as_str)
     }
 
-    pub fn target(&self) -> Target {
-        let Revival { socket, port, user, .. } = self.daemon.revival(self.dump, &self.place());
-        Target {
+    pub fn target(&self) -> LoadTarget {
+        let ServerLaunch { socket, port, user, .. } = self.daemon.launch(self.dump, &self.socket_dir());
+        LoadTarget {
             socket: Some(socket),
             port: port.map(str::to_owned),
             user: Some(user.to_owned()),
             bin_dir: self.dump.details.get("bin_dir").cloned(),
             replace: true,
-            is_ours: true,
-            is_lasting: true,
+            is_temporary_server: true,
+            is_persistent: true,
             chroot: Some(self.root.to_owned()),
-            ..Target::default()
+            ..LoadTarget::default()
         }
     }
 
@@ -84,46 +84,51 @@ impl<'a> Resident<'a> {
         let lines = parts.iter().flat_map(|part| part.lines());
         let script: Vec<&str> = lines.filter(|line| !line.trim_start().starts_with('#')).collect();
         CommandLine::new(["sh", "-c", &script.join("\n"), "sh"].iter().chain(words).copied())
-            .within(self.root)
+            .with_chroot(self.root)
     }
 
-    fn action(&self, task: Task, title: &str, command: CommandLine) -> Action {
+    fn action(&self, task: LoadTask, title: &str, command: CommandLine) -> PlanAction {
         let (name, id) = (self.dump.name.clone(), task.id(&self.dump.name));
-        Action {
+        PlanAction {
             dump: Some(DumpTask { name, task }),
-            ..Action::new(id, title, Stage::Databases, vec![command])
+            ..PlanAction::new(id, title, RestoreStage::Databases, vec![command])
         }
     }
 
     /// The command that makes an empty server on the running system, if its data directory has none. A package makes one
     /// only in the usual place, and the restored settings may name another.
-    pub fn creating(&self) -> Vec<String> {
-        let (place, version) = (self.place(), self.dump.version.as_deref().unwrap_or_default());
-        let Revival { script, words, signal, .. } = self.daemon.revival(self.dump, &place);
+    pub fn init_command(&self) -> Vec<String> {
+        let (place, version) = (self.socket_dir(), self.dump.version.as_deref().unwrap_or_default());
+        let ServerLaunch { script, arguments: words, signal, .. } = self.daemon.launch(self.dump, &place);
         let settings = SETTINGS.map(|name| format!("! -name {name}")).join(" ");
-        let bare = vec![self.daemon.usual().unit, self.data, STOP, signal, &settings];
+        let bare = vec![self.daemon.defaults().unit, self.data, STOP, signal, &settings];
         let words = [bare, vec![self.data, &place, self.detail("bin_dir"), version], words].concat();
         self.script(&[BARE, BEGIN, script], &words).argv
     }
 
     /// Puts the start of the server before `loading`, the actions that load its dump.
-    pub fn around(&self, mut loading: Vec<Action>) -> Vec<Action> {
-        let (place, version) = (self.place(), self.dump.version.as_deref().unwrap_or_default());
-        let Revival { script, words, signal, socket, login, .. } = self.daemon.revival(self.dump, &place);
+    pub fn with_server_start(&self, mut loading: Vec<PlanAction>) -> Vec<PlanAction> {
+        let (place, version) = (self.socket_dir(), self.dump.version.as_deref().unwrap_or_default());
+        let ServerLaunch { script, arguments: words, signal, socket, login, .. } =
+            self.daemon.launch(self.dump, &place);
         let words = [vec![self.data, &place, self.detail("bin_dir"), version], words].concat();
         let title = format!("start the machine's own server in {}, without a network", self.data);
-        let start = Action {
+        let start = PlanAction {
             volatile: true,
             release: vec![self.script(&[STOP], &[&place, signal])],
-            ..self.action(Task::Server, &title, self.script(&[BEGIN, script], &words))
+            ..self.action(LoadTask::StartServer, &title, self.script(&[BEGIN, script], &words))
         };
         if let Some((users, (script, client))) =
             self.dump.files.iter().find(|file| file.role == "globals").zip(login)
         {
             let command = self.script(&[script], &[client, &socket]);
-            let stdin = Stdin::Entry(format!("{}/{}", self.dump.path, users.path));
-            let login = self.action(Task::RolesKept, "give root its login", CommandLine { stdin, ..command });
-            loading.push(Action { after: loading.iter().map(|action| action.id.clone()).collect(), ..login });
+            let stdin = StdinSource::Entry(format!("{}/{}", self.dump.path, users.path));
+            let login =
+                self.action(LoadTask::CompareRoles, "give root its login", CommandLine { stdin, ..command });
+            loading.push(PlanAction {
+                after: loading.iter().map(|action| action.id.clone()).collect(),
+                ..login
+            });
         }
         loading
             .iter_mut()

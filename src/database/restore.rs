@@ -9,25 +9,25 @@ use std::path::Path;
 
 use engine::base::hex;
 use engine::repo::snapshot::attachment::{AttachedFile, Attachment};
-use engine::repo::snapshot::engine::Engine;
-use engine::repo::wal::locate::Stop;
-use machine::action::task::{DumpTask, Task};
-use machine::action::through::Origin;
-use machine::action::{Action, CommandLine, Overwrite, Stage, Stdin};
-use machine::container::inside::Inside;
+use engine::repo::snapshot::engine::DatabaseEngine;
+use engine::repo::wal::locate::StopPoint;
+use machine::action::dump_filter::DumpOrigin;
+use machine::action::task::{DumpTask, LoadTask};
+use machine::action::{CommandLine, OverwriteGuard, PlanAction, RestoreStage, StdinSource};
+use machine::container::exec::ContainerExec;
 use machine::programs::PATH;
 use machine::script;
 
-use crate::manifest::{Database, Manifest};
+use crate::manifest::{DatabaseEntry, DumpManifest};
 
 /// The longest name to which a temporary suffix can be added: servers allow 63 bytes.
 const STAGED_MAX_BYTES: usize = 44;
 /// Dumps below this size are not worth loading in parallel.
-const SHARED_MIN_BYTES: u64 = 32 << 20;
+const PARALLEL_MIN_BYTES: u64 = 32 << 20;
 
 /// The destination of a restored database. Missing values are taken from the attachment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Target {
+pub struct LoadTarget {
     pub host: Option<String>,
     /// The socket: a directory for PostgreSQL, a file for the others.
     pub socket: Option<String>,
@@ -61,12 +61,12 @@ pub struct Target {
     /// The snapshot's short id, which lets a retry find the data loaded by an earlier attempt.
     pub snapshot: String,
     /// True if the server was started for this run, so that the addresses in the attachment do not apply.
-    pub is_ours: bool,
+    pub is_temporary_server: bool,
     /// True if such a server is kept afterwards, so that it needs all that the original had.
-    pub is_lasting: bool,
+    pub is_persistent: bool,
     pub cluster: ClusterRequest,
     /// The container in which the programs run.
-    pub container: Option<Inside>,
+    pub container: Option<ContainerExec>,
     /// The root directory for the commands; the machine's own if `None`.
     pub chroot: Option<String>,
 }
@@ -74,27 +74,27 @@ pub struct Target {
 /// An attachment that cannot be restored as requested.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
-pub struct RestoreError(pub String);
+pub struct LoadRequestError(pub String);
 
-pub fn wrong<T>(what: impl Into<String>) -> Result<T, RestoreError> {
-    Err(RestoreError(what.into()))
+pub fn invalid_request<T>(what: impl Into<String>) -> Result<T, LoadRequestError> {
+    Err(LoadRequestError(what.into()))
 }
 
-impl Target {
+impl LoadTarget {
     /// The container that `attachment` is loaded in: the chosen one, or its own if no other address is given.
-    pub fn container_for(&self, attachment: &Attachment) -> Option<Inside> {
-        let has_client = attachment.engine().is_some_and(Engine::loads_by_client);
+    pub fn container_for(&self, attachment: &Attachment) -> Option<ContainerExec> {
+        let has_client = attachment.engine().is_some_and(DatabaseEngine::loads_by_client);
         let is_elsewhere = self.host.is_some() || self.socket.is_some() || self.port.is_some();
-        let own = || (has_client && !is_elsewhere).then(|| Inside::recorded(attachment))?;
+        let own = || (has_client && !is_elsewhere).then(|| ContainerExec::from_dump(attachment))?;
         let inside = self.container.clone().or_else(own)?;
-        Some(Inside { account: self.run_as.clone().or(inside.account), ..inside })
+        Some(ContainerExec { account: self.run_as.clone().or(inside.account), ..inside })
     }
 
-    pub fn is_rehearsal(&self) -> bool {
-        self.is_ours && !self.is_lasting
+    pub fn is_drill(&self) -> bool {
+        self.is_temporary_server && !self.is_persistent
     }
 
-    pub fn placed(&self, mut action: Action) -> Action {
+    pub fn in_container(&self, mut action: PlanAction) -> PlanAction {
         action.commands_mut().for_each(|command| command.container.clone_from(&self.container));
         action
     }
@@ -145,41 +145,51 @@ impl Target {
     }
 }
 
-pub struct Restore<'a> {
+pub struct LoadPlanner<'a> {
     pub attachment: &'a Attachment,
-    pub manifest: Option<&'a Manifest>,
-    pub target: &'a Target,
-    pub engine: Engine,
+    pub manifest: Option<&'a DumpManifest>,
+    pub target: &'a LoadTarget,
+    pub engine: DatabaseEngine,
     /// The databases that every server of the engine has.
-    pub common: &'a [&'a str],
+    pub default_databases: &'a [&'a str],
     pub table_count: &'static str,
 }
 
-impl Restore<'_> {
-    pub fn entry(&self, file: &str) -> Stdin {
-        Stdin::Entry(format!("{}/{file}", self.attachment.path))
+impl LoadPlanner<'_> {
+    pub fn entry(&self, file: &str) -> StdinSource {
+        StdinSource::Entry(format!("{}/{file}", self.attachment.path))
     }
 
     pub fn files(&self, role: &str) -> impl Iterator<Item = &AttachedFile> {
         self.attachment.files.iter().filter(move |file| file.role == role)
     }
 
-    pub fn file(&self, role: &str) -> Result<&str, RestoreError> {
+    pub fn file(&self, role: &str) -> Result<&str, LoadRequestError> {
         match self.files(role).next() {
             Some(file) => Ok(&file.path),
-            None => wrong(format!("{} holds no {role}: the dump is incomplete", self.attachment.name)),
+            None => {
+                invalid_request(format!("{} holds no {role}: the dump is incomplete", self.attachment.name))
+            }
         }
     }
 
-    pub fn action(&self, task: Task, title: String, needs: &[Task], commands: Vec<CommandLine>) -> Action {
+    pub fn action(
+        &self,
+        task: LoadTask,
+        title: String,
+        needs: &[LoadTask],
+        commands: Vec<CommandLine>,
+    ) -> PlanAction {
         let name = &self.attachment.name;
-        let compared = if let Task::Verify(database) = &task { self.expectations(database) } else { None };
-        let recorded = if let Task::Verify(database) = &task { self.described_as(database) } else { None };
+        let compared =
+            if let LoadTask::Verify(database) = &task { self.expectations(database) } else { None };
+        let recorded =
+            if let LoadTask::Verify(database) = &task { self.manifest_entry(database) } else { None };
         let mut recorded = recorded.map(|one| one.contents.clone()).unwrap_or_default();
         if !self.target.tables.is_empty() {
             recorded.large_objects = None;
         }
-        Action {
+        PlanAction {
             recorded,
             replaces: self.replaced_by(&task),
             connects_as_job: self.connects_as_job(),
@@ -190,17 +200,17 @@ impl Restore<'_> {
             rows: compared.map(|database| database.rows(self.table_count)),
             needs: needs.iter().map(|need| need.id(name)).collect(),
             dump: Some(DumpTask { name: name.clone(), task: task.clone() }),
-            ..Action::new(task.id(name), title, Stage::Databases, commands)
+            ..PlanAction::new(task.id(name), title, RestoreStage::Databases, commands)
         }
     }
 
     /// The server and name, or the file, of the database that `task` replaces.
-    fn replaced_by(&self, task: &Task) -> Option<String> {
-        let Target { container, host, socket, port, path, rename, replace, .. } = self.target;
+    fn replaced_by(&self, task: &LoadTask) -> Option<String> {
+        let LoadTarget { container, host, socket, port, path, rename, replace, .. } = self.target;
         let name = match task {
-            Task::Load(name) | Task::Place(name) => Some(rename.as_ref().unwrap_or(name)),
-            Task::Whole if path.is_some() => rename.as_ref(),
-            Task::Whole => Some(&self.attachment.name),
+            LoadTask::Load(name) | LoadTask::Finalize(name) => Some(rename.as_ref().unwrap_or(name)),
+            LoadTask::LoadWhole if path.is_some() => rename.as_ref(),
+            LoadTask::LoadWhole => Some(&self.attachment.name),
             _ => return None,
         };
         let container = container.as_ref().map(|inside| &inside.name);
@@ -210,7 +220,16 @@ impl Restore<'_> {
     }
 
     fn connects_as_job(&self) -> bool {
-        let Target { host, socket, port, user, credentials_file, container, is_ours, .. } = self.target;
+        let LoadTarget {
+            host,
+            socket,
+            port,
+            user,
+            credentials_file,
+            container,
+            is_temporary_server: is_ours,
+            ..
+        } = self.target;
         let container = container.as_ref().map(|inside| inside.name.clone());
         let address = [
             ("host", host),
@@ -227,51 +246,51 @@ impl Restore<'_> {
 
     /// True if only some databases or tables of the dump were asked for. The server's other accounts are then left alone.
     pub fn is_selection(&self) -> bool {
-        let Target { databases, rename, tables, .. } = self.target;
+        let LoadTarget { databases, rename, tables, .. } = self.target;
         !databases.is_empty() || rename.is_some() || !tables.is_empty()
     }
 
     /// The dump's own server, whose id is in the detail `name`.
-    pub fn origin(&self, name: &str) -> Origin {
-        let is_assumed = !self.target.is_ours && (self.connects_as_job() || self.target.replace);
-        Origin { id: self.attachment.details.get(name).cloned(), is_assumed }
+    pub fn origin(&self, name: &str) -> DumpOrigin {
+        let is_assumed = !self.target.is_temporary_server && (self.connects_as_job() || self.target.replace);
+        DumpOrigin { id: self.attachment.details.get(name).cloned(), is_assumed }
     }
 
     /// Whether several connections share the rows of `file`.
-    pub fn is_shared(&self, file: &AttachedFile) -> bool {
-        self.target.jobs.map_or(file.bytes >= SHARED_MIN_BYTES, |jobs| jobs > 1)
+    pub fn is_parallel(&self, file: &AttachedFile) -> bool {
+        self.target.jobs.map_or(file.bytes >= PARALLEL_MIN_BYTES, |jobs| jobs > 1)
     }
 
     /// The action that writes the dump to the file `path`.
-    pub fn place(&self, path: &str, title: String, commands: Vec<CommandLine>) -> Action {
+    pub fn write_file_action(&self, path: &str, title: String, commands: Vec<CommandLine>) -> PlanAction {
         let writes = self.target.chroot.is_none().then(|| path.to_owned());
         let inode = self.target.script(r#"echo "file $(stat -c %i -- "$1" 2> /dev/null)""#, &[path]);
-        Action {
+        PlanAction {
             writes,
             overwrites: self.overwrite(Some(inode)),
-            ..self.action(Task::Whole, title, &[], commands)
+            ..self.action(LoadTask::LoadWhole, title, &[], commands)
         }
     }
 
     /// For the action that replaces live data, if the restore may.
-    pub fn overwrite(&self, generation: Option<CommandLine>) -> Option<Overwrite> {
-        self.target.replace.then_some(Overwrite { generation })
+    pub fn overwrite(&self, generation: Option<CommandLine>) -> Option<OverwriteGuard> {
+        self.target.replace.then_some(OverwriteGuard { generation })
     }
 
     /// What the manifest says of the dump's `database`.
-    pub fn described_as(&self, database: &str) -> Option<&Database> {
+    pub fn manifest_entry(&self, database: &str) -> Option<&DatabaseEntry> {
         self.manifest?.databases.iter().find(|one| one.name == database)
     }
 
     /// The manifest entry of `database`, if it has queries. They are about the whole database, so they do not apply to
     /// single tables.
-    pub fn expectations(&self, database: &str) -> Option<&Database> {
-        self.described_as(database).filter(|one| !one.expect.is_empty() && self.target.tables.is_empty())
+    pub fn expectations(&self, database: &str) -> Option<&DatabaseEntry> {
+        self.manifest_entry(database).filter(|one| !one.expect.is_empty() && self.target.tables.is_empty())
     }
 }
 
 /// The names of a database during its restore.
-pub struct Stages {
+pub struct StagingNames {
     /// The name in the dump, by which tasks and the manifest know the database.
     pub source: String,
     /// The name that it has in the end.
@@ -288,8 +307,8 @@ pub struct Stages {
     pub old: String,
 }
 
-impl Restore<'_> {
-    pub fn stages(&self, source: &str) -> Stages {
+impl LoadPlanner<'_> {
+    pub fn staging_names(&self, source: &str) -> StagingNames {
         let name = self.target.rename.as_deref().unwrap_or(source);
         let short = if name.len() <= STAGED_MAX_BYTES {
             name.to_owned()
@@ -308,7 +327,15 @@ impl Restore<'_> {
         let loaded = format!("{prefix}{}", self.target.snapshot);
         let flawed = format!("{prefix}x{}", self.target.snapshot);
         let (loading, old) = (format!("{prefix}loading"), format!("{prefix}old"));
-        Stages { source: source.to_owned(), name: name.to_owned(), loading, loaded, flawed, old, prefix }
+        StagingNames {
+            source: source.to_owned(),
+            name: name.to_owned(),
+            loading,
+            loaded,
+            flawed,
+            old,
+            prefix,
+        }
     }
 }
 
@@ -316,7 +343,7 @@ impl Restore<'_> {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClusterRequest {
     /// Where the replay of the archived WAL stops; `None` to restore the backup itself.
-    pub stop: Option<Stop>,
+    pub stop: Option<StopPoint>,
     /// The id of an earlier snapshot whose base backup the replay starts from instead.
     pub snapshot: Option<String>,
     /// True if the data directory and the host are those of the original.

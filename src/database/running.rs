@@ -8,61 +8,67 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use engine::repo::snapshot::engine::Engine;
-use engine::sys::command::Input;
-use engine::sys::holders::identity;
-use engine::sys::meta::owners::{Owners, account};
-use machine::container::compose::SANDBOX;
-use machine::container::inside::{Found, Inside};
+use engine::repo::snapshot::engine::DatabaseEngine;
+use engine::sys::command::ChildInput;
+use engine::sys::meta::owners::{OwnerCache, account};
+use engine::sys::open_files::identity;
+use machine::container::compose::SANDBOX_LABEL;
+use machine::container::exec::{ContainerExec, DatabaseContainer};
 use machine::container::processes::container_id;
 
-use crate::driver::Greeting;
+use crate::driver::ConnectionProbe;
 use crate::engines;
-use crate::spec::Server;
+use crate::spec::ServerConnection;
 
-const ANSWER_LIMIT: Duration = Duration::from_secs(10);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The flags of a listening socket in `/proc/net/unix`, and its state in `/proc/net/tcp`.
 const LISTENS: (&str, &str) = ("00010000", "0A");
 
 #[derive(Clone)]
-pub struct Running {
+pub struct RunningServer {
     /// One of its processes.
     pub process: u32,
-    pub engine: Engine,
+    pub engine: DatabaseEngine,
     /// The data directory on this machine; `None` if it is only inside a container.
     pub directory: Option<PathBuf>,
-    pub server: Server,
+    pub server: ServerConnection,
 }
 
 /// The servers that this process may inspect, each once.
-pub fn servers() -> Vec<Running> {
+pub fn servers() -> Vec<RunningServer> {
     let mut seen = HashSet::new();
     let processes = fs::read_dir("/proc").into_iter().flatten().flatten().map(|entry| entry.path());
     let found = processes.filter_map(|process| {
         let name = fs::read_to_string(process.join("comm")).ok()?;
-        let is_it = |greeting: Greeting| greeting.processes.contains(&name.trim_end());
-        let engine =
-            Engine::ALL.into_iter().find(|engine| engines::facts(*engine).greeting.is_some_and(is_it))?;
+        let is_it = |probe: ConnectionProbe| probe.processes.contains(&name.trim_end());
+        let engine = DatabaseEngine::ALL
+            .into_iter()
+            .find(|engine| engines::properties(*engine).probe.is_some_and(is_it))?;
         let directory = identity(process.join("cwd"))?;
         seen.insert((engine.name(), directory)).then(|| describe(engine, &process, directory))?
     });
     found.collect()
 }
 
-fn describe(engine: Engine, process: &Path, directory: (u64, u64)) -> Option<Running> {
+fn describe(engine: DatabaseEngine, process: &Path, directory: (u64, u64)) -> Option<RunningServer> {
     let (path, id) = (fs::read_link(process.join("cwd")).ok()?, process.file_name()?.to_str()?.parse().ok()?);
-    if let Some((inside, container)) = container_id(process).and_then(|id| Inside::find(&id, None).ok()) {
+    if let Some((inside, container)) =
+        container_id(process).and_then(|id| ContainerExec::find(&id, None).ok())
+    {
         // It belongs to a drill.
-        if container.labels.contains_key(SANDBOX) {
+        if container.labels.contains_key(SANDBOX_LABEL) {
             return None;
         }
-        let directory = container.path_outside(&path);
-        let server = Server { container: Some(Found { inside, container }), ..Server::default() };
-        return Some(Running { process: id, engine, directory, server });
+        let directory = container.host_path(&path);
+        let server = ServerConnection {
+            container: Some(DatabaseContainer { exec: inside, container }),
+            ..ServerConnection::default()
+        };
+        return Some(RunningServer { process: id, engine, directory, server });
     }
     // Otherwise it runs in a mount namespace that we cannot enter.
     identity(&path).filter(|found| *found == directory)?;
-    let mut server = Server::default();
+    let mut server = ServerConnection::default();
     let programs = fs::read_link(process.join("exe")).ok()?.parent()?.to_owned();
     // Debian's PostgreSQL has wrappers in /usr/bin, which choose the version.
     server.bin_dir =
@@ -70,13 +76,13 @@ fn describe(engine: Engine, process: &Path, directory: (u64, u64)) -> Option<Run
     if let Some(address) = engines::driver(engine).address_in(&path) {
         (server.socket, server.port) = address.ok()?;
         server.host = server.socket.is_none().then(|| "localhost".to_owned());
-        let owner = Owners::new().user_name(process.metadata().ok()?.uid())?.to_string();
+        let owner = OwnerCache::new().user_name(process.metadata().ok()?.uid())?.to_string();
         server.run_as = account(&owner).map(|found| (owner, found));
     } else {
         (server.socket, server.port) = listener(process);
         server.host = server.port.map(|_| "127.0.0.1".to_owned());
     }
-    Some(Running { process: id, engine, directory: Some(path), server })
+    Some(RunningServer { process: id, engine, directory: Some(path), server })
 }
 
 /// The socket on which `process` listens, or else its lowest port.
@@ -106,18 +112,18 @@ fn listener(process: &Path) -> (Option<PathBuf>, Option<u16>) {
     (socket, port)
 }
 
-impl Running {
+impl RunningServer {
     /// Finds a user that can log in without a configured password; returns whether there is one.
     pub fn find_user(&mut self) -> bool {
-        let Some(greeting) = engines::facts(self.engine).greeting else { return false };
-        self.answers(&greeting) || {
-            self.server.user = greeting.other_user.map(str::to_owned);
-            self.server.user.is_some() && self.answers(&greeting)
+        let Some(probe) = engines::properties(self.engine).probe else { return false };
+        self.accepts_login(&probe) || {
+            self.server.user = probe.other_user.map(str::to_owned);
+            self.server.user.is_some() && self.accepts_login(&probe)
         }
     }
 
-    fn answers(&self, greeting: &Greeting) -> bool {
-        let Greeting { clients, flags, question, answer, .. } = *greeting;
+    fn accepts_login(&self, probe: &ConnectionProbe) -> bool {
+        let ConnectionProbe { clients, flags, query: question, expected_output: answer, .. } = *probe;
         let server = &self.server;
         let socket = server.socket.iter().map(|socket| (flags[0], socket.to_string_lossy().into_owned()));
         let host = server.host.iter().map(|host| ("-h", host.clone()));
@@ -127,9 +133,9 @@ impl Running {
         let words: Vec<String> = words.chain(question.iter().map(|word| (*word).to_owned())).collect();
         clients.iter().any(|client| {
             let asked = server
-                .placed(server.invocation(client, &words))
-                .within(ANSWER_LIMIT)
-                .run(Input::Nothing, None);
+                .wrap_for_container(server.invocation(client, &words))
+                .with_timeout(PROBE_TIMEOUT)
+                .run(ChildInput::Nothing, None);
             asked.is_ok_and(|finished| finished.text().trim() == answer)
         })
     }

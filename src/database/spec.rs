@@ -6,16 +6,16 @@ use std::time::Duration;
 use engine::base::hex::percent_encode_except;
 use engine::base::secret::SecretText;
 use engine::repo::snapshot::attachment::{Attachment, DIRECTORY, KIND_DATABASE, Necessity};
-use engine::repo::snapshot::engine::Engine;
-use engine::sys::meta::owners::Account;
-use machine::container::inside::Found;
+use engine::repo::snapshot::engine::DatabaseEngine;
+use engine::sys::meta::owners::UserAccount;
+use machine::container::exec::DatabaseContainer;
 
 /// A database or server to dump.
 #[derive(Clone, Debug)]
 pub struct DatabaseSpec {
     /// The dump's name, used as its directory below `/.lifeboat/databases`.
     pub name: String,
-    pub engine: Engine,
+    pub engine: DatabaseEngine,
     /// The effect of a failure on the backup.
     pub necessity: Necessity,
     pub time_limit: Option<Duration>,
@@ -23,7 +23,7 @@ pub struct DatabaseSpec {
     pub point_in_time: Option<Duration>,
     /// The addresses of the job's repository and its replicas, which must all receive the WAL.
     pub stores: Vec<String>,
-    pub server: Server,
+    pub server: ServerConnection,
     /// The databases to dump; if empty, all except the system databases.
     pub databases: Vec<String>,
     pub exclude: Vec<String>,
@@ -44,7 +44,7 @@ pub struct DatabaseSpec {
 
 /// How to connect to a server and run its client programs.
 #[derive(Clone, Debug, Default)]
-pub struct Server {
+pub struct ServerConnection {
     pub host: Option<String>,
     /// The socket: a directory for PostgreSQL, a file for the others.
     pub socket: Option<PathBuf>,
@@ -54,17 +54,17 @@ pub struct Server {
     /// A file in the database's own format that holds user and password.
     pub credentials_file: Option<PathBuf>,
     /// The account that programs run as, with its name.
-    pub run_as: Option<(String, Account)>,
+    pub run_as: Option<(String, UserAccount)>,
     /// The directory of the programs, if they are not in `PATH`.
     pub bin_dir: Option<PathBuf>,
     /// The container in which the programs run.
-    pub container: Option<Found>,
+    pub container: Option<DatabaseContainer>,
     /// Extra arguments for the dump program.
     pub options: Vec<String>,
 }
 
 impl DatabaseSpec {
-    pub fn new(name: impl Into<String>, engine: Engine) -> Self {
+    pub fn new(name: impl Into<String>, engine: DatabaseEngine) -> Self {
         Self {
             name: name.into(),
             engine,
@@ -72,7 +72,7 @@ impl DatabaseSpec {
             time_limit: None,
             point_in_time: None,
             stores: Vec::new(),
-            server: Server::default(),
+            server: ServerConnection::default(),
             databases: Vec::new(),
             exclude: Vec::new(),
             globals: true,
@@ -169,7 +169,7 @@ mod tests {
 
     #[test]
     fn what_a_restore_has_not_finished_is_not_dumped() {
-        let spec = DatabaseSpec::new("main", Engine::Postgres);
+        let spec = DatabaseSpec::new("main", DatabaseEngine::Postgres);
         for name in
             ["shop_lifeboat_loading", "shop_lifeboat_old", "shop_lifeboat_12ab34cd", "a_lifeboat_x12ab34cd"]
         {
@@ -180,7 +180,7 @@ mod tests {
 
     #[test]
     fn an_attachment_tells_where_the_server_was_and_no_secret() {
-        let mut spec = DatabaseSpec::new("main", Engine::Postgres);
+        let mut spec = DatabaseSpec::new("main", DatabaseEngine::Postgres);
         spec.server.port = Some(5433);
         spec.server.password = Some(SecretText::new("hunter2".into()));
         let attachment = spec.attachment();

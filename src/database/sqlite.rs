@@ -22,26 +22,26 @@ use std::path::Path;
 
 use engine::base::hex::percent_encode_except;
 use engine::repo::snapshot::Snapshot;
-use engine::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
-use engine::repo::snapshot::engine::Engine;
+use engine::repo::snapshot::attachment::{Attachment, AttachmentSink, ContributeError};
+use engine::repo::snapshot::engine::DatabaseEngine;
 use engine::repo::tree::sqlite::{LOGS, torn_of};
-use engine::sys::meta::owners::Owners;
+use engine::sys::meta::owners::OwnerCache;
 use engine::sys::space::free;
 use engine::text::{escape, format};
-use machine::action::{Action, CommandLine};
+use machine::action::{CommandLine, PlanAction};
 use machine::script;
 
 use crate::caveats;
-use crate::client::{Source, fault, file};
-use crate::driver::{Ability, Driver, Facts, Query};
-use crate::manifest::{Database, Manifest};
-use crate::restore::{Restore, RestoreError};
+use crate::client::{DumpSource, file, io_context};
+use crate::driver::{DatabaseDriver, EngineProperties, RestoreCapability, SqlQuery};
+use crate::manifest::{DatabaseEntry, DumpManifest};
+use crate::restore::{LoadPlanner, LoadRequestError};
 use crate::spec::file_name;
 
 /// The role of an exact copy. Older snapshots have SQL text instead, with the role `dump`.
-pub const COPY: &str = "copy";
+pub const COPY_ROLE: &str = "copy";
 /// Finds all damage that SQLite can recognise.
-pub const EXAMINE: &str = "PRAGMA integrity_check";
+pub const INTEGRITY_CHECK: &str = "PRAGMA integrity_check";
 /// Separates the integrity check's results from the database copy in the script's output.
 const MARK: &str = "--lifeboat-copy-follows--";
 
@@ -53,37 +53,37 @@ const MARK: &str = "--lifeboat-copy-follows--";
 /// A single read transaction covers the whole copy; otherwise every write would restart it.
 const SCRIPT: &str = script!("sqlite/script.sh");
 
-impl Source {
+impl DumpSource {
     pub(super) fn dump_sqlite(
         &self,
         into: &mut Attachment,
-        sink: &mut dyn Sink,
+        sink: &mut dyn AttachmentSink,
     ) -> Result<(), ContributeError> {
         let (server, path) = (&self.spec.server, &self.spec.path);
         let version = self.version_of("sqlite3")?;
         into.tool = Some(format!("sqlite3 {}", version.split_whitespace().next().unwrap_or_default()));
         let shown = path.display().to_string();
-        let about = fs::metadata(path).map_err(fault(&shown))?;
-        let owners = Owners::new();
+        let about = fs::metadata(path).map_err(io_context(&shown))?;
+        let owners = OwnerCache::new();
         let user = owners.user_name(about.uid()).unwrap_or_else(|| about.uid().to_string().into());
         let group = owners.group_name(about.gid()).unwrap_or_else(|| about.gid().to_string().into());
         into.details.insert("owner".into(), format!("{user}:{group}"));
         into.details.insert("mode".into(), format!("{:o}", about.mode() & 0o777));
-        self.expect_room(about.len())?;
+        self.check_scratch_space(about.len())?;
         if let Ok(real) = fs::read_link(path) {
             let what = "its path is a symbolic link, and is restored as a regular file (name the real file)";
             caveats::record(into, sink, what, &[format!("{shown} -> {}", real.display())]);
         }
 
         let program = server.invocation("sqlite3", [""]).program;
-        let query = if self.spec.verify { EXAMINE } else { "" };
+        let query = if self.spec.verify { INTEGRITY_CHECK } else { "" };
         let words = ["-c", SCRIPT, "sh"].map(OsString::from).into_iter();
         let words = words.chain([program, uri(path), self.spec.scratch.clone().into()]);
         let words = words.chain([query, MARK].map(OsString::from));
-        let mut dialogue = self.listen(server.invocation("/bin/sh", words))?;
+        let mut dialogue = self.start_without_stdin(server.invocation("/bin/sh", words))?;
         let mut findings = Vec::new();
         loop {
-            match dialogue.line().map_err(fault(&shown))? {
+            match dialogue.next_line().map_err(io_context(&shown))? {
                 line if line == MARK => break,
                 // Skip the indented lines with which newer versions point to an error in the query.
                 line if line.starts_with(' ') => {}
@@ -92,25 +92,25 @@ impl Source {
         }
         let stem = path.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
         let name = file_name(&stem);
-        sink.put(file(&name, COPY, &stem), &mut dialogue).map_err(fault(&shown))?;
-        let is_sound = findings == ["ok"];
-        if !is_sound && !findings.is_empty() {
-            let text = format!("{shown}: {EXAMINE} says: {}", findings.join("; "));
-            if !findings.iter().all(|line| is_about_contents(line)) {
+        sink.put(file(&name, COPY_ROLE, &stem), &mut dialogue).map_err(io_context(&shown))?;
+        let is_intact = findings == ["ok"];
+        if !is_intact && !findings.is_empty() {
+            let text = format!("{shown}: {INTEGRITY_CHECK} says: {}", findings.join("; "));
+            if !findings.iter().all(|line| is_benign_finding(line)) {
                 return Err(ContributeError(format!("the database is damaged: {text}")));
             }
             sink.warn(&format!("database {}: {text}", self.spec.name));
         }
-        let mut manifest = Manifest::of(into);
+        let mut manifest = DumpManifest::of(into);
         manifest.restore.push(format!("{name} is the database itself: copy it to its place"));
-        let expect = is_sound.then(|| (EXAMINE.to_owned(), "ok".to_owned()));
+        let expect = is_intact.then(|| (INTEGRITY_CHECK.to_owned(), "ok".to_owned()));
         let expect = BTreeMap::from_iter(expect);
-        manifest.databases.push(Database { name: stem, file: name, expect, ..Database::default() });
+        manifest.databases.push(DatabaseEntry { name: stem, file: name, expect, ..DatabaseEntry::default() });
         manifest.put(sink)
     }
 
     /// Fails early if the temporary directory has no space for the copy.
-    fn expect_room(&self, bytes: u64) -> Result<(), ContributeError> {
+    fn check_scratch_space(&self, bytes: u64) -> Result<(), ContributeError> {
         let above = &self.spec.scratch;
         let room = free(above).map_err(|error| ContributeError(format!("{error}: {}", error.source)))?.bytes;
         if room > bytes {
@@ -127,7 +127,7 @@ impl Source {
 
 /// True for findings that do not indicate corruption: constraint violations, and checks that need the
 /// application's own functions, collations, tokenizers or modules.
-fn is_about_contents(finding: &str) -> bool {
+fn is_benign_finding(finding: &str) -> bool {
     let is_of_application = [
         "no such collation sequence",
         "unknown function",
@@ -161,32 +161,32 @@ fn uri(path: &Path) -> OsString {
     format!("file:{}?mode=rw", percent_encode_except(path.as_os_str().as_bytes(), b"/._-")).into()
 }
 
-pub struct Sqlite;
+pub struct SqliteDriver;
 
-impl Driver for Sqlite {
+impl DatabaseDriver for SqliteDriver {
     fn dump(
         &self,
-        source: &Source,
+        source: &DumpSource,
         into: &mut Attachment,
-        sink: &mut dyn Sink,
+        sink: &mut dyn AttachmentSink,
     ) -> Result<(), ContributeError> {
         source.dump_sqlite(into, sink)
     }
 
-    fn load(&self, restore: &Restore<'_>) -> Result<Vec<Action>, RestoreError> {
-        restore.sqlite()
+    fn load(&self, restore: &LoadPlanner<'_>) -> Result<Vec<PlanAction>, LoadRequestError> {
+        restore.sqlite_actions()
     }
 
-    fn facts(&self) -> Facts {
-        Facts {
-            abilities: &[Ability::Rename, Ability::Tables, Ability::Accept],
+    fn properties(&self) -> EngineProperties {
+        EngineProperties {
+            capabilities: &[RestoreCapability::Rename, RestoreCapability::Tables, RestoreCapability::Accept],
             clients: &["sqlite3"],
-            dialect: Some((Engine::Sqlite, "1")),
-            ..Facts::default()
+            dialect: Some((DatabaseEngine::Sqlite, "1")),
+            ..EngineProperties::default()
         }
     }
 
-    fn ask(&self, query: &Query<'_>) -> Option<CommandLine> {
+    fn query_command(&self, query: &SqlQuery<'_>) -> Option<CommandLine> {
         Some(CommandLine::new(["sqlite3", "-readonly", "-batch", query.database?, query.sql]))
     }
 }
@@ -204,12 +204,12 @@ mod tests {
     fn damage_is_told_from_contents_that_break_a_rule() {
         let harmless =
             ["CHECK constraint failed in t", "Error: in prepare, unknown function: f()", "NULL value in t.a"];
-        assert!(harmless.iter().all(|line| is_about_contents(line)));
+        assert!(harmless.iter().all(|line| is_benign_finding(line)));
         let damage = [
             "*** in database main ***",
             "row 3 missing from index i",
             "Error: database disk image is malformed",
         ];
-        assert!(damage.iter().all(|line| !is_about_contents(line)));
+        assert!(damage.iter().all(|line| !is_benign_finding(line)));
     }
 }

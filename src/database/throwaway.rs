@@ -12,14 +12,14 @@
 
 pub mod image;
 
-use engine::repo::snapshot::engine::Engine;
-use machine::action::task::{DumpTask, Task};
-use machine::action::{Action, Check, CommandLine, Stage};
+use engine::repo::snapshot::engine::DatabaseEngine;
+use machine::action::task::{DumpTask, LoadTask};
+use machine::action::{CommandLine, DoneCheck, PlanAction, RestoreStage};
 use machine::script;
 
-use crate::driver::Daemon;
-use crate::restore::Target;
-use crate::throwaway::image::Image;
+use crate::driver::ServerControl;
+use crate::restore::LoadTarget;
+use crate::throwaway::image::ServerImage;
 
 /// The directory for the servers of a run, below the root.
 const DATA: &str = ".lifeboat-databases";
@@ -34,11 +34,11 @@ const GIVE_UP: &str = script!("throwaway/give_up.sh");
 
 /// A server that a run starts for itself.
 #[derive(Clone)]
-pub struct Throwaway {
+pub struct ThrowawayServer {
     /// The name of the dump that is loaded into this server.
     pub name: String,
-    pub engine: Engine,
-    pub daemon: &'static dyn Daemon,
+    pub engine: DatabaseEngine,
+    pub daemon: &'static dyn ServerControl,
     pub root: String,
     /// The account that the server runs as; never root.
     pub account: String,
@@ -47,12 +47,12 @@ pub struct Throwaway {
     /// The port on the loopback interface.
     pub port: u16,
     /// The image in which the server runs, instead of this machine's programs.
-    pub image: Option<Image>,
-    /// See `Daemon::settings`.
+    pub image: Option<ServerImage>,
+    /// See `ServerControl::settings`.
     pub settings: Vec<String>,
 }
 
-impl Throwaway {
+impl ThrowawayServer {
     pub fn base(&self) -> String {
         format!("{}/{DATA}/{}", self.root.trim_end_matches('/'), self.name)
     }
@@ -63,11 +63,11 @@ impl Throwaway {
 
     /// The socket as clients name it: the directory for PostgreSQL, the file for others.
     pub fn socket(&self) -> String {
-        self.directory() + self.daemon.usual().socket
+        self.directory() + self.daemon.defaults().socket
     }
 
     pub fn user(&self) -> &'static str {
-        self.daemon.usual().superuser
+        self.daemon.defaults().superuser
     }
 
     pub fn program(&self, name: &str) -> String {
@@ -78,24 +78,24 @@ impl Throwaway {
     }
 
     /// The target for loading dumps. All data there may be replaced, because it was created for this run.
-    pub fn target(&self) -> Target {
+    pub fn target(&self) -> LoadTarget {
         let is_cluster = self.engine.is_base_backup();
-        Target {
+        LoadTarget {
             socket: Some(self.socket()),
             port: Some(self.port.to_string()),
             user: Some(self.user().to_owned()),
             path: is_cluster.then(|| format!("{}/data", self.base())),
             bin_dir: self.bin_dir.clone(),
             replace: true,
-            is_ours: true,
+            is_temporary_server: true,
             container: self.container(),
-            ..Target::default()
+            ..LoadTarget::default()
         }
     }
 
     /// Adds the action that starts the server to `loading`, the actions that load a dump. The server starts
     /// first, except for a base backup, whose files must be unpacked beforehand.
-    pub fn around(&self, loading: Vec<Action>) -> Vec<Action> {
+    pub fn with_server_start(&self, loading: Vec<PlanAction>) -> Vec<PlanAction> {
         let mut start = self.image.as_ref().map_or_else(|| self.start(), |image| self.start_in(image));
         if !self.engine.is_base_backup() {
             let mut actions = vec![start];
@@ -115,29 +115,29 @@ impl Throwaway {
         actions
     }
 
-    fn start(&self) -> Action {
-        let script = [PREPARE, GIVE_UP, &self.daemon.usual().start.concat()].concat();
+    fn start(&self) -> PlanAction {
+        let script = [PREPARE, GIVE_UP, &self.daemon.defaults().start.concat()].concat();
         let bin = self.bin_dir.as_deref().unwrap_or_default();
         let (base, dir, port) = (self.base(), self.directory(), self.port.to_string());
         let words = ["sh", "-c", &script, "sh", &base, &dir, &self.account, bin, &port, self.engine.name()];
-        let id = Task::Server.id(&self.name);
+        let id = LoadTask::StartServer.id(&self.name);
         let title = format!("start a temporary server for {} at {} port {}", self.name, dir, self.port);
-        Action {
-            check: Some(Check::Succeeds(self.asks())),
+        PlanAction {
+            check: Some(DoneCheck::Succeeds(self.ping_command())),
             volatile: true,
             programs: self.bin_dir.clone(),
-            dump: Some(DumpTask { name: self.name.clone(), task: Task::Server }),
-            ..Action::new(
+            dump: Some(DumpTask { name: self.name.clone(), task: LoadTask::StartServer }),
+            ..PlanAction::new(
                 id,
                 title,
-                Stage::Databases,
+                RestoreStage::Databases,
                 vec![CommandLine::new(words.into_iter().chain(self.settings.iter().map(String::as_str)))],
             )
         }
     }
 
     /// Succeeds if the server answers.
-    fn asks(&self) -> CommandLine {
+    fn ping_command(&self) -> CommandLine {
         let mut ping = self.daemon.ping(&self.socket(), &self.port.to_string());
         ping.argv[0] = self.program(&ping.argv[0]);
         ping

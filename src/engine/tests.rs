@@ -19,17 +19,17 @@ use std::time::{Duration, Instant};
 
 use trees::{noise, tree};
 
-use crate::backup::Context;
-use crate::backup::options::{BackupOptions, Source};
+use crate::backup::BackupContext;
+use crate::backup::options::{BackupOptions, BackupSource};
 use crate::backup::prepare::prepare;
 use crate::backup::run::backup;
-use crate::base::budget::Budget;
+use crate::base::budget::MemoryBudget;
 use crate::base::error_kind::chain;
-use crate::base::monitor::{Interrupt, Silent};
+use crate::base::monitor::{Interrupt, NullMonitor};
 use crate::base::role::Role;
 use crate::base::time::Clock as _;
 use crate::crypto::identities::IdentitySet;
-use crate::crypto::prompts::{NoPrompts, Prompts};
+use crate::crypto::prompts::{KeyPrompts, NoPrompts};
 use crate::crypto::recipients::SlotRecipient;
 use crate::crypto::x25519::Identity;
 use crate::filter::FilterOptions;
@@ -38,26 +38,26 @@ use crate::repo::init;
 use crate::repo::open::{LocalPaths, Repository};
 use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::choose;
-use crate::repo::snapshot::choose::name::{Filter, SnapshotName};
+use crate::repo::snapshot::choose::name::{SnapshotFilter, SnapshotName};
 use crate::restore::execute::execute;
-use crate::restore::guard::trust::{Consent, Trust};
-use crate::restore::guard::{Guards, UNPROTECTED};
-use crate::restore::options::{RestoreOptions, Selection};
+use crate::restore::guard::trust::{AuthorTrust, TrustOverrides};
+use crate::restore::guard::{RestoreGuards, UNPROTECTED};
+use crate::restore::options::{RestoreOptions, RestoreSelection};
 use crate::restore::plan::plan;
 use crate::restore::repository::{RepositorySource, origin_of};
-use crate::sources::catalogue::Leniency;
+use crate::sources::files_cache::IgnoredMetadata;
 use crate::store::Store;
-use crate::store::action::Action;
 use crate::store::client::Client;
 use crate::store::clock::VirtualClock;
-use crate::store::counters::Counts;
+use crate::store::counters::StoreStats;
 use crate::store::faulty::{Fault, FaultPlan, FaultyStore};
 use crate::store::inline::InlineStore;
 use crate::store::memory::MemoryStore;
+use crate::store::operation::StoreOperation;
+use crate::store::options::StoreOptions;
 use crate::store::random::Random;
 use crate::store::recording::RecordingStore;
 use crate::store::remote::wrap_with;
-use crate::store::tuning::Tuning;
 use crate::sys::clock::SystemClock;
 
 #[path = "../../tests/suite/trees.rs"]
@@ -95,10 +95,10 @@ enum Damage {
 /// A plan in which every operation fails with probability `rate`, in every way it can to equal parts.
 fn faults(seed: u64, rate: f64, damage: Damage) -> FaultPlan {
     let mut plan = FaultPlan::new(seed);
-    for action in Action::ALL {
+    for action in StoreOperation::ALL {
         let has_body = match action {
-            Action::Get | Action::GetRange => true,
-            Action::Create | Action::Put => damage == Damage::InTheStore,
+            StoreOperation::Get | StoreOperation::GetRange => true,
+            StoreOperation::Create | StoreOperation::Put => damage == Damage::InTheStore,
             _ => false,
         };
         let kinds: Vec<Fault> =
@@ -146,7 +146,7 @@ struct Run<'a> {
     identity: Identity,
     faulty: FaultyStore,
     client: Client,
-    tuning: Tuning,
+    tuning: StoreOptions,
 }
 
 #[derive(Debug)]
@@ -163,13 +163,13 @@ impl<'a> Run<'a> {
         let memory = MemoryStore::new();
         let identity = Identity::generate();
         let recipients = [SlotRecipient::X25519(identity.to_recipient())];
-        let prompts: Arc<dyn Prompts> = Arc::new(NoPrompts);
+        let prompts: Arc<dyn KeyPrompts> = Arc::new(NoPrompts);
         let plain = Client::new(Arc::new(memory.clone())).unwrap();
         let now = crate::base::time::Timestamp::default();
         init::create(None, &plain, &recipients, "owner", now, &prompts).unwrap();
         let inline = InlineStore::new(Arc::new(memory));
         let faulty = FaultyStore::new(Arc::new(inline), plan);
-        let tuning = Tuning::default();
+        let tuning = StoreOptions::default();
         let backend: Arc<dyn Store> = Arc::new(faulty.clone());
         let clock = Arc::new(VirtualClock::default());
         let client = Client::new(wrap_with(backend, &tuning, clock, Random::seeded(seed))).unwrap();
@@ -187,7 +187,7 @@ impl<'a> Run<'a> {
 
     fn back_up(&self) -> Result<(), Failure> {
         let options = BackupOptions {
-            source: Source::Paths(vec![self.sample.source.clone()]),
+            source: BackupSource::Paths(vec![self.sample.source.clone()]),
             filter: FilterOptions::default(),
             host: "host".into(),
             user: None,
@@ -195,7 +195,7 @@ impl<'a> Run<'a> {
             tags: vec![],
             time: None,
             force: false,
-            leniency: Leniency::default(),
+            leniency: IgnoredMetadata::default(),
             with_atime: false,
             level: 1,
             allow_empty: false,
@@ -204,7 +204,7 @@ impl<'a> Run<'a> {
         };
         let repository = self.open("host", Role::Writer)?;
         let interrupt = Interrupt::default();
-        let context = Context { monitor: &Silent, interrupt: &interrupt, clock: &SystemClock };
+        let context = BackupContext { monitor: &NullMonitor, interrupt: &interrupt, clock: &SystemClock };
         let report = backup(repository, &options, prepare(&options)?, &context)?;
         assert_eq!(report.faults, 0, "the source is sound");
         Ok(())
@@ -225,22 +225,28 @@ impl<'a> Run<'a> {
         let repository = indexed.repository();
         let snapshot = {
             let (client, keyring) = (repository.client(), repository.keyring());
-            choose::choose(client, keyring, &SnapshotName::LATEST, &Filter::default(), SystemClock.now())?
-                .snapshot
+            choose::choose(
+                client,
+                keyring,
+                &SnapshotName::LATEST,
+                &SnapshotFilter::default(),
+                SystemClock.now(),
+            )?
+            .snapshot
         };
         let target = self.local.path().join(name).join("out");
         let subpath = self.sample.source.as_os_str().as_encoded_bytes().to_vec();
         let options = RestoreOptions {
-            selection: Selection { subpath: Some(subpath), ..Selection::default() },
+            selection: RestoreSelection { subpath: Some(subpath), ..RestoreSelection::default() },
             workers: 2,
             ..RestoreOptions::new(&target, self.local.path().join(name))
         };
         let options = adapt(options);
         expect(&indexed);
-        let (monitor, interrupt) = (Silent, Interrupt::default());
+        let (monitor, interrupt) = (NullMonitor, Interrupt::default());
         let source = RepositorySource::new(&indexed)?;
-        let trust = Trust::of(repository, &snapshot, Consent::to_all(None));
-        let guards = Guards { protected: &UNPROTECTED, trust, typed_excludes: &[] };
+        let trust = AuthorTrust::of(repository, &snapshot, TrustOverrides::to_all(None));
+        let guards = RestoreGuards { protected: &UNPROTECTED, trust, typed_excludes: &[] };
         let planned = plan(&source, &origin_of(&snapshot)?, &options, guards, &monitor, &interrupt)?;
         let summary = execute(&source, &planned, &options, &monitor, &interrupt)?;
         match summary.failed.first() {
@@ -290,7 +296,14 @@ struct Tally {
 }
 
 impl Tally {
-    fn add(&mut self, seed: u64, outcome: Outcome, operations: (u64, u64), counts: Counts, took: Duration) {
+    fn add(
+        &mut self,
+        seed: u64,
+        outcome: Outcome,
+        operations: (u64, u64),
+        counts: StoreStats,
+        took: Duration,
+    ) {
         self.runs += 1;
         match outcome {
             Outcome::Restored => self.restored += 1,
@@ -412,7 +425,7 @@ fn three_operations_of_ten_failing_never_give_a_wrong_result() {
 fn a_bit_flipped_anywhere_in_what_is_read_first_of_a_pack_costs_another_reading() {
     let sample = Sample::new();
     for seed in 0..60 {
-        let plan = FaultPlan::new(seed).nth(seed % 2, Fault::FlipBit).only(Action::GetRange);
+        let plan = FaultPlan::new(seed).nth(seed % 2, Fault::FlipBit).only(StoreOperation::GetRange);
         let run = Run::new(&sample, seed, plan);
         run.back_up().unwrap();
         let target = run.restore("one").unwrap_or_else(|error| panic!("seed {seed}: {}", chain(&*error)));
@@ -428,7 +441,7 @@ fn whatever_is_read_is_read_again_where_it_arrives_damaged() {
         for (seed, fault) in (0..12).zip([Fault::FlipBit, Fault::Shorten].into_iter().cycle()) {
             // The first two readings, of which a backup may be one; then every other one.
             let plan = (0..4).fold(FaultPlan::new(seed), |plan, n| {
-                plan.nth(if n < 2 { n } else { 2 * n }, fault).only(Action::Get).under(prefix)
+                plan.nth(if n < 2 { n } else { 2 * n }, fault).only(StoreOperation::Get).under(prefix)
             });
             let run = Run::new(&sample, seed, plan);
             let what = format!("{prefix} {fault:?} seed {seed}");
@@ -463,12 +476,12 @@ fn a_restore_from_a_distant_store_asks_for_each_pack_once() {
     let target = run.restore_with(
         "one",
         |indexed| indexed.expect_all_trees(),
-        |one| one.from_afar(Budget::of_process()),
+        |one| one.for_remote_store(MemoryBudget::current()),
     );
     assert!(run.is_right(&target.unwrap()));
     let mut asked: BTreeMap<String, (usize, u64)> = BTreeMap::new();
     for operation in recording.operations().iter().filter(|one| one.key.starts_with("packs/")) {
-        if matches!(operation.action, Action::Get | Action::GetRange) {
+        if matches!(operation.action, StoreOperation::Get | StoreOperation::GetRange) {
             let (times, bytes) = asked.entry(operation.key.clone()).or_default();
             (*times, *bytes) = (*times + 1, *bytes + operation.read_bytes);
         }

@@ -13,51 +13,54 @@
 //!
 //! Execution, journals and consent are in `plan`; `rebuild` decides which actions a machine needs.
 
-pub mod contents;
+pub mod checksums;
 mod disks;
+pub mod dump_filter;
 pub mod recovery;
 pub mod task;
-pub mod through;
 
 use std::collections::BTreeMap;
 
-use engine::repo::wal::stream::Stretch;
-use engine::sys::child::Ending;
-use engine::sys::command::Finished;
-use engine::sys::error::is_harmless;
+use engine::repo::wal::stream::ReplayRange;
+use engine::sys::child::ExitReason;
+use engine::sys::command::CommandOutput;
+use engine::sys::error::is_printable;
 use engine::sys::quote;
 use serde::{Deserialize, Serialize};
 
-pub use self::disks::{Bindings, DiskIdentity, Place, TargetDisk, Unbound, disk, partition, same_number};
-use crate::action::contents::{Contents, Format};
-use crate::action::recovery::Recovery;
-use crate::action::task::{DumpTask, Task};
-use crate::action::through::Through;
-use crate::container::inside::Inside;
-use crate::rebuild::inspect::Inspection;
+pub use self::disks::{
+    DiskBindings, DiskIdentity, DiskLocation, TargetDisk, UnboundDiskError, disk_placeholder, is_same_serial,
+    partition_placeholder,
+};
+use crate::action::checksums::{DataFormat, DatabaseChecksums};
+use crate::action::dump_filter::DumpFilter;
+use crate::action::recovery::ClusterRecovery;
+use crate::action::task::{DumpTask, LoadTask};
+use crate::container::exec::ContainerExec;
+use crate::rebuild::inspect::BootInspection;
 use crate::rebuild::rewrite::Rewrite;
 
 /// Path prefix for an action's temporary files and mounts.
-pub const SCRATCH: &str = "/run/lifeboat-";
+pub const SCRATCH_PREFIX: &str = "/run/lifeboat-";
 /// Maximum length of a command line quoted in an error message.
 const BRIEF_MAX_BYTES: usize = 60;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Action {
+pub struct PlanAction {
     /// Unique within a plan, and always the same for the same state: `mkfs:/boot`.
     pub id: String,
     /// A human-readable title: "make the ext4 file system of /boot".
     pub title: String,
     /// The part of the machine that this action restores.
-    pub stage: Stage,
+    pub stage: RestoreStage,
     /// The dump that this action works on, and what it does with it. It is stored as `id`.
     #[serde(skip)]
     pub dump: Option<DumpTask>,
-    pub operation: Operation,
+    pub operation: ActionOperation,
     /// Tests whether the action is already done. Runs after an interruption and before any volatile action.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub check: Option<Check>,
+    pub check: Option<DoneCheck>,
     /// The names of the target disks that this action overwrites, wholly or partly.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub destroys: Vec<String>,
@@ -70,9 +73,9 @@ pub struct Action {
     /// The number of rows that this action expects in a loaded database.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rows: Option<u64>,
-    /// The checksums that the backup read from the server, to compare with a command whose output is `Stdout::Dumped`.
-    #[serde(default, skip_serializing_if = "Contents::is_empty")]
-    pub recorded: Contents,
+    /// The checksums that the backup read from the server, to compare with a command whose output is `StdoutHandling::Dumped`.
+    #[serde(default, skip_serializing_if = "DatabaseChecksums::is_empty")]
+    pub recorded: DatabaseChecksums,
     /// True if known errors of a load and differences from its dump are reported, but do not fail the action.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub accepts_errors: bool,
@@ -84,7 +87,7 @@ pub struct Action {
     pub repeatable: bool,
     /// Set if the action replaces live data, so that a second run would discard what was written since the first.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub overwrites: Option<Overwrite>,
+    pub overwrites: Option<OverwriteGuard>,
     /// Identifies the live database that the action replaces, so that other plans can tell that they replace the same.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replaces: Option<String>,
@@ -103,7 +106,7 @@ pub struct Action {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fallback: Option<Fallback>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub other_way: Option<Box<OtherWay>>,
+    pub other_way: Option<Box<ConditionalBranch>>,
     /// True if the commands connect to the dump's own server as its job did, and so may get that job's password.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub connects_as_job: bool,
@@ -112,7 +115,7 @@ pub struct Action {
 /// How to tell whether an attempt to replace live data has taken effect.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Overwrite {
+pub struct OverwriteGuard {
     /// Prints one word that identifies the destination, then a marker that the action changes but ordinary writes do
     /// not. Prints another word, or nothing, if the action detects a repeat by itself. `None` if there is nothing to
     /// query.
@@ -122,11 +125,11 @@ pub struct Overwrite {
 /// The check and commands that replace those of a load step if `question` is met.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct OtherWay {
+pub struct ConditionalBranch {
     /// A description of the condition, phrased to follow "if".
     pub condition: String,
-    pub question: Check,
-    pub check: Option<Check>,
+    pub question: DoneCheck,
+    pub check: Option<DoneCheck>,
     pub commands: Vec<CommandLine>,
 }
 
@@ -139,13 +142,13 @@ pub struct Fallback {
     pub commands: Vec<CommandLine>,
 }
 
-impl Action {
+impl PlanAction {
     /// A permanent, repeatable action without dependencies.
     pub fn new(
         id: impl Into<String>,
         title: impl Into<String>,
-        stage: Stage,
-        operation: impl Into<Operation>,
+        stage: RestoreStage,
+        operation: impl Into<ActionOperation>,
     ) -> Self {
         Self {
             id: id.into(),
@@ -159,7 +162,7 @@ impl Action {
             programs: None,
             rows: None,
             reaches: None,
-            recorded: Contents::default(),
+            recorded: DatabaseChecksums::default(),
             accepts_errors: false,
             repeatable: true,
             overwrites: None,
@@ -177,14 +180,14 @@ impl Action {
     /// Every command that the action may run.
     pub fn commands_mut(&mut self) -> impl Iterator<Item = &mut CommandLine> {
         let main = match &mut self.operation {
-            Operation::Run { commands } => &mut commands[..],
+            ActionOperation::Run { commands } => &mut commands[..],
             _ => &mut [],
         };
-        let check = self.check.iter_mut().map(Check::command_mut);
+        let check = self.check.iter_mut().map(DoneCheck::command_mut);
         let other = self.other_way.iter_mut().flat_map(|way| {
             way.commands
                 .iter_mut()
-                .chain(way.check.iter_mut().chain([&mut way.question]).map(Check::command_mut))
+                .chain(way.check.iter_mut().chain([&mut way.question]).map(DoneCheck::command_mut))
         });
         let fallback = self.fallback.iter_mut().flat_map(|fallback| &mut fallback.commands);
         let generation = self.overwrites.iter_mut().flat_map(|overwrite| &mut overwrite.generation);
@@ -192,40 +195,40 @@ impl Action {
     }
 
     /// What this action does with its dump, if it has one.
-    pub fn task(&self) -> Option<&Task> {
+    pub fn task(&self) -> Option<&LoadTask> {
         self.dump.as_ref().map(|dump| &dump.task)
     }
 
     /// True if this action gives a database its final name or path.
-    pub fn places_database(&self) -> bool {
-        matches!(self.task(), Some(Task::Place(_) | Task::Whole))
+    pub fn finalizes_database(&self) -> bool {
+        matches!(self.task(), Some(LoadTask::Finalize(_) | LoadTask::LoadWhole))
     }
 
     /// True if this action compares the values in a database with those in its dump.
     pub fn compares_contents(&self) -> bool {
-        let Operation::Run { commands } = &self.operation else { return false };
-        matches!(self.task(), Some(Task::VerifyRows(_)))
-            || commands.iter().any(|command| matches!(command.stdout, Stdout::Dumped(_)))
-            || commands.iter().any(|command| matches!(command.through, Some(Through::Comparison { .. })))
+        let ActionOperation::Run { commands } = &self.operation else { return false };
+        matches!(self.task(), Some(LoadTask::VerifyRows(_)))
+            || commands.iter().any(|command| matches!(command.stdout, StdoutHandling::Dumped(_)))
+            || commands.iter().any(|command| matches!(command.through, Some(DumpFilter::Comparison { .. })))
     }
 
     /// The fallback action, if `has_failed` is true for the action that triggers it.
-    pub fn instead(&self, has_failed: impl Fn(&str) -> bool) -> Option<Action> {
+    pub fn triggered_fallback(&self, has_failed: impl Fn(&str) -> bool) -> Option<PlanAction> {
         let fallback = self.fallback.as_ref().filter(|fallback| has_failed(&fallback.without))?;
-        Some(Action { operation: fallback.commands.clone().into(), ..self.clone() })
+        Some(PlanAction { operation: fallback.commands.clone().into(), ..self.clone() })
     }
 }
 
-impl From<Vec<CommandLine>> for Operation {
+impl From<Vec<CommandLine>> for ActionOperation {
     fn from(commands: Vec<CommandLine>) -> Self {
-        Operation::Run { commands }
+        ActionOperation::Run { commands }
     }
 }
 
 /// The parts of a machine, in the order in which they are restored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Stage {
+pub enum RestoreStage {
     /// Attaches the target disks, and creates partitions and the md, LUKS and LVM layers.
     Disks,
     FileSystems,
@@ -242,11 +245,11 @@ pub enum Stage {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
-pub enum Operation {
+pub enum ActionOperation {
     /// Runs commands one after another, and stops at the first that fails.
     Run { commands: Vec<CommandLine> },
     /// Restores a base backup of PostgreSQL.
-    Recover(Box<Recovery>),
+    Recover(Box<ClusterRecovery>),
     /// Finds the target disk by its identity, or creates the image if necessary and attaches it to a loop
     /// device. Then registers the partitions with the kernel (`partx --add`, because not every kernel
     /// reads tables itself) and binds the disk's name. Releasing the action detaches whatever it attached.
@@ -270,7 +273,7 @@ pub enum Operation {
         rewrite: Rewrite,
     },
     /// Fails unless a rebuilt machine has what its next boot needs.
-    Inspect(Inspection),
+    Inspect(BootInspection),
     /// Writes the disk that the plan's snapshot has at `path` to a device that the rebuild has made, and reads it back.
     RestoreDisk { path: String, node: String },
     /// Restores files from the plan's snapshot to their original paths below `target`.
@@ -286,13 +289,13 @@ pub enum Operation {
 pub struct CommandLine {
     /// The program and its arguments; may name target disks.
     pub argv: Vec<String>,
-    #[serde(default, skip_serializing_if = "Stdin::is_nothing")]
-    pub stdin: Stdin,
+    #[serde(default, skip_serializing_if = "StdinSource::is_nothing")]
+    pub stdin: StdinSource,
     /// The filter applied to a dump between `stdin` and the program.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub through: Option<Through>,
-    #[serde(default, skip_serializing_if = "Stdout::is_ignored")]
-    pub stdout: Stdout,
+    pub through: Option<DumpFilter>,
+    #[serde(default, skip_serializing_if = "StdoutHandling::is_ignored")]
+    pub stdout: StdoutHandling,
     /// Environment variables besides the few that the executor sets.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub env: BTreeMap<String, String>,
@@ -304,7 +307,7 @@ pub struct CommandLine {
     pub user: Option<String>,
     /// The container in which the command runs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub container: Option<Inside>,
+    pub container: Option<ContainerExec>,
     /// True if the command talks to a container runtime, which a sandbox would hide from it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unconfined: bool,
@@ -318,7 +321,7 @@ pub struct CommandLine {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
-pub enum Stdin {
+pub enum StdinSource {
     #[default]
     Nothing,
     Text(String),
@@ -327,21 +330,21 @@ pub enum Stdin {
     /// A file of the plan's snapshot, such as a dump.
     Entry(String),
     /// A part of the archived log of PostgreSQL, in plans of earlier releases; see `repo::wal::stream`.
-    Log(Stretch),
+    Log(ReplayRange),
 }
 
 /// What the executor of loads does with a command's output.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
-pub enum Stdout {
+pub enum StdoutHandling {
     #[default]
     Ignored,
     /// The data of a dump. The action fails unless the `Loaded` commands after this one print the same.
-    Dumped(Format),
+    Dumped(DataFormat),
     /// The data of the loaded database. A further such command runs only while differences remain.
-    Loaded(Format),
+    Loaded(DataFormat),
     /// Like `Dumped`, but only the sequences: the rest is compared with the checksums that the backup recorded.
-    Recorded(Format),
+    Recorded(DataFormat),
     /// Rows, distributed over parallel instances of the next command. The command after that runs only if all rows were
     /// loaded.
     SharedRows,
@@ -354,44 +357,44 @@ pub enum Stdout {
     UncheckedSqlite,
 }
 
-impl Stdout {
+impl StdoutHandling {
     fn is_ignored(&self) -> bool {
-        *self == Stdout::Ignored
+        *self == StdoutHandling::Ignored
     }
 }
 
-impl Stdin {
+impl StdinSource {
     fn is_nothing(&self) -> bool {
-        *self == Stdin::Nothing
+        *self == StdinSource::Nothing
     }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
-pub enum Check {
+pub enum DoneCheck {
     /// Done if the command exits with status 0.
     Succeeds(CommandLine),
     /// Done if the command exits with 0 and prints exactly this text, ignoring surrounding whitespace.
     Prints { command: CommandLine, text: String },
 }
 
-impl Check {
+impl DoneCheck {
     pub fn command(&self) -> &CommandLine {
         match self {
-            Check::Succeeds(command) | Check::Prints { command, .. } => command,
+            DoneCheck::Succeeds(command) | DoneCheck::Prints { command, .. } => command,
         }
     }
 
     fn command_mut(&mut self) -> &mut CommandLine {
-        let (Check::Succeeds(command) | Check::Prints { command, .. }) = self;
+        let (DoneCheck::Succeeds(command) | DoneCheck::Prints { command, .. }) = self;
         command
     }
 
     /// True if the result of the command shows that the work is done.
-    pub fn is_met(&self, finished: &Finished) -> bool {
+    pub fn is_met(&self, finished: &CommandOutput) -> bool {
         match self {
-            Check::Succeeds(command) => command.is_accepted(finished),
-            Check::Prints { command, text } => {
+            DoneCheck::Succeeds(command) => command.is_accepted(finished),
+            DoneCheck::Prints { command, text } => {
                 command.is_accepted(finished) && finished.text().trim() == text.trim()
             }
         }
@@ -404,28 +407,29 @@ impl CommandLine {
     }
 
     /// True if the program succeeded or exited with a status listed in `accept`.
-    pub fn is_accepted(&self, finished: &Finished) -> bool {
+    pub fn is_accepted(&self, finished: &CommandOutput) -> bool {
         let is_other = |status: i32| self.accept.contains(&status);
         finished.is_success()
-            || finished.cut.is_none() && matches!(finished.ending, Ending::Exited(status) if is_other(status))
+            || finished.kill_reason.is_none()
+                && matches!(finished.exit, ExitReason::Exited(status) if is_other(status))
     }
 
     /// Wraps the command in `docker exec` or `podman exec`; `None` if it has no container.
-    pub fn outside(&self) -> Option<Self> {
-        let mut argv = self.container.as_ref()?.words_of_load(self.env.keys().cloned());
+    pub fn to_host_command(&self) -> Option<Self> {
+        let mut argv = self.container.as_ref()?.load_argv(self.env.keys().cloned());
         if !self.stdout.is_ignored() {
-            argv.extend(Inside::TO_END_OF_INPUT.map(str::to_owned));
+            argv.extend(ContainerExec::DRAIN_STDIN.map(str::to_owned));
         }
         argv.extend(self.argv.iter().cloned());
         Some(Self { argv, user: None, chroot: None, container: None, unconfined: true, ..self.clone() })
     }
 
-    pub fn reads(mut self, text: impl Into<String>) -> Self {
-        self.stdin = Stdin::Text(text.into());
+    pub fn with_stdin(mut self, text: impl Into<String>) -> Self {
+        self.stdin = StdinSource::Text(text.into());
         self
     }
 
-    pub fn within(mut self, root: &str) -> Self {
+    pub fn with_chroot(mut self, root: &str) -> Self {
         self.chroot = Some(root.to_owned());
         self
     }
@@ -436,13 +440,13 @@ impl CommandLine {
     }
 
     /// Treats `statuses` as success, in addition to 0.
-    pub fn accepts(mut self, statuses: &[i32]) -> Self {
+    pub fn with_accepted_statuses(mut self, statuses: &[i32]) -> Self {
         self.accept = statuses.to_vec();
         self
     }
 
     /// A short form of the command for error messages, where a long line would obscure the cause.
-    fn brief(&self) -> String {
+    fn short_form(&self) -> String {
         let line = CommandLine::new(&self.argv).display();
         match self.argv.first() {
             Some(program) if line.len() > BRIEF_MAX_BYTES || line.contains('\n') => program.clone(),
@@ -456,11 +460,11 @@ impl CommandLine {
     }
 
     /// Explains why the command failed. For our own scripts, this is just their stderr.
-    pub fn failure(&self, finished: &Finished) -> String {
-        let has_exited = finished.cut.is_none() && matches!(finished.ending, Ending::Exited(_));
+    pub fn failure_message(&self, finished: &CommandOutput) -> String {
+        let has_exited = finished.kill_reason.is_none() && matches!(finished.exit, ExitReason::Exited(_));
         match finished.stderr_tail.trim() {
             reason if self.is_script() && has_exited && !reason.is_empty() => reason.to_owned(),
-            _ => format!("{} {}", self.brief(), finished.describe()),
+            _ => format!("{} {}", self.short_form(), finished.describe()),
         }
     }
 
@@ -471,7 +475,7 @@ impl CommandLine {
 
     /// Like `display`, but names the snapshot that the command reads from.
     pub fn display_with(&self, snapshot: &str) -> String {
-        if let Some(outside) = self.outside() {
+        if let Some(outside) = self.to_host_command() {
             return outside.display_with(snapshot);
         }
         let mut words = Vec::new();
@@ -487,25 +491,25 @@ impl CommandLine {
         }
         words.extend(self.argv.iter().map(|word| quote(word)));
         let line = match self.stdout {
-            Stdout::Ignored | Stdout::UncheckedSqlite => words.join(" "),
-            Stdout::SharedRows | Stdout::SharedQueries => {
+            StdoutHandling::Ignored | StdoutHandling::UncheckedSqlite => words.join(" "),
+            StdoutHandling::SharedRows | StdoutHandling::SharedQueries => {
                 format!("{} > (several copies of the next command)", words.join(" "))
             }
-            Stdout::Dumped(_) | Stdout::Recorded(_) => {
+            StdoutHandling::Dumped(_) | StdoutHandling::Recorded(_) => {
                 format!("{} > (checksums of the dump)", words.join(" "))
             }
-            Stdout::Accounts => format!("{} > (the accounts that are needed)", words.join(" ")),
-            Stdout::Loaded(_) => format!("{} > (checksums of what was loaded)", words.join(" ")),
+            StdoutHandling::Accounts => format!("{} > (the accounts that are needed)", words.join(" ")),
+            StdoutHandling::Loaded(_) => format!("{} > (checksums of what was loaded)", words.join(" ")),
         };
         let line = self.through.iter().fold(line, |line, through| format!("({}) | {line}", through.title()));
         match &self.stdin {
-            Stdin::Nothing => line,
-            Stdin::Text(text) => format!("{line} <<'END'\n{}\nEND", text.trim_end()),
-            Stdin::Secret(name) => format!("{line} < (the secret {name})"),
-            Stdin::Log(Stretch { from, to, .. }) => {
+            StdinSource::Nothing => line,
+            StdinSource::Text(text) => format!("{line} <<'END'\n{}\nEND", text.trim_end()),
+            StdinSource::Secret(name) => format!("{line} < (the secret {name})"),
+            StdinSource::Log(ReplayRange { from, to, .. }) => {
                 format!("{line} < (the archived WAL from {from} to {to})")
             }
-            Stdin::Entry(path) => format!("lifeboat cat {snapshot}:{} | {line}", quote(path)),
+            StdinSource::Entry(path) => format!("lifeboat cat {snapshot}:{} | {line}", quote(path)),
         }
     }
 }
@@ -513,13 +517,13 @@ impl CommandLine {
 /// Quotes a word; a placeholder such as `%{disk0:2}` stands for a device's path, which needs no quotes.
 fn quote(word: &str) -> String {
     let bare = word.replace("%{", "").replace('}', "");
-    if quote::script(&bare) == bare {
+    if quote::for_script(&bare) == bare {
         word.to_owned()
-    } else if word.chars().all(|c| is_harmless(c) || c == '\n') {
+    } else if word.chars().all(|c| is_printable(c) || c == '\n') {
         // Keep the line breaks of a script, for readability.
-        quote::script(word)
+        quote::for_script(word)
     } else {
-        quote::printed(word)
+        quote::for_display(word)
     }
 }
 
@@ -527,14 +531,17 @@ fn quote(word: &str) -> String {
 mod tests {
     use super::*;
 
-    fn action(id: &str, needs: &[&str]) -> Action {
+    fn action(id: &str, needs: &[&str]) -> PlanAction {
         let needs = needs.iter().map(|id| (*id).to_owned()).collect();
-        Action { needs, ..Action::new(id, id, Stage::Custom, vec![CommandLine::new(["true"])]) }
+        PlanAction {
+            needs,
+            ..PlanAction::new(id, id, RestoreStage::Custom, vec![CommandLine::new(["true"])])
+        }
     }
 
     #[test]
     fn names_of_target_disks_become_device_nodes() {
-        let mut bindings = Bindings::default();
+        let mut bindings = DiskBindings::default();
         bindings.bind("disk0", "/dev/loop3");
         bindings.bind("disk1", "/dev/sdb");
         bindings.bind("disk2", "/dev/disk/by-id/wwn-0x5");
@@ -564,19 +571,20 @@ mod tests {
             path: Some(path.into()),
         };
         let one = disk(Some("0x5"), Some("S1  "), "/dev/sda");
-        assert!(disk(Some("naa.5"), Some("s1"), "/dev/sdb").names(&one));
-        assert!(disk(None, Some("S1"), "/dev/sdb").names(&one));
-        assert!(!one.names(&disk(None, Some("S1"), "/dev/sda")), "it does not tell its world-wide name");
-        assert!(one.may_be(&disk(None, Some("S1"), "/dev/sdb")));
-        assert!(!one.may_be(&disk(Some("0x5"), Some("S2"), "/dev/sda")));
-        assert!(disk(None, None, "/dev/vda").names(&disk(None, None, "/dev/vda")));
-        assert!(!disk(None, None, "/dev/vda").names(&disk(None, None, "/dev/vdb")));
+        assert!(disk(Some("naa.5"), Some("s1"), "/dev/sdb").identifies(&one));
+        assert!(disk(None, Some("S1"), "/dev/sdb").identifies(&one));
+        assert!(!one.identifies(&disk(None, Some("S1"), "/dev/sda")), "it does not tell its world-wide name");
+        assert!(one.may_match(&disk(None, Some("S1"), "/dev/sdb")));
+        assert!(!one.may_match(&disk(Some("0x5"), Some("S2"), "/dev/sda")));
+        assert!(disk(None, None, "/dev/vda").identifies(&disk(None, None, "/dev/vda")));
+        assert!(!disk(None, None, "/dev/vda").identifies(&disk(None, None, "/dev/vdb")));
     }
 
     #[test]
     fn a_command_is_shown_as_it_could_be_typed_and_shows_no_secret() {
         let command = CommandLine::new(["cryptsetup", "open", "%{disk0:2}", "it's"]);
-        let command = CommandLine { stdin: Stdin::Secret("luks-root".into()), ..command.within("/mnt/a b") };
+        let command =
+            CommandLine { stdin: StdinSource::Secret("luks-root".into()), ..command.with_chroot("/mnt/a b") };
         assert_eq!(
             command.display(),
             "chroot '/mnt/a b' cryptsetup open %{disk0:2} 'it'\\''s' < (the secret luks-root)"
@@ -586,13 +594,13 @@ mod tests {
     #[test]
     fn an_action_survives_the_way_through_json() {
         let mut all = action("a", &["b"]);
-        all.check = Some(Check::Prints { command: CommandLine::new(["blkid"]), text: "x".into() });
-        all.operation = Operation::Attach(TargetDisk {
+        all.check = Some(DoneCheck::Prints { command: CommandLine::new(["blkid"]), text: "x".into() });
+        all.operation = ActionOperation::Attach(TargetDisk {
             name: "disk0".into(),
-            place: Place::Image { path: "/tmp/disk.img".into() },
+            place: DiskLocation::Image { path: "/tmp/disk.img".into() },
             size_bytes: 1,
         });
         let text = serde_json::to_string(&all).unwrap();
-        assert_eq!(serde_json::from_str::<Action>(&text).unwrap(), all);
+        assert_eq!(serde_json::from_str::<PlanAction>(&text).unwrap(), all);
     }
 }

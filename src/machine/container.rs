@@ -4,29 +4,29 @@
 
 pub mod compose;
 pub mod contribute;
-pub mod inside;
-mod named;
+pub mod exec;
 pub mod pause;
 pub mod processes;
 pub mod record;
+mod references;
 pub mod release;
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use engine::sys::command::{Input, Invocation};
+use engine::sys::command::{ChildInput, Invocation};
 use serde::{Deserialize, Serialize};
 
-use crate::model::containers::{Container, ContainerMount, ContainerNetwork, Volume};
+use crate::model::containers::{Container, ContainerMount, ContainerNetwork, ContainerVolume};
 use crate::parse::containers::{parse_containers, parse_images, parse_networks, parse_volumes};
 
-const ANSWER_LIMIT: Duration = Duration::from_secs(120);
-const ANSWER_MAX_BYTES: usize = 64 << 20;
+const QUERY_TIMEOUT: Duration = Duration::from_secs(120);
+const OUTPUT_MAX_BYTES: usize = 64 << 20;
 
 /// A program that runs containers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Runtime {
+pub enum ContainerRuntime {
     Docker,
     Podman,
 }
@@ -36,21 +36,22 @@ pub enum Runtime {
 #[error("{0}")]
 pub struct ContainerError(pub String);
 
-impl Runtime {
-    pub const ALL: [Runtime; 2] = [Runtime::Docker, Runtime::Podman];
+impl ContainerRuntime {
+    pub const ALL: [ContainerRuntime; 2] = [ContainerRuntime::Docker, ContainerRuntime::Podman];
 
     pub fn program(self) -> &'static str {
         match self {
-            Runtime::Docker => "docker",
-            Runtime::Podman => "podman",
+            ContainerRuntime::Docker => "docker",
+            ContainerRuntime::Podman => "podman",
         }
     }
 
     /// The output of the program, or why there is none; `Ok(None)` if it is not installed.
-    fn ask(self, words: &[&str]) -> Result<Option<String>, String> {
-        let mut invocation = Invocation::new(self.program(), words).without_secrets().within(ANSWER_LIMIT);
-        invocation.output_max_bytes = Some(ANSWER_MAX_BYTES);
-        match invocation.run(Input::Nothing, None) {
+    fn query(self, words: &[&str]) -> Result<Option<String>, String> {
+        let mut invocation =
+            Invocation::new(self.program(), words).without_secrets().with_timeout(QUERY_TIMEOUT);
+        invocation.output_max_bytes = Some(OUTPUT_MAX_BYTES);
+        match invocation.run(ChildInput::Nothing, None) {
             Ok(finished) if finished.is_success() => Ok(Some(finished.text())),
             Ok(finished) => Err(format!("{} {}", self.program(), finished.describe())),
             Err(error) if error.is_not_found() => Ok(None),
@@ -59,7 +60,7 @@ impl Runtime {
     }
 
     fn inspect(self, names: &[&str]) -> Result<Option<Vec<Container>>, String> {
-        let Some(text) = self.ask(&[&["inspect", "--type", "container", "--"], names].concat())? else {
+        let Some(text) = self.query(&[&["inspect", "--type", "container", "--"], names].concat())? else {
             return Ok(None);
         };
         parse_containers(&text)
@@ -70,7 +71,7 @@ impl Runtime {
     /// The containers that `filters` select, running or not; `Ok(None)` if the runtime is not installed.
     pub fn containers(self, filters: &[&str]) -> Result<Option<Vec<Container>>, String> {
         let list = || {
-            let Some(ids) = self.ask(&[&["ps", "--all", "--quiet"], filters].concat())? else {
+            let Some(ids) = self.query(&[&["ps", "--all", "--quiet"], filters].concat())? else {
                 return Ok(None);
             };
             let ids: Vec<&str> = ids.split_whitespace().collect();
@@ -82,54 +83,57 @@ impl Runtime {
 
     /// Whether the engine is podman, possibly behind Docker's client.
     pub fn is_podman(self) -> bool {
-        self == Runtime::Podman
-            || self.ask(&["version"]).is_ok_and(|text| text.unwrap_or_default().contains("Podman"))
+        self == ContainerRuntime::Podman
+            || self.query(&["version"]).is_ok_and(|text| text.unwrap_or_default().contains("Podman"))
     }
 
     /// The id of the image `name`, with its prefix, if this machine has it.
     pub fn image_id(self, name: &str) -> Option<String> {
-        Some(parse_images(&self.ask(&["image", "inspect", "--", name]).ok()??)?.pop()?.id)
+        Some(parse_images(&self.query(&["image", "inspect", "--", name]).ok()??)?.pop()?.id)
     }
 
-    fn volumes(self, names: &[&str]) -> Result<Vec<Volume>, String> {
+    fn volumes(self, names: &[&str]) -> Result<Vec<ContainerVolume>, String> {
         if names.is_empty() {
             return Ok(Vec::new());
         }
-        let text = self.ask(&[&["volume", "inspect", "--"], names].concat())?.unwrap_or_default();
+        let text = self.query(&[&["volume", "inspect", "--"], names].concat())?.unwrap_or_default();
         parse_volumes(&text)
             .ok_or_else(|| format!("`{} volume inspect` printed invalid output", self.program()))
     }
 
-    pub fn all_volumes(self) -> Result<Vec<Volume>, String> {
-        let names = self.ask(&["volume", "ls", "--quiet"])?.unwrap_or_default();
+    pub fn all_volumes(self) -> Result<Vec<ContainerVolume>, String> {
+        let names = self.query(&["volume", "ls", "--quiet"])?.unwrap_or_default();
         self.volumes(&Vec::from_iter(names.split_whitespace()))
     }
 
     /// `None` for a built-in network, and for one that no longer exists.
     fn network(self, name: &str) -> Option<ContainerNetwork> {
-        parse_networks(&self.ask(&["network", "inspect", "--", name]).ok()??)?.pop()
+        parse_networks(&self.query(&["network", "inspect", "--", name]).ok()??)?.pop()
     }
 
     /// The directory in which it keeps its volumes; `None` if it does not answer.
-    pub fn volume_store(self) -> Option<PathBuf> {
+    pub fn volume_directory(self) -> Option<PathBuf> {
         // `docker` may be podman under another name.
         let mut formats = ["{{.DockerRootDir}}/volumes", "{{.Store.VolumePath}}"].into_iter();
         formats.find_map(|format| {
-            let path = PathBuf::from(self.ask(&["info", "--format", format]).ok()??.trim());
+            let path = PathBuf::from(self.query(&["info", "--format", format]).ok()??.trim());
             (path.is_absolute() && path != Path::new("/volumes")).then_some(path)
         })
     }
 
     /// The first program for compose files that is installed, of those that go with this runtime.
-    pub fn compose(self) -> Option<Vec<String>> {
+    pub fn compose_command(self) -> Option<Vec<String>> {
         let all: &[&[&str]] = match self {
-            Runtime::Docker => &[&["docker", "compose"], &["docker-compose"]],
-            Runtime::Podman => &[&["podman-compose"], &["podman", "compose"], &["docker-compose"]],
+            ContainerRuntime::Docker => &[&["docker", "compose"], &["docker-compose"]],
+            ContainerRuntime::Podman => &[&["podman-compose"], &["podman", "compose"], &["docker-compose"]],
         };
         let found = all.iter().find(|words| {
             let invocation =
-                Invocation::new(words[0], words[1..].iter().chain(&["version"])).within(ANSWER_LIMIT);
-            invocation.without_secrets().run(Input::Nothing, None).is_ok_and(|finished| finished.is_success())
+                Invocation::new(words[0], words[1..].iter().chain(&["version"])).with_timeout(QUERY_TIMEOUT);
+            invocation
+                .without_secrets()
+                .run(ChildInput::Nothing, None)
+                .is_ok_and(|finished| finished.is_success())
         });
         found.map(|words| words.iter().map(|word| (*word).to_owned()).collect())
     }
@@ -138,17 +142,17 @@ impl Runtime {
     pub fn with_image(image: &str) -> Option<Self> {
         Self::ALL
             .into_iter()
-            .find(|runtime| matches!(runtime.ask(&["image", "inspect", "--", image]), Ok(Some(_))))
+            .find(|runtime| matches!(runtime.query(&["image", "inspect", "--", image]), Ok(Some(_))))
     }
 }
 
 /// Returns the first runtime that has a result, or else the errors of all installed runtimes.
-fn first<T>(
+fn find_in_runtimes<T>(
     what: &str,
-    ask: impl Fn(Runtime) -> Result<Option<T>, String>,
-) -> Result<(Runtime, T), ContainerError> {
+    ask: impl Fn(ContainerRuntime) -> Result<Option<T>, String>,
+) -> Result<(ContainerRuntime, T), ContainerError> {
     let mut reasons = Vec::new();
-    for runtime in Runtime::ALL {
+    for runtime in ContainerRuntime::ALL {
         match ask(runtime) {
             Ok(Some(found)) => return Ok((runtime, found)),
             Ok(None) => {}
@@ -161,14 +165,14 @@ fn first<T>(
 }
 
 /// The container with this name or id.
-pub fn find(name: &str) -> Result<(Runtime, Container), ContainerError> {
-    first(&format!("the container {name}"), |runtime| {
+pub fn find(name: &str) -> Result<(ContainerRuntime, Container), ContainerError> {
+    find_in_runtimes(&format!("the container {name}"), |runtime| {
         Ok(runtime.inspect(&[name])?.and_then(|mut found| found.pop()))
     })
 }
 
 /// Whether `text` can be the name of a container.
-pub fn is_name(text: &str) -> bool {
+pub fn is_valid_name(text: &str) -> bool {
     text.starts_with(|first: char| first.is_ascii_alphanumeric())
         && text.chars().all(|letter| letter.is_ascii_alphanumeric() || "_.-".contains(letter))
 }
@@ -183,7 +187,7 @@ impl Container {
     }
 
     /// The host path of the container's file `inside`; `None` if no volume or bind mount holds it.
-    pub fn path_outside(&self, inside: &Path) -> Option<PathBuf> {
+    pub fn host_path(&self, inside: &Path) -> Option<PathBuf> {
         let mount = self.mount_of(inside)?;
         let rest = inside.strip_prefix(&mount.target).ok()?;
         Some(mount.path_outside.as_ref()?.components().chain(rest.components()).collect())

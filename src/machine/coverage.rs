@@ -1,35 +1,35 @@
 //! Determines which of a machine's file systems a backup covers.
 //!
-//! The answer comes from the captured state and the `Scope` alone. Both are in a snapshot, so a rebuild gets the same
+//! The answer comes from the captured state and the `BackupScope` alone. Both are in a snapshot, so a rebuild gets the same
 //! result as the backup, also for the snapshots of earlier releases.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use engine::filter::Rules;
+use engine::filter::ExcludeRules;
 
-use crate::model::storage::Storage;
-use crate::model::storage::content::Content;
-use crate::model::storage::mounts::{Keeping, Mount};
+use crate::model::storage::StorageLayout;
+use crate::model::storage::content::DeviceContent;
+use crate::model::storage::mounts::{CapturedMount, MountClass};
 
 /// The sources and exclusion rules of a backup.
 #[derive(Clone, Debug, Default)]
-pub struct Scope {
+pub struct BackupScope {
     pub sources: Vec<PathBuf>,
-    pub rules: Rules,
+    pub rules: ExcludeRules,
     /// Mount points that the backup did not cross, and that had nothing to save.
-    pub spared: Vec<String>,
+    pub empty_mounts: Vec<String>,
 }
 
-/// The detail of the system's attachment with `Scope::spared`, one on each line.
-pub const SPARED: &str = "spared";
+/// The detail of the system's attachment with `BackupScope::empty_mounts`, one on each line.
+pub const EMPTY_MOUNTS_KEY: &str = "spared";
 
 /// The paths of btrfs subvolumes that are not mounted separately. Read-only ones are snapshots.
-pub fn nested(storage: &Storage) -> Vec<String> {
+pub fn nested_subvolumes(storage: &StorageLayout) -> Vec<String> {
     let mut points = Vec::new();
     for mount in &storage.mounts {
         let content = mount.device.as_ref().and_then(|key| storage.device(key)?.content.as_ref());
-        let Some(Content::FileSystem(fs)) = content else { continue };
+        let Some(DeviceContent::FileSystem(fs)) = content else { continue };
         for subvolume in fs.subvolumes.iter().filter(|subvolume| !subvolume.is_read_only) {
             let path = Path::new("/").join(&subvolume.path);
             let is_mounted = storage
@@ -40,18 +40,18 @@ pub fn nested(storage: &Storage) -> Vec<String> {
             points.extend(rest.map(|rest| Path::new(&mount.target).join(rest).display().to_string()));
         }
     }
-    points.retain(|point| Mount::is_recorded_at(point));
+    points.retain(|point| CapturedMount::is_recorded_at(point));
     points
 }
 
 /// Whether another file system was mounted on the same point after `mount`.
-fn is_covered(storage: &Storage, mount: &Mount) -> bool {
+fn is_overmounted(storage: &StorageLayout, mount: &CapturedMount) -> bool {
     let last = storage.mounts.iter().rfind(|other| other.target == mount.target);
     mount.target != "/" && last.is_some_and(|last| last.device != mount.device)
 }
 
 /// True for a subvolume where snapper and Timeshift keep their copies.
-fn is_copy(path: &str) -> bool {
+fn is_snapshot_subvolume(path: &str) -> bool {
     let is_snappers =
         path.ends_with("/snapshot") && path.rsplit('/').nth(1).is_some_and(|it| it.parse::<u32>().is_ok());
     is_snappers || path.starts_with("timeshift-btrfs/")
@@ -59,83 +59,94 @@ fn is_copy(path: &str) -> bool {
 
 /// True if `directory` has nothing but the repositories `stores`, as a disk for backups does.
 pub fn has_only_stores(directory: &Path, stores: &[PathBuf]) -> bool {
-    let is_spare = |entry: std::fs::DirEntry| {
+    let is_ignorable = |entry: std::fs::DirEntry| {
         entry.file_name() == "lost+found" || has_only_stores(&entry.path(), stores)
     };
     stores.iter().any(|store| store == directory)
         || stores.iter().any(|store| store.starts_with(directory))
-            && directory.read_dir().is_ok_and(|mut entries| entries.all(|entry| entry.is_ok_and(is_spare)))
+            && directory
+                .read_dir()
+                .is_ok_and(|mut entries| entries.all(|entry| entry.is_ok_and(is_ignorable)))
 }
 
 /// Whether the files of a file system were saved, ordered from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Fate {
+pub enum MountCoverage {
     Saved,
     /// An exclude pattern matches it.
     Excluded,
     /// It is not a source, and the backup did not cross into it.
-    Passed,
+    NotCrossed,
     /// It is in fstab and its device exists, but it is not mounted.
     Unmounted,
 }
 
-impl Scope {
+impl BackupScope {
     /// True if the backup is meant to have the whole machine.
-    pub fn is_whole(&self) -> bool {
+    pub fn is_whole_machine(&self) -> bool {
         self.sources.iter().any(|source| source == Path::new("/"))
     }
 
     /// The coverage of each local file system, by its mount point.
-    pub fn fates(&self, storage: &Storage) -> BTreeMap<String, Fate> {
-        let mut fates = BTreeMap::new();
+    pub fn mount_coverage(&self, storage: &StorageLayout) -> BTreeMap<String, MountCoverage> {
+        let mut by_mount_point = BTreeMap::new();
         for entry in
             storage.fstab.iter().filter(|entry| entry.device.is_some() && entry.target.starts_with('/'))
         {
             let has = |names: &[&str]| entry.options.iter().any(|option| names.contains(&option.as_str()));
-            let fate = match self.fate(entry.target.as_ref()) {
-                fate if has(&["x-systemd.automount"]) => fate,
+            let coverage = match self.coverage_at(entry.target.as_ref()) {
+                coverage if has(&["x-systemd.automount"]) => coverage,
                 _ if has(&["noauto", "bind", "rbind"]) || entry.fs_type == "swap" => continue,
-                Fate::Excluded => Fate::Excluded,
-                _ => Fate::Unmounted,
+                MountCoverage::Excluded => MountCoverage::Excluded,
+                _ => MountCoverage::Unmounted,
             };
-            fates.insert(entry.target.as_str(), fate);
+            by_mount_point.insert(entry.target.as_str(), coverage);
         }
         for mount in &storage.mounts {
             // A bind mount, or a subvolume, may show what is saved under another name.
-            let has_it =
-                |other: &Mount| other.shows(mount) && self.fate(other.target.as_ref()) == Fate::Saved;
-            let own = self.fate(mount.target.as_ref());
-            if mount.keeping() != Keeping::Own {
-                fates.remove(mount.target.as_str());
+            let has_it = |other: &CapturedMount| {
+                other.contains(mount) && self.coverage_at(other.target.as_ref()) == MountCoverage::Saved
+            };
+            let own = self.coverage_at(mount.target.as_ref());
+            if mount.class() != MountClass::Local {
+                by_mount_point.remove(mount.target.as_str());
             } else {
-                fates
-                    .insert(&mount.target, if storage.mounts.iter().any(has_it) { Fate::Saved } else { own });
+                by_mount_point.insert(
+                    &mount.target,
+                    if storage.mounts.iter().any(has_it) { MountCoverage::Saved } else { own },
+                );
             }
         }
         // The captured mounts leave out those of the kernel and of containers.
-        fates.retain(|point, fate| *fate != Fate::Unmounted || Mount::is_recorded_at(point));
-        let nested = nested(storage).into_iter().map(|point| (point.clone(), self.fate(point.as_ref())));
-        nested.chain(fates.into_iter().map(|(point, fate)| (point.to_owned(), fate))).collect()
+        by_mount_point.retain(|point, coverage| {
+            *coverage != MountCoverage::Unmounted || CapturedMount::is_recorded_at(point)
+        });
+        let nested = nested_subvolumes(storage)
+            .into_iter()
+            .map(|point| (point.clone(), self.coverage_at(point.as_ref())));
+        nested
+            .chain(by_mount_point.into_iter().map(|(point, coverage)| (point.to_owned(), coverage)))
+            .collect()
     }
 
     /// Data that is neither visible through a mount nor excluded: subvolumes of btrfs, as paths from the top of their
     /// file systems, and `/UUID=…` for a file system of which only directories are mounted, or that another mount
     /// covers.
-    pub fn hidden(&self, storage: &Storage) -> Vec<String> {
+    pub fn hidden_paths(&self, storage: &StorageLayout) -> Vec<String> {
         let mut paths = Vec::new();
         // A container is given directories of disks that are not its own.
         let is_root =
-            |mount: &Mount| mount.target == "/" && (mount.fs_root == "/" || mount.fs_type == "btrfs");
+            |mount: &CapturedMount| mount.target == "/" && (mount.fs_root == "/" || mount.fs_type == "btrfs");
         let is_machine = storage.mounts.iter().any(|mount| is_root(mount) && mount.device.is_some());
         for device in &storage.devices {
-            let Some(Content::FileSystem(fs)) = &device.content else { continue };
+            let Some(DeviceContent::FileSystem(fs)) = &device.content else { continue };
             let mounts = || storage.mounts.iter().filter(|mount| mount.device.as_ref() == Some(&device.key));
             if mounts().next().is_none() {
                 continue;
             }
             if is_machine
                 && fs.fs_type != "btrfs"
-                && mounts().all(|mount| mount.fs_root != "/" || is_covered(storage, mount))
+                && mounts().all(|mount| mount.fs_root != "/" || is_overmounted(storage, mount))
             {
                 paths.extend(fs.uuid.iter().map(|uuid| format!("/UUID={uuid}")));
             }
@@ -145,29 +156,33 @@ impl Scope {
                     Path::new(path).starts_with(&mount.fs_root) || Path::new(&mount.fs_root).starts_with(path)
                 })
             };
-            let own = fs.subvolumes.iter().filter(|one| !one.is_read_only && !is_copy(&one.path));
+            let own =
+                fs.subvolumes.iter().filter(|one| !one.is_read_only && !is_snapshot_subvolume(&one.path));
             paths.extend(
                 own.map(|one| format!("/{}", one.path.trim_start_matches('/')))
                     .filter(|path| !is_shown(path)),
             );
         }
-        paths.retain(|path| Mount::is_recorded_at(path) && !self.rules.name(Path::new(path), Path::new("/")));
+        paths.retain(|path| {
+            CapturedMount::is_recorded_at(path)
+                && !self.rules.excludes_directory(Path::new(path), Path::new("/"))
+        });
         paths
     }
 
     /// The coverage of a file system that is mounted at `point`.
-    pub fn fate(&self, point: &Path) -> Fate {
+    pub fn coverage_at(&self, point: &Path) -> MountCoverage {
         let source = self.sources.iter().filter(|source| point.starts_with(source)).max();
         if source.is_some_and(|source| source == point) {
-            Fate::Saved
-        } else if self.spared.iter().any(|spared| point == Path::new(spared))
-            || self.rules.name(point, source.map_or(Path::new("/"), PathBuf::as_path))
+            MountCoverage::Saved
+        } else if self.empty_mounts.iter().any(|spared| point == Path::new(spared))
+            || self.rules.excludes_directory(point, source.map_or(Path::new("/"), PathBuf::as_path))
         {
-            Fate::Excluded
-        } else if source.is_some() && !self.rules.stay_on_one() {
-            Fate::Saved
+            MountCoverage::Excluded
+        } else if source.is_some() && !self.rules.is_one_file_system() {
+            MountCoverage::Saved
         } else {
-            Fate::Passed
+            MountCoverage::NotCrossed
         }
     }
 }
@@ -176,20 +191,20 @@ impl Scope {
 mod tests {
     use engine::filter::{Filter, FilterOptions};
 
-    use super::Fate::{Excluded, Passed, Saved, Unmounted};
+    use super::MountCoverage::{Excluded, NotCrossed, Saved, Unmounted};
     use super::*;
-    use crate::model::storage::Device;
+    use crate::model::storage::StorageDevice;
     use crate::model::storage::content::{FileSystem, Subvolume};
     use crate::model::storage::mounts::FstabEntry;
 
     /// The fates of /, /data, /home, /srv, /srv/deep and /var/www.
-    fn fates(sources: &[&str], exclude: &[&str], one_file_system: bool) -> Vec<Fate> {
-        let mount = |(target, device, fs_root, fs_type): (&str, &str, &str, &str)| Mount {
+    fn fates(sources: &[&str], exclude: &[&str], one_file_system: bool) -> Vec<MountCoverage> {
+        let mount = |(target, device, fs_root, fs_type): (&str, &str, &str, &str)| CapturedMount {
             target: target.into(),
             device: Some(device.to_owned()).filter(|device| !device.is_empty()),
             fs_root: fs_root.into(),
             fs_type: fs_type.into(),
-            ..Mount::default()
+            ..CapturedMount::default()
         };
         let mounts = [
             ("/", "a", "/@", "btrfs"),
@@ -207,17 +222,17 @@ mod tests {
             ..FstabEntry::default()
         };
         let fstab = [("/data", "defaults"), ("/spare", "noauto"), ("none", "sw"), ("/srv", "defaults")];
-        let storage = Storage {
+        let storage = StorageLayout {
             mounts: mounts.map(mount).into(),
             fstab: fstab.map(entry).into(),
-            ..Storage::default()
+            ..StorageLayout::default()
         };
         let exclude = exclude.iter().map(|pattern| (*pattern).to_owned()).collect();
         let filter =
             Filter::new(FilterOptions { exclude, one_file_system, ..FilterOptions::default() }).unwrap();
         let sources = sources.iter().map(PathBuf::from).collect();
-        Scope { sources, rules: filter.kept().unwrap_or_default(), spared: Vec::new() }
-            .fates(&storage)
+        BackupScope { sources, rules: filter.snapshot_rules().unwrap_or_default(), empty_mounts: Vec::new() }
+            .mount_coverage(&storage)
             .into_values()
             .collect()
     }
@@ -233,23 +248,24 @@ mod tests {
             "timeshift-btrfs/snapshots/1/@",
         ];
         let subvolumes = paths.map(|path| Subvolume { path: path.into(), ..Subvolume::default() }).into();
-        let content = Some(Content::FileSystem(FileSystem { subvolumes, ..FileSystem::default() }));
-        let storage = Storage {
-            devices: vec![Device { key: "a".into(), content, ..Device::default() }],
-            mounts: vec![Mount {
+        let content = Some(DeviceContent::FileSystem(FileSystem { subvolumes, ..FileSystem::default() }));
+        let storage = StorageLayout {
+            devices: vec![StorageDevice { key: "a".into(), content, ..StorageDevice::default() }],
+            mounts: vec![CapturedMount {
                 target: "/".into(),
                 device: Some("a".into()),
                 fs_root: "/@".into(),
-                ..Mount::default()
+                ..CapturedMount::default()
             }],
-            ..Storage::default()
+            ..StorageLayout::default()
         };
-        assert_eq!(Scope::default().hidden(&storage), ["/@data", "/@vm-snapshots"]);
+        assert_eq!(BackupScope::default().hidden_paths(&storage), ["/@data", "/@vm-snapshots"]);
         let filter =
             Filter::new(FilterOptions { exclude: vec!["/@data".into()], ..FilterOptions::default() })
                 .unwrap();
         assert_eq!(
-            Scope { rules: filter.kept().unwrap(), ..Scope::default() }.hidden(&storage),
+            BackupScope { rules: filter.snapshot_rules().unwrap(), ..BackupScope::default() }
+                .hidden_paths(&storage),
             ["/@vm-snapshots"]
         );
     }
@@ -257,21 +273,26 @@ mod tests {
     #[test]
     fn the_rest_of_a_file_system_is_named_if_no_mount_shows_its_top() {
         let hidden = |roots: [&str; 2], other: &str| {
-            let content = Content::FileSystem(FileSystem { uuid: Some("1".into()), ..FileSystem::default() });
-            let mount = |target: &str, key: &str, root: &str| Mount {
+            let content =
+                DeviceContent::FileSystem(FileSystem { uuid: Some("1".into()), ..FileSystem::default() });
+            let mount = |target: &str, key: &str, root: &str| CapturedMount {
                 target: target.into(),
                 device: Some(key.into()),
                 fs_root: root.into(),
-                ..Mount::default()
+                ..CapturedMount::default()
             };
-            Scope::default().hidden(&Storage {
-                devices: vec![Device { key: "b".into(), content: Some(content), ..Device::default() }],
+            BackupScope::default().hidden_paths(&StorageLayout {
+                devices: vec![StorageDevice {
+                    key: "b".into(),
+                    content: Some(content),
+                    ..StorageDevice::default()
+                }],
                 mounts: vec![
                     mount("/", "a", roots[0]),
                     mount("/var/www", "b", roots[1]),
                     mount(other, "c", "/"),
                 ],
-                ..Storage::default()
+                ..StorageLayout::default()
             })
         };
         assert_eq!(hidden(["/", "/www"], "/srv"), ["/UUID=1"]);
@@ -282,9 +303,15 @@ mod tests {
     #[test]
     fn each_local_file_system_is_saved_excluded_by_name_or_missing() {
         assert_eq!(fates(&["/"], &[], false), [Saved, Unmounted, Saved, Saved, Saved, Saved]);
-        assert_eq!(fates(&["/"], &[], true), [Saved, Unmounted, Passed, Passed, Passed, Passed]);
-        assert_eq!(fates(&["/", "/srv"], &["/data"], true), [Saved, Excluded, Passed, Saved, Passed, Saved]);
+        assert_eq!(
+            fates(&["/"], &[], true),
+            [Saved, Unmounted, NotCrossed, NotCrossed, NotCrossed, NotCrossed]
+        );
+        assert_eq!(
+            fates(&["/", "/srv"], &["/data"], true),
+            [Saved, Excluded, NotCrossed, Saved, NotCrossed, Saved]
+        );
         let named = fates(&["/", "/srv/deep", "/home/anna"], &["/srv/*", "www"], true);
-        assert_eq!(named, [Saved, Unmounted, Passed, Excluded, Saved, Excluded]);
+        assert_eq!(named, [Saved, Unmounted, NotCrossed, Excluded, Saved, Excluded]);
     }
 }

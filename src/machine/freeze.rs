@@ -6,9 +6,9 @@
 use std::time::{Duration, Instant};
 
 use engine::base::monitor::Interrupt;
-use engine::sys::command::{Input, Invocation};
+use engine::sys::command::{ChildInput, Invocation};
 use engine::sys::error::SysError;
-use engine::sys::watchdog::{Cause, Order, Watchdog};
+use engine::sys::watchdog::{Watchdog, WatchdogSpec, WatchdogTrigger};
 
 const THAW_LIMIT: Duration = Duration::from_secs(60);
 
@@ -36,21 +36,21 @@ pub enum FreezeError {
 
 /// A frozen application or file system; thawed when dropped.
 #[derive(Debug)]
-pub struct Frozen {
+pub struct FreezeGuard {
     watchdog: Watchdog,
     begun: Instant,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Thawed {
+pub struct ThawReport {
     /// False if the deadline passed before the thaw was requested.
     pub in_time: bool,
     /// An upper bound on the time spent frozen.
-    pub after: Duration,
+    pub frozen_for: Duration,
 }
 
-pub fn freeze(spec: &FreezeSpec, interrupt: &Interrupt) -> Result<Frozen, FreezeError> {
-    let order = Order {
+pub fn freeze(spec: &FreezeSpec, interrupt: &Interrupt) -> Result<FreezeGuard, FreezeError> {
+    let order = WatchdogSpec {
         deadline: spec.deadline,
         commands: spec.thaw.clone(),
         variables: spec.variables.clone(),
@@ -58,15 +58,15 @@ pub fn freeze(spec: &FreezeSpec, interrupt: &Interrupt) -> Result<Frozen, Freeze
     };
     let begun = Instant::now();
     let watchdog = Watchdog::arm(&order).map_err(FreezeError::Watchdog)?;
-    let frozen = Frozen { watchdog, begun };
+    let frozen = FreezeGuard { watchdog, begun };
     for command in &spec.freeze {
         let left = spec.deadline.saturating_sub(begun.elapsed());
         let mut invocation =
-            Invocation::shell(command).within(left.max(Duration::from_millis(1))).without_secrets();
+            Invocation::shell(command).with_timeout(left.max(Duration::from_millis(1))).without_secrets();
         for (name, value) in &spec.variables {
             invocation = invocation.variable(name, value);
         }
-        let how = match invocation.run(Input::Nothing, Some(interrupt)) {
+        let how = match invocation.run(ChildInput::Nothing, Some(interrupt)) {
             Ok(finished) if finished.is_success() => continue,
             Ok(finished) => finished.describe(),
             Err(error) => format!("cannot be run: {}", error.source),
@@ -77,11 +77,15 @@ pub fn freeze(spec: &FreezeSpec, interrupt: &Interrupt) -> Result<Frozen, Freeze
     Ok(frozen)
 }
 
-impl Frozen {
-    pub fn thaw(self) -> Result<Thawed, FreezeError> {
-        let report = self.watchdog.act().map_err(|error| FreezeError::Thaw { what: error.to_string() })?;
+impl FreezeGuard {
+    pub fn thaw(self) -> Result<ThawReport, FreezeError> {
+        let report =
+            self.watchdog.trigger().map_err(|error| FreezeError::Thaw { what: error.to_string() })?;
         if report.failures.is_empty() {
-            Ok(Thawed { in_time: report.cause == Cause::Asked, after: self.begun.elapsed() })
+            Ok(ThawReport {
+                in_time: report.cause == WatchdogTrigger::Asked,
+                frozen_for: self.begun.elapsed(),
+            })
         } else {
             Err(FreezeError::Thaw { what: report.failures.join("; ") })
         }

@@ -27,14 +27,14 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::model::accounts::Accounts;
-use crate::model::boot::Boot;
-use crate::model::containers::Containers;
-use crate::model::host::Host;
-use crate::model::network::Network;
+use crate::model::boot::BootConfig;
+use crate::model::containers::ContainerInventory;
+use crate::model::host::CapturedHost;
+use crate::model::network::NetworkState;
 use crate::model::packages::Packages;
-use crate::model::services::{Schedules, Services};
-use crate::model::settings::Settings;
-use crate::model::storage::Storage;
+use crate::model::services::{Schedules, ServiceInventory};
+use crate::model::settings::SystemSettings;
+use crate::model::storage::StorageLayout;
 
 pub const SCHEMA: &str = "lifeboat.system/1";
 /// The directory of a snapshot that contains the state.
@@ -50,18 +50,18 @@ pub struct SystemState {
     pub tool: String,
     /// The captured root directory: `/`, or a chroot's directory.
     pub root: String,
-    pub host: Host,
-    pub boot: Boot,
+    pub host: CapturedHost,
+    pub boot: BootConfig,
     #[serde(deserialize_with = "storage::settle::read")]
-    pub storage: Storage,
+    pub storage: StorageLayout,
     pub packages: Packages,
-    pub services: Services,
+    pub services: ServiceInventory,
     pub schedules: Schedules,
     pub accounts: Accounts,
     /// Locale, time zone, kernel parameters and modules, access control.
-    pub settings: Settings,
-    pub network: Network,
-    pub containers: Containers,
+    pub settings: SystemSettings,
+    pub network: NetworkState,
+    pub containers: ContainerInventory,
     /// The results of the collectors, sorted by name.
     pub collectors: Vec<CollectorReport>,
     /// The original files and outputs, sorted by path.
@@ -72,7 +72,7 @@ pub struct SystemState {
 #[serde(default)]
 pub struct CollectorReport {
     pub name: String,
-    pub outcome: Outcome,
+    pub outcome: CollectorOutcome,
     /// Human-readable warnings that say what could not be captured and why.
     pub warnings: Vec<String>,
     pub milliseconds: u64,
@@ -80,7 +80,7 @@ pub struct CollectorReport {
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Outcome {
+pub enum CollectorOutcome {
     Complete,
     Partial,
     /// The machine has nothing of this kind, or it cannot be captured from this root directory.
@@ -131,7 +131,7 @@ impl SystemState {
         if bytes.len() as u64 > limits::SYSTEM_STATE_MAX_BYTES {
             return Err(ModelError::TooLarge { origin: origin(), bytes: bytes.len() as u64 });
         }
-        let schema: Schema = serde_json::from_slice(bytes)
+        let schema: SchemaHeader = serde_json::from_slice(bytes)
             .map_err(|source| ModelError::Decode { origin: origin(), source })?;
         if schema.schema != SCHEMA {
             return Err(ModelError::Schema { origin: origin(), found: schema.schema });
@@ -144,13 +144,13 @@ impl SystemState {
         let groups = self.accounts.groups.iter_mut().filter_map(|group| group.password_hash.as_mut());
         let containers = self.containers.engines.iter_mut().flat_map(|engine| engine.containers.iter_mut());
         let variables = containers.flat_map(|container| container.environment.values_mut());
-        users.chain(groups).chain(variables).for_each(Sensitive::redact);
+        users.chain(groups).chain(variables).for_each(SensitiveString::redact);
     }
 }
 
 /// The only field that every version has.
 #[derive(Deserialize)]
-struct Schema {
+struct SchemaHeader {
     #[serde(default)]
     schema: String,
 }
@@ -209,9 +209,9 @@ impl ModelError {
 /// It is only written in full if the document stays encrypted.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
-pub struct Sensitive(String);
+pub struct SensitiveString(String);
 
-impl Sensitive {
+impl SensitiveString {
     pub const REDACTED: &'static str = "(redacted)";
 
     pub fn new(value: impl Into<String>) -> Self {
@@ -228,7 +228,7 @@ impl Sensitive {
     }
 }
 
-impl fmt::Debug for Sensitive {
+impl fmt::Debug for SensitiveString {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Sensitive(…)")
     }
@@ -236,34 +236,41 @@ impl fmt::Debug for Sensitive {
 
 #[cfg(test)]
 mod tests {
-    use super::{ModelError, SCHEMA, Sensitive, SystemState};
-    use crate::model::accounts::User;
-    use crate::model::containers::{Container, Engine};
-    use crate::model::storage::{Device, DeviceKind, Disk, Partition, Storage};
+    use super::{ModelError, SCHEMA, SensitiveString, SystemState};
+    use crate::model::accounts::UnixUser;
+    use crate::model::containers::{Container, ContainerEngine};
+    use crate::model::storage::{DeviceKind, Partition, PhysicalDisk, StorageDevice, StorageLayout};
 
     fn state() -> SystemState {
-        let disk = Device {
+        let disk = StorageDevice {
             key: "disk:wwn-1".into(),
             name: "/dev/sda".into(),
-            kind: DeviceKind::Disk(Disk { wwn: Some("1".into()), ..Disk::default() }),
-            ..Device::default()
+            kind: DeviceKind::Disk(PhysicalDisk { wwn: Some("1".into()), ..PhysicalDisk::default() }),
+            ..StorageDevice::default()
         };
-        let part = Device {
+        let part = StorageDevice {
             key: "part:2".into(),
             kind: DeviceKind::Partition(Partition { number: 1, ..Partition::default() }),
             parents: vec!["disk:wwn-1".into()],
-            ..Device::default()
+            ..StorageDevice::default()
         };
         let mut state = SystemState {
             schema: SCHEMA.into(),
-            storage: Storage { devices: vec![disk, part], ..Storage::default() },
+            storage: StorageLayout { devices: vec![disk, part], ..StorageLayout::default() },
             ..SystemState::default()
         };
-        let hash = Some(Sensitive::new("$y$hush"));
-        state.accounts.users.push(User { name: "root".into(), password_hash: hash, ..User::default() });
+        let hash = Some(SensitiveString::new("$y$hush"));
+        state.accounts.users.push(UnixUser {
+            name: "root".into(),
+            password_hash: hash,
+            ..UnixUser::default()
+        });
         let mut container = Container { name: "db".into(), ..Container::default() };
-        container.environment.insert("PASSWORD".into(), Sensitive::new("hush"));
-        state.containers.engines.push(Engine { containers: vec![container], ..Engine::default() });
+        container.environment.insert("PASSWORD".into(), SensitiveString::new("hush"));
+        state
+            .containers
+            .engines
+            .push(ContainerEngine { containers: vec![container], ..ContainerEngine::default() });
         state
     }
 

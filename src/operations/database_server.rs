@@ -5,8 +5,8 @@
 use context::Context;
 use context::exit::Failure;
 use database::engines;
-use engine::repo::snapshot::engine::Engine;
-use engine::sys::command::{Input, Invocation};
+use engine::repo::snapshot::engine::DatabaseEngine;
+use engine::sys::command::{ChildInput, Invocation};
 use engine::sys::process::is_root;
 use machine::programs::PATH;
 
@@ -15,7 +15,7 @@ const NO_SERVER: [&str; 4] = ["Is the server running", "Connection refused", "ER
 
 /// The command that starts a server of `engine` on this machine, if its programs are missing or a client's
 /// `message` means that none is running.
-pub fn how_to_start(engine: Option<Engine>, message: &str, lacks_programs: bool) -> Option<String> {
+pub fn start_hint(engine: Option<DatabaseEngine>, message: &str, lacks_programs: bool) -> Option<String> {
     if !lacks_programs && !NO_SERVER.iter().any(|part| message.contains(part)) {
         return None;
     }
@@ -30,7 +30,11 @@ pub fn how_to_start(engine: Option<Engine>, message: &str, lacks_programs: bool)
 
 /// Starts an empty server if `message` shows that nothing is listening where Debian's packaged server would.
 /// Returns whether a server was started.
-pub fn start_empty(engine: Option<Engine>, message: &str, context: &Context) -> Result<bool, Failure> {
+pub fn start_empty(
+    engine: Option<DatabaseEngine>,
+    message: &str,
+    context: &Context,
+) -> Result<bool, Failure> {
     if !is_root() || !NO_SERVER.iter().any(|part| message.contains(part)) {
         return Ok(false);
     }
@@ -41,7 +45,7 @@ pub fn start_empty(engine: Option<Engine>, message: &str, context: &Context) -> 
     let script = format!("exec > /dev/null 2>&1; cd /; umask 022; {command}");
     let start = Invocation::new("setsid", ["--wait", "sh", "-c", &script]).without_secrets();
     let start = start.variable("PATH", PATH).variable("LC_ALL", "C.UTF-8");
-    let is_up = start.run(Input::Nothing, Some(context.interrupt()?)).is_ok_and(|end| end.is_success());
+    let is_up = start.run(ChildInput::Nothing, Some(context.interrupt()?)).is_ok_and(|end| end.is_success());
     if !is_up {
         context.output.warn("the server did not start; run that command to see why");
     }
@@ -54,6 +58,6 @@ mod tests {
 
     #[test]
     fn other_errors_do_not_ask_for_a_server() {
-        assert_eq!(how_to_start(Some(Engine::Postgres), "ERROR: the role is missing", false), None);
+        assert_eq!(start_hint(Some(DatabaseEngine::Postgres), "ERROR: the role is missing", false), None);
     }
 }

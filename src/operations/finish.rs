@@ -3,35 +3,35 @@
 use std::path::Path;
 
 use context::Context;
-use context::choosing;
 use context::exit::{CommandResult, Failure};
+use context::selection;
 use engine::base::time::Timestamp;
 use engine::repo::open::Repository;
 use engine::sys::process;
 use engine::text::escape;
 use machine::parse::names::parse_os_release;
 use monitoring::health::objectives::Objectives;
-use monitoring::health::record::Attempt;
-use monitoring::notify::alarm::advice;
-use monitoring::notify::event::Outcome as EventOutcome;
+use monitoring::health::record::TaskRun;
+use monitoring::notify::alarm::alarm_body;
+use monitoring::notify::event::EventOutcome;
 use recovery::drill::boot::has_failed_to_boot;
-use recovery::drill::record::{Drill, SCHEMA};
+use recovery::drill::record::{RecoveryRecord, SCHEMA};
 use recovery::drill::report::summary;
 use recovery::drill::{evidence, saved};
 use recovery::rescue::disks::BOOT;
-use recovery::rescue::record::{Finding, Rehearsal, Verdict};
+use recovery::rescue::record::{JobRecovery, RecoveryFinding, RecoveryVerdict};
 
-use crate::notify::standing::is_seen;
+use crate::notify::triage::is_interactive;
 use crate::notify::{self, Activity};
 
 const FINDINGS_LISTED_MAX: usize = 20;
 
 /// Displays the record stored in the given file, before the advice that follows from it.
-pub type Show = fn(&Drill, &Path, &Context) -> CommandResult;
+pub type ShowRecord = fn(&RecoveryRecord, &Path, &Context) -> CommandResult;
 
 /// Records one job's result of the drill `id`, and raises its event.
-pub fn record_and_notify(one: &Rehearsal, id: &str, of_repository: &Activity, context: &Context) {
-    let own = choosing::host(context);
+pub fn record_and_notify(one: &JobRecovery, id: &str, of_repository: &Activity, context: &Context) {
+    let own = selection::event_host(context);
     // A job without a backup has its host only in its name.
     let job = one.job.as_ref().and_then(|name| context.settings().ok()?.job.get(name));
     let host = job.and_then(|job| job.host.as_deref()).unwrap_or(&own);
@@ -40,74 +40,75 @@ pub fn record_and_notify(one: &Rehearsal, id: &str, of_repository: &Activity, co
     let is_own = !is_of_other && one.snapshots.iter().all(|tested| tested.host == own);
     let name = one.job.clone().filter(|_| is_own).unwrap_or_else(|| one.name.clone());
     let mut activity = Activity { name, job: one.job.clone(), ..of_repository.clone() };
-    activity.figures.recovery_seconds =
+    activity.metrics.recovery_seconds =
         (!one.is_sample && !one.snapshots.is_empty()).then_some(one.rto_seconds);
     let is_rescue = activity.kind == "restore";
     // A failure found by a full drill may lie outside the sample, so only another full drill can clear it.
-    let is_open = |last: &Attempt| {
+    let is_open = |last: &TaskRun| {
         matches!(last.outcome, EventOutcome::Partial | EventOutcome::Damage) && !last.figures.is_sample
     };
     let is_failure_open =
         one.is_sample && notify::last_attempt(context, &activity).is_some_and(|last| is_open(&last));
-    if is_failure_open && matches!(one.verdict(), Verdict::Passed | Verdict::ObjectiveMissed) {
+    if is_failure_open && matches!(one.verdict(), RecoveryVerdict::Passed | RecoveryVerdict::ObjectiveMissed)
+    {
         let name = escape::text(&one.name);
         return context.output.note(&format!(
             "the last whole drill of {name} has failed, and stands until a whole one passes"
         ));
     }
-    activity.figures.is_sample = one.is_sample && !is_failure_open;
+    activity.metrics.is_sample = one.is_sample && !is_failure_open;
     let (outcome, recorded) = match one.verdict() {
         // A missed objective in a real recovery is not actionable afterwards. The report has the figures.
-        Verdict::ObjectiveMissed if is_rescue => (EventOutcome::Ok, EventOutcome::Ok),
-        Verdict::Passed => (EventOutcome::Ok, EventOutcome::Ok),
+        RecoveryVerdict::ObjectiveMissed if is_rescue => (EventOutcome::Ok, EventOutcome::Ok),
+        RecoveryVerdict::Passed => (EventOutcome::Ok, EventOutcome::Ok),
         // The data was restored, so record a success; the recorded metrics still show the time taken.
-        Verdict::ObjectiveMissed => (EventOutcome::Missed, EventOutcome::Ok),
-        Verdict::Partial => (EventOutcome::Partial, EventOutcome::Partial),
-        Verdict::Damage => (EventOutcome::Damage, EventOutcome::Damage),
+        RecoveryVerdict::ObjectiveMissed => (EventOutcome::Missed, EventOutcome::Ok),
+        RecoveryVerdict::Partial => (EventOutcome::Partial, EventOutcome::Partial),
+        RecoveryVerdict::Damage => (EventOutcome::Damage, EventOutcome::Damage),
     };
-    activity.says = (outcome == EventOutcome::Missed).then(|| "missed an objective".into());
-    let line = |finding: &Finding| format!("{}: {}\n", finding.what, finding.why);
+    activity.outcome_text = (outcome == EventOutcome::Missed).then(|| "missed an objective".into());
+    let line = |finding: &RecoveryFinding| format!("{}: {}\n", finding.what, finding.why);
     let text: String = one.findings.iter().take(FINDINGS_LISTED_MAX).map(line).collect();
     let status = one.verdict().kind().map_or(0, |kind| kind.exit_status());
-    notify::note(context, &activity, recorded, status, &text);
+    notify::record_result(context, &activity, recorded, status, &text);
     let has_failed = has_failed_to_boot(one);
     let is_of_boot = one.boot.is_some() || has_failed && !is_rescue;
     if is_of_boot {
         // Use a separate record, so that later file-only drills do not overwrite it.
         let (outcome, status) = if has_failed { (recorded, status) } else { (EventOutcome::Ok, 0) };
-        notify::note(context, &Activity { kind: BOOT, ..activity.clone() }, outcome, status, &text);
+        notify::record_result(context, &Activity { kind: BOOT, ..activity.clone() }, outcome, status, &text);
     }
     let command = match one.verdict() {
-        Verdict::Passed => return notify::tell(context, &activity, outcome, &text),
-        Verdict::Partial if is_rescue && is_seen(context, &activity) => return,
-        Verdict::Damage if !is_of_boot => "lifeboat check --read-data".to_owned(),
+        RecoveryVerdict::Passed => return notify::notify(context, &activity, outcome, &text),
+        RecoveryVerdict::Partial if is_rescue && is_interactive(context, &activity) => return,
+        RecoveryVerdict::Damage if !is_of_boot => "lifeboat check --read-data".to_owned(),
         _ => format!("lifeboat drill report {id}"),
     };
-    notify::tell(context, &activity, outcome, &advice(&text, &command));
+    notify::notify(context, &activity, outcome, &alarm_body(&text, &command));
 }
 
 /// The record of a drill or rescue on this machine, without its results.
-pub fn begun(id: String, started: Timestamp, repository: &Repository) -> Drill {
-    Drill {
+pub fn new_record(id: String, started: Timestamp, repository: &Repository) -> RecoveryRecord {
+    RecoveryRecord {
         schema: SCHEMA.into(),
         id,
         host: process::host_name(),
-        system: system(),
+        system: os_name(),
         tool: env!("CARGO_PKG_VERSION").into(),
         repository: repository.client().location(),
         started,
         finished: started,
-        ..Drill::default()
+        ..RecoveryRecord::default()
     }
 }
 
 /// Signs `drill`, stores it on this machine and in the repository, and shows it.
-pub fn keep(
-    drill: &mut Drill,
+pub fn store_record(
+    drill: &mut RecoveryRecord,
     repository: &Repository,
     state_dir: &Path,
     context: &Context,
-    show: Show,
+    show: ShowRecord,
 ) -> Result<(), Failure> {
     drill.summary = summary(drill);
     let envelope = evidence::sign(repository, drill)?;
@@ -116,16 +117,16 @@ pub fn keep(
         context.output.note("the evidence is kept on this machine only, because --as-of changes nothing");
     } else if let Err(error) = evidence::publish(repository, drill, &envelope) {
         let failure = Failure::from(&error);
-        let told = escape::text(failure.message());
+        let message = escape::text(failure.message());
         // The store's advice to try again would repeat the whole rescue.
-        let why = told.split("; ").next().unwrap_or_default();
+        let why = message.split("; ").next().unwrap_or_default();
         context.output.warn(&format!("the evidence is kept on this machine only: {why}"));
     }
     show(drill, &file, context).map(drop)
 }
 
 /// The operating system of this machine.
-pub fn system() -> String {
+pub fn os_name() -> String {
     let release = std::fs::read_to_string("/etc/os-release").unwrap_or_default();
     let title = parse_os_release(&release).title;
     if title.is_empty() { std::env::consts::OS.to_owned() } else { title }

@@ -1,45 +1,45 @@
 //! Begins or continues a rescue: into a directory, onto the running system, or onto new disks.
 
 pub mod advice;
-pub mod ask;
 pub mod damaged;
+pub mod database_space;
 pub mod disks;
 pub mod hosts;
 mod pick;
-pub mod room;
+pub mod scope;
 pub mod show;
 mod unhealthy;
 
 use std::path::{Path, PathBuf};
 
 use context::Context;
-use context::exit::{CommandResult, Failure, Outcome};
+use context::exit::{CommandOutcome, CommandResult, Failure};
 use context::opening;
-use context::operator::operator;
+use context::operator::operator_name;
 use context::published::mark_recovered;
 use engine::base::error_kind::ErrorKind;
 use engine::base::role::Role;
-use engine::repo::open::prefetch::Purpose;
+use engine::repo::open::prefetch::OpenPurpose;
 use engine::repo::read::IndexedRepository;
 use engine::repo::snapshot::Snapshot;
 use engine::repo::snapshot::choose::host_of;
 use engine::sys::file::absolute;
 use engine::text::{escape, format};
-use monitoring::health::record::Records;
-use recovery::drill::record::Drill;
-use recovery::rescue::record::{Problem, Verdict};
-use recovery::rescue::state::{Rescue, unfinished};
+use monitoring::health::record::TaskHistoryStore;
+use recovery::drill::record::RecoveryRecord;
+use recovery::rescue::record::{FindingCause, RecoveryVerdict};
+use recovery::rescue::state::{RescueState, unfinished};
 
 use crate::bootstrap;
 use crate::finish;
-use crate::finish::Show;
+use crate::finish::ShowRecord;
 use crate::notify::{self, Activity};
-use crate::rescue::ask::Asked;
-use crate::status::renamed;
+use crate::rescue::scope::RescueScope;
+use crate::status::host_rename;
 
 /// The options of `lifeboat rescue`, whose help explains them.
 #[derive(Clone, Debug)]
-pub struct Request {
+pub struct RescueRequest {
     pub names: Vec<String>,
     pub target: Option<PathBuf>,
     pub to_disk: Vec<String>,
@@ -58,7 +58,12 @@ pub struct Request {
 /// Makes this machine take over the identity of the snapshot's host; returns whether that is complete.
 pub type TakeOver = fn(&Snapshot, &Context) -> Result<bool, Failure>;
 
-pub fn run(request: &Request, context: &Context, show: Show, take_over: Option<TakeOver>) -> CommandResult {
+pub fn run(
+    request: &RescueRequest,
+    context: &Context,
+    show: ShowRecord,
+    take_over: Option<TakeOver>,
+) -> CommandResult {
     if take_over.is_some() && (request.names.len() != 1 || request.target.as_deref() != Some(Path::new("/")))
     {
         return Err(Failure::usage("--take-over needs the name of one host, and --target /"));
@@ -72,7 +77,7 @@ pub fn run(request: &Request, context: &Context, show: Show, take_over: Option<T
                 .iter()
                 .for_each(|one| finish::record_and_notify(one, &drill.id, &activity, context));
             let is_complete =
-                take_over.map_or(Ok(true), |step| succeed((&drill, &snapshots), step, context))?;
+                take_over.map_or(Ok(true), |step| take_over_host((&drill, &snapshots), step, context))?;
             if advice::needs_restart(&drill, &request.names) {
                 context.output.note("restart this machine, so that all services run with what was restored");
             }
@@ -80,12 +85,12 @@ pub fn run(request: &Request, context: &Context, show: Show, take_over: Option<T
                 .result
                 .kind()
                 .or((!is_complete).then_some(ErrorKind::Partial))
-                .map_or(Outcome::Done, Outcome::Told))
+                .map_or(CommandOutcome::Done, CommandOutcome::Reported))
         }
-        Ok(None) => Ok(Outcome::Done),
+        Ok(None) => Ok(CommandOutcome::Done),
         Err(failure) => {
             let result = Err(failure);
-            notify::ended(context, &activity, &result);
+            notify::report_result(context, &activity, &result);
             result
         }
     }
@@ -93,13 +98,14 @@ pub fn run(request: &Request, context: &Context, show: Show, take_over: Option<T
 
 /// Takes over from the rescued host, unless data are missing: the next backup would lack them too, and become the
 /// newest.
-fn succeed(
-    (drill, snapshots): (&Drill, &[Snapshot]),
+fn take_over_host(
+    (drill, snapshots): (&RecoveryRecord, &[Snapshot]),
     step: TakeOver,
     context: &Context,
 ) -> Result<bool, Failure> {
     let mut findings = drill.rehearsals.iter().flat_map(|job| &job.findings);
-    let lacks_data = findings.any(|one| one.verdict >= Verdict::Partial && one.problem != Problem::Machine);
+    let lacks_data = findings
+        .any(|one| one.verdict >= RecoveryVerdict::Partial && one.problem != FindingCause::SystemSetup);
     let used = snapshots.iter().filter(|one| drill.rehearsals.iter().any(|job| job.uses(one.id)));
     match used.max_by_key(|one| one.time).filter(|_| !lacks_data) {
         Some(newest) => step(newest, context),
@@ -115,15 +121,16 @@ fn succeed(
 
 /// Runs the rescue and returns its record with the snapshots that it chose from, or `None` for a dry run.
 fn rescue(
-    request: &Request,
+    request: &RescueRequest,
     takes_over: bool,
     context: &Context,
-    show: Show,
-) -> Result<Option<(Drill, Vec<Snapshot>)>, Failure> {
+    show: ShowRecord,
+) -> Result<Option<(RecoveryRecord, Vec<Snapshot>)>, Failure> {
     context.interrupt()?;
     let state_dir = context.state_dir()?;
     let _lock = hosts::lock(&state_dir)?;
-    let repository = opening::able(context, None, Role::Restorer, "restoring files")?.remembering_snapshots();
+    let repository =
+        opening::with_role(context, None, Role::Restorer, "restoring files")?.with_snapshot_cache();
     let is_selected = |names: &[String], target: &PathBuf| {
         (request.names.is_empty() || request.names == names)
             && request.target.as_ref().is_none_or(|wanted| absolute(wanted) == *target)
@@ -132,7 +139,7 @@ fn rescue(
     open.retain(|rescue| is_selected(&rescue.names, &rescue.target) && rescue.disks == request.to_disk);
     // A rebuild that was refused before its first step has nothing to continue.
     for idle in
-        open.extract_if(.., |one| !one.disks.is_empty() && disks::open_plan(one, &state_dir).is_none())
+        open.extract_if(.., |one| !one.disks.is_empty() && disks::unfinished_plan(one, &state_dir).is_none())
     {
         idle.remove(&state_dir)?;
     }
@@ -143,18 +150,20 @@ fn rescue(
         })?;
     }
     let begun = open.pop().filter(|_| !request.restart);
-    let mut asked = ask::ask(request, begun.as_ref(), context, &repository)?;
+    let mut scope = scope::resolve_scope(request, begun.as_ref(), context, &repository)?;
     let is_host =
         |one: &Snapshot| request.names.iter().any(|name| *name == one.host || *name == host_of(one));
-    if takes_over && !asked.snapshot_list.snapshots.iter().any(is_host) {
+    if takes_over && !scope.snapshot_list.snapshots.iter().any(is_host) {
         return Err(Failure::usage("--take-over needs the name of a host, not that of a job"));
     }
     // A machine with its own backups is not a replacement for another host.
-    let has_backups =
-        Records::open(&state_dir).list().iter().any(|one| one.kind == "backup" && one.done.is_some());
+    let has_backups = TaskHistoryStore::open(&state_dir)
+        .list()
+        .iter()
+        .any(|one| one.kind == "backup" && one.done.is_some());
     let is_new = begun.is_none();
-    let mut rescue = begun.unwrap_or_else(|| hosts::begin(&asked));
-    rescue.before = asked.before;
+    let mut rescue = begun.unwrap_or_else(|| hosts::begin(&scope));
+    rescue.before = scope.before;
     rescue.replaces = request.replace;
     let began = format::timestamp(rescue.began);
     if !is_new && rescue.disks.is_empty() {
@@ -171,52 +180,52 @@ fn rescue(
     if !request.dry_run && rescue.disks.is_empty() {
         hosts::end_session(&rescue, &state_dir)?;
     }
-    let indexed = repository.load_for_reading(Purpose::Other)?;
+    let indexed = repository.load_for_reading(OpenPurpose::Other)?;
     // Read before the rescue, which may bring back a configuration with an outdated address.
     let url = context.repository(None)?.url;
     let is_configured =
         context.settings()?.repository.values().any(|one| Path::new(&one.url) == Path::new(&url));
     let drill = if rescue.disks.is_empty() {
-        restore(request, (&mut asked, &mut rescue), is_new, context, &indexed)?
+        restore(request, (&mut scope, &mut rescue), is_new, context, &indexed)?
     } else {
-        disks::rebuild(request, (&mut asked, &mut rescue), context, &indexed)?
+        disks::rebuild(request, (&mut scope, &mut rescue), context, &indexed)?
     };
     let Some(mut drill) = drill else {
         context.output.note("nothing was done");
         return Ok(None);
     };
-    drill.rehearsals.iter_mut().for_each(|job| advice::annotate(job, &asked.snapshot_list));
-    drill.conclude(&operator(None), context.clock.now());
-    finish::keep(&mut drill, indexed.repository(), &state_dir, context, show)?;
+    drill.rehearsals.iter_mut().for_each(|job| advice::annotate(job, &scope.snapshot_list));
+    drill.conclude(&operator_name(None), context.clock.now());
+    finish::store_record(&mut drill, indexed.repository(), &state_dir, context, show)?;
     rescue.remove(&state_dir)?;
     let tested = drill.rehearsals.iter().flat_map(|job| &job.snapshots).next();
-    if let Some(tested) = tested.filter(|_| asked.target == Path::new("/") && !has_backups) {
-        renamed::remember(indexed.repository(), &tested.host);
+    if let Some(tested) = tested.filter(|_| scope.target == Path::new("/") && !has_backups) {
+        host_rename::remember(indexed.repository(), &tested.host);
     }
-    if is_configured && asked.target == Path::new("/") {
-        bootstrap::keep_address(&url, context)?;
+    if is_configured && scope.target == Path::new("/") {
+        bootstrap::keep_repository_url(&url, context)?;
     }
     if rescue.disks.is_empty() {
-        advice::next(&drill, rescue.before, &asked.snapshot_list, context, &indexed)?;
+        advice::print_next_steps(&drill, rescue.before, &scope.snapshot_list, context, &indexed)?;
     } else if request.then.is_none() {
-        advice::after_rebuild(&drill, rescue.before, &asked.snapshot_list, context);
+        advice::after_rebuild(&drill, rescue.before, &scope.snapshot_list, context);
     }
-    Ok(Some((drill, asked.snapshot_list.snapshots)))
+    Ok(Some((drill, scope.snapshot_list.snapshots)))
 }
 
 /// Restores the hosts below the target. Returns the record, or `None` for a dry run.
 fn restore(
-    request: &Request,
-    (asked, rescue): (&mut Asked, &mut Rescue),
+    request: &RescueRequest,
+    (scope, rescue): (&mut RescueScope, &mut RescueState),
     is_new: bool,
     context: &Context,
     indexed: &IndexedRepository,
-) -> Result<Option<Drill>, Failure> {
-    let hosts = hosts::prepare(asked, rescue, context, indexed)?;
+) -> Result<Option<RecoveryRecord>, Failure> {
+    let hosts = hosts::prepare(scope, rescue, context, indexed)?;
     if request.dry_run {
         return Ok(None);
     }
-    if asked.target == Path::new("/") {
+    if scope.target == Path::new("/") {
         mark_recovered(context)?;
     }
     hosts::execute(rescue, (hosts, is_new), &request.confirm, context, indexed).map(Some)

@@ -9,36 +9,36 @@ use std::time::{Duration, Instant};
 
 use config::environment;
 use context::Context;
-use context::choosing::host;
 use context::exit::Failure;
-use engine::base::duration::spell;
+use context::selection::event_host;
+use engine::base::duration::format_duration;
 use engine::base::error_kind::chain;
 use engine::base::secret::SecretText;
 use engine::base::time::Clock as _;
 use engine::sys::clock::SystemClock;
 use engine::sys::command::Invocation;
 use engine::sys::file::absolute;
-use engine::sys::home::Home;
+use engine::sys::home::HomeDir;
 use engine::text::escape::shell;
-use monitoring::notify::channel::Secrets as _;
-use monitoring::notify::entry::{Acknowledgement, Entry, State};
-use monitoring::notify::event::{Action, Event, EventId, Link, Outcome, Severity};
-use monitoring::notify::model::{Named, SecretSource};
+use monitoring::notify::channel::SecretResolver as _;
+use monitoring::notify::entry::{Acknowledgement, DeliveryState, OutboxEntry};
+use monitoring::notify::event::{AlertAction, AnswerLink, EventId, EventOutcome, EventSeverity, NotifyEvent};
+use monitoring::notify::model::{NamedRecipient, SecretSource};
 use monitoring::notify::route::call_order;
-use recovery::runbook::answer::leave;
-use recovery::runbook::link::{Grant, Links};
+use recovery::runbook::answer::write_answer;
+use recovery::runbook::link::{LinkGrant, LinkSigner};
 use recovery::runbook::model::EvidenceForm;
-use recovery::runbook::record::{Answer, Ask, AskKind, OperatorAction};
-use recovery::runbook::runs::Runs;
-use recovery::runbook::services::{Delivery, Message, OpenQuestion, Services};
+use recovery::runbook::record::{OperatorAction, OperatorAnswer, OperatorQuestion, QuestionKind};
+use recovery::runbook::runs::RunStore;
+use recovery::runbook::services::{OpenQuestion, RunMessage, RunServices, SubmitResult};
 use recovery::runbook::state::RunState;
 
 use crate::notify::{CliSecrets, Notifications};
 
 /// How long to try delivering a message before leaving it to other processes.
-const DELIVERY_LIMIT: Duration = Duration::from_secs(10);
+const DELIVERY_TIMEOUT: Duration = Duration::from_secs(10);
 /// Polling interval for a message that another thread is sending.
-const DELIVERY_LOOK: Duration = Duration::from_millis(100);
+const DELIVERY_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Link lifetime for questions without a time limit.
 const LINK_SECONDS: i64 = 7 * 86_400;
 /// Maximum question length in a message with links; each link takes about 350 characters.
@@ -47,27 +47,27 @@ const QUESTION_MAX_CHARS: usize = 700;
 /// Names of everybody who can receive messages, if there is a configuration.
 pub fn recipients(context: &Context) -> Option<BTreeSet<String>> {
     let notifications = Notifications::open(context).ok()?;
-    let names: BTreeSet<String> = notifications.directory.names().into_iter().map(str::to_owned).collect();
+    let names: BTreeSet<String> = notifications.config.names().into_iter().map(str::to_owned).collect();
     (!names.is_empty() || !context.settings().ok()?.repository.is_empty()).then_some(names)
 }
 
 /// A message that can also be acknowledged through its channel.
-struct Awaited {
+struct PendingAcknowledgement {
     event: EventId,
     step: String,
     who: String,
 }
 
-impl Awaited {
+impl PendingAcknowledgement {
     /// Passes the acknowledgement of `entry` to the run. False if there is none yet.
-    fn pass_on(&self, entry: &Entry, inbox: &std::path::Path) -> bool {
+    fn forward(&self, entry: &OutboxEntry, inbox: &std::path::Path) -> bool {
         let Some(told) = entry.acknowledged.first() else { return false };
         let by = if told.by.is_empty() { self.who.clone() } else { told.by.clone() };
-        let mut answer = Answer::new(&self.step, OperatorAction::Ack, &by, &told.via, told.time);
+        let mut answer = OperatorAnswer::new(&self.step, OperatorAction::Ack, &by, &told.via, told.time);
         // Derive the id from the event, so that the acknowledgement is counted only once.
         answer.id = format!("n{}", self.event);
         answer.note = told.note.clone();
-        leave(inbox, &answer).is_ok()
+        write_answer(inbox, &answer).is_ok()
     }
 }
 
@@ -78,30 +78,30 @@ pub struct CliServices {
     global: Vec<OsString>,
     /// The value of `--repo`, for steps that name no repository.
     repository: Option<String>,
-    links: Option<(Links, String)>,
+    links: Option<(LinkSigner, String)>,
     host: String,
-    runs: Runs,
-    awaited: Mutex<Vec<Awaited>>,
+    runs: RunStore,
+    awaited: Mutex<Vec<PendingAcknowledgement>>,
 }
 
 impl CliServices {
     /// Builds the services from the command line and the configuration.
-    pub fn open(context: &Context, runs: &Runs) -> Result<Self, Failure> {
+    pub fn open(context: &Context, runs: &RunStore) -> Result<Self, Failure> {
         let notifications = Notifications::open(context)?;
-        let program = environment::own_program()?;
+        let program = environment::current_exe()?;
         let state = context.state_dir()?;
         let links = match runs.served_url() {
-            Some(url) => Some((Links::open(&state)?, url)),
+            Some(url) => Some((LinkSigner::open(&state)?, url)),
             None => None,
         };
         Ok(Self {
-            notifications: (!notifications.directory.channels.is_empty()).then_some(notifications),
+            notifications: (!notifications.config.channels.is_empty()).then_some(notifications),
             secrets: CliSecrets::of(context),
             program,
-            global: global_words(context),
+            global: global_args(context),
             repository: context.global.repo.clone(),
             links,
-            host: host(context),
+            host: event_host(context),
             runs: runs.clone(),
             awaited: Mutex::default(),
         })
@@ -111,8 +111,10 @@ impl CliServices {
     fn expand_groups(&self, notifications: &Notifications, names: &[String]) -> Vec<String> {
         let mut everybody = Vec::new();
         for name in names {
-            match notifications.directory.find(name) {
-                Some(Named::Group(group)) => everybody.extend(call_order(group, SystemClock.now().seconds)),
+            match notifications.config.find(name) {
+                Some(NamedRecipient::Group(group)) => {
+                    everybody.extend(call_order(group, SystemClock.now().seconds))
+                }
                 _ => everybody.push(name.clone()),
             }
         }
@@ -122,7 +124,7 @@ impl CliServices {
     }
 
     /// The links by which a person can answer.
-    fn invitations(&self, asks: &OpenQuestion, who: &str) -> Vec<Link> {
+    fn answer_links(&self, asks: &OpenQuestion, who: &str) -> Vec<AnswerLink> {
         let Some((links, base)) = &self.links else { return Vec::new() };
         let now = SystemClock.now().seconds;
         let seconds = seconds_to_answer(&asks.ask)
@@ -132,7 +134,7 @@ impl CliServices {
         let expires = now.saturating_add(seconds.saturating_mul(2)).saturating_add(60);
         grants(&asks.run, &asks.step, asks.ask.kind, &asks.ask.options, who, expires)
             .into_iter()
-            .map(|(label, grant)| Link {
+            .map(|(label, grant)| AnswerLink {
                 label,
                 url: format!("{base}/a/{}", links.token(&grant)),
                 opens: asks.ask.evidence != EvidenceForm::None && grant.deed == OperatorAction::Ack,
@@ -140,22 +142,33 @@ impl CliServices {
             .collect()
     }
 
-    fn send(&self, notifications: &Notifications, message: &Message, who: &str) -> Result<EventId, String> {
+    fn send(
+        &self,
+        notifications: &Notifications,
+        message: &RunMessage,
+        who: &str,
+    ) -> Result<EventId, String> {
         let digest = blake3::hash(format!("{}\0{who}", message.id).as_bytes()).to_hex();
         let event_id = EventId::parse(&digest[..12]).ok_or("cannot derive an event id")?;
         let outcome = match message.severity {
-            Severity::Info => Outcome::Notice,
-            _ => Outcome::Failed,
+            EventSeverity::Info => EventOutcome::Notice,
+            _ => EventOutcome::Failed,
         };
-        let mut event =
-            Event::new(SystemClock.now(), &self.host, "runbook", outcome, &message.id, message.title.clone());
+        let mut event = NotifyEvent::new(
+            SystemClock.now(),
+            &self.host,
+            "runbook",
+            outcome,
+            &message.id,
+            message.title.clone(),
+        );
         event.id = event_id.clone();
         event.severity = message.severity;
         event.text = message.text.clone();
         event.is_drill = message.is_drill;
         event.details.insert("run".into(), message.run.clone());
-        if let Some(asks) = &message.asks {
-            event.links = self.invitations(asks, who);
+        if let Some(asks) = &message.question {
+            event.links = self.answer_links(asks, who);
             if !event.links.is_empty() {
                 event.text = shortened(&event.text, &asks.run);
             }
@@ -163,24 +176,24 @@ impl CliServices {
             let lines: String = lines.collect();
             event.text.push_str(&format!("\n{lines}"));
             // Acknowledgeable messages already include their own instructions.
-            if asks.ask.kind != AskKind::Acknowledgement {
+            if asks.ask.kind != QuestionKind::Acknowledgement {
                 event.text.push_str(&how_to_answer(asks));
             }
             event.details.insert("step".into(), asks.step.clone());
         }
         let is_acknowledged =
-            message.asks.as_ref().is_some_and(|asks| asks.ask.kind == AskKind::Acknowledgement);
-        let action = if is_acknowledged { Action::Trigger } else { Action::Notice };
+            message.question.as_ref().is_some_and(|asks| asks.ask.kind == QuestionKind::Acknowledgement);
+        let action = if is_acknowledged { AlertAction::Trigger } else { AlertAction::Notice };
         let notifier = notifications.notifier().map_err(|failure| failure.message().to_owned())?;
         notifier.send(event, action, &[who.to_owned()], None).map_err(|error| chain(&error))?;
-        if let Some(asks) = message.asks.as_ref().filter(|_| is_acknowledged) {
+        if let Some(asks) = message.question.as_ref().filter(|_| is_acknowledged) {
             let mut awaited = self.awaited.lock().unwrap_or_else(PoisonError::into_inner);
             if !awaited.iter().any(|one| one.event == event_id) {
                 let (event, step) = (event_id.clone(), asks.step.clone());
-                let one = Awaited { event, step, who: who.to_owned() };
+                let one = PendingAcknowledgement { event, step, who: who.to_owned() };
                 // Pass on an earlier acknowledgement now: a run resumed with `--no-wait` would miss it.
                 let entry = notifier.status(event_id.as_str());
-                if !entry.is_ok_and(|entry| one.pass_on(&entry, &self.runs.inbox(&asks.run))) {
+                if !entry.is_ok_and(|entry| one.forward(&entry, &self.runs.inbox(&asks.run))) {
                     awaited.push(one);
                 }
             }
@@ -193,17 +206,21 @@ impl CliServices {
         let notifier = notifications.notifier().map_err(|failure| failure.message().to_owned())?;
         let begun = Instant::now();
         loop {
-            let left = DELIVERY_LIMIT.saturating_sub(begun.elapsed());
+            let left = DELIVERY_TIMEOUT.saturating_sub(begun.elapsed());
             notifier.deliver(left).map_err(|error| error.to_string())?;
             let entry = notifier.status(event.as_str()).map_err(|error| error.to_string())?;
-            if entry.deliveries.iter().any(|one| matches!(one.state, State::Delivered | State::InDoubt)) {
+            if entry
+                .deliveries
+                .iter()
+                .any(|one| matches!(one.state, DeliveryState::Delivered | DeliveryState::InDoubt))
+            {
                 return Ok(());
             }
             if left.is_zero() || entry.deliveries.iter().all(|one| one.claim.is_none()) {
                 let why = entry.deliveries.iter().find_map(|one| one.error.as_deref());
                 return Err(format!("{who} was not notified {}", why.unwrap_or("yet")));
             }
-            thread::sleep(DELIVERY_LOOK);
+            thread::sleep(DELIVERY_POLL_INTERVAL);
         }
     }
 
@@ -211,8 +228,8 @@ impl CliServices {
     pub fn exchange_messages(&self, inbox: &std::path::Path, state: &RunState) -> Vec<String> {
         let Some(notifications) = &self.notifications else { return Vec::new() };
         let Ok(notifier) = notifications.notifier() else { return Vec::new() };
-        let troubles = match notifier.run(DELIVERY_LIMIT) {
-            Ok(delivered) => delivered.troubles,
+        let troubles = match notifier.run(DELIVERY_TIMEOUT) {
+            Ok(delivered) => delivered.errors,
             Err(error) => vec![error.to_string()],
         };
         let mut awaited = self.awaited.lock().unwrap_or_else(PoisonError::into_inner);
@@ -223,7 +240,7 @@ impl CliServices {
                 let ack = Acknowledgement { by, time, via, note: None };
                 return notifier.acknowledge(&one.event, ack).is_err();
             }
-            !one.pass_on(&entry, inbox)
+            !one.forward(&entry, inbox)
         });
         troubles
     }
@@ -245,7 +262,7 @@ impl CliServices {
 pub fn close_questions(notifications: &Notifications, run: &str) {
     let Ok(notifier) = notifications.notifier() else { return };
     let entries = notifier.outbox.list().map(|found| found.entries).unwrap_or_default();
-    let is_of_run = |entry: &&Entry| {
+    let is_of_run = |entry: &&OutboxEntry| {
         entry.is_open()
             && entry.event.kind == "runbook"
             && entry.event.details.get("run").is_some_and(|of| of == run)
@@ -275,22 +292,23 @@ fn shortened(text: &str, run: &str) -> String {
 pub fn grants(
     run: &str,
     step: &str,
-    kind: AskKind,
+    kind: QuestionKind,
     options: &[(String, String)],
     who: &str,
     expires: i64,
-) -> Vec<(String, Grant)> {
-    let one =
-        |label: &str, deed: OperatorAction| (label.to_owned(), Links::grant(run, step, deed, who, expires));
+) -> Vec<(String, LinkGrant)> {
+    let one = |label: &str, operator_action: OperatorAction| {
+        (label.to_owned(), LinkSigner::grant(run, step, operator_action, who, expires))
+    };
     match kind {
-        AskKind::Approval => {
+        QuestionKind::Approval => {
             vec![one("Approve", OperatorAction::Approve), one("Refuse", OperatorAction::Refuse)]
         }
-        AskKind::Acknowledgement => vec![one("Acknowledge", OperatorAction::Ack)],
-        AskKind::Manual => {
+        QuestionKind::Acknowledgement => vec![one("Acknowledge", OperatorAction::Ack)],
+        QuestionKind::Manual => {
             vec![one("Done", OperatorAction::Ack), one("It cannot be done", OperatorAction::Fail)]
         }
-        AskKind::Choice => options
+        QuestionKind::Choice => options
             .iter()
             .map(|(value, meaning)| {
                 let (_, mut grant) = one("", OperatorAction::Choose);
@@ -301,7 +319,7 @@ pub fn grants(
     }
 }
 
-fn seconds_to_answer(ask: &Ask) -> Option<u64> {
+fn seconds_to_answer(ask: &OperatorQuestion) -> Option<u64> {
     ask.within_ms.map(|ms| (ms / 1000).max(1))
 }
 
@@ -311,23 +329,23 @@ fn how_to_answer(asks: &OpenQuestion) -> String {
         "\n\nType: lifeboat runbook {}",
         commands_for(&asks.run, &asks.step, &asks.ask).join("\nor: lifeboat runbook ")
     );
-    if asks.ask.kind == AskKind::Approval {
+    if asks.ask.kind == QuestionKind::Approval {
         text += &format!("\nTo refuse: lifeboat runbook approve {} {} --refuse", asks.run, asks.step);
     }
     if let Some(seconds) = seconds_to_answer(&asks.ask) {
-        text += &format!("\nAnswer within {}.", spell(Duration::from_secs(seconds)));
+        text += &format!("\nAnswer within {}.", format_duration(Duration::from_secs(seconds)));
     }
     text
 }
 
 /// The commands that answer a question, without the program's name: one for each option of a choice.
-pub fn commands_for(run: &str, step: &str, ask: &Ask) -> Vec<String> {
+pub fn commands_for(run: &str, step: &str, ask: &OperatorQuestion) -> Vec<String> {
     let choose = |(value, meaning): &(String, String)| {
         format!("ack {run} {step} --choose {}  # {}", shell(value), meaning.replace('\n', " "))
     };
     match (ask.kind, ask.evidence) {
-        (AskKind::Approval, _) => vec![format!("approve {run} {step}")],
-        (AskKind::Choice, _) => ask.options.iter().map(choose).collect(),
+        (QuestionKind::Approval, _) => vec![format!("approve {run} {step}")],
+        (QuestionKind::Choice, _) => ask.options.iter().map(choose).collect(),
         (_, EvidenceForm::None) => vec![format!("ack {run} {step}")],
         (_, EvidenceForm::Text) => vec![format!("ack {run} {step} --note 'done, and looked at'")],
         (_, EvidenceForm::File) => vec![format!("ack {run} {step} --file 'the evidence'")],
@@ -335,7 +353,7 @@ pub fn commands_for(run: &str, step: &str, ask: &Ask) -> Vec<String> {
 }
 
 /// The global options that a child process needs to use the same keys, files and limits.
-fn global_words(context: &Context) -> Vec<OsString> {
+fn global_args(context: &Context) -> Vec<OsString> {
     let global = &context.global;
     let mut words: Vec<OsString> = Vec::new();
     let mut add = |flag: &str, value: OsString| words.extend([flag.into(), value]);
@@ -372,8 +390,8 @@ fn global_words(context: &Context) -> Vec<OsString> {
     words
 }
 
-impl Services for CliServices {
-    fn notify(&self, message: &Message) -> Result<Delivery, String> {
+impl RunServices for CliServices {
+    fn notify(&self, message: &RunMessage) -> Result<SubmitResult, String> {
         let Some(notifications) = &self.notifications else {
             return Err("notifications cannot be sent: the configuration has no channels (see \
                         lifeboat.toml(5))"
@@ -394,7 +412,7 @@ impl Services for CliServices {
             }
         }
         let unreached = (!failures.is_empty()).then(|| failures.join("; "));
-        Ok(Delivery { recipients: told, unreached })
+        Ok(SubmitResult { recipients: told, unreached })
     }
 
     fn lifeboat(&self, arguments: &[String], repository: Option<&str>) -> Invocation {
@@ -410,7 +428,7 @@ impl Services for CliServices {
         self.secrets.read(source)
     }
 
-    fn home(&self) -> Home {
+    fn home(&self) -> HomeDir {
         self.secrets.home.clone()
     }
 }

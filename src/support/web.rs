@@ -27,21 +27,21 @@ use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
 /// How long the head of a request may take to arrive; the whole exchange gets twice as long.
-const REQUEST_LIMIT: Duration = Duration::from_secs(20);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 const CONNECTIONS_MAX: usize = 128;
 const HEAD_MAX_BYTES: usize = 64 << 10;
 /// How often to check for an interrupt.
-const INTERRUPT_EVERY: Duration = Duration::from_millis(200);
+const INTERRUPT_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-pub type Answer = Response<Full<Bytes>>;
+pub type WebResponse = Response<Full<Bytes>>;
 
 /// Answers requests until it is interrupted.
-pub fn serve<F: Future<Output = Answer> + Send + 'static>(
+pub fn serve<F: Future<Output = WebResponse> + Send + 'static>(
     listener: std::net::TcpListener,
     interrupt: &Interrupt,
-    answer: impl Fn(Request<Incoming>) -> F + Clone + Send + 'static,
+    handler: impl Fn(Request<Incoming>) -> F + Clone + Send + 'static,
 ) -> io::Result<()> {
-    serve_until(listener, interrupt, || false, move |request, _| answer(request))
+    serve_until(listener, interrupt, || false, move |request, _| handler(request))
 }
 
 /// Like [`serve`], with bodies of any kind. Once `is_done` returns true, it waits for held and released connections to
@@ -50,7 +50,7 @@ pub fn serve_until<F, B>(
     listener: std::net::TcpListener,
     interrupt: &Interrupt,
     is_done: impl Fn() -> bool,
-    answer: impl Fn(Request<Incoming>, Connection) -> F + Clone + Send + 'static,
+    handler: impl Fn(Request<Incoming>, WebConnection) -> F + Clone + Send + 'static,
 ) -> io::Result<()>
 where
     F: Future<Output = Response<B>> + Send + 'static,
@@ -60,31 +60,34 @@ where
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
     runtime.block_on(async {
         let listener = TcpListener::from_std(listener)?;
-        let mut open: Vec<(Connection, JoinHandle<()>)> = Vec::new();
+        let mut open: Vec<(WebConnection, JoinHandle<()>)> = Vec::new();
         while !interrupt.is_set() {
-            let accepted = timeout(INTERRUPT_EVERY, listener.accept()).await;
+            let accepted = timeout(INTERRUPT_POLL_INTERVAL, listener.accept()).await;
             open.retain(|(_, task)| !task.is_finished());
-            if is_done() && open.iter().all(|(one, _)| matches!(one.stage(), Stage::Unknown(_))) {
+            if is_done() && open.iter().all(|(one, _)| matches!(one.stage(), ConnectionState::Anonymous(_))) {
                 break;
             }
             let Ok(accepted) = accepted else { continue };
             let first = (0..open.len()).map(|at| (open[at].0.stage(), at)).min();
             // `accept` fails when there are too many open files.
             if (accepted.is_err() || open.len() >= CONNECTIONS_MAX)
-                && let Some((_, at)) = first.filter(|(stage, _)| *stage != Stage::Held)
+                && let Some((_, at)) = first.filter(|(stage, _)| *stage != ConnectionState::Held)
             {
                 let (_, oldest) = open.swap_remove(at);
                 oldest.abort();
                 // Its descriptor is free once it has ended.
                 let _ = oldest.await;
             } else if accepted.is_err() {
-                sleep(INTERRUPT_EVERY).await;
+                sleep(INTERRUPT_POLL_INTERVAL).await;
             }
             let Ok((stream, peer)) = accepted else { continue };
             let Ok(local) = stream.local_addr() else { continue };
-            let connection =
-                Connection { peer, local, stage: Arc::new(Mutex::new(Stage::Unknown(Instant::now()))) };
-            open.push((connection.clone(), tokio::spawn(exchange(stream, connection, answer.clone()))));
+            let connection = WebConnection {
+                peer,
+                local,
+                stage: Arc::new(Mutex::new(ConnectionState::Anonymous(Instant::now()))),
+            };
+            open.push((connection.clone(), tokio::spawn(exchange(stream, connection, handler.clone()))));
         }
         Ok(())
     })
@@ -92,19 +95,19 @@ where
 
 async fn exchange<F, B>(
     stream: TcpStream,
-    connection: Connection,
-    answer: impl Fn(Request<Incoming>, Connection) -> F,
+    connection: WebConnection,
+    handler: impl Fn(Request<Incoming>, WebConnection) -> F,
 ) where
     F: Future<Output = Response<B>>,
     B: Body<Data = Bytes, Error: Into<Box<dyn Error + Send + Sync>>> + 'static,
 {
     let own = connection.clone();
     let service = service_fn(move |request| {
-        let answered = answer(request, own.clone());
+        let answered = handler(request, own.clone());
         async { Ok::<_, Infallible>(answered.await) }
     });
     let mut server = http1::Builder::new();
-    server.timer(TokioTimer::new()).header_read_timeout(REQUEST_LIMIT).max_buf_size(HEAD_MAX_BYTES);
+    server.timer(TokioTimer::new()).header_read_timeout(REQUEST_TIMEOUT).max_buf_size(HEAD_MAX_BYTES);
     let mut served =
         pin!(server.keep_alive(false).half_close(true).serve_connection(TokioIo::new(stream), service));
     // Clients that disconnect are ignored.
@@ -115,44 +118,44 @@ async fn exchange<F, B>(
 
 /// Ordered by eviction priority: the smallest is evicted first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Stage {
-    Unknown(Instant),
+enum ConnectionState {
+    Anonymous(Instant),
     Released(Instant),
     Held,
 }
 
 #[derive(Clone, Debug)]
-pub struct Connection {
+pub struct WebConnection {
     pub peer: SocketAddr,
     pub local: SocketAddr,
-    stage: Arc<Mutex<Stage>>,
+    stage: Arc<Mutex<ConnectionState>>,
 }
 
-impl Connection {
+impl WebConnection {
     /// While it is held, a connection has no deadline and is never evicted. The caller limits their number.
-    pub fn hold(&self) -> Hold {
-        *lock(&self.stage) = Stage::Held;
-        Hold(self.clone())
+    pub fn hold(&self) -> ConnectionGuard {
+        *lock(&self.stage) = ConnectionState::Held;
+        ConnectionGuard(self.clone())
     }
 
-    fn stage(&self) -> Stage {
+    fn stage(&self) -> ConnectionState {
         *lock(&self.stage)
     }
 
     fn time_left(&self) -> Option<Duration> {
         match self.stage() {
-            Stage::Unknown(since) | Stage::Released(since) => {
-                (REQUEST_LIMIT * 2).checked_sub(since.elapsed())
+            ConnectionState::Anonymous(since) | ConnectionState::Released(since) => {
+                (REQUEST_TIMEOUT * 2).checked_sub(since.elapsed())
             }
-            Stage::Held => Some(REQUEST_LIMIT),
+            ConnectionState::Held => Some(REQUEST_TIMEOUT),
         }
     }
 }
 
-pub struct Hold(Connection);
+pub struct ConnectionGuard(WebConnection);
 
-impl Drop for Hold {
+impl Drop for ConnectionGuard {
     fn drop(&mut self) {
-        *lock(&self.0.stage) = Stage::Released(Instant::now());
+        *lock(&self.0.stage) = ConnectionState::Released(Instant::now());
     }
 }

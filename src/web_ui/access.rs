@@ -16,9 +16,9 @@ use hyper::header::{COOKIE, HOST, HeaderName, ORIGIN};
 use hyper::http::request::Parts;
 use hyper::http::uri::Authority;
 
-use crate::query::Query;
+use crate::query::RequestParams;
 
-const COOKIE_START: &str = "lifeboat=";
+const COOKIE_PREFIX: &str = "lifeboat=";
 
 /// The address by which people reach the site.
 #[derive(Clone, Debug)]
@@ -60,18 +60,18 @@ impl PublicUrl {
     }
 }
 
-pub(super) enum Admission<'a> {
+pub(super) enum AccessDecision<'a> {
     /// With the name of the page.
-    Admitted(&'a str),
+    Granted(&'a str),
     /// The request carries the link's token; holds the cookie that replaces the token.
-    Welcome(String),
+    SetCookie(String),
     /// `Host` or `Origin` names another site.
-    Foreign,
+    WrongOrigin,
     Unknown,
     Expired,
 }
 
-pub struct Access {
+pub struct AccessControl {
     url: PublicUrl,
     mount: String,
     token: String,
@@ -79,7 +79,7 @@ pub struct Access {
     lifetime: Option<Duration>,
 }
 
-impl Access {
+impl AccessControl {
     pub fn create(url: PublicUrl, lifetime: Option<Duration>) -> Self {
         let (mount, token) = (hex::encode(&random_bytes::<8>()), hex::encode(&random_bytes::<24>()));
         Self { url, mount, token, began: (SystemClock.now(), Instant::now()), lifetime }
@@ -100,44 +100,48 @@ impl Access {
     }
 
     /// `local` is the address on which the request has arrived.
-    pub(super) fn admit<'a>(&self, request: &'a Parts, local: IpAddr) -> Admission<'a> {
+    pub(super) fn authorize<'a>(&self, request: &'a Parts, local: IpAddr) -> AccessDecision<'a> {
         let all = |name: HeaderName| -> Vec<String> {
             let values = request.headers.get_all(name).into_iter();
             values.map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned()).collect()
         };
-        let [host] = &all(HOST)[..] else { return Admission::Foreign };
+        let [host] = &all(HOST)[..] else { return AccessDecision::WrongOrigin };
         let is_own = |origin: &String| *origin == self.url.origin || *origin == format!("http://{host}");
-        if !self.is_our_name(host, local) || request.uri.host().is_some() || !all(ORIGIN).iter().all(is_own) {
-            return Admission::Foreign;
+        if !self.is_allowed_host(host, local)
+            || request.uri.host().is_some()
+            || !all(ORIGIN).iter().all(is_own)
+        {
+            return AccessDecision::WrongOrigin;
         }
         if self.has_expired() {
-            return Admission::Expired;
+            return AccessDecision::Expired;
         }
         // A proxy may or may not remove its own part of the path.
         let mut steps = request.uri.path().rsplit('/');
         let (page, mount) = (steps.next().unwrap_or_default(), steps.next().unwrap_or_default());
         if !is_equal(mount.as_bytes(), &self.mount) {
-            return Admission::Unknown;
+            return AccessDecision::Unknown;
         }
-        if is_equal(Query::parse(request.uri.query().unwrap_or_default()).bytes("token"), &self.token) {
+        if is_equal(RequestParams::parse(request.uri.query().unwrap_or_default()).bytes("token"), &self.token)
+        {
             // Without `Path`, the cookie applies to the link's directory. `Strict` would fail for a link in a web mail.
             let secure = if self.url.origin.starts_with("https:") { "; Secure" } else { "" };
-            return Admission::Welcome(format!(
-                "{COOKIE_START}{}; HttpOnly; SameSite=Lax{secure}",
+            return AccessDecision::SetCookie(format!(
+                "{COOKIE_PREFIX}{}; HttpOnly; SameSite=Lax{secure}",
                 self.token
             ));
         }
         let cookies = all(COOKIE).join(";");
-        let mut tokens = cookies.split(';').filter_map(|cookie| cookie.trim().strip_prefix(COOKIE_START));
+        let mut tokens = cookies.split(';').filter_map(|cookie| cookie.trim().strip_prefix(COOKIE_PREFIX));
         if tokens.any(|token| is_equal(token.as_bytes(), &self.token)) {
-            Admission::Admitted(page)
+            AccessDecision::Granted(page)
         } else {
-            Admission::Unknown
+            AccessDecision::Unknown
         }
     }
 
     /// The port is not compared, because a tunnel changes it.
-    fn is_our_name(&self, host: &str, local: IpAddr) -> bool {
+    fn is_allowed_host(&self, host: &str, local: IpAddr) -> bool {
         let Ok(authority) = host.to_ascii_lowercase().parse::<Authority>() else { return false };
         let name = authority.host();
         let ip = name.trim_matches(['[', ']']).parse::<IpAddr>();

@@ -10,10 +10,10 @@ use std::path::PathBuf;
 
 use engine::base::error_kind::chain;
 use engine::base::ids::SnapshotId;
+use engine::browse::browse_context::{BrowseContext, root_of};
 use engine::browse::error::BrowseError;
 use engine::browse::path::SnapPath;
-use engine::browse::reading::{Reading, root_of};
-use engine::browse::walk::look_up_exactly;
+use engine::browse::walk::look_up_no_follow;
 use engine::repo::snapshot::choose::name::{is_host, is_machine};
 use engine::repo::snapshot::choose::{SnapshotList, host_of, series};
 use engine::repo::snapshot::{RootChunks, Snapshot};
@@ -23,14 +23,14 @@ use engine::text::format;
 
 /// One folder of one host.
 #[derive(Clone, Debug)]
-pub struct Share {
+pub struct SharedFolder {
     pub host: String,
     pub path: SnapPath,
 }
 
 /// A snapshot as the site sees it. Paths are below the shared folder, if there is one.
 #[derive(Clone, Debug)]
-pub(super) struct Shown {
+pub(super) struct SiteSnapshot {
     /// For `browse`. Pages take only its id and its time.
     pub snapshot: Snapshot,
     pub host: String,
@@ -44,12 +44,12 @@ pub(super) struct Shown {
     /// True if the backup could not read everything; never in a share, where that may have been elsewhere.
     pub is_partial: bool,
     /// True if the backup detected a mass change; never set in a share.
-    pub is_marked: bool,
+    pub has_mass_change: bool,
     pub series: String,
 }
 
-impl Shown {
-    fn whole(snapshot: &Snapshot) -> Self {
+impl SiteSnapshot {
+    fn unrestricted(snapshot: &Snapshot) -> Self {
         let parse = |paths: Vec<PathBuf>| {
             paths.iter().flat_map(|path| SnapPath::parse(path.as_os_str().as_bytes())).collect()
         };
@@ -64,7 +64,7 @@ impl Shown {
             ),
             fault: None,
             is_partial: snapshot.faults > 0,
-            is_marked: snapshot.statistics.suspicion.is_some(),
+            has_mass_change: snapshot.statistics.suspicion.is_some(),
             series: series(snapshot),
             snapshot: snapshot.clone(),
         }
@@ -72,17 +72,17 @@ impl Shown {
 
     /// `None` if the snapshot lacks the folder.
     fn shared(
-        reading: &Reading<'_>,
+        reading: &BrowseContext<'_>,
         snapshot: &Snapshot,
-        share: &Share,
+        share: &SharedFolder,
     ) -> Result<Option<Self>, BrowseError> {
-        let mut shown = Self { host: share.host.clone(), ..Self::whole(snapshot) };
+        let mut shown = Self { host: share.host.clone(), ..Self::unrestricted(snapshot) };
         if share.path.is_root() {
             return Ok(Some(shown));
         }
-        let found = look_up_exactly(reading, &root_of(snapshot)?, &share.path)?;
+        let found = look_up_no_follow(reading, &root_of(snapshot)?, &share.path)?;
         let Some(folder) = found.filter(|entry| entry.kind == EntryKind::Dir) else { return Ok(None) };
-        shown.snapshot.root = RootChunks::spell(&folder.chunks);
+        shown.snapshot.root = RootChunks::encode(&folder.chunks);
         let inside =
             |path: &SnapPath| path.below(&share.path).or(share.path.below(path).map(|_| SnapPath::default()));
         let [sources, missing]: [Vec<SnapPath>; 2] =
@@ -96,7 +96,7 @@ impl Shown {
             missing,
             fault: folder.fault,
             is_partial: false,
-            is_marked: false,
+            has_mass_change: false,
             ..shown
         }))
     }
@@ -108,45 +108,51 @@ impl Shown {
 }
 
 #[derive(Debug, Default)]
-pub struct Catalogue {
+pub struct SiteCatalogue {
     /// Oldest first.
-    pub(super) shown: Vec<Shown>,
+    pub(super) shown: Vec<SiteSnapshot>,
     /// Why snapshots are left out.
     pub(super) damage: Vec<String>,
     /// The hosts whose snapshots have not all been read, each with the names under which it has stored them.
-    pub(super) closed: BTreeMap<String, BTreeSet<String>>,
+    pub(super) unloaded_hosts: BTreeMap<String, BTreeSet<String>>,
 }
 
-impl Catalogue {
+impl SiteCatalogue {
     /// Reuses the lookups already made in `earlier`.
     pub(super) fn read(
-        reading: &Reading<'_>,
+        reading: &BrowseContext<'_>,
         list: &SnapshotList,
-        share: Option<&Share>,
+        share: Option<&SharedFolder>,
         earlier: &Self,
     ) -> Result<Self, BrowseError> {
         let skipped = list.damage(|host| share.is_none_or(|share| is_host(&share.host, host)));
         let mut damage = Vec::from_iter(skipped.map(|skipped| skipped.text));
         let is_shared =
-            |one: &Snapshot, share: &Share| is_machine(&share.host, one) || host_of(one) == share.host;
-        let mut closed: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+            |one: &Snapshot, share: &SharedFolder| is_machine(&share.host, one) || host_of(one) == share.host;
+        let mut unloaded_hosts: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
         for one in list.snapshots.iter().filter(|one| list.is_abridged(one)) {
             if share.is_none_or(|share| is_shared(one, share)) {
                 let host = share.map_or_else(|| host_of(one), |share| share.host.clone());
-                closed.entry(host).or_default().insert(one.host.clone());
+                unloaded_hosts.entry(host).or_default().insert(one.host.clone());
             }
         }
         let Some(share) = share else {
-            let open = list.snapshots.iter().map(Shown::whole).filter(|one| !closed.contains_key(&one.host));
-            return Ok(Self { shown: open.collect(), damage, closed });
+            let open = list
+                .snapshots
+                .iter()
+                .map(SiteSnapshot::unrestricted)
+                .filter(|one| !unloaded_hosts.contains_key(&one.host));
+            return Ok(Self { shown: open.collect(), damage, unloaded_hosts });
         };
-        let known: HashMap<SnapshotId, &Shown> =
+        let known: HashMap<SnapshotId, &SiteSnapshot> =
             earlier.shown.iter().map(|one| (one.snapshot.id, one)).collect();
         let own: Vec<&Snapshot> = list.snapshots.iter().filter(|one| is_shared(one, share)).collect();
-        let readers = reading.repository.repository().client().at_once(own.len()).max(reading.threads);
+        let readers = reading.repository.repository().client().concurrency(own.len()).max(reading.threads);
         let found = parallel::map(readers, &own, |snapshot| match known.get(&snapshot.id) {
-            Some(shown) if shown.snapshot.renamed_to == snapshot.renamed_to => Ok(Some(Shown::clone(shown))),
-            _ => Shown::shared(reading, snapshot, share),
+            Some(shown) if shown.snapshot.renamed_to == snapshot.renamed_to => {
+                Ok(Some(SiteSnapshot::clone(shown)))
+            }
+            _ => SiteSnapshot::shared(reading, snapshot, share),
         });
         let mut shown = Vec::new();
         for (snapshot, found) in own.iter().zip(found) {
@@ -157,7 +163,7 @@ impl Catalogue {
                 found => shown.extend(found?),
             }
         }
-        Ok(Self { shown, damage, closed })
+        Ok(Self { shown, damage, unloaded_hosts })
     }
 
     /// The hosts, with cloned hosts listed separately.
@@ -165,16 +171,16 @@ impl Catalogue {
         self.shown.iter().map(|one| host_of(&one.snapshot)).collect()
     }
 
-    pub(super) fn get(&self, id: SnapshotId) -> Option<&Shown> {
+    pub(super) fn get(&self, id: SnapshotId) -> Option<&SiteSnapshot> {
         self.shown.iter().rfind(|one| one.snapshot.id == id)
     }
 
-    pub(super) fn of_host<'a>(&'a self, host: &'a str) -> impl DoubleEndedIterator<Item = &'a Shown> {
+    pub(super) fn of_host<'a>(&'a self, host: &'a str) -> impl DoubleEndedIterator<Item = &'a SiteSnapshot> {
         self.shown.iter().filter(move |one| one.host == host)
     }
 
     /// The snapshots relevant to `path` of `shown`: those of its job, and others that saved it.
-    pub(super) fn line<'a>(&'a self, shown: &'a Shown, path: &SnapPath) -> Vec<&'a Shown> {
+    pub(super) fn timeline<'a>(&'a self, shown: &'a SiteSnapshot, path: &SnapPath) -> Vec<&'a SiteSnapshot> {
         self.of_host(&shown.host).filter(|one| one.series == shown.series || one.covers(path)).collect()
     }
 }

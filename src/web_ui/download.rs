@@ -4,19 +4,19 @@
 use std::collections::BTreeSet;
 use std::io::Write;
 
-use engine::browse::archive::{Format, Gaps, Selection, portable_name};
-use engine::browse::cat::{note_log, write_file};
-use engine::browse::directory::Directory;
+use engine::browse::archive::{ArchiveFormat, ArchiveOmissions, ArchiveSelection, portable_name};
+use engine::browse::browse_context::{BrowseContext, root_of};
+use engine::browse::cat::{warn_of_sqlite_log, write_file};
+use engine::browse::directory::DirectoryReader;
 use engine::browse::error::BrowseError;
-use engine::browse::reading::{Reading, root_of};
-use engine::repo::tree::{Entry, EntryKind};
+use engine::repo::tree::{EntryKind, TreeEntry};
 use engine::sys::quote;
 use engine::text::{escape, format};
 use hyper::StatusCode;
 
-use crate::pages::frame::{self, gaps_at, list_gaps};
+use crate::pages::layout::{self, gaps_at, list_gaps};
 use crate::query::hidden;
-use crate::visit::{NO_CONTENTS, Occupant, Page, Refusal, Spot, Visit};
+use crate::request::{BrowseLocation, HtmlPage, NO_CONTENTS, PageRequest, PathTarget, PortalError};
 
 /// Well above the rows of a page.
 const CHOSEN_MAX: usize = 1000;
@@ -27,92 +27,106 @@ pub struct Download {
     pub file_name: String,
     /// What it is, for the log.
     pub subject: String,
-    contents: Contents,
+    contents: DownloadBody,
 }
 
-enum Contents {
-    File(Box<Entry>),
-    Archive(Selection, Format),
+enum DownloadBody {
+    File(Box<TreeEntry>),
+    Archive(ArchiveSelection, ArchiveFormat),
 }
 
 impl Download {
     /// The download that is asked for, or else a page that asks whether it is wanted in spite of its gaps.
-    pub fn prepare(visit: &Visit<'_>) -> Result<Result<Self, Page>, Refusal> {
-        let spot = visit.spot()?;
+    pub fn prepare(visit: &PageRequest<'_>) -> Result<Result<Self, HtmlPage>, PortalError> {
+        let spot = visit.location()?;
         if !visit.can_download() {
-            return Err(Refusal::Told(StatusCode::FORBIDDEN, NO_CONTENTS));
+            return Err(PortalError::Message(StatusCode::FORBIDDEN, NO_CONTENTS));
         }
         let (name, kind) = (portable_name(&visit.name_of(&spot), NAME_MAX_BYTES), visit.query.text("as"));
         let (contents, gaps) = match kind {
             "" => file(visit, &spot)?,
-            "zip" => archive(visit, &spot, Format::Zip)?,
-            "tar" => archive(visit, &spot, Format::Tar)?,
-            _ => return Err(Refusal::NotFound),
+            "zip" => archive(visit, &spot, ArchiveFormat::Zip)?,
+            "tar" => archive(visit, &spot, ArchiveFormat::Tar)?,
+            _ => return Err(PortalError::NotFound),
         };
         if gaps.count > 0 && !visit.query.has("anyway") {
-            return Ok(Err(question(visit, &spot, &gaps)));
+            return Ok(Err(confirmation_page(visit, &spot, &gaps)));
         }
         let mark = if gaps.count > 0 { "INCOMPLETE-" } else { "" };
         let file_name = match kind {
             "" => format!("{mark}{name}"),
-            _ => format!("{mark}{name}-{}.{kind}", frame::local(spot.shown.snapshot.time, "%Y-%m-%d")),
+            _ => format!("{mark}{name}-{}.{kind}", layout::local_time(spot.shown.snapshot.time, "%Y-%m-%d")),
         };
-        let path = quote::script(&visit.site.on_host(&spot.path).to_string());
-        let names: String =
-            visit.query.all("name").map(|name| format!(" {}", quote::script(&escape::bytes(name)))).collect();
+        let path = quote::for_script(&visit.site.host_path(&spot.path).to_string());
+        let names: String = visit
+            .query
+            .all("name")
+            .map(|name| format!(" {}", quote::for_script(&escape::bytes(name))))
+            .collect();
         let names =
             if names.is_empty() || kind.is_empty() { String::new() } else { format!(" (only{names})") };
         let (id, host) = (spot.shown.snapshot.id.short(), &spot.shown.host);
-        let subject = format!("{id}:{path}{names} of {host} as {}", quote::script(&file_name));
+        let subject = format!("{id}:{path}{names} of {host} as {}", quote::for_script(&file_name));
         Ok(Ok(Self { file_name, subject, contents }))
     }
 
     /// `None` for an archive.
     pub fn length_bytes(&self) -> Option<u64> {
         match &self.contents {
-            Contents::File(entry) => Some(entry.size),
-            Contents::Archive(..) => None,
+            DownloadBody::File(entry) => Some(entry.size),
+            DownloadBody::Archive(..) => None,
         }
     }
 
-    pub fn write(&self, reading: &Reading<'_>, out: &mut dyn Write) -> Result<(), BrowseError> {
+    pub fn write(&self, reading: &BrowseContext<'_>, out: &mut dyn Write) -> Result<(), BrowseError> {
         match &self.contents {
-            Contents::File(entry) => write_file(reading, &entry.name, entry, out),
-            Contents::Archive(selection, format) => selection.write(reading, *format, out),
+            DownloadBody::File(entry) => write_file(reading, &entry.name, entry, out),
+            DownloadBody::Archive(selection, format) => selection.write(reading, *format, out),
         }
     }
 }
 
-fn file(visit: &Visit<'_>, spot: &Spot<'_>) -> Result<(Contents, Gaps), Refusal> {
-    let mut entry = match visit.occupant(spot)? {
-        Occupant::Other(entry) if entry.kind == EntryKind::File => entry,
-        _ => return Err(Refusal::NotFound),
+fn file(
+    visit: &PageRequest<'_>,
+    spot: &BrowseLocation<'_>,
+) -> Result<(DownloadBody, ArchiveOmissions), PortalError> {
+    let mut entry = match visit.resolve(spot)? {
+        PathTarget::Other(entry) if entry.kind == EntryKind::File => entry,
+        _ => return Err(PortalError::NotFound),
     };
-    note_log(&visit.reading, &root_of(&spot.shown.snapshot)?, &spot.path, &mut entry)?;
-    let mut gaps = Gaps::default();
+    warn_of_sqlite_log(&visit.reading, &root_of(&spot.shown.snapshot)?, &spot.path, &mut entry)?;
+    let mut gaps = ArchiveOmissions::default();
     gaps_at(spot, &entry.name, entry.fault.as_deref(), &mut gaps);
-    Ok((Contents::File(entry), gaps))
+    Ok((DownloadBody::File(entry), gaps))
 }
 
-fn archive(visit: &Visit<'_>, spot: &Spot<'_>, format: Format) -> Result<(Contents, Gaps), Refusal> {
-    let Occupant::Folder { tree, fault } = visit.occupant(spot)? else { return Err(Refusal::NotFound) };
+fn archive(
+    visit: &PageRequest<'_>,
+    spot: &BrowseLocation<'_>,
+    format: ArchiveFormat,
+) -> Result<(DownloadBody, ArchiveOmissions), PortalError> {
+    let PathTarget::Folder { tree, fault } = visit.resolve(spot)? else { return Err(PortalError::NotFound) };
     let names: BTreeSet<&[u8]> = visit.query.all("name").collect();
     if names.len() > CHOSEN_MAX {
-        return Err(Refusal::Told(StatusCode::PAYLOAD_TOO_LARGE, "Too many entries are ticked."));
+        return Err(PortalError::Message(StatusCode::PAYLOAD_TOO_LARGE, "Too many entries are ticked."));
     }
-    let directory = Directory::open(&visit.reading, &spot.path.to_bytes(), &tree)?;
-    let find = |name: &&[u8]| directory.find(name)?.ok_or(Refusal::NotFound);
+    let directory = DirectoryReader::open(&visit.reading, &spot.path.to_bytes(), &tree)?;
+    let find = |name: &&[u8]| directory.find(name)?.ok_or(PortalError::NotFound);
     let entries = (!names.is_empty()).then(|| names.iter().map(find).collect()).transpose()?;
-    let selection = Selection { tree, entries };
-    let mut gaps = selection.survey(&visit.reading, &spot.shown.snapshot, format)?;
+    let selection = ArchiveSelection { tree, entries };
+    let mut gaps = selection.find_omissions(&visit.reading, &spot.shown.snapshot, format)?;
     if names.is_empty() {
         gaps_at(spot, b"", fault.as_deref(), &mut gaps);
     }
     names.iter().for_each(|name| gaps_at(&spot.at(spot.path.child(name)), name, None, &mut gaps));
-    Ok((Contents::Archive(selection, format), gaps))
+    Ok((DownloadBody::Archive(selection, format), gaps))
 }
 
-fn question<'a>(visit: &Visit<'a>, spot: &Spot<'a>, gaps: &Gaps) -> Page {
+fn confirmation_page<'a>(
+    visit: &PageRequest<'a>,
+    spot: &BrowseLocation<'a>,
+    gaps: &ArchiveOmissions,
+) -> HtmlPage {
     let again = |name| visit.query.all(name).map(move |value| hidden(name, value));
     let fields: String = ["s", "path", "as", "name"].into_iter().flat_map(again).collect();
     let body = format!(
@@ -121,5 +135,5 @@ fn question<'a>(visit: &Visit<'a>, spot: &Spot<'a>, gaps: &Gaps) -> Page {
         list_gaps(gaps),
         format::counted(gaps.count, "entry is", "entries are"),
     );
-    Page { status: StatusCode::CONFLICT, ..frame::of_spot(visit, spot, "folder", &body) }
+    HtmlPage { status: StatusCode::CONFLICT, ..layout::location_page(visit, spot, "folder", &body) }
 }

@@ -9,10 +9,10 @@ pub mod catalogue;
 mod download;
 mod pages;
 mod query;
+mod request;
 pub mod server;
 pub mod site;
 mod transfer;
-mod visit;
 
 #[cfg(test)]
 use testutils as _;

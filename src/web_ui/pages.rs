@@ -4,8 +4,8 @@
 mod calendar;
 mod changes;
 mod folder;
-pub mod frame;
 mod growth;
+pub mod layout;
 mod search;
 mod start;
 mod versions;
@@ -14,30 +14,30 @@ use engine::base::error_kind::ErrorKind;
 use engine::text::figure::{self, Tone};
 use hyper::StatusCode;
 
-use crate::site::Site;
-use crate::visit::{Page, Refusal, Visit};
+use crate::request::{HtmlPage, PageRequest, PortalError};
+use crate::site::PortalSite;
 
-pub fn page(name: &str, visit: &Visit<'_>) -> Result<Page, Refusal> {
+pub fn page(name: &str, visit: &PageRequest<'_>) -> Result<HtmlPage, PortalError> {
     match (name, &visit.site.options.share) {
         ("", None) => Ok(start::page(visit)),
         ("", Some(share)) => calendar::page(visit, &share.host),
         ("calendar", _) => calendar::page(visit, visit.query.text("host")),
         ("folder", _) => folder::page(visit),
-        ("versions", _) => versions::page(visit, &visit.spot()?),
+        ("versions", _) => versions::page(visit, &visit.location()?),
         ("search", _) => search::page(visit),
         ("changes", _) => changes::page(visit),
         ("growth", _) => growth::page(visit),
-        _ => Err(Refusal::NotFound),
+        _ => Err(PortalError::NotFound),
     }
 }
 
-pub fn refused(site: &Site, refusal: &Refusal) -> Page {
-    let (status, title, text) = match refusal {
-        Refusal::NotFound => {
+pub fn error_page(site: &PortalSite, error: &PortalError) -> HtmlPage {
+    let (status, title, text) = match error {
+        PortalError::NotFound => {
             (StatusCode::NOT_FOUND, "Not found", "There is no such page, snapshot or file here.".into())
         }
-        Refusal::Told(status, text) => (*status, "Not possible", (*text).to_owned()),
-        Refusal::Unread(unread, path) => match unread.kind {
+        PortalError::Message(status, text) => (*status, "Not possible", (*text).to_owned()),
+        PortalError::Unreadable(unread, path) => match unread.kind {
             ErrorKind::Damage => {
                 let what = path.as_deref().unwrap_or("This");
                 let text = format!(
@@ -56,12 +56,12 @@ pub fn refused(site: &Site, refusal: &Refusal) -> Page {
         },
     };
     // The reason may name the store.
-    let reason = match refusal {
-        Refusal::Unread(unread, _) if site.options.share.is_none() => figure::note(&unread.why),
+    let reason = match error {
+        PortalError::Unreadable(unread, _) if site.options.share.is_none() => figure::note(&unread.reason),
         _ => String::new(),
     };
     let verdict = figure::verdict(if status.is_server_error() { Tone::Bad } else { Tone::Dim }, title, &text);
-    Page {
+    HtmlPage {
         status,
         title: title.into(),
         body: format!("<h1>Backups</h1>{verdict}{reason}<p><a href=\"./\">To the start</a></p>"),

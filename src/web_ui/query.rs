@@ -3,19 +3,19 @@
 use engine::base::hex::{percent_decode, percent_encode};
 
 /// Browsers submit forms as text, and change line ends. So a field whose name ends with this is encoded twice.
-const TWICE: char = '_';
+const DOUBLE_ENCODED_SUFFIX: char = '_';
 
 #[derive(Clone, Debug, Default)]
-pub struct Query(Vec<(String, Vec<u8>)>);
+pub struct RequestParams(Vec<(String, Vec<u8>)>);
 
-impl Query {
+impl RequestParams {
     /// A value that is not properly encoded stands for itself.
     pub fn parse(text: &str) -> Self {
         let decode = |value: &str| percent_decode(value).unwrap_or_else(|| value.into());
         let field = |field: &str| {
             let (name, value) = field.split_once('=')?;
             let value = decode(&value.replace('+', " "));
-            Some(match name.strip_suffix(TWICE) {
+            Some(match name.strip_suffix(DOUBLE_ENCODED_SUFFIX) {
                 Some(name) => (name.to_owned(), decode(&String::from_utf8_lossy(&value))),
                 None => (name.to_owned(), value),
             })
@@ -43,7 +43,7 @@ impl Query {
 
 /// The attributes of an input that submits these bytes.
 pub fn field(name: &str, value: &[u8]) -> String {
-    format!("name=\"{name}{TWICE}\" value=\"{}\"", percent_encode(value))
+    format!("name=\"{name}{DOUBLE_ENCODED_SUFFIX}\" value=\"{}\"", percent_encode(value))
 }
 
 pub fn hidden(name: &str, value: &[u8]) -> String {

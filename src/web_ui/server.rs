@@ -3,7 +3,7 @@
 //! Requests that may walk many trees have threads of their own, so they never hold up a folder. A download
 //! gives its thread's permit back once it streams, and counts among the `transfer`s instead.
 
-mod outlet;
+mod download_writer;
 mod response;
 mod worker;
 
@@ -17,114 +17,119 @@ use http_body_util::{BodyExt as _, Limited};
 use hyper::body::Incoming;
 use hyper::http::request::Parts;
 use hyper::{Method, Request, StatusCode, Version};
-use support::web::{self, Connection};
+use support::web::{self, WebConnection};
 use tokio::sync::{Semaphore, oneshot};
 use tokio::time::timeout;
 
-use crate::access::Admission;
+use crate::access::AccessDecision;
 use crate::pages;
-use crate::query::Query;
-use crate::server::outlet::Caller;
-use crate::server::response::Answer;
-use crate::server::worker::Worker;
-use crate::site::Site;
-use crate::transfer::Transfers;
-use crate::visit::{BUSY, Refusal};
+use crate::query::RequestParams;
+use crate::request::{BUSY, PortalError};
+use crate::server::download_writer::Responder;
+use crate::server::response::PortalResponse;
+use crate::server::worker::RequestHandler;
+use crate::site::PortalSite;
+use crate::transfer::ActiveDownloads;
 
 const QUICK_THREADS: usize = 8;
 const SLOW_THREADS: usize = 4;
-const QUEUE_LIMIT: Duration = Duration::from_secs(20);
+const QUEUE_TIMEOUT: Duration = Duration::from_secs(20);
 /// Below the usual proxy timeout of one minute.
-const PAGE_LIMIT: Duration = Duration::from_secs(45);
+const PAGE_TIMEOUT: Duration = Duration::from_secs(45);
 /// For counting growth, and for the beginning of a download.
-const LONG_LIMIT: Duration = Duration::from_secs(900);
+const LONG_TIMEOUT: Duration = Duration::from_secs(900);
 /// How long a thread gets to show what it has, once its time is up.
 const GRACE: Duration = Duration::from_secs(5);
 const FORM_MAX_BYTES: usize = 1 << 20;
 
-struct Server {
-    site: Arc<Site>,
-    transfers: Transfers,
+struct PortalServer {
+    site: Arc<PortalSite>,
+    transfers: ActiveDownloads,
     quick: Arc<Semaphore>,
     slow: Arc<Semaphore>,
 }
 
 /// Serves until it is interrupted, or until the link has expired and the last download has ended.
-pub fn serve(listener: TcpListener, site: Arc<Site>, interrupt: &Interrupt) -> io::Result<()> {
+pub fn serve(listener: TcpListener, site: Arc<PortalSite>, interrupt: &Interrupt) -> io::Result<()> {
     let [quick, slow] = [QUICK_THREADS, SLOW_THREADS].map(|count| Arc::new(Semaphore::new(count)));
-    let server = Arc::new(Server { site, transfers: Transfers::default(), quick, slow });
+    let server = Arc::new(PortalServer { site, transfers: ActiveDownloads::default(), quick, slow });
     let is_done = || server.site.access.has_expired();
     let shared = Arc::clone(&server);
     web::serve_until(listener, interrupt, is_done, move |request, connection| {
         let server = Arc::clone(&shared);
         async move {
-            let answered = Arc::clone(&server).answer(request, connection).await;
-            answered.unwrap_or_else(|refusal| response::page(pages::refused(&server.site, &refusal)))
+            let answered = Arc::clone(&server).handle(request, connection).await;
+            answered.unwrap_or_else(|refusal| response::page(pages::error_page(&server.site, &refusal)))
         }
     })
 }
 
-impl Server {
-    async fn answer(
+impl PortalServer {
+    async fn handle(
         self: Arc<Self>,
         request: Request<Incoming>,
-        connection: Connection,
-    ) -> Result<Answer, Refusal> {
+        connection: WebConnection,
+    ) -> Result<PortalResponse, PortalError> {
         let (request, body) = request.into_parts();
-        let told = |status, text| Err(Refusal::Told(status, text));
-        let page = match self.site.access.admit(&request, connection.local.ip()) {
-            Admission::Admitted(page) => page.to_owned(),
-            Admission::Welcome(cookie) => return Ok(response::welcome(&cookie)),
-            Admission::Expired => return told(StatusCode::GONE, "This link has expired. Ask for a new one."),
-            Admission::Unknown => {
-                return told(
+        let reject = |status, text| Err(PortalError::Message(status, text));
+        let page = match self.site.access.authorize(&request, connection.local.ip()) {
+            AccessDecision::Granted(page) => page.to_owned(),
+            AccessDecision::SetCookie(cookie) => return Ok(response::redirect_with_cookie(&cookie)),
+            AccessDecision::Expired => {
+                return reject(StatusCode::GONE, "This link has expired. Ask for a new one.");
+            }
+            AccessDecision::Unknown => {
+                return reject(
                     StatusCode::FORBIDDEN,
                     "Open the whole link that you were given, with cookies allowed.",
                 );
             }
-            Admission::Foreign => {
+            AccessDecision::WrongOrigin => {
                 let text = "This request names another site. Behind a proxy, lifeboat browse needs --url.";
-                return told(StatusCode::FORBIDDEN, text);
+                return reject(StatusCode::FORBIDDEN, text);
             }
         };
         let query = match request.method {
-            Method::GET | Method::HEAD => Query::parse(request.uri.query().unwrap_or_default()),
+            Method::GET | Method::HEAD => RequestParams::parse(request.uri.query().unwrap_or_default()),
             Method::POST if page == "download" => match Limited::new(body, FORM_MAX_BYTES).collect().await {
-                Ok(form) => Query::parse(&String::from_utf8_lossy(&form.to_bytes())),
+                Ok(form) => RequestParams::parse(&String::from_utf8_lossy(&form.to_bytes())),
                 Err(_) => {
-                    return told(StatusCode::PAYLOAD_TOO_LARGE, "The form is too large, or has not arrived.");
+                    return reject(
+                        StatusCode::PAYLOAD_TOO_LARGE,
+                        "The form is too large, or has not arrived.",
+                    );
                 }
             },
-            _ => return told(StatusCode::METHOD_NOT_ALLOWED, "Nothing can be changed here."),
+            _ => return reject(StatusCode::METHOD_NOT_ALLOWED, "Nothing can be changed here."),
         };
         if query.has("as") && request.version < Version::HTTP_11 {
             let text = "Archives need HTTP/1.1: with 1.0, one that breaks off would look complete. In nginx, set \
                         proxy_http_version 1.1.";
-            return told(StatusCode::HTTP_VERSION_NOT_SUPPORTED, text);
+            return reject(StatusCode::HTTP_VERSION_NOT_SUPPORTED, text);
         }
-        self.work(page, query, &request, &connection).await
+        self.dispatch(page, query, &request, &connection).await
     }
 
-    async fn work(
+    async fn dispatch(
         self: Arc<Self>,
         page: String,
-        query: Query,
+        query: RequestParams,
         request: &Parts,
-        connection: &Connection,
-    ) -> Result<Answer, Refusal> {
+        connection: &WebConnection,
+    ) -> Result<PortalResponse, PortalError> {
         let is_slow = matches!(&*page, "search" | "changes" | "growth") || query.has("as");
-        let limit = if matches!(&*page, "growth" | "download") { LONG_LIMIT } else { PAGE_LIMIT };
+        let limit = if matches!(&*page, "growth" | "download") { LONG_TIMEOUT } else { PAGE_TIMEOUT };
         let threads = Arc::clone(if is_slow { &self.slow } else { &self.quick });
-        let Ok(Ok(permit)) = timeout(QUEUE_LIMIT, threads.acquire_owned()).await else { return Err(BUSY) };
+        let Ok(Ok(permit)) = timeout(QUEUE_TIMEOUT, threads.acquire_owned()).await else { return Err(BUSY) };
         let (interrupt, (reply, mut replied)) = (Interrupt::default(), oneshot::channel());
         let mut abandoned = InterruptOnDrop(Some(interrupt.clone()));
         let (client, is_head) = (client_of(request, connection), request.method == Method::HEAD);
         let (hold, stop) = (connection.hold(), interrupt.clone());
         tokio::task::spawn_blocking(move || {
-            let Server { site, transfers, .. } = &*self;
+            let PortalServer { site, transfers, .. } = &*self;
             let worker =
-                Worker { site, transfers, query: &query, interrupt: &stop, client: &client, is_head };
-            worker.answer(&page, Caller { reply, _permit: permit });
+                RequestHandler { site, transfers, query: &query, interrupt: &stop, client: &client, is_head };
+            worker.handle(&page, Responder { reply, _permit: permit });
             drop(hold);
         });
         let mut answered = timeout(limit, &mut replied).await;
@@ -135,14 +140,17 @@ impl Server {
         abandoned.0 = None;
         answered
             .map_err(|_| {
-                Refusal::Told(StatusCode::GATEWAY_TIMEOUT, "The repository does not answer. Try again later.")
+                PortalError::Message(
+                    StatusCode::GATEWAY_TIMEOUT,
+                    "The repository does not answer. Try again later.",
+                )
             })?
-            .map_err(|_| Refusal::Told(StatusCode::INTERNAL_SERVER_ERROR, "This page has failed."))
+            .map_err(|_| PortalError::Message(StatusCode::INTERNAL_SERVER_ERROR, "This page has failed."))
     }
 }
 
 /// The client's address, for the log. The forwarded address is trustworthy only behind a local proxy.
-fn client_of(request: &Parts, connection: &Connection) -> String {
+fn client_of(request: &Parts, connection: &WebConnection) -> String {
     let list = request.headers.get("x-forwarded-for").and_then(|list| list.to_str().ok());
     match list.and_then(|list| list.rsplit(',').next()?.trim().parse::<std::net::IpAddr>().ok()) {
         Some(behind) => format!("{} (for {behind})", connection.peer),

@@ -9,118 +9,122 @@ use crossbeam_channel::bounded;
 use engine::base::error_kind::{ErrorKind, chain};
 use engine::base::ids::SnapshotId;
 use engine::base::lru::Lru;
-use engine::base::monitor::{Interrupt, Silent};
-use engine::browse::growth::Growth;
+use engine::base::monitor::{Interrupt, NullMonitor};
+use engine::browse::browse_context::BrowseContext;
+use engine::browse::growth::GrowthReport;
 use engine::browse::path::SnapPath;
-use engine::browse::reading::Reading;
-use engine::browse::sizes::Sizes;
-use engine::repo::following::watch::SnapshotWatch;
-use engine::repo::following::{Source, Unread};
-use engine::repo::hosts::{self, members};
+use engine::browse::sizes::DirectorySizes;
+use engine::repo::hosts::{self, info};
 use engine::repo::keys::revoke::{self, RevokeError};
 use engine::repo::layout::host_for_key;
 use engine::repo::read::IndexedRepository;
-use engine::repo::snapshot::belongs;
-use engine::repo::snapshot::choose::name::plain;
-use engine::repo::snapshot::choose::outline::Wanted;
-use engine::repo::tree::Entry;
-use engine::sys::errand::Errand;
+use engine::repo::reloading::watch::SnapshotWatch;
+use engine::repo::reloading::{ReadFailure, ReloadingRepository};
+use engine::repo::snapshot::choose::name::strip_machine_suffix;
+use engine::repo::snapshot::choose::outline::HostSelection;
+use engine::repo::snapshot::id_belongs_to;
+use engine::repo::tree::TreeEntry;
+use engine::sys::background::BackgroundTask;
 use engine::sys::parallel::{self, lock};
-use monitoring::health::picture::Health;
+use monitoring::health::report::HealthReport;
 
-use crate::access::Access;
-use crate::catalogue::{Catalogue, Share};
+use crate::access::AccessControl;
+use crate::catalogue::{SharedFolder, SiteCatalogue};
 
 /// The minimum interval between checks for new snapshots, except for pages that list those of a local store.
-const LOOK_PAUSE: Duration = Duration::from_secs(3);
+const REFRESH_INTERVAL: Duration = Duration::from_secs(3);
 /// How long a page waits for the store's snapshots or for the status, before it shows what was last known.
-const LOOK_PATIENCE: Duration = Duration::from_secs(3);
+const REFRESH_WAIT: Duration = Duration::from_secs(3);
 /// How long a page waits for the sizes of its folders.
-const SIZES_PATIENCE: Duration = Duration::from_millis(80);
+const SIZES_WAIT: Duration = Duration::from_millis(80);
 /// Maximum directories in the growth cache, over all entries.
 const GROWTH_ROWS_MAX: u64 = 50_000;
 
 pub struct SiteOptions {
-    pub share: Option<Share>,
+    pub share: Option<SharedFolder>,
     /// What a command needs to reach the same repository, each word with a space before it.
     pub command_options: String,
     /// Takes one line about a download.
     pub log: Box<dyn Fn(&str) + Send + Sync>,
     /// Evaluates the hosts' health, if that is possible. It is not called in a share.
-    pub status: Box<dyn Fn() -> Option<Health> + Send + Sync>,
+    pub status: Box<dyn Fn() -> Option<HealthReport> + Send + Sync>,
 }
 
-pub struct Site {
-    pub access: Access,
+pub struct PortalSite {
+    pub access: AccessControl,
     pub(super) options: SiteOptions,
-    pub(super) source: Arc<Source>,
-    pub(super) sizes: Sizes,
-    pub(super) growth: Mutex<Lru<[u8; 32], Arc<Growth>>>,
+    pub(super) source: Arc<ReloadingRepository>,
+    pub(super) sizes: DirectorySizes,
+    pub(super) growth: Mutex<Lru<[u8; 32], Arc<GrowthReport>>>,
     watch: SnapshotWatch,
-    catalogue: Mutex<Arc<Catalogue>>,
-    health: Mutex<Option<Arc<Health>>>,
-    looking: Errand,
-    judging: Errand,
+    catalogue: Mutex<Arc<SiteCatalogue>>,
+    health: Mutex<Option<Arc<HealthReport>>>,
+    snapshot_refresh: BackgroundTask,
+    health_refresh: BackgroundTask,
     /// Ends the count of sizes that is under way.
     counting: Mutex<Interrupt>,
     is_stale: AtomicBool,
-    has_met_damage: AtomicBool,
+    has_seen_damage: AtomicBool,
 }
 
-pub(super) fn reading<'a>(repository: &'a IndexedRepository, interrupt: &'a Interrupt) -> Reading<'a> {
-    Reading { repository, monitor: &Silent, interrupt, threads: parallel::workers(0).min(4) }
+pub(super) fn reading<'a>(repository: &'a IndexedRepository, interrupt: &'a Interrupt) -> BrowseContext<'a> {
+    BrowseContext { repository, monitor: &NullMonitor, interrupt, threads: parallel::workers(0).min(4) }
 }
 
-impl Site {
+impl PortalSite {
     pub fn open(
         indexed: IndexedRepository,
-        access: Access,
+        access: AccessControl,
         options: SiteOptions,
-    ) -> Result<Arc<Self>, Unread> {
-        let source = Arc::new(Source::new(indexed));
-        let hosts = options.share.iter().map(|share| plain(&share.host).to_owned()).collect();
+    ) -> Result<Arc<Self>, ReadFailure> {
+        let source = Arc::new(ReloadingRepository::new(indexed));
+        let hosts = options.share.iter().map(|share| strip_machine_suffix(&share.host).to_owned()).collect();
         let site = Self {
             access,
             options,
-            watch: SnapshotWatch::new(Arc::clone(&source), Wanted { hosts, needs_newest: false }),
+            watch: SnapshotWatch::new(Arc::clone(&source), HostSelection { hosts, needs_newest: false }),
             source,
-            sizes: Sizes::default(),
+            sizes: DirectorySizes::default(),
             growth: Mutex::new(Lru::new(GROWTH_ROWS_MAX)),
             catalogue: Mutex::default(),
             health: Mutex::default(),
-            looking: Errand::default(),
-            judging: Errand::default(),
+            snapshot_refresh: BackgroundTask::default(),
+            health_refresh: BackgroundTask::default(),
             counting: Mutex::default(),
             is_stale: AtomicBool::new(false),
-            has_met_damage: AtomicBool::new(false),
+            has_seen_damage: AtomicBool::new(false),
         };
         site.load()?;
         // The host may have had another name before.
-        site.options.share.iter().try_for_each(|share| site.enter(&share.host, None))?;
+        site.options.share.iter().try_for_each(|share| site.load_host(&share.host, None))?;
         Ok(Arc::new(site))
     }
 
     /// Reads the snapshots of `host`, and of the host that has made `snapshot`, unless they are already loaded.
-    pub(super) fn enter(&self, host: &str, snapshot: Option<SnapshotId>) -> Result<(), Unread> {
+    pub(super) fn load_host(&self, host: &str, snapshot: Option<SnapshotId>) -> Result<(), ReadFailure> {
         let catalogue = self.catalogue();
-        let has_made = |name: &String| snapshot.is_some_and(|id| belongs(&host_for_key(name), &id));
-        let meant =
-            catalogue.closed.iter().filter(|(shown, names)| *shown == host || names.iter().any(has_made));
-        let wanted =
-            Wanted { hosts: meant.flat_map(|(_, names)| names).cloned().collect(), needs_newest: false };
+        let has_made = |name: &String| snapshot.is_some_and(|id| id_belongs_to(&host_for_key(name), &id));
+        let meant = catalogue
+            .unloaded_hosts
+            .iter()
+            .filter(|(shown, names)| *shown == host || names.iter().any(has_made));
+        let wanted = HostSelection {
+            hosts: meant.flat_map(|(_, names)| names).cloned().collect(),
+            needs_newest: false,
+        };
         if wanted.hosts.is_empty() {
             return Ok(());
         }
-        self.watch.open(wanted);
+        self.watch.extend_selection(wanted);
         self.load()
     }
 
-    pub fn catalogue(&self) -> Arc<Catalogue> {
+    pub fn catalogue(&self) -> Arc<SiteCatalogue> {
         Arc::clone(&lock(&self.catalogue))
     }
 
-    pub fn has_met_damage(&self) -> bool {
-        self.has_met_damage.load(Ordering::Relaxed)
+    pub fn has_seen_damage(&self) -> bool {
+        self.has_seen_damage.load(Ordering::Relaxed)
     }
 
     /// True if the last check for new snapshots has failed.
@@ -129,37 +133,39 @@ impl Site {
     }
 
     /// Where `path` of the site is on its host.
-    pub(super) fn on_host(&self, path: &SnapPath) -> SnapPath {
+    pub(super) fn host_path(&self, path: &SnapPath) -> SnapPath {
         self.options.share.as_ref().map_or_else(|| path.clone(), |share| share.path.join(path))
     }
 
     /// Warns the operator of the site.
     pub(super) fn report(&self, kind: ErrorKind, why: &str) {
-        self.has_met_damage.fetch_or(kind == ErrorKind::Damage, Ordering::Relaxed);
+        self.has_seen_damage.fetch_or(kind == ErrorKind::Damage, Ordering::Relaxed);
         self.source.repository().listener().warn(why);
     }
 
-    fn load(&self) -> Result<(), Unread> {
-        self.watch.look(|mut list| {
+    fn load(&self) -> Result<(), ReadFailure> {
+        self.watch.poll(|mut list| {
             let (indexed, never) = (self.source.current(), Interrupt::default());
             let repository = indexed.repository();
-            let revoked = match revoke::refuse(repository.client(), repository.keyring()) {
-                Err(error @ RevokeError::Revoked) => return Err(Unread::new(ErrorKind::Key, chain(&error))),
+            let revoked = match revoke::ensure_not_revoked(repository.client(), repository.keyring()) {
+                Err(error @ RevokeError::Revoked) => {
+                    return Err(ReadFailure::new(ErrorKind::Key, chain(&error)));
+                }
                 epoch => epoch.unwrap_or_default().revoked,
             };
-            if let Err(error) = members::note_renames(repository, &mut list.snapshots, &revoked, |_| true) {
+            if let Err(error) = info::annotate_renames(repository, &mut list.snapshots, &revoked, |_| true) {
                 self.report(
                     ErrorKind::Failed,
                     &format!("renamed hosts keep their old names: {}", chain(&error)),
                 );
             }
-            let read = Catalogue::read(
+            let read = SiteCatalogue::read(
                 &reading(&indexed, &never),
                 &list,
                 self.options.share.as_ref(),
                 &self.catalogue(),
             );
-            let catalogue = read.map_err(|error| Unread::new(error.kind(), chain(&error)))?;
+            let catalogue = read.map_err(|error| ReadFailure::new(error.kind(), chain(&error)))?;
             catalogue.damage.iter().for_each(|why| self.report(ErrorKind::Damage, why));
             *lock(&self.catalogue) = Arc::new(catalogue);
             Ok(())
@@ -167,31 +173,35 @@ impl Site {
     }
 
     /// Looks for new and forgotten snapshots, unless that was just done and it is not urgent.
-    pub(super) fn look(self: &Arc<Self>, is_urgent: bool) {
+    pub(super) fn refresh(self: &Arc<Self>, is_urgent: bool) {
         let site = Arc::clone(self);
-        self.looking.run(if is_urgent { Duration::ZERO } else { LOOK_PAUSE }, LOOK_PATIENCE, move || {
-            let failure = site.load().err().filter(|unread| unread.kind != ErrorKind::Interrupted);
-            site.is_stale.store(failure.is_some(), Ordering::Relaxed);
-            failure.inspect(|unread| {
-                site.report(unread.kind, &format!("new snapshots are not shown: {}", unread.why))
-            });
-        });
+        self.snapshot_refresh.run(
+            if is_urgent { Duration::ZERO } else { REFRESH_INTERVAL },
+            REFRESH_WAIT,
+            move || {
+                let failure = site.load().err().filter(|unread| unread.kind != ErrorKind::Interrupted);
+                site.is_stale.store(failure.is_some(), Ordering::Relaxed);
+                failure.inspect(|unread| {
+                    site.report(unread.kind, &format!("new snapshots are not shown: {}", unread.reason))
+                });
+            },
+        );
     }
 
     /// True if the status is not shown, because it would fetch every record of a long history.
     pub(super) fn skips_health(&self) -> bool {
         let repository = self.source.repository();
-        repository.client().is_distant()
-            && !self.catalogue().closed.is_empty()
+        repository.client().is_remote()
+            && !self.catalogue().unloaded_hosts.is_empty()
             && !hosts::is_cached(repository)
     }
 
-    pub(super) fn health(self: &Arc<Self>) -> Option<Arc<Health>> {
+    pub(super) fn health(self: &Arc<Self>) -> Option<Arc<HealthReport>> {
         if self.skips_health() {
             return None;
         }
         let site = Arc::clone(self);
-        self.judging.run(LOOK_PAUSE, LOOK_PATIENCE, move || {
+        self.health_refresh.run(REFRESH_INTERVAL, REFRESH_WAIT, move || {
             let health = (site.options.status)();
             *lock(&site.health) = health.map(Arc::new);
         });
@@ -200,8 +210,8 @@ impl Site {
 
     /// Computes the sizes of the folders in `entries`. A slow count continues in the background until another page
     /// starts one.
-    pub(super) fn count_sizes(self: &Arc<Self>, entries: &[Entry]) {
-        let unknown: Vec<Entry> =
+    pub(super) fn count_sizes(self: &Arc<Self>, entries: &[TreeEntry]) {
+        let unknown: Vec<TreeEntry> =
             entries.iter().filter(|one| self.sizes.known(one).is_none()).cloned().collect();
         if unknown.is_empty() {
             return;
@@ -214,6 +224,6 @@ impl Site {
             unknown.iter().for_each(|folder| drop(site.sizes.count(&reading(&indexed, &interrupt), folder)));
             drop(running);
         });
-        let _ = ended.recv_timeout(SIZES_PATIENCE);
+        let _ = ended.recv_timeout(SIZES_WAIT);
     }
 }

@@ -11,23 +11,23 @@ use std::task::{Context, Poll, ready};
 use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Receiver, SendTimeoutError, Sender, bounded};
-use engine::base::budget::Budget;
+use engine::base::budget::MemoryBudget;
 use engine::sys::parallel::lock;
 use hyper::body::{Body, Bytes, Frame};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
 const DOWNLOADS_MAX: u64 = 16;
 /// The memory budgeted for one download.
-const DOWNLOAD_BYTES: u64 = 96 << 20;
+const DOWNLOAD_MEMORY_BYTES: u64 = 96 << 20;
 const PIECES_AHEAD: usize = 4;
 /// A download is aborted if its client reads nothing for this long.
 const STALL_MAX: Duration = Duration::from_secs(600);
 /// A download stalled for this long is evicted if a new one needs its slot.
 const STALL_TOLERATED: Duration = Duration::from_secs(10);
-const CHECK_EVERY: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 #[derive(Default)]
-struct Flow {
+struct TransferState {
     /// Since when the reader has been waiting for the client.
     stalled: Mutex<Option<Instant>>,
     must_yield: AtomicBool,
@@ -36,16 +36,17 @@ struct Flow {
 
 /// The downloads that are under way.
 #[derive(Default)]
-pub struct Transfers(Mutex<Vec<Weak<Flow>>>);
+pub struct ActiveDownloads(Mutex<Vec<Weak<TransferState>>>);
 
-impl Transfers {
+impl ActiveDownloads {
     /// `None` if no slot is free.
-    pub fn begin(&self) -> Option<(Transfer, Streamed)> {
+    pub fn begin(&self) -> Option<(DownloadSender, StreamedBody)> {
         let mut flows = lock(&self.0);
         flows.retain(|flow| flow.upgrade().is_some_and(|flow| !flow.must_yield.load(Ordering::Relaxed)));
-        if flows.len() as u64 >= (Budget::of_process().limit_bytes() / DOWNLOAD_BYTES).clamp(1, DOWNLOADS_MAX)
+        if flows.len() as u64
+            >= (MemoryBudget::current().limit_bytes() / DOWNLOAD_MEMORY_BYTES).clamp(1, DOWNLOADS_MAX)
         {
-            let stall = |flow: &Arc<Flow>| lock(&flow.stalled).map(|since| since.elapsed());
+            let stall = |flow: &Arc<TransferState>| lock(&flow.stalled).map(|since| since.elapsed());
             let slowest = flows.iter().filter_map(Weak::upgrade).max_by_key(stall);
             slowest
                 .filter(|flow| stall(flow) >= Some(STALL_TOLERATED))?
@@ -53,24 +54,25 @@ impl Transfers {
                 .store(true, Ordering::Relaxed);
         }
         let (flow, (send, pieces), (book, booked)) =
-            (Arc::new(Flow::default()), unbounded_channel(), bounded(PIECES_AHEAD));
+            (Arc::new(TransferState::default()), unbounded_channel(), bounded(PIECES_AHEAD));
         flows.push(Arc::downgrade(&flow));
-        let streamed = Streamed { pieces, booked, flow: Arc::downgrade(&flow), has_flushed: false };
-        Some((Transfer { send, book, flow, sent_bytes: 0 }, streamed))
+        let streamed =
+            StreamedBody { pieces, in_flight: booked, flow: Arc::downgrade(&flow), has_flushed: false };
+        Some((DownloadSender { send, backpressure: book, flow, sent_bytes: 0 }, streamed))
     }
 }
 
 /// The reader's end. Dropping it aborts the download.
-pub struct Transfer {
+pub struct DownloadSender {
     /// `None` marks the end.
     send: UnboundedSender<Option<Bytes>>,
     /// Holds one unit for each piece on its way; unlike `send`, a thread can wait on it with a time limit.
-    book: Sender<()>,
-    flow: Arc<Flow>,
+    backpressure: Sender<()>,
+    flow: Arc<TransferState>,
     sent_bytes: u64,
 }
 
-impl Transfer {
+impl DownloadSender {
     pub fn send(&mut self, piece: Vec<u8>) -> io::Result<()> {
         self.wait_for_room()?;
         self.sent_bytes += piece.len() as u64;
@@ -95,7 +97,7 @@ impl Transfer {
     fn wait_for_room(&self) -> io::Result<()> {
         let began = *lock(&self.flow.stalled).get_or_insert_with(Instant::now);
         while !self.flow.must_yield.load(Ordering::Relaxed) && began.elapsed() < STALL_MAX {
-            match self.book.send_timeout((), CHECK_EVERY) {
+            match self.backpressure.send_timeout((), POLL_INTERVAL) {
                 Ok(()) => {
                     *lock(&self.flow.stalled) = None;
                     return Ok(());
@@ -113,14 +115,14 @@ fn closed() -> io::Error {
 }
 
 /// The connection's end.
-pub struct Streamed {
+pub struct StreamedBody {
     pieces: UnboundedReceiver<Option<Bytes>>,
-    booked: Receiver<()>,
-    flow: Weak<Flow>,
+    in_flight: Receiver<()>,
+    flow: Weak<TransferState>,
     has_flushed: bool,
 }
 
-impl Body for Streamed {
+impl Body for StreamedBody {
     type Data = Bytes;
     type Error = io::Error;
 
@@ -133,7 +135,7 @@ impl Body for Streamed {
                 if let Some(flow) = self.flow.upgrade() {
                     flow.taken_bytes.fetch_add(piece.len() as u64, Ordering::Release);
                 }
-                let _ = self.booked.try_recv();
+                let _ = self.in_flight.try_recv();
                 Some(Ok(Frame::data(piece)))
             }
             Some(None) => None,

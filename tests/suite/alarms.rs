@@ -9,15 +9,15 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
 use config::check::check;
-use config::notify::directory;
+use config::notify::notify_config;
 use engine::base::secret::SecretText;
 use engine::base::time::{Clock, Timestamp};
-use monitoring::notify::channel::Secrets;
+use monitoring::notify::channel::SecretResolver;
 use monitoring::notify::channel::url::channel_type;
-use monitoring::notify::entry::{Acknowledgement, State};
-use monitoring::notify::event::{Action, Event, EventId, Outcome};
-use monitoring::notify::model::{Directory, SecretSource};
-use monitoring::notify::notifier::{Notifier, Raised};
+use monitoring::notify::entry::{Acknowledgement, DeliveryState};
+use monitoring::notify::event::{AlertAction, EventId, EventOutcome, NotifyEvent};
+use monitoring::notify::model::{NotifyConfig, SecretSource};
+use monitoring::notify::notifier::{Notifier, RaiseResult};
 
 use self::http::{Receiver, Reply};
 use crate::notify::Hook;
@@ -31,7 +31,7 @@ const HOUR: i64 = 3600;
 /// A machine with a clock that the test sets, on which a person and a monitor are told of one job.
 struct Machine {
     state: tempfile::TempDir,
-    directory: Directory,
+    directory: NotifyConfig,
     seconds: AtomicI64,
 }
 
@@ -45,7 +45,7 @@ impl Clock for Machine {
     }
 }
 
-impl Secrets for Machine {
+impl SecretResolver for Machine {
     fn read(&self, source: &SecretSource) -> Result<SecretText, String> {
         let SecretSource::Plain(text) = source else { return Err("no secret".into()) };
         Ok(SecretText::new(text.clone()))
@@ -60,7 +60,11 @@ impl Machine {
              [channel.monitor]\ntype = 'webhook'\nurl = '{url}'\nevery = true\n"
         );
         let state = tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir()).unwrap();
-        Self { state, directory: directory(&check(&text).unwrap()), seconds: AtomicI64::new(1_800_000_000) }
+        Self {
+            state,
+            directory: notify_config(&check(&text).unwrap()),
+            seconds: AtomicI64::new(1_800_000_000),
+        }
     }
 
     fn notifier(&self) -> Notifier<'_> {
@@ -68,8 +72,8 @@ impl Machine {
     }
 
     /// Lets the job end with `outcome`, and then `hours` pass.
-    fn ends(&self, outcome: Outcome, hours: i64) -> Raised {
-        let event = Event::new(self.now(), "web1", "backup", outcome, "home", "home");
+    fn ends(&self, outcome: EventOutcome, hours: i64) -> RaiseResult {
+        let event = NotifyEvent::new(self.now(), "web1", "backup", outcome, "home", "home");
         let rules: Vec<_> = self.directory.rules.iter().collect();
         let raised = self.notifier().raise(event, &rules).unwrap();
         self.notifier().deliver(Duration::from_secs(60)).unwrap();
@@ -79,10 +83,10 @@ impl Machine {
     }
 
     /// What `recipient` has got, in order.
-    fn told(&self, recipient: &str) -> Vec<Action> {
+    fn told(&self, recipient: &str) -> Vec<AlertAction> {
         let entries = self.notifier().outbox.list().unwrap().entries;
         let all = entries.iter().flat_map(|entry| &entry.deliveries);
-        all.filter(|one| one.recipient() == recipient && one.state == State::Delivered)
+        all.filter(|one| one.recipient() == recipient && one.state == DeliveryState::Delivered)
             .map(|one| one.action)
             .collect()
     }
@@ -95,20 +99,20 @@ impl Machine {
 
 #[test]
 fn a_job_that_fails_every_other_hour_is_told_a_few_times_and_its_end_without_another_run() {
-    use Action::{Resolve, Trigger};
+    use AlertAction::{Resolve, Trigger};
     let machine = Machine::new(&Hook::start());
     for _ in 0..24 {
-        machine.ends(Outcome::Failed, 1);
-        machine.ends(Outcome::Ok, 1);
+        machine.ends(EventOutcome::Failed, 1);
+        machine.ends(EventOutcome::Ok, 1);
     }
     assert_eq!(machine.told("person"), [Trigger, Resolve, Trigger, Resolve, Trigger, Trigger]);
     assert_eq!(machine.told("monitor").len(), 48, "a monitor hears of every run at once");
-    assert_eq!(machine.notifier().unsettled().unwrap().len(), 1);
-    machine.ends(Outcome::Started, 6);
+    assert_eq!(machine.notifier().unresolved().unwrap().len(), 1);
+    machine.ends(EventOutcome::Started, 6);
     assert_eq!(machine.told("person")[6..], [Resolve]);
     // After the calm, a failure is news again, and so is its end.
-    machine.ends(Outcome::Failed, 1);
-    machine.ends(Outcome::Ok, 0);
+    machine.ends(EventOutcome::Failed, 1);
+    machine.ends(EventOutcome::Ok, 0);
     assert_eq!(machine.told("person").len(), 9);
 }
 
@@ -120,9 +124,9 @@ fn however_a_job_comes_and_goes_a_failure_is_never_left_looking_resolved() {
         let mut well_hours = 100;
         for byte in noise(25, seed) {
             let (has_failed, hours) = (byte & 1 == 0, [1, 1, 2, 7][usize::from(byte >> 1 & 3)]);
-            machine.ends(if has_failed { Outcome::Failed } else { Outcome::Ok }, hours);
+            machine.ends(if has_failed { EventOutcome::Failed } else { EventOutcome::Ok }, hours);
             well_hours = if has_failed { 0 } else { well_hours + hours };
-            let is_believed_bad = machine.told("person").last() == Some(&Action::Trigger);
+            let is_believed_bad = machine.told("person").last() == Some(&AlertAction::Trigger);
             assert!(is_believed_bad || !has_failed, "seed {seed}: a failure went unreported");
             assert!(!is_believed_bad || well_hours < 6, "seed {seed}: an end went unreported");
         }
@@ -132,19 +136,19 @@ fn however_a_job_comes_and_goes_a_failure_is_never_left_looking_resolved() {
 #[test]
 fn an_acknowledgement_ends_the_reminders_until_it_gets_worse_even_if_it_names_the_first_message() {
     let machine = Machine::new(&Hook::start());
-    let Raised::Queued(first, _) = machine.ends(Outcome::Failed, 25) else { panic!() };
-    machine.ends(Outcome::Failed, 25);
+    let RaiseResult::Queued(first, _) = machine.ends(EventOutcome::Failed, 25) else { panic!() };
+    machine.ends(EventOutcome::Failed, 25);
     machine.acknowledge(&first);
     for _ in 0..5 {
-        machine.ends(Outcome::Failed, 25);
+        machine.ends(EventOutcome::Failed, 25);
     }
     assert_eq!(machine.told("person").len(), 2);
-    machine.ends(Outcome::Damage, 25);
+    machine.ends(EventOutcome::Damage, 25);
     machine.acknowledge(&first);
-    machine.ends(Outcome::Damage, 1);
+    machine.ends(EventOutcome::Damage, 1);
     assert_eq!(machine.told("person").len(), 4, "who acknowledges a failure has not seen the damage");
-    machine.ends(Outcome::Ok, 1);
-    assert_eq!(machine.told("person").last(), Some(&Action::Resolve));
+    machine.ends(EventOutcome::Ok, 1);
+    assert_eq!(machine.told("person").last(), Some(&AlertAction::Resolve));
 }
 
 /// A scheduled job with a channel, of which `channel` has the keys.

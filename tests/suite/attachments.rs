@@ -4,33 +4,33 @@
 use std::fs;
 use std::io::{self, Read};
 
-use engine::backup::Context;
+use engine::backup::BackupContext;
 use engine::backup::error::BackupError;
-use engine::backup::options::{BackupOptions, Source};
-use engine::backup::prepare::{Resolved, prepare};
+use engine::backup::options::{BackupOptions, BackupSource};
+use engine::backup::prepare::{PreparedSources, prepare};
 use engine::backup::report::BackupReport;
 use engine::backup::run::backup;
-use engine::base::monitor::{Interrupt, Silent};
+use engine::base::monitor::{Interrupt, NullMonitor};
 use engine::base::role::Role;
 use engine::crypto::identities::IdentitySet;
-use engine::crypto::prompts::{NoPrompts, Prompts};
+use engine::crypto::prompts::{KeyPrompts, NoPrompts};
 use engine::filter::FilterOptions;
 use engine::repo::config::Config;
 use engine::repo::open::{LocalPaths, Repository};
 use engine::repo::snapshot::attachment::{
-    AttachedFile, Attachment, ContributeError, Contributor, Necessity, Sink,
+    AttachedFile, Attachment, AttachmentSink, ContributeError, Contributor, Necessity,
 };
-use engine::sources::catalogue::Leniency;
+use engine::sources::files_cache::IgnoredMetadata;
 use engine::store;
 use engine::store::client::Client;
-use engine::store::tuning::Tuning;
+use engine::store::options::StoreOptions;
 use engine::sys::clock::SystemClock;
 
 use crate::world::{World, make_sample, noise};
 
 fn back_up(
     world: &World,
-    source: Source,
+    source: BackupSource,
     contributors: impl Fn() -> Vec<Box<dyn Contributor>>,
 ) -> Result<BackupReport, BackupError> {
     back_up_with(world, source, |resolved| resolved.attach(contributors()))
@@ -39,8 +39,8 @@ fn back_up(
 /// Backs up through the engine itself; `complete` adds to the resolved sources.
 pub fn back_up_with(
     world: &World,
-    source: Source,
-    complete: impl Fn(Resolved) -> Result<Resolved, BackupError>,
+    source: BackupSource,
+    complete: impl Fn(PreparedSources) -> Result<PreparedSources, BackupError>,
 ) -> Result<BackupReport, BackupError> {
     loop {
         match try_to_back_up(world, source.clone(), &complete) {
@@ -53,8 +53,8 @@ pub fn back_up_with(
 
 fn try_to_back_up(
     world: &World,
-    source: Source,
-    complete: &dyn Fn(Resolved) -> Result<Resolved, BackupError>,
+    source: BackupSource,
+    complete: &dyn Fn(PreparedSources) -> Result<PreparedSources, BackupError>,
 ) -> Result<BackupReport, BackupError> {
     let options = BackupOptions {
         source,
@@ -65,24 +65,24 @@ fn try_to_back_up(
         tags: vec![],
         time: None,
         force: false,
-        leniency: Leniency::default(),
+        leniency: IgnoredMetadata::default(),
         with_atime: false,
         level: 1,
         allow_empty: false,
         threads: 2,
         tool: "test".into(),
     };
-    let store = store::open(world.path("repo").to_str().unwrap(), false, &Tuning::default()).unwrap();
+    let store = store::open(world.path("repo").to_str().unwrap(), false, &StoreOptions::default()).unwrap();
     let client = Client::new(store).unwrap();
     let config = Config::load(&client).unwrap();
-    let prompts: std::sync::Arc<dyn Prompts> = std::sync::Arc::new(NoPrompts);
+    let prompts: std::sync::Arc<dyn KeyPrompts> = std::sync::Arc::new(NoPrompts);
     let secret = fs::read(world.path("identity")).unwrap();
     let identities = IdentitySet::parse(&secret, "identity", &prompts).unwrap();
     let paths =
         LocalPaths { cache: world.path("cache"), state: world.path("state"), listener: Default::default() };
     let repository = Repository::open(client, config, &identities, Role::Writer, None, paths).unwrap();
     let interrupt = Interrupt::default();
-    let context = Context { monitor: &Silent, interrupt: &interrupt, clock: &SystemClock };
+    let context = BackupContext { monitor: &NullMonitor, interrupt: &interrupt, clock: &SystemClock };
     backup(repository, &options, complete(prepare(&options)?)?, &context)
 }
 
@@ -98,7 +98,11 @@ impl Contributor for Given {
         Necessity::Required
     }
 
-    fn contribute(&mut self, _: &mut Attachment, sink: &mut dyn Sink) -> Result<(), ContributeError> {
+    fn contribute(
+        &mut self,
+        _: &mut Attachment,
+        sink: &mut dyn AttachmentSink,
+    ) -> Result<(), ContributeError> {
         for (path, content) in self.1.drain(..) {
             let file = AttachedFile { path, ..AttachedFile::default() };
             sink.put(file, &mut content.as_slice()).map_err(|error| ContributeError(error.to_string()))?;
@@ -138,7 +142,11 @@ impl Contributor for Failing {
         self.necessity
     }
 
-    fn contribute(&mut self, into: &mut Attachment, sink: &mut dyn Sink) -> Result<(), ContributeError> {
+    fn contribute(
+        &mut self,
+        into: &mut Attachment,
+        sink: &mut dyn AttachmentSink,
+    ) -> Result<(), ContributeError> {
         into.position = Some("0/1".into());
         let file = |path: &str| AttachedFile { path: path.into(), ..AttachedFile::default() };
         sink.put(file("good"), &mut noise(5 << 20, 3).as_slice()).unwrap();
@@ -168,7 +176,7 @@ fn attachments_lie_beside_the_files_and_are_read_like_them() {
     let large = noise(9 << 20, 7);
     let files: [(&str, &[u8]); 3] = [("a/b/c", b"deep"), ("large", &large), ("empty", b"")];
     let contributors = || vec![given("system", &files), given("databases/main", &[("dump", b"rows")])];
-    let report = back_up(&world, Source::Paths(vec![world.path("source")]), contributors).unwrap();
+    let report = back_up(&world, BackupSource::Paths(vec![world.path("source")]), contributors).unwrap();
     assert_eq!(report.faults, 0);
     assert_eq!(report.attachments[0].files[1].bytes, 9 << 20);
 
@@ -187,7 +195,7 @@ fn with_attachments_an_unchanged_tree_is_still_not_read_and_nothing_is_stored_tw
     let world = World::new();
     make_sample(&world.path("source"));
     std::thread::sleep(std::time::Duration::from_millis(120));
-    let source = || Source::Paths(vec![world.path("source")]);
+    let source = || BackupSource::Paths(vec![world.path("source")]);
     let large = noise(3 << 20, 8);
     back_up(&world, source(), || vec![given("system", &[("state", &large)])]).unwrap();
     let second = back_up(&world, source(), || vec![given("system", &[("state", &large)])]).unwrap();
@@ -206,7 +214,8 @@ fn with_attachments_an_unchanged_tree_is_still_not_read_and_nothing_is_stored_tw
 #[test]
 fn a_snapshot_may_hold_nothing_but_attachments() {
     let world = World::new();
-    let report = back_up(&world, Source::Attachments, || vec![given("databases/x", &[("d", b"1")])]).unwrap();
+    let report =
+        back_up(&world, BackupSource::Attachments, || vec![given("databases/x", &[("d", b"1")])]).unwrap();
     assert_eq!(report.statistics.files_new, 1);
     assert_eq!(world.run(&["cat", "latest:/.lifeboat/databases/x/d"]).stdout, "1");
     let listed = world.json(&["snapshots", "--json"]);
@@ -219,12 +228,12 @@ fn an_attachment_that_fails_fails_the_backup_or_spoils_it_or_is_told_of() {
     fs::create_dir(world.path("source")).unwrap();
     let run = |necessity| {
         let failing = || Failing { necessity, bytes: 4 << 20 };
-        back_up(&world, Source::Paths(vec![world.path("source")]), || vec![Box::new(failing())])
+        back_up(&world, BackupSource::Paths(vec![world.path("source")]), || vec![Box::new(failing())])
     };
     let error = run(Necessity::Required).unwrap_err().to_string();
     assert!(error.starts_with("database failing: last words; no snapshot was made"), "{error}");
     assert_eq!(world.json(&["snapshots", "--json"])["snapshots"].as_array().unwrap().len(), 0);
-    for (necessity, faults) in [(Necessity::Wanted, 1), (Necessity::Optional, 0)] {
+    for (necessity, faults) in [(Necessity::Expected, 1), (Necessity::Optional, 0)] {
         let report = run(necessity).unwrap();
         assert_eq!((report.faults, report.warning_count), (faults, 1), "{:?}", report.warnings);
         let record = &report.attachments[0];
@@ -242,7 +251,7 @@ fn a_restore_in_place_leaves_them_out_unless_they_are_named() {
     fs::create_dir(world.path("source")).unwrap();
     fs::write(world.path("source/file"), "x").unwrap();
     let contributors = || vec![given("system", &[("state", b"s")])];
-    back_up(&world, Source::Paths(vec![world.path("source")]), contributors).unwrap();
+    back_up(&world, BackupSource::Paths(vec![world.path("source")]), contributors).unwrap();
     fs::remove_file(world.path("source/file")).unwrap();
     let run = world.run(&["restore", "latest@host", "--in-place", "--dry-run"]);
     assert!(run.stdout.contains("source/file") && !run.stdout.contains(".lifeboat"), "{run:?}");
@@ -259,8 +268,8 @@ fn what_cannot_be_attached_side_by_side_is_refused_before_anything_is_done() {
     let world = World::new();
     let refused = |contributors: Vec<Box<dyn Contributor>>| {
         let once = std::cell::Cell::new(contributors);
-        let complete = |resolved: Resolved| resolved.attach(once.take());
-        try_to_back_up(&world, Source::Attachments, &complete).unwrap_err().to_string()
+        let complete = |resolved: PreparedSources| resolved.attach(once.take());
+        try_to_back_up(&world, BackupSource::Attachments, &complete).unwrap_err().to_string()
     };
     let twice = refused(vec![given("system", &[]), given("system/x", &[])]);
     assert!(twice.contains("rename one of them"), "{twice}");

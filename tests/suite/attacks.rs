@@ -13,7 +13,7 @@ use std::thread;
 use bytes::Bytes;
 use engine::crypto::x25519::Identity;
 use engine::store::client::Client;
-use engine::store::key::Key;
+use engine::store::key::ObjectKey;
 use serde_json::Value;
 
 use crate::dice::Dice;
@@ -132,7 +132,9 @@ impl History {
         let (thief, deed) = (format!("thief{}", self.thieves), self.dice.roll(9));
         self.told.push(format!("{thief}: deed {deed} on {} objects below {folder:?}", victims.len()));
         match deed {
-            0 | 1 => victims.iter().for_each(|meta| client.finish(client.store().delete(&meta.key)).unwrap()),
+            0 | 1 => {
+                victims.iter().for_each(|meta| client.block_on(client.store().delete(&meta.key)).unwrap())
+            }
             2 | 3 => {
                 for meta in &victims {
                     let size = if deed == 2 { 700 } else { meta.size as usize };
@@ -147,12 +149,12 @@ impl History {
             6 => {
                 // Only what is not locked can be destroyed: markers, sessions, and the thief's own junk.
                 let vault = client.store().vault().unwrap();
-                let all = client.finish(vault.versions("")).unwrap();
+                let all = client.block_on(vault.versions("")).unwrap();
                 for one in all
                     .iter()
                     .filter(|one| one.key.as_str().starts_with(folder) && self.dice.roll(every) == 0)
                 {
-                    let _ = client.finish(vault.delete_version(&one.key, &one.id));
+                    let _ = client.block_on(vault.delete_version(&one.key, &one.id));
                 }
             }
             _ => self.misuse_a_maintainers_key(&thief, deed == 8),
@@ -177,7 +179,7 @@ impl History {
                 "runbooks/wait/00000002".to_owned(),
                 "README.txt".to_owned(),
             ];
-            let key = Key::new(names[self.dice.roll(names.len() as u64) as usize].clone()).unwrap();
+            let key = ObjectKey::new(names[self.dice.roll(names.len() as u64) as usize].clone()).unwrap();
             let model =
                 all.iter().find(|meta| meta.key.kind() == key.kind()).filter(|_| self.dice.roll(2) == 0);
             let body = model.map_or(Bytes::from_static(b"pay up"), |meta| client.get(&meta.key).unwrap());

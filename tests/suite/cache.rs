@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use engine::base::ids::SegmentName;
-use engine::index::run::Run as LocalRun;
+use engine::index::run::IndexRun;
 
 use crate::program::{NoSideFiles, Run, finish};
 use crate::world::{World, assert_same, files_below, make_sample, noise};
@@ -121,7 +121,7 @@ fn a_damaged_segment_is_damage_also_for_whoever_has_it_in_the_cache() {
 fn runs(world: &World) -> Vec<(PathBuf, Vec<SegmentName>)> {
     let mut files = files_below(&world.path("cache"));
     files.retain(|path| path.extension().is_some_and(|extension| extension == "run"));
-    let sources = |path: &PathBuf| LocalRun::open(path).unwrap().sources.iter().map(|one| one.name).collect();
+    let sources = |path: &PathBuf| IndexRun::open(path).unwrap().sources.iter().map(|one| one.name).collect();
     files.into_iter().map(|path| (path.clone(), sources(&path))).collect()
 }
 

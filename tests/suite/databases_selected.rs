@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use recovery::plan::artefact::{Plan, Work};
+use recovery::plan::artefact::{BuiltPlan, StepWork};
 
 use crate::databases::{
     MARIADB_PROGRAMS, PG_PROGRAMS, back_up, configure, json, mariadb_ask, mariadb_new, pg_ask, pg_new, run,
@@ -300,14 +300,15 @@ fn a_killed_plan_of_an_earlier_release_keeps_later_rows_too() {
         [component.databases]\nkind = 'databases'\nmethod = 'replace'\n";
     fs::write(world.path("plan.toml"), file).unwrap();
     json(&world, &["plan", "build", "plan.toml", "--json"]);
-    let Plan { mut content, forecast, .. } = recovery::plan::saved::newest(&world.path("state")).unwrap();
+    let BuiltPlan { mut content, forecast, .. } =
+        recovery::plan::saved::newest(&world.path("state")).unwrap();
     content.tool = "0.2.0".into();
     for step in &mut content.steps {
-        if let Work::Action(action) = &mut step.work {
+        if let StepWork::Action(action) = &mut step.work {
             (action.overwrites, action.replaces) = (None, None);
         }
     }
-    Plan::new(content, forecast).unwrap().write(&world.path("earlier.json")).unwrap();
+    BuiltPlan::new(content, forecast).unwrap().write(&world.path("earlier.json")).unwrap();
 
     let (killer, host, mut loaded) = (Killer::new(), this_machine(), 0);
     let apply = ["plan", "apply", "earlier.json", "--confirm", &host];

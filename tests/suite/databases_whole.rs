@@ -1,10 +1,10 @@
 //! Nothing of a database server is left out of its dump or of a restore without a word.
 
 use database::load::actions;
-use database::manifest::Manifest;
-use database::restore::Target;
+use database::manifest::DumpManifest;
+use database::restore::LoadTarget;
 use engine::repo::snapshot::attachment::{AttachedFile, Attachment};
-use machine::action::{Operation, Stdin};
+use machine::action::{ActionOperation, StdinSource};
 
 use crate::databases::{
     MARIADB_PROGRAMS, PG_PROGRAMS, configure, mariadb_ask, mariadb_new, pg_ask, pg_new, run, text,
@@ -298,14 +298,14 @@ fn row_counts_belong_to_their_tables_and_only_older_dumps_may_mix_them_up() {
     configure(&world, &format!("engine = 'postgres'\nsocket = {:?}\nuser = 'postgres'", server.dir));
     assert_eq!(run(&world, &["backup", "db"]).status, Some(0));
     let stored = run(&world, &["cat", "latest:/.lifeboat/databases/main/manifest.json"]).stdout;
-    let new: Manifest = serde_json::from_str(&stored).unwrap();
-    let old = Manifest { counts_in_order: false, ..new.clone() };
+    let new: DumpManifest = serde_json::from_str(&stored).unwrap();
+    let old = DumpManifest { counts_in_order: false, ..new.clone() };
     let file = AttachedFile { role: "dump".into(), subject: "postgres".into(), ..AttachedFile::default() };
     let dump = Attachment { engine: Some("postgres".into()), files: vec![file], ..Attachment::default() };
     let passes = |manifest| {
-        let verify = actions(&dump, Some(manifest), &Target::default()).unwrap().pop().unwrap();
-        let Operation::Run { commands } = &verify.operation else { panic!("{verify:?}") };
-        let Stdin::Text(sql) = &commands[0].stdin else { panic!("{verify:?}") };
+        let verify = actions(&dump, Some(manifest), &LoadTarget::default()).unwrap().pop().unwrap();
+        let ActionOperation::Run { commands } = &verify.operation else { panic!("{verify:?}") };
+        let StdinSource::Text(sql) = &commands[0].stdin else { panic!("{verify:?}") };
         let words = ["-h", text(&server.dir), "-U", "postgres", "-c", sql];
         unprivileged("psql").args(words).output().unwrap().status.success()
     };

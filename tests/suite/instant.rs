@@ -7,8 +7,8 @@ use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
-use engine::backup::guard::FilesGuard;
-use engine::backup::options::Source;
+use engine::backup::guard::QuiesceHook;
+use engine::backup::options::BackupSource;
 use engine::backup::report::BackupReport;
 
 use crate::attachments::back_up_with;
@@ -51,7 +51,7 @@ impl Writer {
     }
 }
 
-impl FilesGuard for Writer {
+impl QuiesceHook for Writer {
     fn before(&mut self) -> Result<(), String> {
         self.work(1);
         *self.seen.lock().unwrap() = Seen { files: tree(&self.top), packs: [self.count_packs(), 0] };
@@ -81,9 +81,9 @@ fn fill(top: &Path) {
 fn back_up_writing(world: &World) -> (BackupReport, Seen) {
     let (top, seen) = (world.path("data"), Arc::new(Mutex::new(Seen::default())));
     fill(&top);
-    let report = back_up_with(world, Source::Paths(vec![top.clone()]), |resolved| {
+    let report = back_up_with(world, BackupSource::Paths(vec![top.clone()]), |resolved| {
         let writer = Writer { top: top.clone(), packs: world.path("repo/packs"), seen: Arc::clone(&seen) };
-        Ok(resolved.at_one_instant(Box::new(writer)))
+        Ok(resolved.point_in_time(Box::new(writer)))
     });
     assert_eq!(world.restore(&top, "out", &[]).status, Some(0));
     let seen = std::mem::take(&mut *seen.lock().unwrap());
@@ -120,7 +120,7 @@ struct Mapper {
     is_late: bool,
 }
 
-impl FilesGuard for Mapper {
+impl QuiesceHook for Mapper {
     fn before(&mut self) -> Result<(), String> {
         Ok(())
     }
@@ -141,8 +141,8 @@ fn a_mapped_file_is_read_again_whatever_its_times_say() {
     fs::write(&file, noise(1000, 1)).unwrap();
     let back_up = |inodes: &[u64], is_late: bool| {
         let guard = || Box::new(Mapper { inodes: inodes.iter().copied().collect(), is_late });
-        back_up_with(&world, Source::Paths(vec![file.clone()]), |resolved| {
-            Ok(resolved.at_one_instant(guard()))
+        back_up_with(&world, BackupSource::Paths(vec![file.clone()]), |resolved| {
+            Ok(resolved.point_in_time(guard()))
         })
         .unwrap()
     };

@@ -8,14 +8,14 @@ use std::fs;
 use std::io::Write as _;
 
 use clap::CommandFactory as _;
+use config::deprecated::{DEPRECATED, SettingScope};
 use config::environment::VARIABLES;
-use config::former::{FORMER, Place};
 use config::model::Settings;
 use engine::base::error_kind::ErrorKind;
 use engine::store::s3::options::{OPTIONS, S3Options};
 use lifeboat::cli::args::Cli;
 use lifeboat::cli::manual;
-use support::schema::{Field, Kind};
+use support::schema::{SchemaField, ValueKind};
 
 use crate::generated::documents;
 use crate::releases::releases;
@@ -44,19 +44,22 @@ fn commands(command: &clap::Command, path: &str, list: &mut List) {
 }
 
 /// Lists the keys below `path`. Those of one kind of table are listed with and without the kind.
-fn keys(fields: &[Field], path: &str, list: &mut List) {
+fn keys(fields: &[SchemaField], path: &str, list: &mut List) {
     for field in fields {
         let key = format!("{path}{}", field.name);
         list.insert(key.clone());
         match field.kind {
-            Kind::Table(below) | Kind::List(below) | Kind::Rules(below) | Kind::Named(below) => {
+            ValueKind::Table(below)
+            | ValueKind::List(below)
+            | ValueKind::Rules(below)
+            | ValueKind::Named(below) => {
                 keys(below, &format!("{key}."), list);
             }
-            Kind::Word(words) | Kind::Words(words) => {
+            ValueKind::Word(words) | ValueKind::Words(words) => {
                 list.extend(words.iter().map(|word| format!("{key} = {word}")));
             }
-            Kind::Variant(variants) => {
-                let common: Vec<Field> =
+            ValueKind::Variant(variants) => {
+                let common: Vec<SchemaField> =
                     fields.iter().filter(|one| one.name != field.name).copied().collect();
                 for variant in variants {
                     let words = variant.former_word.into_iter().chain([variant.word]);
@@ -141,7 +144,7 @@ fn former_spellings_are_accepted_and_hidden() {
     let (offered, pages) = (interface(), manual::pages(Cli::command()));
     let page = |name: &str| pages.iter().find(|page| page.file_name() == name);
     let has = |name: &str, word: &str| page(name).unwrap().roff.replace("\\-", "-").contains(word);
-    for (place, spelling, _) in FORMER {
+    for (place, spelling, _) in DEPRECATED {
         let key = |table: &str| {
             let shown = format!("\\fB{}{spelling}\\fR", table.split_once('.').map_or("", |(_, below)| below));
             // [objectives] has a key of the same name.
@@ -149,23 +152,23 @@ fn former_spellings_are_accepted_and_hidden() {
             (format!("configuration {table}{spelling}"), is_shown)
         };
         let (line, is_shown) = match (place, spelling.split_once(" --")) {
-            (Place::CommandLine, None) => {
+            (SettingScope::CommandLine, None) => {
                 let name = format!("lifeboat-{}.1", spelling.replace(' ', "-"));
                 (format!("command lifeboat {spelling}"), page(&name).is_some())
             }
-            (Place::CommandLine, Some((command, option))) => {
+            (SettingScope::CommandLine, Some((command, option))) => {
                 let name = format!("lifeboat-{}.1", command.replace(' ', "-"));
                 let line = format!("option lifeboat {command} --{}", option.replace(' ', " = "));
                 (line, has(&name, option.rsplit(' ').next().unwrap()))
             }
-            (Place::PlanFile, _) => (
+            (SettingScope::PlanFile, _) => (
                 format!("plan {spelling}"),
                 has("lifeboat-plan-file.5", spelling.rsplit(' ').next().unwrap()),
             ),
-            (Place::Job, _) => key("job."),
-            (Place::Repository, _) => key("repository."),
-            (Place::Bucket, _) => key("repository.s3."),
-            (Place::Notify, _) => key("notify."),
+            (SettingScope::Job, _) => key("job."),
+            (SettingScope::Repository, _) => key("repository."),
+            (SettingScope::Bucket, _) => key("repository.s3."),
+            (SettingScope::Notify, _) => key("notify."),
         };
         assert!(offered.contains(&line), "{line} is not accepted");
         assert!(!is_shown, "{line} is in the manual");

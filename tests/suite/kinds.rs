@@ -7,7 +7,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::LazyLock;
 use std::time::{Duration, SystemTime};
 
-use engine::store::kind::{Locking, ObjectKind};
+use engine::store::kind::{LockCoverage, ObjectKind};
 use serde_json::Value;
 
 use crate::cold::fake::Fake;
@@ -236,7 +236,7 @@ fn in_a_bucket(kind: ObjectKind, harm: Harm) {
     site.ok("lock audit --window 36500d");
     let is_locked = fake.bucket(|bucket| bucket.current(&stored(&key)).map(|one| one.retention.is_some()));
     if harm != Harm::Plant && kind != ObjectKind::Segment {
-        assert_eq!(is_locked == Some(true), kind.traits().locking != Locking::Never);
+        assert_eq!(is_locked == Some(true), kind.properties().locking != LockCoverage::Never);
     }
 }
 
@@ -244,7 +244,10 @@ fn in_a_bucket(kind: ObjectKind, harm: Harm) {
 fn under_locks(kind: ObjectKind, harm: Harm) {
     // The loss of a note silences no alarm, and a slot may have been deleted to remove it.
     let is_let_go = harm == Harm::Hide && [ObjectKind::HostNote, ObjectKind::Slot].contains(&kind);
-    if kind.traits().locking == Locking::Never || matches!(harm, Harm::Lose | Harm::Plant) || is_let_go {
+    if kind.properties().locking == LockCoverage::Never
+        || matches!(harm, Harm::Lose | Harm::Plant)
+        || is_let_go
+    {
         return;
     }
     let (site, fake, (objects, key)) = (Site::new(), Fake::locking(), prepare(kind, harm));
@@ -293,7 +296,7 @@ fn on_replicas(kind: ObjectKind, harm: Harm) {
         let there = objects_below(&site.sandbox.path(dir));
         objects
             .iter()
-            .filter(|(key, _)| ObjectKind::of(key).traits().is_data)
+            .filter(|(key, _)| ObjectKind::of(key).properties().is_data)
             .all(|(key, body)| there.get(key) == Some(body))
     };
     assert!(is_data_whole("c"), "the last good copy is gone");

@@ -12,9 +12,9 @@ use engine::base::time::Clock as _;
 use engine::index::segment::decode_segment;
 use engine::pack::reader::pack_key;
 use engine::repo::open::Repository;
-use engine::repo::snapshot::choose::name::{Filter, SnapshotName};
+use engine::repo::snapshot::choose::name::{SnapshotFilter, SnapshotName};
 use engine::repo::snapshot::choose::{self, SnapshotList};
-use engine::repo::snapshot::session::Session;
+use engine::repo::snapshot::session::WriteSession;
 use engine::sys::clock::SystemClock;
 use generate::{Shape, fill};
 
@@ -232,7 +232,7 @@ fn a_segment_that_lies_about_lengths_does_not_hide_the_true_one() {
     let world = usual();
     let repository = repository(&world);
     let (client, keyring) = (repository.client(), repository.keyring());
-    let session = Session::begin(client, keyring, "host1", SystemClock.now()).unwrap();
+    let session = WriteSession::begin(client, keyring, "host1", SystemClock.now()).unwrap();
     for file in world.objects("index") {
         let mut rows = decode_segment(keyring.index_identities(), &fs::read(file).unwrap()).unwrap().rows;
         rows.chunks.iter_mut().filter(|chunk| chunk.len <= 16).step_by(50).for_each(|chunk| chunk.len -= 1);
@@ -266,11 +266,11 @@ fn a_name_means_the_same_whether_all_records_are_read_or_few() {
         let id = all.snapshots[dice.roll(all.snapshots.len() as u64) as usize].id.short();
         for name in ["latest", "latest@HOST", "latest@HOST/files", "latest@HOST~2", &id] {
             let name: SnapshotName = name.replace("HOST", &host).parse().unwrap();
-            let filter = Filter {
+            let filter = SnapshotFilter {
                 tags: Vec::from_iter((dice.roll(4) == 0).then(|| "red".into())),
-                ..Filter::default()
+                ..SnapshotFilter::default()
             };
-            let told = |chosen: Result<choose::Chosen, _>| {
+            let told = |chosen: Result<choose::ChosenSnapshot, _>| {
                 format!("{:?}", chosen.map(|one| (one.snapshot.id, one.note, one.warning)))
             };
             assert_eq!(

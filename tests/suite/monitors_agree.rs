@@ -7,15 +7,15 @@ use std::time::Duration;
 
 use engine::base::time::{Clock as _, Timestamp};
 use engine::sys::clock::SystemClock;
-use monitoring::health::kind::Kind;
-use monitoring::health::monitor::nagios::{Limits, State, check};
+use monitoring::health::kind::ProblemKind;
+use monitoring::health::monitor::nagios::{AgeThresholds, NagiosState, check};
 use monitoring::health::monitor::prometheus::metrics;
 use monitoring::health::monitor::rules::rules;
 use monitoring::health::overview;
-use monitoring::health::picture::{Health, Problem};
-use monitoring::health::record::{Attempt, Figures, Records, Replica};
-use monitoring::health::seen::{Seen, Series};
-use monitoring::notify::event::Outcome;
+use monitoring::health::record::{ReplicaHealth, RunMetrics, TaskHistoryStore, TaskRun};
+use monitoring::health::report::{HealthProblem, HealthReport};
+use monitoring::health::view::{RepositoryView, SnapshotSeries};
+use monitoring::notify::event::EventOutcome;
 use serde_json::Value;
 
 use crate::kit::document;
@@ -71,18 +71,23 @@ fn site(stale_hours: u64) -> World {
         retention = { keep_last = 1 }\nretention_hosts = '*'\n";
     fs::create_dir_all(world.path(".config/lifeboat")).unwrap();
     fs::write(world.path(".config/lifeboat/lifeboat.toml"), text).unwrap();
-    let series = |host: &str, hours| Series {
+    let series = |host: &str, hours| SnapshotSeries {
         host: host.into(),
         job: "files".into(),
         newest: ago(hours),
-        ..Series::default()
+        ..SnapshotSeries::default()
     };
     let series = vec![series("web1", stale_hours + 20), series("web2", stale_hours + 1), series("admin", 1)];
-    Seen { repository: "main".into(), asked: ago(stale_hours), series, ..Seen::default() }
-        .save(&world.path("state"))
-        .unwrap();
-    note(&world, ("backup", "files"), 0, Outcome::Ok, Figures::default());
-    note(&world, ("check", "main"), 30, Outcome::Ok, Figures::default());
+    RepositoryView {
+        repository: "main".into(),
+        asked: ago(stale_hours),
+        series,
+        ..RepositoryView::default()
+    }
+    .save(&world.path("state"))
+    .unwrap();
+    note(&world, ("backup", "files"), 0, EventOutcome::Ok, RunMetrics::default());
+    note(&world, ("check", "main"), 30, EventOutcome::Ok, RunMetrics::default());
     world
 }
 
@@ -90,11 +95,11 @@ fn ago(hours: u64) -> Timestamp {
     SystemClock.now().minus(Duration::from_secs(hours * 3600))
 }
 
-fn note(world: &World, (kind, name): (&str, &str), hours: u64, outcome: Outcome, figures: Figures) {
-    let (host, message, exit_status) = ("admin".into(), "said".into(), u8::from(outcome != Outcome::Ok));
+fn note(world: &World, (kind, name): (&str, &str), hours: u64, outcome: EventOutcome, figures: RunMetrics) {
+    let (host, message, exit_status) = ("admin".into(), "said".into(), u8::from(outcome != EventOutcome::Ok));
     let attempt =
-        Attempt { host, began: ago(hours), ended: ago(hours), outcome, exit_status, message, figures };
-    Records::open(&world.path("state")).note(kind, name, attempt).unwrap();
+        TaskRun { host, began: ago(hours), ended: ago(hours), outcome, exit_status, message, figures };
+    TaskHistoryStore::open(&world.path("state")).append(kind, name, attempt).unwrap();
 }
 
 fn said(world: &World, words: &[&str]) -> crate::program::Run {
@@ -110,7 +115,7 @@ fn what_goes_wrong_shows_in_status_and_once_in_each_monitor_and_nothing_else_doe
         return;
     }
     fn fails(world: &World, task: (&str, &str)) {
-        note(world, task, 0, Outcome::Failed, Figures::default());
+        note(world, task, 0, EventOutcome::Failed, RunMetrics::default());
     }
     // The kind, the host that it belongs to, whether Prometheus names that, and how it comes about.
     type Trouble = (&'static str, &'static str, bool, fn(&World));
@@ -121,18 +126,24 @@ fn what_goes_wrong_shows_in_status_and_once_in_each_monitor_and_nothing_else_doe
         ("drill-failed", "web2", true, |world| fails(world, ("drill", "web2/files"))),
         ("locks", "admin", true, |world| fails(world, ("lock-extend", "main"))),
         ("check-overdue", "admin", true, |world| {
-            note(world, ("check", "main"), 200, Outcome::Ok, Figures::default())
+            note(world, ("check", "main"), 200, EventOutcome::Ok, RunMetrics::default())
         }),
         ("mass-change", "admin", true, |world| {
-            let figures = Figures { suspicion: Some("all is new".into()), ..Figures::default() };
-            note(world, ("backup", "files"), 0, Outcome::Ok, figures);
+            let figures = RunMetrics { suspicion: Some("all is new".into()), ..RunMetrics::default() };
+            note(world, ("backup", "files"), 0, EventOutcome::Ok, figures);
         }),
         ("replicas", "admin", false, |world| {
-            let replicas = Some(vec![Replica { name: "far".into(), is_up: false, missing_objects: 0 }]);
-            note(world, ("backup", "files"), 0, Outcome::Ok, Figures { replicas, ..Figures::default() });
+            let replicas = Some(vec![ReplicaHealth { name: "far".into(), is_up: false, missing_objects: 0 }]);
+            note(
+                world,
+                ("backup", "files"),
+                0,
+                EventOutcome::Ok,
+                RunMetrics { replicas, ..RunMetrics::default() },
+            );
         }),
         ("backup-overdue", "web1", true, |world| {
-            let mut seen = Seen::list(&world.path("state")).remove(0);
+            let mut seen = RepositoryView::list(&world.path("state")).remove(0);
             seen.series[0].newest = ago(200);
             seen.save(&world.path("state")).unwrap();
         }),
@@ -172,23 +183,23 @@ fn every_kind_in_the_list_reaches_all_three_with_its_host() {
     if !are_there(&["promtool"]) {
         return;
     }
-    let with = |problem: Problem| Health {
+    let with = |problem: HealthProblem| HealthReport {
         time: SystemClock.now(),
         host: "admin".into(),
         problems: vec![problem],
-        ..Health::default()
+        ..HealthReport::default()
     };
     let mut cases = String::new();
-    for (kind, is_critical) in Kind::ALL.iter().zip([true, false].into_iter().cycle()) {
+    for (kind, is_critical) in ProblemKind::ALL.iter().zip([true, false].into_iter().cycle()) {
         let problem =
-            Problem::new("web7/it", "it is \"wrong\"".into(), "lifeboat 'a\\b'".into()).of_kind(*kind);
-        let health = with(Problem { is_critical, host: Some("web7".into()), ..problem });
-        let (state, line) = check(&health, Limits::default());
-        assert_eq!(state, if is_critical { State::Critical } else { State::Warning }, "{kind:?}");
+            HealthProblem::new("web7/it", "it is \"wrong\"".into(), "lifeboat 'a\\b'".into()).of_kind(*kind);
+        let health = with(HealthProblem { is_critical, host: Some("web7".into()), ..problem });
+        let (state, line) = check(&health, AgeThresholds::default());
+        assert_eq!(state, if is_critical { NagiosState::Critical } else { NagiosState::Warning }, "{kind:?}");
         assert!(line.contains("web7/it: it is \"wrong\""), "{line}");
         let document = serde_json::to_value(overview::document(&health)).unwrap();
         assert_eq!(in_zabbix(&document, "web7"), (state as u64, "web7/it: it is \"wrong\""));
-        let host = if *kind == Kind::ScheduleInactive { "" } else { "web7" };
+        let host = if *kind == ProblemKind::ScheduleInactive { "" } else { "web7" };
         cases += &case(&metrics(&health), health.time.seconds, &[(host, 1)]);
     }
     // A kind that these rules do not know yet, and an exporter that is gone.

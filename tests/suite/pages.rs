@@ -1,9 +1,9 @@
 //! Pages open with their verdict, and claim only what is so.
 
 use engine::base::time::Timestamp;
-use recovery::drill::record::Drill;
+use recovery::drill::record::RecoveryRecord;
 use recovery::drill::report::report;
-use recovery::rescue::record::{Counts, Rehearsal, Verdict};
+use recovery::rescue::record::{ComparedTotals, JobRecovery, RecoveryVerdict};
 
 use crate::kit::Site;
 
@@ -15,25 +15,32 @@ fn claimed(page: &str) -> Vec<&'static str> {
 
 #[test]
 fn a_report_claims_a_control_only_if_the_drill_has_met_it() {
-    type Change = fn(&mut Drill);
+    type Change = fn(&mut RecoveryRecord);
     let cases: [(Change, &[&str], &str); 6] = [
         (|_| {}, &["SOC", "ISO", "NIST", "DORA"], "good"),
         (|drill| drill.elsewhere.clear(), &["SOC", "ISO"], "good"),
         (|drill| drill.rehearsals[0].is_sample = true, &["ISO", "NIST"], "good"),
         (|drill| drill.rehearsals[0].rto_wanted_seconds = None, &["SOC", "ISO", "NIST"], "good"),
         (|drill| drill.rehearsals[0].rpo_seconds = 61, &["SOC", "ISO", "NIST"], "bad"),
-        (|drill| drill.rehearsals[0].find(Verdict::Damage, "files", "/a", "it is missing"), &["ISO"], "bad"),
+        (
+            |drill| drill.rehearsals[0].report(RecoveryVerdict::Damage, "files", "/a", "it is missing"),
+            &["ISO"],
+            "bad",
+        ),
     ];
     for (change, expected, tone) in cases {
-        let one = Rehearsal {
+        let one = JobRecovery {
             name: "web1/home".into(),
-            compared: Counts { files: 1, ..Counts::default() },
+            compared: ComparedTotals { files: 1, ..ComparedTotals::default() },
             rpo_wanted_seconds: Some(60),
             rto_wanted_seconds: Some(60),
-            ..Rehearsal::default()
+            ..JobRecovery::default()
         };
-        let mut drill =
-            Drill { elsewhere: vec![one.name.clone()], rehearsals: vec![one], ..Drill::default() };
+        let mut drill = RecoveryRecord {
+            elsewhere: vec![one.name.clone()],
+            rehearsals: vec![one],
+            ..RecoveryRecord::default()
+        };
         change(&mut drill);
         drill.conclude("anna", Timestamp::default());
         let page = report(&drill, "").html();

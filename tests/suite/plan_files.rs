@@ -3,18 +3,19 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use engine::filter::Patterns;
+use engine::filter::EntryPatterns;
 use engine::restore::options::literal_pattern;
 use engine::sys::error::show_path;
-use engine::sys::exact_path::{ExactPath, bytes_of, from_shown, path_of};
+use engine::sys::exact_path::{ExactPath, bytes_of, parse_escaped, path_of};
 use proptest::collection::{btree_map, vec};
 use proptest::option;
 use proptest::prelude::*;
 use proptest::sample::{Index, select};
 use recovery::plan::file::model::{
-    Component, DiskFile, DiskName, InterfaceFile, OnFailure, PlanFile, TargetKind, VerifyFile, Words,
+    ComponentSpec, DiskName, DiskSpec, InterfaceSpec, PlanCommand, PlanFailurePolicy, PlanFile, TargetKind,
+    VerifySpec,
 };
-use recovery::plan::file::render::{Layout, Table, render};
+use recovery::plan::file::render::{PlanLayout, PlanTable, render};
 
 use crate::properties::seeded;
 
@@ -37,8 +38,8 @@ fn path() -> BoxedStrategy<PathBuf> {
     vec(name, 1..3).prop_map(|names| path_of(names.concat())).boxed()
 }
 
-fn words() -> BoxedStrategy<Words> {
-    vec(text(), 1..3).prop_map(Words).boxed()
+fn words() -> BoxedStrategy<PlanCommand> {
+    vec(text(), 1..3).prop_map(PlanCommand).boxed()
 }
 
 fn duration() -> BoxedStrategy<Option<Duration>> {
@@ -54,8 +55,8 @@ prop_compose! {
     fn verify()(
         kind in text(), within in duration(), query in option::of(text()), run in option::of(words()),
         port in any::<Option<u16>>(), min_size in option::of(0..1u64 << 62), inside in any::<bool>(),
-    ) -> VerifyFile {
-        VerifyFile { kind, within, query, run, port, min_size, inside, ..VerifyFile::default() }
+    ) -> VerifySpec {
+        VerifySpec { kind, within, query, run, port, min_size, inside, ..VerifySpec::default() }
     }
 }
 
@@ -67,10 +68,10 @@ prop_compose! {
         (run, cleanup, time_limit) in (option::of(words()), vec(words(), 0..2), duration()),
         environment in btree_map(text(), text(), 0..3),
         verify in vec(verify(), 0..3),
-    ) -> Component {
-        Component {
+    ) -> ComponentSpec {
+        ComponentSpec {
             kind, needs, exclude, paths, from, order, delete, allow_setuid, run, cleanup, time_limit,
-            environment, verify, ..Component::default()
+            environment, verify, ..ComponentSpec::default()
         }
     }
 }
@@ -79,12 +80,12 @@ prop_compose! {
     fn file()(
         (name, root, rto) in (text(), option::of(text()), duration()),
         kind in select(vec![TargetKind::BareMetal, TargetKind::RunningSystem, TargetKind::Sandbox]),
-        on_failure in option::of(select(vec![OnFailure::Halt, OnFailure::Continue, OnFailure::Retry])),
+        on_failure in option::of(select(vec![PlanFailurePolicy::Halt, PlanFailurePolicy::Continue, PlanFailurePolicy::Retry])),
         (protect, disks) in (vec(disk(), 0..2), vec((disk(), disk(), any::<bool>()), 0..2)),
-        interface in vec((text(), text()).prop_map(|(name, mac)| InterfaceFile { name, mac }), 0..2),
+        interface in vec((text(), text()).prop_map(|(name, mac)| InterfaceSpec { name, mac }), 0..2),
         component in btree_map(text(), component(), 0..3),
     ) -> PlanFile {
-        let mapped = |(from, to, wipe)| DiskFile { from, to, size: None, wipe };
+        let mapped = |(from, to, wipe)| DiskSpec { from, to, size: None, wipe };
         let disk = disks.into_iter().map(mapped).collect();
         PlanFile { rto, on_failure, protect, disk, interface, component, ..PlanFile::new(name, kind, root) }
     }
@@ -95,12 +96,12 @@ proptest! {
 
     #[test]
     fn what_is_printed_is_read_as_the_same_plan(file in file(), comment in text()) {
-        let layout = Layout {
-            head: comment.clone(),
+        let layout = PlanLayout {
+            header: comment.clone(),
             order: file.component.keys().rev().cloned().collect(),
-            beside: [((Table::Top, "name"), comment.clone())].into(),
-            below: [(Table::Target, comment.clone())].into(),
-            tail: comment,
+            inline_comments: [((PlanTable::Top, "name"), comment.clone())].into(),
+            table_comments: [(PlanTable::Target, comment.clone())].into(),
+            footer: comment,
         };
         let printed = render(&file, &layout);
         let read = toml::from_str::<PlanFile>(&printed).map_err(|error| error.to_string());
@@ -109,14 +110,14 @@ proptest! {
 
     #[test]
     fn a_path_keeps_its_bytes_in_a_snapshot_and_in_a_plan(path in path()) {
-        let shown = from_shown(&show_path(bytes_of(&path)));
-        let read = ExactPath::read(&ExactPath(path.clone()).written());
+        let shown = parse_escaped(&show_path(bytes_of(&path)));
+        let read = ExactPath::decode(&ExactPath(path.clone()).encode());
         prop_assert_eq!([bytes_of(&shown), bytes_of(&read)], [bytes_of(&path); 2]);
     }
 
     #[test]
     fn a_literal_pattern_matches_its_own_path_alone(path in path(), (at, byte) in any::<(Index, u8)>()) {
-        let patterns = Patterns::new(&[literal_pattern(&path)]).unwrap();
+        let patterns = EntryPatterns::new(&[literal_pattern(&path)]).unwrap();
         let mut other = bytes_of(&path).to_vec();
         prop_assert!(patterns.matches(&other, 0, false));
         let at = 1 + at.index(other.len() - 1);

@@ -8,9 +8,9 @@ use bytes::Bytes;
 use engine::crypto::x25519::Identity;
 use engine::store::client::Client;
 use engine::store::error::StoreError;
-use engine::store::key::Key;
+use engine::store::key::ObjectKey;
 use engine::store::s3::{S3Store, options::S3Options};
-use recovery::runbook::runs::Runs;
+use recovery::runbook::runs::RunStore;
 
 use crate::cold::fake::Fake;
 use crate::program::{Run, Sandbox, finish};
@@ -95,7 +95,7 @@ impl Roles {
             [[step]]\nid = \"second\"\nkind = \"command\"\nscript = 'true'\n";
         fs::write(self.sandbox.path("books/two.toml"), text).unwrap();
         self.ends("restorer", &["runbook", "run", "two", "--dir", "books", "--no-wait"], 13);
-        let run = Runs::of(&self.sandbox.path("state-restorer")).ids().pop().unwrap();
+        let run = RunStore::of(&self.sandbox.path("state-restorer")).ids().pop().unwrap();
         self.ok("maintainer", &["runbook", "approve", &run, "leave", "--as", "alice"]);
         self.ok("restorer", &["runbook", "resume", &run]);
         self.ok("maintainer", &["runbook", "history", "--repository"]);
@@ -153,13 +153,13 @@ impl Roles {
         for meta in client.list("").unwrap() {
             let is_passing = meta.key.as_str().starts_with("sessions/");
             let is_refused =
-                matches!(client.finish(client.store().delete(&meta.key)), Err(StoreError::Denied { .. }));
+                matches!(client.block_on(client.store().delete(&meta.key)), Err(StoreError::Denied { .. }));
             assert!(is_refused || is_passing, "{} was deleted", meta.key);
         }
         // A `put` names no condition.
         let body = Bytes::from_static(b"pay up");
-        let mut keys: Vec<Key> = ["config", "keys/thief.age", "epochs/00000001", "runbooks/r/00000001"]
-            .map(|name| Key::new(name).unwrap())
+        let mut keys: Vec<ObjectKey> = ["config", "keys/thief.age", "epochs/00000001", "runbooks/r/00000001"]
+            .map(|name| ObjectKey::new(name).unwrap())
             .into();
         for folder in ["packs/", "index/", "snapshots/"] {
             keys.push(client.list(folder).unwrap().remove(0).key);

@@ -9,15 +9,15 @@ use std::time::Duration;
 
 use engine::base::ids::{ChunkId, ChunkKind, PackName, SnapshotId};
 use engine::base::time::Timestamp;
-use engine::base::{duration, moment, size};
+use engine::base::{duration, period, size};
 use engine::compress::compress_record;
 use engine::crypto::x25519::Identity;
-use engine::filter::Patterns;
+use engine::filter::EntryPatterns;
 use engine::index::rows::PackRow;
 use engine::index::segment::{SegmentHeader, SegmentRows, decode_segment, encode_segment};
 use engine::pack::reader::PackReader;
 use engine::pack::writer::{PackWriter, SealedPack};
-use engine::repo::tree::{ChunkList, Entry, EntryKind, LeftOut, decode_directory, encode_entry};
+use engine::repo::tree::{ChunkList, EntryKind, OmittedEntries, TreeEntry, decode_directory, encode_entry};
 use engine::restore::options::literal_pattern;
 use engine::text::format;
 use proptest::collection::{btree_map, btree_set, vec};
@@ -56,10 +56,10 @@ prop_compose! {
         (device, hardlink) in any::<(Option<(u32, u32)>, Option<(u64, u64)>)>(),
         xattrs in btree_map(name(), vec(any::<u8>(), 0..9), 0..3),
         (ids, indirect) in (vec(any::<[u8; 32]>().prop_map(ChunkId), 0..3), any::<bool>()),
-    ) -> Entry {
+    ) -> TreeEntry {
         let edges: Vec<u64> = edges.into_iter().collect();
         let has_chunks = matches!(kind, EntryKind::File | EntryKind::Dir);
-        Entry {
+        TreeEntry {
             name: Vec::new(), kind, mode, uid, gid, user, group, mtime, atime, device, hardlink, flags, fault,
             sector_bytes: None,
             size: *edges.last().unwrap(),
@@ -99,9 +99,9 @@ proptest! {
         names in btree_set(name(), 0..3),
         unread in btree_set(name(), 0..3),
     ) {
-        let entries: Vec<Entry> = entries.into_iter().map(|(name, entry)| Entry { name, ..entry }).collect();
+        let entries: Vec<TreeEntry> = entries.into_iter().map(|(name, entry)| TreeEntry { name, ..entry }).collect();
         let (names, unread) = (names.into_iter().collect(), unread.into_iter().collect());
-        let left_out = LeftOut { names, unread, ..LeftOut::default() };
+        let left_out = OmittedEntries { names, unread, ..OmittedEntries::default() };
         let mut tree = Vec::new();
         left_out.clone().encode(&mut tree).unwrap();
         entries.iter().for_each(|entry| encode_entry(entry, &mut tree).unwrap());
@@ -155,7 +155,7 @@ is_last: false,
         names in btree_set("[ab!#*?\\[\\]{},\\\\ \t~$^é-]{1,4}", 2..5),
     ) {
         for name in &names {
-            let patterns = Patterns::new(&[literal_pattern(format!("/d/{name}"))]).unwrap();
+            let patterns = EntryPatterns::new(&[literal_pattern(format!("/d/{name}"))]).unwrap();
             for other in &names {
                 let matches = patterns.matches(format!("/d/{other}").as_bytes(), 0, false);
                 prop_assert_eq!(matches, name == other, "{:?} against {:?}", name, other);
@@ -166,18 +166,18 @@ is_last: false,
     #[test]
     fn a_printed_time_names_its_moment(seconds in -9_999_999_999..99_999_999_999i64, nanos in 0..1_000_000_000u32) {
         let time = Timestamp { seconds, nanos };
-        prop_assert_eq!(moment::parse(&format::rfc3339(time), time).unwrap().first, time);
-        let second = moment::parse(&format::utc(time), time).unwrap();
+        prop_assert_eq!(period::parse(&format::rfc3339(time), time).unwrap().first, time);
+        let second = period::parse(&format::utc(time), time).unwrap();
         prop_assert!(second.first <= time && time <= second.last && second.last.seconds == seconds);
         // In the hour that a local clock repeats, the text is the same for two moments.
-        let local = moment::parse(&format::timestamp(time), time).unwrap();
+        let local = period::parse(&format::timestamp(time), time).unwrap();
         prop_assert_eq!(format::timestamp(local.first), format::timestamp(time));
     }
 
     #[test]
     fn a_spelled_duration_is_read_as_the_same(seconds in any::<u64>(), shift in 0..64u32) {
         let time = Duration::from_secs(seconds >> shift);
-        prop_assert_eq!(duration::parse(&duration::spell(time)), Ok(time));
+        prop_assert_eq!(duration::parse(&duration::format_duration(time)), Ok(time));
     }
 
     #[test]
@@ -224,7 +224,7 @@ fn patterns_exclude_what_git_ignores() {
         // Git anchors a pattern with a slash inside; Lifeboat only one with a slash in front.
         fs::write(home.path().join(".gitignore"), spell("**/").join("\n")).unwrap();
         let ignored = git().arg("check-ignore").args(is_dir.keys()).output().unwrap().stdout;
-        let patterns = Patterns::new(&spell("")).unwrap();
+        let patterns = EntryPatterns::new(&spell("")).unwrap();
         let excluded = is_dir.iter().filter(|(path, is_dir)| {
             patterns.covers(format!("/{path}").as_bytes(), 0, **is_dir)
         });

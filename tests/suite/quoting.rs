@@ -12,8 +12,10 @@ use proptest::prelude::*;
 use proptest::strategy::ValueTree as _;
 use proptest::test_runner::TestRunner;
 use pulldown_cmark::{Event, Options, Parser};
-use support::schedule::calendar::Calendar;
-use support::schedule::files::{Installation, Rights, Scheduler, Task, configuration_of, program_of};
+use support::schedule::calendar::CalendarSchedule;
+use support::schedule::files::{
+    Installation, ScheduledTask, Scheduler, TaskPrivileges, configuration_of, program_of,
+};
 use support::schedule::quote::cron_word;
 
 use crate::skip::are_there;
@@ -43,11 +45,12 @@ fn bytes(words: &[String]) -> Vec<Vec<u8>> {
 #[ignore = "system"]
 fn the_shell_reads_a_quoted_word_as_it_was() {
     let (any, printable) = (samples(500, ANY), samples(500, PRINTABLE));
-    assert_eq!(read_by("sh", any.iter().map(|word| quote::script(word))), bytes(&any));
-    assert_eq!(read_by("sh", printable.iter().map(quote::printed)), bytes(&printable));
+    assert_eq!(read_by("sh", any.iter().map(|word| quote::for_script(word))), bytes(&any));
+    assert_eq!(read_by("sh", printable.iter().map(quote::for_display)), bytes(&printable));
     if are_there(&["bash"]) {
         let words = [bytes(&any), samples(500, prop::collection::vec(1..=255u8, 0..8))].concat();
-        let printed: Vec<String> = words.iter().map(|word| quote::printed(OsStr::from_bytes(word))).collect();
+        let printed: Vec<String> =
+            words.iter().map(|word| quote::for_display(OsStr::from_bytes(word))).collect();
         assert!(printed.iter().all(|word| escape::text(word) == **word));
         assert_eq!(read_by("bash", printed.into_iter()), words);
     }
@@ -69,14 +72,14 @@ fn a_word_passes_through_cron_and_the_shell() {
 
 fn files(scheduler: Scheduler, number: usize, job: &str, path: &str) -> Option<Vec<(String, String)>> {
     let path = PathBuf::from(path);
-    let task = Task {
+    let task = ScheduledTask {
         resume: None,
         name: format!("t{number}"),
-        words: vec!["backup".into(), job.into()],
+        arguments: vec!["backup".into(), job.into()],
         repository: "r".into(),
         when: "hourly".into(),
-        calendar: Calendar::parse("hourly").unwrap(),
-        rights: Rights::Files(vec![path.clone()]),
+        calendar: CalendarSchedule::parse("hourly").unwrap(),
+        privileges: TaskPrivileges::Files(vec![path.clone()]),
     };
     let installation = Installation {
         program: path.clone(),
@@ -84,7 +87,7 @@ fn files(scheduler: Scheduler, number: usize, job: &str, path: &str) -> Option<V
         credentials: Vec::new(),
         state_dir: path.clone(),
         cache_dir: path,
-        is_guest: false,
+        writes_foreign_dirs: false,
         is_root: true,
     };
     task.files(scheduler, &installation).ok()

@@ -8,9 +8,9 @@ use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::Duration;
 
-use recovery::runbook::record::{Answer, AskKind, OperatorAction, Record};
-use recovery::runbook::runs::Runs;
-use recovery::runbook::state::{Progress, RunState};
+use recovery::runbook::record::{OperatorAction, OperatorAnswer, QuestionKind, RunbookRecord};
+use recovery::runbook::runs::RunStore;
+use recovery::runbook::state::{RunState, StepStatus};
 use serde_json::Value;
 
 use crate::program::{Run, finish};
@@ -75,8 +75,8 @@ impl Site {
         fs::write(self.path(format!("etc/runbooks/{name}.toml")), text).unwrap();
     }
 
-    pub fn runs(&self) -> Runs {
-        Runs::of(&self.path("state"))
+    pub fn runs(&self) -> RunStore {
+        RunStore::of(&self.path("state"))
     }
 
     pub fn effects(&self) -> Vec<String> {
@@ -116,21 +116,21 @@ impl Site {
 
     /// Leaves an answer to every open question; the same each time, so that it counts once.
     pub fn answer(&self, state: &RunState) {
-        for (path, step) in state.waiting().filter(|(_, step)| step.progress == Progress::Waiting) {
+        for (path, step) in state.waiting().filter(|(_, step)| step.progress == StepStatus::Waiting) {
             let Some(asked) = &step.asked else { continue };
             let deed = match asked.ask.kind {
-                AskKind::Approval => OperatorAction::Approve,
-                AskKind::Choice => OperatorAction::Choose,
-                AskKind::Manual | AskKind::Acknowledgement => OperatorAction::Ack,
+                QuestionKind::Approval => OperatorAction::Approve,
+                QuestionKind::Choice => OperatorAction::Choose,
+                QuestionKind::Manual | QuestionKind::Acknowledgement => OperatorAction::Ack,
             };
             for person in 0..asked.ask.quorum as usize {
                 let by = asked.ask.who.get(person).cloned().unwrap_or(format!("person{person}"));
-                let mut answer = Answer::new(path, deed, &by, "command", state.latest);
+                let mut answer = OperatorAnswer::new(path, deed, &by, "command", state.latest);
                 answer.id = format!("{}-{person}", path.replace(['/', '@'], "-"));
                 answer.value = asked.ask.options.first().map(|(value, _)| value.clone());
                 answer.note = Some("seen".into());
                 let inbox = self.runs().inbox(&state.header.run);
-                recovery::runbook::answer::leave(&inbox, &answer).unwrap();
+                recovery::runbook::answer::write_answer(&inbox, &answer).unwrap();
             }
         }
     }
@@ -642,7 +642,7 @@ fn steps_run_lifeboats_own_commands_on_the_same_configuration() {
     assert_eq!(state.steps["say"].output, snapshots["snapshots"][0]["id"]);
     assert!(!crate::world::files_below(&site.path("out")).is_empty());
     let events = site.runs().read(&state.header.run).unwrap().entries;
-    let intents = events.iter().filter(|entry| matches!(entry.record, Record::Intent { .. })).count();
+    let intents = events.iter().filter(|entry| matches!(entry.record, RunbookRecord::Intent { .. })).count();
     assert_eq!(intents, 3);
 }
 
@@ -681,7 +681,7 @@ fn a_rollback_enters_nested_runbooks_and_halts_until_every_undo_step_has_succeed
         site.write("r", &steps);
         let run = site.run(&["runbook", "run", "r"]);
         assert!(run.stderr.contains("the rollback is incomplete: sub/undo_b@b"), "{run:?}");
-        assert_eq!(site.state().unwrap().word(), "halted");
+        assert_eq!(site.state().unwrap().status_label(), "halted");
         site.run(&["runbook", "resume"]);
         assert_eq!(site.effects(), ["a", "b", "undo_a", "undo_b"]);
         assert!(site.state().unwrap().end.is_some());

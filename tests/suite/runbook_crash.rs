@@ -12,7 +12,7 @@ use std::process::Child;
 use std::thread;
 use std::time::Duration;
 
-use recovery::runbook::state::Progress;
+use recovery::runbook::state::StepStatus;
 
 use crate::campaign;
 use crate::killing::Killer;
@@ -187,7 +187,7 @@ fn run(
             None => continue,
             Some(13) => {
                 let state = site.state().unwrap();
-                for (path, _) in state.waiting().filter(|(_, step)| step.progress == Progress::InDoubt) {
+                for (path, _) in state.waiting().filter(|(_, step)| step.progress == StepStatus::InDoubt) {
                     asked += 1;
                     let name = path.rsplit('/').next().unwrap().split('@').next().unwrap();
                     let was_done = site.effects().iter().any(|effect| effect == name);

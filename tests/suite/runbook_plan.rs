@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use recovery::runbook::state::Progress;
+use recovery::runbook::state::StepStatus;
 use serde_json::Value;
 
 use crate::plan::can_confine;
@@ -177,7 +177,7 @@ fn a_plan_that_is_killed_with_its_run_goes_on_by_its_own_journal() {
     child.wait().unwrap();
     kill(plan);
     fs::write(&flag, "").unwrap();
-    assert_eq!(site.state().unwrap().steps["rebuild"].progress, Progress::Running);
+    assert_eq!(site.state().unwrap().steps["rebuild"].progress, StepStatus::Running);
     let resumed = site.ok(&["runbook", "resume", "latest"]);
     assert_eq!(site.effects(), ["before", "after"], "{resumed:?}");
     assert_eq!(lines(&site.path("sandbox/once")), 1, "what had been done was not done again");

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use engine::base::time::Clock as _;
 use engine::sys::clock::SystemClock;
-use monitoring::health::record::Records;
+use monitoring::health::record::TaskHistoryStore;
 
 use crate::notify::{Hook, tool};
 use crate::plan_runs::can_confine;
@@ -297,7 +297,7 @@ fn a_server_that_cannot_be_reached_and_a_metered_network_put_a_run_off_until_it_
     fs::remove_file(world.path("bin/busctl")).unwrap();
     fs::remove_dir_all(world.path("state/records")).unwrap();
     let long_ago = SystemClock.now().minus(Duration::from_secs(27 * 3600));
-    Records::open(&world.path("state")).expected("backup", "home", long_ago).unwrap();
+    TaskHistoryStore::open(&world.path("state")).load_or_create("backup", "home", long_ago).unwrap();
     let late = run();
     assert!(late.status == Some(1) && late.stderr.contains("not been backed up for 27 h"), "{late:?}");
     assert!(hook.subjects()[0].contains("no successful backup of home"), "{:?}", hook.seen());

@@ -129,7 +129,7 @@ fn is_ready(weed: &Weed) -> bool {
     let url = format!("tests?endpoint={}&timeout=5s", weed.endpoint());
     let store = S3Store::new(S3Options::parse(&url).unwrap(), true).with_access_key(OWNER.0, OWNER.1);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    let key = engine::store::key::Key::new("ready").unwrap();
+    let key = engine::store::key::ObjectKey::new("ready").unwrap();
     let body = bytes::Bytes::from_static(b"ready");
     runtime.block_on(store.create(&key, body)).is_ok()
         || runtime.block_on(store.get_bounded(&key, u64::MAX)).is_ok()

@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use engine::store::Store;
 use engine::store::contract::check_contract;
 use engine::store::serve::ServedStore;
-use engine::store::ssh::SshTuning;
+use engine::store::ssh::SshOptions;
 use engine::store::ssh::address::SshAddress;
 use serde_json::{Value, json};
 
@@ -28,7 +28,7 @@ fn it_keeps_the_contract() {
     check_contract(|| -> Arc<dyn Store> {
         let directory = sshd.path(&format!("it's {}", count.fetch_add(1, Ordering::Relaxed)));
         let address = SshAddress::parse(&sshd.url("ssh", directory, "admin")).unwrap().unwrap();
-        Arc::new(ServedStore::new(address, &SshTuning::default(), true))
+        Arc::new(ServedStore::new(address, &SshOptions::default(), true))
     });
 }
 

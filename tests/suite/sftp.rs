@@ -10,11 +10,11 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use bytes::Bytes;
 use engine::store::client::Client;
 use engine::store::contract::check_contract;
-use engine::store::key::Key;
+use engine::store::key::ObjectKey;
+use engine::store::options::StoreOptions;
 use engine::store::remote::wrap;
 use engine::store::sftp::SftpStore;
 use engine::store::ssh::address::SshAddress;
-use engine::store::tuning::Tuning;
 use engine::store::{self, Store};
 
 use crate::program::{Sandbox, finish};
@@ -28,7 +28,7 @@ pub fn expect_contract(url: impl Fn(usize) -> String) {
     let count = AtomicUsize::new(0);
     check_contract(|| -> Arc<dyn Store> {
         let address = SshAddress::parse(&url(count.fetch_add(1, Ordering::Relaxed))).unwrap().unwrap();
-        let tuning = Tuning::default();
+        let tuning = StoreOptions::default();
         wrap(Arc::new(SftpStore::new(address, &tuning.ssh, true)), &tuning)
     });
 }
@@ -157,8 +157,8 @@ fn transfers_go_on_although_no_connection_lasts() {
     let Some(sshd) = Sshd::start("") else { return };
     for scheme in ["sftp", "ssh"] {
         let url = sshd.url(scheme, sshd.path(scheme), "admin");
-        let client = Client::new(store::open(&url, true, &Tuning::default()).unwrap()).unwrap();
-        let key = |number: u64| Key::new(format!("packs/00/{number}")).unwrap();
+        let client = Client::new(store::open(&url, true, &StoreOptions::default()).unwrap()).unwrap();
+        let key = |number: u64| ObjectKey::new(format!("packs/00/{number}")).unwrap();
         let large = Bytes::from(noise(4 << 20, 3));
         sshd.line.cut_after_bytes.store(0, Ordering::Relaxed);
         client.create(&key(0), large.clone()).unwrap();
@@ -182,7 +182,7 @@ fn large_transfers_use_several_connections_and_do_with_one_where_no_more_are_all
     for open_max in [0, 1] {
         let Some(sshd) = Sshd::start("") else { return };
         sshd.line.open_max.store(open_max, Ordering::Relaxed);
-        let tuning = Tuning { attempts: 1, ..Tuning::default() };
+        let tuning = StoreOptions { attempts: 1, ..StoreOptions::default() };
         let store = store::open(&sshd.url("sftp", sshd.path("repo"), "admin"), true, &tuning).unwrap();
         let (client, body) = (Client::new(store).unwrap(), Bytes::from(vec![7; 16 << 20]));
         sshd.line.is_distant.store(true, Ordering::Relaxed);
@@ -190,7 +190,7 @@ fn large_transfers_use_several_connections_and_do_with_one_where_no_more_are_all
         sshd.line.is_distant.store(false, Ordering::Relaxed);
         assert_eq!(sshd.line.connections.load(Ordering::Relaxed), 1);
         let begin = |name: &str| {
-            client.create_in_background(Key::new(format!("packs/00/{name}")).unwrap(), body.clone())
+            client.create_in_background(ObjectKey::new(format!("packs/00/{name}")).unwrap(), body.clone())
         };
         ["a", "b", "c"].map(begin).into_iter().for_each(|pending| pending.wait().unwrap());
         assert_eq!(client.list("").unwrap().iter().map(|meta| meta.size).sum::<u64>(), 48 << 20);

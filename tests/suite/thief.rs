@@ -6,14 +6,14 @@ use std::fs;
 
 use bytes::Bytes;
 use engine::base::ids::{ChunkId, ChunkKind, SnapshotId};
-use engine::base::monitor::Listener;
+use engine::base::monitor::SharedMonitor;
 use engine::base::role::Role;
 use engine::base::time::Timestamp;
 use engine::compress::Compressor;
 use engine::crypto::identities::IdentitySet;
-use engine::crypto::prompts::{NoPrompts, Prompts};
+use engine::crypto::prompts::{KeyPrompts, NoPrompts};
 use engine::crypto::sealed;
-use engine::index::rows::{BlockRow, ChunkRow, Location, PackRow};
+use engine::index::rows::{BlockRow, ChunkLocation, ChunkRow, PackRow};
 use engine::index::segment::SegmentRows;
 use engine::pack::reader::{chunk_id, pack_key};
 use engine::pack::writer::PackWriter;
@@ -22,8 +22,8 @@ use engine::repo::open::{LocalPaths, Repository};
 use engine::repo::snapshot::session::SessionError;
 use engine::repo::snapshot::{self, Snapshot};
 use engine::store::client::Client;
-use engine::store::key::Key;
-use engine::store::tuning::Tuning;
+use engine::store::key::ObjectKey;
+use engine::store::options::StoreOptions;
 
 use crate::keys::{add, as_holder, identity};
 use crate::world::{World, assert_same, noise};
@@ -38,14 +38,15 @@ struct Thief {
 impl Thief {
     /// Opens the repository with the stolen key, by the library's own functions.
     fn new(world: &World) -> Self {
-        let store = engine::store::open(world.path("repo").to_str().unwrap(), false, &Tuning::default());
+        let store =
+            engine::store::open(world.path("repo").to_str().unwrap(), false, &StoreOptions::default());
         let client = Client::new(store.unwrap()).unwrap();
         let config = Config::load(&client).unwrap();
-        let prompts: std::sync::Arc<dyn Prompts> = std::sync::Arc::new(NoPrompts);
+        let prompts: std::sync::Arc<dyn KeyPrompts> = std::sync::Arc::new(NoPrompts);
         let key = fs::read(world.path("db1")).unwrap();
         let identities = IdentitySet::parse(&key, "stolen", &prompts).unwrap();
         let at = |name: &str| world.path(format!("thief-{name}"));
-        let paths = LocalPaths { cache: at("cache"), state: at("state"), listener: Listener::default() };
+        let paths = LocalPaths { cache: at("cache"), state: at("state"), listener: SharedMonitor::default() };
         let repository = Repository::open(client, config, &identities, Role::Writer, None, paths).unwrap();
         Self { repository }
     }
@@ -55,7 +56,7 @@ impl Thief {
     }
 
     fn put(&self, key: &str, body: impl Into<Bytes>) {
-        self.client().create(&Key::new(key).unwrap(), body.into()).unwrap();
+        self.client().create(&ObjectKey::new(key).unwrap(), body.into()).unwrap();
     }
 
     fn now() -> Timestamp {
@@ -78,7 +79,7 @@ impl Thief {
     /// and of every pack of others that it is shorter, of another kind, or holds something else.
     fn lie(&self) {
         let session = self.repository.clone().begin_session("db1", Self::now()).unwrap();
-        let mut places: BTreeMap<ChunkId, Location> = BTreeMap::new();
+        let mut places: BTreeMap<ChunkId, ChunkLocation> = BTreeMap::new();
         session.1.index().for_each(|id, place| {
             places.insert(*id, *place);
         });

@@ -326,7 +326,7 @@ fn one_file_spells_the_prefixes_of_a_repository() {
     expect_none(complaints);
 }
 
-/// Others ask `database::engines` or `store::place`, so that a new engine or store needs no change there.
+/// Others ask `database::engines` or `store::location`, so that a new engine or store needs no change there.
 #[test]
 fn few_files_name_an_engine_or_a_scheme() {
     let naming = |words: &[&str], homes: &[&str]| -> Vec<String> {

@@ -85,7 +85,7 @@ pub fn make_locked_bucket(weed: &Weed) {
     static MADE: std::sync::Once = std::sync::Once::new();
     MADE.call_once(|| {
         let maker = store(&format!("{}&{LOCK}", weed.url_in("locked")), OWNER, true);
-        let probe = engine::store::key::Key::new("sessions/made").unwrap();
+        let probe = engine::store::key::ObjectKey::new("sessions/made").unwrap();
         Client::new(maker).unwrap().create(&probe, Bytes::new()).unwrap();
     });
 }
@@ -128,14 +128,14 @@ fn attack(url: &str, is_locked: bool) {
             client.put(&meta.key, Bytes::from_static(b"pay up")).unwrap();
         }
         if n % 4 != 0 {
-            client.finish(client.store().delete(&meta.key)).unwrap();
+            client.block_on(client.store().delete(&meta.key)).unwrap();
         }
-        let versions = client.finish(vault.versions(meta.key.as_str())).unwrap();
+        let versions = client.block_on(vault.versions(meta.key.as_str())).unwrap();
         let is_own = |version: &&ObjectVersion| !version.is_marker && version.size == meta.size;
         for version in
             versions.iter().filter(is_own).filter(|_| is_locked && !meta.key.as_str().starts_with("parity/"))
         {
-            let gone = client.finish(vault.delete_version(&meta.key, &version.id));
+            let gone = client.block_on(vault.delete_version(&meta.key, &version.id));
             assert!(matches!(gone, Err(StoreError::Locked { .. })), "{}: {gone:?}", meta.key);
         }
     }
@@ -395,7 +395,7 @@ fn of_several_stores_each_is_audited_and_looked_back_at_by_itself() {
     assert_eq!(rows, [("vault", true), ("disk", false), ("second", true)]);
     // One store lacks a pack already then.
     let one = Client::new(store(vault.url.split("&lock=").next().unwrap(), OWNER, false)).unwrap();
-    one.finish(one.store().delete(&one.list("packs/").unwrap()[0].key)).unwrap();
+    one.block_on(one.store().delete(&one.list("packs/").unwrap()[0].key)).unwrap();
     let then = now();
     attack(&vault.url, true);
     // A copy holds what any store held.

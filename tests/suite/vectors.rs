@@ -12,10 +12,10 @@ use engine::index::rows::{BlockRow, ChunkRow, PackRow};
 use engine::pack::padding::padded_len;
 use engine::pack::reader::chunk_id;
 use engine::pack::writer::PackWriter;
-use engine::repo::config::PublicHalves;
+use engine::repo::config::PublicParams;
 use engine::repo::tree::{decode_entry, encode_entry};
-use engine::store::side::file;
-use engine::store::side::layout::Layout;
+use engine::store::sidecar::file;
+use engine::store::sidecar::layout::ShardLayout;
 use serde_json::Value;
 
 fn vectors() -> Value {
@@ -102,7 +102,7 @@ fn cuts() {
 #[test]
 fn fingerprint() {
     let vectors = vectors();
-    let public: PublicHalves = serde_json::from_value(vectors["fingerprint"]["public"].clone()).unwrap();
+    let public: PublicParams = serde_json::from_value(vectors["fingerprint"]["public"].clone()).unwrap();
     assert_eq!(public.fingerprint().to_string(), text(&vectors["fingerprint"]["shown"]));
 }
 
@@ -184,7 +184,7 @@ fn side_files() {
     for one in list(&all["vectors"]) {
         let of = |field: &str| number(&one[field]) as usize;
         let object: Vec<u8> = (1..=of("object_bytes")).map(|at| (at * at % 251) as u8).collect();
-        let layout = Layout {
+        let layout = ShardLayout {
             object_bytes: object.len() as u64,
             shard_bytes: of("shard_bytes"),
             parity_shards: of("parity_shards"),

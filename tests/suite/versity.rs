@@ -14,10 +14,10 @@ use std::time::{Duration, Instant};
 
 use engine::base::time::Clock as _;
 use engine::store::Store;
+use engine::store::as_of;
 use engine::store::client::Client;
 use engine::store::contract::check_contract;
-use engine::store::key::Key;
-use engine::store::past;
+use engine::store::key::ObjectKey;
 use engine::store::probe::probe;
 use engine::store::s3::{S3Store, options::S3Options};
 use engine::sys::clock::SystemClock;
@@ -82,9 +82,9 @@ fn the_contract_holds_on_a_gateway() {
     let gateway = start(&program);
     let client = Client::new(Arc::new(store(&gateway, ""))).unwrap();
     let findings = probe(&client).unwrap();
-    let lacks: Vec<_> = findings.iter().filter(|finding| finding.fault.is_some()).collect();
+    let lacks: Vec<_> = findings.iter().filter(|finding| finding.failure.is_some()).collect();
     println!("the gateway lacks {lacks:?}");
-    assert!(lacks.iter().all(|finding| !finding.property.is_needed()), "{lacks:?}");
+    assert!(lacks.iter().all(|finding| !finding.property.is_required()), "{lacks:?}");
     if lacks.is_empty() {
         check_contract(|| Arc::new(store(&gateway, "")) as Arc<dyn Store>);
     }
@@ -97,15 +97,15 @@ fn a_gateway_shows_the_retention_and_the_past_of_a_deleted_object() {
     let Some(program) = crate::skip::tool("LIFEBOAT_TEST_VERSITYGW", "versitygw") else { return };
     let gateway = start(&program);
     let client = Client::new(Arc::new(store(&gateway, "&lock=governance&lock-for=10d"))).unwrap();
-    let (key, vault) = (Key::new("packs/00/a").unwrap(), client.store().vault().unwrap());
+    let (key, vault) = (ObjectKey::new("packs/00/a").unwrap(), client.store().vault().unwrap());
     client.create(&key, "data".into()).unwrap();
-    assert!(client.finish(vault.retention(&key, None)).unwrap().is_some());
+    assert!(client.block_on(vault.retention(&key, None)).unwrap().is_some());
     let then = SystemClock.now();
     // Listings have whole seconds.
     thread::sleep(Duration::from_millis(1100));
-    client.finish(client.store().delete(&key)).unwrap();
-    let versions = client.finish(vault.versions("packs/")).unwrap();
-    assert!(past::at(&versions, then).is_some(), "{versions:?}");
+    client.block_on(client.store().delete(&key)).unwrap();
+    let versions = client.block_on(vault.versions("packs/")).unwrap();
+    assert!(as_of::version_at(&versions, then).is_some(), "{versions:?}");
 }
 
 #[test]

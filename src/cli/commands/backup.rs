@@ -9,13 +9,13 @@ use std::path::PathBuf;
 use config::excludes::ExcludeArgs;
 use config::values::{parse_host, parse_tag, parse_time};
 use context::Context;
-use context::exit::{CommandResult, Failure, Outcome};
+use context::exit::{CommandOutcome, CommandResult, Failure};
 use engine::base::error_kind::ErrorKind;
 use engine::base::time::Timestamp;
-use operations::backup::request::{Reading, Request, Stream};
-use operations::backup::run::Run;
-use operations::backup::task::chosen;
-use operations::backup::watched::run_one;
+use operations::backup::request::{BackupRequest, SourceReadOptions, StreamOptions};
+use operations::backup::run::JobRun;
+use operations::backup::supervise::run_one;
+use operations::backup::task::selected_jobs;
 use operations::notify;
 
 use crate::cli::commands::backup::report::dry_run;
@@ -189,14 +189,14 @@ pub struct StreamArgs {
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
     let request = args.request();
-    let chosen = chosen(&request, context)?;
-    context.question_settings();
+    let chosen = selected_jobs(&request, context)?;
+    context.lint_settings();
     let several = chosen.len() > 1;
-    let mut worst: Option<Outcome> = None;
+    let mut worst: Option<CommandOutcome> = None;
     let mut failures: Vec<Failure> = Vec::new();
     for job in chosen {
         let result = if args.reading.dry_run {
-            let previewed = Run::new(&request, context, job).and_then(|run| run.preview());
+            let previewed = JobRun::new(&request, context, job).and_then(|run| run.preview());
             previewed.and_then(|(options, resolved)| dry_run(context, job, &options, resolved))
         } else {
             run_one(&request, context, job, &|done| {
@@ -208,9 +208,11 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
             notify::finish(context, ErrorKind::Interrupted.exit_status());
         }
         match result {
-            Ok(Outcome::Done) => {}
+            Ok(CommandOutcome::Done) => {}
             // A partial backup takes precedence over lagging replicas.
-            Ok(told) if worst != Some(Outcome::Told(ErrorKind::Partial)) => worst = Some(told),
+            Ok(outcome) if worst != Some(CommandOutcome::Reported(ErrorKind::Partial)) => {
+                worst = Some(outcome)
+            }
             Ok(_) => {}
             Err(failure) if several && failure.kind() != ErrorKind::Interrupted => {
                 // The other jobs still run.
@@ -222,19 +224,19 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         }
     }
     match failures.first() {
-        Some(first) => Ok(Outcome::Told(first.kind())),
-        None => Ok(worst.unwrap_or(Outcome::Done)),
+        Some(first) => Ok(CommandOutcome::Reported(first.kind())),
+        None => Ok(worst.unwrap_or(CommandOutcome::Done)),
     }
 }
 
 impl Args {
-    fn request(&self) -> Request {
-        request!(self => Request {
+    fn request(&self) -> BackupRequest {
+        request!(self => BackupRequest {
             sources, files_from, all, tag, host, time, excludes,
-            reading: request!(self.reading => Reading {
+            reading: request!(self.reading => SourceReadOptions {
                 force, ignore_ctime, ignore_inode, with_atime, compression, read_concurrency
             }),
-            stream: request!(self.stream => Stream { stdin, stdin_name, command, allow_empty, program }),
+            stream: request!(self.stream => StreamOptions { stdin, stdin_name, command, allow_empty, program }),
             system: self.system.system,
             with_luks_headers: self.system.with_luks_headers
         })

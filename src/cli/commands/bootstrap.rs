@@ -2,10 +2,10 @@
 
 use config::values::parse_host;
 use context::Context;
-use context::exit::{CommandResult, Outcome};
+use context::exit::{CommandOutcome, CommandResult};
 use engine::base::error_kind::ErrorKind;
 use engine::text::escape;
-use operations::bootstrap::{BroughtBack, Request, bring_back};
+use operations::bootstrap::{BootstrapReport, BootstrapRequest, restore_configuration};
 
 /// Start on an empty machine: restore configuration, runbooks and plans
 ///
@@ -38,7 +38,14 @@ pub struct Args {
 }
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
-    show(&bring_back(&request!(args => Request { url, host, fingerprint, force }), None, context)?, context)
+    show(
+        &restore_configuration(
+            &request!(args => BootstrapRequest { url, host, fingerprint, force }),
+            None,
+            context,
+        )?,
+        context,
+    )
 }
 
 fn list(title: &str, lines: &[String]) -> String {
@@ -46,7 +53,7 @@ fn list(title: &str, lines: &[String]) -> String {
     if lines.is_empty() { lines } else { format!("\n{title}\n{lines}") }
 }
 
-pub fn show(document: &BroughtBack, context: &Context) -> CommandResult {
+pub fn show(document: &BootstrapReport, context: &Context) -> CommandResult {
     if context.output.json {
         context.output.document(document)?;
     } else {
@@ -74,5 +81,9 @@ pub fn show(document: &BroughtBack, context: &Context) -> CommandResult {
         ));
         context.output.text(&text)?;
     }
-    Ok(if document.problems.is_empty() { Outcome::Done } else { Outcome::Told(ErrorKind::Partial) })
+    Ok(if document.problems.is_empty() {
+        CommandOutcome::Done
+    } else {
+        CommandOutcome::Reported(ErrorKind::Partial)
+    })
 }

@@ -11,7 +11,7 @@ use clap::builder::{OsStringValueParser, TypedValueParser};
 use config::global::{GlobalArgs, opening_options};
 use config::values::parse_duration;
 use context::Context;
-use context::exit::{CommandResult, Failure, Outcome};
+use context::exit::{CommandOutcome, CommandResult, Failure};
 use context::hints::DAMAGE_HINT;
 use context::opening;
 use crossbeam_channel::{Sender, bounded, unbounded};
@@ -19,16 +19,16 @@ use engine::base::error_kind::ErrorKind;
 use engine::base::role::Role;
 use engine::browse::path::SnapPath;
 use engine::repo::open::Repository;
-use engine::repo::open::prefetch::Purpose;
+use engine::repo::open::prefetch::OpenPurpose;
 use engine::store::directory_of;
 use engine::sys::file::absolute;
 use engine::text::{escape, format};
-use monitoring::health::picture::Health;
+use monitoring::health::report::HealthReport;
 use operations::status::health;
-use web_ui::access::{Access, PublicUrl};
-use web_ui::catalogue::Share;
+use web_ui::access::{AccessControl, PublicUrl};
+use web_ui::catalogue::SharedFolder;
 use web_ui::server::serve;
-use web_ui::site::{Site, SiteOptions};
+use web_ui::site::{PortalSite, SiteOptions};
 
 /// Find and download files in a web browser
 ///
@@ -48,7 +48,7 @@ use web_ui::site::{Site, SiteOptions};
 pub struct Args {
     /// Serve only this folder of this host, in all its snapshots
     #[arg(long, value_name = "HOST:PATH", value_parser = OsStringValueParser::new().try_map(parse_share))]
-    pub only: Option<Share>,
+    pub only: Option<SharedFolder>,
 
     /// End after this time, such as 8h; downloads that have begun may finish
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
@@ -67,13 +67,13 @@ pub struct Args {
     pub url: Option<PublicUrl>,
 }
 
-fn parse_share(text: OsString) -> Result<Share, String> {
+fn parse_share(text: OsString) -> Result<SharedFolder, String> {
     let text = text.as_bytes();
     let colon =
         text.iter().position(|byte| *byte == b':').filter(|at| *at > 0 && text[at + 1..].starts_with(b"/"));
     let colon = colon.ok_or("expected a host and an absolute path, such as files1:/home/anna")?;
     let path = SnapPath::parse(&text[colon + 1..]).map_err(|error| error.to_string())?;
-    Ok(Share { host: String::from_utf8_lossy(&text[..colon]).into_owned(), path })
+    Ok(SharedFolder { host: String::from_utf8_lossy(&text[..colon]).into_owned(), path })
 }
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
@@ -92,10 +92,10 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     let listener = TcpListener::bind(args.listen).map_err(failed)?;
     let (address, interrupt) = (listener.local_addr().map_err(failed)?, context.interrupt()?);
     let repository = opening::repository(context, None, Role::Restorer)?;
-    repository.keyring().need(Role::Maintainer, "listing files")?;
+    repository.keyring().require_role(Role::Maintainer, "listing files")?;
     // Only this thread can read the configuration, so the site requests the status over a channel. `None` ends the
     // loop.
-    let (ask, asked) = unbounded::<Option<Sender<Health>>>();
+    let (ask, asked) = unbounded::<Option<Sender<HealthReport>>>();
     let (output, end) = (context.output, ask.clone());
     let options = SiteOptions {
         share: args.only.clone(),
@@ -106,12 +106,13 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
             ask.send(Some(reply)).ok().and_then(|()| replied.recv().ok())
         }),
     };
-    let indexed = repository.clone().load_for_reading(Purpose::Other)?;
-    let access = Access::create(args.url.clone().unwrap_or_else(|| PublicUrl::of(address)), args.expires);
-    let site =
-        Site::open(indexed, access, options).map_err(|unread| Failure::new(unread.kind, unread.why))?;
+    let indexed = repository.clone().load_for_reading(OpenPurpose::Other)?;
+    let access =
+        AccessControl::create(args.url.clone().unwrap_or_else(|| PublicUrl::of(address)), args.expires);
+    let site = PortalSite::open(indexed, access, options)
+        .map_err(|unread| Failure::new(unread.kind, unread.reason))?;
     args.only.iter().try_for_each(|share| expect_one_machine(&site, share))?;
-    announce(args, context, &site.access, address, repository.keyring().role() >= Role::Restorer)?;
+    print_link(args, context, &site.access, address, repository.keyring().role() >= Role::Restorer)?;
     let mut served = Ok(());
     thread::scope(|scope| {
         scope.spawn(|| {
@@ -129,10 +130,10 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     if !interrupt.is_set() {
         output.note("the link has expired");
     }
-    if site.has_met_damage() {
+    if site.has_seen_damage() {
         return Err(Failure::new(ErrorKind::Damage, "some of what was read is damaged").hint(DAMAGE_HINT));
     }
-    Ok(Outcome::Done)
+    Ok(CommandOutcome::Done)
 }
 
 /// The command-line options that select and open the repository, with absolute paths. A shared folder reveals none of
@@ -151,11 +152,11 @@ fn command_options(args: &Args, context: &Context) -> Result<String, Failure> {
     Ok(opening_options(None, &shown))
 }
 
-fn expect_one_machine(site: &Site, Share { host, path }: &Share) -> Result<(), Failure> {
+fn expect_one_machine(site: &PortalSite, SharedFolder { host, path }: &SharedFolder) -> Result<(), Failure> {
     let machines = Vec::from_iter(site.catalogue().machines());
     match machines.len() {
         1 => Ok(()),
-        0 if site.has_met_damage() => {
+        0 if site.has_seen_damage() => {
             Err(Failure::new(ErrorKind::Damage, format!("{path} of {host} cannot be read")).hint(DAMAGE_HINT))
         }
         0 => Err(Failure::usage(format!("no snapshot of {host} has a folder {path}")).hint(
@@ -166,10 +167,10 @@ fn expect_one_machine(site: &Site, Share { host, path }: &Share) -> Result<(), F
     }
 }
 
-fn announce(
+fn print_link(
     args: &Args,
     context: &Context,
-    access: &Access,
+    access: &AccessControl,
     address: SocketAddr,
     can_download: bool,
 ) -> CommandResult {
@@ -195,15 +196,15 @@ fn announce(
 }
 
 /// The result of `status --refresh`, restricted to this repository.
-fn status(context: &Context, repository: &Repository) -> Result<Health, Failure> {
+fn status(context: &Context, repository: &Repository) -> Result<HealthReport, Failure> {
     let title = context.repository(None)?.title();
-    let (seen, _) = health::look(&repository.with_newest_keys()?, &title)?;
-    let mut knowledge = health::knowledge(context, false)?;
-    knowledge.seen = vec![seen];
+    let (seen, _) = health::query_view(&repository.with_newest_keys()?, &title)?;
+    let mut knowledge = health::collect_inputs(context, false)?;
+    knowledge.views = vec![seen];
     // Drop the local records of ad hoc backups: the repository is more reliable about which host they belong to.
     let configured = &context.settings()?.job;
     knowledge.jobs.retain(|job| job.repository == title && configured.contains_key(&job.name));
     knowledge.policies.retain(|policy| policy.repository == title);
     knowledge.wear.retain(|note| note.repository == title);
-    Ok(Health::new(&knowledge))
+    Ok(HealthReport::new(&knowledge))
 }

@@ -4,13 +4,13 @@ use std::io::{BufWriter, Write as _};
 use clap::builder::{OsStringValueParser, TypedValueParser};
 use config::values::SnapshotPath;
 use context::Context;
-use context::browsing::Opened;
-use context::choosing::FilterArgs;
-use context::exit::{CommandResult, Failure, Outcome};
+use context::browsing::BrowseSession;
+use context::exit::{CommandOutcome, CommandResult, Failure};
+use context::selection::FilterArgs;
 use engine::base::error_kind::ErrorKind;
 use engine::base::role::Role;
 use engine::browse::cat;
-use engine::sys::status_line::Stdout;
+use engine::sys::status_line::StatusAwareStdout;
 
 use crate::cli::values::parse_snapshot_path;
 
@@ -36,16 +36,16 @@ pub struct Args {
 }
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
-    let opened = Opened::new(context, Role::Restorer, "reading files")?;
-    let mut out = BufWriter::with_capacity(1 << 20, Stdout::lock());
-    let mut outcome = Outcome::Done;
+    let opened = BrowseSession::new(context, Role::Restorer, "reading files")?;
+    let mut out = BufWriter::with_capacity(1 << 20, StatusAwareStdout::lock());
+    let mut outcome = CommandOutcome::Done;
     for file in &args.files {
         if file.path.is_none() {
             return Err(Failure::usage("name a file: SNAP:PATH"));
         }
-        let (snapshot, path) = opened.place(file, &args.filter, "cat")?;
-        if cat::cat(&opened.reading()?, &snapshot, &path, &mut out)?.fault.is_some() {
-            outcome = Outcome::Told(ErrorKind::Partial);
+        let (snapshot, path) = opened.resolve_path(file, &args.filter, "cat")?;
+        if cat::cat(&opened.browse_context()?, &snapshot, &path, &mut out)?.fault.is_some() {
+            outcome = CommandOutcome::Reported(ErrorKind::Partial);
         }
     }
     out.flush().map_err(|error| Failure::output(&error))?;

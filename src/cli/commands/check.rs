@@ -1,15 +1,15 @@
 //! `lifeboat check`: looks for damage in the repository.
 
-pub(super) mod mending;
+pub(super) mod repair_objects;
 pub(super) mod show;
 
 use std::time::{Duration, Instant};
 
 use config::values::parse_duration;
 use context::Context;
-use context::browsing::remember_damage;
-use context::exit::{CommandResult, Failure, Outcome};
-use context::{choosing, opening, replicas, rotation, wear};
+use context::browsing::save_damage;
+use context::exit::{CommandOutcome, CommandResult, Failure};
+use context::{opening, repair_log, replicas, rotation, selection};
 use engine::base::check::{CheckRecord, CheckResult};
 use engine::base::error_kind::ErrorKind;
 use engine::base::role::Role;
@@ -17,26 +17,26 @@ use engine::crypto::derive::random_bytes;
 use engine::maintain::check::report::CheckReport;
 use engine::maintain::check::{self, CheckOptions, ReadData, check};
 use engine::maintain::replicas::catch_up;
-use engine::repo::census::take;
 use engine::repo::open::Repository;
 use engine::repo::read::IndexedRepository;
-use engine::repo::remedy::{Remedy, Step};
-use engine::repo::snapshot::remembered;
-use engine::store::replicas::compare::Comparison;
-use engine::store::replicas::compare::Depth;
+use engine::repo::remedy::{Remedy, RemedyCommand};
+use engine::repo::snapshot::local_heads;
+use engine::repo::status::compute;
+use engine::store::replicas::compare::CompareDepth;
+use engine::store::replicas::compare::ReplicaComparison;
 use engine::store::replicas::status::ReplicaState;
 use engine::sys::parallel;
 use engine::text::escape;
-use monitoring::health::kind::Kind;
-use monitoring::health::record::Figures;
-use monitoring::health::rotation::Turns;
+use monitoring::health::kind::ProblemKind;
+use monitoring::health::record::RunMetrics;
+use monitoring::health::rotation::RotationStatus;
 use operations::notify::{self, Activity};
 use operations::status::alarms;
-use operations::status::logs;
+use operations::status::wal;
 use serde::Serialize;
 
 use crate::cli::commands::replica::status;
-use crate::cli::values::{Subset, parse_subset};
+use crate::cli::values::{PackSubset, parse_subset};
 
 /// Look for damage in the repository
 ///
@@ -86,7 +86,7 @@ pub struct Args {
 
     /// Read only a part of the packs: n/m, or at least a percentage of them and of their bytes, chosen at random
     #[arg(long, value_name = "n/m|P%", value_parser = parse_subset)]
-    pub read_data_subset: Option<Subset>,
+    pub read_data_subset: Option<PackSubset>,
 
     /// Read only packs that were last read longer ago than this, such as 30d, or never
     #[arg(long, value_name = "AGE", value_parser = parse_duration, conflicts_with = "read_data_subset")]
@@ -120,7 +120,7 @@ pub struct Args {
 /// `i/n`, counted from 1.
 fn parse_shard(text: &str) -> Result<(u32, u32), String> {
     match parse_subset(text) {
-        Ok(Subset::Part { part, parts }) => Ok((part, parts)),
+        Ok(PackSubset::Part { part, parts }) => Ok((part, parts)),
         _ if text.starts_with("0/") => {
             Err("parts are counted from 1: add 1 to an index that begins at 0".into())
         }
@@ -129,46 +129,50 @@ fn parse_shard(text: &str) -> Result<(u32, u32), String> {
 }
 
 /// Number of verified-pack lists at which a check merges them.
-const LISTS_MAX: usize = 8;
+const VERIFIED_LISTS_MAX: usize = 8;
 
 /// The value of `--accept` that withdraws everything accepted.
-const NONE: &str = "none";
+const ACCEPT_NONE: &str = "none";
 /// The value of `--accept` that resets the count of repaired objects.
-const MENDED: &str = "mended";
+const ACCEPT_REPAIRED: &str = "mended";
 
 /// The report, and the comparison of the replicas.
 #[derive(Serialize)]
-struct Document<'a> {
+struct CheckOutput<'a> {
     #[serde(flatten)]
     report: &'a CheckReport,
     unchecked: Vec<String>,
     remedy: Remedy,
     #[serde(skip_serializing_if = "Option::is_none")]
-    replicas: Option<&'a Comparison>,
+    replicas: Option<&'a ReplicaComparison>,
 }
 
 /// Runs the command, and sends notifications about the result.
 pub fn run(args: &Args, context: &Context) -> CommandResult {
     let mut activity = Activity::of_repository("check", &context.repository(None)?);
-    let looked = look(args, context, &mut activity);
-    let result = announce(args, context, &activity, looked);
-    if matches!(result, Ok(Outcome::Done)) {
+    let checked = check_and_report(args, context, &mut activity);
+    let result = notify_result(args, context, &activity, checked);
+    if matches!(result, Ok(CommandOutcome::Done)) {
         // A check succeeds if parity repaired all damage, so the failing disk needs an alarm of its own.
-        alarms::raise(context, Kind::DiskFailing);
+        alarms::raise(context, ProblemKind::DiskFailing);
     }
     result
 }
 
 /// Checks the repository for `repair`. Reads no packs, except, after a repair, those known to be damaged.
-pub fn survey(context: &Context, repository: &Repository, is_plan: bool) -> Result<CheckReport, Failure> {
+pub fn check_for_repair(
+    context: &Context,
+    repository: &Repository,
+    is_plan: bool,
+) -> Result<CheckReport, Failure> {
     let read_data = if is_plan { ReadData::None } else { ReadData::Damaged };
     let options = CheckOptions { read_data, reads_evidence: true, is_dry_run: is_plan, ..Default::default() };
     let indexed = repository.clone().load_index()?;
-    let mut report = examine(context, &indexed, &options)?;
+    let mut report = run_check(context, &indexed, &options)?;
     if is_plan {
         report.mark_accepted();
     } else {
-        remember(&Args::default(), context, &indexed, &mut report)?;
+        record_damage(&Args::default(), context, &indexed, &mut report)?;
     }
     Ok(report)
 }
@@ -176,32 +180,32 @@ pub fn survey(context: &Context, repository: &Repository, is_plan: bool) -> Resu
 /// Records the final check of a repair like any other check, so that `status` and open alarms are updated.
 pub fn record(context: &Context, report: &CheckReport, remedy: &Remedy) -> CommandResult {
     let mut activity = Activity::of_repository("check", &context.repository(None)?);
-    describe(&mut activity, report, ReadData::None, remedy);
-    let outcome = report.failure().map_or(Outcome::Done, Outcome::Told);
-    announce(&Args::default(), context, &activity, Ok((outcome, report.is_of_contents())))
+    fill_activity(&mut activity, report, ReadData::None, remedy);
+    let outcome = report.failure().map_or(CommandOutcome::Done, CommandOutcome::Reported);
+    notify_result(&Args::default(), context, &activity, Ok((outcome, report.is_only_pack_damage())))
 }
 
 /// Records the result, and raises or resolves alarms.
-fn announce(
+fn notify_result(
     args: &Args,
     context: &Context,
     activity: &Activity,
-    looked: Result<(Outcome, bool), Failure>,
+    checked: Result<(CommandOutcome, bool), Failure>,
 ) -> CommandResult {
     // Damage found by reading packs is tracked as a separate problem: later checks keep reporting it, and it
     // is resolved only once they stop. Other problems, such as a network failure, are resolved by the next
     // successful check.
-    let of_contents = Activity { matter: Some(format!("{}/data", activity.name)), ..activity.clone() };
-    let is_of_contents = matches!(&looked, Ok((Outcome::Told(ErrorKind::Damage), true)));
-    let result = looked.map(|(outcome, _)| outcome);
+    let of_contents = Activity { key_subject: Some(format!("{}/data", activity.name)), ..activity.clone() };
+    let is_of_contents = matches!(&checked, Ok((CommandOutcome::Reported(ErrorKind::Damage), true)));
+    let result = checked.map(|(outcome, _)| outcome);
     if is_of_contents {
         notify::resolve(context, activity, None);
-        notify::ended(context, &of_contents, &result);
+        notify::report_result(context, &of_contents, &result);
     } else {
-        if matches!(result, Ok(Outcome::Done)) && args.shard.is_none() {
+        if matches!(result, Ok(CommandOutcome::Done)) && args.shard.is_none() {
             notify::resolve(context, &of_contents, None);
         }
-        notify::ended(context, activity, &result);
+        notify::report_result(context, activity, &result);
     }
     result
 }
@@ -212,8 +216,8 @@ impl Args {
         let read_data = match (&self.read_data_subset, self.shard) {
             (_, Some((n, m))) => ReadData::Subset { n, m },
             _ if self.read_data || reads_due => ReadData::All,
-            (Some(Subset::Part { part, parts }), _) => ReadData::Subset { n: *part, m: *parts },
-            (Some(Subset::Percent(percent)), _) => {
+            (Some(PackSubset::Part { part, parts }), _) => ReadData::Subset { n: *part, m: *parts },
+            (Some(PackSubset::Percent(percent)), _) => {
                 ReadData::Percent { percent: *percent, seed: u64::from_le_bytes(random_bytes()) }
             }
             (None, None) => ReadData::None,
@@ -231,7 +235,11 @@ impl Args {
 }
 
 /// Runs the check. Returns the outcome and whether all damage was found by reading packs.
-fn look(args: &Args, context: &Context, activity: &mut Activity) -> Result<(Outcome, bool), Failure> {
+fn check_and_report(
+    args: &Args,
+    context: &Context,
+    activity: &mut Activity,
+) -> Result<(CommandOutcome, bool), Failure> {
     let mut options = args.options();
     if args.mend && context.global.as_of.is_some() {
         return Err(Failure::usage("--mend writes to the repository, which --as-of only shows"));
@@ -240,34 +248,34 @@ fn look(args: &Args, context: &Context, activity: &mut Activity) -> Result<(Outc
     let repository = opening::repository(context, None, Role::Restorer)?;
     if options.read_data != ReadData::None {
         let keyring = repository.keyring();
-        keyring.need(Role::Restorer, "reading packs")?;
+        keyring.require_role(Role::Restorer, "reading packs")?;
     } else if args.mend && !args.merge && repository.keyring().role() == Role::Restorer {
         options.read_data = ReadData::Damaged;
     }
     if !args.accept.is_empty() {
-        repository.keyring().need_newest()?;
+        repository.keyring().require_newest_keys()?;
     }
     // A rotated disk that is taken off site has no other copy to fall back on.
     options.reads_all_disks |=
-        rotation::turns(context, &context.repository(None)?).iter().any(Turns::matters);
+        rotation::rotations(context, &context.repository(None)?).iter().any(RotationStatus::is_rotating);
     let indexed = repository.load_index()?;
-    let mut report = examine(context, &indexed, &options)?;
+    let mut report = run_check(context, &indexed, &options)?;
     if args.mend && !report.lacks_key {
-        mending::after_check(context, &indexed, &mut report, options.until)?;
+        repair_objects::after_check(context, &indexed, &mut report, options.until)?;
     }
-    let is_accepted = remember(args, context, &indexed, &mut report)?;
-    remember_readings(args, context, indexed.repository(), &mut report);
-    describe(activity, &report, options.read_data, &report.remedy());
+    let is_accepted = record_damage(args, context, &indexed, &mut report)?;
+    record_verified_packs(args, context, indexed.repository(), &mut report);
+    fill_activity(activity, &report, options.read_data, &report.remedy());
     let client = indexed.repository().client();
     let comparison = if args.replicas {
-        Some(status::compare(context, client, Depth::deep_if(args.read_data))?)
+        Some(status::compare(context, client, CompareDepth::deep_if(args.read_data))?)
     } else {
         None
     };
     // The check read the replicas as one store, so it does not prove that a reconnected disk is complete.
     let is_behind = context.global.as_of.is_none()
         && report.failure() != Some(ErrorKind::Damage)
-        && !catch_up::fill_mirrors(client, context.interrupt_flag());
+        && !catch_up::sync_mirrors(client, context.interrupt_flag());
     let notes = replicas::warn(context, client, None);
     // Anything repaired during the check no longer counts as damage, but is still worth reporting.
     report.remarks.extend(notes.into_iter().filter(|_| context.output.json));
@@ -280,46 +288,51 @@ fn look(args: &Args, context: &Context, activity: &mut Activity) -> Result<(Outc
         report.checks.extend(away.iter().map(check));
     }
     if context.output.json {
-        context.output.document(&Document {
+        context.output.document(&CheckOutput {
             report: &report,
             unchecked: report.unchecked(),
-            remedy: replicas::or_sync(client, report.remedy()),
+            remedy: replicas::remedy_or_sync(client, report.remedy()),
             replicas: comparison.as_ref(),
         })?;
     } else {
         let away: Vec<&str> = away.iter().map(|one| one.name.as_str()).collect();
         show::print_result(context, &report, &away)?;
-        context.output.text(&comparison.as_ref().map(status::told).unwrap_or_default())?;
+        context.output.text(&comparison.as_ref().map(status::summary).unwrap_or_default())?;
     }
-    let compared = match comparison.as_ref().map_or(Outcome::Done, status::outcome) {
-        Outcome::Done if !is_accepted => Outcome::Told(ErrorKind::Usage),
-        Outcome::Done if !away.is_empty() || is_behind => Outcome::Told(ErrorKind::Degraded),
-        Outcome::Done if report.readings.coverage.overdue > 0 => Outcome::Told(ErrorKind::Objective),
-        Outcome::Done if report.is_partial() => Outcome::Told(ErrorKind::Partial),
+    let compared = match comparison.as_ref().map_or(CommandOutcome::Done, status::outcome) {
+        CommandOutcome::Done if !is_accepted => CommandOutcome::Reported(ErrorKind::Usage),
+        CommandOutcome::Done if !away.is_empty() || is_behind => {
+            CommandOutcome::Reported(ErrorKind::Degraded)
+        }
+        CommandOutcome::Done if report.readings.coverage.overdue > 0 => {
+            CommandOutcome::Reported(ErrorKind::Objective)
+        }
+        CommandOutcome::Done if report.is_partial() => CommandOutcome::Reported(ErrorKind::Partial),
         compared => compared,
     };
-    Ok((report.failure().map_or(compared, Outcome::Told), report.is_of_contents()))
+    Ok((report.failure().map_or(compared, CommandOutcome::Reported), report.is_only_pack_damage()))
 }
 
-fn examine(
+fn run_check(
     context: &Context,
     indexed: &IndexedRepository,
     options: &CheckOptions,
 ) -> Result<CheckReport, Failure> {
     let progress = context.output.progress();
-    let checking = check::Context {
+    let checking = check::CheckContext {
         repository: indexed,
         monitor: &*progress,
         interrupt: context.interrupt()?,
         threads: parallel::workers(0),
         now: context.clock.now(),
-        is_past: context.global.as_of.is_some(),
+        is_historical: context.global.as_of.is_some(),
     };
-    let mut wear = wear::waiting(context, &context.repository(None)?.url);
-    if !checking.is_past {
+    let mut wear = repair_log::pending_repairs(context, &context.repository(None)?.url);
+    if !checking.is_historical {
         let repository = indexed.repository();
-        for disk in rotation::note_replicas(context, (repository.client(), repository.config()), |_| false) {
-            disk.suspects.iter().for_each(|key| wear.found(key, checking.now));
+        for disk in rotation::record_replicas(context, (repository.client(), repository.config()), |_| false)
+        {
+            disk.suspects.iter().for_each(|key| wear.record_damaged(key, checking.now));
         }
     }
     let report = check(&checking, &CheckOptions { wear, ..options.clone() })?;
@@ -327,47 +340,49 @@ fn examine(
     Ok(report)
 }
 
-fn describe(activity: &mut Activity, report: &CheckReport, read_data: ReadData, remedy: &Remedy) {
-    let step = (*remedy != Remedy::None).then(|| Step::from(remedy.clone()));
-    activity.figures = Figures { remedy: step, ..measured(report, read_data) };
-    activity.found = show::alarm(report, remedy, &activity.name);
+fn fill_activity(activity: &mut Activity, report: &CheckReport, read_data: ReadData, remedy: &Remedy) {
+    let step = (*remedy != Remedy::None).then(|| RemedyCommand::from(remedy.clone()));
+    activity.metrics = RunMetrics { remedy: step, ..metrics(report, read_data) };
+    activity.findings = show::alarm_text(report, remedy, &activity.name);
 }
 
 /// The metrics to record for a check. Packs count as read only if nothing was left unchecked.
-fn measured(report: &CheckReport, read_data: ReadData) -> Figures {
+fn metrics(report: &CheckReport, read_data: ReadData) -> RunMetrics {
     let read_part = match read_data {
         ReadData::All => Some((1, 1)),
         ReadData::Subset { n, m } => Some((n, m)),
         ReadData::Percent { .. } | ReadData::Damaged | ReadData::None => None,
     };
-    Figures {
+    RunMetrics {
         damaged_objects: Some(report.damage_count),
         snapshots: Some(report.counts.snapshots),
         read_part: read_part.filter(|_| report.unchecked().is_empty()),
-        ..Figures::default()
+        ..RunMetrics::default()
     }
 }
 
 /// Applies `--accept` and records new damage, if possible in the repository so that every host sees it.
 /// Returns false if `--accept` named an undamaged object.
-fn remember(
+fn record_damage(
     args: &Args,
     context: &Context,
     indexed: &IndexedRepository,
     report: &mut CheckReport,
 ) -> Result<bool, Failure> {
     let mut is_accepted = true;
-    if args.accept.iter().any(|object| object == NONE) {
+    if args.accept.iter().any(|object| object == ACCEPT_NONE) {
         report.known.accepted.clear();
     }
-    if args.accept.iter().any(|object| object == MENDED) {
+    if args.accept.iter().any(|object| object == ACCEPT_REPAIRED) {
         report.known.mended.retain(|_, entry| !entry.is_repaired);
     }
     let repository = indexed.repository();
-    let lost_heads = || take::lost_heads(repository);
+    let lost_heads = || compute::lost_heads(repository);
     let lost = if args.accept.is_empty() { Vec::new() } else { lost_heads() };
-    for object in args.accept.iter().filter(|object| ![NONE, MENDED].contains(&object.as_str())) {
-        let was_lost = remembered::acknowledge(&repository.history_dir(), object)? && lost.contains(object);
+    for object in
+        args.accept.iter().filter(|object| ![ACCEPT_NONE, ACCEPT_REPAIRED].contains(&object.as_str()))
+    {
+        let was_lost = local_heads::acknowledge(&repository.history_dir(), object)? && lost.contains(object);
         if !report.accept(object) && !was_lost {
             is_accepted = false;
             let text = format!("nothing is wrong with {object}, so there is nothing to accept");
@@ -380,27 +395,32 @@ fn remember(
     }
     context.has_lost_snapshots.set(!lost_heads().is_empty());
     if report.known != *indexed.damage() {
-        remember_damage(context, indexed, &report.known);
+        save_damage(context, indexed, &report.known);
     }
     let choice = context.repository(None)?;
     // If this fails, `status` uses its earlier data and shows their age.
-    let _ = logs::learn(context, (repository, &choice.title()), None);
-    let _ = wear::note(context, &choice.title(), &choice.url, report.known.mended.clone());
+    let _ = wal::update_records(context, (repository, &choice.title()), None);
+    let _ = repair_log::save(context, &choice.title(), &choice.url, report.known.mended.clone());
     let is_damaged = report.failure() == Some(ErrorKind::Damage);
-    rotation::checked(context, (repository.client(), repository.config()), is_damaged, &report.known.mended);
+    rotation::record_check(
+        context,
+        (repository.client(), repository.config()),
+        is_damaged,
+        &report.known.mended,
+    );
     Ok(is_accepted)
 }
 
 /// Records which packs were read completely, for later checks on every machine.
-fn remember_readings(args: &Args, context: &Context, repository: &Repository, report: &mut CheckReport) {
+fn record_verified_packs(args: &Args, context: &Context, repository: &Repository, report: &mut CheckReport) {
     let readings = &mut report.readings;
     let (client, keyring) = (repository.client(), repository.keyring());
     if context.global.as_of.is_some() || keyring.role() < Role::Restorer {
         return;
     }
-    let (host, now) = (choosing::host(context), context.clock.now());
+    let (host, now) = (selection::event_host(context), context.clock.now());
     let lists = readings.verified.list_count();
-    let merges = args.merge && lists > 1 || args.shard.is_none() && lists >= LISTS_MAX;
+    let merges = args.merge && lists > 1 || args.shard.is_none() && lists >= VERIFIED_LISTS_MAX;
     let saved = if merges {
         readings.verified.merge(client, keyring, &host, now)
     } else if readings.fresh.is_empty() {

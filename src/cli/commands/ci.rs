@@ -12,7 +12,7 @@ const SETTINGS: &str = include_str!("ci/settings.txt");
 
 /// Commands for pipelines.
 #[derive(Clone, Debug, clap::Subcommand)]
-pub enum Command {
+pub enum CiCommand {
     /// Print a pipeline that restores the newest snapshots and compares them
     ///
     /// It ends with the exit status of `lifeboat drill`, and keeps the report, also as test results if the
@@ -25,12 +25,12 @@ pub enum Command {
     })]
     Init {
         #[arg(help = "The CI system")]
-        system: System,
+        system: CiSystem,
     },
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
-pub enum System {
+pub enum CiSystem {
     Jenkins,
     Travis,
     Circleci,
@@ -38,14 +38,14 @@ pub enum System {
     Gitlab,
 }
 
-pub fn run(command: &Command, context: &Context) -> CommandResult {
-    let Command::Init { system } = command;
+pub fn run(command: &CiCommand, context: &Context) -> CommandResult {
+    let CiCommand::Init { system } = command;
     let template = match system {
-        System::Jenkins => include_str!("ci/Jenkinsfile"),
-        System::Travis => include_str!("ci/travis.yml"),
-        System::Circleci => include_str!("ci/circleci.yml"),
-        System::Github => include_str!("ci/github.yml"),
-        System::Gitlab => include_str!("ci/gitlab.yml"),
+        CiSystem::Jenkins => include_str!("ci/Jenkinsfile"),
+        CiSystem::Travis => include_str!("ci/travis.yml"),
+        CiSystem::Circleci => include_str!("ci/circleci.yml"),
+        CiSystem::Github => include_str!("ci/github.yml"),
+        CiSystem::Gitlab => include_str!("ci/gitlab.yml"),
     };
     let lines = template.lines().map(|line| {
         let parts = [("{settings}", SETTINGS), ("{fetch}", FETCH), ("{drill}", DRILL)];

@@ -3,19 +3,19 @@
 use std::path::{Path, PathBuf};
 
 use config::model::Settings;
-use config::{self, SettingsError, doubts, former};
-use context::exit::{CommandResult, Failure, Outcome};
+use config::{self, SettingsError, deprecated, lints};
+use context::exit::{CommandOutcome, CommandResult, Failure};
 use context::opening;
-use context::published::{Row, SiteFiles};
+use context::published::{PublishedRow, SiteFiles};
 use context::{Context, RepositoryChoice};
 use engine::base::error_kind::ErrorKind;
 use engine::base::role::Role;
 use engine::text::{escape, format};
-use support::schema::mistake::{self, Mistake};
+use support::schema::diagnostic::{self, Diagnostic};
 
 /// Commands for the configuration.
 #[derive(Clone, Debug, clap::Subcommand)]
-pub enum Command {
+pub enum ConfigCommand {
     /// List every mistake in the configuration, with its line
     ///
     /// Checks keys, values, names and combinations, and warns of values that are hardly meant and of patterns
@@ -40,18 +40,18 @@ pub enum Command {
     Publish,
 }
 
-pub fn run(command: &Command, context: &Context) -> CommandResult {
+pub fn run(command: &ConfigCommand, context: &Context) -> CommandResult {
     let path = path(context)?;
     match command {
-        Command::Check => check(&path, context),
-        Command::Publish => publish_files(&path, context),
+        ConfigCommand::Check => check(&path, context),
+        ConfigCommand::Publish => publish_files(&path, context),
     }
 }
 
 fn path(context: &Context) -> Result<PathBuf, Failure> {
     config::locate(context.global.config.as_deref(), &context.environment).ok_or_else(|| {
         let places: Vec<String> =
-            config::usual_places(&context.environment).iter().map(escape::path).collect();
+            config::search_paths(&context.environment).iter().map(escape::path).collect();
         Failure::usage("there is no configuration file")
             .hint(format!("name one with --config, or make one of {}", places.join(", ")))
     })
@@ -61,16 +61,16 @@ fn check(path: &Path, context: &Context) -> CommandResult {
     let source = config::read(path)?;
     let (loaded, mistakes) = match config::parse(&source, path, &context.environment) {
         Ok(loaded) => (loaded, Vec::new()),
-        Err(SettingsError::Mistakes { mistakes, .. }) => (Settings::default(), mistakes),
+        Err(SettingsError::Invalid { mistakes, .. }) => (Settings::default(), mistakes),
         Err(error) => return Err(error.into()),
     };
     let mut warnings = Vec::new();
     if mistakes.is_empty() {
-        warnings.extend(doubts::of_values(&source, &loaded));
-        warnings.extend(doubts::of_patterns(&source, &loaded, &context.environment.home()));
+        warnings.extend(lints::lint_values(&source, &loaded));
+        warnings.extend(lints::lint_patterns(&source, &loaded, &context.environment.home()));
         warnings.sort_by_key(|warning| warning.span.start);
     }
-    let former = former::used(&loaded);
+    let former = deprecated::deprecated_keys(&loaded);
     if context.output.json {
         context.output.document(&object! {
             schema: "lifeboat.config-check/1",
@@ -89,7 +89,7 @@ fn check(path: &Path, context: &Context) -> CommandResult {
         }
         let repositories = format::counted(loaded.repository.len() as u64, "repository", "repositories");
         let jobs = format::counted(loaded.job.len() as u64, "job", "jobs");
-        let shown: String = warnings.iter().map(|one| one.for_people(path, context.output.style)).collect();
+        let shown: String = warnings.iter().map(|one| one.render(path, context.output.style)).collect();
         let count = match warnings.len() as u64 {
             0 => String::new(),
             count => format!(", {}", format::counted(count, "warning", "warnings")),
@@ -97,19 +97,19 @@ fn check(path: &Path, context: &Context) -> CommandResult {
         let path = escape::path(path);
         context.output.text(&format!("{shown}{path}: no mistakes{count}; {repositories}, {jobs}\n"))?;
     } else {
-        list(path, &mistakes, context)?;
+        print_errors(path, &mistakes, context)?;
     }
     if !mistakes.is_empty() {
-        return Ok(Outcome::Told(ErrorKind::Usage));
+        return Ok(CommandOutcome::Reported(ErrorKind::Usage));
     }
     after_check(path, context);
-    Ok(Outcome::Done)
+    Ok(CommandOutcome::Done)
 }
 
-fn list(path: &Path, mistakes: &[Mistake], context: &Context) -> CommandResult {
+fn print_errors(path: &Path, mistakes: &[Diagnostic], context: &Context) -> CommandResult {
     let mut text: String =
-        mistakes.iter().map(|mistake| mistake.for_people(path, context.output.style)).collect();
-    text.push_str(&format!("{}\n", mistake::count(mistakes)));
+        mistakes.iter().map(|mistake| mistake.render(path, context.output.style)).collect();
+    text.push_str(&format!("{}\n", diagnostic::count(mistakes)));
     context.output.text(&text)
 }
 
@@ -127,14 +127,18 @@ fn publish_files(path: &Path, context: &Context) -> CommandResult {
         let document = object! { schema: "lifeboat.config-publish/1", host, files: rows, left_out };
         context.output.document(&document)?;
     } else {
-        rows.iter().for_each(|row| context.output.note(&row.sentence()));
+        rows.iter().for_each(|row| context.output.note(&row.describe()));
     }
-    Ok(if files.left_out.is_empty() { Outcome::Done } else { Outcome::Told(ErrorKind::Partial) })
+    Ok(if files.left_out.is_empty() {
+        CommandOutcome::Done
+    } else {
+        CommandOutcome::Reported(ErrorKind::Partial)
+    })
 }
 
 /// Publishes a valid configuration if it has changed and names a key. A failure only prints a note.
 fn after_check(path: &Path, context: &Context) {
-    if let Err(failure) = keep_up(path, context) {
+    if let Err(failure) = publish_if_changed(path, context) {
         context.output.note(&format!(
             "the repository does not have this configuration yet: {}\n`lifeboat config publish` puts \
              it there",
@@ -143,7 +147,7 @@ fn after_check(path: &Path, context: &Context) {
     }
 }
 
-fn keep_up(path: &Path, context: &Context) -> Result<(), Failure> {
+fn publish_if_changed(path: &Path, context: &Context) -> Result<(), Failure> {
     // A file given with `--config` may be a draft; without a repository there is nowhere to publish.
     if context.global.config.is_some() || context.settings()?.repository.is_empty() {
         return Ok(());
@@ -156,7 +160,7 @@ fn keep_up(path: &Path, context: &Context) -> Result<(), Failure> {
     if choice.identity_files.is_empty() && choice.passphrase.is_none() {
         return Err(Failure::new(ErrorKind::Key, "the configuration names no key for it"));
     }
-    choice.tuning.attempts = ATTEMPTS;
+    choice.store_options.attempts = ATTEMPTS;
     publish(&files, &choice, context)?;
     context
         .output
@@ -164,12 +168,16 @@ fn keep_up(path: &Path, context: &Context) -> Result<(), Failure> {
     Ok(())
 }
 
-fn publish(files: &SiteFiles, choice: &RepositoryChoice, context: &Context) -> Result<Vec<Row>, Failure> {
-    let repository = opening::chosen(context, choice, Role::Restorer)?;
+fn publish(
+    files: &SiteFiles,
+    choice: &RepositoryChoice,
+    context: &Context,
+) -> Result<Vec<PublishedRow>, Failure> {
+    let repository = opening::open_choice(context, choice, Role::Restorer)?;
     let rows = files.publish(&repository)?;
     for why in &files.left_out {
         context.output.warn(&escape::text(&format!("not published: {why}")));
     }
-    files.remember(&choice.title(), context)?;
+    files.record_published(&choice.title(), context)?;
     Ok(rows)
 }

@@ -1,27 +1,27 @@
 //! `lifeboat copy`: copies snapshots into another repository.
 
-mod rest;
+mod extras;
 
 use config::values::parse_snapshot;
 use context::Context;
-use context::browsing::remember_met;
-use context::choosing::{FilterArgs, select};
-use context::exit::{CommandResult, Failure, Outcome};
+use context::browsing::save_new_damage;
+use context::exit::{CommandOutcome, CommandResult, Failure};
 use context::secrets::OtherKeys;
+use context::selection::{FilterArgs, select};
 use context::{locks, opening, replicas};
 use engine::base::error_kind::{ErrorKind, chain};
 use engine::base::ids::SnapshotId;
 use engine::base::role::Role;
 use engine::base::time::Timestamp;
-use engine::browse::reading::Reading;
+use engine::browse::browse_context::BrowseContext;
 use engine::maintain::repair::lost_packs;
 use engine::maintain::replicas::catch_up;
 use engine::remake;
-use engine::remake::copy::{Copier, CopyResult};
+use engine::remake::copy::{CopyResult, SnapshotCopier};
 use engine::remake::error::RemakeError;
 use engine::repo::open::Repository;
 use engine::repo::snapshot::Snapshot;
-use engine::repo::snapshot::choose::Skipped;
+use engine::repo::snapshot::choose::SkipWarning;
 use engine::repo::snapshot::choose::name::SnapshotName;
 use engine::repo::snapshot::choose::{SnapshotList, describe};
 use engine::repo::wal;
@@ -32,7 +32,7 @@ use operations::status::rotation;
 use serde::Serialize;
 
 /// Maximum number of lost paths printed per snapshot.
-const SHOWN: usize = 10;
+const LOST_PATHS_SHOWN: usize = 10;
 
 /// Copy snapshots into another repository
 ///
@@ -94,19 +94,19 @@ pub struct Args {
 }
 
 #[derive(Serialize)]
-struct Document<'a> {
+struct CopyOutput<'a> {
     schema: &'static str,
     to: String,
     dry_run: bool,
     shares_chunks: bool,
-    snapshots: &'a [Row],
+    snapshots: &'a [CopyRow],
     log_files: u64,
     /// Runbooks and configurations that the destination did not have.
     published: Vec<String>,
 }
 
 #[derive(Serialize)]
-struct Row {
+struct CopyRow {
     snapshot: SnapshotId,
     host: String,
     time: Timestamp,
@@ -122,12 +122,12 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         return copy(args, context);
     }
     let activity = Activity::of_repository("copy", &context.repository(None)?);
-    notify::reported(context, activity, |_| copy(args, context))
+    notify::run_and_report(context, activity, |_| copy(args, context))
 }
 
 fn copy(args: &Args, context: &Context) -> CommandResult {
     let interrupt = context.interrupt()?;
-    let source = opening::able(context, None, Role::Restorer, "copying snapshots")?;
+    let source = opening::with_role(context, None, Role::Restorer, "copying snapshots")?;
     let target = open_target(args, context, &source)?;
     let chosen = select(context, &source, &args.snapshots, &args.filter)?.snapshots;
     let all = SnapshotList::read(source.client(), source.keyring())?.snapshots;
@@ -137,16 +137,16 @@ fn copy(args: &Args, context: &Context) -> CommandResult {
     }
     // Damaged records have been reported above, and must not stop the copy.
     let lacks_snapshots = args.snapshots.is_empty()
-        && !context.has_read_past_damage()
+        && !context.has_reported_damage()
         && opening::has_lost_records(context, &source)?;
     let notes_of = source.clone();
     let indexed = source.load_index()?;
     let progress = context.output.progress();
     let reading =
-        Reading { repository: &indexed, monitor: &*progress, interrupt, threads: parallel::workers(0) };
-    let remaking = remake::Context::of(&reading, context.clock);
+        BrowseContext { repository: &indexed, monitor: &*progress, interrupt, threads: parallel::workers(0) };
+    let remaking = remake::RemakeContext::of(&reading, context.clock);
     let client = target.client().clone();
-    let mut copier = Copier::new(&reading, &all, target.clone(), &remaking)?;
+    let mut copier = SnapshotCopier::new(&reading, &all, target.clone(), &remaking)?;
     let heals = !args.dry_run && has_losses(&copier, &target)?;
     let mut rows = Vec::new();
     let result = copy_each(args, &mut copier, &chosen, heals, &mut rows);
@@ -156,31 +156,31 @@ fn copy(args: &Args, context: &Context) -> CommandResult {
     let log = result.is_ok().then(copy_log).transpose()?.unwrap_or_default();
     progress.finish();
     if !args.dry_run && result.is_ok() {
-        rest::notes(context, (&notes_of, &target), &chosen);
+        extras::copy_host_notes(context, (&notes_of, &target), &chosen);
     }
     let published = if result.is_ok() {
-        rest::published(args, context, (&notes_of, &target), &chosen)?
+        extras::copy_published(args, context, (&notes_of, &target), &chosen)?
     } else {
         Vec::new()
     };
     log.failures
         .iter()
-        .for_each(|error| context.read_past(&format!("not copied: {}", escape::text(&chain(error)))));
-    remember_met(context, &indexed);
-    let state = if args.dry_run { None } else { catch_up::complete(&target, interrupt) };
+        .for_each(|error| context.report_damage(&format!("not copied: {}", escape::text(&chain(error)))));
+    save_new_damage(context, &indexed);
+    let state = if args.dry_run { None } else { catch_up::finish_with_disks(&target, interrupt) };
     replicas::warn(context, &client, state.as_ref());
     if !args.dry_run && result.is_ok() {
         let choice = context.other_repository(&args.to, &args.other)?;
-        if !rotation::written(context, (&choice, &target), state.as_ref(), None) {
-            context.skip(&Skipped {
+        if !rotation::record_write(context, (&choice, &target), state.as_ref(), None) {
+            context.report_skipped(&SkipWarning {
                 text: "its disk and the kit may not be enough to restore this copy".into(),
                 kind: ErrorKind::Partial,
             });
         }
-        locks::renew(context, &target, choice.windows)?;
+        locks::renew(context, &target, choice.lock_windows)?;
     }
     // Report even after a failure, because some copies may have completed.
-    let document = Document {
+    let document = CopyOutput {
         schema: "lifeboat.copy/1",
         to: client.location(),
         dry_run: args.dry_run,
@@ -196,7 +196,7 @@ fn copy(args: &Args, context: &Context) -> CommandResult {
     }
     result?;
     if !args.dry_run {
-        rest::prove(&target, &rows)?;
+        extras::verify_listed(&target, &rows)?;
     }
     if heals {
         let to = escape::shell(&document.to);
@@ -211,28 +211,28 @@ fn copy(args: &Args, context: &Context) -> CommandResult {
         }
         context.output.warning(&format!("{to} had lost data, which was sent again"));
     }
-    let is_damaged = |row: &Row| match &row.fate {
+    let is_damaged = |row: &CopyRow| match &row.fate {
         CopyResult::Copied { lost, .. } | CopyResult::Incomplete { lost, .. } => lost.count > 0,
         fate => matches!(fate, CopyResult::Unreadable { .. }),
     };
     Ok(if lacks_snapshots || rows.iter().any(is_damaged) {
-        Outcome::Told(ErrorKind::Damage)
+        CommandOutcome::Reported(ErrorKind::Damage)
     } else if !args.snapshots.is_empty()
         && rows.iter().any(|row| matches!(row.fate, CopyResult::Forgotten { .. } | CopyResult::Pruned))
     {
-        Outcome::Told(ErrorKind::Partial)
+        CommandOutcome::Reported(ErrorKind::Partial)
     } else {
         replicas::outcome(state.as_ref())
     })
 }
 
-fn has_losses(copier: &Copier<'_>, target: &Repository) -> Result<bool, Failure> {
+fn has_losses(copier: &SnapshotCopier<'_>, target: &Repository) -> Result<bool, Failure> {
     Ok(!lost_packs(target)?.is_empty() || !copier.has_roots(&target.clone().load_index()?))
 }
 
 fn open_target(args: &Args, context: &Context, source: &Repository) -> Result<Repository, Failure> {
     let choice = context.other_repository(&args.to, &args.other)?;
-    let target = opening::chosen(context, &choice, Role::Restorer).map_err(|failure| {
+    let target = opening::open_choice(context, &choice, Role::Restorer).map_err(|failure| {
         match failure
         .kind()
     {
@@ -246,7 +246,7 @@ fn open_target(args: &Args, context: &Context, source: &Repository) -> Result<Re
         _ => failure,
     }
     })?;
-    target.keyring().need(Role::Maintainer, "listing existing copies")?;
+    target.keyring().require_role(Role::Maintainer, "listing existing copies")?;
     if target.client().location() == source.client().location() {
         return Err(Failure::usage("--to names the source repository"));
     }
@@ -255,10 +255,10 @@ fn open_target(args: &Args, context: &Context, source: &Repository) -> Result<Re
 
 fn copy_each(
     args: &Args,
-    copier: &mut Copier<'_>,
+    copier: &mut SnapshotCopier<'_>,
     chosen: &[Snapshot],
     heals: bool,
-    rows: &mut Vec<Row>,
+    rows: &mut Vec<CopyRow>,
 ) -> Result<(), RemakeError> {
     for snapshot in chosen {
         let mut fate = copier.plan(snapshot);
@@ -277,15 +277,15 @@ fn copy_each(
             copier.protect(snapshot)?;
         }
         let (host, time, name) = (snapshot.host.clone(), snapshot.time, describe(snapshot));
-        rows.push(Row { snapshot: snapshot.id, host, time, fate, name });
+        rows.push(CopyRow { snapshot: snapshot.id, host, time, fate, name });
     }
     Ok(())
 }
 
-fn print_result(context: &Context, document: &Document<'_>) -> CommandResult {
+fn print_result(context: &Context, document: &CopyOutput<'_>) -> CommandResult {
     let mut text = String::new();
     let (mut copied, mut present, mut rewritten) = (0, 0, 0);
-    for Row { fate, name, .. } in document.snapshots {
+    for CopyRow { fate, name, .. } in document.snapshots {
         let line = match fate {
             CopyResult::Copied { copy, stored_bytes, .. } => {
                 copied += 1;
@@ -327,7 +327,7 @@ fn print_result(context: &Context, document: &Document<'_>) -> CommandResult {
         {
             let missing = format::counted(lost.count, "entry is", "entries are");
             text.push_str(&format!("  {missing} incomplete in the copy, because of damage here\n"));
-            for loss in lost.named.iter().take(SHOWN) {
+            for loss in lost.named.iter().take(LOST_PATHS_SHOWN) {
                 text.push_str(&format!("    {}\n", escape::text(&format!("{}: {}", loss.path, loss.why))));
             }
         }
@@ -350,5 +350,5 @@ fn print_result(context: &Context, document: &Document<'_>) -> CommandResult {
         "{} {verb}, {present} already there\n",
         format::counted(copied, "snapshot", "snapshots")
     ));
-    if context.output.quiet { Ok(Outcome::Done) } else { context.output.text(&text) }
+    if context.output.quiet { Ok(CommandOutcome::Done) } else { context.output.text(&text) }
 }

@@ -1,10 +1,10 @@
 //! `lifeboat database`: lists the database dumps of a snapshot, and loads them.
 
 mod available;
+mod destination;
 pub mod list;
 mod loading;
-mod moment;
-mod place;
+mod point_in_time;
 mod report;
 pub mod restore;
 
@@ -14,16 +14,16 @@ use engine::repo::snapshot::Snapshot;
 use engine::repo::snapshot::attachment::{Attachment, KIND_DATABASE};
 use operations::notify::{self, Activity};
 
-use crate::cli::commands::database::list::ListArgs;
-use crate::cli::commands::database::restore::RestoreArgs;
+use crate::cli::commands::database::list::DatabaseListArgs;
+use crate::cli::commands::database::restore::DatabaseRestoreArgs;
 
 /// Commands for database dumps.
 #[derive(Clone, Debug, clap::Subcommand)]
-pub enum Command {
+pub enum DatabaseCommand {
     /// List the database dumps of a snapshot
     ///
     /// Shows each dump with its engine, the server's version, its position in the server's log, and files.
-    List(ListArgs),
+    List(DatabaseListArgs),
     /// Load a dump into a database
     ///
     /// Streams the dump from the snapshot into the database's own program (pg_restore, mariadb, sqlite3), or
@@ -32,22 +32,24 @@ pub enum Command {
     /// database.
     ///
     /// Existing data is only replaced with --replace. Without arguments, it lists what can be restored.
-    Restore(Box<RestoreArgs>),
+    Restore(Box<DatabaseRestoreArgs>),
 }
 
-pub fn run(command: &Command, context: &Context) -> CommandResult {
+pub fn run(command: &DatabaseCommand, context: &Context) -> CommandResult {
     match command {
-        Command::List(args) => list::run(args, context),
-        Command::Restore(args) if args.dry_run || args.snapshot.is_none() && !args.moment.is_given() => {
+        DatabaseCommand::List(args) => list::run(args, context),
+        DatabaseCommand::Restore(args)
+            if args.dry_run || args.snapshot.is_none() && !args.moment.is_given() =>
+        {
             restore::run(args, context)
         }
-        Command::Restore(args) => {
+        DatabaseCommand::Restore(args) => {
             let of_repository = Activity::of_repository("restore", &context.repository(None)?);
             let database =
                 args.name.clone().or(args.snapshot.clone()).unwrap_or_else(|| "the only one".into());
             let name = format!("{}/{database}", of_repository.name);
             let activity = Activity { name, ..of_repository };
-            notify::reported(context, activity, |_| restore::run(args, context))
+            notify::run_and_report(context, activity, |_| restore::run(args, context))
         }
     }
 }

@@ -13,20 +13,20 @@ use std::time::Instant;
 
 use config::environment::VARIABLES;
 use context::Context;
-use context::exit::{CommandResult, Failure, Outcome};
+use context::exit::{CommandOutcome, CommandResult, Failure};
 use context::output::Output;
-use context::scratch::Scratch;
+use context::scratch::ScratchDir;
 use engine::base::error_kind::ErrorKind;
 use engine::base::monitor::Interrupt;
 use engine::crypto::x25519::Identity;
-use engine::sys::child::{Ending, Environment};
-use engine::sys::command::{Input, Invocation};
+use engine::sys::child::{ChildEnvironment, ExitReason};
+use engine::sys::command::{ChildInput, Invocation};
 use engine::sys::file::atomic_write;
 use engine::text::{escape, format};
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::cli::commands::demo::compare::Manifest;
+use crate::cli::commands::demo::compare::TreeListing;
 
 /// Maximum output captured per step for the JSON document.
 const OUTPUT_MAX_BYTES: usize = 16 << 20;
@@ -67,7 +67,7 @@ pub struct Args {
 }
 
 #[derive(Serialize)]
-struct Step {
+struct DemoStep {
     command: Vec<String>,
     seconds: f64,
     /// The document that the command printed.
@@ -76,7 +76,7 @@ struct Step {
 
 /// A restored tree, compared with the original.
 #[derive(Serialize)]
-struct Comparison {
+struct TreeComparison {
     what: &'static str,
     entries: u64,
     bytes: u64,
@@ -84,58 +84,57 @@ struct Comparison {
 }
 
 struct Demo<'a> {
-    place: &'a Scratch,
+    scratch: &'a ScratchDir,
     output: Output,
     interrupt: &'a Interrupt,
-    environment: Environment,
+    environment: ChildEnvironment,
     program: OsString,
     chapter: usize,
-    steps: Vec<Step>,
-    comparisons: Vec<Comparison>,
+    steps: Vec<DemoStep>,
+    comparisons: Vec<TreeComparison>,
 }
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
     let interrupt = context.interrupt()?;
     let program = std::env::current_exe()
         .map_err(|error| Failure::new(ErrorKind::Failed, format!("cannot find this program: {error}")))?;
-    let mut place = Scratch::create(args.dir.clone(), "demo", context)
+    let mut scratch = ScratchDir::create(args.dir.clone(), "demo", context)
         .map_err(|failure| failure.hint("name a directory that does not exist yet, with --dir"))?;
-    place.keep = args.keep;
+    scratch.keep = args.keep;
     let mut demo = Demo {
-        place: &place,
+        scratch: &scratch,
         output: context.output,
         interrupt,
-        environment: environment(&place),
+        environment: environment(&scratch),
         program: program.into_os_string(),
         chapter: 0,
         steps: Vec::new(),
         comparisons: Vec::new(),
     };
-    demo.play()?;
+    demo.run_steps()?;
     let Demo { steps, comparisons, .. } = demo;
     let verified = comparisons.iter().all(|comparison| comparison.differences.is_empty());
-    conclude(&context.output, &place, verified)?;
+    conclude(&context.output, &scratch, verified)?;
     if context.output.json {
-        let directory = place.path.to_string_lossy().into_owned();
-        let document =
-            object! { schema: "lifeboat.demo/1", directory, kept: place.keep, verified, steps, comparisons };
+        let directory = scratch.path.to_string_lossy().into_owned();
+        let document = object! { schema: "lifeboat.demo/1", directory, kept: scratch.keep, verified, steps, comparisons };
         context.output.document(&document)?;
     }
-    Ok(if verified { Outcome::Done } else { Outcome::Told(ErrorKind::Failed) })
+    Ok(if verified { CommandOutcome::Done } else { CommandOutcome::Reported(ErrorKind::Failed) })
 }
 
-fn conclude(output: &Output, place: &Scratch, verified: bool) -> CommandResult {
+fn conclude(output: &Output, scratch: &ScratchDir, verified: bool) -> CommandResult {
     if !verified {
         output.warn("the demo failed: the restored data differs from the original");
     }
     if output.json || output.quiet {
-        return Ok(Outcome::Done);
+        return Ok(CommandOutcome::Done);
     }
     let verdict = if verified { "Everything was restored as it was." } else { "The demo FAILED." };
-    let rest = if place.keep {
+    let rest = if scratch.keep {
         format!(
             "All of it is still there: cd {0}; export LIFEBOAT_CONFIG={0}/lifeboat.toml",
-            escape::path(&place.path)
+            escape::path(&scratch.path)
         )
     } else {
         "The directory is removed now; --keep would leave it.".into()
@@ -144,12 +143,12 @@ fn conclude(output: &Output, place: &Scratch, verified: bool) -> CommandResult {
 }
 
 /// Keeps the user's own configuration, keys and repositories out of the demo.
-fn environment(place: &Scratch) -> Environment {
+fn environment(scratch: &ScratchDir) -> ChildEnvironment {
     let ours = |name: &str| name.starts_with("LIFEBOAT_") || name == "CREDENTIALS_DIRECTORY";
-    Environment {
-        directory: Some(place.path.clone()),
-        variables: vec![("LIFEBOAT_CONFIG".into(), place.path.join("lifeboat.toml").into_os_string())],
-        without: VARIABLES.iter().map(|(name, _)| *name).filter(|name| ours(name)).map(Into::into).collect(),
+    ChildEnvironment {
+        directory: Some(scratch.path.clone()),
+        variables: vec![("LIFEBOAT_CONFIG".into(), scratch.path.join("lifeboat.toml").into_os_string())],
+        removed: VARIABLES.iter().map(|(name, _)| *name).filter(|name| ours(name)).map(Into::into).collect(),
     }
 }
 
@@ -159,8 +158,8 @@ fn failed<'a>(what: &'a str, path: &'a Path) -> impl Fn(std::io::Error) -> Failu
 
 impl Demo<'_> {
     /// Runs all steps. An error means that the demo could not continue.
-    fn play(&mut self) -> Result<(), Failure> {
-        let data = self.place.path.join("data");
+    fn run_steps(&mut self) -> Result<(), Failure> {
+        let data = self.scratch.path.join("data");
         self.introduce()?;
         self.chapter("Some data: small files, a large one, links, a sparse file")?;
         sample::make(&data).map_err(failed("make the data in", &data))?;
@@ -179,13 +178,13 @@ impl Demo<'_> {
         sample::damage_files(&data).map_err(failed("ruin the data in", &data))?;
         let ruined = self.record("the data after the disaster", &data)?;
         let lost = after.differences(&ruined).len() as u64;
-        self.say(&format!("   {} have changed", format::counted(lost, "entry", "entries")))?;
+        self.print(&format!("   {} have changed", format::counted(lost, "entry", "entries")))?;
         self.chapter("The newest snapshot is restored in place: only differences are written")?;
         self.restore("latest", &data, &["--overwrite", "always", "--delete"])?;
         self.compare("the newest snapshot, in place", &after, &data)?;
         self.chapter("The first snapshot is unchanged, and is restored to another directory")?;
         let first = self.first_snapshot()?;
-        let elsewhere = self.place.path.join("before");
+        let elsewhere = self.scratch.path.join("before");
         self.restore(&first, &elsewhere, &[])?;
         self.compare("the first snapshot, elsewhere", &before, &elsewhere)?;
         self.chapter("The whole repository is read, and every byte verified")?;
@@ -193,13 +192,13 @@ impl Demo<'_> {
     }
 
     fn introduce(&self) -> CommandResult {
-        let config = self.place.path.join("lifeboat.toml");
+        let config = self.scratch.path.join("lifeboat.toml");
         atomic_write(&config, CONFIGURATION.as_bytes())
             .map_err(|error| Failure::of(ErrorKind::Failed, &error))?;
-        let place = escape::path(&self.place.path);
-        self.say(&format!(
+        let scratch = escape::path(&self.scratch.path);
+        self.print(&format!(
             "Lifeboat makes some files, backs them up, destroys them and brings them back.\n\n\
-             $ cd {place}\n$ export LIFEBOAT_CONFIG={place}/lifeboat.toml"
+             $ cd {scratch}\n$ export LIFEBOAT_CONFIG={scratch}/lifeboat.toml"
         ))
     }
 
@@ -207,14 +206,14 @@ impl Demo<'_> {
     fn make_key(&self) -> Result<String, Failure> {
         let identity = Identity::generate();
         // The key needs no special mode: only the owner can enter its directory.
-        atomic_write(&self.place.path.join("key.txt"), identity.to_secret_text().expose().as_bytes())
+        atomic_write(&self.scratch.path.join("key.txt"), identity.to_secret_text().expose().as_bytes())
             .map_err(|error| Failure::of(ErrorKind::Failed, &error))?;
         Ok(identity.to_recipient().to_string())
     }
 
-    fn say(&self, text: &str) -> CommandResult {
+    fn print(&self, text: &str) -> CommandResult {
         if self.output.json || self.output.quiet {
-            Ok(Outcome::Done)
+            Ok(CommandOutcome::Done)
         } else {
             self.output.text(&format!("{text}\n"))
         }
@@ -225,12 +224,12 @@ impl Demo<'_> {
             return Err(Failure::new(ErrorKind::Interrupted, "interrupted"));
         }
         self.chapter += 1;
-        self.say(&format!("\n{}", self.output.style.bold(&format!("{}. {title}", self.chapter))))
+        self.print(&format!("\n{}", self.output.style.bold(&format!("{}. {title}", self.chapter))))
     }
 
-    fn record(&self, what: &str, tree: &Path) -> Result<Manifest, Failure> {
-        let manifest = Manifest::of(tree).map_err(failed("look at", tree))?;
-        self.say(&format!(
+    fn record(&self, what: &str, tree: &Path) -> Result<TreeListing, Failure> {
+        let manifest = TreeListing::of(tree).map_err(failed("look at", tree))?;
+        self.print(&format!(
             "   {what}: {}, {}",
             format::counted(manifest.entries(), "entry", "entries"),
             format::size(manifest.bytes)
@@ -250,7 +249,7 @@ impl Demo<'_> {
 
     fn restore(&mut self, snapshot: &str, target: &Path, options: &[&str]) -> Result<(), Failure> {
         let mut from = OsString::from(format!("{snapshot}:"));
-        from.push(self.place.path.join("data"));
+        from.push(self.scratch.path.join("data"));
         let mut arguments: Vec<OsString> =
             vec!["restore".into(), from, "--target".into(), target.as_os_str().to_owned()];
         arguments.extend(options.iter().map(OsString::from));
@@ -270,18 +269,18 @@ impl Demo<'_> {
         }
         let words: Vec<String> =
             std::iter::once("lifeboat".into()).chain(arguments.iter().map(escape::path)).collect();
-        self.say(&format!("$ {}", words.join(" ")))?;
+        self.print(&format!("$ {}", words.join(" ")))?;
         let begun = Instant::now();
         let result = if self.output.json {
-            self.captured(&arguments)?
+            self.run_captured(&arguments)?
         } else {
             let mut invocation = self.invocation(&arguments);
             invocation.inherits_output = true;
-            let finished = invocation.run(Input::Nothing, Some(self.interrupt))?;
-            self.expect_success(&arguments, finished.ending)?;
+            let finished = invocation.run(ChildInput::Nothing, Some(self.interrupt))?;
+            self.expect_success(&arguments, finished.exit)?;
             Value::Null
         };
-        self.steps.push(Step { command: words, seconds: begun.elapsed().as_secs_f64(), result });
+        self.steps.push(DemoStep { command: words, seconds: begun.elapsed().as_secs_f64(), result });
         Ok(())
     }
 
@@ -291,23 +290,23 @@ impl Demo<'_> {
     }
 
     /// Runs a command with `--json` among its arguments, and returns its document.
-    fn captured(&self, arguments: &[OsString]) -> Result<Value, Failure> {
+    fn run_captured(&self, arguments: &[OsString]) -> Result<Value, Failure> {
         let mut invocation = self.invocation(arguments);
         invocation.output_max_bytes = Some(OUTPUT_MAX_BYTES);
-        let finished = invocation.run(Input::Nothing, Some(self.interrupt))?;
+        let finished = invocation.run(ChildInput::Nothing, Some(self.interrupt))?;
         if !finished.stderr_tail.is_empty() {
             self.output.note(&finished.stderr_tail);
         }
-        self.expect_success(arguments, finished.ending)?;
+        self.expect_success(arguments, finished.exit)?;
         let refuse = |error| Failure::new(ErrorKind::Failed, format!("cannot read a step's output: {error}"));
         serde_json::from_slice(&finished.stdout).map_err(refuse)
     }
 
-    fn expect_success(&self, arguments: &[OsString], ending: Ending) -> Result<(), Failure> {
+    fn expect_success(&self, arguments: &[OsString], ending: ExitReason) -> Result<(), Failure> {
         if ending.is_success() {
             return Ok(());
         }
-        let kind = if self.interrupt.is_set() || ending == Ending::Exited(130) {
+        let kind = if self.interrupt.is_set() || ending == ExitReason::Exited(130) {
             ErrorKind::Interrupted
         } else {
             ErrorKind::Failed
@@ -317,13 +316,13 @@ impl Demo<'_> {
     }
 
     fn first_snapshot(&self) -> Result<String, Failure> {
-        let listed = self.captured(&["snapshots".into(), "--json".into()])?;
+        let listed = self.run_captured(&["snapshots".into(), "--json".into()])?;
         let id = listed["snapshots"][0]["id"].as_str().map(|id| id.chars().take(12).collect());
         id.ok_or_else(|| Failure::new(ErrorKind::Failed, "the list of snapshots is empty"))
     }
 
-    fn compare(&mut self, what: &'static str, wanted: &Manifest, tree: &Path) -> Result<(), Failure> {
-        let found = Manifest::of(tree).map_err(failed("look at", tree))?;
+    fn compare(&mut self, what: &'static str, wanted: &TreeListing, tree: &Path) -> Result<(), Failure> {
+        let found = TreeListing::of(tree).map_err(failed("look at", tree))?;
         let mut differences = wanted.differences(&found);
         let style = self.output.style;
         let entries = format::counted(wanted.entries(), "entry", "entries");
@@ -331,13 +330,13 @@ impl Demo<'_> {
             0 => style.green(&format!("{entries} compared, {}: all the same", format::size(wanted.bytes))),
             count => style.red(&format!("{} of {entries} differ", format::count(count))),
         };
-        self.say(&format!("   {verdict}"))?;
+        self.print(&format!("   {verdict}"))?;
         differences.truncate(DIFFERENCES_SHOWN);
         for difference in &differences {
-            self.say(&format!("   {difference}"))?;
+            self.print(&format!("   {difference}"))?;
         }
         let (entries, bytes) = (wanted.entries(), wanted.bytes);
-        self.comparisons.push(Comparison { what, entries, bytes, differences });
+        self.comparisons.push(TreeComparison { what, entries, bytes, differences });
         Ok(())
     }
 }

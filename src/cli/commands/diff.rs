@@ -5,14 +5,14 @@ use std::os::unix::ffi::OsStringExt as _;
 
 use clap::builder::{OsStringValueParser, TypedValueParser};
 use context::Context;
-use context::browsing::{Opened, listed_path};
-use context::choosing::{self, FilterArgs, path_of};
-use context::exit::{CommandResult, Failure, Outcome};
+use context::browsing::{BrowseSession, listed_path};
+use context::exit::{CommandOutcome, CommandResult, Failure};
+use context::selection::{self, FilterArgs, path_of};
 use engine::base::role::Role;
-use engine::browse::diff::{Change, ChangeKind, DiffOptions, diff_snapshots};
-use engine::browse::diff_live::{Live, diff_live};
+use engine::browse::diff::{DiffEntry, DiffKind, DiffOptions, diff_snapshots};
+use engine::browse::diff_live::{LiveScope, diff_live};
 use engine::browse::error::BrowseError;
-use engine::sys::status_line::Stdout;
+use engine::sys::status_line::StatusAwareStdout;
 use engine::text::format;
 
 use crate::cli::values::{DiffSide, parse_diff_side};
@@ -50,7 +50,7 @@ pub struct Args {
 }
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
-    let opened = Opened::new(context, Role::Maintainer, "comparing snapshots")?;
+    let opened = BrowseSession::new(context, Role::Maintainer, "comparing snapshots")?;
     let DiffSide::Snapshot(old) = &args.old else {
         return Err(Failure::usage("the first side is a snapshot; the live tree is the second side"));
     };
@@ -58,9 +58,9 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     let path = path_of(old.path.as_deref())?;
     let options = DiffOptions { contents_only: !args.metadata, is_brief: false };
     let json = context.output.json;
-    let mut out = BufWriter::new(Stdout::lock());
-    let mut see = |change: Change| write_change(&mut out, &change, json).map_err(BrowseError::Output);
-    let reading = opened.reading()?;
+    let mut out = BufWriter::new(StatusAwareStdout::lock());
+    let mut see = |change: DiffEntry| write_change(&mut out, &change, json).map_err(BrowseError::Output);
+    let reading = opened.browse_context()?;
     let result = match &args.new {
         DiffSide::Snapshot(new) => {
             let new_snapshot = opened.snapshot(&new.snapshot, &args.filter)?;
@@ -71,7 +71,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         }
         DiffSide::Live(place) => {
             let place = place.clone().unwrap_or_else(|| OsString::from_vec(path.to_bytes()).into());
-            let live = Live::AsBackedUp { own: context.repository_directories(None) };
+            let live = LiveScope::AsBackedUp { own: context.repository_directories(None) };
             diff_live(&reading, &old_snapshot, (&path, &place), live, options, &mut see)
         }
     };
@@ -80,12 +80,12 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     let summary = match result {
         // Look the path up in the old snapshot to get an error that suggests similar paths.
         Err(BrowseError::NotFound { .. }) => {
-            choosing::expect_path(&reading, &old_snapshot, old.path.as_deref(), ("ls", &[]))?;
+            selection::expect_path(&reading, &old_snapshot, old.path.as_deref(), ("ls", &[]))?;
             result?
         }
         result => result?,
     };
-    opened.finish_past(&summary.unreadable);
+    opened.finish_with_unreadable(&summary.unreadable);
     flushed.map_err(|error| Failure::output(&error))?;
     drop(out);
     if json {
@@ -102,20 +102,20 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
             format::size(summary.removed_bytes),
         ));
     }
-    Ok(Outcome::Done)
+    Ok(CommandOutcome::Done)
 }
 
-fn write_change(out: &mut dyn Write, change: &Change, json: bool) -> io::Result<()> {
+fn write_change(out: &mut dyn Write, change: &DiffEntry, json: bool) -> io::Result<()> {
     if json {
         serde_json::to_writer(&mut *out, change)?;
         return out.write_all(b"\n");
     }
     let sign = match change.change {
-        ChangeKind::Added => '+',
-        ChangeKind::Removed => '-',
-        ChangeKind::Modified => 'M',
-        ChangeKind::Metadata => 'U',
-        ChangeKind::Type => 'T',
+        DiffKind::Added => '+',
+        DiffKind::Removed => '-',
+        DiffKind::Modified => 'M',
+        DiffKind::Metadata => 'U',
+        DiffKind::Type => 'T',
     };
     let mut details: Vec<String> = contents(change).into_iter().collect();
     details.extend(change.fields.iter().map(|&field| field.to_owned()));
@@ -124,9 +124,9 @@ fn write_change(out: &mut dyn Write, change: &Change, json: bool) -> io::Result<
 }
 
 /// Describes the entry's size and how it changed.
-fn contents(change: &Change) -> Option<String> {
+fn contents(change: &DiffEntry) -> Option<String> {
     match (change.change, change.old_bytes, change.new_bytes) {
-        (ChangeKind::Metadata, ..) | (_, None, None) => None,
+        (DiffKind::Metadata, ..) | (_, None, None) => None,
         (_, Some(bytes), None) | (_, None, Some(bytes)) => Some(format::size(bytes)),
         (_, Some(old), Some(new)) if old == new => Some(format!("contents, still {}", format::size(new))),
         (_, Some(old), Some(new)) => {

@@ -1,6 +1,6 @@
 //! `lifeboat disk`: manages the disks that are rotated at a repository's location.
 
-use context::exit::{CommandResult, Failure, Outcome};
+use context::exit::{CommandOutcome, CommandResult, Failure};
 use context::opening::{self, Credentials};
 use context::{Context, RepositoryChoice};
 use context::{disks, replicas, rotation};
@@ -9,20 +9,20 @@ use engine::base::role::Role;
 use engine::repo::config::ConfigError;
 use engine::repo::open::check_fingerprint;
 use engine::store::directory_of;
-use engine::store::place::Scheme;
-use engine::store::replicas::spec::name_fault;
+use engine::store::location::Scheme;
+use engine::store::replicas::spec::name_error;
 use engine::text::escape;
-use monitoring::health::picture::DiskHealth;
-use monitoring::health::rotation::Turns;
+use monitoring::health::report::DiskHealth;
+use monitoring::health::rotation::RotationStatus;
 use monitoring::health::screen;
 use operations::setup::point_in_time;
-use operations::status::rotation::{add_copy, add_empty, equip};
+use operations::status::rotation::{add_copy, add_empty, sync_keys_and_config};
 
-use crate::cli::commands::replica::{self, SyncArgs};
+use crate::cli::commands::replica::{self, ReplicaSyncArgs};
 
 /// Commands for disks that take turns.
 #[derive(Clone, Debug, clap::Subcommand)]
-pub enum Command {
+pub enum DiskCommand {
     /// Add the empty disk that is mounted in the place of the repository's disk
     ///
     /// The disk gets the repository's keys and this machine's configuration, so the same kit opens it. The next backup
@@ -33,7 +33,7 @@ pub enum Command {
         "lifeboat disk add": "Use the new disk too, or instead of a broken one.",
         "lifeboat disk add blue": "The same, under the name that is on its sticker.",
     })]
-    Add(AddArgs),
+    Add(DiskAddArgs),
     /// Show the age of each disk's last backup, and which disk is due next
     #[command(after_help = examples! { "lifeboat disk list": "Which disk is this, and which one should I fetch?", })]
     List,
@@ -49,9 +49,9 @@ pub enum Command {
 }
 
 #[derive(Clone, Debug, clap::Args)]
-pub struct AddArgs {
+pub struct DiskAddArgs {
     /// A name for the disk (default: disk-2, disk-3, …)
-    #[arg(value_name = "NAME", value_parser = |name: &str| name_fault(name).map_or(Ok(name.to_owned()), Err))]
+    #[arg(value_name = "NAME", value_parser = |name: &str| name_error(name).map_or(Ok(name.to_owned()), Err))]
     pub name: Option<String>,
 
     /// The disk was cloned from another one; tell them apart from now on
@@ -59,20 +59,20 @@ pub struct AddArgs {
     pub copy: bool,
 }
 
-pub fn run(command: &Command, context: &Context) -> CommandResult {
+pub fn run(command: &DiskCommand, context: &Context) -> CommandResult {
     let choice = context.repository(None)?;
     context.expects_all_replicas.set(true);
     match command {
-        Command::Add(args) if choice.replicas.is_empty() => add(args, choice.clone(), context)?,
-        Command::Add(args) => return fill(args, &choice, context),
-        Command::Remove { name } => remove(name, &choice, context)?,
-        Command::List => match opening::in_use(context, &choice)
+        DiskCommand::Add(args) if choice.replicas.is_empty() => add(args, choice.clone(), context)?,
+        DiskCommand::Add(args) => return fill_replica(args, &choice, context),
+        DiskCommand::Remove { name } => remove(name, &choice, context)?,
+        DiskCommand::List => match opening::store_and_config(context, &choice)
             .and_then(|(client, config)| Ok((client, config?)))
         {
             Ok((client, config)) => {
                 check_fingerprint(&client, &config, choice.fingerprint.as_deref(), &context.local_paths()?)?;
-                rotation::note(context, (&client, &config), |_| ());
-                rotation::note_replicas(context, (&client, &config), |_| false);
+                rotation::update_disk(context, (&client, &config), |_| ());
+                rotation::record_replicas(context, (&client, &config), |_| false);
                 replicas::warn_of_gaps(context, &client);
             }
             Err(failure) => {
@@ -80,10 +80,10 @@ pub fn run(command: &Command, context: &Context) -> CommandResult {
             }
         },
     }
-    let disks: Vec<DiskHealth> = rotation::turns(context, &choice)
+    let disks: Vec<DiskHealth> = rotation::rotations(context, &choice)
         .iter()
-        .filter(|at| !at.is_required || at.matters())
-        .flat_map(Turns::rows)
+        .filter(|at| !at.is_required || at.is_rotating())
+        .flat_map(RotationStatus::rows)
         .collect();
     if context.output.json {
         return context.output.document(&object! { schema: "lifeboat.disk-list/1", disks });
@@ -91,14 +91,14 @@ pub fn run(command: &Command, context: &Context) -> CommandResult {
     context.output.table(&screen::disks(&disks, context.clock.now()))
 }
 
-fn add(args: &AddArgs, mut choice: RepositoryChoice, context: &Context) -> Result<(), Failure> {
+fn add(args: &DiskAddArgs, mut choice: RepositoryChoice, context: &Context) -> Result<(), Failure> {
     if Scheme::of(&choice.url).has_policy() {
         return Err(Failure::usage("disks take turns in a directory, here or behind sftp://")
             .hint("run this where they are mounted"));
     }
     // A repository created by `setup` has no passphrase, so one in the environment is meant for something else.
-    choice.identity_files.extend(context.key_of_setup(&choice.url).map(Into::into));
-    let found = match opening::in_use(context, &choice) {
+    choice.identity_files.extend(context.setup_key_file(&choice.url).map(Into::into));
+    let found = match opening::store_and_config(context, &choice) {
         Ok((client, Ok(config))) => Some((client, config)),
         Ok((_, Err(ConfigError::NoRepository { .. } | ConfigError::Missing { .. }))) => None,
         Ok((_, Err(error))) => return Err(error.into()),
@@ -106,7 +106,7 @@ fn add(args: &AddArgs, mut choice: RepositoryChoice, context: &Context) -> Resul
         Err(failure) => return Err(failure),
     };
     let (name, is_known) = (args.name.as_ref(), found.is_some() && !args.copy);
-    rotation::turns(context, &choice).iter().try_for_each(|at| expect_free(name, at, is_known))?;
+    rotation::rotations(context, &choice).iter().try_for_each(|at| ensure_name_unused(name, at, is_known))?;
     let repository = match found {
         None => add_empty(context, &choice, name)?,
         Some((client, config)) => {
@@ -120,15 +120,15 @@ fn add(args: &AddArgs, mut choice: RepositoryChoice, context: &Context) -> Resul
                 pinned,
                 paths,
             )?;
-            opened.keyring().need(Role::Restorer, "adding a disk")?;
+            opened.keyring().require_role(Role::Restorer, "adding a disk")?;
             if args.copy {
                 add_copy(context, &choice, &opened, name)?
             } else {
-                equip(context, &choice, &opened).map(|()| opened)?
+                sync_keys_and_config(context, &choice, &opened).map(|()| opened)?
             }
         }
     };
-    let noted = rotation::note(context, (repository.client(), repository.config()), |disk| {
+    let noted = rotation::update_disk(context, (repository.client(), repository.config()), |disk| {
         (disk.is_removed, disk.name) = (false, name.unwrap_or(&disk.name).clone());
     });
     let name = escape::text(noted.disks.last().map_or("", |disk| &disk.name));
@@ -139,7 +139,7 @@ fn add(args: &AddArgs, mut choice: RepositoryChoice, context: &Context) -> Resul
     });
     let settings = context.settings()?;
     let mut jobs = settings.job.values().filter(|job| settings.repository_of(job) == choice.name.as_deref());
-    if jobs.any(|job| job.database.iter().any(point_in_time::archives)) {
+    if jobs.any(|job| job.database.iter().any(point_in_time::needs_archiving)) {
         context.output.warning(
             "each swap leaves a gap in the WAL; make the disks a mirror instead: lifeboat man rotating-disks",
         );
@@ -148,7 +148,7 @@ fn add(args: &AddArgs, mut choice: RepositoryChoice, context: &Context) -> Resul
 }
 
 /// Fails if another disk has `name`. With `is_here`, the disk seen last is this one and does not count.
-fn expect_free(name: Option<&String>, at: &Turns, is_here: bool) -> Result<(), Failure> {
+fn ensure_name_unused(name: Option<&String>, at: &RotationStatus, is_here: bool) -> Result<(), Failure> {
     match name
         .and_then(|name| at.rotation.named(name))
         .filter(|disk| !is_here || at.rotation.disks.last() != Some(disk))
@@ -162,7 +162,7 @@ fn expect_free(name: Option<&String>, at: &Turns, is_here: bool) -> Result<(), F
 }
 
 /// Syncs and names the replica that is on an empty disk or, if there is none, the only local mirror.
-fn fill(args: &AddArgs, choice: &RepositoryChoice, context: &Context) -> CommandResult {
+fn fill_replica(args: &DiskAddArgs, choice: &RepositoryChoice, context: &Context) -> CommandResult {
     let local = || choice.replicas.iter().filter_map(|spec| Some((spec, directory_of(&spec.url)?)));
     let empty: Vec<_> = local().filter(|(_, dir)| !disks::has_repository(dir)).collect();
     let mirrors: Vec<_> = local().filter(|(spec, _)| spec.role.as_str() == "mirror").collect();
@@ -171,22 +171,26 @@ fn fill(args: &AddArgs, choice: &RepositoryChoice, context: &Context) -> Command
             .hint("fill it with `lifeboat replica sync NAME`"));
     };
     if args.copy || !empty.is_empty() {
-        rotation::turns(context, choice)
+        rotation::rotations(context, choice)
             .iter()
-            .try_for_each(|at| expect_free(args.name.as_ref(), at, false))?;
+            .try_for_each(|at| ensure_name_unused(args.name.as_ref(), at, false))?;
     }
     if args.copy {
         rotation::unlabel(dir)?;
     }
     let outcome = replica::run(
-        &replica::Command::Sync(SyncArgs { names: vec![spec.name.clone()], deep: false, from: None }),
+        &replica::ReplicaCommand::Sync(ReplicaSyncArgs {
+            names: vec![spec.name.clone()],
+            deep: false,
+            from: None,
+        }),
         context,
     )?;
-    let turns = rotation::turns(context, choice).into_iter().filter(|_| outcome == Outcome::Done);
+    let turns = rotation::rotations(context, choice).into_iter().filter(|_| outcome == CommandOutcome::Done);
     for at in turns.filter(|at| at.replica.as_ref() == Some(&spec.name)) {
-        rotation::turns(context, choice)
+        rotation::rotations(context, choice)
             .iter()
-            .try_for_each(|one| expect_free(args.name.as_ref(), one, one.replica == at.replica))?;
+            .try_for_each(|one| ensure_name_unused(args.name.as_ref(), one, one.replica == at.replica))?;
         let noted = rotation::update(context, &at.location, |all| {
             all.disks
                 .last_mut()
@@ -202,7 +206,7 @@ fn fill(args: &AddArgs, choice: &RepositoryChoice, context: &Context) -> Command
 }
 
 fn remove(name: &str, choice: &RepositoryChoice, context: &Context) -> Result<(), Failure> {
-    let all = rotation::turns(context, choice);
+    let all = rotation::rotations(context, choice);
     let Some(at) = all.iter().find(|at| at.rotation.named(name).is_some()) else {
         return Err(
             Failure::usage(format!("there is no disk {name}")).hint("`lifeboat disk list` names them")

@@ -9,9 +9,9 @@ use clap::ValueEnum;
 use config::values::{parse_duration, parse_size};
 use context::Context;
 use context::exit::CommandResult;
-use context::guarding::TrustedArg;
+use context::safeguards::TrustedArg;
 use operations::drill;
-use operations::drill::Request;
+use operations::drill::DrillRequest;
 use support::schema::values::parse_percent;
 
 use crate::cli::values::parse_secret;
@@ -40,15 +40,15 @@ use crate::cli::values::parse_secret;
 }, args_conflicts_with_subcommands = true)]
 pub struct Args {
     #[command(subcommand)]
-    pub command: Option<Command>,
+    pub command: Option<DrillCommand>,
 
     #[command(flatten)]
-    pub run: RunArgs,
+    pub run: DrillRunArgs,
 }
 
 /// Options of a new drill.
 #[derive(Clone, Debug, clap::Args)]
-pub struct RunArgs {
+pub struct DrillRunArgs {
     /// Jobs, hosts, HOST/JOB, or plan files whose target is a sandbox (default: every job)
     #[arg(value_name = "JOB|HOST|PLAN")]
     pub names: Vec<String>,
@@ -133,7 +133,7 @@ pub struct RunArgs {
 
 /// Commands for past drills.
 #[derive(Clone, Debug, clap::Subcommand)]
-pub enum Command {
+pub enum DrillCommand {
     /// List past drills, and show which are due again
     #[command(after_help = examples! {
         "lifeboat drill list": "List the drills of this machine, and say which are due again.",
@@ -145,7 +145,7 @@ pub enum Command {
         "lifeboat drill report --format html > drill.html": "Write a page that can be printed.",
         "lifeboat drill report latest --format junit > drill.xml": "Write test results for a CI server.",
     })]
-    Show(ShowArgs),
+    Show(DrillShowArgs),
     /// Verify the signed record of a drill, without the repository
     ///
     /// The record is an in-toto statement in a DSSE envelope, which other tools can verify, too; see
@@ -157,23 +157,23 @@ pub enum Command {
         "lifeboat drill verify drill.json --fingerprint \"$FINGERPRINT\"":
             "Check it on another machine, against the fingerprint that `lifeboat init` showed.",
     })]
-    Verify(VerifyArgs),
+    Verify(DrillVerifyArgs),
 }
 
 #[derive(Clone, Debug, clap::Args)]
-pub struct ShowArgs {
+pub struct DrillShowArgs {
     /// The drill: the beginning of its id, `latest`, or a file
     #[arg(value_name = "DRILL", default_value = "latest")]
     pub drill: String,
 
     /// The format
     #[arg(long, value_name = "FORMAT", value_enum, default_value = "text")]
-    pub format: Format,
+    pub format: DrillReportFormat,
 }
 
 /// Formats of a report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum Format {
+pub enum DrillReportFormat {
     /// Text for a terminal
     Text,
     /// One HTML page, for printing or archiving
@@ -187,7 +187,7 @@ pub enum Format {
 }
 
 #[derive(Clone, Debug, clap::Args)]
-pub struct VerifyArgs {
+pub struct DrillVerifyArgs {
     /// The signed record
     #[arg(value_name = "FILE")]
     pub file: PathBuf,
@@ -199,14 +199,14 @@ pub struct VerifyArgs {
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
     args.run.trust.apply(context);
-    let request = request!(args.run => Request {
+    let request = request!(args.run => DrillRequest {
         names, fleet, random, sample, dir, rto, rpo, without_replica, without_cache, tool_less, boot, check,
         boot_timeout, memory, secret, by, approved_by, owner
     });
     match &args.command {
-        None => drill::run(&request, context, show::kept),
-        Some(Command::List) => show::list(context),
-        Some(Command::Show(args)) => show::show(args, context),
-        Some(Command::Verify(args)) => show::verify(args, context),
+        None => drill::run(&request, context, show::print_finished),
+        Some(DrillCommand::List) => show::list(context),
+        Some(DrillCommand::Show(args)) => show::show(args, context),
+        Some(DrillCommand::Verify(args)) => show::verify(args, context),
     }
 }

@@ -7,14 +7,14 @@ use std::path::PathBuf;
 use clap::builder::{OsStringValueParser, TypedValueParser};
 use config::values::SnapshotPath;
 use context::Context;
-use context::browsing::Opened;
-use context::choosing::FilterArgs;
-use context::exit::{CommandResult, Failure, Outcome};
+use context::browsing::BrowseSession;
+use context::exit::{CommandOutcome, CommandResult, Failure};
+use context::selection::FilterArgs;
 use engine::base::error_kind::ErrorKind;
 use engine::base::role::Role;
 use engine::browse::dump;
 use engine::browse::error::BrowseError;
-use engine::sys::status_line::Stdout;
+use engine::sys::status_line::StatusAwareStdout;
 use engine::sys::terminal;
 use engine::text::{escape, format};
 
@@ -52,12 +52,12 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         return Err(Failure::usage("refusing to write an archive to a terminal")
             .hint("send it to a file or a program: lifeboat dump SNAP:PATH | tar t"));
     }
-    let opened = Opened::new(context, Role::Restorer, "reading files")?;
-    let (snapshot, path) = opened.place(&args.snapshot, &args.filter, "dump")?;
-    let reading = opened.reading()?;
+    let opened = BrowseSession::new(context, Role::Restorer, "reading files")?;
+    let (snapshot, path) = opened.resolve_path(&args.snapshot, &args.filter, "dump")?;
+    let reading = opened.browse_context()?;
     let report = match &args.output {
         None => {
-            let mut out = BufWriter::with_capacity(1 << 20, Stdout::lock());
+            let mut out = BufWriter::with_capacity(1 << 20, StatusAwareStdout::lock());
             dump::dump(&reading, &snapshot, &path, &mut out).and_then(|report| {
                 out.flush().map_err(BrowseError::Output)?;
                 Ok(report)
@@ -82,14 +82,14 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     };
     opened.finish();
     let report = report?;
-    opened.finish_past(&report.unreadable);
+    opened.finish_with_unreadable(&report.unreadable);
     if args.output.is_some() && context.output.json {
         context.output.document(&report)?;
     }
     match report.failure() {
-        None => Ok(Outcome::Done),
+        None => Ok(CommandOutcome::Done),
         // Each incomplete file was already reported in a warning.
-        Some(ErrorKind::Partial) => Ok(Outcome::Told(ErrorKind::Partial)),
+        Some(ErrorKind::Partial) => Ok(CommandOutcome::Reported(ErrorKind::Partial)),
         Some(kind) => {
             let paths: Vec<&str> =
                 report.damaged_files.iter().take(5).map(|(path, _)| path.as_str()).collect();

@@ -6,18 +6,18 @@ use std::path::{Path, PathBuf};
 use clap::ValueEnum;
 use config::values::{parse_size, parse_snapshot, parse_time};
 use context::Context;
-use context::browsing::{Opened, listed_path, write_row};
-use context::choosing::{FilterArgs, path_of, time_options};
-use context::exit::{CommandResult, Failure, Outcome};
+use context::browsing::{BrowseSession, listed_path, write_row};
+use context::exit::{CommandOutcome, CommandResult, Failure};
+use context::selection::{FilterArgs, path_of, time_options};
 use engine::base::role::Role;
 use engine::base::time::Timestamp;
 use engine::browse::error::BrowseError;
 use engine::browse::find::{FindOptions, find};
-use engine::browse::row::Row;
-use engine::browse::walk::Unreadable;
+use engine::browse::row::EntryRow;
+use engine::browse::walk::UnreadableDirs;
 use engine::repo::snapshot::choose::name::SnapshotName;
 use engine::repo::tree::EntryKind;
-use engine::sys::status_line::Stdout;
+use engine::sys::status_line::StatusAwareStdout;
 use engine::text::{escape, format};
 
 /// Find files by name in snapshots
@@ -99,42 +99,43 @@ pub enum FindType {
 }
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
-    let opened = Opened::new(context, Role::Maintainer, "looking for files")?;
+    let opened = BrowseSession::new(context, Role::Maintainer, "looking for files")?;
     let chosen = opened.snapshots(&args.snapshot, &args.filter)?;
     let times: HashMap<String, String> =
         chosen.iter().map(|one| (one.id.to_string(), format::timestamp(one.time))).collect();
     let everywhere = vec![PathBuf::from("/")];
-    let mut out = BufWriter::new(Stdout::lock());
-    let (mut found, mut near, mut unreadable) = (0, Vec::new(), Unreadable::default());
+    let mut out = BufWriter::new(StatusAwareStdout::lock());
+    let (mut found, mut similar, mut unreadable) = (0, Vec::new(), UnreadableDirs::default());
     for below in if args.below.is_empty() { &everywhere } else { &args.below } {
         let options = find_options(args, below)?;
-        let mut see =
-            |row: Row| write_found(&mut out, &row, &times, context.output.json).map_err(BrowseError::Output);
-        let report = find(&opened.reading()?, &chosen, &options, &mut see)?;
+        let mut see = |row: EntryRow| {
+            write_found(&mut out, &row, &times, context.output.json).map_err(BrowseError::Output)
+        };
+        let report = find(&opened.browse_context()?, &chosen, &options, &mut see)?;
         if context.output.json {
             serde_json::to_writer(&mut out, &report).map_err(|error| Failure::output(&error.into()))?;
             writeln!(out).map_err(|error| Failure::output(&error))?;
         }
         found += report.found;
-        near.extend(report.near);
+        similar.extend(report.near);
         unreadable.merge(report.unreadable);
     }
     out.flush().map_err(|error| Failure::output(&error))?;
-    opened.finish_past(&unreadable);
+    opened.finish_with_unreadable(&unreadable);
     if found == 0 {
-        let near = if near.is_empty() {
+        let similar = if similar.is_empty() {
             String::new()
         } else {
-            format!("; there is {}", escape::text(&near.join(", ")))
+            format!("; there is {}", escape::text(&similar.join(", ")))
         };
         let searched = format::counted(chosen.len() as u64, "snapshot", "snapshots");
-        context.output.note(&format!("nothing found in {searched} for {}{near}", conditions(args)));
+        context.output.note(&format!("nothing found in {searched} for {}{similar}", describe_criteria(args)));
     }
-    Ok(Outcome::Done)
+    Ok(CommandOutcome::Done)
 }
 
 /// The patterns, and the options that narrow the search.
-fn conditions(args: &Args) -> String {
+fn describe_criteria(args: &Args) -> String {
     let mut words: Vec<String> = args.patterns.iter().map(|pattern| escape::shell(pattern)).collect();
     words.extend(args.below.iter().map(|path| format!("--below {}", escape::path(path))));
     words.extend(
@@ -150,7 +151,7 @@ fn conditions(args: &Args) -> String {
 /// Prints one entry. `times` has the time of each snapshot, by its id.
 fn write_found(
     out: &mut dyn Write,
-    row: &Row,
+    row: &EntryRow,
     times: &HashMap<String, String>,
     json: bool,
 ) -> io::Result<()> {

@@ -5,15 +5,15 @@ use std::time::Duration;
 use config::retention::RetentionSettings;
 use config::values::{parse_duration, parse_host};
 use context::Context;
-use context::exit::{CommandResult, Outcome};
+use context::exit::{CommandOutcome, CommandResult};
 use context::replicas;
 use engine::base::error_kind::ErrorKind;
 use engine::base::ids::SnapshotId;
 use engine::base::time::Timestamp;
 use engine::text::format;
-use engine::text::table::Table;
-use operations::forget::plan::{GroupPlan, Wanted, wanted};
-use operations::forget::{Request, forget};
+use engine::text::table::TextTable;
+use operations::forget::plan::{ForgetScope, GroupPlan, forget_scope};
+use operations::forget::{ForgetOptions, forget};
 use operations::notify::{self, Activity};
 use serde::Serialize;
 
@@ -93,66 +93,71 @@ fn parse_simulation(text: &str) -> Result<Duration, String> {
 }
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
-    let args = &request!(args => Request {
+    let args = &request!(args => ForgetOptions {
         names, host, fleet, force, imported, simulate, dry_run, prune, policy
     });
     let show = |groups: &[GroupPlan], count| show(context, groups, count, args);
-    let wanted = wanted(args, context);
-    let job = if let Ok(Wanted::Jobs(jobs)) = &wanted { jobs.first().map(|(_, job)| *job) } else { None };
+    let wanted = forget_scope(args, context);
+    let job =
+        if let Ok(ForgetScope::Jobs(jobs)) = &wanted { jobs.first().map(|(_, job)| *job) } else { None };
     let (repository, forgotten, is_complete) =
         wanted.and_then(|wanted| forget(args, context, &wanted, job, show)).inspect_err(|failure| {
             // Report the prune that would have followed as failed too.
             if args.prune
-                && args.acts()
+                && args.makes_changes()
                 && failure.kind() != ErrorKind::Usage
                 && let Ok(choice) = context.repository(job)
             {
-                notify::ended(context, &Activity::of_repository("prune", &choice), &Err(failure.clone()));
+                notify::report_result(
+                    context,
+                    &Activity::of_repository("prune", &choice),
+                    &Err(failure.clone()),
+                );
             }
         })?;
     let outcome = if args.prune && args.dry_run {
-        prune::foresee_in(context, &repository, &forgotten)?
+        prune::dry_run_in(context, &repository, &forgotten)?
     } else if args.prune {
         prune::run_in(context, job, &repository)?
-    } else if args.acts() {
-        replicas::ended(context, repository.client())
+    } else if args.makes_changes() {
+        replicas::finish(context, repository.client())
     } else {
-        Outcome::Done
+        CommandOutcome::Done
     };
-    Ok(if matches!(outcome, Outcome::Done) && !is_complete {
-        Outcome::Told(ErrorKind::Partial)
+    Ok(if matches!(outcome, CommandOutcome::Done) && !is_complete {
+        CommandOutcome::Reported(ErrorKind::Partial)
     } else {
         outcome
     })
 }
 
 #[derive(Serialize)]
-struct GroupDocument<'a> {
+struct ForgetGroupOutput<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     job: Option<&'a str>,
     host: &'a str,
     sources: &'a [String],
-    snapshots: Vec<Line<'a>>,
+    snapshots: Vec<ForgetRow<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     simulated: Option<&'a [Timestamp]>,
 }
 
 #[derive(Serialize)]
-struct Line<'a> {
+struct ForgetRow<'a> {
     id: SnapshotId,
     time: Option<Timestamp>,
     forget: bool,
     why: &'a str,
 }
 
-pub fn show(context: &Context, plans: &[GroupPlan], count: usize, args: &Request) -> CommandResult {
-    let (output, is_dry_run) = (&context.output, !args.acts());
+pub fn show(context: &Context, plans: &[GroupPlan], count: usize, args: &ForgetOptions) -> CommandResult {
+    let (output, is_dry_run) = (&context.output, !args.makes_changes());
     if output.json {
         let groups: Vec<_> = plans.iter().map(document).collect();
         let schema = "lifeboat.forget/1";
         return output.document(&object! { schema, dry_run: is_dry_run, forgotten: count, groups });
     }
-    let mut table = Table::of("ID  TIME  HOST…  OF…    WHY…");
+    let mut table = TextTable::from_header("ID  TIME  HOST…  OF…    WHY…");
     for plan in plans {
         let of = plan.group.job.clone().unwrap_or_else(|| format::paths(&plan.group.sources));
         for line in document(plan).snapshots {
@@ -180,7 +185,7 @@ pub fn show(context: &Context, plans: &[GroupPlan], count: usize, args: &Request
         output.text(&format!("{of} on {}: {left} then\n  {}\n", plan.group.title, times.join("\n  ")))?;
     }
     if output.quiet {
-        return Ok(Outcome::Done);
+        return Ok(CommandOutcome::Done);
     }
     let counted = format::counted(count as u64, "snapshot", "snapshots");
     output.text(&match (count, is_dry_run) {
@@ -200,16 +205,16 @@ pub fn show(context: &Context, plans: &[GroupPlan], count: usize, args: &Request
     })
 }
 
-fn document(plan: &GroupPlan) -> GroupDocument<'_> {
+fn document(plan: &GroupPlan) -> ForgetGroupOutput<'_> {
     let time_of =
         |id| plan.group.snapshots.iter().find(|snapshot| snapshot.id == id).map(|snapshot| snapshot.time);
-    let lines = plan.verdicts.iter().map(|verdict| Line {
+    let lines = plan.verdicts.iter().map(|verdict| ForgetRow {
         id: verdict.id,
         time: time_of(verdict.id),
         forget: verdict.is_forgotten,
         why: &verdict.why,
     });
-    GroupDocument {
+    ForgetGroupOutput {
         job: plan.group.job.as_deref(),
         host: &plan.group.host,
         sources: &plan.group.sources,

@@ -4,19 +4,19 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashSet};
 use std::path::PathBuf;
 
-use config::values::{parse_end, parse_snapshot, parse_time};
+use config::values::{parse_end_time, parse_snapshot, parse_time};
 use context::Context;
-use context::browsing::{self, Opened};
-use context::choosing::{self, FilterArgs, path_of};
+use context::browsing::{self, BrowseSession};
 use context::exit::{CommandResult, Failure};
+use context::selection::{self, FilterArgs, path_of};
 use engine::base::role::Role;
 use engine::base::time::Timestamp;
-use engine::browse::growth::{Added, growth};
+use engine::browse::growth::{AddedData, growth};
 use engine::repo::snapshot::Snapshot;
 use engine::repo::snapshot::choose::name::SnapshotName;
 use engine::repo::tree::lookup::show;
 use engine::text::format;
-use engine::text::table::Table;
+use engine::text::table::TextTable;
 
 /// Show which directories make the backups grow
 ///
@@ -41,7 +41,7 @@ pub struct Args {
     pub since: Option<Timestamp>,
 
     /// All snapshots up to this time
-    #[arg(long, value_name = "TIME", value_parser = parse_end)]
+    #[arg(long, value_name = "TIME", value_parser = parse_end_time)]
     pub until: Option<Timestamp>,
 
     /// Only this directory and those below it
@@ -63,17 +63,16 @@ pub struct Args {
 pub fn run(args: &Args, context: &Context) -> CommandResult {
     let below = path_of(args.below.as_deref())?;
     let below = if below.is_root() { Vec::new() } else { below.to_bytes() };
-    let opened = Opened::new(context, Role::Maintainer, "counting")?;
-    let chosen = chosen(args, &opened)?;
+    let opened = BrowseSession::new(context, Role::Maintainer, "counting")?;
+    let chosen = select_snapshots(args, &opened)?;
     let all = opened.snapshots(&[], &FilterArgs::default())?;
     let ids: HashSet<_> = chosen.iter().map(|snapshot| snapshot.id).collect();
-    let found = growth(&opened.reading()?, &all, &ids)?;
-    opened.finish_past(&found.unreadable);
+    let found = growth(&opened.browse_context()?, &all, &ids)?;
+    opened.finish_with_unreadable(&found.unreadable);
     let total = found.directories.get(&below).copied().unwrap_or_default();
     let rows = largest(&found.directories, &below, args);
     if context.output.json {
-        let row =
-            |(path, added): &(&[u8], Added)| object! { path: show(path), #[serde(flatten)] added: *added };
+        let row = |(path, added): &(&[u8], AddedData)| object! { path: show(path), #[serde(flatten)] added: *added };
         context.output.document(&object! {
             schema: "lifeboat.growth/1",
             snapshots: chosen.iter().map(|snapshot| snapshot.id).collect::<Vec<_>>(),
@@ -86,10 +85,10 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     } else {
         print(context, &chosen, total, &rows)?;
     }
-    Ok(browsing::counted(found.missing_chunks, context))
+    Ok(browsing::outcome_for_missing(found.missing_chunks, context))
 }
 
-fn chosen(args: &Args, opened: &Opened<'_>) -> Result<Vec<Snapshot>, Failure> {
+fn select_snapshots(args: &Args, opened: &BrowseSession<'_>) -> Result<Vec<Snapshot>, Failure> {
     if !args.snapshots.is_empty() {
         return opened.snapshots(&args.snapshots, &args.filter);
     }
@@ -100,7 +99,7 @@ fn chosen(args: &Args, opened: &Opened<'_>) -> Result<Vec<Snapshot>, Failure> {
     chosen.retain(|one| args.since.is_none_or(|since| one.time >= since));
     chosen.retain(|one| args.until.is_none_or(|until| one.time <= until));
     if chosen.is_empty() {
-        let period = choosing::time_options([("--since", args.since), ("--until", args.until)]);
+        let period = selection::time_options([("--since", args.since), ("--until", args.until)]);
         let text = format!("there is no snapshot in that period:{period}{}", args.filter.filter());
         return Err(Failure::usage(text).hint("`lifeboat snapshots` lists them"));
     }
@@ -108,18 +107,22 @@ fn chosen(args: &Args, opened: &Opened<'_>) -> Result<Vec<Snapshot>, Failure> {
 }
 
 /// The directories to show, the largest first.
-fn largest<'a>(all: &'a BTreeMap<Vec<u8>, Added>, below: &[u8], args: &Args) -> Vec<(&'a [u8], Added)> {
+fn largest<'a>(
+    all: &'a BTreeMap<Vec<u8>, AddedData>,
+    below: &[u8],
+    args: &Args,
+) -> Vec<(&'a [u8], AddedData)> {
     let is_asked = |path: &[u8]| {
         let rest = path.strip_prefix(below).filter(|rest| rest.first().is_none_or(|byte| *byte == b'/'));
         let depth = rest.map(|rest| rest.iter().filter(|byte| **byte == b'/').count());
         depth.is_some_and(|depth| args.depth.is_none_or(|max| depth <= max))
     };
-    let mut rows: Vec<(&[u8], Added)> = all
+    let mut rows: Vec<(&[u8], AddedData)> = all
         .iter()
         .filter(|(path, _)| is_asked(path))
         .map(|(path, added)| (path.as_slice(), *added))
         .collect();
-    let explained_by = |(path, added): &(&'a [u8], Added)| {
+    let explained_by = |(path, added): &(&'a [u8], AddedData)| {
         let parent: &'a [u8] = &path[..path.iter().rposition(|byte| *byte == b'/')?];
         (all.get(parent) == Some(added)).then_some(parent)
     };
@@ -132,8 +135,13 @@ fn largest<'a>(all: &'a BTreeMap<Vec<u8>, Added>, below: &[u8], args: &Args) -> 
     rows
 }
 
-fn print(context: &Context, chosen: &[Snapshot], total: Added, rows: &[(&[u8], Added)]) -> CommandResult {
-    let mut table = Table::of("#ADDED  #STORED  #SHARE  #FILES  …DIRECTORY");
+fn print(
+    context: &Context,
+    chosen: &[Snapshot],
+    total: AddedData,
+    rows: &[(&[u8], AddedData)],
+) -> CommandResult {
+    let mut table = TextTable::from_header("#ADDED  #STORED  #SHARE  #FILES  …DIRECTORY");
     for (path, added) in rows {
         let share = format!("{:.0}%", added.added_bytes as f64 * 100.0 / total.added_bytes as f64);
         let sizes = [added.added_bytes, added.stored_bytes].map(format::size);

@@ -5,7 +5,7 @@ use config::global::GlobalArgs;
 use context::Context;
 use context::exit::{CommandResult, Failure};
 use engine::text::style::Style;
-use support::schema::mistake::nearest;
+use support::schema::diagnostic::closest_match;
 
 use crate::cli::other_tools;
 
@@ -47,10 +47,10 @@ fn find(words: &[String], mut command: clap::Command) -> Result<clap::Command, F
     for word in words {
         let Some(next) = command.find_subcommand(word) else {
             let names = command.get_subcommands().map(clap::Command::get_name);
-            let meant = nearest(word, names).map(|name| format!("did you mean `{name}`? "));
+            let meant = closest_match(word, names).map(|name| format!("did you mean `{name}`? "));
             let guess = format!("{}`lifeboat help` lists them", meant.unwrap_or_default());
             let typed = words.join(" ");
-            let hint = other_tools::pointer(&typed).map_or(guess, str::to_owned);
+            let hint = other_tools::suggestion(&typed).map_or(guess, str::to_owned);
             return Err(Failure::usage(format!("there is no command `{typed}`")).hint(hint));
         };
         command = next.clone();

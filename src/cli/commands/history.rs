@@ -4,19 +4,19 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
 use context::Context;
-use context::browsing::Opened;
-use context::choosing::{FilterArgs, path_of};
+use context::browsing::BrowseSession;
 use context::exit::{CommandResult, Failure};
-use database::manifest::layout::joined;
+use context::selection::{FilterArgs, path_of};
+use database::manifest::layout::join_normalized;
 use engine::base::role::Role;
-use engine::browse::history::{Change, Version, history};
+use engine::browse::history::{PathVersion, VersionChange, history};
 use engine::browse::path::SnapPath;
 use engine::browse::row::{encode_path, kind_word};
 use engine::repo::tree::EntryKind;
 use engine::sys::exact_path;
 use engine::sys::file::absolute;
 use engine::sys::quote;
-use engine::text::table::Table;
+use engine::text::table::TextTable;
 use engine::text::{escape, format};
 
 /// List the versions of one file
@@ -41,31 +41,31 @@ pub struct Args {
 }
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
-    let mut path = path_of(Some(&whole(&args.file)))?;
+    let mut path = path_of(Some(&normalize_path(&args.file)))?;
     if path.is_root() {
         return Err(
             Failure::usage("name a file or directory below /").hint("`lifeboat snapshots` lists snapshots")
         );
     }
-    let opened = Opened::new(context, Role::Maintainer, "listing versions")?;
+    let opened = BrowseSession::new(context, Role::Maintainer, "listing versions")?;
     let snapshots = opened.snapshots(&[], &args.filter)?;
-    let mut found = history(&opened.reading()?, &snapshots, &path)?;
+    let mut found = history(&opened.browse_context()?, &snapshots, &path)?;
     if found.versions.is_empty()
         && let Some(top) = path_of(Some(&args.file)).ok().filter(|top| *top != path)
     {
-        let other = history(&opened.reading()?, &snapshots, &top)?;
+        let other = history(&opened.browse_context()?, &snapshots, &top)?;
         if !other.versions.is_empty() {
             (path, found) = (top, other);
         }
     }
-    opened.finish_past(&found.unreadable);
+    opened.finish_with_unreadable(&found.unreadable);
     if found.versions.is_empty() && found.unreadable.count == 0 {
-        let name = quote::printed(args.file.file_name().unwrap_or_default());
+        let name = quote::for_display(args.file.file_name().unwrap_or_default());
         let searched = format::counted(snapshots.len() as u64, "snapshot", "snapshots");
         return Err(Failure::usage(format!("{path} is not in the {searched} searched"))
             .hint(format!("`lifeboat find {name}` looks for the name everywhere")));
     }
-    let command = |version: &Version| restore_command(context, version, &path);
+    let command = |version: &PathVersion| restore_command(context, version, &path);
     if context.output.json {
         let versions: Vec<_> = found.versions.iter().map(|one| document(one, command(one))).collect();
         let (path, path_base64) = encode_path(&path.to_bytes());
@@ -84,29 +84,29 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
 }
 
 /// The absolute form of `typed`, without `..`. The file may be gone, so the path is resolved lexically.
-fn whole(typed: &Path) -> PathBuf {
-    joined(Path::new(""), absolute(typed))
+fn normalize_path(typed: &Path) -> PathBuf {
+    join_normalized(Path::new(""), absolute(typed))
 }
 
 /// The command that restores `version` into a new directory, where it overwrites nothing.
-fn restore_command(context: &Context, version: &Version, path: &SnapPath) -> Option<String> {
+fn restore_command(context: &Context, version: &PathVersion, path: &SnapPath) -> Option<String> {
     version.entry.as_ref()?;
     let id = version.first.0.short();
     let place = exact_path::path_of([id.as_bytes(), b":", &path.to_bytes()].concat());
-    let mut command = format!("lifeboat restore {} --target restored-{id}", quote::printed(place));
+    let mut command = format!("lifeboat restore {} --target restored-{id}", quote::for_display(place));
     let global = &context.global;
     let options = [
         ("repo", global.repo.as_ref().map(|url| url.as_bytes())),
         ("config", global.config.as_ref().map(|file| file.as_os_str().as_bytes())),
     ];
     for (option, value) in options.into_iter().filter_map(|(option, value)| Some((option, value?))) {
-        command.push_str(&format!(" --{option} {}", quote::printed(exact_path::path_of(value))));
+        command.push_str(&format!(" --{option} {}", quote::for_display(exact_path::path_of(value))));
     }
     command.extend(global.as_of.map(|time| format!(" --as-of {}", format::rfc3339(time))));
     Some(command)
 }
 
-fn document(version: &Version, restore: Option<String>) -> impl serde::Serialize {
+fn document(version: &PathVersion, restore: Option<String>) -> impl serde::Serialize {
     let entry = version.entry.as_ref();
     object! {
         host: version.host.clone(),
@@ -125,16 +125,16 @@ fn document(version: &Version, restore: Option<String>) -> impl serde::Serialize
     }
 }
 
-fn table(versions: &[Version]) -> Table {
-    let mut table = Table::of("SNAPSHOT  TIME  HOST…  #SIZE  MODIFIED  #SNAPSHOTS  CHANGE…");
+fn table(versions: &[PathVersion]) -> TextTable {
+    let mut table = TextTable::from_header("SNAPSHOT  TIME  HOST…  #SIZE  MODIFIED  #SNAPSHOTS  CHANGE…");
     for version in versions {
         let mut change = match version.change {
-            Change::New => "new",
-            Change::Changed => "changed",
-            Change::Gone => "gone",
-            Change::Unreadable => "unreadable at the backup",
-            Change::Excluded => "excluded",
-            Change::Unchanged => "saved again, unchanged",
+            VersionChange::New => "new",
+            VersionChange::Changed => "changed",
+            VersionChange::Gone => "gone",
+            VersionChange::Unreadable => "unreadable at the backup",
+            VersionChange::Excluded => "excluded",
+            VersionChange::Unchanged => "saved again, unchanged",
         }
         .to_owned();
         let (id, time) = (version.first.0.short(), format::timestamp(version.first.1));

@@ -1,23 +1,23 @@
 //! `lifeboat host`: the hosts that back up to a repository.
 
 mod add;
+mod authorized_keys;
 mod list;
-mod login;
 mod mark;
 
 use std::path::PathBuf;
 use std::time::Duration;
 
-use config::values::{parse_duration, parse_end, parse_host, parse_size};
+use config::values::{parse_duration, parse_end_time, parse_host, parse_size};
 use context::Context;
 use context::exit::{CommandResult, Failure};
 use engine::base::time::Timestamp;
-use engine::repo::hosts::notes::Deed;
-use engine::repo::hosts::notes::Mark;
+use engine::repo::hosts::notes::HostAction;
+use engine::repo::hosts::notes::HostDirective;
 
 /// Commands for the hosts of a repository; see lifeboat-fleet(7).
 #[derive(Clone, Debug, clap::Subcommand)]
-pub enum Command {
+pub enum HostCommand {
     /// Give a host a writer's key, and write the file with which it joins
     ///
     /// The file has the repository's address, its fingerprint and the host's key: keep it secret. `lifeboat
@@ -29,7 +29,7 @@ pub enum Command {
         "lifeboat host add web2 --group web --recipient web2.pub":
             "The host has made its own key, so the file holds no secret.",
     })]
-    Add(AddArgs),
+    Add(HostAddArgs),
     /// List every host and job in the repository, with its state
     ///
     /// Each job is judged by the objectives that its host has stated. Needs a maintainer's key.
@@ -47,7 +47,7 @@ pub enum Command {
         "lifeboat host retire db1/archive": "Only one job has ended.",
         "lifeboat host retire 'app[app2]'": "Only one of the machines that back up as app.",
     })]
-    Retire(MarkArgs),
+    Retire(HostMarkArgs),
     /// Raise no alarms for a host or a job for some time
     #[command(after_help = examples! {
         "lifeboat host pause laptop7 --for 14d --reason holiday": "After two weeks it is watched again.",
@@ -57,7 +57,7 @@ pub enum Command {
     #[command(after_help = examples! {
         "lifeboat host resume laptop7": "It is back early.",
     })]
-    Resume(MarkArgs),
+    Resume(HostMarkArgs),
 
     /// Say that a host goes on under another name
     ///
@@ -70,7 +70,7 @@ pub enum Command {
 }
 
 #[derive(Clone, Debug, clap::Args)]
-pub struct AddArgs {
+pub struct HostAddArgs {
     /// The name under which the host backs up
     #[arg(value_name = "NAME", value_parser = parse_host)]
     pub host: String,
@@ -105,7 +105,7 @@ pub struct AddArgs {
 }
 
 #[derive(Clone, Debug, clap::Args)]
-pub struct MarkArgs {
+pub struct HostMarkArgs {
     /// Hosts, or single jobs of theirs
     #[arg(value_name = "HOST|HOST/JOB", required = true)]
     pub names: Vec<String>,
@@ -119,14 +119,14 @@ pub struct MarkArgs {
 #[command(group = clap::ArgGroup::new("end").required(true))]
 pub struct PauseArgs {
     #[command(flatten)]
-    pub mark: MarkArgs,
+    pub mark: HostMarkArgs,
 
     /// For how long, such as 14d
     #[arg(long = "for", value_name = "DURATION", value_parser = parse_duration, group = "end")]
     pub time: Option<Duration>,
 
     /// Until the end of this day or minute
-    #[arg(long, value_name = "TIME", value_parser = parse_end, group = "end")]
+    #[arg(long, value_name = "TIME", value_parser = parse_end_time, group = "end")]
     pub until: Option<Timestamp>,
 }
 
@@ -141,23 +141,34 @@ pub struct RenameArgs {
     pub new: String,
 }
 
-pub fn run(command: &Command, context: &Context) -> CommandResult {
+pub fn run(command: &HostCommand, context: &Context) -> CommandResult {
     let now = context.clock.now();
     match command {
-        Command::Add(args) => add::run(args, context),
-        Command::List => list::run(context),
-        Command::Retire(args) => mark::run(args, &Mark::new(Deed::Retire, now), context),
-        Command::Pause(args) => {
+        HostCommand::Add(args) => add::run(args, context),
+        HostCommand::List => list::run(context),
+        HostCommand::Retire(args) => mark::run(args, &HostDirective::new(HostAction::Retire, now), context),
+        HostCommand::Pause(args) => {
             let until = args.until.or(args.time.map(|time| now.plus(time)));
-            mark::run(&args.mark, &Mark { until, ..Mark::new(Deed::Pause, now) }, context)
+            mark::run(
+                &args.mark,
+                &HostDirective { until, ..HostDirective::new(HostAction::Pause, now) },
+                context,
+            )
         }
-        Command::Resume(args) => mark::run(args, &Mark::new(Deed::Resume, now), context),
-        Command::Rename(RenameArgs { old, new }) if old == new || old.contains(['/', '[']) => {
+        HostCommand::Resume(args) => mark::run(args, &HostDirective::new(HostAction::Resume, now), context),
+        HostCommand::Rename(RenameArgs { old, new }) if old == new || old.contains(['/', '[']) => {
             Err(Failure::usage("name a whole host, and another name for it"))
         }
-        Command::Rename(RenameArgs { old, new }) => {
-            let args = MarkArgs { names: vec![old.clone()], reason: Some(format!("renamed to {new}")) };
-            mark::run(&args, &Mark { renamed_to: Some(new.clone()), ..Mark::new(Deed::Retire, now) }, context)
+        HostCommand::Rename(RenameArgs { old, new }) => {
+            let args = HostMarkArgs { names: vec![old.clone()], reason: Some(format!("renamed to {new}")) };
+            mark::run(
+                &args,
+                &HostDirective {
+                    renamed_to: Some(new.clone()),
+                    ..HostDirective::new(HostAction::Retire, now)
+                },
+                context,
+            )
         }
     }
 }

@@ -9,14 +9,14 @@ use context::exit::CommandResult;
 
 /// Commands for imports.
 #[derive(Clone, Debug, clap::Subcommand)]
-pub enum Command {
+pub enum ImportCommand {
     Restic(restic::Args),
     Tar(tar::Args),
 }
 
-pub fn run(command: &Command, context: &Context) -> CommandResult {
+pub fn run(command: &ImportCommand, context: &Context) -> CommandResult {
     match command {
-        Command::Restic(args) => restic::run(args, context),
-        Command::Tar(args) => tar::run(args, context),
+        ImportCommand::Restic(args) => restic::run(args, context),
+        ImportCommand::Tar(args) => tar::run(args, context),
     }
 }

@@ -7,7 +7,7 @@ use std::thread;
 use std::time::Duration;
 
 use context::disks;
-use context::exit::{CommandResult, Failure, Outcome};
+use context::exit::{CommandOutcome, CommandResult, Failure};
 use context::new_keys::{read_recipients, slot_label};
 use context::opening::{self, prompts, store};
 use context::secrets::{OtherKeys, PassphraseSource, ask_new};
@@ -19,21 +19,21 @@ use engine::maintain::lock::versions::is_ours;
 use engine::repo::config::ConfigError;
 use engine::repo::init;
 use engine::repo::open::Repository;
-use engine::repo::open::pin::Known;
-use engine::repo::open::stores::Expect;
+use engine::repo::open::pin::LocationPin;
+use engine::repo::open::stores::ExpectedContents;
 use engine::store::Store;
 use engine::store::client::Client;
 use engine::store::directory_of;
 use engine::store::error::StoreError;
-use engine::store::key::{Key, is_litter_file};
+use engine::store::key::{ObjectKey, is_junk_file};
 use engine::store::kind::ObjectKind;
-use engine::store::place::{self, Place};
+use engine::store::location::{self, StoreLocation};
 use engine::store::remote::wrap;
 use engine::store::s3::S3Store;
 use engine::store::s3::options::S3Options;
 use engine::store::serve::ServedStore;
 use engine::store::sftp::SftpStore;
-use engine::store::ssh::address::{Protocol, SshAddress};
+use engine::store::ssh::address::{SshAddress, SshProtocol};
 use engine::sys::process;
 use engine::text::escape;
 use operations::kit;
@@ -41,7 +41,7 @@ use operations::setup::key::recipient;
 use operations::status::rotation;
 
 /// The directory that an interrupted `init` leaves behind.
-const KEYS: &str = ObjectKind::Slot.prefix();
+const KEYS_PREFIX: &str = ObjectKind::Slot.prefix();
 
 /// Create a repository
 ///
@@ -99,10 +99,10 @@ pub struct Args {
 /// Refuses an invalid URL, or a directory that holds anything but the remains of an interrupted `init`.
 /// Unrelated files might later be reported as damage, or be deleted with the repository.
 fn check_empty(url: &str, choice: &RepositoryChoice, context: &Context) -> Result<(), Failure> {
-    let directory = match place::parse(url)? {
-        Place::Directory(directory) => directory,
-        Place::S3(options) => return check_bucket(url, *options, choice, context),
-        Place::Ssh(address) => return check_server(url, *address, choice, context),
+    let directory = match location::parse(url)? {
+        StoreLocation::Directory(directory) => directory,
+        StoreLocation::S3(options) => return check_bucket(url, *options, choice, context),
+        StoreLocation::Ssh(address) => return check_server(url, *address, choice, context),
     };
     let shown = escape::path(&directory);
     let entries = match std::fs::read_dir(&directory) {
@@ -113,17 +113,20 @@ fn check_empty(url: &str, choice: &RepositoryChoice, context: &Context) -> Resul
         }
     };
     let names: Vec<_> = entries.flatten().map(|entry| entry.file_name()).collect();
-    refuse_used(&opening::single(context, choice, url)?)?;
-    let is_litter = |name: &OsString| name.to_str().is_some_and(is_litter_file);
-    match names.iter().find(|name| *name != ObjectKind::Slot.top() && *name != "tmp" && !is_litter(name)) {
+    ensure_no_repository(&opening::single_store(context, choice, url)?)?;
+    let is_litter = |name: &OsString| name.to_str().is_some_and(is_junk_file);
+    match names
+        .iter()
+        .find(|name| *name != ObjectKind::Slot.top_level_name() && *name != "tmp" && !is_litter(name))
+    {
         None => Ok(()),
         Some(name) => Err(not_empty(&shown, &escape::path(name), url)),
     }
 }
 
 /// Fails if the location already holds a repository. The caller reports any other contents.
-fn refuse_used(client: &Client) -> Result<(), Failure> {
-    match init::refuse_used(client) {
+fn ensure_no_repository(client: &Client) -> Result<(), Failure> {
+    match init::ensure_unused(client) {
         Ok(()) | Err(ConfigError::Occupied { .. } | ConfigError::Missing { .. }) => Ok(()),
         Err(error @ ConfigError::Foreign { .. }) => Err(Failure::of(ErrorKind::Usage, &error)),
         Err(error) => Err(error.into()),
@@ -131,8 +134,8 @@ fn refuse_used(client: &Client) -> Result<(), Failure> {
 }
 
 /// Retries when listing a bucket, and the delay before each retry.
-const NAMES_TRIES: u32 = 8;
-const NAMES_WAIT: Duration = Duration::from_millis(500);
+const LIST_RETRIES: u32 = 8;
+const LIST_RETRY_DELAY: Duration = Duration::from_millis(500);
 
 /// Refuses a bucket or prefix that holds unrelated objects. The remains of a repository are left to
 /// `repo::init`, which can explain how to recover them.
@@ -142,23 +145,23 @@ fn check_bucket(
     choice: &RepositoryChoice,
     context: &Context,
 ) -> Result<(), Failure> {
-    let client = opening::single(context, choice, url)?;
-    match client.list(KEYS) {
-        Ok(_) => refuse_used(&client)?,
+    let client = opening::single_store(context, choice, url)?;
+    match client.list(KEYS_PREFIX) {
+        Ok(_) => ensure_no_repository(&client)?,
         Err(StoreError::NoStore { .. }) => return Ok(()),
         // The remaining replicas may be enough.
         Err(StoreError::Io { .. }) if !choice.replicas.is_empty() => return Ok(()),
         Err(error) => return Err(error.into()),
     }
-    let store = S3Store::new(choice.tuning.complete(options), false);
-    let mut tries = 1..=NAMES_TRIES;
+    let store = S3Store::new(choice.store_options.apply_to(options), false);
+    let mut tries = 1..=LIST_RETRIES;
     let names = loop {
-        match client.finish(store.first_names()) {
-            Err(error) if error.is_transient() && tries.next().is_some() => thread::sleep(NAMES_WAIT),
+        match client.block_on(store.first_names()) {
+            Err(error) if error.is_transient() && tries.next().is_some() => thread::sleep(LIST_RETRY_DELAY),
             names => break names?,
         }
     };
-    let may_stay = |name: &str| is_litter_file(name) || Key::new(name).is_ok_and(|key| is_ours(&key));
+    let may_stay = |name: &str| is_junk_file(name) || ObjectKey::new(name).is_ok_and(|key| is_ours(&key));
     match names.iter().find(|name| !may_stay(name)) {
         None => Ok(()),
         Some(name) => Err(not_empty(&escape::text(&client.location()), &escape::text(name), url)),
@@ -172,28 +175,30 @@ fn check_server(
     choice: &RepositoryChoice,
     context: &Context,
 ) -> Result<(), Failure> {
-    let ssh = &choice.tuning.ssh;
-    let sftp =
-        (address.protocol == Protocol::Sftp).then(|| Arc::new(SftpStore::new(address.clone(), ssh, false)));
+    let ssh = &choice.store_options.ssh;
+    let sftp = (address.protocol == SshProtocol::Sftp)
+        .then(|| Arc::new(SftpStore::new(address.clone(), ssh, false)));
     let store: Arc<dyn Store> = match &sftp {
         Some(sftp) => sftp.clone(),
         None => Arc::new(ServedStore::new(address, ssh, false)),
     };
-    let client = Client::new(wrap(store, &choice.tuning))?.with_interrupt(context.interrupt_flag());
-    match client.list(KEYS) {
-        Ok(_) => refuse_used(&client)?,
+    let client = Client::new(wrap(store, &choice.store_options))?.with_interrupt(context.interrupt_flag());
+    match client.list(KEYS_PREFIX) {
+        Ok(_) => ensure_no_repository(&client)?,
         Err(StoreError::NoStore { .. }) => return Ok(()),
         // The remaining replicas may be enough.
         Err(StoreError::Io { .. }) if !choice.replicas.is_empty() => return Ok(()),
         Err(error) => return Err(error.into()),
     }
     let names = match &sftp {
-        Some(sftp) => client.finish(sftp.top_names())?,
+        Some(sftp) => client.block_on(sftp.top_names())?,
         None => client.list("")?.iter().map(|meta| meta.key.to_string()).collect(),
     };
     let may_stay = |name: &str| {
-        name.split('/').next().is_some_and(|top| [ObjectKind::Slot.top(), "tmp", "lost+found"].contains(&top))
-            || is_litter_file(name)
+        name.split('/')
+            .next()
+            .is_some_and(|top| [ObjectKind::Slot.top_level_name(), "tmp", "lost+found"].contains(&top))
+            || is_junk_file(name)
     };
     match names.iter().find(|name| !may_stay(name)) {
         None => Ok(()),
@@ -219,11 +224,11 @@ fn create(
     let model = match &args.like {
         Some(url) => {
             let like = context.other_repository(url, &args.other)?;
-            Some(opening::chosen(context, &like, Role::Writer)?)
+            Some(opening::open_choice(context, &like, Role::Writer)?)
         }
         None => None,
     };
-    let client = store(context, choice, Expect::Nothing)?;
+    let client = store(context, choice, ExpectedContents::Nothing)?;
     let model = model.as_ref().map(Repository::keyring);
     let (config, keyring) =
         init::create(model, &client, recipients, &label, context.clock.now(), &prompts())?;
@@ -243,23 +248,23 @@ fn create(
         )));
     }
     // Anything remembered about this location is obsolete, because this repository is new.
-    if let Err(error) = Known::of(&paths.state, &client.location()).pin(&config.fingerprint()) {
+    if let Err(error) = LocationPin::of(&paths.state, &client.location()).pin(&config.fingerprint()) {
         context.output.warning(Failure::from(error).message());
     }
     let repository = Repository::from_parts(client, config, keyring, choice.fingerprint.as_deref(), paths)?;
-    kit::look_for_key(context, repository.client());
-    rotation::equip(context, choice, &repository)?;
+    kit::check_key_slots(context, repository.client());
+    rotation::sync_keys_and_config(context, choice, &repository)?;
     Ok(repository)
 }
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
     let choice = context.repository(None)?;
-    context.question_settings();
+    context.lint_settings();
     let mut recipients = read_recipients(&args.recipient)?;
     choice.urls().try_for_each(|url| check_empty(url, &choice, context))?;
     // If the disk is not mounted, the jobs would write to the file system under the mount point and succeed.
-    let is_away = directory_of(&choice.url).is_some_and(|dir| disks::is_away(context, &dir));
-    let own = context.key_of_setup(&choice.url).filter(|_| recipients.is_empty() && !is_away);
+    let is_unmounted = directory_of(&choice.url).is_some_and(|dir| disks::is_disk_unmounted(context, &dir));
+    let own = context.setup_key_file(&choice.url).filter(|_| recipients.is_empty() && !is_unmounted);
     if let Some(file) = own {
         recipients = read_recipients(&[recipient(file)?])?;
     }
@@ -274,7 +279,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     // A separate repository would have new keys, which would not match the other disks or the kit.
     let is_plain =
         own.is_some() && recipients.len() == 1 && args.like.is_none() && choice.replicas.is_empty();
-    let had_one = rotation::carried(context, &choice).is_ok();
+    let had_one = rotation::load_saved_keys(context, &choice).is_ok();
     let repository = if is_plain && had_one {
         rotation::add_empty(context, &choice, None)?
     } else {
@@ -320,5 +325,5 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
             if args.no_next { "" } else { next.as_str() },
         ))?;
     }
-    Ok(Outcome::Done)
+    Ok(CommandOutcome::Done)
 }

@@ -11,12 +11,12 @@ use context::exit::CommandResult;
 use context::new_keys::NewPassphraseArgs;
 use engine::base::role::Role;
 
-use crate::cli::values::{Words, one_of};
+use crate::cli::values::{Choices, one_of};
 
 /// Commands for key slots. Each slot opens one role of the repository for one recipient; changing slots
 /// never rewrites data.
 #[derive(Clone, Debug, clap::Subcommand)]
-pub enum Command {
+pub enum KeyCommand {
     /// List key slots: name, role, label, and what opens them
     ///
     /// Needs no key: it lists what the store shows to anyone, unverified. The slot that the current key or
@@ -39,7 +39,7 @@ pub enum Command {
         "lifeboat key add --role maintainer --new-passphrase":
             "Ask for a passphrase that opens the maintainer's role.",
     })]
-    Add(AddArgs),
+    Add(KeyAddArgs),
 
     /// Remove a key: it no longer opens the repository, and its future snapshots are invalid
     ///
@@ -54,7 +54,7 @@ pub enum Command {
         "lifeboat key remove old-laptop --not-stolen":
             "Remove the slot of a replaced key, whose snapshots remain trusted.",
     })]
-    Remove(RemoveArgs),
+    Remove(KeyRemoveArgs),
 
     /// Give the repository new keys for everything that is stored from now on
     ///
@@ -96,13 +96,13 @@ pub enum Command {
         "lifeboat key trust 5d02a9f1c0ffee5d02a9f1c0ffee5d02":
             "Accept the repository with this fingerprint from now on.",
     })]
-    Trust(TrustArgs),
+    Trust(KeyTrustArgs),
 }
 
 #[derive(Clone, Debug, clap::Args)]
 #[command(group = clap::ArgGroup::new("whom").required(true).multiple(true)
     .args(["recipient", "new_passphrase", "new_passphrase_file", "new_passphrase_command"]))]
-pub struct AddArgs {
+pub struct KeyAddArgs {
     /// The rights of the new key
     #[arg(long, value_name = "ROLE", value_parser = one_of(ROLES))]
     pub role: Role,
@@ -131,7 +131,7 @@ pub struct AddArgs {
 }
 
 #[derive(Clone, Debug, clap::Args)]
-pub struct RemoveArgs {
+pub struct KeyRemoveArgs {
     /// The slot's name, as `key list` shows it; its label, or the digits at its end
     #[arg(value_name = "SLOT", required = true)]
     pub slots: Vec<String>,
@@ -157,26 +157,26 @@ pub struct ExportArgs {
 }
 
 #[derive(Clone, Debug, clap::Args)]
-pub struct TrustArgs {
+pub struct KeyTrustArgs {
     /// The fingerprint, as `init` and `key list` show it
     #[arg(value_name = "FINGERPRINT")]
     pub fingerprint: String,
 }
 
-pub const ROLES: &Words<Role> = &[
+pub const ROLES: &Choices<Role> = &[
     ("writer", Role::Writer, "Adds snapshots; cannot read old data, forget or prune"),
     ("maintainer", Role::Maintainer, "Sees names and structure, collects garbage; cannot read contents"),
     ("restorer", Role::Restorer, "Reads everything, manages keys"),
 ];
 
-pub fn run(command: &Command, context: &Context) -> CommandResult {
+pub fn run(command: &KeyCommand, context: &Context) -> CommandResult {
     match command {
-        Command::List => show::list(context),
-        Command::Add(args) => change::add(args, context),
-        Command::Remove(args) => change::remove(args, context),
-        Command::Rotate => change::rotate(context),
-        Command::Passwd(args) => change::passwd(args, context),
-        Command::Export(args) => show::export(args, context),
-        Command::Trust(args) => show::trust(args, context),
+        KeyCommand::List => show::list(context),
+        KeyCommand::Add(args) => change::add(args, context),
+        KeyCommand::Remove(args) => change::remove(args, context),
+        KeyCommand::Rotate => change::rotate(context),
+        KeyCommand::Passwd(args) => change::passwd(args, context),
+        KeyCommand::Export(args) => show::export(args, context),
+        KeyCommand::Trust(args) => show::trust(args, context),
     }
 }

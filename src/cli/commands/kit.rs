@@ -4,14 +4,14 @@ use std::path::{Path, PathBuf};
 
 use config::values::parse_host;
 use context::Context;
-use context::exit::{CommandResult, Failure, Outcome};
+use context::exit::{CommandOutcome, CommandResult, Failure};
 use engine::base::error_kind::ErrorKind;
 use engine::text::{escape, format};
-use operations::kit::create::{self, Created};
-use operations::kit::gaps::Limit;
-use operations::kit::key::KeyArgs;
+use operations::kit::create::{self, CreatedKit};
+use operations::kit::gaps::KitLimitation;
+use operations::kit::key::KitKeyArgs;
 use operations::kit::open;
-use operations::kit::test::{ReadFile, test};
+use operations::kit::test::{SampledFile, test};
 use recovery::boot_image::dhcp;
 
 use crate::cli::commands::bootstrap;
@@ -19,7 +19,7 @@ use crate::cli::commands::recover;
 
 /// Commands for recovery kits.
 #[derive(Clone, Debug, clap::Subcommand)]
-pub enum Command {
+pub enum KitCommand {
     /// Make a kit: this program, the repository's address, the configuration, and a key
     ///
     /// Writes an archive with which an empty Linux machine can restore its data; only a passphrase or shares
@@ -39,7 +39,7 @@ pub enum Command {
         "lifeboat kit create --output /media/usb/kit.tar":
             "Renew the kit there, with the key that it has.",
     })]
-    Create(CreateArgs),
+    Create(KitCreateArgs),
 
     /// Start from a kit: open the repository, restore the configuration, and show what to type next
     ///
@@ -51,7 +51,7 @@ pub enum Command {
         "lifeboat kit open --repo /mnt/usb/repo":
             "If the repository's disk is mounted elsewhere on this machine.",
     })]
-    Open(OpenArgs),
+    Open(KitOpenArgs),
 
     /// Prove that a kit is sufficient: open it in an empty environment, and read a file of each job
     ///
@@ -67,7 +67,7 @@ pub enum Command {
         "lifeboat kit test /media/usb/kit.tar --passphrase-file kit.pass":
             "Try the one on the stick.",
     })]
-    Test(TestArgs),
+    Test(KitTestArgs),
 
     /// Ask a DHCP server for an address, as a kit that boots does
     #[command(hide = true)]
@@ -78,7 +78,7 @@ pub enum Command {
 }
 
 #[derive(Clone, Debug, Default, clap::Args)]
-pub struct CreateArgs {
+pub struct KitCreateArgs {
     /// The archive (default: lifeboat-kit-HOST.tar, here; with -NAME for a repository besides the default)
     #[arg(long, short, value_name = "FILE")]
     pub output: Option<PathBuf>,
@@ -100,11 +100,11 @@ pub struct CreateArgs {
     pub program: Vec<PathBuf>,
 
     #[command(flatten)]
-    pub key: KeyArgs,
+    pub key: KitKeyArgs,
 }
 
 #[derive(Clone, Debug, clap::Args)]
-pub struct OpenArgs {
+pub struct KitOpenArgs {
     /// The unpacked kit (default: the program's directory, or ./lifeboat-kit)
     #[arg(value_name = "DIR")]
     pub dir: Option<PathBuf>,
@@ -126,7 +126,7 @@ pub struct OpenArgs {
 }
 
 #[derive(Clone, Debug, clap::Args)]
-pub struct TestArgs {
+pub struct KitTestArgs {
     /// The archive (default: the last that this machine made)
     #[arg(value_name = "FILE")]
     pub archive: Option<PathBuf>,
@@ -142,17 +142,17 @@ pub struct SharesArgs {
     pub file: Option<PathBuf>,
 }
 
-pub fn run(command: &Command, context: &Context) -> CommandResult {
+pub fn run(command: &KitCommand, context: &Context) -> CommandResult {
     match command {
-        Command::Create(args) => run_create(args, context),
-        Command::Open(args) => {
-            let request = request!(args => open::Request { dir, host, force, recover, shares_file: args.key.file.clone() });
+        KitCommand::Create(args) => run_create(args, context),
+        KitCommand::Open(args) => {
+            let request = request!(args => open::KitOpenRequest { dir, host, force, recover, shares_file: args.key.file.clone() });
             open::open(&request, context, bootstrap::show, |choice, context| {
                 recover::run_on(&recover::Args { apply: true, ..recover::Args::default() }, choice, context)
             })
         }
-        Command::Test(args) => run_test(args, context),
-        Command::Lease { mac } => {
+        KitCommand::Test(args) => run_test(args, context),
+        KitCommand::Lease { mac } => {
             let bytes = Vec::from_iter(mac.split(':').map_while(|pair| u8::from_str_radix(pair, 16).ok()));
             let mac = bytes.try_into().map_err(|_| Failure::usage("that is no hardware address"))?;
             let lease = dhcp::lease(mac)
@@ -162,9 +162,10 @@ pub fn run(command: &Command, context: &Context) -> CommandResult {
     }
 }
 
-fn run_create(args: &CreateArgs, context: &Context) -> CommandResult {
-    let request = request!(args => create::Request { output, print, bootable, test, program, key });
-    let Created { archive: path, page, image, risk, left_out, manifest } = create::create(&request, context)?;
+fn run_create(args: &KitCreateArgs, context: &Context) -> CommandResult {
+    let request = request!(args => create::KitCreateRequest { output, print, bootable, test, program, key });
+    let CreatedKit { archive: path, page, image, risk, left_out, manifest } =
+        create::create(&request, context)?;
     if context.output.json {
         let schema = "lifeboat.kit-create/1";
         let document =
@@ -180,7 +181,7 @@ fn run_create(args: &CreateArgs, context: &Context) -> CommandResult {
         print_result(&path, page.as_deref(), &risk, &left_out, context)?;
         context.output.note(&format!("The kit has the program for {}.", manifest.processors.join(" and ")));
     }
-    Ok(if left_out.is_empty() { Outcome::Done } else { Outcome::Told(ErrorKind::Partial) })
+    Ok(if left_out.is_empty() { CommandOutcome::Done } else { CommandOutcome::Reported(ErrorKind::Partial) })
 }
 
 fn print_result(
@@ -202,22 +203,27 @@ fn print_result(
     context.output.text(&text)
 }
 
-fn run_test(args: &TestArgs, context: &Context) -> CommandResult {
+fn run_test(args: &KitTestArgs, context: &Context) -> CommandResult {
     let document = test(args.archive.clone(), args.key.file.as_deref(), context)?;
     if context.output.json {
         context.output.document(&document)?;
     } else {
-        let line = |read: &ReadFile| {
+        let line = |read: &SampledFile| {
             format!("{}: read {}, {}\n", read.job, escape::text(&read.file), format::size(read.bytes))
         };
         context.output.text(&document.read.iter().map(line).collect::<String>())?;
         document.problems.iter().for_each(|problem| context.output.warn(&escape::text(problem)));
         document.not_checked.iter().for_each(|check| context.output.warn(&escape::text(&check.to_string())));
-        if document.is_enough() {
+        if document.is_sufficient() {
             context.output.note("The kit is enough: it opened the repository with nothing else.");
         }
-        let limit = |limit: &Limit| format!("With the kit alone, you cannot {}\n", escape::text(&limit.text));
+        let limit =
+            |limit: &KitLimitation| format!("With the kit alone, you cannot {}\n", escape::text(&limit.text));
         context.output.text(&document.cannot.iter().map(limit).collect::<String>())?;
     }
-    Ok(if document.is_enough() { Outcome::Done } else { Outcome::Told(ErrorKind::Partial) })
+    Ok(if document.is_sufficient() {
+        CommandOutcome::Done
+    } else {
+        CommandOutcome::Reported(ErrorKind::Partial)
+    })
 }

@@ -10,17 +10,17 @@ use config::values::parse_duration;
 use context::Context;
 use context::exit::CommandResult;
 use context::locks;
-use engine::maintain::lock::Place;
+use engine::maintain::lock::LockStore;
 use engine::store::error::StoreError;
-use engine::store::vault::{Guard, LockPolicy, ObjectVersion};
+use engine::store::vault::{BucketProtection, LockPolicy, ObjectVersion};
 use engine::text::format;
-use engine::text::table::Table;
+use engine::text::table::TextTable;
 use operations::notify::{self, Activity};
 use serde::Serialize;
 
 /// Commands for Object Lock.
 #[derive(Clone, Debug, clap::Subcommand)]
-pub enum Command {
+pub enum LockCommand {
     /// Show how each store keeps versions and locks objects
     #[command(after_help = examples! {
         "lifeboat lock status":
@@ -130,30 +130,32 @@ pub struct SweepArgs {
 }
 
 /// Runs the command, and sends notifications about the locks.
-pub fn run(command: &Command, context: &Context) -> CommandResult {
+pub fn run(command: &LockCommand, context: &Context) -> CommandResult {
     match command {
-        Command::Status => status(context),
-        Command::Sweep(args) => sweep::run(args, context),
-        Command::Extend(args) if args.dry_run => extend::run(args, context, &mut String::new()),
-        Command::Extend(args) => {
+        LockCommand::Status => status(context),
+        LockCommand::Sweep(args) => sweep::run(args, context),
+        LockCommand::Extend(args) if args.dry_run => extend::run(args, context, &mut String::new()),
+        LockCommand::Extend(args) => {
             let activity = Activity::of_repository("lock-extend", &context.repository(None)?);
-            notify::reported(context, activity, |activity| extend::run(args, context, &mut activity.found))
+            notify::run_and_report(context, activity, |activity| {
+                extend::run(args, context, &mut activity.findings)
+            })
         }
-        Command::Audit(args) => {
+        LockCommand::Audit(args) => {
             let activity = Activity::of_repository("lock-audit", &context.repository(None)?);
-            notify::reported(context, activity, |activity| audit::run(args, context, activity))
+            notify::run_and_report(context, activity, |activity| audit::run(args, context, activity))
         }
     }
 }
 
 #[derive(Serialize)]
-struct Row {
+struct LockStatusRow {
     name: Option<String>,
     location: String,
     versioning: Option<bool>,
     object_lock: Option<bool>,
     default_retention: Option<DefaultRetention>,
-    policy: Option<Policy>,
+    policy: Option<LockPolicyOutput>,
     objects: u64,
     bytes: u64,
     hidden_versions: u64,
@@ -168,7 +170,7 @@ struct DefaultRetention {
 }
 
 #[derive(Serialize)]
-struct Policy {
+struct LockPolicyOutput {
     mode: &'static str,
     lock_for_seconds: u64,
     renew_below_seconds: u64,
@@ -176,25 +178,27 @@ struct Policy {
 
 pub fn status(context: &Context) -> CommandResult {
     let choice = context.repository(None)?;
-    let places = locks::places(context, &choice)?;
-    let rows: Result<Vec<Row>, StoreError> = places.iter().map(look).collect();
+    let places = locks::open_stores(context, &choice)?;
+    let rows: Result<Vec<LockStatusRow>, StoreError> = places.iter().map(inspect_store).collect();
     let rows = rows?;
     if context.output.json {
         let window_seconds = locks::ages(None, &choice, &places).snapshots.as_secs();
         let document = object! { schema: "lifeboat.lock-status/1", window_seconds, stores: rows };
         return context.output.document(&document);
     }
-    let mut table = Table::of(
+    let mut table = TextTable::from_header(
         "…STORE  VERSIONS  OBJECT LOCK  BUCKET'S DEFAULT  LOCKED BY US  #OBJECTS  #HIDDEN  #HIDDEN SIZE",
     );
     for row in &rows {
         let default = row.default_retention.as_ref().map(|rule| format!("{} {}d", rule.mode, rule.days));
-        let policy =
-            row.policy.as_ref().map(|policy| format!("{} {}", policy.mode, days(policy.lock_for_seconds)));
+        let policy = row
+            .policy
+            .as_ref()
+            .map(|policy| format!("{} {}", policy.mode, format_period(policy.lock_for_seconds)));
         table.row([
             row.name.clone().unwrap_or_else(|| row.location.clone()),
-            answer(row.versioning).to_owned(),
-            answer(row.object_lock).to_owned(),
+            yes_no(row.versioning).to_owned(),
+            yes_no(row.object_lock).to_owned(),
             default.unwrap_or_else(|| "none".into()),
             policy.unwrap_or_else(|| "no".into()),
             format::count(row.objects),
@@ -205,7 +209,7 @@ pub fn status(context: &Context) -> CommandResult {
     context.output.table(&table)
 }
 
-fn days(seconds: u64) -> String {
+fn format_period(seconds: u64) -> String {
     match seconds {
         _ if seconds.is_multiple_of(86_400) => format!("{}d", seconds / 86_400),
         _ if seconds.is_multiple_of(3600) => format!("{}h", seconds / 3600),
@@ -213,7 +217,7 @@ fn days(seconds: u64) -> String {
     }
 }
 
-fn answer(known: Option<bool>) -> &'static str {
+fn yes_no(known: Option<bool>) -> &'static str {
     match known {
         Some(true) => "yes",
         Some(false) => "no",
@@ -221,25 +225,26 @@ fn answer(known: Option<bool>) -> &'static str {
     }
 }
 
-fn look(place: &Place) -> Result<Row, StoreError> {
+fn inspect_store(place: &LockStore) -> Result<LockStatusRow, StoreError> {
     let client = &place.client;
     let (guard, versions) = match client.store().vault() {
-        Some(vault) => (client.finish(vault.guard())?, client.finish(vault.versions(""))?),
-        None => {
-            (Guard { versioning: Some(false), object_lock: Some(false), default_retention: None }, Vec::new())
-        }
+        Some(vault) => (client.block_on(vault.protection())?, client.block_on(vault.versions(""))?),
+        None => (
+            BucketProtection { versioning: Some(false), object_lock: Some(false), default_retention: None },
+            Vec::new(),
+        ),
     };
     let listed = if versions.is_empty() { client.list("")? } else { Vec::new() };
     let is_hidden = |version: &&ObjectVersion| !version.is_latest && !version.is_marker;
     let is_current = |version: &&ObjectVersion| version.is_latest && !version.is_marker;
     let current = versions.iter().filter(is_current);
     let hidden = versions.iter().filter(is_hidden);
-    let policy = |policy: LockPolicy| Policy {
+    let policy = |policy: LockPolicy| LockPolicyOutput {
         mode: policy.mode.as_str(),
         lock_for_seconds: policy.duration.as_secs(),
         renew_below_seconds: policy.renew_below.as_secs(),
     };
-    Ok(Row {
+    Ok(LockStatusRow {
         name: place.name.clone(),
         location: client.location(),
         versioning: guard.versioning,

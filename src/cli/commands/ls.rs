@@ -4,14 +4,14 @@ use std::io::{BufWriter, Write as _};
 use clap::builder::{OsStringValueParser, TypedValueParser};
 use config::values::SnapshotPath;
 use context::Context;
-use context::browsing::{Opened, write_row};
-use context::choosing::FilterArgs;
-use context::exit::{CommandResult, Failure, Outcome};
+use context::browsing::{BrowseSession, write_row};
+use context::exit::{CommandOutcome, CommandResult, Failure};
+use context::selection::FilterArgs;
 use engine::base::role::Role;
 use engine::browse::error::BrowseError;
 use engine::browse::ls;
-use engine::browse::row::Row;
-use engine::sys::status_line::Stdout;
+use engine::browse::row::EntryRow;
+use engine::sys::status_line::StatusAwareStdout;
 
 use crate::cli::values::parse_snapshot_path;
 
@@ -46,23 +46,23 @@ pub struct Args {
 }
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
-    let opened = Opened::new(context, Role::Maintainer, "listing files")?;
-    let (snapshot, path) = opened.place(&args.snapshot, &args.filter, "ls")?;
-    let mut out = BufWriter::new(Stdout::lock());
+    let opened = BrowseSession::new(context, Role::Maintainer, "listing files")?;
+    let (snapshot, path) = opened.resolve_path(&args.snapshot, &args.filter, "ls")?;
+    let mut out = BufWriter::new(StatusAwareStdout::lock());
     let json = context.output.json;
     let mut is_empty = true;
-    let mut see = |row: Row| {
+    let mut see = |row: EntryRow| {
         is_empty = false;
         write_row(&mut out, &row, json, args.long).map_err(BrowseError::Output)
     };
-    let result = ls::list(&opened.reading()?, &snapshot, &path, args.recursive, &mut see);
+    let result = ls::list(&opened.browse_context()?, &snapshot, &path, args.recursive, &mut see);
     let flushed = out.flush();
     opened.finish();
     let unreadable = result?;
     flushed.map_err(|error| Failure::output(&error))?;
-    opened.finish_past(&unreadable);
+    opened.finish_with_unreadable(&unreadable);
     if is_empty && unreadable.count == 0 {
         context.output.note(&format!("{path} is empty"));
     }
-    Ok(Outcome::Done)
+    Ok(CommandOutcome::Done)
 }

@@ -3,15 +3,15 @@
 use std::path::{Path, PathBuf};
 
 use context::Context;
-use context::exit::{CommandResult, Failure, Outcome};
+use context::exit::{CommandOutcome, CommandResult, Failure};
 use engine::base::error_kind::ErrorKind;
 use engine::text::escape;
 use recovery::drill::tool_less::RESTORE_SCRIPT;
-use support::schema::mistake::nearest;
+use support::schema::diagnostic::closest_match;
 
 use crate::cli::guides::{GUIDES, overview};
-use crate::cli::manual::{self, Page};
-use crate::cli::plain_manual::plain;
+use crate::cli::manual::{self, ManPage};
+use crate::cli::plain_manual::to_plain_text;
 
 /// The specification of the repository format. It is printed verbatim, for authors of other readers.
 const FORMAT: &str = include_str!("../../../docs/FORMAT.md");
@@ -52,7 +52,7 @@ pub fn run(args: &Args, context: &Context, root: clap::Command) -> CommandResult
     }
 }
 
-fn print(words: &[String], wants_roff: bool, pages: &[Page], context: &Context) -> CommandResult {
+fn print(words: &[String], wants_roff: bool, pages: &[ManPage], context: &Context) -> CommandResult {
     let wanted = words.join("-");
     if wanted == "restore.py" {
         return context.output.text(RESTORE_SCRIPT);
@@ -74,7 +74,7 @@ fn print(words: &[String], wants_roff: bool, pages: &[Page], context: &Context) 
     let Some(page) = page else {
         let names = pages.iter().map(|page| page.name.trim_start_matches("lifeboat-")).chain(["format"]);
         let failure = Failure::usage(format!("there is no manual page `{wanted}`"));
-        return Err(failure.hint(match nearest(wanted, names) {
+        return Err(failure.hint(match closest_match(wanted, names) {
             Some(name) => format!("did you mean `{name}`?"),
             None => {
                 let guides: Vec<&str> = GUIDES.iter().map(|guide| guide.name).collect();
@@ -86,12 +86,12 @@ fn print(words: &[String], wants_roff: bool, pages: &[Page], context: &Context) 
         context.output.text(&page.roff)?;
     } else {
         let width = context.output.width.unwrap_or(100).min(100);
-        context.output.text(&plain(&page.roff, width))?;
+        context.output.text(&to_plain_text(&page.roff, width))?;
     }
-    Ok(Outcome::Done)
+    Ok(CommandOutcome::Done)
 }
 
-fn install(directory: &Path, pages: &[Page]) -> CommandResult {
+fn install(directory: &Path, pages: &[ManPage]) -> CommandResult {
     for page in pages {
         let section = directory.join(format!("man{}", page.section));
         let path = section.join(page.file_name());
@@ -100,5 +100,5 @@ fn install(directory: &Path, pages: &[Page]) -> CommandResult {
             Failure::new(ErrorKind::Failed, format!("cannot write {}: {error}", escape::path(&path)))
         })?;
     }
-    Ok(Outcome::Done)
+    Ok(CommandOutcome::Done)
 }

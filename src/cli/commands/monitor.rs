@@ -8,23 +8,23 @@ use std::time::Duration;
 
 use config::values::{parse_duration, parse_host};
 use context::Context;
-use context::choosing;
-use context::exit::{CommandResult, Failure, Outcome};
+use context::exit::{CommandOutcome, CommandResult, Failure};
+use context::selection;
 use engine::base::error_kind::ErrorKind;
-use engine::base::hex::percent;
+use engine::base::hex::percent_encode_component;
 use engine::sys::file::atomic_write_with;
 use engine::sys::http::{HttpClient, HttpOptions, HttpRequest};
-use monitoring::health::monitor::nagios::{Limits, State, check, line};
+use monitoring::health::monitor::nagios::{AgeThresholds, NagiosState, check, line};
 use monitoring::health::monitor::{dashboard, prometheus, rules, serve, zabbix};
 use monitoring::health::overview;
-use monitoring::health::picture::is_named;
-use monitoring::health::record::Records;
+use monitoring::health::record::TaskHistoryStore;
+use monitoring::health::report::is_named;
 
 use crate::cli::commands::status;
 
 /// Commands for monitoring systems.
 #[derive(Clone, Debug, clap::Subcommand)]
-pub enum Command {
+pub enum MonitorCommand {
     /// Metrics for Prometheus: printed, or written, served or pushed; and its alert rules
     ///
     /// The metrics come from this machine's own records, like `lifeboat status`, not from the repository.
@@ -120,16 +120,16 @@ pub struct ZabbixArgs {
     pub user_parameter: bool,
 }
 
-pub fn run(command: &Command, context: &Context) -> CommandResult {
+pub fn run(command: &MonitorCommand, context: &Context) -> CommandResult {
     match command {
-        Command::Prometheus(args) => prometheus(args, context),
-        Command::Nagios(args) => nagios(args, context),
-        Command::Zabbix(args) => zabbix(args, context),
+        MonitorCommand::Prometheus(args) => prometheus(args, context),
+        MonitorCommand::Nagios(args) => nagios(args, context),
+        MonitorCommand::Zabbix(args) => zabbix(args, context),
     }
 }
 
 fn prometheus(args: &PrometheusArgs, context: &Context) -> CommandResult {
-    let make = || status::picture(context).map(|health| prometheus::metrics(&health));
+    let make = || status::health_report(context).map(|health| prometheus::metrics(&health));
     if args.rules {
         context.output.text(&rules::rules())?;
     } else if args.dashboard {
@@ -152,11 +152,11 @@ fn prometheus(args: &PrometheusArgs, context: &Context) -> CommandResult {
     } else {
         context.output.text(&make()?)?;
     }
-    Ok(Outcome::Done)
+    Ok(CommandOutcome::Done)
 }
 
 fn push(url: &str, text: String, context: &Context) -> Result<(), Failure> {
-    let instance = percent(&choosing::host(context));
+    let instance = percent_encode_component(&selection::event_host(context));
     let place = format!("{}/metrics/job/lifeboat/instance/{instance}", url.trim_end_matches('/'));
     let request = HttpRequest::new("PUT", place).body(prometheus::CONTENT_TYPE, text);
     let answer = HttpClient::new(HttpOptions::default())?.send(&request)?;
@@ -168,23 +168,24 @@ fn push(url: &str, text: String, context: &Context) -> Result<(), Failure> {
 }
 
 fn nagios(args: &NagiosArgs, context: &Context) -> CommandResult {
-    let checked = status::picture(context).and_then(|mut health| {
+    let checked = status::health_report(context).and_then(|mut health| {
         if let Some(job) = &args.job {
-            health.only(job);
+            health.retain_job(job);
             if health.jobs.is_empty() {
                 if let Some(resting) = health.resting.iter().find(|one| is_named(job, &one.host, &one.job)) {
-                    return Ok((State::Ok, line(State::Ok, &format!("{job}: {}", resting.rest))));
+                    return Ok((NagiosState::Ok, line(NagiosState::Ok, &format!("{job}: {}", resting.rest))));
                 }
                 return Err(Failure::usage(format!("there is no job {job}")));
             }
         }
-        Ok(check(&health, Limits { warning: args.warning, critical: args.critical }))
+        Ok(check(&health, AgeThresholds { warning: args.warning, critical: args.critical }))
     });
     // Report an error as UNKNOWN: it says nothing about the backups.
-    let (state, mut text) =
-        checked.unwrap_or_else(|failure| (State::Unknown, line(State::Unknown, failure.message())));
-    let has_records = || context.state_dir().is_ok_and(|state| !Records::open(&state).list().is_empty());
-    if state != State::Ok && !context.environment.is_root && !has_records() {
+    let (state, mut text) = checked
+        .unwrap_or_else(|failure| (NagiosState::Unknown, line(NagiosState::Unknown, failure.message())));
+    let has_records =
+        || context.state_dir().is_ok_and(|state| !TaskHistoryStore::open(&state).list().is_empty());
+    if state != NagiosState::Ok && !context.environment.is_root && !has_records() {
         let end = text.find(" |").unwrap_or(text.len());
         text.insert_str(
             end,
@@ -194,10 +195,10 @@ fn nagios(args: &NagiosArgs, context: &Context) -> CommandResult {
     context.output.text(&format!("{text}\n"))?;
     // These kinds are chosen only for their exit statuses, 1 to 3, which Nagios interprets its own way.
     Ok(match state {
-        State::Ok => Outcome::Done,
-        State::Warning => Outcome::Told(ErrorKind::Failed),
-        State::Critical => Outcome::Told(ErrorKind::Usage),
-        State::Unknown => Outcome::Told(ErrorKind::Partial),
+        NagiosState::Ok => CommandOutcome::Done,
+        NagiosState::Warning => CommandOutcome::Reported(ErrorKind::Failed),
+        NagiosState::Critical => CommandOutcome::Reported(ErrorKind::Usage),
+        NagiosState::Unknown => CommandOutcome::Reported(ErrorKind::Partial),
     })
 }
 
@@ -207,12 +208,12 @@ fn zabbix(args: &ZabbixArgs, context: &Context) -> CommandResult {
     } else if args.user_parameter {
         context.output.text(zabbix::USER_PARAMETER)?;
     } else if let Some(server) = &args.server {
-        let health = status::picture(context)?;
+        let health = status::health_report(context)?;
         // These types can always be serialised.
         let document = serde_json::to_string(&overview::document(&health)).unwrap_or_default();
         let host = args.host.as_ref().unwrap_or(&health.host);
         zabbix::send(server, host, &document)
             .map_err(|why| Failure::new(ErrorKind::Failed, format!("Zabbix at {server}: {why}")))?;
     }
-    Ok(Outcome::Done)
+    Ok(CommandOutcome::Done)
 }

@@ -7,17 +7,17 @@ use std::{fs, io};
 use clap::builder::{OsStringValueParser, TypedValueParser};
 use config::values::SnapshotPath;
 use context::Context;
-use context::browsing::{followed, remember_met};
-use context::choosing::{self, FilterArgs};
-use context::exit::{CommandResult, Failure, Outcome};
+use context::browsing::{resolve_entry, save_new_damage};
+use context::exit::{CommandOutcome, CommandResult, Failure};
 use context::hints::DAMAGE_HINT;
-use context::{guarding, opening};
+use context::selection::{self, FilterArgs};
+use context::{opening, safeguards};
 use engine::base::error_kind::ErrorKind;
-use engine::base::monitor::Silent;
+use engine::base::monitor::NullMonitor;
 use engine::base::role::Role;
-use engine::browse::reading::Reading;
-use engine::mount::{MountError, Options, Shown, mount};
-use engine::repo::open::prefetch::Purpose;
+use engine::browse::browse_context::BrowseContext;
+use engine::mount::{MountContents, MountError, MountOptions, mount};
+use engine::repo::open::prefetch::OpenPurpose;
 use engine::repo::read::IndexedRepository;
 use engine::sys::error::SysError;
 use engine::sys::file::absolute;
@@ -65,15 +65,15 @@ pub struct Args {
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
     let interrupt = context.interrupt()?;
-    let indexed =
-        opening::able(context, None, Role::Restorer, "reading files")?.load_for_reading(Purpose::Other)?;
-    let shown = shown(args, context, &indexed)?;
+    let indexed = opening::with_role(context, None, Role::Restorer, "reading files")?
+        .load_for_reading(OpenPurpose::Other)?;
+    let shown = mount_contents(args, context, &indexed)?;
     let snapshot = match &shown {
-        Shown::All(_) => None,
-        Shown::One(snapshot, _) => Some(snapshot.id),
+        MountContents::All(_) => None,
+        MountContents::One(snapshot, _) => Some(snapshot.id),
     };
     let point = MountPoint::prepare(&absolute(&args.directory), context)?;
-    let options = Options { allows_others: args.allow_other };
+    let options = MountOptions { allows_others: args.allow_other };
     let mounted = mount(indexed, shown, &point.path, options).map_err(failure)?;
     let directory = escape::path(&point.path);
     let document = object! { schema: "lifeboat.mount/1", directory: &directory, snapshot };
@@ -83,28 +83,37 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         format!("{what} mounted at {directory}; Ctrl-C unmounts\n")
     })?;
     let ended = mounted.serve(interrupt).map_err(failure)?;
-    if ended.finding == Some(ErrorKind::Damage) {
-        remember_met(context, &ended.repository);
+    if ended.worst_problem == Some(ErrorKind::Damage) {
+        save_new_damage(context, &ended.repository);
         return Err(Failure::new(ErrorKind::Damage, "some of what was read is damaged").hint(DAMAGE_HINT));
     }
-    Ok(ended.finding.map_or(Outcome::Done, Outcome::Told))
+    Ok(ended.worst_problem.map_or(CommandOutcome::Done, CommandOutcome::Reported))
 }
 
-fn shown(args: &Args, context: &Context, indexed: &IndexedRepository) -> Result<Shown, Failure> {
+fn mount_contents(
+    args: &Args,
+    context: &Context,
+    indexed: &IndexedRepository,
+) -> Result<MountContents, Failure> {
     let Some(named) = &args.snapshot else {
-        return Ok(Shown::All(args.filter.preferring_own(indexed.repository())));
+        return Ok(MountContents::All(args.filter.preferring_this_machine(indexed.repository())));
     };
-    let reading =
-        Reading { repository: indexed, monitor: &Silent, interrupt: context.interrupt()?, threads: 1 };
+    let reading = BrowseContext {
+        repository: indexed,
+        monitor: &NullMonitor,
+        interrupt: context.interrupt()?,
+        threads: 1,
+    };
     let snapshot =
-        choosing::choose_for(context, &reading, (&named.snapshot, named.path.as_deref()), &args.filter)?;
-    let entry = named.path.as_ref().map(|path| followed(&reading, &snapshot, path)).transpose()?.flatten();
-    Ok(Shown::One(Box::new(snapshot), entry.map(Box::new)))
+        selection::choose_for(context, &reading, (&named.snapshot, named.path.as_deref()), &args.filter)?;
+    let entry =
+        named.path.as_ref().map(|path| resolve_entry(&reading, &snapshot, path)).transpose()?.flatten();
+    Ok(MountContents::One(Box::new(snapshot), entry.map(Box::new)))
 }
 
 fn failure(error: MountError) -> Failure {
     match &error {
-        MountError::Unread { kind, .. } => Failure::of(*kind, &error),
+        MountError::Unreadable { kind, .. } => Failure::of(*kind, &error),
         MountError::System(_) => Failure::of(ErrorKind::Failed, &error).hint(
             "mounting needs /dev/fuse, and root or the program fusermount3 (package fuse3); `lifeboat ls`, \
              `lifeboat cat` and `lifeboat restore` work without",
@@ -115,16 +124,16 @@ fn failure(error: MountError) -> Failure {
 /// An empty directory, which is removed again if it was made for the mount.
 struct MountPoint {
     path: PathBuf,
-    is_made: bool,
+    was_created: bool,
 }
 
 impl MountPoint {
     fn prepare(path: &Path, context: &Context) -> Result<Self, Failure> {
-        let protected = guarding::protected(Some(&context.repository(None)?), context)?;
+        let protected = safeguards::protected(Some(&context.repository(None)?), context)?;
         let elsewhere = "name an empty directory elsewhere";
-        protected.admit_place(path).map_err(|refusal| Failure::usage(refusal.to_string()).hint(elsewhere))?;
+        protected.check_path(path).map_err(|refusal| Failure::usage(refusal.to_string()).hint(elsewhere))?;
         let shown = escape::path(path);
-        let is_made = match fs::read_dir(path).map(|mut entries| entries.next().is_none()) {
+        let was_created = match fs::read_dir(path).map(|mut entries| entries.next().is_none()) {
             Ok(true) => false,
             // The mount would hide the directory's contents, which may include files that the mount needs.
             Ok(false) => return Err(Failure::usage(format!("{shown} is not empty")).hint(elsewhere)),
@@ -138,17 +147,20 @@ impl MountPoint {
                     ErrorKind::Failed,
                     format!("a mount that was killed is still at {shown}"),
                 )
-                .hint(format!("remove it with `fusermount3 -u {0}` or `umount {0}`", quote::printed(path))));
+                .hint(format!(
+                    "remove it with `fusermount3 -u {0}` or `umount {0}`",
+                    quote::for_display(path)
+                )));
             }
             Err(error) => return Err(Failure::of(ErrorKind::Usage, &SysError::at("mount at", path, error))),
         };
-        Ok(Self { path: path.to_owned(), is_made })
+        Ok(Self { path: path.to_owned(), was_created })
     }
 }
 
 impl Drop for MountPoint {
     fn drop(&mut self) {
-        if self.is_made {
+        if self.was_created {
             // This fails, as intended, if the directory is no longer empty.
             let _ = fs::remove_dir(&self.path);
         }

@@ -12,16 +12,16 @@ use std::time::Duration;
 use clap::builder::PossibleValuesParser;
 use config::values::parse_duration;
 use context::Context;
-use context::choosing;
-use context::exit::{CommandResult, Failure, Outcome};
+use context::exit::{CommandOutcome, CommandResult, Failure};
+use context::selection;
 use engine::base::error_kind::ErrorKind;
-use engine::base::saved;
+use engine::base::text_decode;
 use engine::text::escape;
-use monitoring::notify::entry::{Entry, State};
+use monitoring::notify::entry::{DeliveryState, OutboxEntry};
 use monitoring::notify::error::NotifyError;
-use monitoring::notify::event::{Event, Outcome as EventOutcome, Severity};
-use monitoring::notify::model::Rule;
-use monitoring::notify::notifier::Raised;
+use monitoring::notify::event::{EventOutcome, EventSeverity, NotifyEvent};
+use monitoring::notify::model::NotifyRule;
+use monitoring::notify::notifier::RaiseResult;
 use operations::notify::{self, Notifications};
 
 const OUTBOX_EXAMPLES: &str = examples! {
@@ -33,7 +33,7 @@ const OUTBOX_EXAMPLES: &str = examples! {
 
 /// Commands for notifications.
 #[derive(Clone, Debug, clap::Subcommand)]
-pub enum Command {
+pub enum NotifyCommand {
     /// Send a test message through a channel, or through every channel of a contact
     ///
     /// Bypasses the outbox: each channel is tried once, and its answer is shown. A webhook that answers 410
@@ -43,7 +43,7 @@ pub enum Command {
         "lifeboat notify test oncall-phone": "Send a test message through one channel.",
         "lifeboat notify test anna": "Send one through every channel of a contact, and see which work.",
     })]
-    Test(TestArgs),
+    Test(NotifyTestArgs),
     /// List, retry or drop undelivered messages
     #[command(after_help = OUTBOX_EXAMPLES, args_conflicts_with_subcommands = true)]
     Outbox(OutboxArgs),
@@ -64,7 +64,7 @@ pub enum Command {
             "Acknowledge, so that nobody else is called.",
         "lifeboat notify ack files": "Close the mass change of the job `files`: it was meant, or is dealt with.",
     })]
-    Ack(AckArgs),
+    Ack(NotifyAckArgs),
     /// Send a message of your own
     ///
     /// The exit status is 1 if every delivery has failed for good, and 3 if some have. A message that stays
@@ -97,7 +97,7 @@ pub enum Command {
 }
 
 #[derive(Clone, Debug, clap::Args)]
-pub struct TestArgs {
+pub struct NotifyTestArgs {
     /// A channel, a contact or a group
     #[arg(value_name = "NAME")]
     pub name: String,
@@ -143,7 +143,7 @@ pub struct FlushArgs {
 }
 
 #[derive(Clone, Debug, clap::Args)]
-pub struct AckArgs {
+pub struct NotifyAckArgs {
     /// The beginning of an event's id, or a problem's name in `status` (default: the only one that nobody has acknowledged)
     #[arg(value_name = "EVENT")]
     pub event: Option<String>,
@@ -170,7 +170,7 @@ pub struct SendArgs {
     #[arg(long, value_name = "WORD", default_value = "notice", value_parser = words(EventOutcome::WORDS))]
     pub outcome: String,
     /// The severity (default: that of the outcome)
-    #[arg(long, value_name = "WORD", value_parser = words(Severity::WORDS))]
+    #[arg(long, value_name = "WORD", value_parser = words(EventSeverity::WORDS))]
     pub severity: Option<String>,
     /// A key for the problem: it is reported once, and its end is reported to the same people
     #[arg(long, value_name = "KEY")]
@@ -211,15 +211,15 @@ fn words(words: &'static [&'static str]) -> PossibleValuesParser {
     PossibleValuesParser::new(words)
 }
 
-pub fn run(command: &Command, context: &Context) -> CommandResult {
+pub fn run(command: &NotifyCommand, context: &Context) -> CommandResult {
     match command {
-        Command::Test(args) => test::run(args, context),
-        Command::Outbox(args) => outbox::run(args, context),
-        Command::Flush(args) => flush(args, context),
-        Command::Ack(args) => ack::run(args, context),
-        Command::Send(args) => send(args, context),
-        Command::Digest(args) => digest::run(args, context),
-        Command::CallTree(args) => call_tree::run(args, context),
+        NotifyCommand::Test(args) => test::run(args, context),
+        NotifyCommand::Outbox(args) => outbox::run(args, context),
+        NotifyCommand::Flush(args) => flush(args, context),
+        NotifyCommand::Ack(args) => ack::run(args, context),
+        NotifyCommand::Send(args) => send(args, context),
+        NotifyCommand::Digest(args) => digest::run(args, context),
+        NotifyCommand::CallTree(args) => call_tree::run(args, context),
     }
 }
 
@@ -233,7 +233,7 @@ fn flush(args: &FlushArgs, context: &Context) -> CommandResult {
             failed: done.failed,
             in_doubt: done.in_doubt,
             pending: done.pending,
-            troubles: &done.troubles,
+            troubles: &done.errors,
         })?;
     } else {
         context.output.note(&format!(
@@ -242,7 +242,11 @@ fn flush(args: &FlushArgs, context: &Context) -> CommandResult {
         ));
     }
     notify::warn(context, &done);
-    Ok(if done.troubles.is_empty() { Outcome::Done } else { Outcome::Told(ErrorKind::Failed) })
+    Ok(if done.errors.is_empty() {
+        CommandOutcome::Done
+    } else {
+        CommandOutcome::Reported(ErrorKind::Failed)
+    })
 }
 
 /// Maximum bytes read from standard input.
@@ -251,37 +255,40 @@ const TEXT_MAX_BYTES: u64 = 64 << 10;
 pub fn send(args: &SendArgs, context: &Context) -> CommandResult {
     let notifications = Notifications::open(context)?;
     let notifier = notifications.notifier()?;
-    if let Some(name) = notifications.directory.unknown(&args.to).first() {
-        return Err(Failure::from(NotifyError::Nobody((*name).to_owned())));
+    if let Some(name) = notifications.config.unknown_recipients(&args.to).first() {
+        return Err(Failure::from(NotifyError::NoRecipient((*name).to_owned())));
     }
     if let Some(name) =
-        args.escalation.as_ref().filter(|name| !notifications.directory.escalations.contains_key(*name))
+        args.escalation.as_ref().filter(|name| !notifications.config.escalations.contains_key(*name))
     {
         return Err(Failure::from(NotifyError::NoEscalation(name.clone())));
     }
     // Clap accepts no other words.
     let outcome = EventOutcome::parse(&args.outcome).unwrap_or(EventOutcome::Notice);
-    let host = choosing::host(context);
-    let matter = args.key.clone().unwrap_or_else(|| args.title.clone());
-    let mut event =
-        Event::new(notifier.now(), &host, "message", outcome, &matter, &args.title).with_text(text_of(args)?);
-    event.severity = args.severity.as_deref().and_then(Severity::parse).unwrap_or(event.severity);
+    let host = selection::event_host(context);
+    let subject = args.key.clone().unwrap_or_else(|| args.title.clone());
+    let mut event = NotifyEvent::new(notifier.now(), &host, "message", outcome, &subject, &args.title)
+        .with_text(text_of(args)?);
+    event.severity = args.severity.as_deref().and_then(EventSeverity::parse).unwrap_or(event.severity);
     event.is_drill = args.drill;
     let everything = EventOutcome::ALL.to_vec();
-    let rule = Rule { on: everything, escalation: args.escalation.clone(), ..Rule::to(args.to.clone()) };
+    let rule =
+        NotifyRule { on: everything, escalation: args.escalation.clone(), ..NotifyRule::to(args.to.clone()) };
     let raised = notifier.raise(event, &[&rule])?;
-    let done = notifier.run(notifications.directory.wait)?;
+    let done = notifier.run(notifications.config.wait)?;
     let id = match &raised {
-        Raised::Queued(id, _) | Raised::Repeated(id) => id,
-        Raised::Nobody => return Err(Failure::usage("there is nobody to notify: the group is empty")),
+        RaiseResult::Queued(id, _) | RaiseResult::Repeated(id) => id,
+        RaiseResult::NoRecipients => {
+            return Err(Failure::usage("there is nobody to notify: the group is empty"));
+        }
     };
     let entry = notifier.status(id.as_str())?;
     if context.output.json {
         outbox::document(context, &entry)?;
-    } else if let Raised::Repeated(_) = raised {
+    } else if let RaiseResult::Repeated(_) = raised {
         context.output.note(&format!("already reported as event {id}; nobody is notified again"));
     } else {
-        let count = entry.deliveries.iter().filter(|one| one.state == State::Delivered).count();
+        let count = entry.deliveries.iter().filter(|one| one.state == DeliveryState::Delivered).count();
         context.output.note(&escape::text(&format!("event {id}: {count} notified")));
     }
     notify::warn(context, &done);
@@ -289,11 +296,11 @@ pub fn send(args: &SendArgs, context: &Context) -> CommandResult {
 }
 
 /// The outcome of sending `entry`. Pending messages are kept and tried again, so they are not failures yet.
-fn outcome_of(entry: &Entry) -> Outcome {
-    match entry.deliveries.iter().filter(|one| one.is_lost()).count() {
-        0 if entry.deliveries.iter().all(|one| one.left_out().is_none()) => Outcome::Done,
-        lost if lost == entry.deliveries.len() => Outcome::Told(ErrorKind::Failed),
-        _ => Outcome::Told(ErrorKind::Partial),
+fn outcome_of(entry: &OutboxEntry) -> CommandOutcome {
+    match entry.deliveries.iter().filter(|one| one.is_undelivered()).count() {
+        0 if entry.deliveries.iter().all(|one| one.rejected_addresses().is_none()) => CommandOutcome::Done,
+        lost if lost == entry.deliveries.len() => CommandOutcome::Reported(ErrorKind::Failed),
+        _ => CommandOutcome::Reported(ErrorKind::Partial),
     }
 }
 
@@ -303,7 +310,7 @@ fn text_of(args: &SendArgs) -> Result<String, Failure> {
             let mut bytes = Vec::new();
             let read = std::io::stdin().lock().take(TEXT_MAX_BYTES).read_to_end(&mut bytes);
             read.map_err(|error| Failure::usage(format!("cannot read standard input as text: {error}")))?;
-            saved::text(&bytes).map_err(|why| Failure::usage(format!("standard input: {why}")))
+            text_decode::text(&bytes).map_err(|why| Failure::usage(format!("standard input: {why}")))
         }
         text => Ok(text.unwrap_or_default().to_owned()),
     }

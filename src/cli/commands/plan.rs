@@ -11,18 +11,18 @@ use std::path::PathBuf;
 use clap::ValueEnum;
 use config::values::parse_snapshot;
 use context::Context;
-use context::choosing::FilterArgs;
 use context::exit::CommandResult;
-use context::guarding::TrustedArg;
+use context::safeguards::TrustedArg;
+use context::selection::FilterArgs;
 use engine::repo::snapshot::choose::name::SnapshotName;
 use recovery::plan::file::model::TargetKind;
 
-use crate::cli::values::{Words, one_of, parse_secret};
-use crate::cli::warm_up::ColdArgs;
+use crate::cli::values::{Choices, one_of, parse_secret};
+use crate::cli::warm_up::ColdStorageArgs;
 
 /// Commands for plans.
 #[derive(Clone, Debug, clap::Subcommand)]
-pub enum Command {
+pub enum PlanSubcommand {
     /// Write a plan file for a snapshot
     ///
     /// The file has comments and can be built as it is; edit what it restores, where to, and what it checks
@@ -33,7 +33,7 @@ pub enum Command {
         "lifeboat plan init latest@web1 --target bare-metal --output web1.toml":
             "Write one that rebuilds the machine.",
     })]
-    Init(InitArgs),
+    Init(PlanInitArgs),
     /// Build a plan from a plan file
     ///
     /// Pins the snapshots, orders the steps, counts packs, requests and bytes, checks for free space, and
@@ -45,7 +45,7 @@ pub enum Command {
         "lifeboat plan build web1.toml --output web1.plan":
             "Write it to a file as well, for another machine.",
     })]
-    Build(BuildArgs),
+    Build(PlanBuildArgs),
     /// Show a plan, or the result of a run
     #[command(after_help = examples! {
         "lifeboat plan show 3f2a9c": "Show every step in order.",
@@ -54,12 +54,12 @@ pub enum Command {
             "Write a page for the people who must approve it.",
         "lifeboat plan show 20260412T031500Z-5be1c9d0": "Show what a run did, and how long it took.",
     })]
-    Show(ShowArgs),
+    Show(PlanShowArgs),
     /// Show what differs between two plans
     #[command(after_help = examples! {
         "lifeboat plan diff 3f2a9c 81d0e4": "Show what differs between two plans.",
     })]
-    Diff(DiffArgs),
+    Diff(PlanDiffArgs),
     /// Check that a plan still fits, or that a run's record is the signed one
     ///
     /// For a plan, checks that the snapshots exist and that the target and the programs have not changed;
@@ -71,13 +71,13 @@ pub enum Command {
         "lifeboat plan verify 20260412T031500Z-5be1c9d0":
             "Check the record of a run against its signed copy.",
     })]
-    Verify(VerifyArgs),
+    Verify(PlanVerifyArgs),
     /// List the runs of plans
     #[command(after_help = examples! {
         "lifeboat plan runs": "List the runs of this machine.",
         "lifeboat plan runs --repository": "List the signed runs of all machines.",
     })]
-    Runs(RunsArgs),
+    Runs(PlanRunsArgs),
     /// Apply a plan
     ///
     /// Independent steps run in parallel. Every step is recorded before it begins and after it is done, so an
@@ -94,11 +94,11 @@ pub enum Command {
         "lifeboat plan apply 3f2a9c --warm-up=bulk":
             "Warm up packs in cold storage first, for which the store charges.",
     })]
-    Apply(Box<ApplyArgs>),
+    Apply(Box<PlanApplyArgs>),
 }
 
 #[derive(Clone, Debug, clap::Args)]
-pub struct InitArgs {
+pub struct PlanInitArgs {
     /// The snapshot: `latest`, `latest@HOST`, `latest~1`, a time, or the beginning of an id
     #[arg(value_name = "SNAP", value_parser = parse_snapshot)]
     pub snapshot: SnapshotName,
@@ -119,7 +119,7 @@ pub struct InitArgs {
     pub output: Option<PathBuf>,
 }
 
-const TARGET_KINDS: &Words<TargetKind> = &[
+const TARGET_KINDS: &Choices<TargetKind> = &[
     ("bare-metal", TargetKind::BareMetal, "Empty disks, from a rescue system"),
     ("running-system", TargetKind::RunningSystem, "The freshly installed system that is running"),
     ("converge", TargetKind::RunningSystem, ""),
@@ -127,7 +127,7 @@ const TARGET_KINDS: &Words<TargetKind> = &[
 ];
 
 #[derive(Clone, Debug, clap::Args)]
-pub struct BuildArgs {
+pub struct PlanBuildArgs {
     /// The plan file
     #[arg(value_name = "PLANFILE")]
     pub file: PathBuf,
@@ -141,7 +141,7 @@ pub struct BuildArgs {
 }
 
 #[derive(Clone, Debug, clap::Args)]
-pub struct ShowArgs {
+pub struct PlanShowArgs {
     /// The plan: a file, or the beginning of its id; or the id of a run (default: the newest plan)
     #[arg(value_name = "PLAN")]
     pub plan: Option<PathBuf>,
@@ -152,12 +152,12 @@ pub struct ShowArgs {
 
     /// The format
     #[arg(long, value_name = "FORMAT", value_enum, default_value = "tree")]
-    pub format: Format,
+    pub format: PlanFormat,
 }
 
 /// Formats for showing a plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum Format {
+pub enum PlanFormat {
     /// Components and their steps
     Tree,
     /// Steps by time
@@ -167,7 +167,7 @@ pub enum Format {
 }
 
 #[derive(Clone, Debug, clap::Args)]
-pub struct DiffArgs {
+pub struct PlanDiffArgs {
     /// The first plan: a file, or the beginning of its id
     #[arg(value_name = "PLAN")]
     pub old: PathBuf,
@@ -178,21 +178,21 @@ pub struct DiffArgs {
 }
 
 #[derive(Clone, Debug, clap::Args)]
-pub struct VerifyArgs {
+pub struct PlanVerifyArgs {
     /// The plan: a file, or the beginning of its id; or the id of a run
     #[arg(value_name = "PLAN")]
     pub plan: PathBuf,
 }
 
 #[derive(Clone, Debug, clap::Args)]
-pub struct RunsArgs {
+pub struct PlanRunsArgs {
     /// List the signed runs in the repository, of all machines
     #[arg(long)]
     pub repository: bool,
 }
 
 #[derive(Clone, Debug, clap::Args)]
-pub struct ApplyArgs {
+pub struct PlanApplyArgs {
     /// The plan: its id, its file, or a plan file, which is built first (default: the newest plan)
     #[arg(value_name = "PLAN")]
     pub plan: Option<PathBuf>,
@@ -252,17 +252,17 @@ pub struct ApplyArgs {
     pub trust: TrustedArg,
 
     #[command(flatten)]
-    pub cold: ColdArgs,
+    pub cold: ColdStorageArgs,
 }
 
-pub fn run(command: &Command, context: &Context) -> CommandResult {
+pub fn run(command: &PlanSubcommand, context: &Context) -> CommandResult {
     match command {
-        Command::Init(args) => init::run(args, context),
-        Command::Build(args) => build::run(args, context),
-        Command::Show(args) => show::show(args, context),
-        Command::Diff(args) => show::diff(args, context),
-        Command::Verify(args) => show::verify(args, context),
-        Command::Runs(args) => runs::list(args, context),
-        Command::Apply(args) => apply::run(args, context),
+        PlanSubcommand::Init(args) => init::run(args, context),
+        PlanSubcommand::Build(args) => build::run(args, context),
+        PlanSubcommand::Show(args) => show::show(args, context),
+        PlanSubcommand::Diff(args) => show::diff(args, context),
+        PlanSubcommand::Verify(args) => show::verify(args, context),
+        PlanSubcommand::Runs(args) => runs::list(args, context),
+        PlanSubcommand::Apply(args) => apply::run(args, context),
     }
 }

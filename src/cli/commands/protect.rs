@@ -2,18 +2,18 @@
 
 use std::collections::BTreeMap;
 
-use config::values::{parse_end, parse_snapshot};
+use config::values::{parse_end_time, parse_snapshot};
 use context::Context;
-use context::choosing::{FilterArgs, select};
 use context::exit::{CommandResult, Failure};
+use context::selection::{FilterArgs, select};
 use context::{opening, replicas};
 use engine::base::error_kind::ErrorKind;
 use engine::base::ids::SnapshotId;
 use engine::base::role::Role;
 use engine::base::time::Timestamp;
-use engine::repo::census::protections;
 use engine::repo::snapshot::choose::name::SnapshotName;
-use engine::repo::validity::forget::{DecisionKind, Decisions, decide};
+use engine::repo::status::protections;
+use engine::repo::validity::decisions::{DecisionKind, Decisions, decide};
 use engine::text::format;
 
 /// Protect snapshots from being forgotten
@@ -31,7 +31,7 @@ pub struct Args {
     pub snapshots: Vec<SnapshotName>,
 
     /// Protect them only until the end of this day, or until this time
-    #[arg(long, value_name = "DATE", value_parser = parse_end)]
+    #[arg(long, value_name = "DATE", value_parser = parse_end_time)]
     pub until: Option<Timestamp>,
 
     /// End their protection
@@ -43,7 +43,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     if let Some(until) = args.until.filter(|until| *until <= context.clock.now()) {
         return Err(Failure::usage(format!("--until {} is in the past", format::timestamp(until))));
     }
-    let repository = opening::changing(context, None, Role::Maintainer, "protecting snapshots")?;
+    let repository = opening::for_modification(context, None, Role::Maintainer, "protecting snapshots")?;
     let (client, keyring) = (repository.client(), repository.keyring());
     let snapshots: Vec<SnapshotId> =
         match select(context, &repository, &args.snapshots, &FilterArgs::default()) {
@@ -87,5 +87,5 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     context.output.report(&object! { schema, snapshots, protected, until }, || {
         ends.iter().map(line).collect::<String>()
     })?;
-    Ok(replicas::ended(context, client))
+    Ok(replicas::finish(context, client))
 }

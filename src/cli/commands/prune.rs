@@ -6,7 +6,7 @@ use config::model::JobSettings;
 use config::values::{parse_duration, parse_size};
 use context::Context;
 use context::epochs::lock_epochs;
-use context::exit::{CommandResult, Failure, Outcome};
+use context::exit::{CommandOutcome, CommandResult, Failure};
 use context::{opening, replicas, versions};
 use engine::base::error_kind::ErrorKind;
 use engine::base::ids::SnapshotId;
@@ -14,21 +14,21 @@ use engine::base::role::Role;
 use engine::maintain::collect::error::CollectError;
 use engine::maintain::collect::regroup::RegroupLimits;
 use engine::maintain::collect::repack::RepackLimits;
-use engine::maintain::collect::report::{CollectReport, Ending};
-use engine::maintain::collect::{self, CollectOptions, collect, foresee, log};
+use engine::maintain::collect::report::{CollectOutcome, CollectReport};
+use engine::maintain::collect::{self, CollectOptions, collect, collect_dry_run, wal};
 use engine::maintain::repair::repair_index;
 use engine::maintain::replicas::catch_up;
 use engine::repo::open::Repository;
 use engine::sys::process;
 use engine::text::{escape, format};
-use monitoring::health::record::{Figures, Replica};
+use monitoring::health::record::{ReplicaHealth, RunMetrics};
 use operations::notify::{self, Activity};
 use support::schema::values::parse_percent;
 
 /// The default for `--max-unused` when only `--max-repack` is given.
 const MAX_UNUSED_PERCENT: f64 = 5.0;
 /// How long to wait for running backups: a week, because a first backup may take days.
-const PATIENCE: Duration = Duration::from_secs(7 * 86_400);
+const BACKUP_GRACE_PERIOD: Duration = Duration::from_secs(7 * 86_400);
 
 /// Free space by deleting data that no snapshot needs
 ///
@@ -116,21 +116,24 @@ impl Args {
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
     let role = if args.repack().is_some() { Role::Restorer } else { Role::Maintainer };
-    collected(args, context, None, || opening::changing(context, None, role, "deleting data"))
+    prune_and_notify(args, context, None, || opening::for_modification(context, None, role, "deleting data"))
 }
 
 /// Prunes the open repository of `job`, after another command.
 pub fn run_in(context: &Context, job: Option<&JobSettings>, repository: &Repository) -> CommandResult {
-    collected(&Args { patience: PATIENCE, ..Args::default() }, context, job, || Ok(repository.clone()))
+    prune_and_notify(&Args { patience: BACKUP_GRACE_PERIOD, ..Args::default() }, context, job, || {
+        Ok(repository.clone())
+    })
 }
 
 /// Shows what pruning the open repository would free once the snapshots `forgotten` are forgotten.
-pub fn foresee_in(context: &Context, repository: &Repository, forgotten: &[SnapshotId]) -> CommandResult {
-    let args = Args { patience: PATIENCE, dry_run: true, assumed: forgotten.to_vec(), ..Args::default() };
-    collect_in(context, repository, &args, &mut Figures::default())
+pub fn dry_run_in(context: &Context, repository: &Repository, forgotten: &[SnapshotId]) -> CommandResult {
+    let args =
+        Args { patience: BACKUP_GRACE_PERIOD, dry_run: true, assumed: forgotten.to_vec(), ..Args::default() };
+    prune_repository(context, repository, &args, &mut RunMetrics::default())
 }
 
-fn collected(
+fn prune_and_notify(
     args: &Args,
     context: &Context,
     job: Option<&JobSettings>,
@@ -141,21 +144,21 @@ fn collected(
         args.no_regroup || context.settings_of(&choice).is_some_and(|it| it.regroup == Some(false));
     let (activity, args) = (Activity::of_repository("prune", &choice), &Args { no_regroup, ..args.clone() });
     let work = |activity: &mut Activity| {
-        let outcome = collect_in(context, &open()?.remembering(), args, &mut activity.figures)?;
-        if outcome == Outcome::Told(ErrorKind::Partial) {
-            activity.found =
+        let outcome = prune_repository(context, &open()?.with_cache(), args, &mut activity.metrics)?;
+        if outcome == CommandOutcome::Reported(ErrorKind::Partial) {
+            activity.findings =
                 "some packs were not repacked: the store is too full, or still bills them".into();
         }
         Ok(outcome)
     };
-    if args.dry_run { work(&mut activity.clone()) } else { notify::reported(context, activity, work) }
+    if args.dry_run { work(&mut activity.clone()) } else { notify::run_and_report(context, activity, work) }
 }
 
-fn collect_in(
+fn prune_repository(
     context: &Context,
     repository: &Repository,
     args: &Args,
-    figures: &mut Figures,
+    metrics: &mut RunMetrics,
 ) -> CommandResult {
     let _lock = if args.dry_run { None } else { lock_epochs(repository)? };
     let progress = context.output.progress();
@@ -164,7 +167,7 @@ fn collect_in(
         catch_up::before_deleting(repository.client(), interrupt);
     }
     let machine = process::host_name();
-    let collecting = collect::Context {
+    let collecting = collect::CollectContext {
         repository,
         monitor: &*progress,
         interrupt,
@@ -174,7 +177,7 @@ fn collect_in(
     let options = CollectOptions {
         is_dry_run: args.dry_run,
         only_deletes: args.delete_only,
-        patience: args.patience,
+        session_timeout: args.patience,
         max_time: args.max_time,
         repack: args.repack(),
         regroup: (!args.no_regroup).then(|| RegroupLimits {
@@ -182,58 +185,63 @@ fn collect_in(
             ..RegroupLimits::default()
         }),
         takes_over: args.take_over,
-        spares_replaced: !args.dry_run,
+        keeps_replaced: !args.dry_run,
         deletes_revoked: args.delete_revoked,
     };
-    let first =
-        if args.dry_run { foresee(collecting, options, &args.assumed) } else { collect(collecting, options) };
+    let first = if args.dry_run {
+        collect_dry_run(collecting, options, &args.assumed)
+    } else {
+        collect(collecting, options)
+    };
     let mut report = match first {
         Err(CollectError::Replaced) => {
             // Only a restorer can tell whether the data is back: it may be in a pack that is not indexed.
-            repository.keyring().need(Role::Restorer, "deleting the snapshots that `repair` has replaced")?;
+            repository
+                .keyring()
+                .require_role(Role::Restorer, "deleting the snapshots that `repair` has replaced")?;
             repair_index(repository, &*progress, interrupt, false, context.clock.now())?;
-            versions::settle(context, repository, false)?;
-            let away = repository.client().away();
+            versions::resolve_incomplete(context, repository, false)?;
+            let away = repository.client().unreachable_replicas();
             if !away.is_empty() {
-                return Err(CollectError::Away { away: away.join(", ") }.into());
+                return Err(CollectError::ReplicaUnreachable { away: away.join(", ") }.into());
             }
-            collect(collecting, CollectOptions { spares_replaced: false, ..options })?
+            collect(collecting, CollectOptions { keeps_replaced: false, ..options })?
         }
         report => report?,
     };
-    let expired = log::expire(repository, args.dry_run, &args.assumed, context.clock.now())?;
+    let expired = wal::expire(repository, args.dry_run, &args.assumed, context.clock.now())?;
     report.log_files_deleted = expired.len() as u64;
     report.log_bytes_freed = expired.iter().map(|meta| meta.size).sum();
     progress.finish();
-    figures.repository_bytes = Some(report.bytes_kept);
-    figures.unused_bytes = Some(report.bytes_unused);
+    metrics.repository_bytes = Some(report.bytes_kept);
+    metrics.unused_bytes = Some(report.bytes_unused);
     let (schema, dry_run) = ("lifeboat.prune/1", args.dry_run);
     let document = object! { schema, dry_run, #[serde(flatten)] report: &report };
-    context.output.report(&document, || told(&report, args))?;
+    context.output.report(&document, || summary(&report, args))?;
     let client = repository.client();
     let state = client.store().replicas().map(|replicas| replicas.set().state());
-    figures.replicas = state.map(|state| state.replicas.iter().map(Replica::from).collect());
+    metrics.replicas = state.map(|state| state.replicas.iter().map(ReplicaHealth::from).collect());
     if let Some(pack) = report.damaged.first() {
         let text = format!("pack {pack} is damaged, so any other copies of its data were kept");
         context.output.warning(&format!("{text}; run `lifeboat check --read-data`"));
-        return Ok(Outcome::Told(ErrorKind::Damage));
+        return Ok(CommandOutcome::Reported(ErrorKind::Damage));
     }
     if report.lacked_room {
         context
             .output
             .warning("the store was too full for repacking; run this again, perhaps with --max-repack");
-        return Ok(Outcome::Told(ErrorKind::Partial));
+        return Ok(CommandOutcome::Reported(ErrorKind::Partial));
     }
     // With `--max-unused 0%`, the user may rely on a removed secret being gone from the store.
     if report.packs_prepaid > 0 && args.max_unused == Some(0.0) && !args.dry_run {
-        return Ok(Outcome::Told(ErrorKind::Partial));
+        return Ok(CommandOutcome::Reported(ErrorKind::Partial));
     }
-    Ok(if args.dry_run { Outcome::Done } else { replicas::ended(context, client) })
+    Ok(if args.dry_run { CommandOutcome::Done } else { replicas::finish(context, client) })
 }
 
-fn told(report: &CollectReport, args: &Args) -> String {
-    let is_foreseen = matches!(report.ending, Ending::Foreseen | Ending::ForeseenUnderWay);
-    let verb = if is_foreseen { "would free" } else { "freed" };
+fn summary(report: &CollectReport, args: &Args) -> String {
+    let is_estimate = matches!(report.ending, CollectOutcome::Foreseen | CollectOutcome::ForeseenUnderWay);
+    let verb = if is_estimate { "would free" } else { "freed" };
     let mut text = format!(
         "{verb} {}: {}, {}\n",
         format::size(report.bytes_freed.saturating_sub(report.bytes_written)),
@@ -278,18 +286,22 @@ fn told(report: &CollectReport, args: &Args) -> String {
         }
     }
     text.push_str(&match report.ending {
-        Ending::Done | Ending::Foreseen => String::new(),
-        Ending::ForeseenUnderWay => "an earlier run has not ended; the next one continues it\n".into(),
-        Ending::Waits => format!(
+        CollectOutcome::Done | CollectOutcome::Foreseen => String::new(),
+        CollectOutcome::ForeseenUnderWay => {
+            "an earlier run has not ended; the next one continues it\n".into()
+        }
+        CollectOutcome::Waits => format!(
             "an earlier backup of {} is still running; run `lifeboat prune` again when it has ended\n",
             escape::text(&report.waits_for.join(", "))
         ),
-        Ending::OutOfTime => "the time limit was reached; the next run continues\n".into(),
-        Ending::Left => format!(
+        CollectOutcome::OutOfTime => "the time limit was reached; the next run continues\n".into(),
+        CollectOutcome::Left => format!(
             "{} could not be deleted yet; the next run tries again\n",
             format::counted(report.packs_left, "pack", "packs")
         ),
-        Ending::IndexLeft => "the index still lists deleted packs; run `lifeboat prune` again\n".into(),
+        CollectOutcome::IndexLeft => {
+            "the index still lists deleted packs; run `lifeboat prune` again\n".into()
+        }
     });
     text
 }

@@ -1,34 +1,34 @@
 //! `lifeboat recover`: restores a repository from the object versions in its bucket, and verifies the result.
 
-mod remains;
 mod show;
+mod suspicious;
 
 use context::epochs::lock_epochs;
-use context::exit::{CommandResult, Failure, Outcome};
-use context::stranger::Stranger;
+use context::exit::{CommandOutcome, CommandResult, Failure};
+use context::fresh_opener::FreshOpener;
 use context::{Context, RepositoryChoice};
 use context::{browsing, locks, opening};
 use engine::base::error_kind::ErrorKind;
 use engine::base::role::Role;
 use engine::base::time::Timestamp;
-use engine::maintain::lock::{self, Place, extend};
-use engine::maintain::recover::apply::Recovered;
-use engine::maintain::recover::history::History;
-use engine::maintain::recover::plan::Plan;
-use engine::maintain::recover::proof::Proof;
+use engine::maintain::lock::{self, LockStore, extend};
+use engine::maintain::recover::apply::RecoverStats;
+use engine::maintain::recover::history::VersionHistory;
+use engine::maintain::recover::plan::RecoverPlan;
 use engine::maintain::recover::survey::SurveyError;
-use engine::maintain::recover::survey::{Opener as _, Survey, Unopened};
-use engine::maintain::recover::{RecoverError, Request};
-use engine::repo::open::stores::{Expect, connect};
+use engine::maintain::recover::survey::{UnopenedReason, VersionSurvey, ViewOpener as _};
+use engine::maintain::recover::verify::RecoverVerification;
+use engine::maintain::recover::{RecoverError, RecoverOptions};
+use engine::repo::open::stores::{ExpectedContents, connect};
+use engine::store::as_of::version_at;
 use engine::store::client::Client;
-use engine::store::past::at;
 use engine::store::vault::is_locked_kind;
 use engine::text::{escape, format};
 
-use crate::cli::commands::recover::show::{Ending, Report};
+use crate::cli::commands::recover::show::{RecoverOutcome, RecoverReport};
 
 /// A hint for users who mistake this command for a restore.
-const OTHER_COMMANDS: &str = "\
+const RESTORE_HINT: &str = "\
 to get your data back, use `lifeboat rescue` for whole machines, or `lifeboat restore` for files; `recover` \
 only undoes damage to the repository itself, in an S3 bucket with versioning";
 
@@ -80,7 +80,7 @@ pub struct Args {
 }
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
-    let choice = context.repository(None).inspect_err(|_| context.output.note(OTHER_COMMANDS))?;
+    let choice = context.repository(None).inspect_err(|_| context.output.note(RESTORE_HINT))?;
     run_on(args, choice, context)
 }
 
@@ -97,24 +97,25 @@ pub fn run_on(args: &Args, choice: RepositoryChoice, context: &Context) -> Comma
         if args.if_versioned {
             return context.output.report(&document, || format!("{TEXT}\n"));
         }
-        return Err(Failure::usage(TEXT).hint(OTHER_COMMANDS));
+        return Err(Failure::usage(TEXT).hint(RESTORE_HINT));
     };
-    let stranger = Stranger::new(context, &choice)?;
+    let opener = FreshOpener::new(context, &choice)?;
     let request =
-        Request { as_of, restores_keys: args.keys, pinned: stranger.pin_for(&history.places[0].client) };
+        RecoverOptions { as_of, restores_keys: args.keys, pinned: opener.pin_for(&history.stores[0].client) };
     let progress = context.output.progress();
-    let working = lock::Context { monitor: &*progress, interrupt: context.interrupt()? };
-    let (survey, unopened) = Survey::take(history, &request, &stranger, &working).map_err(survey_failure)?;
-    let plan = Plan::make(survey, &request, context.clock.now(), &working).map_err(recover_failure)?;
-    let mut report = Report {
+    let working = lock::LockContext { monitor: &*progress, interrupt: context.interrupt()? };
+    let (survey, unopened) =
+        VersionSurvey::take(history, &request, &opener, &working).map_err(survey_failure)?;
+    let plan = RecoverPlan::make(survey, &request, context.clock.now(), &working).map_err(recover_failure)?;
+    let mut report = RecoverReport {
         plan: &plan,
         as_of,
         chosen: &chosen,
         applied: Vec::new(),
         copied: None,
-        ending: Ending::Planned,
+        outcome: RecoverOutcome::Planned,
     };
-    if let Some(Unopened::Removed { slot, before }) = &unopened {
+    if let Some(UnopenedReason::Removed { slot, before }) = &unopened {
         let time = format::rfc3339(*before);
         let command = show::command(&["--as-of", &time, "--keys", "--apply"]);
         let hint = format!("if a thief did that: {command}");
@@ -123,44 +124,44 @@ pub fn run_on(args: &Args, choice: RepositoryChoice, context: &Context) -> Comma
     }
     let result = match &args.to {
         Some(to) => {
-            let target = target(context, &choice, &plan.history.places, to)?;
+            let target = target(context, &choice, &plan.history.stores, to)?;
             report.copied = Some((plan.copy(&target, &working).map_err(recover_failure)?, to));
             Some(target)
         }
         None if args.apply => {
             for at in &chosen {
                 let done = plan.apply(*at, &working).map_err(recover_failure)?;
-                lock_again(context, &plan.history.places[*at], &done, &working);
+                renew_locks(context, &plan.history.stores[*at], &done, &working);
                 report.applied.push(done);
             }
-            Some(opening::store(context, &choice, Expect::Repository)?)
+            Some(opening::store(context, &choice, ExpectedContents::Repository)?)
         }
         None => None,
     };
-    report.ending = match (result, unopened) {
-        (Some(_), _) if report.has_failures() => Ending::Failed,
+    report.outcome = match (result, unopened) {
+        (Some(_), _) if report.has_failures() => RecoverOutcome::Failed,
         (Some(client), None) => {
             if args.to.is_none() && !plan.revival.is_empty() {
                 opening::refuse_single_replica(context, None, "bringing snapshots back")?;
             }
-            finish(context, (&plan, report.time()), &stranger, client, &working)
-                .unwrap_or_else(Ending::Stopped)
+            finish(context, (&plan, report.time()), &opener, client, &working)
+                .unwrap_or_else(RecoverOutcome::Stopped)
         }
         (result, Some(why)) => {
             warn_of_key(context, why);
-            result.map_or(Ending::Planned, |_| Ending::Unproven)
+            result.map_or(RecoverOutcome::Planned, |_| RecoverOutcome::Unverified)
         }
-        (None, None) => Ending::Planned,
+        (None, None) => RecoverOutcome::Planned,
     };
     progress.finish();
     report.print(context)?;
-    if plan.is_empty() && matches!(report.ending, Ending::Planned) {
-        context.output.note(OTHER_COMMANDS);
+    if plan.is_empty() && matches!(report.outcome, RecoverOutcome::Planned) {
+        context.output.note(RESTORE_HINT);
     }
     let failure = report.failure();
-    match report.ending {
-        Ending::Stopped(failure) => Err(failure),
-        _ => Ok(failure.map_or(Outcome::Done, Outcome::Told)),
+    match report.outcome {
+        RecoverOutcome::Stopped(failure) => Err(failure),
+        _ => Ok(failure.map_or(CommandOutcome::Done, CommandOutcome::Reported)),
     }
 }
 
@@ -169,9 +170,9 @@ fn read_history(
     args: &Args,
     context: &Context,
     choice: &RepositoryChoice,
-) -> Result<Option<(History, Vec<usize>)>, Failure> {
-    let mut places = locks::places(context, choice)?;
-    let is_named = |place: &Place| args.replica.is_none() || place.name == args.replica;
+) -> Result<Option<(VersionHistory, Vec<usize>)>, Failure> {
+    let mut places = locks::open_stores(context, choice)?;
+    let is_named = |place: &LockStore| args.replica.is_none() || place.name == args.replica;
     if let Some(name) = args.replica.as_ref().filter(|_| !places.iter().any(is_named)) {
         return Err(Failure::usage(format!("there is no replica `{name}` that can be opened"))
             .hint("`lifeboat replica list` names them"));
@@ -183,10 +184,10 @@ fn read_history(
     if chosen.is_empty() {
         return Ok(None);
     }
-    let history = History::read(places, context.global.as_of.filter(|_| args.to.is_some()))?;
+    let history = VersionHistory::read(places, context.global.as_of.filter(|_| args.to.is_some()))?;
     let mut has_versions = history.stacks().any(|stack| stack.versions.len() > 1);
-    for place in chosen.iter().map(|at| &history.places[*at]) {
-        if place.client.finish(place.vault()?.guard())?.versioning == Some(false) {
+    for place in chosen.iter().map(|at| &history.stores[*at]) {
+        if place.client.block_on(place.vault()?.protection())?.versioning == Some(false) {
             let location = place.client.location();
             context
                 .output
@@ -198,25 +199,25 @@ fn read_history(
     if !has_versions && context.global.as_of.is_none() {
         return Ok(None);
     }
-    refuse_nothing(&history, context.global.as_of)?;
+    ensure_repository_existed(&history, context.global.as_of)?;
     Ok(Some((history, chosen)))
 }
 
 /// Fails if there never was a repository, or none yet at `as_of`.
-fn refuse_nothing(history: &History, as_of: Option<Timestamp>) -> Result<(), Failure> {
-    let location = history.places[0].client.location();
+fn ensure_repository_existed(history: &VersionHistory, as_of: Option<Timestamp>) -> Result<(), Failure> {
+    let location = history.stores[0].client.location();
     let (text, hint) = match as_of {
         Some(time)
             if !history
                 .stacks()
-                .any(|stack| stack.created() <= time || at(&stack.versions, time).is_some()) =>
+                .any(|stack| stack.created() <= time || version_at(&stack.versions, time).is_some()) =>
         {
             (
                 format!("{location} held nothing at {}", format::rfc3339(time)),
                 "name a later time, or leave out --as-of; times without a zone are those of this machine",
             )
         }
-        _ if history.stacks().all(|stack| stack.sound.is_none()) => {
+        _ if history.stacks().all(|stack| stack.valid.is_none()) => {
             (format!("{location} has no version of any object of a repository"), "check the address")
         }
         _ => return Ok(()),
@@ -227,10 +228,11 @@ fn refuse_nothing(history: &History, as_of: Option<Timestamp>) -> Result<(), Fai
 fn target(
     context: &Context,
     choice: &RepositoryChoice,
-    places: &[Place],
+    places: &[LockStore],
     to: &str,
 ) -> Result<Client, Failure> {
-    let target = connect(&choice.stores().only(to), Expect::Nothing, None, context.interrupt_flag())?;
+    let target =
+        connect(&choice.stores().only(to), ExpectedContents::Nothing, None, context.interrupt_flag())?;
     if places.iter().any(|place| place.client.location() == target.location()) {
         return Err(
             Failure::usage("--to names the repository itself").hint("use --apply to bring it back in place")
@@ -241,13 +243,13 @@ fn target(
 
 /// Locks the recovered objects: their locks were not renewed while they were hidden, and the attacker may still have
 /// the credentials.
-fn lock_again(context: &Context, place: &Place, done: &Recovered, working: &lock::Context<'_>) {
+fn renew_locks(context: &Context, place: &LockStore, done: &RecoverStats, working: &lock::LockContext<'_>) {
     let Some(policy) = place.policy() else { return };
     let keys: Vec<_> = done.keys.iter().filter(|key| is_locked_kind(key)).cloned().collect();
-    let mut ledger = lock::ledger::Ledger::default();
+    let mut ledger = lock::cache::LockCache::default();
     let plan = extend::plan(place, &policy, &keys, &mut ledger, context.clock.now(), working);
     match plan.and_then(|plan| extend::execute(place, &plan, &mut ledger, working)) {
-        Ok(done) => locks::report_failures(context, &place.title(), &done.troubles),
+        Ok(done) => locks::report_failures(context, &place.display_name(), &done.failures),
         Err(error) => context.output.warning(Failure::from(&error).message()),
     }
 }
@@ -256,17 +258,17 @@ fn lock_again(context: &Context, place: &Place, done: &Recovered, working: &lock
 /// before the attack.
 fn finish(
     context: &Context,
-    (plan, clean): (&Plan, Timestamp),
-    stranger: &Stranger<'_>,
+    (plan, clean): (&RecoverPlan, Timestamp),
+    opener: &FreshOpener<'_>,
     client: Client,
-    working: &lock::Context<'_>,
-) -> Result<Ending, Failure> {
-    let mut repository = stranger.open(client.clone())?;
-    repository.keyring().need(Role::Maintainer, "bringing snapshots back")?;
+    working: &lock::LockContext<'_>,
+) -> Result<RecoverOutcome, Failure> {
+    let mut repository = opener.open(client.clone())?;
+    repository.keyring().require_role(Role::Maintainer, "bringing snapshots back")?;
     if !plan.revival.is_empty() {
         let _only_writer = lock_epochs(&repository)?;
         plan.revival.sign(&repository, context.clock.now()).map_err(recover_failure)?;
-        repository = stranger.open(client.clone())?;
+        repository = opener.open(client.clone())?;
     }
     for slot in plan.renew_slots(&repository)? {
         context
@@ -274,21 +276,25 @@ fn finish(
             .warning(&format!("key slot {slot} has missed a rotation; replace it with `lifeboat key add`"));
     }
     if !plan.is_empty() || context.global.as_of.is_some() {
-        remains::warn(context, plan, &repository, clean)?;
+        suspicious::warn(context, plan, &repository, clean)?;
     }
     let indexed = repository.load_index()?;
-    let proof = Proof::of(plan, &indexed, context.clock.now(), working).map_err(recover_failure)?;
+    let proof =
+        RecoverVerification::of(plan, &indexed, context.clock.now(), working).map_err(recover_failure)?;
     if proof.report.known != *indexed.damage() {
-        browsing::remember_damage(context, &indexed, &proof.report.known);
+        browsing::save_damage(context, &indexed, &proof.report.known);
     }
-    let is_thin = proof.report.findings.iter().any(|one| one.code.ends_with("-thin"));
-    Ok(Ending::Proven { is_behind: is_thin || !client.away().is_empty(), proof: Box::new(proof) })
+    let is_under_replicated = proof.report.findings.iter().any(|one| one.code.ends_with("-thin"));
+    Ok(RecoverOutcome::Verified {
+        is_behind: is_under_replicated || !client.unreachable_replicas().is_empty(),
+        proof: Box::new(proof),
+    })
 }
 
-fn warn_of_key(context: &Context, why: Unopened<Failure>) {
+fn warn_of_key(context: &Context, why: UnopenedReason<Failure>) {
     let why = match why {
-        Unopened::NoKey(failure) => escape::lines(failure.message()).into_owned(),
-        Unopened::TooWeak | Unopened::Removed { .. } => {
+        UnopenedReason::NoKey(failure) => escape::lines(failure.message()).into_owned(),
+        UnopenedReason::InsufficientKey | UnopenedReason::Removed { .. } => {
             "this key cannot read the newest snapshots".to_owned()
         }
     };

@@ -3,34 +3,34 @@
 //! A first check produces the plan, the repair performs every lossless step, and a second check reports the remaining
 //! damage. So `repair` and `check` agree, and whatever is left has a remedy other than another repair.
 
-mod copies;
+mod replica_copies;
 mod show;
-mod sides;
+mod sidecars;
 mod snapshots;
 
 use std::collections::BTreeSet;
 
 use context::Context;
 use context::epochs::lock_epochs;
-use context::exit::{CommandResult, Failure, Outcome};
+use context::exit::{CommandOutcome, CommandResult, Failure};
 use context::{opening, replicas, versions};
 use engine::base::error_kind::ErrorKind;
 use engine::base::ids::SnapshotId;
 use engine::base::role::Role;
-use engine::maintain::check::report::{CheckReport, Finding, Severity};
+use engine::maintain::check::report::{CheckFinding, CheckReport, CheckSeverity};
 use engine::maintain::repair::small::{repair_small, restore_slot};
-use engine::maintain::repair::{RepairReport, repair_index, set_aside};
+use engine::maintain::repair::{RepairReport, quarantine_unneeded, repair_index};
 use engine::maintain::restart;
-use engine::maintain::sides::mend::Reach;
+use engine::maintain::sidecars::repair::RepairScope;
 use engine::repo::open::Repository;
 use engine::repo::remedy::Remedy;
 use engine::repo::validity::epoch_store::EpochError;
-use engine::store::key::Key;
+use engine::store::key::ObjectKey;
 use engine::sys::process;
 use engine::text::{escape, format};
 
 use crate::cli::commands::check::{self, show::next_step};
-use crate::cli::commands::repair::snapshots::Damaged;
+use crate::cli::commands::repair::snapshots::DamagedSnapshot;
 
 /// Repair all that can be repaired without loss, and name the next step
 ///
@@ -88,15 +88,15 @@ pub struct Args {
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
     context.lists_damage.set(true);
-    let repository = opening::changing(context, None, Role::Restorer, "repairing")?;
-    let mut copies = copies::repair(context, &repository, args.dry_run);
+    let repository = opening::for_modification(context, None, Role::Restorer, "repairing")?;
+    let mut copies = replica_copies::repair(context, &repository, args.dry_run);
     replace_epoch(args, context, &repository)?;
-    let plan = check::survey(context, &repository, true)?;
-    show::plan(context, &plan)?;
-    let (mut report, is_protected) = mend(args, context, &repository, &plan)?;
+    let plan = check::check_for_repair(context, &repository, true)?;
+    show::print_plan(context, &plan)?;
+    let (mut report, is_protected) = repair_losslessly(args, context, &repository, &plan)?;
     report.kept_aside.append(&mut copies.kept_aside);
     if !context.output.json {
-        show::done(context, &report, &copies, args.dry_run)?;
+        show::print_result(context, &report, &copies, args.dry_run)?;
     }
     let mut damaged = Vec::new();
     if args.snapshots {
@@ -106,12 +106,12 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         }
         searched?;
     }
-    versions::settle(context, &repository, args.dry_run)?;
-    let found = if args.dry_run { plan } else { check::survey(context, &repository, false)? };
+    versions::resolve_incomplete(context, &repository, args.dry_run)?;
+    let found = if args.dry_run { plan } else { check::check_for_repair(context, &repository, false)? };
     if !args.snapshots && found.findings.iter().any(|one| one.consequence.snapshot_count > 0) {
         snapshots::repair(context, &repository, true, &mut damaged)?;
     }
-    let remedy = next(&found, &damaged, args.dry_run);
+    let remedy = next_remedy(&found, &damaged, args.dry_run);
     if context.output.json {
         context.output.document(&object! {
             schema: "lifeboat.repair/1",
@@ -120,25 +120,25 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
             copies_added: &copies.added,
             #[serde(flatten)] report: &report,
             snapshots: &damaged,
-            remedy: replicas::or_sync(repository.client(), remedy.clone()),
+            remedy: replicas::remedy_or_sync(repository.client(), remedy.clone()),
         })?;
     } else {
-        tell_rest(args, context, &found, &damaged, &remedy)?;
+        print_remaining(args, context, &found, &damaged, &remedy)?;
     }
-    let stays = |one: &Finding| {
-        one.severity == Severity::Damage && (one.remedy.needs_decision() || !damaged.is_empty())
+    let stays = |one: &CheckFinding| {
+        one.severity == CheckSeverity::Damage && (one.remedy.needs_decision() || !damaged.is_empty())
     };
-    Ok(match if args.dry_run { Outcome::Done } else { check::record(context, &found, &remedy)? } {
-        _ if args.snapshots && !damaged.is_empty() => Outcome::Told(ErrorKind::Damage),
-        _ if args.dry_run && found.findings.iter().any(stays) => Outcome::Told(ErrorKind::Damage),
-        Outcome::Done if !is_protected => Outcome::Told(ErrorKind::Partial),
-        Outcome::Done if !args.dry_run => replicas::ended(context, repository.client()),
+    Ok(match if args.dry_run { CommandOutcome::Done } else { check::record(context, &found, &remedy)? } {
+        _ if args.snapshots && !damaged.is_empty() => CommandOutcome::Reported(ErrorKind::Damage),
+        _ if args.dry_run && found.findings.iter().any(stays) => CommandOutcome::Reported(ErrorKind::Damage),
+        CommandOutcome::Done if !is_protected => CommandOutcome::Reported(ErrorKind::Partial),
+        CommandOutcome::Done if !args.dry_run => replicas::finish(context, repository.client()),
         outcome => outcome,
     })
 }
 
 /// Performs every lossless repair. The returned flag is false if sidecars could not be added.
-fn mend(
+fn repair_losslessly(
     args: &Args,
     context: &Context,
     repository: &Repository,
@@ -152,34 +152,37 @@ fn mend(
         };
         restored.push(restore_slot(repository, slot, args.dry_run)?.ok_or_else(unknown)?.to_string());
     }
-    let mut sides = sides::repair(args, context, repository, plan)?;
+    let mut repaired = sidecars::repair(args, context, repository, plan)?;
     let progress = context.output.progress();
     let mut report =
         repair_index(repository, &*progress, context.interrupt()?, args.dry_run, context.clock.now())?;
     progress.finish();
     report.objects_mended.append(&mut restored);
-    if report.packs_indexed > 0 && !args.dry_run && !args.quick && sides.refusal.is_none() {
-        let later = sides::run(context, repository, &BTreeSet::new(), Reach::Unprotected)?;
-        (sides.sides_added, sides.refusal) = (sides.sides_added + later.sides_added, later.refusal);
+    if report.packs_indexed > 0 && !args.dry_run && !args.quick && repaired.refusal.is_none() {
+        let later = sidecars::run(context, repository, &BTreeSet::new(), RepairScope::Unprotected)?;
+        (repaired.sidecars_added, repaired.refusal) =
+            (repaired.sidecars_added + later.sidecars_added, later.refusal);
     }
-    report.objects_mended.extend(sides.mended.iter().map(Key::to_string));
-    report.sides_added = sides.sides_added;
-    set_aside(repository, plan, &mut report, args.dry_run)?;
-    Ok((report, sides.refusal.is_none()))
+    report.objects_mended.extend(repaired.repaired.iter().map(ObjectKey::to_string));
+    report.sides_added = repaired.sidecars_added;
+    quarantine_unneeded(repository, plan, &mut report, args.dry_run)?;
+    Ok((report, repaired.refusal.is_none()))
 }
 
 /// The next step for the findings that remain after the repair or, in a dry run, for those before it.
-fn next(found: &CheckReport, damaged: &[Damaged], is_dry_run: bool) -> Remedy {
+fn next_remedy(found: &CheckReport, damaged: &[DamagedSnapshot], is_dry_run: bool) -> Remedy {
     let of_snapshot =
-        |one: &Damaged| if one.backup_of.is_some() { Remedy::Backup } else { one.remedy.clone() };
-    let of_finding = |one: &Finding| {
+        |one: &DamagedSnapshot| if one.backup_of.is_some() { Remedy::Backup } else { one.remedy.clone() };
+    let of_finding = |one: &CheckFinding| {
         // Suggest forgetting only snapshots that are lost entirely: forgetting others would discard restorable data.
         let lost = one.consequence.snapshots.iter().filter(|id| found.lost_snapshots.contains(*id));
         let snapshots: Vec<SnapshotId> = lost.filter_map(|id| SnapshotId::parse(id)).collect();
         match &one.remedy {
             // The store rejected the write, and a warning gave the reason. No data is lost, so there is nothing to
             // discard.
-            _ if one.is_mendable && Key::new(&one.object).is_ok_and(|key| !key.kind().traits().has_spare) => {
+            _ if one.is_mendable
+                && ObjectKey::new(&one.object).is_ok_and(|key| !key.kind().properties().has_spare) =>
+            {
                 Remedy::None
             }
             Remedy::Repair if is_dry_run || damaged.iter().any(|one| one.remedy != Remedy::None) => {
@@ -191,16 +194,16 @@ fn next(found: &CheckReport, damaged: &[Damaged], is_dry_run: bool) -> Remedy {
             remedy => remedy.clone(),
         }
     };
-    let left = found.findings.iter().filter(|one| one.severity == Severity::Damage);
+    let left = found.findings.iter().filter(|one| one.severity == CheckSeverity::Damage);
     Remedy::first(left.map(of_finding).chain(damaged.iter().map(of_snapshot)))
 }
 
 /// Prints the remaining damage and the next step.
-fn tell_rest(
+fn print_remaining(
     args: &Args,
     context: &Context,
     found: &CheckReport,
-    damaged: &[Damaged],
+    damaged: &[DamagedSnapshot],
     remedy: &Remedy,
 ) -> CommandResult {
     found.unchecked().iter().for_each(|what| context.output.warning(&format!("not checked: {what}")));
@@ -208,7 +211,7 @@ fn tell_rest(
         let count = format::counted(damaged.len() as u64, "snapshot has", "snapshots have");
         context.output.warn(&format!("{count} lost data; `lifeboat repair --snapshots --dry-run` names it"));
     }
-    let mut text = show::left(found, args.dry_run) + &next_step(context, remedy);
+    let mut text = show::remaining_damage(found, args.dry_run) + &next_step(context, remedy);
     let mut hosts: Vec<&str> = damaged.iter().filter_map(|one| one.backup_of.as_deref()).collect();
     hosts.sort_unstable();
     hosts.dedup();
@@ -228,12 +231,12 @@ fn replace_epoch(args: &Args, context: &Context, repository: &Repository) -> Res
         let mut report = RepairReport::default();
         repair_small(repository, &mut report, args.dry_run, context.clock.now())?;
         if !context.output.json {
-            show::done(context, &report, &copies::Copies::default(), args.dry_run)?;
+            show::print_result(context, &report, &replica_copies::ReplicaRepairs::default(), args.dry_run)?;
         }
         let text = format!("{key} is damaged and has no intact copy, so the rest cannot be repaired");
-        return Err(Failure::new(ErrorKind::Damage, text).remedied_by(Remedy::RestartEpochs));
+        return Err(Failure::new(ErrorKind::Damage, text).with_remedy(Remedy::RestartEpochs));
     }
-    replicas::demand_all(repository.client())?;
+    replicas::require_all(repository.client())?;
     let _lock = lock_epochs(repository)?;
     restart::restart(repository, &process::host_name(), context.clock.now())?;
     context.output.warning(&format!(

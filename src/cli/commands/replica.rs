@@ -1,6 +1,6 @@
 //! `lifeboat replica`: manages the stores of a repository that has several.
 
-mod former;
+mod legacy;
 mod remove;
 pub mod status;
 mod sync;
@@ -11,7 +11,7 @@ use operations::notify::{self, Activity};
 
 /// Commands for replicas.
 #[derive(Clone, Debug, clap::Subcommand)]
-pub enum Command {
+pub enum ReplicaCommand {
     /// List the configured replicas
     #[command(after_help = examples! {
         "lifeboat replica list --repo main": "The replicas of a repository, as they are configured.",
@@ -28,7 +28,7 @@ pub enum Command {
         "lifeboat replica status --repo main --json":
             "The same for monitoring; exit status 6 where a replica is down or behind.",
     })]
-    Status(StatusArgs),
+    Status(ReplicaStatusArgs),
     /// Make replicas equal: catch up on what they missed, and copy what others have
     ///
     /// Needs no key, and can be interrupted and run again. Copies that differ stay as they are where only a
@@ -46,7 +46,7 @@ pub enum Command {
         "lifeboat replica sync --deep --repo main":
             "Read all copies of everything, and replace the bad ones with good ones.",
     })]
-    Sync(SyncArgs),
+    Sync(ReplicaSyncArgs),
     /// Show what the others contain without a replica, before you remove it from the configuration
     #[command(after_help = examples! {
         "lifeboat replica remove offsite --repo main":
@@ -54,20 +54,20 @@ pub enum Command {
         "lifeboat replica remove offsite --delete-objects --repo main":
             "If the others have everything, delete its contents.",
     })]
-    Remove(RemoveArgs),
+    Remove(ReplicaRemoveArgs),
     /// Fill a new replica from the others; see `replica sync`
     #[command(hide = true)]
-    Add(former::AddArgs),
+    Add(legacy::ReplicaAddArgs),
     /// Replace damaged copies with good ones; see `replica sync --deep`
     #[command(hide = true)]
     Heal,
     /// Compare the replicas, with exit status 4 if one lacks an object; see `replica status`
     #[command(hide = true)]
-    Verify(StatusArgs),
+    Verify(ReplicaStatusArgs),
 }
 
 #[derive(Clone, Debug, clap::Args)]
-pub struct StatusArgs {
+pub struct ReplicaStatusArgs {
     /// Read all copies, and compare their hashes
     #[arg(long)]
     pub deep: bool,
@@ -75,7 +75,7 @@ pub struct StatusArgs {
 
 /// The replicas to bring up to date, and how.
 #[derive(Clone, Debug, clap::Args)]
-pub struct SyncArgs {
+pub struct ReplicaSyncArgs {
     /// Only these replicas
     #[arg(value_name = "NAME")]
     pub names: Vec<String>,
@@ -90,7 +90,7 @@ pub struct SyncArgs {
 }
 
 #[derive(Clone, Debug, clap::Args)]
-pub struct RemoveArgs {
+pub struct ReplicaRemoveArgs {
     /// Its name
     #[arg(value_name = "NAME")]
     pub name: String,
@@ -101,25 +101,25 @@ pub struct RemoveArgs {
 }
 
 /// Runs the command, and sends notifications about the replicas.
-pub fn run(command: &Command, context: &Context) -> CommandResult {
+pub fn run(command: &ReplicaCommand, context: &Context) -> CommandResult {
     context.expects_all_replicas.set(context.environment.get("LIFEBOAT_TASK").is_none());
     let (kind, is_deep) = match command {
-        Command::Status(args) | Command::Verify(args) => ("replica", args.deep),
-        Command::Sync(args) => ("replica-sync", args.deep),
-        Command::Heal => ("replica", true),
-        Command::Add(args) => return former::add(args, context),
-        Command::List => return status::list(context),
-        Command::Remove(args) => return remove::run(args, context),
+        ReplicaCommand::Status(args) | ReplicaCommand::Verify(args) => ("replica", args.deep),
+        ReplicaCommand::Sync(args) => ("replica-sync", args.deep),
+        ReplicaCommand::Heal => ("replica", true),
+        ReplicaCommand::Add(args) => return legacy::add(args, context),
+        ReplicaCommand::List => return status::list(context),
+        ReplicaCommand::Remove(args) => return remove::run(args, context),
     };
     let mut activity = Activity::of_repository(kind, &context.repository(None)?);
     if is_deep {
         // Track deep comparisons as a separate problem: replicas can be reachable yet hold differing copies.
-        activity.matter = Some(format!("{}/copies", activity.name));
+        activity.key_subject = Some(format!("{}/copies", activity.name));
     }
-    notify::reported(context, activity, |activity| match command {
-        Command::Sync(args) => sync::run(args, context, &mut activity.figures),
-        Command::Heal => former::heal(context, &mut activity.figures),
-        Command::Verify(_) => former::verify(context, is_deep),
-        _ => status::status(context, is_deep, &mut activity.figures),
+    notify::run_and_report(context, activity, |activity| match command {
+        ReplicaCommand::Sync(args) => sync::run(args, context, &mut activity.metrics),
+        ReplicaCommand::Heal => legacy::heal(context, &mut activity.metrics),
+        ReplicaCommand::Verify(_) => legacy::verify(context, is_deep),
+        _ => status::status(context, is_deep, &mut activity.metrics),
     })
 }

@@ -7,12 +7,12 @@ use std::path::PathBuf;
 use config::values::parse_size;
 use context::Context;
 use context::exit::CommandResult;
-use context::guarding::TrustedArg;
-use operations::rescue::{self, Request};
+use context::safeguards::TrustedArg;
+use operations::rescue::{self, RescueRequest};
 use operations::setup::take_over::take_over;
 use recovery::rescue::disks::mapping;
 
-use crate::cli::commands::drill::show::kept;
+use crate::cli::commands::drill::show::print_finished;
 use crate::cli::values::parse_secret;
 
 const EXAMPLES: &str = "\
@@ -67,7 +67,7 @@ pub struct Args {
     ///
     /// The first replaces the disk that held `/`. OLD=NEW says which old one is meant, as in sdb=S3Z9NX0M.
     /// `ask` lists the disks, and lets you pick. A data disk that has survived needs none: it is kept.
-    #[arg(long, value_name = "DISK", conflicts_with = "target", value_parser = mapping::spell)]
+    #[arg(long, value_name = "DISK", conflicts_with = "target", value_parser = mapping::normalize)]
     pub to_disk: Vec<String>,
 
     /// Let this network card, given by name or hardware address, replace that one, as in eno1=enp3s0; repeatable
@@ -128,8 +128,8 @@ pub struct Args {
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
     args.trust.apply(context);
-    let request = request!(args => Request {
+    let request = request!(args => RescueRequest {
         names, target, to_disk, card, then, size, wipe, secret, before, replace, dry_run, confirm, restart
     });
-    rescue::run(&request, context, kept, args.take_over.then_some(take_over))
+    rescue::run(&request, context, print_finished, args.take_over.then_some(take_over))
 }

@@ -2,10 +2,10 @@
 //!
 //! The library plans first; this file turns options into a plan, and shows or executes it.
 
-mod begun;
 mod device;
 mod newer;
 mod report;
+mod resume;
 
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Component, Path, PathBuf};
@@ -13,34 +13,34 @@ use std::path::{Component, Path, PathBuf};
 use clap::builder::{OsStringValueParser, TypedValueParser};
 use config::values::SnapshotPath;
 use context::Context;
-use context::browsing::remember_met;
-use context::choosing::{self, FilterArgs};
-use context::exit::{CommandResult, Failure, Outcome};
-use context::{guarding, opening, replicas};
-use engine::base::budget::Budget;
-use engine::base::monitor::Silent;
+use context::browsing::save_new_damage;
+use context::exit::{CommandOutcome, CommandResult, Failure};
+use context::selection::{self, FilterArgs};
+use context::{opening, replicas, safeguards};
+use engine::base::budget::MemoryBudget;
+use engine::base::monitor::NullMonitor;
 use engine::base::role::Role;
-use engine::browse::reading::Reading;
-use engine::repo::open::prefetch::Purpose;
+use engine::browse::browse_context::BrowseContext;
+use engine::repo::open::prefetch::OpenPurpose;
 use engine::repo::snapshot::Snapshot;
 use engine::repo::snapshot::attachment::DIRECTORY;
 use engine::restore::execute::execute;
-use engine::restore::guard::trust::{Consent, Trust};
-use engine::restore::guard::{Guards, idle_excludes};
-use engine::restore::options::{Overwrite, OwnerMode, OwnerPolicy, RestoreOptions, Selection};
-use engine::restore::plan::owners::{Resolver, has_accounts};
-use engine::restore::plan::{announce_trees, plan};
+use engine::restore::guard::trust::{AuthorTrust, TrustOverrides};
+use engine::restore::guard::{RestoreGuards, describe_unmatched_excludes};
+use engine::restore::options::{OverwriteMode, OwnerMode, OwnerPolicy, RestoreOptions, RestoreSelection};
+use engine::restore::plan::owners::{OwnerResolver, has_accounts};
+use engine::restore::plan::{plan, prefetch_trees};
 use engine::restore::repository::{RepositorySource, origin_of};
 use engine::sys::block::is_block_device;
 use engine::sys::process;
 use engine::text::escape;
 use machine::container::record;
 use operations::notify::{self, Activity};
-use recovery::rescue::whole::name_of;
+use recovery::rescue::components::name_of;
 
-use crate::cli::values::{Words, one_of, parse_owner_map, parse_snapshot_path};
+use crate::cli::values::{Choices, one_of, parse_owner_map, parse_snapshot_path};
 use crate::cli::warm_up;
-use crate::cli::warm_up::ColdArgs;
+use crate::cli::warm_up::ColdStorageArgs;
 
 /// Restore files
 ///
@@ -131,7 +131,7 @@ pub struct Args {
 
     /// How to treat files that already exist
     #[arg(long, value_name = "WHEN", value_parser = one_of(OVERWRITES), default_value = "if-changed")]
-    pub overwrite: Overwrite,
+    pub overwrite: OverwriteMode,
 
     /// Delete entries at the target that are not in the snapshot
     ///
@@ -154,7 +154,7 @@ pub struct Args {
     pub owners: OwnerArgs,
 
     #[command(flatten)]
-    pub trust: TrustArgs,
+    pub trust: RestoreTrustArgs,
 
     /// As --trusted, for devices only
     #[arg(long, hide = true, conflicts_with = "untrusted")]
@@ -165,24 +165,24 @@ pub struct Args {
     pub allow_setuid: bool,
 
     #[command(flatten)]
-    pub cold: ColdArgs,
+    pub cold: ColdStorageArgs,
 }
 
-const OVERWRITES: &Words<Overwrite> = &[
-    ("never", Overwrite::Never, "Keep them"),
+const OVERWRITES: &Choices<OverwriteMode> = &[
+    ("never", OverwriteMode::Never, "Keep them"),
     (
         "if-changed",
-        Overwrite::IfChanged,
+        OverwriteMode::IfChanged,
         "Replace them unless they are the same: files that are not known to be the ones that were saved \
          or restored are compared by their contents",
     ),
     (
         "by-time",
-        Overwrite::ByTime,
+        OverwriteMode::ByTime,
         "Replace them unless size and modification time are the same; faster, but misses changes that kept \
          both",
     ),
-    ("always", Overwrite::Always, "Compare their contents, and write the differences"),
+    ("always", OverwriteMode::Always, "Compare their contents, and write the differences"),
 ];
 
 /// Options that select entries.
@@ -236,7 +236,7 @@ pub struct OwnerArgs {
 /// Options for devices, setuid files and capabilities.
 #[derive(Clone, Debug, Default, clap::Args)]
 #[command(next_help_heading = "Trust")]
-pub struct TrustArgs {
+pub struct RestoreTrustArgs {
     /// Leave out devices, setuid and setgid bits and file capabilities
     ///
     /// For snapshots whose author might want to take over this machine. This is the default if the snapshot
@@ -250,16 +250,16 @@ pub struct TrustArgs {
     pub trusted: bool,
 }
 
-impl TrustArgs {
+impl RestoreTrustArgs {
     /// Whether the user trusts the snapshot, if they have said so.
-    fn answer(&self) -> Option<bool> {
+    fn is_trusted(&self) -> Option<bool> {
         (self.trusted || self.untrusted).then_some(self.trusted)
     }
 }
 
 /// Runs the command, and sends notifications about the result.
 pub fn run(args: &Args, context: &Context) -> CommandResult {
-    if Resolver::new(&owner_policy(&args.owners)).needs_root() {
+    if OwnerResolver::new(&owner_policy(&args.owners)).needs_root() {
         return Err(Failure::usage("only root can restore files for another user or group")
             .hint("run as root, or leave out --map-user and --map-group"));
     }
@@ -271,24 +271,24 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         return restore(args, context);
     }
     let mut activity = Activity::of_repository("restore", &context.repository(None)?);
-    activity.fact("snapshot", &args.snapshot.snapshot);
+    activity.add_detail("snapshot", &args.snapshot.snapshot);
     if let Some(target) = args.target.as_ref().or(args.to_device.as_ref()) {
-        activity.fact("target", target.display());
+        activity.add_detail("target", target.display());
     }
-    notify::reported(context, activity, |_| restore(args, context))
+    notify::run_and_report(context, activity, |_| restore(args, context))
 }
 
 fn restore(args: &Args, context: &Context) -> CommandResult {
     let interrupt = context.interrupt()?;
-    let repository = opening::repository_for(context, None, Purpose::Restore)?;
-    repository.keyring().need(Role::Restorer, "restoring files")?;
-    let indexed = repository.load_for_reading(Purpose::Restore)?;
-    let reading = Reading { repository: &indexed, monitor: &Silent, interrupt, threads: 1 };
+    let repository = opening::repository_for(context, None, OpenPurpose::Restore)?;
+    repository.keyring().require_role(Role::Restorer, "restoring files")?;
+    let indexed = repository.load_for_reading(OpenPurpose::Restore)?;
+    let reading = BrowseContext { repository: &indexed, monitor: &NullMonitor, interrupt, threads: 1 };
     let (name, path) = (&args.snapshot.snapshot, args.snapshot.path.as_deref());
     let snapshot = if args.in_place {
-        choosing::choose_own(context, &reading, (name, path), &args.filter)?
+        selection::choose_own(context, &reading, (name, path), &args.filter)?
     } else {
-        choosing::choose_for(context, &reading, (name, path), &args.filter)?
+        selection::choose_for(context, &reading, (name, path), &args.filter)?
     };
     if let Some(to) = &args.to_device {
         return device::run(args, context, &reading, &snapshot, to);
@@ -298,14 +298,14 @@ fn restore(args: &Args, context: &Context) -> CommandResult {
             "an imported snapshot does not say what its backup left out, so --delete spares what it lacks";
         context.output.warning(text);
     }
-    let (snapshot, begun) = begun::resumed_or_chosen(args, context, &reading, snapshot)?;
+    let (snapshot, interrupted) = resume::resumed_or_chosen(args, context, &reading, snapshot)?;
     if args.snapshot.path.is_some() {
         let target = args.target.as_ref().map(|target| target.to_string_lossy());
         let place = target.as_ref().map_or(vec!["--in-place"], |target| vec!["--target", target]);
-        choosing::expect_path(&reading, &snapshot, args.snapshot.path.as_deref(), ("restore", &place))?;
+        selection::expect_path(&reading, &snapshot, args.snapshot.path.as_deref(), ("restore", &place))?;
     }
     let project = snapshot.attachments.iter().find(|one| one.kind == record::KIND).filter(|_| args.in_place);
-    if let Some(volumes) = project.and_then(|project| project.details.get(record::CAVEAT)) {
+    if let Some(volumes) = project.and_then(|project| project.details.get(record::CAVEAT_KEY)) {
         let (volumes, job) = (escape::text(volumes), escape::shell(&name_of(&snapshot)));
         context.output.warning(&format!(
             "a new container will not see the files of {volumes}; `lifeboat rescue {job} --target /` restores \
@@ -314,11 +314,11 @@ fn restore(args: &Args, context: &Context) -> CommandResult {
     }
     let mut options = options(args, indexed.repository().state_dir(), &snapshot);
     if indexed.repository().client().store().blocking().is_none() {
-        options = options.from_afar(Budget::of_process());
+        options = options.for_remote_store(MemoryBudget::current());
     }
     let source = RepositorySource::new(&indexed)?;
     let origin = origin_of(&snapshot)?;
-    announce_trees(&source, &options.selection);
+    prefetch_trees(&source, &options.selection);
     if options.owners.mode == OwnerMode::ByName
         && options.target != Path::new("/")
         && process::is_root()
@@ -330,22 +330,23 @@ fn restore(args: &Args, context: &Context) -> CommandResult {
             .note("owners are restored by number: the snapshot is of a whole system, with its own accounts");
     }
     let progress = context.output.progress();
-    let answer = |is_allowed: bool| args.trust.answer().or(is_allowed.then_some(true));
-    let consent = Consent { privileges: answer(args.allow_setuid), devices: answer(args.allow_devices) };
-    let guards = Guards {
-        protected: &guarding::protected(Some(&context.repository(None)?), context)?,
-        trust: Trust::of(indexed.repository(), &snapshot, consent),
+    let answer = |is_allowed: bool| args.trust.is_trusted().or(is_allowed.then_some(true));
+    let consent =
+        TrustOverrides { privileges: answer(args.allow_setuid), devices: answer(args.allow_devices) };
+    let guards = RestoreGuards {
+        protected: &safeguards::protected(Some(&context.repository(None)?), context)?,
+        trust: AuthorTrust::of(indexed.repository(), &snapshot, consent),
         typed_excludes: &args.selection.exclude,
     };
     let mut planned = plan(&source, &origin, &options, guards, &*progress, interrupt)?;
-    if !planned.idle_excludes().is_empty() {
-        context.output.warn(&idle_excludes(planned.idle_excludes()));
+    if !planned.unmatched_excludes().is_empty() {
+        context.output.warn(&describe_unmatched_excludes(planned.unmatched_excludes()));
     }
     if args.dry_run {
         progress.finish();
         report::show(context, &planned)?;
         warm_up::show(context, &planned);
-        return Ok(Outcome::Done);
+        return Ok(CommandOutcome::Done);
     }
     newer::confirm(args, context, &planned)?;
     if let Some(waiting) = warm_up::run(&args.cold, context, &source, &mut planned, (&*progress, interrupt))?
@@ -355,14 +356,14 @@ fn restore(args: &Args, context: &Context) -> CommandResult {
     }
     let result = execute(&source, &planned, &options, &*progress, interrupt);
     progress.finish();
-    remember_met(context, &indexed);
+    save_new_damage(context, &indexed);
     let summary = result?;
     let client = indexed.repository().client();
     let state = client.store().replicas().map(|replicas| replicas.set().state());
     replicas::warn(context, client, state.as_ref());
     report::print_result(context, &summary, state.as_ref())?;
-    let mixed = begun::end(&begun, args, context)?;
-    Ok(summary.kind().or(mixed).map_or(Outcome::Done, Outcome::Told))
+    let mixed = resume::discard_journals(&interrupted, args, context)?;
+    Ok(summary.kind().or(mixed).map_or(CommandOutcome::Done, CommandOutcome::Reported))
 }
 
 fn owner_policy(owners: &OwnerArgs) -> OwnerPolicy {
@@ -386,7 +387,7 @@ fn options(args: &Args, state_dir: PathBuf, snapshot: &Snapshot) -> RestoreOptio
         exclude.push(format!("/{DIRECTORY}"));
     }
     RestoreOptions {
-        selection: Selection { subpath, paths, include, exclude, sample: None },
+        selection: RestoreSelection { subpath, paths, include, exclude, sample: None },
         overwrite: args.overwrite,
         delete: args.delete,
         verify: args.verify,

@@ -2,9 +2,9 @@
 
 use config::values::{parse_snapshot, parse_tag};
 use context::Context;
-use context::browsing::Opened;
-use context::choosing::{FilterArgs, select};
-use context::exit::{CommandResult, Failure, Outcome};
+use context::browsing::BrowseSession;
+use context::exit::{CommandOutcome, CommandResult, Failure};
+use context::selection::{FilterArgs, select};
 use context::{opening, replicas};
 use engine::base::error_kind::ErrorKind;
 use engine::base::ids::SnapshotId;
@@ -12,19 +12,19 @@ use engine::base::role::Role;
 use engine::base::time::Clock as _;
 use engine::remake;
 use engine::remake::error::RemakeError;
-use engine::remake::rewrite::{Changes, Removed, Rewriter};
-use engine::repo::census::protections;
+use engine::remake::rewrite::{RemovedPaths, RewriteOptions, Rewriter};
 use engine::repo::open::Repository;
 use engine::repo::snapshot::Snapshot;
 use engine::repo::snapshot::choose::name::SnapshotName;
 use engine::repo::snapshot::choose::{SnapshotList, describe};
+use engine::repo::status::protections;
 use engine::store::client::Client;
 use engine::sys::clock::SystemClock;
 use engine::text::{escape, format};
 use serde::Serialize;
 
 /// Maximum number of removed paths printed per snapshot.
-const SHOWN: usize = 10;
+const PATHS_SHOWN: usize = 10;
 
 /// Remove files from old snapshots, or change their tags
 ///
@@ -78,20 +78,20 @@ pub struct Args {
 }
 
 #[derive(Serialize)]
-struct Document {
+struct RewriteOutput {
     schema: &'static str,
     dry_run: bool,
-    snapshots: Vec<Row>,
+    snapshots: Vec<RewriteRow>,
     unmatched_patterns: Vec<String>,
 }
 
 #[derive(Serialize)]
-struct Row {
+struct RewriteRow {
     snapshot: SnapshotId,
     /// The replacement snapshot; `None` if nothing changed.
     new: Option<SnapshotId>,
     #[serde(flatten)]
-    removed: Removed,
+    removed: RemovedPaths,
     tags: Vec<String>,
     /// Why the snapshot could not be rewritten.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -102,7 +102,7 @@ struct Row {
     has_new_tags: bool,
 }
 
-impl Row {
+impl RewriteRow {
     fn is_changed(&self) -> bool {
         self.removed.count > 0 || self.has_new_tags
     }
@@ -110,14 +110,15 @@ impl Row {
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
     opening::refuse_single_replica(context, None, "rewriting snapshots")?;
-    let opened = Opened::new(context, Role::Maintainer, "rewriting snapshots")?;
-    let reading = opened.reading()?;
+    let opened = BrowseSession::new(context, Role::Maintainer, "rewriting snapshots")?;
+    let reading = opened.browse_context()?;
     let repository = reading.repository.repository();
     let chosen = select(context, repository, &args.snapshots, &FilterArgs::default())?.snapshots;
     refuse_protected(repository, &chosen)?;
     let all = SnapshotList::read(repository.client(), repository.keyring())?.snapshots;
-    let remaking = remake::Context::of(&reading, context.clock);
-    let changes = Changes { exclude: args.exclude.clone(), tag: args.tag.clone(), untag: args.untag.clone() };
+    let remaking = remake::RemakeContext::of(&reading, context.clock);
+    let changes =
+        RewriteOptions { exclude: args.exclude.clone(), tag: args.tag.clone(), untag: args.untag.clone() };
     let mut rewriter = Rewriter::new(&reading, &all, changes, &remaking)?;
     let mut rows = Vec::new();
     let result = rewrite_each(args, &mut rewriter, &chosen, &mut rows);
@@ -126,20 +127,24 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     // Even after a failure, the snapshots rewritten so far replace their originals.
     let finished = rewriter.finish();
     opened.finish();
-    let document =
-        Document { schema: "lifeboat.rewrite/1", dry_run: args.dry_run, snapshots: rows, unmatched_patterns };
+    let document = RewriteOutput {
+        schema: "lifeboat.rewrite/1",
+        dry_run: args.dry_run,
+        snapshots: rows,
+        unmatched_patterns,
+    };
     if context.output.json && result.is_ok() {
         context.output.document(&document)?;
     } else if !context.output.json {
         print_result(context, &document)?;
     }
     let links = result?;
-    for path in links.iter().take(SHOWN) {
+    for path in links.iter().take(PATHS_SHOWN) {
         context.output.warning(&format!(
             "{path} is a hard link to an excluded file and keeps its contents; exclude this path too"
         ));
     }
-    if links.len() > SHOWN {
+    if links.len() > PATHS_SHOWN {
         context.output.warning(&format!("{} such hard links remain in total", links.len()));
     }
     finished?;
@@ -163,26 +168,26 @@ fn rewrite_each(
     args: &Args,
     rewriter: &mut Rewriter<'_>,
     chosen: &[Snapshot],
-    rows: &mut Vec<Row>,
+    rows: &mut Vec<RewriteRow>,
 ) -> Result<(), RemakeError> {
     for old in chosen {
         let done = if args.dry_run { rewriter.preview(old) } else { rewriter.rewrite(old) };
         let (fault, done) = match done {
-            Err(error) if error.is_of_one_snapshot() => (Some(error.to_string()), None),
+            Err(error) if error.affects_one_snapshot() => (Some(error.to_string()), None),
             done => (None, Some(done?)),
         };
         let (new, removed, tags) = match done {
             Some(done) => (done.new, done.removed, done.tags),
-            None => (None, Removed::default(), old.tags.clone()),
+            None => (None, RemovedPaths::default(), old.tags.clone()),
         };
         let has_new_tags = tags != old.tags;
         let (snapshot, name) = (old.id, describe(old));
-        rows.push(Row { snapshot, new, removed, tags, fault, name, has_new_tags });
+        rows.push(RewriteRow { snapshot, new, removed, tags, fault, name, has_new_tags });
     }
     Ok(())
 }
 
-fn print_result(context: &Context, document: &Document) -> CommandResult {
+fn print_result(context: &Context, document: &RewriteOutput) -> CommandResult {
     let mut text = String::new();
     for row in &document.snapshots {
         if let Some(why) = &row.fault {
@@ -208,11 +213,11 @@ fn print_result(context: &Context, document: &Document) -> CommandResult {
         }
         text.push_str(&escape::text(&format!("{}{new}; {}", row.name, changes.join("; "))));
         text.push('\n');
-        for path in row.removed.paths.iter().take(SHOWN) {
+        for path in row.removed.paths.iter().take(PATHS_SHOWN) {
             text.push_str(&format!("    {}\n", escape::text(path)));
         }
-        if row.removed.count > SHOWN as u64 {
-            text.push_str(&format!("    and {} more\n", row.removed.count - SHOWN as u64));
+        if row.removed.count > PATHS_SHOWN as u64 {
+            text.push_str(&format!("    and {} more\n", row.removed.count - PATHS_SHOWN as u64));
         }
     }
     let changed = document.snapshots.iter().filter(|row| row.is_changed()).count() as u64;
@@ -228,12 +233,12 @@ fn print_result(context: &Context, document: &Document) -> CommandResult {
              --max-unused 0%` has run; copies in other repositories have it as well\n",
         );
     }
-    if context.output.quiet { Ok(Outcome::Done) } else { context.output.text(&text) }
+    if context.output.quiet { Ok(CommandOutcome::Done) } else { context.output.text(&text) }
 }
 
 /// The command's outcome. An unmatched pattern is a failure: a typo would leave the files in place.
-fn outcome(context: &Context, args: &Args, document: &Document, client: &Client) -> CommandResult {
-    let is_changed = document.snapshots.iter().any(Row::is_changed);
+fn outcome(context: &Context, args: &Args, document: &RewriteOutput, client: &Client) -> CommandResult {
+    let is_changed = document.snapshots.iter().any(RewriteRow::is_changed);
     let unmatched = document.unmatched_patterns.join(" ");
     if !unmatched.is_empty() && !is_changed {
         return Err(Failure::usage(format!("nothing in these snapshots matches {unmatched}"))
@@ -241,15 +246,15 @@ fn outcome(context: &Context, args: &Args, document: &Document, client: &Client)
     }
     if !unmatched.is_empty() {
         context.output.warning(&format!("nothing matches {unmatched}"));
-        return Ok(Outcome::Told(ErrorKind::Partial));
+        return Ok(CommandOutcome::Reported(ErrorKind::Partial));
     }
     if !is_changed && !args.dry_run {
         context.output.note("nothing to change");
     }
     let is_damaged = document.snapshots.iter().any(|row| row.fault.is_some());
     Ok(match is_damaged {
-        true => Outcome::Told(ErrorKind::Damage),
-        false if args.dry_run => Outcome::Done,
-        false => replicas::ended(context, client),
+        true => CommandOutcome::Reported(ErrorKind::Damage),
+        false if args.dry_run => CommandOutcome::Done,
+        false => replicas::finish(context, client),
     })
 }

@@ -2,7 +2,7 @@
 
 mod answer;
 mod archive;
-pub(super) mod begin;
+pub(super) mod execution;
 mod files;
 mod history;
 mod library;
@@ -18,18 +18,18 @@ use context::exit::CommandResult;
 
 /// Commands for runbooks.
 #[derive(Clone, Debug, clap::Subcommand)]
-pub enum Command {
+pub enum RunbookCommand {
     /// Write example runbooks, to be adapted
     #[command(after_help = examples! {
         "lifeboat runbook init": "Write all starter runbooks that do not exist yet, for you to edit.",
         "lifeboat runbook init ransomware --dir ./runbooks": "Write one of them to another directory.",
     })]
-    Init(library::InitArgs),
+    Init(library::RunbookInitArgs),
     /// List the runbooks
     #[command(after_help = examples! {
         "lifeboat runbook list": "List every runbook with its mistakes and its last run.",
     })]
-    List(library::DirArgs),
+    List(library::RunbookDirArgs),
     /// List every mistake in runbooks, with its line
     ///
     /// Finds unknown keys, cycles, missing names, secrets in plain text, unreachable steps, and more. The
@@ -38,7 +38,7 @@ pub enum Command {
         "lifeboat runbook lint": "List every mistake in every runbook, with its line.",
         "lifeboat runbook lint one-host --json": "Check one runbook, for scripts.",
     })]
-    Lint(library::NamesArgs),
+    Lint(library::RunbookNamesArgs),
     /// Show a runbook: as a tree, a checklist, a page or a diagram
     #[command(after_help = examples! {
         "lifeboat runbook show full-site-loss": "Show the steps as a tree.",
@@ -46,7 +46,7 @@ pub enum Command {
             "Write a checklist to print, for when no computer works.",
         "lifeboat runbook show full-site-loss --format mermaid": "Write a diagram.",
     })]
-    Show(library::ShowArgs),
+    Show(library::RunbookShowArgs),
     /// Run a runbook
     ///
     /// Each action is recorded in a journal before and after it is done, so that a run can be resumed even
@@ -59,7 +59,7 @@ pub enum Command {
             "Run a drill; its messages say so.",
         "lifeboat runbook run one-host --input host=web1 --input target=/mnt/new": "Run it for real.",
     })]
-    Run(Box<begin::RunArgs>),
+    Run(Box<execution::RunbookRunArgs>),
     /// Continue a run that was interrupted, has halted, or is waiting
     #[command(after_help = examples! {
         "lifeboat runbook resume": "Continue the only unfinished run; a failed step is tried again.",
@@ -74,7 +74,7 @@ pub enum Command {
         "lifeboat runbook status": "Show every open run, and whom it waits for.",
         "lifeboat runbook status latest --watch": "Watch the last run, from any host.",
     })]
-    Status(status::StatusArgs),
+    Status(status::RunbookStatusArgs),
     /// Approve or refuse what a run asks for
     ///
     /// Works on the machine that executes the run, and on any other that has the repository and a
@@ -92,7 +92,7 @@ pub enum Command {
             "Report a manual step as done, with a note.",
         "lifeboat runbook ack latest assess --choose lost": "Choose an option.",
     })]
-    Ack(answer::AckArgs),
+    Ack(answer::RunbookAckArgs),
     /// End a run for good
     #[command(after_help = examples! {
         "lifeboat runbook abort latest --reason false-alarm":
@@ -120,7 +120,7 @@ pub enum Command {
         "lifeboat runbook publish full-site-loss ransomware":
             "Copy them to the repository, so that they survive the site.",
     })]
-    Publish(library::NamesArgs),
+    Publish(library::RunbookNamesArgs),
     /// Restore runbooks from the repository
     ///
     /// Only runbooks signed by a restorer are accepted.
@@ -149,26 +149,26 @@ pub enum Command {
          https://answers.example.com":
             "Serve behind a proxy on another machine, over a private network.",
     })]
-    Serve(link::ServeArgs),
+    Serve(link::RunbookServeArgs),
 }
 
-pub fn run(command: &Command, context: &Context) -> CommandResult {
+pub fn run(command: &RunbookCommand, context: &Context) -> CommandResult {
     match command {
-        Command::Init(args) => library::init(args, context),
-        Command::List(args) => library::list(args, context),
-        Command::Lint(args) => library::lint(args, context),
-        Command::Show(args) => library::show(args, context),
-        Command::Run(args) => begin::run(args, context),
-        Command::Resume(args) => resume::resume(args, context),
-        Command::Status(args) => status::run(args, context),
-        Command::Approve(args) => answer::approve(args, context),
-        Command::Ack(args) => answer::ack(args, context),
-        Command::Abort(args) => answer::abort(args, context),
-        Command::History(args) => history::run(args, context),
-        Command::Report(args) => report::run(args, context),
-        Command::Publish(args) => files::publish(args, context),
-        Command::Fetch(args) => files::fetch(args, context),
-        Command::Link(args) => link::run(args, context),
-        Command::Serve(args) => link::serve(args, context),
+        RunbookCommand::Init(args) => library::init(args, context),
+        RunbookCommand::List(args) => library::list(args, context),
+        RunbookCommand::Lint(args) => library::lint(args, context),
+        RunbookCommand::Show(args) => library::show(args, context),
+        RunbookCommand::Run(args) => execution::run(args, context),
+        RunbookCommand::Resume(args) => resume::resume(args, context),
+        RunbookCommand::Status(args) => status::run(args, context),
+        RunbookCommand::Approve(args) => answer::approve(args, context),
+        RunbookCommand::Ack(args) => answer::ack(args, context),
+        RunbookCommand::Abort(args) => answer::abort(args, context),
+        RunbookCommand::History(args) => history::run(args, context),
+        RunbookCommand::Report(args) => report::run(args, context),
+        RunbookCommand::Publish(args) => files::publish(args, context),
+        RunbookCommand::Fetch(args) => files::fetch(args, context),
+        RunbookCommand::Link(args) => link::run(args, context),
+        RunbookCommand::Serve(args) => link::serve(args, context),
     }
 }

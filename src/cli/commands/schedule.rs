@@ -3,17 +3,17 @@
 use std::path::PathBuf;
 
 use context::Context;
-use context::exit::{CommandResult, Outcome};
-use engine::text::table::{Shrink, Table};
-use operations::schedule::place::Place;
+use context::exit::{CommandOutcome, CommandResult};
+use engine::text::table::{TextTable, Truncation};
+use operations::schedule::location::ScheduleLocation;
 use operations::schedule::start::run_task;
 use operations::schedule::tasks::tasks;
-use operations::schedule::{Request, chosen, install};
+use operations::schedule::{ScheduleOptions, install, select_tasks};
 use support::schedule::files::Scheduler;
 
 /// Commands for scheduled runs.
 #[derive(Clone, Debug, clap::Subcommand)]
-pub enum Command {
+pub enum ScheduleCommand {
     /// Run the scheduled jobs automatically, by systemd timers or cron
     ///
     /// Jobs with a `schedule` are backed up at that time. Their repositories are maintained as well:
@@ -30,24 +30,24 @@ pub enum Command {
         "lifeboat schedule install --dir ./units --with systemd":
             "Write the files for another machine or an image, and start nothing.",
     })]
-    Install(PlaceArgs),
+    Install(ScheduleArgs),
     /// Show the systemd units or cron lines, and write nothing
     #[command(after_help = examples! {
         "lifeboat schedule print": "Show the files that `install` would write.",
         "lifeboat schedule print --with cron": "Lines for `crontab -e`, for machines without systemd.",
     })]
-    Print(PlaceArgs),
+    Print(ScheduleArgs),
     /// End scheduled runs, and remove their files
     #[command(after_help = examples! {
         "lifeboat schedule remove": "Remove all timers.",
         "lifeboat schedule remove home": "Remove only the timer of the job `home`.",
     })]
-    Remove(PlaceArgs),
+    Remove(ScheduleArgs),
     /// List the scheduled runs with their times, and whether they are installed as configured
     #[command(after_help = examples! {
         "lifeboat schedule list": "What runs when, and is it installed?",
     })]
-    List(PlaceArgs),
+    List(ScheduleArgs),
     /// Run a task of `schedule list` like its timer does, unless it should be postponed
     ///
     /// Exit status 14 if this machine is on battery, its network is metered, the repository's server cannot
@@ -65,7 +65,7 @@ pub enum Command {
 }
 
 #[derive(Clone, Debug, Default, clap::Args)]
-pub struct PlaceArgs {
+pub struct ScheduleArgs {
     /// Only these jobs, or tasks as `lifeboat schedule list` names them
     #[arg(value_name = "JOB|TASK")]
     pub names: Vec<String>,
@@ -87,50 +87,51 @@ fn parse_scheduler(text: &str) -> Result<Scheduler, String> {
     }
 }
 
-pub fn run(command: &Command, context: &Context) -> CommandResult {
-    let (args, act): (_, fn(&Request, &Context) -> CommandResult) = match command {
-        Command::Install(args) => (args, install::install),
-        Command::Print(args) => (args, print),
-        Command::Remove(args) => (args, install::remove),
-        Command::List(args) => (args, list),
-        Command::Run { task } => return run_task(task, context),
+pub fn run(command: &ScheduleCommand, context: &Context) -> CommandResult {
+    let (args, act): (_, fn(&ScheduleOptions, &Context) -> CommandResult) = match command {
+        ScheduleCommand::Install(args) => (args, install::install),
+        ScheduleCommand::Print(args) => (args, print),
+        ScheduleCommand::Remove(args) => (args, install::remove),
+        ScheduleCommand::List(args) => (args, list),
+        ScheduleCommand::Run { task } => return run_task(task, context),
     };
-    act(&request!(args => Request { names, with, dir }), context)
+    act(&request!(args => ScheduleOptions { names, with, dir }), context)
 }
 
-fn print(args: &Request, context: &Context) -> CommandResult {
-    let place = Place::new(args, context)?;
-    for (task, _) in chosen(args, context)?.iter().filter(|(_, is_chosen)| *is_chosen) {
+fn print(args: &ScheduleOptions, context: &Context) -> CommandResult {
+    let place = ScheduleLocation::new(args, context)?;
+    for (task, _) in select_tasks(args, context)?.iter().filter(|(_, is_chosen)| *is_chosen) {
         for (name, text) in place.files(task, context)? {
             context.output.text(&format!("# {}\n{text}\n", place.dir.join(name).display()))?;
         }
     }
-    Ok(Outcome::Done)
+    Ok(CommandOutcome::Done)
 }
 
-fn list(args: &Request, context: &Context) -> CommandResult {
-    let place = Place::new(args, context)?;
+fn list(args: &ScheduleOptions, context: &Context) -> CommandResult {
+    let place = ScheduleLocation::new(args, context)?;
     let tasks = tasks(context)?;
     let orphans = if args.names.is_empty() { place.orphans(&tasks, context) } else { Vec::new() };
-    let chosen = if tasks.is_empty() && !orphans.is_empty() { Vec::new() } else { chosen(args, context)? };
+    let chosen =
+        if tasks.is_empty() && !orphans.is_empty() { Vec::new() } else { select_tasks(args, context)? };
     let row = |task: &str, when: &str, command: String, installed: &'static str| {
         object! { task: task.to_owned(), when: when.to_owned(), command, installed }
     };
     let mut rows = Vec::new();
     for (task, _) in chosen.iter().filter(|(_, is_chosen)| *is_chosen) {
-        rows.push(row(&task.name, &task.when, task.words.join(" "), place.state(task, context)?));
+        rows.push(row(&task.name, &task.when, task.arguments.join(" "), place.state(task, context)?));
     }
     rows.extend(orphans.iter().map(|name| row(name, "", String::new(), "orphaned")));
     if context.output.json {
         let document = object! { schema: "lifeboat.schedule/1", directory: &place.dir, tasks: rows };
         return context.output.document(&document);
     }
-    let mut table = Table::of("TASK  WHEN");
-    table = table.words("INSTALLED", Shrink::Never).words("COMMAND", Shrink::End);
+    let mut table = TextTable::from_header("TASK  WHEN");
+    table = table.text_column("INSTALLED", Truncation::Never).text_column("COMMAND", Truncation::End);
     rows.iter().for_each(|row| table.row([row.task.as_str(), &row.when, row.installed, &row.command]));
     context.output.table(&table)?;
     if rows.iter().any(|row| row.installed != "yes") {
         context.output.note("to make the schedule match the configuration: lifeboat schedule install");
     }
-    Ok(Outcome::Done)
+    Ok(CommandOutcome::Done)
 }

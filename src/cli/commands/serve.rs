@@ -6,17 +6,17 @@ use std::os::fd::{AsFd as _, BorrowedFd};
 use std::path::PathBuf;
 
 use config::values::{parse_host, parse_size};
-use context::exit::{CommandResult, Failure, Outcome};
+use context::exit::{CommandOutcome, CommandResult, Failure};
 use engine::base::error_kind::ErrorKind;
 use engine::base::role::Role;
-use engine::repo::keys::rights;
-use engine::store::serve::access::Access;
-use engine::store::serve::quota::Quota;
-use engine::store::serve::server::Service;
+use engine::repo::keys::permissions;
+use engine::store::serve::access::AccessPolicy;
+use engine::store::serve::quota::HostQuota;
+use engine::store::serve::server::StoreServer;
 
-use crate::cli::values::{Words, one_of};
+use crate::cli::values::{Choices, one_of};
 
-const RIGHTS: &Words<Option<Role>> = &[
+const SERVE_ROLES: &Choices<Option<Role>> = &[
     ("writer", Some(Role::Writer), "Adds this host's snapshots; cannot delete, replace or hide anything"),
     ("maintainer", Some(Role::Maintainer), "Also reads everything, forgets and prunes"),
     ("restorer", Some(Role::Restorer), "Reads everything and manages keys; cannot delete data"),
@@ -36,8 +36,8 @@ const RIGHTS: &Words<Option<Role>> = &[
 })]
 pub struct Args {
     /// The rights of this key; repeat it to add up several
-    #[arg(long, value_name = "ROLE", required = true, value_parser = one_of(RIGHTS))]
-    pub role: Vec<Rights>,
+    #[arg(long, value_name = "ROLE", required = true, value_parser = one_of(SERVE_ROLES))]
+    pub role: Vec<ServeRole>,
 
     /// The host whose key this is; a writer adds snapshots under this name only
     #[arg(long, value_name = "NAME", value_parser = parse_host, required_if_eq("role", "writer"))]
@@ -57,21 +57,21 @@ pub struct Args {
 }
 
 /// A role, or `None` for unrestricted access.
-type Rights = Option<Role>;
+type ServeRole = Option<Role>;
 
 pub fn run(args: &Args) -> CommandResult {
     let roles: Option<Vec<Role>> = args.role.iter().copied().collect();
     let host = args.host.clone().unwrap_or_default();
-    let grants = roles.iter().flatten().flat_map(|role| rights::grants(*role, &host)).collect();
-    let service = Service {
+    let grants = roles.iter().flatten().flat_map(|role| permissions::grants(*role, &host)).collect();
+    let service = StoreServer {
         directory: args.directory.clone(),
-        access: Access { roles, grants, object_max_bytes: args.object_max },
-        quota: args.quota.map(|bytes| Quota { host, bytes }),
+        access: AccessPolicy { roles, grants, object_max_bytes: args.object_max },
+        quota: args.quota.map(|bytes| HostQuota { host, bytes }),
     };
     // The standard streams would buffer by lines.
     let unbuffered = |stream: BorrowedFd<'_>| stream.try_clone_to_owned().map(File::from);
     let served = unbuffered(io::stdin().as_fd())
         .and_then(|input| service.serve(BufReader::new(input), unbuffered(io::stdout().as_fd())?));
     served.map_err(|error| Failure::new(ErrorKind::Failed, format!("cannot serve this client: {error}")))?;
-    Ok(Outcome::Done)
+    Ok(CommandOutcome::Done)
 }

@@ -6,11 +6,11 @@ use config::excludes::ExcludeArgs;
 use config::retention::RetentionSettings;
 use config::values::parse_duration;
 use context::Context;
-use context::exit::{CommandResult, Outcome};
+use context::exit::{CommandOutcome, CommandResult};
 use engine::base::error_kind::ErrorKind;
 use engine::sys::terminal;
-use operations::kit::key::KeyArgs;
-use operations::setup::{Request, SetUp, person, set_up};
+use operations::kit::key::KitKeyArgs;
+use operations::setup::{SetupOptions, SetupOutcome, prompt, set_up};
 
 /// Set this machine up: key, repository, configuration, schedule, kit, a first backup and restore
 ///
@@ -74,7 +74,7 @@ pub struct Args {
     pub tell: Option<String>,
 
     /// The kind of that URL, if its host does not show it
-    #[arg(long, value_name = "TYPE", requires = "tell", value_parser = person::HOOK_TYPES)]
+    #[arg(long, value_name = "TYPE", requires = "tell", value_parser = prompt::HOOK_TYPES)]
     pub tell_as: Option<String>,
 
     /// The mail server for --tell, as HOST or HOST:PORT
@@ -96,7 +96,7 @@ pub struct Args {
     /// Archive the WAL of PostgreSQL, so that it can be recovered to any second of this long a time
     ///
     /// A server that has never archived is restarted for that.
-    #[arg(long, value_name = "DURATION", value_parser = window)]
+    #[arg(long, value_name = "DURATION", value_parser = parse_window)]
     pub point_in_time: Option<String>,
 
     /// This machine is often off or away, so allow 12 days without a backup (default: if it has a battery)
@@ -112,7 +112,7 @@ pub struct Args {
     pub yes: bool,
 
     #[command(flatten)]
-    pub key: KeyArgs,
+    pub key: KitKeyArgs,
 
     #[command(flatten)]
     pub excludes: ExcludeArgs,
@@ -121,19 +121,19 @@ pub struct Args {
     pub retention: RetentionSettings,
 }
 
-fn window(text: &str) -> Result<String, String> {
+fn parse_window(text: &str) -> Result<String, String> {
     parse_duration(text).map(|_| text.to_owned())
 }
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
-    let mut request = request!(args => Request {
-        sources, whole_machine, from_restic, restic_password_file, join, tell, tell_as, mail_server, schedule,
+    let mut request = request!(args => SetupOptions {
+        sources, whole_machine, from_restic, restic_password_file, join, notify: args.tell.clone(), notify_as: args.tell_as.clone(), mail_server, schedule,
         kit, dump_databases, point_in_time, laptop, no_kit, yes, key, excludes, retention
     });
     request.yes |= args.join.is_some() && !terminal::stderr_is_terminal();
-    let SetUp { configuration, done, is_whole } = set_up(&request, context)?;
+    let SetupOutcome { configuration, done, is_complete: is_whole } = set_up(&request, context)?;
     if context.output.json {
         context.output.document(&object! { schema: "lifeboat.setup/1", configuration, done })?;
     }
-    Ok(if is_whole { Outcome::Done } else { Outcome::Told(ErrorKind::Partial) })
+    Ok(if is_whole { CommandOutcome::Done } else { CommandOutcome::Reported(ErrorKind::Partial) })
 }

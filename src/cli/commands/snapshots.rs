@@ -4,23 +4,23 @@ use std::collections::{BTreeMap, HashSet};
 
 use config::values::parse_snapshot;
 use context::Context;
-use context::choosing::{self, FilterArgs};
-use context::exit::{CommandResult, Outcome};
+use context::exit::{CommandOutcome, CommandResult};
+use context::selection::{self, FilterArgs};
 use context::{opening, replicas};
 use engine::base::role::Role;
 use engine::base::time::Timestamp;
 use engine::repo::snapshot::choose::name::SnapshotName;
 use engine::repo::snapshot::choose::{host_of, series};
 use engine::repo::snapshot::{Snapshot, Suspicion, mass_change};
-use engine::text::table::{Shrink, Table};
+use engine::text::table::{TextTable, Truncation};
 use engine::text::{escape, format};
 use recovery::drill::due::last;
-use recovery::drill::record::Drill;
+use recovery::drill::record::RecoveryRecord;
 use recovery::drill::saved;
-use recovery::rescue::record::{Rehearsal, Verdict};
-use recovery::rescue::whole::{fingerprint, name_of};
+use recovery::rescue::components::{fingerprint, name_of};
+use recovery::rescue::record::{JobRecovery, RecoveryVerdict};
 
-use crate::cli::commands::drill::show::due_now;
+use crate::cli::commands::drill::show::due_reason;
 
 /// List snapshots
 ///
@@ -56,7 +56,7 @@ pub struct Args {
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
     let repository = opening::repository(context, None, Role::Maintainer)?;
-    let selected = choosing::select(context, &repository, &args.snapshots, &args.filter)?;
+    let selected = selection::select(context, &repository, &args.snapshots, &args.filter)?;
     replicas::warn_of_gaps(context, repository.client());
     let mut chosen = selected.snapshots;
     if let Some(last) = args.last {
@@ -85,80 +85,87 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
                 "no readable snapshots"
             });
         }
-        return Ok(Outcome::Done);
+        return Ok(CommandOutcome::Done);
     }
     let drills = context.state_dir().map(|state| saved::all(&state)).unwrap_or_default();
     let due = if args.snapshots.is_empty() { due(context, &drills, &chosen) } else { Vec::new() };
-    let marks = marks(&chosen);
+    let marks = mass_change_notes(&chosen);
     context.output.table(&table(chosen, &drills))?;
     marks.iter().for_each(|mark| context.output.note(&escape::text(mark)));
     if !due.is_empty() {
         context.output.note(&format!("a drill is due for {}", due.join(", ")));
     }
-    Ok(Outcome::Done)
+    Ok(CommandOutcome::Done)
 }
 
 /// Explains the `!` markers of mass changes; if one incident has several, only the first. `snapshots` must be sorted
 /// oldest first.
-fn marks(snapshots: &[Snapshot]) -> Vec<String> {
+fn mass_change_notes(snapshots: &[Snapshot]) -> Vec<String> {
     let mut jobs: BTreeMap<String, Vec<&Snapshot>> = BTreeMap::new();
     snapshots.iter().for_each(|one| jobs.entry(series(one)).or_default().push(one));
-    let explain = |[sound, marked]: [&Snapshot; 2]| {
+    let explain = |[last_good, marked]: [&Snapshot; 2]| {
         let what = match marked.statistics.suspicion {
             Some(Suspicion::Shrunk) => "the source had shrunk",
             Some(Suspicion::Disguised) => "many files had changed behind their old sizes and times",
             Some(Suspicion::Incompressible) => "contents had been replaced by noise",
             _ => "many contents had been replaced",
         };
-        let (id, before) = (marked.id.short(), sound.id.short());
-        format!("! mass change in {id}: {what}; the last one before it is {before}, {}", minute(sound.time))
+        let (id, before) = (marked.id.short(), last_good.id.short());
+        format!(
+            "! mass change in {id}: {what}; the last one before it is {before}, {}",
+            minute(last_good.time)
+        )
     };
     jobs.values().flat_map(|own| mass_change::onsets(own)).map(explain).collect()
 }
 
 /// The jobs that are due for a drill, each with the reason. `snapshots` must be sorted oldest first.
-fn due(context: &Context, drills: &[Drill], snapshots: &[Snapshot]) -> Vec<String> {
+fn due(context: &Context, drills: &[RecoveryRecord], snapshots: &[Snapshot]) -> Vec<String> {
     let mut seen = HashSet::new();
     let newest = snapshots.iter().rev().filter(|snapshot| seen.insert(name_of(snapshot)));
     let why = |snapshot: &Snapshot| {
         let name = name_of(snapshot);
         let (drill, rehearsal) = last(drills, &name)?;
-        let why = due_now(context, drill, rehearsal, Some(&fingerprint(snapshot)))?;
+        let why = due_reason(context, drill, rehearsal, Some(&fingerprint(snapshot)))?;
         Some(format!("{} ({why})", escape::text(&name)))
     };
     newest.filter_map(why).collect()
 }
 
 /// The last drill of `snapshot`: its date if it passed, otherwise its verdict.
-fn drilled(drills: &[Drill], snapshot: &Snapshot) -> Option<String> {
+fn drilled(drills: &[RecoveryRecord], snapshot: &Snapshot) -> Option<String> {
     drills.iter().rev().find_map(|drill| {
-        let of_it = |one: &&Rehearsal| one.snapshots.iter().any(|tested| tested.id == snapshot.id);
+        let of_it = |one: &&JobRecovery| one.snapshots.iter().any(|tested| tested.id == snapshot.id);
         let rehearsal = drill.rehearsals.iter().find(of_it)?;
         Some(match rehearsal.verdict() {
-            Verdict::Passed => minute(drill.finished).chars().take(10).collect(),
-            verdict => verdict.word().to_owned(),
+            RecoveryVerdict::Passed => minute(drill.finished).chars().take(10).collect(),
+            verdict => verdict.as_str().to_owned(),
         })
     })
 }
 
 /// A table of the snapshots, grouped by host and job. Empty columns are left out to save space.
-fn table(mut snapshots: Vec<Snapshot>, drills: &[Drill]) -> Table {
+fn table(mut snapshots: Vec<Snapshot>, drills: &[RecoveryRecord]) -> TextTable {
     // A stable sort keeps the order by time within a job.
     snapshots.sort_by_cached_key(|snapshot| (snapshot.host.clone(), series(snapshot)));
     let has_jobs = snapshots.iter().any(|snapshot| snapshot.job.is_some());
     let has_tags = snapshots.iter().any(|snapshot| !snapshot.tags.is_empty());
-    let mut table = Table::of("ID  TIME  HOST…");
+    let mut table = TextTable::from_header("ID  TIME  HOST…");
     if has_jobs {
-        table = table.words("JOB", Shrink::End);
+        table = table.text_column("JOB", Truncation::End);
     }
     if has_tags {
-        table = table.words("TAGS", Shrink::End);
+        table = table.text_column("TAGS", Truncation::End);
     }
     let has_drills = snapshots.iter().any(|snapshot| drilled(drills, snapshot).is_some());
     if has_drills {
-        table = table.words("DRILLED", Shrink::Never);
+        table = table.text_column("DRILLED", Truncation::Never);
     }
-    let mut table = table.numbers("FILES").numbers("SIZE").numbers("ADDED").words("SOURCES", Shrink::Start);
+    let mut table = table
+        .number_column("FILES")
+        .number_column("SIZE")
+        .number_column("ADDED")
+        .text_column("SOURCES", Truncation::Start);
     let mut group = None;
     for snapshot in &snapshots {
         let own = Some(series(snapshot));
@@ -173,7 +180,7 @@ fn table(mut snapshots: Vec<Snapshot>, drills: &[Drill]) -> Table {
         row.extend(has_tags.then(|| snapshot.tags.join(",")));
         row.extend(has_drills.then(|| drilled(drills, snapshot).unwrap_or_default()));
         let partial = if snapshot.faults > 0 { "(partial) " } else { "" };
-        let imported = snapshot.believed_import().map(|mark| format!("(from {}) ", mark.from));
+        let imported = snapshot.trusted_import().map(|mark| format!("(from {}) ", mark.from));
         let partial = imported.unwrap_or_default() + partial;
         row.extend([
             format::count(counts.files_new + counts.files_changed + counts.files_unmodified),

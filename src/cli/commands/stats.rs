@@ -1,14 +1,14 @@
 //! `lifeboat stats`: shows sizes and deduplication savings.
 use config::values::parse_snapshot;
 use context::Context;
-use context::browsing::{self, Opened};
-use context::choosing::{FilterArgs, path_of};
+use context::browsing::{self, BrowseSession};
 use context::exit::CommandResult;
+use context::selection::{FilterArgs, path_of};
 use engine::base::role::Role;
 use engine::browse::stats;
 use engine::repo::snapshot::choose::name::SnapshotName;
 use engine::text::format;
-use engine::text::table::Table;
+use engine::text::table::TextTable;
 
 /// Show size and savings
 ///
@@ -31,15 +31,15 @@ pub struct Args {
 }
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
-    let opened = Opened::new(context, Role::Maintainer, "counting")?;
+    let opened = BrowseSession::new(context, Role::Maintainer, "counting")?;
     let chosen = opened.snapshots(&args.snapshots, &args.filter)?;
-    let counted = stats::stats(&opened.reading()?, &chosen, &path_of(None)?)?;
-    opened.finish_past(&counted.unreadable);
+    let counted = stats::stats(&opened.browse_context()?, &chosen, &path_of(None)?)?;
+    opened.finish_with_unreadable(&counted.unreadable);
     if context.output.json {
         context.output.document(&counted)?;
-        return Ok(browsing::counted(counted.missing_chunks, context));
+        return Ok(browsing::outcome_for_missing(counted.missing_chunks, context));
     }
-    let mut table = Table::of("WHAT  #COUNT  #SIZE");
+    let mut table = TextTable::from_header("WHAT  #COUNT  #SIZE");
     let repository = &counted.repository;
     let none = String::new;
     for (what, count, size) in [
@@ -64,5 +64,5 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         counted.compression_ratio,
         if counted.is_estimate { " (estimated from a sample)" } else { "" },
     ))?;
-    Ok(browsing::counted(counted.missing_chunks, context))
+    Ok(browsing::outcome_for_missing(counted.missing_chunks, context))
 }

@@ -1,9 +1,9 @@
 //! `lifeboat status`: shows the health of all backups, and a command to fix each problem.
 
 use context::Context;
-use context::exit::{CommandResult, Failure, Outcome};
+use context::exit::{CommandOutcome, CommandResult, Failure};
 use engine::base::error_kind::ErrorKind;
-use monitoring::health::picture::Health;
+use monitoring::health::report::HealthReport;
 use monitoring::health::{overview, page, screen};
 use operations::schedule;
 use operations::status::{health, inventory};
@@ -37,18 +37,18 @@ pub struct Args {
 }
 
 /// The health that `status` and the monitors report, including installed tasks that will not start.
-pub fn picture(context: &Context) -> Result<Health, Failure> {
-    let mut health = health::picture(context, false)?;
+pub fn health_report(context: &Context) -> Result<HealthReport, Failure> {
+    let mut health = health::health_report(context, false)?;
     schedule::refresh(&mut health.problems, context);
     Ok(health)
 }
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
-    let silent = if args.refresh { health::refresh(context)? } else { None };
-    let mut health = picture(context)?;
+    let refresh_failure = if args.refresh { health::refresh(context)? } else { None };
+    let mut health = health_report(context)?;
     health.problems.extend(schedule::uninstalled(context));
-    health.problems.extend(inventory::news(context, !context.output.json && !args.html));
-    health::warn_if_unheard(context, &health);
+    health.problems.extend(inventory::newly_uncovered(context, !context.output.json && !args.html));
+    health::warn_if_no_rule(context, &health);
     health.not_checked.extend(schedule::not_checked(context));
     for check in health.not_checked.iter().filter(|_| !context.output.json) {
         context.output.warning(&check.to_string());
@@ -62,11 +62,11 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         output.text(&screen::screen(&health, output.width, output.style))?;
     }
     Ok(if !health.is_met {
-        Outcome::Told(ErrorKind::Objective)
+        CommandOutcome::Reported(ErrorKind::Objective)
     } else if health.problems.iter().any(|problem| problem.is_critical) {
-        Outcome::Told(ErrorKind::Damage)
+        CommandOutcome::Reported(ErrorKind::Damage)
     } else {
         // Fail if `--refresh` could not query a repository, because the data shown is stale.
-        silent.map_or(Outcome::Done, Outcome::Told)
+        refresh_failure.map_or(CommandOutcome::Done, CommandOutcome::Reported)
     })
 }

@@ -9,21 +9,21 @@ use config::values::parse_host;
 use context::Context;
 use context::exit::CommandResult;
 use engine::base::role::Role;
-use engine::store::s3::maker::Maker;
+use engine::store::s3::vendor::S3Vendor;
 
 use crate::cli::commands::key::ROLES;
-use crate::cli::values::Words;
+use crate::cli::values::Choices;
 use crate::cli::values::one_of;
 
-const SERVERS: &Words<Maker> = &[
-    ("amazon", Maker::Amazon, "A policy for an IAM user or role"),
-    ("minio", Maker::Minio, "A policy for `mc admin policy`"),
-    ("ceph", Maker::Ceph, "The bucket's policy, with the user added; needs the owner's access key"),
+const SERVERS: &Choices<S3Vendor> = &[
+    ("amazon", S3Vendor::Amazon, "A policy for an IAM user or role"),
+    ("minio", S3Vendor::Minio, "A policy for `mc admin policy`"),
+    ("ceph", S3Vendor::Ceph, "The bucket's policy, with the user added; needs the owner's access key"),
 ];
 
 /// Commands for stores.
 #[derive(Clone, Debug, clap::Subcommand)]
-pub enum Command {
+pub enum StoreCommand {
     /// Test whether a store is safe for a repository
     ///
     /// Writes a few objects below `probe/` in the store, and removes them again. Tests whether written
@@ -93,7 +93,7 @@ pub struct PolicyArgs {
 
     /// The kind of server (default: Amazon without an endpoint, or else as the server answers)
     #[arg(long, value_name = "KIND", value_parser = one_of(SERVERS))]
-    pub server: Option<Maker>,
+    pub server: Option<S3Vendor>,
 
     /// The server's user who gets the rights (default: the name of the host, or of the role)
     #[arg(long, value_name = "NAME")]
@@ -108,10 +108,10 @@ pub struct PolicyArgs {
     pub time_based: bool,
 }
 
-pub fn run(command: &Command, context: &Context) -> CommandResult {
+pub fn run(command: &StoreCommand, context: &Context) -> CommandResult {
     match command {
-        Command::Probe(args) => probe::run(args, context),
-        Command::Policy(args) => policy::run(args, context),
-        Command::Lifecycle(args) => lifecycle::run(args, context),
+        StoreCommand::Probe(args) => probe::run(args, context),
+        StoreCommand::Policy(args) => policy::run(args, context),
+        StoreCommand::Lifecycle(args) => lifecycle::run(args, context),
     }
 }

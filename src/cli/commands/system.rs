@@ -5,19 +5,19 @@ pub mod capture;
 use clap::ValueEnum;
 use clap::builder::{OsStringValueParser, TypedValueParser};
 use context::Context;
-use context::choosing::FilterArgs;
 use context::exit::CommandResult;
-use context::system_state::{self, StateName, parse_state};
-use engine::text::report::Report;
+use context::selection::FilterArgs;
+use context::system_state::{self, SystemStateSource, parse_state};
+use engine::text::report::ReportDocument;
 use serde_json::{Map, Value};
 
-use crate::cli::commands::system::capture::{CaptureArgs, DiffArgs};
+use crate::cli::commands::system::capture::{CaptureArgs, SystemDiffArgs};
 use crate::cli::system_report;
-use crate::cli::system_report::Section;
+use crate::cli::system_report::SystemSection;
 
 /// Commands for the state of machines.
 #[derive(Clone, Debug, clap::Subcommand)]
-pub enum Command {
+pub enum SystemCommand {
     /// Capture the machine's state without a backup
     ///
     /// Examines disks, boot loader, packages, services, accounts, network and containers in parallel, each
@@ -45,7 +45,7 @@ pub enum Command {
         "lifeboat system show latest@web1 --format html > web1.html":
             "Write one page, to be printed and kept in a safe.",
     })]
-    Show(ShowArgs),
+    Show(SystemShowArgs),
     /// Compare two states, and show what the differences mean for a restore
     ///
     /// Lists everything added, removed or changed from OLD to NEW, the worst first. The severity shows how
@@ -60,12 +60,12 @@ pub enum Command {
         "lifeboat system diff ./before.json live:/mnt/new --section packages --section accounts":
             "Compare a file with a system in a directory.",
     })]
-    Diff(DiffArgs),
+    Diff(SystemDiffArgs),
 }
 
 /// Formats for reports.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
-pub enum Format {
+pub enum SystemReportFormat {
     /// Tables and trees
     #[default]
     Text,
@@ -73,45 +73,47 @@ pub enum Format {
     Html,
 }
 
-pub fn run(command: &Command, context: &Context) -> CommandResult {
+pub fn run(command: &SystemCommand, context: &Context) -> CommandResult {
     match command {
-        Command::Capture(args) => capture::capture_state(args, context),
-        Command::Show(args) => show(args, context),
-        Command::Diff(args) => capture::compare(args, context),
+        SystemCommand::Capture(args) => capture::capture_state(args, context),
+        SystemCommand::Show(args) => show(args, context),
+        SystemCommand::Diff(args) => capture::compare(args, context),
     }
 }
 
-fn print_result(report: &Report, format: Format, context: &Context) -> CommandResult {
+fn print_result(report: &ReportDocument, format: SystemReportFormat, context: &Context) -> CommandResult {
     match format {
-        Format::Text => context.output.text(&report.text(context.output.width, context.output.style)),
-        Format::Html => context.output.text(&report.html()),
+        SystemReportFormat::Text => {
+            context.output.text(&report.text(context.output.width, context.output.style))
+        }
+        SystemReportFormat::Html => context.output.text(&report.html()),
     }
 }
 
 #[derive(Clone, Debug, clap::Args)]
-pub struct ShowArgs {
+pub struct SystemShowArgs {
     /// SNAP, `live`, `live:DIR`, or a file of `system capture`
     #[arg(value_name = "STATE", default_value = "latest",
           value_parser = OsStringValueParser::new().try_map(parse_state))]
-    pub state: StateName,
+    pub state: SystemStateSource,
 
     #[command(flatten)]
     pub filter: FilterArgs,
 
     /// Show only this section; may be given several times
     #[arg(long, short, value_name = "NAME", value_enum)]
-    pub section: Vec<Section>,
+    pub section: Vec<SystemSection>,
 
     /// The format
     #[arg(long, value_name = "FORMAT", value_enum, default_value = "text", conflicts_with = "json")]
-    pub format: Format,
+    pub format: SystemReportFormat,
 }
 
-pub fn show(args: &ShowArgs, context: &Context) -> CommandResult {
+pub fn show(args: &SystemShowArgs, context: &Context) -> CommandResult {
     let (mut state, what) = system_state::load(&args.state, &args.filter, context)?;
     state.redact();
     if context.output.json {
-        return context.output.document(&only(state.to_value()?, &args.section));
+        return context.output.document(&filter_sections(state.to_value()?, &args.section));
     }
     let title = format!("{}: the state of {}", what, system_report::name(&state));
     let report = system_report::report(&state, title, &args.section);
@@ -119,13 +121,13 @@ pub fn show(args: &ShowArgs, context: &Context) -> CommandResult {
 }
 
 /// The document with only the chosen sections, and the fields that identify it.
-fn only(document: Value, sections: &[Section]) -> Value {
+fn filter_sections(document: Value, sections: &[SystemSection]) -> Value {
     let Value::Object(fields) = document else { return document };
     if sections.is_empty() {
         return Value::Object(fields);
     }
     let is_head = |name: &str| matches!(name, "schema" | "captured" | "tool" | "root");
-    let is_wanted = |name: &str| sections.iter().any(|section| section.is_called(name));
+    let is_wanted = |name: &str| sections.iter().any(|section| section.has_name(name));
     let kept: Map<String, Value> =
         fields.into_iter().filter(|(name, _)| is_head(name) || is_wanted(name)).collect();
     Value::Object(kept)

@@ -2,18 +2,18 @@
 
 use context::Context;
 use context::epochs::lock_epochs;
-use context::exit::{CommandResult, Failure, Outcome};
+use context::exit::{CommandOutcome, CommandResult, Failure};
 use context::{opening, replicas};
 use engine::base::error_kind::ErrorKind;
 use engine::base::ids::SnapshotId;
 use engine::base::role::Role;
 use engine::repo::keys::revoke;
 use engine::repo::snapshot::{Snapshot, listing};
-use engine::repo::validity::forget::{DecisionKind, decide};
-use engine::repo::validity::visible::{Return, Visibility};
+use engine::repo::validity::decisions::{DecisionKind, decide};
+use engine::repo::validity::visible::{UndeleteOutcome, Visibility};
 use engine::sys::process;
 use engine::text::format;
-use engine::text::table::Table;
+use engine::text::table::TextTable;
 use serde::Serialize;
 
 /// Bring forgotten snapshots back
@@ -39,19 +39,20 @@ fn document(forgotten: &[&Snapshot], [back, undecided, too_late]: [&[SnapshotId]
 }
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
-    let repository = opening::changing(context, None, Role::Maintainer, "restoring forgotten snapshots")?;
+    let repository =
+        opening::for_modification(context, None, Role::Maintainer, "restoring forgotten snapshots")?;
     let (client, keyring) = (repository.client(), repository.keyring());
     let visibility = Visibility::read(client, keyring)?;
     let listed = listing::list_all(client, keyring)?;
     let all: Vec<Snapshot> = listed.into_iter().filter_map(|entry| entry.snapshot.ok()).collect();
     let is_forgotten = |snapshot: &&Snapshot| {
         visibility.decisions.is_forgotten(&snapshot.id)
-            && visibility.judge_return(snapshot) != Return::TooLate
-            || visibility.can_admit(snapshot)
+            && visibility.undelete_outcome(snapshot) != UndeleteOutcome::TooLate
+            || visibility.can_accept(snapshot)
     };
     let forgotten: Vec<&Snapshot> = all.iter().filter(is_forgotten).collect();
     if args.snapshots.is_empty() {
-        for one in forgotten.iter().filter(|one| visibility.can_admit(one)) {
+        for one in forgotten.iter().filter(|one| visibility.can_accept(one)) {
             context.output.warning(&format!("{} is signed with a key that was removed", one.id.short()));
         }
         return list(context, forgotten);
@@ -71,18 +72,21 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     }
     let ids: Vec<SnapshotId> = chosen.iter().map(|snapshot| snapshot.id).collect();
     decide(client, keyring, visibility.decisions.undo(DecisionKind::Forget, &ids), context.clock.now())?;
-    if chosen.iter().any(|one| visibility.can_admit(one)) {
+    if chosen.iter().any(|one| visibility.can_accept(one)) {
         let _lock = lock_epochs(&repository)?;
-        revoke::admit(&repository, &chosen, &process::host_name(), context.clock.now())?;
+        revoke::accept_snapshots(&repository, &chosen, &process::host_name(), context.clock.now())?;
     }
     // Check again after storing the decision: only now is it known whether a prune got there first.
     let now = Visibility::read(client, keyring)?;
     let of = |answer| {
-        chosen.iter().filter(|one| now.judge_return(one) == answer).map(|one| one.id).collect::<Vec<_>>()
+        chosen.iter().filter(|one| now.undelete_outcome(one) == answer).map(|one| one.id).collect::<Vec<_>>()
     };
-    match print_result(context, [&of(Return::Back), &of(Return::Undecided), &of(Return::TooLate)])? {
-        Outcome::Done => Ok(replicas::ended(context, client)),
-        told => Ok(told),
+    match print_result(
+        context,
+        [&of(UndeleteOutcome::Restored), &of(UndeleteOutcome::Undecided), &of(UndeleteOutcome::TooLate)],
+    )? {
+        CommandOutcome::Done => Ok(replicas::finish(context, client)),
+        outcome => Ok(outcome),
     }
 }
 
@@ -92,9 +96,9 @@ fn list(context: &Context, forgotten: Vec<&Snapshot>) -> CommandResult {
     }
     if forgotten.is_empty() {
         context.output.note("no forgotten snapshot can be brought back");
-        return Ok(Outcome::Done);
+        return Ok(CommandOutcome::Done);
     }
-    let mut table = Table::of("ID  TIME  HOST…  SOURCES…");
+    let mut table = TextTable::from_header("ID  TIME  HOST…  SOURCES…");
     for one in forgotten {
         table.row([
             one.id.short(),
@@ -110,9 +114,9 @@ fn print_result(context: &Context, all: [&[SnapshotId]; 3]) -> CommandResult {
     let [back, undecided, too_late] = all;
     let short = |ids: &[SnapshotId]| ids.iter().map(SnapshotId::short).collect::<Vec<_>>().join(", ");
     let outcome = match (too_late.is_empty(), undecided.is_empty()) {
-        (false, _) => Outcome::Told(ErrorKind::Failed),
-        (true, false) => Outcome::Told(ErrorKind::Waiting),
-        (true, true) => Outcome::Done,
+        (false, _) => CommandOutcome::Reported(ErrorKind::Failed),
+        (true, false) => CommandOutcome::Reported(ErrorKind::Waiting),
+        (true, true) => CommandOutcome::Done,
     };
     if context.output.json {
         context.output.document(&document(&[], all))?;

@@ -10,18 +10,18 @@ use context::exit::CommandResult;
 
 /// Commands for PostgreSQL's write-ahead log.
 #[derive(Clone, Debug, clap::Subcommand)]
-pub enum Command {
+pub enum WalCommand {
     Setup(setup::Args),
     List(list::Args),
     Push(push::Args),
     Fetch(fetch::Args),
 }
 
-pub fn run(command: &Command, context: &Context) -> CommandResult {
+pub fn run(command: &WalCommand, context: &Context) -> CommandResult {
     match command {
-        Command::Setup(args) => setup::run(args, context),
-        Command::List(args) => list::run(args, context),
-        Command::Push(args) => push::run(args, context),
-        Command::Fetch(args) => fetch::run(args, context),
+        WalCommand::Setup(args) => setup::run(args, context),
+        WalCommand::List(args) => list::run(args, context),
+        WalCommand::Push(args) => push::run(args, context),
+        WalCommand::Fetch(args) => fetch::run(args, context),
     }
 }

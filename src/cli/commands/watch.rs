@@ -5,23 +5,23 @@ use std::time::{Duration, Instant};
 
 use config::values::parse_duration;
 use context::Context;
-use context::exit::{CommandResult, Failure, Outcome};
+use context::exit::{CommandOutcome, CommandResult, Failure};
 use engine::base::error_kind::ErrorKind;
 use engine::base::time::Timestamp;
-use engine::sys::service::Service;
+use engine::sys::sd_notify::SystemdNotifier;
 use engine::text::escape;
 use monitoring::health::digest::digest;
-use monitoring::health::picture::{Goal, Problem};
+use monitoring::health::report::{HealthGoal, HealthProblem};
 use monitoring::health::screen;
-use monitoring::notify::event::Outcome as EventOutcome;
+use monitoring::notify::event::EventOutcome;
 use operations::notify::{self, Notifications};
 use operations::schedule;
-use operations::status::alarms::Channels;
+use operations::status::alarms::AlarmSync;
 use operations::status::health;
 use serde::Serialize;
 
 /// How often a watch that keeps running queries the repositories.
-const VISIT_EVERY: Duration = Duration::from_secs(900);
+const QUERY_INTERVAL: Duration = Duration::from_secs(900);
 
 /// Raise an alarm when an objective is missed
 ///
@@ -59,25 +59,25 @@ pub struct Args {
 }
 
 #[derive(Serialize)]
-struct Document {
+struct WatchOutput {
     schema: &'static str,
     /// Number of objectives in an alarm state, plus one for an inactive schedule.
     alarms: usize,
-    goals: Vec<Goal>,
+    goals: Vec<HealthGoal>,
     /// Number of `expectations` that are overdue.
     overdue: usize,
-    expectations: Vec<Expected>,
+    expectations: Vec<RecurringGoalRow>,
     #[serde(skip)]
-    schedule: Option<Problem>,
+    schedule: Option<HealthProblem>,
     #[serde(skip)]
-    problems: Vec<Problem>,
+    problems: Vec<HealthProblem>,
     delivered: usize,
     pending: usize,
 }
 
 /// A goal that a task is done regularly.
 #[derive(Serialize)]
-struct Expected {
+struct RecurringGoalRow {
     kind: String,
     name: String,
     every_seconds: u64,
@@ -87,9 +87,9 @@ struct Expected {
     due: i64,
 }
 
-fn expected(goal: &Goal, now: Timestamp) -> Option<Expected> {
+fn recurring_goal_row(goal: &HealthGoal, now: Timestamp) -> Option<RecurringGoalRow> {
     let (_, last_done, every) = goal.recurrence.as_ref()?;
-    Some(Expected {
+    Some(RecurringGoalRow {
         kind: goal.kind.clone(),
         name: goal.name.clone(),
         every_seconds: every.as_secs(),
@@ -102,21 +102,25 @@ fn expected(goal: &Goal, now: Timestamp) -> Option<Expected> {
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
     let notifications = Notifications::open(context)?;
-    let has_channels = !notifications.directory.channels.is_empty();
+    let has_channels = !notifications.config.channels.is_empty();
     if args.once || !has_channels {
-        health::visit(context)?;
+        health::sync_watched(context)?;
     }
-    if !has_channels && !health::picture(context, false)?.has_objectives {
+    if !has_channels && !health::health_report(context, false)?.has_objectives {
         return Err(Failure::usage("there is nothing to watch")
             .hint("set `rpo` in [objectives], and add a [channel.NAME]: see `lifeboat man monitoring`"));
     }
     if args.once {
-        let document = look(args, context, &notifications)?;
+        let document = check_objectives(args, context, &notifications)?;
         show(context, &document)?;
-        return Ok(if document.alarms > 0 { Outcome::Told(ErrorKind::Objective) } else { Outcome::Done });
+        return Ok(if document.alarms > 0 {
+            CommandOutcome::Reported(ErrorKind::Objective)
+        } else {
+            CommandOutcome::Done
+        });
     }
     let interrupt = context.interrupt()?;
-    let service = Service::new(context.environment.path("NOTIFY_SOCKET"));
+    let service = SystemdNotifier::new(context.environment.path("NOTIFY_SOCKET"));
     let watchdog =
         context.environment.get("WATCHDOG_USEC").and_then(|text| text.to_str()?.parse::<u64>().ok());
     let beat = watchdog.map_or(Duration::from_secs(1), |micros| Duration::from_micros(micros / 3));
@@ -124,10 +128,10 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     let mut visited = (!has_channels).then(Instant::now);
     while !interrupt.is_set() {
         let begun = Instant::now();
-        let is_due = visited.is_none_or(|visited| visited.elapsed() >= VISIT_EVERY);
+        let is_due = visited.is_none_or(|visited| visited.elapsed() >= QUERY_INTERVAL);
         visited = if is_due { Some(begun) } else { visited };
-        let visit = if is_due { health::visit(context) } else { Ok(()) };
-        match visit.and_then(|()| look(args, context, &notifications)) {
+        let visit = if is_due { health::sync_watched(context) } else { Ok(()) };
+        match visit.and_then(|()| check_objectives(args, context, &notifications)) {
             Ok(document) => {
                 service.status(&format!(
                     "{} watched, {} missed, {} to be delivered",
@@ -143,39 +147,43 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
             Err(failure) => context.output.warn(&escape::text(failure.message())),
         }
         while begun.elapsed() < args.interval && !interrupt.is_set() {
-            service.alive();
+            service.keep_alive();
             let left = args.interval.saturating_sub(begun.elapsed());
             thread::sleep(left.min(beat).min(Duration::from_millis(500)));
         }
-        service.alive();
+        service.keep_alive();
     }
     service.stopping();
-    Ok(Outcome::Done)
+    Ok(CommandOutcome::Done)
 }
 
 /// Checks the objectives once, raises alarms for missed ones, and delivers messages.
-fn look(args: &Args, context: &Context, notifications: &Notifications) -> Result<Document, Failure> {
+fn check_objectives(
+    args: &Args,
+    context: &Context,
+    notifications: &Notifications,
+) -> Result<WatchOutput, Failure> {
     let (notifier, schedule) = (notifications.notifier()?, schedule::watch(context));
-    let (now, channels) = (notifier.now(), Channels::open(context, notifications)?);
-    let mut health = health::picture(context, true)?;
-    let is_late = |goal: &&Goal| goal.kind == "backup" && goal.is_alarming(now);
+    let (now, channels) = (notifier.now(), AlarmSync::open(context, notifications)?);
+    let mut health = health::health_report(context, true)?;
+    let is_late = |goal: &&HealthGoal| goal.kind == "backup" && goal.is_alarming(now);
     if args.repository && health.goals().iter().any(is_late) {
         health::refresh(context)?;
-        health = health::picture(context, true)?;
+        health = health::health_report(context, true)?;
     }
-    let goals: Vec<Goal> = health.goals().into_iter().cloned().collect();
-    health::warn_if_unheard(context, &health);
-    channels.follow(&health)?;
+    let goals: Vec<HealthGoal> = health.goals().into_iter().cloned().collect();
+    health::warn_if_no_rule(context, &health);
+    channels.reconcile(&health)?;
     notifier.send_digest(&health.host, |open| digest(&health, open))?;
-    let budget = notifications.directory.wait.max(Duration::from_secs(30));
+    let budget = notifications.config.wait.max(Duration::from_secs(30));
     let done = notifier.run(budget)?;
     notify::warn(context, &done);
-    Ok(Document {
+    Ok(WatchOutput {
         schema: "lifeboat.watch/1",
         alarms: goals.iter().filter(|goal| goal.is_alarming(now)).count() + usize::from(schedule.is_some()),
         schedule,
         overdue: goals.iter().filter(|goal| goal.recurrence.is_some() && goal.is_alarming(now)).count(),
-        expectations: goals.iter().filter_map(|goal| expected(goal, now)).collect(),
+        expectations: goals.iter().filter_map(|goal| recurring_goal_row(goal, now)).collect(),
         goals,
         problems: health.problems,
         delivered: done.delivered,
@@ -183,16 +191,16 @@ fn look(args: &Args, context: &Context, notifications: &Notifications) -> Result
     })
 }
 
-fn show(context: &Context, document: &Document) -> CommandResult {
+fn show(context: &Context, document: &WatchOutput) -> CommandResult {
     if context.output.json {
         return context.output.document(document);
     }
     let now = context.clock.now();
     let missed = document.goals.iter().filter(|goal| goal.is_alarming(now));
     // Cron mails all output, so without a terminal print only the problems that affect the exit status.
-    let problems: Vec<Problem> = match context.output.width {
+    let problems: Vec<HealthProblem> = match context.output.width {
         Some(_) => document.problems.clone(),
-        None => missed.map(Problem::from).chain(document.schedule.clone()).collect(),
+        None => missed.map(HealthProblem::from).chain(document.schedule.clone()).collect(),
     };
     if problems.is_empty() && context.output.width.is_some() {
         context.output.note("All objectives are met.");

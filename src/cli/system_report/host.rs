@@ -3,18 +3,18 @@
 use std::collections::BTreeMap;
 
 use engine::text::format;
-use engine::text::report::{Body, Report};
+use engine::text::report::{ReportDocument, SectionBody};
 use machine::model::SystemState;
 use machine::model::boot::Firmware;
 
-use crate::cli::system_report::{Shown, on_or_off, pairs, row, rows};
+use crate::cli::system_report::{CellText, on_or_off, pairs, row, rows};
 
-pub fn host(state: &SystemState, report: &mut Report) {
+pub fn host(state: &SystemState, report: &mut ReportDocument) {
     let host = &state.host;
     let hardware = &host.hardware;
     let memory = (hardware.memory_bytes != 0).then(|| format::size(hardware.memory_bytes));
-    let product = format!("{} {}", hardware.vendor.shown(), hardware.product.shown());
-    let facts: &[(&str, &dyn Shown)] = &[
+    let product = format!("{} {}", hardware.vendor.cell_text(), hardware.product.cell_text());
+    let facts: &[(&str, &dyn CellText)] = &[
         ("name", &host.name),
         ("operating system", &host.os.title),
         ("architecture", &host.architecture),
@@ -28,7 +28,7 @@ pub fn host(state: &SystemState, report: &mut Report) {
     pairs(report, "Host", facts);
 }
 
-pub fn boot(state: &SystemState, report: &mut Report) {
+pub fn boot(state: &SystemState, report: &mut ReportDocument) {
     let boot = &state.boot;
     let firmware = match boot.firmware {
         Firmware::Bios => "BIOS",
@@ -36,8 +36,8 @@ pub fn boot(state: &SystemState, report: &mut Report) {
         Firmware::DeviceTree => "device tree",
         Firmware::Unknown => "unknown",
     };
-    let tool = boot.initramfs.as_ref().map(|one| format!("{} {}", one.tool, one.version.shown()));
-    let facts: &[(&str, &dyn Shown)] = &[
+    let tool = boot.initramfs.as_ref().map(|one| format!("{} {}", one.tool, one.version.cell_text()));
+    let facts: &[(&str, &dyn CellText)] = &[
         ("firmware", &firmware),
         ("secure boot", &boot.secure_boot.map(on_or_off)),
         ("running kernel", &boot.running_kernel),
@@ -63,9 +63,9 @@ pub fn boot(state: &SystemState, report: &mut Report) {
     rows(report, "EFI boot entries", &["NUMBER", "ORDER", "ACTIVE", "LABEL", "PROGRAM"], entries);
 }
 
-pub fn network(state: &SystemState, report: &mut Report) {
+pub fn network(state: &SystemState, report: &mut ReportDocument) {
     let network = &state.network;
-    let facts: &[(&str, &dyn Shown)] = &[
+    let facts: &[(&str, &dyn CellText)] = &[
         ("set up by", &network.managers),
         ("files", &network.configuration),
         ("name servers", &network.dns.servers),
@@ -95,21 +95,21 @@ pub fn network(state: &SystemState, report: &mut Report) {
         if let Some(text) = text {
             // A tab would be shown escaped, and this text is only for display.
             let lines = text.lines().map(|line| line.replace('\t', "    "));
-            report.add(heading, Body::Lines(lines.collect()));
+            report.add(heading, SectionBody::Lines(lines.collect()));
         }
     }
 }
 
-pub fn settings(state: &SystemState, report: &mut Report) {
+pub fn settings(state: &SystemState, report: &mut ReportDocument) {
     let settings = &state.settings;
     let list = |map: &BTreeMap<String, String>| {
         map.iter().map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().join(" ")
     };
     let selinux = settings.selinux.as_ref().map(|one| {
         let running = one.running.as_deref().unwrap_or("not running");
-        format!("{running}, {} in the file, policy {}", one.configured.shown(), one.policy.shown())
+        format!("{running}, {} in the file, policy {}", one.configured.cell_text(), one.policy.cell_text())
     });
-    let facts: &[(&str, &dyn Shown)] = &[
+    let facts: &[(&str, &dyn CellText)] = &[
         ("locale", &list(&settings.locale)),
         ("keyboard", &list(&settings.keyboard)),
         ("time zone", &settings.time_zone),

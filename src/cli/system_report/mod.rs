@@ -3,16 +3,16 @@
 //! It contains no secrets: a password is `set` or `locked`, and a variable is only its name.
 
 mod host;
+mod software;
 mod storage;
-mod work;
 
 use clap::ValueEnum;
 use engine::text::format;
-use engine::text::report::{Body, Report};
-use machine::model::{Outcome, SystemState};
+use engine::text::report::{ReportDocument, SectionBody};
+use machine::model::{CollectorOutcome, SystemState};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
-pub enum Section {
+pub enum SystemSection {
     /// Names, operating system, hardware
     Host,
     /// Firmware, boot loaders, kernels
@@ -39,14 +39,14 @@ pub enum Section {
     Files,
 }
 
-impl Section {
+impl SystemSection {
     /// True if `name` is this section's name in the state document.
-    pub fn is_called(self, name: &str) -> bool {
+    pub fn has_name(self, name: &str) -> bool {
         self.to_possible_value().is_some_and(|value| value.get_name() == name)
     }
 }
 
-type Writer = fn(&SystemState, &mut Report);
+type SectionWriter = fn(&SystemState, &mut ReportDocument);
 
 pub fn name(state: &SystemState) -> String {
     match state.host.name.as_str() {
@@ -56,37 +56,39 @@ pub fn name(state: &SystemState) -> String {
 }
 
 /// Builds a report of `sections`; an empty list selects all sections except `Files`.
-pub fn report(state: &SystemState, title: String, sections: &[Section]) -> Report {
-    let mut report = Report::new(title);
+pub fn report(state: &SystemState, title: String, sections: &[SystemSection]) -> ReportDocument {
+    let mut report = ReportDocument::new(title);
     let mut about = vec![("captured".to_owned(), format::timestamp(state.captured))];
     if state.root != "/" {
         about.push(("root".to_owned(), state.root.clone()));
     }
-    let missing =
-        state.collectors.iter().filter(|one| matches!(one.outcome, Outcome::Failed | Outcome::TimedOut));
+    let missing = state
+        .collectors
+        .iter()
+        .filter(|one| matches!(one.outcome, CollectorOutcome::Failed | CollectorOutcome::TimedOut));
     let missing: Vec<&str> = missing.map(|one| one.name.as_str()).collect();
     if !missing.is_empty() {
         about.push(("not captured".to_owned(), missing.join(", ")));
     }
-    report.more(Body::Pairs(about));
-    let wants = |section: Section| sections.is_empty() || sections.contains(&section);
-    let writers: [(Section, Writer); 12] = [
-        (Section::Host, host::host),
-        (Section::Boot, host::boot),
-        (Section::Storage, storage::storage),
-        (Section::Network, host::network),
-        (Section::Packages, work::packages),
-        (Section::Services, work::services),
-        (Section::Schedules, work::schedules),
-        (Section::Accounts, work::accounts),
-        (Section::Settings, host::settings),
-        (Section::Containers, work::containers),
-        (Section::Collectors, collectors),
+    report.continue_section(SectionBody::Pairs(about));
+    let wants = |section: SystemSection| sections.is_empty() || sections.contains(&section);
+    let writers: [(SystemSection, SectionWriter); 12] = [
+        (SystemSection::Host, host::host),
+        (SystemSection::Boot, host::boot),
+        (SystemSection::Storage, storage::storage),
+        (SystemSection::Network, host::network),
+        (SystemSection::Packages, software::packages),
+        (SystemSection::Services, software::services),
+        (SystemSection::Schedules, software::schedules),
+        (SystemSection::Accounts, software::accounts),
+        (SystemSection::Settings, host::settings),
+        (SystemSection::Containers, software::containers),
+        (SystemSection::Collectors, collectors),
         // A list of hundreds of files is only useful on request.
-        (Section::Files, files),
+        (SystemSection::Files, files),
     ];
     for (section, write) in writers {
-        if wants(section) && (section != Section::Files || sections.contains(&section)) {
+        if wants(section) && (section != SystemSection::Files || sections.contains(&section)) {
             write(state, &mut report);
         }
     }
@@ -94,88 +96,88 @@ pub fn report(state: &SystemState, title: String, sections: &[Section]) -> Repor
 }
 
 /// The display form of a value; empty if there is nothing to show.
-trait Shown {
-    fn shown(&self) -> String;
+trait CellText {
+    fn cell_text(&self) -> String;
 }
 
-impl Shown for String {
-    fn shown(&self) -> String {
+impl CellText for String {
+    fn cell_text(&self) -> String {
         self.clone()
     }
 }
 
-impl Shown for &str {
-    fn shown(&self) -> String {
+impl CellText for &str {
+    fn cell_text(&self) -> String {
         (*self).to_owned()
     }
 }
 
-impl Shown for u32 {
-    fn shown(&self) -> String {
+impl CellText for u32 {
+    fn cell_text(&self) -> String {
         self.to_string()
     }
 }
 
-impl Shown for bool {
-    fn shown(&self) -> String {
+impl CellText for bool {
+    fn cell_text(&self) -> String {
         if *self { "yes".to_owned() } else { String::new() }
     }
 }
 
-impl Shown for Vec<String> {
-    fn shown(&self) -> String {
+impl CellText for Vec<String> {
+    fn cell_text(&self) -> String {
         self.join(", ")
     }
 }
 
-impl<T: Shown> Shown for Option<T> {
-    fn shown(&self) -> String {
-        self.as_ref().map(T::shown).unwrap_or_default()
+impl<T: CellText> CellText for Option<T> {
+    fn cell_text(&self) -> String {
+        self.as_ref().map(T::cell_text).unwrap_or_default()
     }
 }
 
 /// Adds name-value pairs, skipping empty values.
-fn pairs(report: &mut Report, heading: &str, all: &[(&str, &dyn Shown)]) {
-    let all = all.iter().map(|(name, value)| ((*name).to_owned(), value.shown()));
-    report.add(heading, Body::Pairs(all.filter(|(_, value)| !value.is_empty()).collect()));
+fn pairs(report: &mut ReportDocument, heading: &str, all: &[(&str, &dyn CellText)]) {
+    let all = all.iter().map(|(name, value)| ((*name).to_owned(), value.cell_text()));
+    report.add(heading, SectionBody::Pairs(all.filter(|(_, value)| !value.is_empty()).collect()));
 }
 
 /// Adds a table, unless it has no rows.
 fn rows(
-    report: &mut Report,
+    report: &mut ReportDocument,
     heading: &str,
     titles: &[&'static str],
     rows: impl IntoIterator<Item = Vec<String>>,
 ) {
     let rows: Vec<Vec<String>> = rows.into_iter().collect();
     if !rows.is_empty() {
-        report.add(heading, Body::Rows { titles: titles.to_vec(), rows });
+        report.add(heading, SectionBody::Rows { titles: titles.to_vec(), rows });
     }
 }
 
-fn row(cells: &[&dyn Shown]) -> Vec<String> {
-    cells.iter().map(|cell| cell.shown()).collect()
+fn row(cells: &[&dyn CellText]) -> Vec<String> {
+    cells.iter().map(|cell| cell.cell_text()).collect()
 }
 
 fn on_or_off(flag: bool) -> &'static str {
     if flag { "on" } else { "off" }
 }
 
-fn collectors(state: &SystemState, report: &mut Report) {
+fn collectors(state: &SystemState, report: &mut ReportDocument) {
     let collectors = state.collectors.iter().map(|one| {
         let outcome = match one.outcome {
-            Outcome::Complete => "complete",
-            Outcome::Partial => "partial",
-            Outcome::Absent => "none",
-            Outcome::Failed => "failed",
-            Outcome::TimedOut => "timed out",
+            CollectorOutcome::Complete => "complete",
+            CollectorOutcome::Partial => "partial",
+            CollectorOutcome::Absent => "none",
+            CollectorOutcome::Failed => "failed",
+            CollectorOutcome::TimedOut => "timed out",
         };
         row(&[&one.name, &outcome, &format!("{} ms", one.milliseconds), &one.warnings.join("; ")])
     });
     rows(report, "How the capture went", &["COLLECTOR", "OUTCOME", "TIME", "WARNINGS"], collectors);
 }
 
-fn files(state: &SystemState, report: &mut Report) {
+fn files(state: &SystemState, report: &mut ReportDocument) {
     let files = state.files.iter().map(|file| {
         let remark = match (file.is_secret, file.is_cut) {
             (true, _) => "secret",

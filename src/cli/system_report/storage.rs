@@ -1,10 +1,10 @@
 //! The report on disks and their contents, as a tree.
 
 use engine::text::format;
-use engine::text::report::{Body, Report};
+use engine::text::report::{ReportDocument, SectionBody};
 use machine::model::SystemState;
-use machine::model::storage::content::{Content, FileSystem};
-use machine::model::storage::{Device, DeviceKind, Storage};
+use machine::model::storage::content::{DeviceContent, FileSystem};
+use machine::model::storage::{DeviceKind, StorageDevice, StorageLayout};
 
 use crate::cli::system_report::{row, rows};
 
@@ -13,14 +13,14 @@ const DEPTH_MAX: usize = 16;
 /// Maximum lines in the tree. A device that spans several others is repeated below each of them.
 const LINES_MAX: usize = 10_000;
 
-pub fn storage(state: &SystemState, report: &mut Report) {
+pub fn storage(state: &SystemState, report: &mut ReportDocument) {
     let storage = &state.storage;
     let mut lines = Vec::new();
     for device in storage.devices.iter().filter(|device| device.parents.is_empty()) {
         draw(storage, device, &mut Vec::new(), &mut lines);
     }
     if !lines.is_empty() {
-        report.add("Storage", Body::Lines(lines));
+        report.add("Storage", SectionBody::Lines(lines));
     }
     let disks = storage.devices.iter().filter_map(|device| match &device.kind {
         DeviceKind::Disk(disk) => {
@@ -50,7 +50,7 @@ pub fn storage(state: &SystemState, report: &mut Report) {
 }
 
 /// Draws a device and its descendants. `stems` says, for each level, whether more siblings follow.
-fn draw(storage: &Storage, device: &Device, stems: &mut Vec<bool>, lines: &mut Vec<String>) {
+fn draw(storage: &StorageLayout, device: &StorageDevice, stems: &mut Vec<bool>, lines: &mut Vec<String>) {
     let mut line = String::new();
     if let Some((last, above)) = stems.split_last() {
         above.iter().for_each(|goes_on| line.push_str(if *goes_on { "│  " } else { "   " }));
@@ -61,7 +61,7 @@ fn draw(storage: &Storage, device: &Device, stems: &mut Vec<bool>, lines: &mut V
     if stems.len() >= DEPTH_MAX || lines.len() >= LINES_MAX {
         return;
     }
-    let children: Vec<&Device> = storage.children(&device.key).collect();
+    let children: Vec<&StorageDevice> = storage.children(&device.key).collect();
     for (index, child) in children.iter().enumerate() {
         if lines.len() >= LINES_MAX {
             return;
@@ -72,7 +72,7 @@ fn draw(storage: &Storage, device: &Device, stems: &mut Vec<bool>, lines: &mut V
     }
 }
 
-fn describe(storage: &Storage, device: &Device) -> String {
+fn describe(storage: &StorageLayout, device: &StorageDevice) -> String {
     let mut words = vec![device.name.clone(), format::size(device.size_bytes)];
     words.push(match &device.kind {
         DeviceKind::Disk(_) => format!("disk ({})", device.key.trim_start_matches("disk:")),
@@ -103,25 +103,27 @@ fn describe(storage: &Storage, device: &Device) -> String {
     words.join("  ")
 }
 
-fn content(content: &Content) -> String {
+fn content(content: &DeviceContent) -> String {
     let with = |name: &str, uuid: &Option<String>, label: &Option<String>| {
         let uuid = uuid.as_ref().map(|uuid| format!(" {uuid}")).unwrap_or_default();
         let label = label.as_ref().map(|label| format!(" {label:?}")).unwrap_or_default();
         format!("{name}{label}{uuid}")
     };
     match content {
-        Content::PartitionTable(table) => with(&format!("{} table", table.label), &table.uuid, &None),
-        Content::RaidMember { array } => format!("member of {array}"),
-        Content::Luks(luks) => with(&format!("LUKS {}", luks.version), &Some(luks.uuid.clone()), &luks.label),
-        Content::PhysicalVolume(one) => {
+        DeviceContent::PartitionTable(table) => with(&format!("{} table", table.label), &table.uuid, &None),
+        DeviceContent::RaidMember { array } => format!("member of {array}"),
+        DeviceContent::Luks(luks) => {
+            with(&format!("LUKS {}", luks.version), &Some(luks.uuid.clone()), &luks.label)
+        }
+        DeviceContent::PhysicalVolume(one) => {
             format!("physical volume of {}", one.group.as_deref().unwrap_or("no group"))
         }
-        Content::FileSystem(system) => {
+        DeviceContent::FileSystem(system) => {
             let FileSystem { fs_type, uuid, label, used_bytes, .. } = system;
             let used = used_bytes.map(|used| format!(", {} used", format::size(used))).unwrap_or_default();
             format!("{}{used}", with(fs_type, uuid, label))
         }
-        Content::Swap(area) => with("swap", &area.uuid, &area.label),
-        Content::Other { name, uuid, label } => with(name, uuid, label),
+        DeviceContent::Swap(area) => with("swap", &area.uuid, &area.label),
+        DeviceContent::Other { name, uuid, label } => with(name, uuid, label),
     }
 }

@@ -5,23 +5,23 @@ use std::time::Duration;
 
 use monitoring::notify::model::{SecretSource, SmtpTls};
 use serde::Deserialize;
-use support::schema::keys::Written;
+use support::schema::keys::SchemaValue;
 use support::schema::values::{duration, list};
-use support::schema::{Field, Kind, Variant, field, required, variant};
+use support::schema::{SchemaField, TableVariant, ValueKind, field, required, variant};
 
 use crate::notify::model::AUDIENCE;
 
-const SECRET: Kind = Kind::Checked(
+const SECRET: ValueKind = ValueKind::Checked(
     "the place of the secret: \"file:PATH\", \"env:NAME\", \"command:…\" (for `sh -c`) or \
      \"credential:NAME\" (of systemd)",
     // The text may be the secret itself, so the message does not repeat it.
     |text| SecretSource::parse(text).map(drop).ok_or("a secret does not belong in this file".into()),
 );
-const SECRET_OR_TEXT: Kind = Kind::Checked(
+const SECRET_OR_TEXT: ValueKind = ValueKind::Checked(
     "text, or its place: \"file:PATH\", \"env:NAME\", \"command:…\" or \"credential:NAME\"",
     |_| Ok(()),
 );
-const SERVER: Kind = Kind::Checked("https://…, or its place: \"file:PATH\"", |text| {
+const SERVER: ValueKind = ValueKind::Checked("https://…, or its place: \"file:PATH\"", |text| {
     let is_url = text.starts_with("http://") || text.starts_with("https://");
     if is_url || SecretSource::parse(text).is_some() { Ok(()) } else { Err("this is not a URL".into()) }
 });
@@ -76,22 +76,22 @@ impl ChannelSettings {
     }
 }
 
-impl Written for ChannelSettings {
-    const KIND: Kind = Kind::Table(&[
-        required("type", Kind::Variant(CHANNELS), "The type of service."),
+impl SchemaValue for ChannelSettings {
+    const KIND: ValueKind = ValueKind::Table(&[
+        required("type", ValueKind::Variant(CHANNELS), "The type of service."),
         field(
             "every",
-            Kind::Bool,
+            ValueKind::Bool,
             "Send it everything, successes and repeats too (default: only true for healthchecks, \
              opentelemetry, journald and syslog).",
         ),
-        field("timeout", Kind::Duration, "How long one attempt may take (default: 15s)."),
-        field("give_up_after", Kind::Duration, "How long to keep trying (default: 24h)."),
-        field("ca_file", Kind::Path, "Certificates (PEM) to trust in addition to the machine's."),
+        field("timeout", ValueKind::Duration, "How long one attempt may take (default: 15s)."),
+        field("give_up_after", ValueKind::Duration, "How long to keep trying (default: 24h)."),
+        field("ca_file", ValueKind::Path, "Certificates (PEM) to trust in addition to the machine's."),
         field("proxy", SECRET_OR_TEXT, "The proxy to go through, such as \"http://proxy:3128\"."),
         field(
             "repeat_in_doubt",
-            Kind::Bool,
+            ValueKind::Bool,
             "Send again if it is unknown whether a message arrived, at the risk of sending it twice.",
         ),
         field(
@@ -102,17 +102,17 @@ impl Written for ChannelSettings {
     ]);
 }
 
-const CHANNELS: &[Variant] = &[
+const CHANNELS: &[TableVariant] = &[
     variant("email", "Mail by SMTP.", &[EMAIL, LOGIN]),
     variant(
         "twilio",
         "Text messages by Twilio.",
         &[&[
-            required("account", Kind::Text, "The account's SID."),
+            required("account", ValueKind::Text, "The account's SID."),
             required("token", SECRET, "Its token."),
-            required("from", Kind::Text, "The number or messaging service that sends."),
+            required("from", ValueKind::Text, "The number or messaging service that sends."),
             field("url", SERVER, "Another server."),
-            field("to", Kind::Texts, "Numbers for messages to the channel itself."),
+            field("to", ValueKind::Texts, "Numbers for messages to the channel itself."),
         ]],
     ),
     variant("slack", "A Slack channel.", &[WEBHOOK]),
@@ -124,7 +124,7 @@ const CHANNELS: &[Variant] = &[
         &[&[
             required("token", SECRET, "The bot's token."),
             field("url", SERVER, "Another server."),
-            field("chat", Kind::Text, "The chat for messages to the channel itself."),
+            field("chat", ValueKind::Text, "The chat for messages to the channel itself."),
         ]],
     ),
     variant("pagerduty", "PagerDuty; `key` is the routing key.", &[INCIDENTS]),
@@ -156,39 +156,39 @@ const CHANNELS: &[Variant] = &[
     variant(
         "command",
         "A program; it gets the event as JSON (lifeboat-json(7)).",
-        &[&[required("program", Kind::Texts, "The program and its arguments.")]],
+        &[&[required("program", ValueKind::Texts, "The program and its arguments.")]],
     ),
     variant("journald", "The systemd journal.", &[SOCKET]),
     variant(
         "syslog",
         "The system log.",
-        &[SOCKET, &[field("facility", Kind::Word(FACILITIES), "The facility (default: `daemon`).")]],
+        &[SOCKET, &[field("facility", ValueKind::Word(FACILITIES), "The facility (default: `daemon`).")]],
     ),
 ];
 
-const WEBHOOK: &[Field] = &[required("url", SECRET, "The web hook's URL, which is a secret.")];
-const SOCKET: &[Field] = &[field("socket", Kind::Path, "The socket, if not the usual one.")];
-const LOGIN: &[Field] = &[
-    field("user", Kind::Text, "The user to log in as."),
+const WEBHOOK: &[SchemaField] = &[required("url", SECRET, "The web hook's URL, which is a secret.")];
+const SOCKET: &[SchemaField] = &[field("socket", ValueKind::Path, "The socket, if not the usual one.")];
+const LOGIN: &[SchemaField] = &[
+    field("user", ValueKind::Text, "The user to log in as."),
     field("password", SECRET, "That user's password."),
 ];
-const INCIDENTS: &[Field] = &[
+const INCIDENTS: &[SchemaField] = &[
     required("key", SECRET, "The key."),
     field("url", SERVER, "The server, if not the usual one, such as the European one."),
 ];
 
-const EMAIL: &[Field] = &[
-    required("server", Kind::Text, "HOST or HOST:PORT."),
-    required("from", Kind::Text, "The sender's address."),
+const EMAIL: &[SchemaField] = &[
+    required("server", ValueKind::Text, "HOST or HOST:PORT."),
+    required("from", ValueKind::Text, "The sender's address."),
     field(
         "tls",
-        Kind::Word(SmtpTls::WORDS),
+        ValueKind::Word(SmtpTls::WORDS),
         "`starttls`, which is required then, or `tls`; `none` only for a server on this machine.",
     ),
-    field("to", Kind::Texts, "Addresses for messages to the channel itself."),
+    field("to", ValueKind::Texts, "Addresses for messages to the channel itself."),
 ];
 
-const NTFY: &[Field] = &[
+const NTFY: &[SchemaField] = &[
     required("topic", SECRET_OR_TEXT, "The topic."),
     field("url", SERVER, "The server, if not ntfy.sh."),
     field("token", SECRET, "An access token."),

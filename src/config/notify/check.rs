@@ -5,46 +5,46 @@ use std::collections::BTreeSet;
 
 use monitoring::notify::channel::email::host_and_port;
 use monitoring::notify::model::SmtpTls;
-use support::schema::check::{Key, listed, named, texts};
-use support::schema::mistake::Mistake;
+use support::schema::check::{TomlKey, listed_tables, named_tables, spanned_strings};
+use support::schema::diagnostic::Diagnostic;
 use toml::Spanned;
 use toml::de::DeTable;
 
-pub fn check(file: &DeTable<'_>, mistakes: &mut Vec<Mistake>) {
-    names(file, mistakes);
-    for (key, table) in named(file, "channel") {
-        login(key, table, mistakes);
+pub fn check(file: &DeTable<'_>, diagnostics: &mut Vec<Diagnostic>) {
+    names(file, diagnostics);
+    for (key, table) in named_tables(file, "channel") {
+        login(key, table, diagnostics);
     }
-    for (key, table) in named(file, "contact") {
-        address(file, key, table, mistakes);
+    for (key, table) in named_tables(file, "contact") {
+        address(file, key, table, diagnostics);
     }
-    for (key, table) in named(file, "group") {
+    for (key, table) in named_tables(file, "group") {
         if let Some(value) = table.get("rotate_every").filter(|_| !table.contains_key("rotate_from")) {
             let message =
                 format!("[group.{}] lacks the key `rotate_from`: the start of the rotation", key.get_ref());
-            mistakes.push(Mistake::at(value.span(), message));
+            diagnostics.push(Diagnostic::at(value.span(), message));
         }
     }
-    rules(file, mistakes);
+    rules(file, diagnostics);
 }
 
 /// Contacts, groups and channels must have distinct names, because `to` can refer to any of them.
-fn names(file: &DeTable<'_>, mistakes: &mut Vec<Mistake>) {
+fn names(file: &DeTable<'_>, diagnostics: &mut Vec<Diagnostic>) {
     let mut seen = BTreeSet::new();
-    for (key, _) in ["contact", "group", "channel"].iter().flat_map(|sort| named(file, sort)) {
+    for (key, _) in ["contact", "group", "channel"].iter().flat_map(|sort| named_tables(file, sort)) {
         if !seen.insert(key.get_ref().as_ref()) {
             let message = format!("another contact, group or channel is called `{}` too", key.get_ref());
-            mistakes.push(Mistake::at(key.span(), message).expected("a unique name"));
+            diagnostics.push(Diagnostic::at(key.span(), message).expected("a unique name"));
         }
     }
 }
 
-fn login(key: &Key<'_>, table: &DeTable<'_>, mistakes: &mut Vec<Mistake>) {
+fn login(key: &TomlKey<'_>, table: &DeTable<'_>, diagnostics: &mut Vec<Diagnostic>) {
     let has = |name: &str| table.contains_key(name);
     if has("user") != has("password") {
         let lacks = if has("user") { "password" } else { "user" };
         let message = format!("[channel.{}] lacks the key `{lacks}`", key.get_ref());
-        mistakes.push(Mistake::at(key.span(), message));
+        diagnostics.push(Diagnostic::at(key.span(), message));
     }
     let text = |name: &str| table.get(name).and_then(|value| value.get_ref().as_str());
     let (host, _) = host_and_port(text("server").unwrap_or_default(), SmtpTls::None);
@@ -52,14 +52,14 @@ fn login(key: &Key<'_>, table: &DeTable<'_>, mistakes: &mut Vec<Mistake>) {
     if text("tls") == Some("none") && has("password") && !is_here {
         let span = table.get("tls").map_or(key.span(), Spanned::span);
         let message = "without TLS the password could be read in transit";
-        mistakes.push(Mistake::at(span, message).expected("starttls or tls"));
+        diagnostics.push(Diagnostic::at(span, message).expected("starttls or tls"));
     }
 }
 
 /// Checks that a contact has the address that each of their channels needs.
-fn address(file: &DeTable<'_>, key: &Key<'_>, contact: &DeTable<'_>, mistakes: &mut Vec<Mistake>) {
-    for (channel, span) in texts(contact.get("channels")) {
-        let of = named(file, "channel").into_iter().find(|(key, _)| key.get_ref().as_ref() == channel);
+fn address(file: &DeTable<'_>, key: &TomlKey<'_>, contact: &DeTable<'_>, diagnostics: &mut Vec<Diagnostic>) {
+    for (channel, span) in spanned_strings(contact.get("channels")) {
+        let of = named_tables(file, "channel").into_iter().find(|(key, _)| key.get_ref().as_ref() == channel);
         let address = match of.and_then(|(_, table)| table.get("type")?.get_ref().as_str()) {
             Some("email") => "email",
             Some("twilio") => "phone",
@@ -70,20 +70,20 @@ fn address(file: &DeTable<'_>, key: &Key<'_>, contact: &DeTable<'_>, mistakes: &
             let name = key.get_ref();
             let message =
                 format!("`{channel}` cannot reach [contact.{name}], which lacks the key `{address}`");
-            mistakes.push(Mistake::at(span, message));
+            diagnostics.push(Diagnostic::at(span, message));
         }
     }
 }
 
-fn rules(file: &DeTable<'_>, mistakes: &mut Vec<Mistake>) {
+fn rules(file: &DeTable<'_>, diagnostics: &mut Vec<Diagnostic>) {
     let notify = file.get("notify").and_then(|value| value.get_ref().as_table());
-    let mut rules = listed(notify.and_then(|notify| notify.get("rule")));
-    for (_, table) in ["job", "repository"].iter().flat_map(|sort| named(file, sort)) {
-        rules.extend(listed(table.get("notify")));
+    let mut rules = listed_tables(notify.and_then(|notify| notify.get("rule")));
+    for (_, table) in ["job", "repository"].iter().flat_map(|sort| named_tables(file, sort)) {
+        rules.extend(listed_tables(table.get("notify")));
     }
     for (rule, span) in rules {
-        if texts(rule.get("to")).is_empty() && !rule.contains_key("escalation") {
-            mistakes.push(Mistake::at(span, "a rule lacks the key `to` or `escalation`"));
+        if spanned_strings(rule.get("to")).is_empty() && !rule.contains_key("escalation") {
+            diagnostics.push(Diagnostic::at(span, "a rule lacks the key `to` or `escalation`"));
         }
     }
 }

@@ -3,46 +3,47 @@
 use std::time::Duration;
 
 use engine::text::zone::Zone;
-use monitoring::notify::event::{Outcome, Severity};
-use monitoring::notify::model::Audience;
+use monitoring::notify::event::{EventOutcome, EventSeverity};
+use monitoring::notify::model::MessageAudience;
 use monitoring::notify::quiet::{DAYS, parse_time_of_day};
 use monitoring::notify::template;
 use support::keys;
-use support::schema::Kind;
+use support::schema::ValueKind;
 
-const OUTCOMES: Kind = Kind::Words(Outcome::WORDS);
-const SEVERITY: Kind = Kind::Word(Severity::WORDS);
-pub const AUDIENCE: Kind = Kind::Word(Audience::WORDS);
-const PEOPLE: Kind = Kind::Names(&["contact", "group", "channel"]);
-const ZONE: Kind = Kind::Checked("a name of the IANA database, such as \"Europe/Berlin\"", |name| {
-    Zone::parse(name).map(drop).ok_or(format!("there is no time zone `{name}`"))
-});
-pub const TIME_OF_DAY: Kind = Kind::Checked("hours and minutes, such as \"07:00\"", |text| {
+const OUTCOMES: ValueKind = ValueKind::Words(EventOutcome::WORDS);
+const SEVERITY: ValueKind = ValueKind::Word(EventSeverity::WORDS);
+pub const AUDIENCE: ValueKind = ValueKind::Word(MessageAudience::WORDS);
+const RECIPIENTS: ValueKind = ValueKind::Names(&["contact", "group", "channel"]);
+const ZONE: ValueKind =
+    ValueKind::Checked("a name of the IANA database, such as \"Europe/Berlin\"", |name| {
+        Zone::parse(name).map(drop).ok_or(format!("there is no time zone `{name}`"))
+    });
+pub const TIME_OF_DAY: ValueKind = ValueKind::Checked("hours and minutes, such as \"07:00\"", |text| {
     parse_time_of_day(text).map(drop).ok_or(format!("`{text}` is not a time of day"))
 });
-const TIME: Kind = Kind::Checked("a date with a time, such as \"2026-01-05T09:00\"", |text| {
+const TIME: ValueKind = ValueKind::Checked("a date with a time, such as \"2026-01-05T09:00\"", |text| {
     Zone::default().parse_time(text).map(drop).ok_or(format!("`{text}` is not a time"))
 });
-const WORDS: Kind = Kind::Checked(
+const MESSAGE_TEMPLATE: ValueKind = ValueKind::Checked(
     "text in which {title}, {text}, {kind}, {outcome}, {severity}, {job}, {host}, {key}, {id}, {time}, \
      {began}, {details} and {details.NAME} are filled in",
-    |text| template::fault(text).map_or(Ok(()), Err),
+    |text| template::validation_error(text).map_or(Ok(()), Err),
 );
-const MAIL_ADDRESS: Kind = Kind::Checked("an address such as \"anna@example.com\"", |text| {
+const MAIL_ADDRESS: ValueKind = ValueKind::Checked("an address such as \"anna@example.com\"", |text| {
     let (name, domain) = text.rsplit_once('@').unwrap_or_default();
     let is_odd = text.contains(|c: char| c.is_whitespace() || c.is_control());
     let fits = !name.is_empty() && !domain.is_empty() && !is_odd;
     if fits { Ok(()) } else { Err(format!("`{text}` is not a mail address")) }
 });
-const PHONE_NUMBER: Kind =
-    Kind::Checked("a number with its country's code, such as \"+491701234567\"", |text| {
+const PHONE_NUMBER: ValueKind =
+    ValueKind::Checked("a number with its country's code, such as \"+491701234567\"", |text| {
         let digits = text.strip_prefix('+').unwrap_or_default();
         let fits = (7..=15).contains(&digits.len()) && digits.bytes().all(|byte| byte.is_ascii_digit());
         if fits { Ok(()) } else { Err(format!("`{text}` is not a phone number")) }
     });
 
 /// One rule, or a list of them.
-pub const RULES: Kind = Kind::Rules(RuleSettings::KEYS);
+pub const RULES: ValueKind = ValueKind::Rules(RuleSettings::KEYS);
 
 keys! {
     /// `[notify]`.
@@ -55,7 +56,7 @@ keys! {
         /// 6h).
         calm_after: Option<Duration>,
         /// Contacts, groups and channels to which `lifeboat watch` sends one summary of all hosts a day.
-        digest_to: Vec<String> = PEOPLE,
+        digest_to: Vec<String> = RECIPIENTS,
         /// The earliest time of day for that summary (default: "08:00").
         digest_at: Option<String> = TIME_OF_DAY,
         /// How long finished events are kept (default: 30d).
@@ -81,7 +82,7 @@ keys! {
 
     pub struct RuleSettings {
         /// Names of contacts, groups and channels. This or `escalation` is required.
-        to: Vec<String> = PEOPLE,
+        to: Vec<String> = RECIPIENTS,
         /// Outcomes to report (default: all but `started` and `ok`). Anyone notified of a failure is always
         /// notified when it is resolved.
         on: Vec<String> = OUTCOMES,
@@ -93,7 +94,7 @@ keys! {
         /// Overrides the severity for these recipients, which determines whether quiet hours apply.
         severity: Option<String> = SEVERITY,
         /// The escalation to follow if nobody acknowledges.
-        escalation: Option<String> = Kind::Name(&["escalation"]),
+        escalation: Option<String> = ValueKind::Name(&["escalation"]),
     }
 
     /// `[contact.NAME]`.
@@ -107,7 +108,7 @@ keys! {
         /// The id of a chat, for channels of type telegram.
         telegram: Option<String>,
         /// Channels that reach the contact, in order of preference.
-        channels: Vec<String> [required] = Kind::Names(&["channel"]),
+        channels: Vec<String> [required] = ValueKind::Names(&["channel"]),
         /// Use all channels at once, instead of falling back to the next when one fails.
         all_channels: bool,
         /// The wording that the contact gets (default: `personnel`).
@@ -125,7 +126,7 @@ keys! {
         /// The end of the quiet hours, such as "07:00".
         until: String [required] = TIME_OF_DAY,
         /// The days on which the quiet hours start (default: all).
-        days: Vec<String> = Kind::Words(&DAYS),
+        days: Vec<String> = ValueKind::Words(&DAYS),
         /// Messages of this severity or higher are sent anyway (default: `critical`).
         below: Option<String> = SEVERITY,
     }
@@ -133,7 +134,7 @@ keys! {
     /// `[group.NAME]`.
     pub struct GroupSettings {
         /// Names of contacts, in order.
-        members: Vec<String> [required] = Kind::Names(&["contact"]),
+        members: Vec<String> [required] = ValueKind::Names(&["contact"]),
         /// Notify members one after another until somebody acknowledges, instead of all at once.
         on_call: bool,
         /// How long each member has to acknowledge (default: 15m).
@@ -149,13 +150,13 @@ keys! {
         /// Whom to notify, step by step.
         step: Vec<StepSettings> [required],
         /// How many times to repeat the escalation (default: 0).
-        repeat: u32 = Kind::Integer(0, 100),
+        repeat: u32 = ValueKind::Integer(0, 100),
     }
 
     /// `[[escalation.NAME.step]]`.
     pub struct StepSettings {
         /// Names of contacts, groups and channels.
-        to: Vec<String> [required] = PEOPLE,
+        to: Vec<String> [required] = RECIPIENTS,
         /// How long the recipients have to acknowledge (default: 15m).
         ack_within: Option<Duration>,
     }
@@ -169,8 +170,8 @@ keys! {
         /// The audience (default: any).
         audience: Option<String> = AUDIENCE,
         /// The first line of the message.
-        title: Option<String> = WORDS,
+        title: Option<String> = MESSAGE_TEMPLATE,
         /// The body of the message.
-        text: Option<String> = WORDS,
+        text: Option<String> = MESSAGE_TEMPLATE,
     }
 }

@@ -13,25 +13,25 @@ use engine::store::directory_of;
 use engine::sys::file::absolute;
 use serde::Deserialize;
 
-use crate::client::Source;
+use crate::client::DumpSource;
 use crate::cluster::configuration::{lines, setting};
-use crate::manifest::layout::Layout;
+use crate::manifest::layout::ClusterLayout;
 use crate::postgres::psql;
 
 /// The directory in the data directory, and the command that the server runs from the data directory.
 pub const DIRECTORY: &str = "lifeboat";
 pub const COMMAND: &str = "sh lifeboat/push %p";
 /// The files in it with the key, and with the addresses of the stores.
-pub const KEY: &str = "key";
-pub const ADDRESSES: &str = "lifeboat.toml";
+pub const KEY_FILE: &str = "key";
+pub const ADDRESSES_FILE: &str = "lifeboat.toml";
 /// The query for a primary's WAL position, and the message for a repository that has WAL beyond it.
-pub const POSITION: &str = "SELECT to_json(pg_current_wal_insert_lsn()::text)";
-pub const FOREIGN: &str = "the repository has another server's WAL for this timeline, as after a clone or a rollback of the \
+pub const POSITION_QUERY: &str = "SELECT to_json(pg_current_wal_insert_lsn()::text)";
+pub const FOREIGN_WAL_MESSAGE: &str = "the repository has another server's WAL for this timeline, as after a clone or a rollback of the \
     machine; `lifeboat man point-in-time` says how to give this one a timeline of its own";
 /// How long a quiet server may keep a transaction out of the archive.
 pub const TIMEOUT: &str = "60s";
 
-/// Asks for an [`Archiving`].
+/// Asks for an [`ArchiveSettings`].
 pub const QUERY: &str = "SELECT json_build_object('system', (SELECT system_identifier::text FROM pg_control_system()), \
     'directory', s->'data_directory', 'wal_level', s->'wal_level', 'mode', s->'archive_mode', \
     'command', s->'archive_command', 'library', s->'archive_library', \
@@ -42,7 +42,7 @@ pub const QUERY: &str = "SELECT json_build_object('system', (SELECT system_ident
 
 /// A server's WAL archiving settings and status. Only an administrator can see the directory.
 #[derive(Clone, Debug, Deserialize)]
-pub struct Archiving {
+pub struct ArchiveSettings {
     pub system: String,
     pub directory: Option<PathBuf>,
     pub wal_level: String,
@@ -56,7 +56,7 @@ pub struct Archiving {
     pub failing: Option<String>,
 }
 
-impl Archiving {
+impl ArchiveSettings {
     /// True if the server passes its WAL to a command that names Lifeboat. `/bin/true` is the usual way to switch
     /// archiving off without a restart.
     pub fn is_on(&self) -> bool {
@@ -84,18 +84,19 @@ impl Archiving {
     }
 }
 
-/// The statement that makes one of [`Archiving::changes`].
+/// The statement that makes one of [`ArchiveSettings::changes`].
 pub fn statement((name, value): (&str, &str)) -> String {
     format!("ALTER SYSTEM SET {name} = '{}';", value.replace('\'', "''"))
 }
 
 /// The address `url` of a store, as the server of `layout` needs it; `None` for a directory that it cannot see.
-pub fn address(url: &str, layout: &Layout) -> Option<String> {
-    directory_of(url)
-        .map_or(Some(url.to_owned()), |dir| Some(layout.inside(&absolute(dir))?.display().to_string()))
+pub fn address(url: &str, layout: &ClusterLayout) -> Option<String> {
+    directory_of(url).map_or(Some(url.to_owned()), |dir| {
+        Some(layout.to_server_path(&absolute(dir))?.display().to_string())
+    })
 }
 
-/// The line of the file [`ADDRESSES`] that names a store.
+/// The line of the file [`ADDRESSES_FILE`] that names a store.
 pub fn address_line(address: &str) -> String {
     // A string of JSON is one of TOML too.
     format!("url = {}\n", serde_json::Value::from(address))
@@ -107,12 +108,12 @@ pub fn missing_store(text: &str, mut addresses: impl Iterator<Item = String>) ->
     Some(format!("the archiver does not store the log in {}", missing.split('?').next().unwrap_or_default()))
 }
 
-impl Source {
+impl DumpSource {
     pub fn sql(&self, statements: &str) -> Result<String, ContributeError> {
-        Ok(self.ask(psql(&self.spec.server, "postgres"), statements)?.trim().to_owned())
+        Ok(self.output_of(psql(&self.spec.server, "postgres"), statements)?.trim().to_owned())
     }
 
-    pub fn archiving(&self) -> Result<Archiving, ContributeError> {
+    pub fn archiving(&self) -> Result<ArchiveSettings, ContributeError> {
         let answer = self.sql(QUERY)?;
         serde_json::from_str(&answer)
             .map_err(|error| ContributeError(format!("unexpected answer from psql: {error}")))

@@ -6,25 +6,26 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use crate::manifest::layout::{ConfigurationPaths, joined};
+use crate::manifest::layout::{ConfigurationPaths, join_normalized};
 
 /// The server's own limit on includes within includes.
 const DEPTH_MAX: usize = 10;
 /// Debian keeps these beside `postgresql.conf`.
-const COMPANIONS: [&str; 3] = ["start.conf", "pg_ctl.conf", "environment"];
+const DEBIAN_FILES: [&str; 3] = ["start.conf", "pg_ctl.conf", "environment"];
 /// Settings that name a path which the server writes to, or takes its identity from.
-const PLACES: [&str; 5] = ["data_directory", "config_file", "hba_file", "ident_file", "external_pid_file"];
+const PATH_SETTINGS: [&str; 5] =
+    ["data_directory", "config_file", "hba_file", "ident_file", "external_pid_file"];
 /// Settings that count as such paths only if they point outside the data directory.
-const DIRECTORIES: [&str; 2] = ["log_directory", "stats_temp_directory"];
+const DIRECTORY_SETTINGS: [&str; 2] = ["log_directory", "stats_temp_directory"];
 
 /// Where files are read from. Both methods give `None` for a missing or unreadable path.
-pub trait Reader {
+pub trait ConfigReader {
     fn read(&mut self, path: &Path) -> Option<Vec<u8>>;
     fn list(&mut self, directory: &Path) -> Option<Vec<String>>;
 }
 
 #[derive(Clone, Debug)]
-pub struct Configuration {
+pub struct ClusterConfig {
     pub paths: ConfigurationPaths,
     pub files: BTreeMap<PathBuf, Vec<u8>>,
 }
@@ -59,16 +60,16 @@ pub fn lines(text: &[u8]) -> impl Iterator<Item = &[u8]> {
 }
 
 /// True if a copy of the cluster must not have this setting of the original.
-pub fn names_place(name: &str, value: &str) -> bool {
-    PLACES.contains(&name) || DIRECTORIES.contains(&name) && leaves(value)
+pub fn is_original_path_setting(name: &str, value: &str) -> bool {
+    PATH_SETTINGS.contains(&name) || DIRECTORY_SETTINGS.contains(&name) && may_escape(value)
 }
 
-fn leaves(path: &str) -> bool {
+fn may_escape(path: &str) -> bool {
     path.starts_with('/') || path.split('/').any(|name| name == "..")
 }
 
 /// Comments out the settings in `text` that match `is_unwanted`.
-pub fn without(text: &[u8], is_unwanted: impl Fn(&str, &str) -> bool) -> Vec<u8> {
+pub fn comment_out(text: &[u8], is_unwanted: impl Fn(&str, &str) -> bool) -> Vec<u8> {
     let mut kept = Vec::new();
     for line in lines(text) {
         let is_unwanted = setting(line).is_some_and(|(name, value)| is_unwanted(&name, &value));
@@ -82,7 +83,7 @@ fn push(text: &mut Vec<u8>, prefix: &str, line: &[u8]) {
 }
 
 /// The lists of names that `file` refers to as `@NAME`, as `pg_hba.conf` may.
-fn lists(file: &Path, text: &[u8]) -> Vec<(String, PathBuf)> {
+fn referenced_lists(file: &Path, text: &[u8]) -> Vec<(String, PathBuf)> {
     let text = String::from_utf8_lossy(text);
     let rules = text.lines().filter_map(|line| line.split('#').next());
     let names = rules.flat_map(|rule| rule.split([' ', '\t', ','])).filter_map(|word| word.strip_prefix('@'));
@@ -100,24 +101,24 @@ fn renamed(line: &[u8], old: &str, new: &str) -> Vec<u8> {
 }
 
 /// A name in the data directory for the file at `path`.
-fn flat(path: &Path) -> String {
+fn flat_file_name(path: &Path) -> String {
     let letter = |letter: char| if letter.is_alphanumeric() || letter == '.' { letter } else { '-' };
     format!("list{}", path.to_string_lossy().chars().map(letter).collect::<String>())
 }
 
 fn beside(file: &Path, name: &str) -> PathBuf {
-    joined(file.parent().unwrap_or(file), name)
+    join_normalized(file.parent().unwrap_or(file), name)
 }
 
 fn is_included(name: &str) -> bool {
     name.ends_with(".conf") && !name.starts_with('.')
 }
 
-impl Configuration {
+impl ClusterConfig {
     /// Reads the files at `paths` with all that they include, and the files `more`.
-    pub fn read(paths: ConfigurationPaths, more: Vec<PathBuf>, reader: &mut dyn Reader) -> Self {
-        let companions = COMPANIONS.map(|name| beside(&paths.main, name));
-        let mut waiting: Vec<PathBuf> = paths.each().map(|(_, path)| path.to_owned()).into();
+    pub fn read(paths: ConfigurationPaths, more: Vec<PathBuf>, reader: &mut dyn ConfigReader) -> Self {
+        let companions = DEBIAN_FILES.map(|name| beside(&paths.main, name));
+        let mut waiting: Vec<PathBuf> = paths.by_setting().map(|(_, path)| path.to_owned()).into();
         let mut found = Self { paths, files: BTreeMap::new() };
         while let Some(file) = waiting.pop() {
             let is_new = !found.files.contains_key(&file);
@@ -136,7 +137,7 @@ impl Configuration {
                     _ => {}
                 }
             }
-            waiting.extend(lists(&file, &text).into_iter().map(|(_, path)| path));
+            waiting.extend(referenced_lists(&file, &text).into_iter().map(|(_, path)| path));
             found.files.insert(file, text);
         }
         found.files.extend(
@@ -147,10 +148,10 @@ impl Configuration {
 
     /// The files that make a copy of the data directory `data` start by itself, by their paths in it. They refer to no
     /// path of the original. Included files from outside the data directory are inlined.
-    pub fn gathered(&self, data: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    pub fn self_contained_files(&self, data: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
         let mut gathered = BTreeMap::new();
-        let usual = ConfigurationPaths::usual(data);
-        for ((_, file), (_, place)) in self.paths.each().into_iter().zip(usual.each()) {
+        let usual = ConfigurationPaths::default_in(data);
+        for ((_, file), (_, place)) in self.paths.by_setting().into_iter().zip(usual.by_setting()) {
             self.gather(file, place, data, 0, &mut gathered);
         }
         gathered
@@ -166,7 +167,7 @@ impl Configuration {
     ) {
         let (true, Ok(name)) = (self.files.contains_key(file), place.strip_prefix(data)) else { return };
         let text = self.expanded(file, place, data, depth, into);
-        into.insert(name.to_owned(), without(&text, names_place));
+        into.insert(name.to_owned(), comment_out(&text, is_original_path_setting));
     }
 
     /// The text of `file` for `place`, with its includes inlined unless they and the file stay where they are.
@@ -191,9 +192,9 @@ impl Configuration {
             };
             if !["include", "include_if_exists", "include_dir"].contains(&name.as_str()) {
                 let mut line = line.to_vec();
-                for (list, path) in lists(file, &line).into_iter().filter(|_| depth < DEPTH_MAX) {
-                    let stays = file == place && !leaves(&list);
-                    let name = if stays { list.clone() } else { flat(&path) };
+                for (list, path) in referenced_lists(file, &line).into_iter().filter(|_| depth < DEPTH_MAX) {
+                    let stays = file == place && !may_escape(&list);
+                    let name = if stays { list.clone() } else { flat_file_name(&path) };
                     self.gather(&path, &beside(place, &name), data, depth + 1, into);
                     if self.files.contains_key(&path) {
                         line = renamed(&line, &list, &name);
@@ -202,7 +203,7 @@ impl Configuration {
                 push(&mut text, "", &line);
                 continue;
             }
-            let both_stay = file == place && !leaves(&value);
+            let both_stay = file == place && !may_escape(&value);
             push(&mut text, if both_stay { "" } else { "# follows here: " }, line);
             for other in self.files.keys().filter(is_meant).filter(|_| depth < DEPTH_MAX) {
                 if both_stay {
@@ -220,7 +221,7 @@ impl Configuration {
 mod tests {
     use super::*;
 
-    impl Reader for BTreeMap<&str, &str> {
+    impl ConfigReader for BTreeMap<&str, &str> {
         fn read(&mut self, path: &Path) -> Option<Vec<u8>> {
             self.get(path.to_str()?).map(|text| text.as_bytes().to_vec())
         }
@@ -233,15 +234,15 @@ mod tests {
 
     /// The lines of each gathered file that are no comments.
     fn gathered(directory: &str, files: &[(&'static str, &'static str)]) -> BTreeMap<String, String> {
-        let paths = ConfigurationPaths::usual(Path::new(directory));
+        let paths = ConfigurationPaths::default_in(Path::new(directory));
         let found =
-            Configuration::read(paths, Vec::new(), &mut files.iter().copied().collect::<BTreeMap<_, _>>());
+            ClusterConfig::read(paths, Vec::new(), &mut files.iter().copied().collect::<BTreeMap<_, _>>());
         let active = |text: Vec<u8>| {
             let text = String::from_utf8(text).unwrap();
             text.lines().filter(|line| !line.starts_with('#')).collect::<Vec<_>>().join("; ")
         };
         found
-            .gathered(Path::new("/data"))
+            .self_contained_files(Path::new("/data"))
             .into_iter()
             .map(|(name, text)| (name.display().to_string(), active(text)))
             .collect()

@@ -1,39 +1,44 @@
 //! PostgreSQL's base backups as an engine.
 
-use engine::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
-use machine::action::{Action, CommandLine};
+use engine::repo::snapshot::attachment::{Attachment, AttachmentSink, ContributeError};
+use machine::action::{CommandLine, PlanAction};
 
-use crate::client::Source;
-use crate::driver::{Daemon, Driver, Facts, Query};
+use crate::client::DumpSource;
+use crate::driver::{DatabaseDriver, EngineProperties, ServerControl, SqlQuery};
 use crate::postgres::daemon::Postmaster;
-use crate::postgres::driver::Postgres;
-use crate::restore::{Restore, RestoreError};
+use crate::postgres::driver::PostgresDriver;
+use crate::restore::{LoadPlanner, LoadRequestError};
 
-pub struct Cluster;
+pub struct BaseBackupDriver;
 
-impl Driver for Cluster {
+impl DatabaseDriver for BaseBackupDriver {
     fn dump(
         &self,
-        source: &Source,
+        source: &DumpSource,
         into: &mut Attachment,
-        sink: &mut dyn Sink,
+        sink: &mut dyn AttachmentSink,
     ) -> Result<(), ContributeError> {
         source.dump_cluster(into, sink)
     }
 
-    fn load(&self, restore: &Restore<'_>) -> Result<Vec<Action>, RestoreError> {
-        restore.base()
+    fn load(&self, restore: &LoadPlanner<'_>) -> Result<Vec<PlanAction>, LoadRequestError> {
+        restore.base_backup_actions()
     }
 
-    fn facts(&self) -> Facts {
-        Facts { abilities: &[], common: &[], greeting: None, ..Postgres.facts() }
+    fn properties(&self) -> EngineProperties {
+        EngineProperties {
+            capabilities: &[],
+            default_databases: &[],
+            probe: None,
+            ..PostgresDriver.properties()
+        }
     }
 
-    fn daemon(&self) -> Option<&dyn Daemon> {
+    fn server_control(&self) -> Option<&dyn ServerControl> {
         Some(&Postmaster::BaseBackup)
     }
 
-    fn ask(&self, query: &Query<'_>) -> Option<CommandLine> {
-        Postgres.ask(query)
+    fn query_command(&self, query: &SqlQuery<'_>) -> Option<CommandLine> {
+        PostgresDriver.query_command(query)
     }
 }

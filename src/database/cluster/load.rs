@@ -1,48 +1,50 @@
 //! The action that restores a base backup of PostgreSQL, and replays WAL on it if requested.
 
 use engine::repo::wal::base::has_window;
-use engine::repo::wal::locate::Stop;
-use machine::action::recovery::{Occupant, Purpose, Recovery, Replay};
-use machine::action::{Action, Operation};
+use engine::repo::wal::locate::StopPoint;
+use machine::action::recovery::{ClusterRecovery, ClusterRole, ExistingClusterPolicy, WalReplay};
+use machine::action::{ActionOperation, PlanAction};
 
-use crate::cluster::{PLACE, TAR};
-use crate::restore::{Restore, RestoreError, wrong};
+use crate::cluster::{DIRECTORY_ROLE, TAR_ROLE};
+use crate::restore::{LoadPlanner, LoadRequestError, invalid_request};
 
-impl Restore<'_> {
-    pub fn base(&self) -> Result<Vec<Action>, RestoreError> {
+impl LoadPlanner<'_> {
+    pub fn base_backup_actions(&self) -> Result<Vec<PlanAction>, LoadRequestError> {
         let (target, request) = (self.target, &self.target.cluster);
-        let is_tar = self.files(TAR).next().is_some();
-        let role = if is_tar { TAR } else { PLACE };
+        let is_tar = self.files(TAR_ROLE).next().is_some();
+        let role = if is_tar { TAR_ROLE } else { DIRECTORY_ROLE };
         self.file(role)?;
         let Some(dir) = target.path.as_deref() else {
-            return wrong("a base backup is restored to a data directory: say which with --to");
+            return invalid_request("a base backup is restored to a data directory: say which with --to");
         };
         if request.is_delta && is_tar {
-            return wrong("--delta needs a base backup of files, and this one is a tar of pg_basebackup");
+            return invalid_request(
+                "--delta needs a base backup of files, and this one is a tar of pg_basebackup",
+            );
         }
         let is_name = |name: &str| {
             !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || "_.".contains(c))
         };
         if let Some(name) = request.settings.keys().find(|name| !is_name(name)) {
-            return wrong(format!("{name:?} is not the name of a setting"));
+            return invalid_request(format!("{name:?} is not the name of a setting"));
         }
         let purpose = match () {
-            () if target.is_ours => Purpose::Throwaway,
-            () if request.is_standby => Purpose::Standby,
+            () if target.is_temporary_server => ClusterRole::Throwaway,
+            () if request.is_standby => ClusterRole::Standby,
             // Without a replay the cluster stays on its timeline, so its segment names would collide with the
             // original's.
             () if request.succeeds_original && (request.stop.is_some() || !has_window(self.attachment)) => {
-                Purpose::Successor
+                ClusterRole::Successor
             }
-            () => Purpose::Copy,
+            () => ClusterRole::Copy,
         };
         let occupant = match () {
-            () if target.replace && request.is_delta => Occupant::Overwrite,
-            () if target.replace => Occupant::SetAside,
-            () if request.stop.is_some() || request.is_standby => Occupant::SetAsideUnused,
-            () => Occupant::Refuse,
+            () if target.replace && request.is_delta => ExistingClusterPolicy::Overwrite,
+            () if target.replace => ExistingClusterPolicy::SetAside,
+            () if request.stop.is_some() || request.is_standby => ExistingClusterPolicy::SetAsideUnused,
+            () => ExistingClusterPolicy::Refuse,
         };
-        let recovery = Recovery {
+        let recovery = ClusterRecovery {
             dump: self.attachment.name.clone(),
             entries: self.files(role).map(|file| format!("{}/{}", self.attachment.path, file.path)).collect(),
             snapshot: request.snapshot.clone(),
@@ -56,19 +58,24 @@ impl Restore<'_> {
             replay: request
                 .stop
                 .as_ref()
-                .map(|stop| Replay { stretch: stop.stretch.clone(), record: stop.record }),
+                .map(|stop| WalReplay { stretch: stop.range.clone(), record: stop.record }),
             purpose,
             occupant,
             account: target.run_as.clone(),
             programs: target.bin_dir.clone(),
         };
-        let reaches = request.stop.as_ref().map(Stop::describe);
+        let reaches = request.stop.as_ref().map(StopPoint::describe);
         let title = match &reaches {
             _ if request.is_standby => format!("build a standby in {dir}"),
             Some(reaches) => format!("recover the cluster in {dir} to {reaches}"),
             None => format!("restore the cluster in {dir}"),
         };
-        let operation = Operation::Recover(Box::new(recovery));
-        Ok(vec![Action { repeatable: true, reaches, operation, ..self.place(dir, title, Vec::new()) }])
+        let operation = ActionOperation::Recover(Box::new(recovery));
+        Ok(vec![PlanAction {
+            repeatable: true,
+            reaches,
+            operation,
+            ..self.write_file_action(dir, title, Vec::new())
+        }])
     }
 }

@@ -10,13 +10,13 @@ pub mod archiver;
 pub mod backlog;
 pub mod configuration;
 pub mod driver;
-pub mod home;
+pub mod installer;
 pub mod load;
 pub mod recover;
 mod save;
 
 /// Roles of a base backup's files: the tar of `pg_basebackup`; the data directory or a tablespace; a file of the
 /// configuration.
-pub const TAR: &str = "cluster";
-pub const PLACE: &str = "place";
-pub const CONFIGURATION: &str = "configuration";
+pub const TAR_ROLE: &str = "cluster";
+pub const DIRECTORY_ROLE: &str = "place";
+pub const CONFIG_ROLE: &str = "configuration";

@@ -4,50 +4,50 @@
 //! cluster as it was. Only a delta restore works in the old cluster's own files. No server can start on an unfinished
 //! cluster: its `postgresql.auto.conf` asks for a library that does not exist.
 
+mod directory;
 mod fetch;
-mod former;
 mod journal;
-mod place;
+mod replaced;
 mod replay;
 mod server;
 mod settings;
-mod site;
 mod start;
 mod swap;
+mod target;
 
 use std::path::PathBuf;
 
-use engine::browse::reading::Reading;
+use engine::browse::browse_context::BrowseContext;
 use engine::repo::snapshot::Snapshot;
 use engine::repo::snapshot::attachment::Attachment;
 use engine::repo::wal::base::known_fault;
-use engine::restore::guard::Guards;
+use engine::restore::guard::RestoreGuards;
 use engine::sys::command::Invocation;
 use machine::action::CommandLine;
-use machine::action::recovery::Recovery;
+use machine::action::recovery::ClusterRecovery;
 use serde::Serialize;
 
-use crate::cluster::recover::fetch::Fetched;
-use crate::cluster::recover::former::Former;
-use crate::cluster::recover::replay::Replayed;
-use crate::cluster::recover::server::Server;
-use crate::cluster::recover::settings::Settled;
-use crate::cluster::recover::site::Site;
+use crate::cluster::recover::fetch::StagedBackup;
+use crate::cluster::recover::replaced::ReplacedCluster;
+use crate::cluster::recover::replay::ReplayOutcome;
+use crate::cluster::recover::server::RecoveryServer;
+use crate::cluster::recover::settings::AppliedConfig;
+use crate::cluster::recover::target::TargetCluster;
 use crate::error::LoadError;
 
 /// Where a recovery takes its files from, and how it runs programs.
-pub struct Supply<'a> {
-    pub reading: Reading<'a>,
+pub struct RecoveryContext<'a> {
+    pub reading: BrowseContext<'a>,
     pub snapshot: &'a Snapshot,
     pub dump: &'a Attachment,
-    pub guards: Guards<'a>,
+    pub guards: RestoreGuards<'a>,
     pub trusts_removed_keys: bool,
     pub prepare: &'a dyn Fn(&CommandLine) -> Result<Invocation, LoadError>,
 }
 
 /// The result of a completed recovery.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-pub struct Recovered {
+pub struct RecoveredCluster {
     /// The command that starts its server; `None` in a sandbox.
     pub start: Option<String>,
     /// Its directories, the data directory first.
@@ -60,7 +60,7 @@ pub struct Recovered {
     pub flaw: Option<String>,
 }
 
-impl Recovered {
+impl RecoveredCluster {
     /// The messages for the user, except `flaw`; the start command comes last.
     pub fn advice(&self) -> impl Iterator<Item = String> {
         let kept = (!self.kept.is_empty())
@@ -73,35 +73,38 @@ impl Recovered {
     }
 }
 
-pub fn recover(recovery: &Recovery, supply: &Supply<'_>) -> Result<Recovered, LoadError> {
-    let layout = fetch::layout(supply)?;
-    let mut server = Server::choose(recovery, &layout, supply)?;
+pub fn recover(
+    recovery: &ClusterRecovery,
+    context: &RecoveryContext<'_>,
+) -> Result<RecoveredCluster, LoadError> {
+    let layout = fetch::layout(context)?;
+    let mut server = RecoveryServer::choose(recovery, &layout, context)?;
     if recovery.replay.is_some() {
         server.find_programs()?;
     }
-    let mut site = Site::claim(recovery, layout, server.owner, supply)?;
-    let former = Former::read(&site);
-    let fetched: Fetched = fetch::files(&mut site, &mut server, supply)?;
-    let replayed: Replayed = replay::replay(&mut site, &mut server, &fetched, supply)?;
-    let mut settled: Settled = settings::settle(&site, &fetched, &replayed, server.major, supply)?;
-    former::keep_logs(&site);
-    let mut kept: Vec<PathBuf> = swap::put_in_place(&mut site)?;
-    kept.extend(settled.finish(&site)?);
+    let mut target = TargetCluster::claim(recovery, layout, server.owner, context)?;
+    let former = ReplacedCluster::read(&target);
+    let fetched: StagedBackup = fetch::files(&mut target, &mut server, context)?;
+    let replayed: ReplayOutcome = replay::replay(&mut target, &mut server, &fetched, context)?;
+    let mut config: AppliedConfig = settings::configure(&target, &fetched, &replayed, server.major, context)?;
+    replaced::keep_logs(&target);
+    let mut kept: Vec<PathBuf> = swap::put_in_place(&mut target)?;
+    kept.extend(config.finish(&target)?);
     let shown = |paths: Vec<PathBuf>| paths.iter().map(|path| path.display().to_string()).collect();
-    let recovered = Recovered {
-        places: shown(site.directories()),
+    let recovered = RecoveredCluster {
+        places: shown(target.directories()),
         kept: shown(kept),
-        remarks: former.losses(&site),
-        ..Recovered::default()
+        remarks: former.losses(&target),
+        ..RecoveredCluster::default()
     };
     let mut recovered =
-        start::complete(recovered, &site, &mut server, settled, (supply.dump, replayed.has_run));
-    if site.is_delta() && !recovered.kept.is_empty() {
+        start::complete(recovered, &target, &mut server, config, (context.dump, replayed.has_run));
+    if target.is_delta() && !recovered.kept.is_empty() {
         recovered
             .remarks
             .push("a delta has overwritten the old data; only unarchived WAL and settings are kept".into());
     }
-    let fault = known_fault(supply.dump)
+    let fault = known_fault(context.dump)
         .map(|fault| format!("the cluster may have the faults of its base backup: {fault}"));
     recovered.flaw = recovered.flaw.or(fault);
     Ok(recovered)

@@ -3,20 +3,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Component, Path, PathBuf};
 
-use engine::sys::owner::Owner;
-use machine::container::inside::Found;
+use engine::sys::owner::AccountIds;
+use machine::container::exec::DatabaseContainer;
 use serde::{Deserialize, Serialize};
 
 /// The directories of a base backup that hold the data directory and the tablespaces.
 pub const DATA: &str = "data";
 pub const TABLESPACES: &str = "tablespaces";
 /// Base backups of any program leave out what begins with this, like the server's temporary files.
-pub const UNSAVED: &str = "pgsql_tmp";
+pub const EXCLUDED_PREFIX: &str = "pgsql_tmp";
 
 /// All paths are as the server sees them. A base backup of an earlier release has only the data directory.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Layout {
+pub struct ClusterLayout {
     pub data: PathBuf,
     /// Where `pg_wal` leads, if it is a link.
     pub log: Option<PathBuf>,
@@ -32,7 +32,7 @@ pub struct Layout {
     /// The replication slots, which no recovery brings back.
     pub slots: BTreeSet<String>,
     /// The server's account, its name on this machine, and the mode of the data directory.
-    pub owner: Option<Owner>,
+    pub owner: Option<AccountIds>,
     pub account: Option<String>,
     pub mode: Option<u32>,
     /// For a server in a container: where this machine has the directories that are mounted there.
@@ -58,22 +58,22 @@ pub struct ConfigurationPaths {
 
 impl ConfigurationPaths {
     /// Those of a server that is started with `-D directory`.
-    pub fn usual(directory: &Path) -> Self {
+    pub fn default_in(directory: &Path) -> Self {
         let [main, hba, ident] =
             ["postgresql.conf", "pg_hba.conf", "pg_ident.conf"].map(|name| directory.join(name));
         Self { main, hba, ident, directories: Vec::new() }
     }
 
     /// Each of the three files with the setting that names it.
-    pub fn each(&self) -> [(&'static str, &Path); 3] {
+    pub fn by_setting(&self) -> [(&'static str, &Path); 3] {
         [("config_file", &self.main), ("hba_file", &self.hba), ("ident_file", &self.ident)]
     }
 }
 
-impl Layout {
+impl ClusterLayout {
     /// A layout that has only the mounts of `container`.
-    pub fn of_container(container: Option<&Found>) -> Self {
-        let mounts = |found: &Found| {
+    pub fn of_container(container: Option<&DatabaseContainer>) -> Self {
+        let mounts = |found: &DatabaseContainer| {
             let mounts = found.container.mounts.iter();
             mounts
                 .filter_map(|mount| Some((PathBuf::from(&mount.target), mount.path_outside.clone()?)))
@@ -89,18 +89,18 @@ impl Layout {
             .iter()
             .filter(|(name, _)| name.starts_with("ssl_") && self.setting("ssl") == Some("on"));
         named
-            .map(|(name, path)| (name.as_str(), joined(&self.data, path)))
+            .map(|(name, path)| (name.as_str(), join_normalized(&self.data, path)))
             .filter(|(_, path)| !path.starts_with(&self.data))
     }
     /// The host path of the server's `path`; `None` if it is only inside a container.
-    pub fn outside(&self, path: &Path) -> Option<PathBuf> {
-        self.mounts.as_ref().map_or(Some(path.to_owned()), |mounts| moved(path, mounts.iter()))
+    pub fn to_host_path(&self, path: &Path) -> Option<PathBuf> {
+        self.mounts.as_ref().map_or(Some(path.to_owned()), |mounts| remap_path(path, mounts.iter()))
     }
 
-    /// The reverse of `outside`.
-    pub fn inside(&self, path: &Path) -> Option<PathBuf> {
+    /// The reverse of `to_host_path`.
+    pub fn to_server_path(&self, path: &Path) -> Option<PathBuf> {
         let Some(mounts) = &self.mounts else { return Some(path.to_owned()) };
-        moved(path, mounts.iter().map(|(inside, outside)| (outside, inside)))
+        remap_path(path, mounts.iter().map(|(inside, outside)| (outside, inside)))
     }
 
     pub fn setting(&self, name: &str) -> Option<&str> {
@@ -111,19 +111,22 @@ impl Layout {
     pub fn directories(&self) -> Vec<PathBuf> {
         let spaces = self.tablespaces.iter().map(|space| space.location.join(&self.version_directory));
         let all = [self.data.clone()].into_iter().chain(self.log.clone()).chain(spaces);
-        all.filter(|path| path.is_absolute()).filter_map(|path| self.outside(&path)).collect()
+        all.filter(|path| path.is_absolute()).filter_map(|path| self.to_host_path(&path)).collect()
     }
 }
 
 /// Rewrites `path` by the pair in `moves` whose first directory is its longest prefix.
-pub fn moved<'a>(path: &Path, moves: impl Iterator<Item = (&'a PathBuf, &'a PathBuf)>) -> Option<PathBuf> {
+pub fn remap_path<'a>(
+    path: &Path,
+    moves: impl Iterator<Item = (&'a PathBuf, &'a PathBuf)>,
+) -> Option<PathBuf> {
     let holders = moves.filter_map(|(from, to)| Some((path.strip_prefix(from).ok()?, to)));
     let (rest, to) = holders.min_by_key(|(rest, _)| rest.as_os_str().len())?;
     Some(to.components().chain(rest.components()).collect())
 }
 
 /// `path` as seen from `directory`, without `.` and `..`.
-pub fn joined(directory: &Path, path: impl AsRef<Path>) -> PathBuf {
+pub fn join_normalized(directory: &Path, path: impl AsRef<Path>) -> PathBuf {
     let mut whole = PathBuf::new();
     for name in directory.join(path).components() {
         match name {

@@ -2,29 +2,30 @@
 
 use std::fmt;
 
+use crate::mysql::privileges::is_like;
 use crate::mysql::quoted;
-use crate::mysql::rights::is_like;
 
 /// A user with its host, or a role of MariaDB, whose host is empty.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Account {
+pub struct MysqlAccount {
     pub user: String,
     pub host: String,
 }
 
-impl Account {
+impl MysqlAccount {
     /// The account with which `text` begins, and what follows it.
-    pub fn at(text: &str) -> Option<(Self, &str)> {
-        let (user, rest) = name_at(text)?;
-        let (host, rest) = rest.strip_prefix('@').map_or(Some((String::new(), rest)), name_at)?;
+    pub fn parse_prefix(text: &str) -> Option<(Self, &str)> {
+        let (user, rest) = parse_name(text)?;
+        let (host, rest) = rest.strip_prefix('@').map_or(Some((String::new(), rest)), parse_name)?;
         Some((Self { user, host: host.to_ascii_lowercase() }, rest))
     }
 
     /// The accounts of a list with commas, and what follows it.
-    pub fn list_at(text: &str) -> Option<(Vec<Self>, &str)> {
-        let (first, mut rest) = Self::at(text)?;
+    pub fn parse_list(text: &str) -> Option<(Vec<Self>, &str)> {
+        let (first, mut rest) = Self::parse_prefix(text)?;
         let mut all = vec![first];
-        while let Some((next, after)) = rest.strip_prefix(',').and_then(|after| Self::at(after.trim_start()))
+        while let Some((next, after)) =
+            rest.strip_prefix(',').and_then(|after| Self::parse_prefix(after.trim_start()))
         {
             all.push(next);
             rest = after;
@@ -38,7 +39,7 @@ impl Account {
 }
 
 /// Formats the account as SQL.
-impl fmt::Display for Account {
+impl fmt::Display for MysqlAccount {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&quoted(&self.user))?;
         if self.is_role() { Ok(()) } else { write!(f, "@{}", quoted(&self.host)) }
@@ -46,7 +47,7 @@ impl fmt::Display for Account {
 }
 
 /// The quoted name with which `text` begins, and what follows it. Only PUBLIC has no quotes.
-fn name_at(text: &str) -> Option<(String, &str)> {
+fn parse_name(text: &str) -> Option<(String, &str)> {
     if let Some(rest) = text.strip_prefix("PUBLIC") {
         return Some(("PUBLIC".into(), rest));
     }
@@ -62,16 +63,16 @@ fn name_at(text: &str) -> Option<(String, &str)> {
 }
 
 /// A statement that grants privileges, or revokes them from a global grant.
-pub struct Grant<'a> {
+pub struct GrantStatement<'a> {
     pub privileges: &'a str,
     /// `None` for all databases. Without an `object`, it is a pattern.
     pub database: Option<String>,
     /// A table or a routine.
     pub object: Option<String>,
-    pub account: Account,
+    pub account: MysqlAccount,
 }
 
-impl<'a> Grant<'a> {
+impl<'a> GrantStatement<'a> {
     pub fn parse(line: &'a str) -> Option<Self> {
         let rest = line.strip_prefix("GRANT ").or_else(|| line.strip_prefix("REVOKE "))?;
         // The name of a column may contain the word.
@@ -79,16 +80,17 @@ impl<'a> Grant<'a> {
             let kinds = ["FUNCTION ", "PROCEDURE ", "PACKAGE BODY ", "PACKAGE "];
             let place = &rest[at + word.len()..];
             let place = kinds.iter().find_map(|kind| place.strip_prefix(kind)).unwrap_or(place);
-            let (database, place) = part_at(place)?;
-            let (object, place) = part_at(place.strip_prefix('.')?)?;
-            let (account, _) =
-                Account::at(place.strip_prefix(" TO ").or_else(|| place.strip_prefix(" FROM "))?)?;
+            let (database, place) = parse_name_or_wildcard(place)?;
+            let (object, place) = parse_name_or_wildcard(place.strip_prefix('.')?)?;
+            let (account, _) = MysqlAccount::parse_prefix(
+                place.strip_prefix(" TO ").or_else(|| place.strip_prefix(" FROM "))?,
+            )?;
             Some(Self { privileges: &rest[..at], database, object, account })
         })
     }
 
     /// Whether it names `database`, and no other.
-    pub fn names(&self, database: &str) -> bool {
+    pub fn is_exactly_on(&self, database: &str) -> bool {
         let is_it =
             |name: &String| name == database || self.object.is_none() && name.replace("\\_", "_") == database;
         self.database.as_ref().is_some_and(is_it)
@@ -101,9 +103,9 @@ impl<'a> Grant<'a> {
 }
 
 /// A name, or `None` for `*`.
-fn part_at(text: &str) -> Option<(Option<String>, &str)> {
+fn parse_name_or_wildcard(text: &str) -> Option<(Option<String>, &str)> {
     match text.strip_prefix('*') {
         Some(rest) => Some((None, rest)),
-        None => name_at(text).map(|(name, rest)| (Some(name), rest)),
+        None => parse_name(text).map(|(name, rest)| (Some(name), rest)),
     }
 }

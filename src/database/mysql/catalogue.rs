@@ -4,7 +4,7 @@ use crate::mysql::literal;
 
 /// A condition that `column` is `name`. The catalogue compares without case and accents, and would take
 /// `Shop` for `shop` even where both exist.
-pub fn is(column: &str, name: &str) -> String {
+pub fn name_equals(column: &str, name: &str) -> String {
     let name = literal(name);
     format!(
         "({column} = {name} AND (@@lower_case_table_names > 0 OR CAST({column} AS BINARY) = CAST({name} AS BINARY)))"

@@ -4,86 +4,89 @@ use std::io::{self, BufRead as _, BufReader, Read};
 
 use engine::base::error_kind::chain;
 use engine::base::monitor::Interrupt;
-use engine::sys::command::{Input, Invocation};
-use engine::sys::dialogue::Dialogue;
+use engine::sys::child_session::ChildSession;
+use engine::sys::command::{ChildInput, Invocation};
 use engine::sys::process::cpus;
 
-use crate::mysql::session::{self, Session};
+use crate::mysql::session::{self, MysqlSession};
 
 /// The first line of every load. It lifts rules that the data may be older than, and settings that would
 /// change it. Not every server has each setting or allows it, so errors in this line are ignored.
-pub const LENIENCE: &str = "SET sql_mode = ''; SET autocommit = 1; SET max_statement_time = 0; \
+pub const PERMISSIVE_SETTINGS: &str = "SET sql_mode = ''; SET autocommit = 1; SET max_statement_time = 0; \
     SET check_constraint_checks = 0; SET innodb_strict_mode = 0; SET explicit_defaults_for_timestamp = 1; \
     SET system_versioning_alter_history = KEEP; SET sql_require_primary_key = 0; \
     SET sql_generate_invisible_primary_key = 0; SET restrict_fk_on_non_standard_key = 0;\n";
 /// The last statement of every load. Its answer shows that the client has come that far.
 pub const END: &str = "\nSELECT '--lifeboat-end--';\n";
 /// Prefixes the rows of our own queries, among whatever else the client prints.
-pub const MARK: &str = "--lifeboat-";
-const FORCING: [&str; 6] =
+pub const MARKER_PREFIX: &str = "--lifeboat-";
+const FORCE_OPTIONS: [&str; 6] =
     ["--force", "--binary-mode", "--comments", "--skip-reconnect", "--unbuffered", "--max-allowed-packet=1G"];
 const JOBS_MAX: usize = 8;
 const LINE_MAX_BYTES: usize = 400;
 
 #[derive(Clone, Copy)]
-pub struct Clients<'a> {
+pub struct ClientRunner<'a> {
     /// With `--force`, it prints its errors among its rows.
     pub invocation: &'a Invocation,
     pub interrupt: &'a Interrupt,
 }
 
-impl Clients<'_> {
+impl ClientRunner<'_> {
     fn with(self, options: &[&str]) -> Invocation {
         let mut invocation = self.invocation.clone();
         invocation.arguments.extend(options.iter().map(Into::into));
         invocation
     }
 
-    pub fn batch<'r>(self, requests: impl IntoIterator<Item = &'r str>) -> io::Result<Session> {
-        let client = Dialogue::start(&self.with(&session::OPTIONS), self.interrupt);
-        Session::batch(client.map_err(|error| io::Error::other(chain(&error)))?, requests)
+    pub fn batch<'r>(self, requests: impl IntoIterator<Item = &'r str>) -> io::Result<MysqlSession> {
+        let client = ChildSession::start(&self.with(&session::OPTIONS), self.interrupt);
+        MysqlSession::batch(client.map_err(|error| io::Error::other(chain(&error)))?, requests)
     }
 
     /// Fails at the first error.
-    pub fn ask(self, statements: &str) -> io::Result<Vec<Vec<String>>> {
-        self.batch([statements])?.answer()
+    pub fn query(self, statements: &str) -> io::Result<Vec<Vec<String>>> {
+        self.batch([statements])?.read_result()
     }
 
     pub fn is_mariadb(self) -> io::Result<bool> {
-        Ok(self.ask("SELECT @@version")?.concat().concat().contains("MariaDB"))
+        Ok(self.query("SELECT @@version")?.concat().concat().contains("MariaDB"))
     }
 
     /// The number of connections to use. Half of an account's limit is left to its application.
-    pub fn count(self, asked: Option<u16>) -> io::Result<usize> {
+    pub fn connection_count(self, asked: Option<u16>) -> io::Result<usize> {
         if asked == Some(1) {
             return Ok(1);
         }
         let most = asked.map_or(cpus().min(JOBS_MAX), usize::from).max(1);
-        let half = self
-            .ask("SELECT IF(@@max_user_connections > 0, @@max_user_connections, @@max_connections) DIV 2")?;
+        let half = self.query(
+            "SELECT IF(@@max_user_connections > 0, @@max_user_connections, @@max_connections) DIV 2",
+        )?;
         Ok(half.concat().concat().parse().unwrap_or(1).clamp(1, most))
     }
 
     /// Runs all of `sql`, whatever fails, and passes errors and marks to `each` as they come. Fails unless the end is reached.
-    pub fn force(
+    pub fn run_forced(
         self,
         database: Option<&str>,
         sql: impl Read + Send,
         mut each: impl FnMut(&str) + Send,
     ) -> io::Result<()> {
-        let (mut invocation, mut last) = (self.with(&FORCING), String::new());
+        let (mut invocation, mut last) = (self.with(&FORCE_OPTIONS), String::new());
         invocation.arguments.extend(database.map(|name| format!("--database={name}").into()));
         let mut reader = |printed: &mut dyn Read| {
             for line in BufReader::new(printed).split(b'\n').map_while(Result::ok) {
                 last = String::from_utf8_lossy(&line[..line.len().min(LINE_MAX_BYTES)]).into_owned();
-                if last.starts_with(MARK) || last.starts_with("ERROR") && !last.contains(") at line 1: ") {
+                if last.starts_with(MARKER_PREFIX)
+                    || last.starts_with("ERROR") && !last.contains(") at line 1: ")
+                {
                     each(&last);
                 }
             }
         };
-        let mut framed = LENIENCE.as_bytes().chain(sql).chain(END.as_bytes());
+        let mut framed = PERMISSIVE_SETTINGS.as_bytes().chain(sql).chain(END.as_bytes());
         let finished =
-            invocation.run_into(Input::Stream(&mut framed), Some(self.interrupt), Some(&mut reader));
+            invocation.run_into(ChildInput::Stream(&mut framed), Some(self.interrupt), Some(&mut reader));
         let finished = finished.map_err(|error| io::Error::other(chain(&error)))?;
         if finished.is_success() && last == "--lifeboat-end--" {
             return Ok(());
@@ -93,14 +96,14 @@ impl Clients<'_> {
     }
 
     /// The errors and marks of `force`.
-    pub fn lines(self, sql: &[u8]) -> io::Result<Vec<String>> {
+    pub fn forced_output(self, sql: &[u8]) -> io::Result<Vec<String>> {
         let mut lines = Vec::new();
-        self.force(None, sql, |line| lines.push(line.to_owned()))?;
+        self.run_forced(None, sql, |line| lines.push(line.to_owned()))?;
         Ok(lines)
     }
 }
 
 /// The server's number for the error in `line`.
-pub fn code(line: &str) -> Option<&str> {
+pub fn error_code(line: &str) -> Option<&str> {
     line.strip_prefix("ERROR ")?.split(' ').next().filter(|code| code.parse::<u32>().is_ok())
 }

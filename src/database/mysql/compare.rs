@@ -11,17 +11,17 @@ use std::io::{self, BufRead};
 use std::thread;
 
 use crossbeam_channel::{Sender, unbounded};
-use machine::action::contents::{Comparison, Contents, Sum};
-use machine::action::task::{Cause, DIFFERS};
-use machine::action::through::{Scope, Staging};
+use machine::action::checksums::{ChecksumComparison, DatabaseChecksums, RowChecksum};
+use machine::action::dump_filter::{LoadScope, TableStaging};
+use machine::action::task::{FailureCause, MISMATCH_HEADING};
 
-use crate::mysql::clients::Clients;
+use crate::mysql::clients::ClientRunner;
 use crate::mysql::literal;
-use crate::mysql::script::{EXACT, HISTORY, Insert, Piece, Script, value};
-use crate::mysql::session::selection;
-use crate::mysql::staging::LOADED;
+use crate::mysql::script::{DumpItem, DumpReader, EXACT_MARKER, HISTORY_PREFIX, InsertStatement, value};
+use crate::mysql::session::select_statement;
+use crate::mysql::staging::LOADED_MARKER;
 use crate::mysql::staging::StagedNames as _;
-use crate::mysql::table::{Column, Kind, Table};
+use crate::mysql::table::{ColumnDefinition, ColumnKind, TableDefinition};
 use crate::mysql::tables::sequence_value;
 use crate::spec::is_temporary;
 
@@ -35,85 +35,89 @@ const BATCH_BYTES: usize = 32 << 10;
 const LARGE_STATEMENTS: usize = 4;
 
 /// The differences, if there are any, with the most serious cause.
-pub type Verdict = Result<(), (Cause, String)>;
+pub type CompareResult = Result<(), (FailureCause, String)>;
 
 /// Compares `dump` with the loaded tables, or with the final ones if they have been moved into place.
-pub fn compare(dump: impl BufRead, clients: Clients<'_>, staging: &Staging) -> io::Result<Verdict> {
-    let (scope, mut there) = (&staging.scope, tables(clients, staging.database())?);
-    let errors = there.remove(&staging.name_of(LOADED)).map(|marker| marker.comment);
-    let in_place = Staging { staged: scope.to.clone(), is_within: false, ..staging.clone() };
+pub fn compare(
+    dump: impl BufRead,
+    clients: ClientRunner<'_>,
+    staging: &TableStaging,
+) -> io::Result<CompareResult> {
+    let (scope, mut remaining) = (&staging.scope, tables(clients, staging.database())?);
+    let errors = remaining.remove(&staging.name_of(LOADED_MARKER)).map(|marker| marker.comment);
+    let in_place = TableStaging { staged: scope.to.clone(), is_within: false, ..staging.clone() };
     let staging = if errors.is_some() { staging } else { &in_place };
     if errors.is_none() {
-        there = tables(clients, &scope.to)?;
+        remaining = tables(clients, &scope.to)?;
     }
-    let mut reading = Reading {
-        folds_case: clients.ask("SELECT @@lower_case_table_names")?.concat().concat() != "0",
+    let mut reading = TableComparer {
+        folds_case: clients.query("SELECT @@lower_case_table_names")?.concat().concat() != "0",
         clients,
         staging,
         zone: "",
         requests: Vec::new(),
-        there,
+        remaining,
         is_exact: false,
-        dumped: Contents::default(),
-        loaded: Contents::default(),
+        dumped: DatabaseChecksums::default(),
+        loaded: DatabaseChecksums::default(),
         remarks: Vec::new(),
     };
-    reading.read_both(Script::new(dump))?;
-    let Reading { there, dumped, loaded, mut remarks, .. } = reading;
-    let others = there.keys().filter(|name| {
+    reading.read_both(DumpReader::new(dump))?;
+    let TableComparer { remaining, dumped, loaded, mut remarks, .. } = reading;
+    let others = remaining.keys().filter(|name| {
         scope.is_whole() && !staging.is_within && !is_temporary(name) && !staging.omitted.contains(name)
     });
     remarks.extend(others.map(|name| format!("table {name}: it is not in the dump")));
-    let mut comparison = Comparison::new(dumped, &Contents::default());
-    comparison.offer(&loaded);
-    let flaws = errors.as_deref().filter(|errors| !errors.is_empty() && *errors != REJECTED);
+    let mut comparison = ChecksumComparison::new(dumped, &DatabaseChecksums::default());
+    comparison.add_reading(&loaded);
+    let load_errors = errors.as_deref().filter(|errors| !errors.is_empty() && *errors != REJECTED);
     let (cause, first) = match comparison.finish() {
         Err((cause, differences)) => (cause, Some(differences)),
-        Ok(()) if !remarks.is_empty() => (Cause::Differs, Some(DIFFERS.to_owned())),
-        Ok(()) if flaws.is_some() => (Cause::Flawed, None),
+        Ok(()) if !remarks.is_empty() => (FailureCause::Differs, Some(MISMATCH_HEADING.to_owned())),
+        Ok(()) if load_errors.is_some() => (FailureCause::StatementsFailed, None),
         Ok(()) => return Ok(Ok(())),
     };
     if errors.as_deref() == Some("") {
-        clients.ask(&format!("ALTER TABLE {} COMMENT '{REJECTED}'", staging.path_of(LOADED)))?;
+        clients.query(&format!("ALTER TABLE {} COMMENT '{REJECTED}'", staging.path_of(LOADED_MARKER)))?;
     }
-    let flaws = flaws.map(|errors| format!("the load reported:\n{errors}"));
+    let load_errors = load_errors.map(|errors| format!("the load reported:\n{errors}"));
     let how = if staging.is_within { ", with _lifeboat_ in their names" } else { "" };
     let kept = errors
         .is_some()
         .then(|| format!("the tables were loaded into the database {}{how}", staging.database()));
-    let lines: Vec<String> = first.into_iter().chain(remarks).chain(flaws).chain(kept).collect();
+    let lines: Vec<String> = first.into_iter().chain(remarks).chain(load_errors).chain(kept).collect();
     Ok(Err((cause, lines.join("\n"))))
 }
 
 /// A table in the server.
-struct Found {
+struct ServerTable {
     engine: String,
     comment: String,
 }
 
-fn tables(clients: Clients<'_>, database: &str) -> io::Result<BTreeMap<String, Found>> {
+fn tables(clients: ClientRunner<'_>, database: &str) -> io::Result<BTreeMap<String, ServerTable>> {
     let query = format!(
         "SELECT table_name, engine, table_comment FROM information_schema.tables \
          WHERE table_schema = {} AND table_type <> 'VIEW'",
         literal(database)
     );
-    let rows = clients.ask(&query)?.into_iter().filter_map(|row| <[String; 3]>::try_from(row).ok());
-    Ok(rows.map(|[name, engine, comment]| (name, Found { engine, comment })).collect())
+    let rows = clients.query(&query)?.into_iter().filter_map(|row| <[String; 3]>::try_from(row).ok());
+    Ok(rows.map(|[name, engine, comment]| (name, ServerTable { engine, comment })).collect())
 }
 
 /// A table in the dump.
-struct Dumped {
-    table: Table,
+struct DumpedTable {
+    table: TableDefinition,
     /// The columns that are compared.
-    columns: Vec<Column>,
+    columns: Vec<ColumnDefinition>,
     has_history: bool,
     statements: usize,
-    sum: Summing,
+    sum: RowHasher,
 }
 
-impl Dumped {
+impl DumpedTable {
     fn add(&mut self, statement: &[u8]) -> io::Result<()> {
-        let mut insert = Insert::parse(statement)?;
+        let mut insert = InsertStatement::parse(statement)?;
         let (all, mut row) = (insert.columns(&self.table), Vec::new());
         while insert.next_row(&mut row)? {
             for (column, literal) in all.iter().zip(&row).filter(|(column, _)| !column.is_computed) {
@@ -127,39 +131,40 @@ impl Dumped {
 }
 
 /// A query for one table or sequence.
-struct Request {
+struct ChecksumQuery {
     name: String,
     text: String,
     /// `None` for a sequence.
-    columns: Option<Vec<Column>>,
+    columns: Option<Vec<ColumnDefinition>>,
 }
 
 /// The checksums of both sides, as far as the dump has been read.
-struct Reading<'a> {
-    clients: Clients<'a>,
-    staging: &'a Staging,
+struct TableComparer<'a> {
+    clients: ClientRunner<'a>,
+    staging: &'a TableStaging,
     /// The statement that sets the dump's time zone, if it has one.
     zone: &'static str,
     /// The queries that have not been sent yet.
-    requests: Vec<Request>,
+    requests: Vec<ChecksumQuery>,
     /// The tables that have not been compared yet.
-    there: BTreeMap<String, Found>,
+    remaining: BTreeMap<String, ServerTable>,
     folds_case: bool,
     is_exact: bool,
-    dumped: Contents,
-    loaded: Contents,
+    dumped: DatabaseChecksums,
+    loaded: DatabaseChecksums,
     /// Differences other than in contents.
     remarks: Vec<String>,
 }
 
-impl Reading<'_> {
-    fn read_both(&mut self, script: Script<impl BufRead>) -> io::Result<()> {
+impl TableComparer<'_> {
+    fn read_both(&mut self, script: DumpReader<impl BufRead>) -> io::Result<()> {
         let (clients, staging) = (self.clients, self.staging);
-        let count = clients.count(staging.jobs)?;
+        let count = clients.connection_count(staging.jobs)?;
         thread::scope(|threads| {
-            let (large, waiting) = unbounded::<Request>();
-            let answer =
-                move |request: Request| answers(clients, std::slice::from_ref(&request)).map_err(|_| request);
+            let (large, waiting) = unbounded::<ChecksumQuery>();
+            let answer = move |request: ChecksumQuery| {
+                query_checksums(clients, std::slice::from_ref(&request)).map_err(|_| request)
+            };
             let readers: Vec<_> = (1..count)
                 .map(|_| waiting.clone())
                 .map(|waiting| threads.spawn(move || waiting.into_iter().map(answer).collect::<Vec<_>>()))
@@ -173,7 +178,7 @@ impl Reading<'_> {
             );
             for answer in all {
                 // The server may have refused one more connection.
-                self.loaded.absorb(answer.or_else(|request| answers(clients, &[request]))?);
+                self.loaded.merge(answer.or_else(|request| query_checksums(clients, &[request]))?);
             }
             Ok(())
         })
@@ -181,25 +186,25 @@ impl Reading<'_> {
 
     fn read(
         &mut self,
-        mut script: Script<impl BufRead>,
-        scope: &Scope,
-        large: Option<Sender<Request>>,
+        mut script: DumpReader<impl BufRead>,
+        scope: &LoadScope,
+        large: Option<Sender<ChecksumQuery>>,
     ) -> io::Result<()> {
-        let mut open: Option<Dumped> = None;
+        let mut open: Option<DumpedTable> = None;
         while let Some(piece) = script.advance()? {
             match (piece, &mut open) {
-                (Piece::Table(table), open) => {
+                (DumpItem::Table(table), open) => {
                     open.take().map_or(Ok(()), |dumped| self.table(&dumped))?;
-                    let dumped = Dumped {
+                    let dumped = DumpedTable {
                         table,
                         columns: Vec::new(),
                         has_history: false,
                         statements: 0,
-                        sum: Summing::default(),
+                        sum: RowHasher::default(),
                     };
-                    *open = scope.has(&dumped.table.name).then_some(dumped);
+                    *open = scope.includes_table(&dumped.table.name).then_some(dumped);
                 }
-                (Piece::Insert, Some(dumped)) => {
+                (DumpItem::Insert, Some(dumped)) => {
                     dumped.add(&script.text)?;
                     dumped.statements += 1;
                     if let Some(large) = large
@@ -210,64 +215,66 @@ impl Reading<'_> {
                         let _ = self.request_for(dumped).map(|request| large.send(request));
                     }
                 }
-                (Piece::Insert, None) => {}
-                (Piece::Line, Some(dumped)) if script.text.starts_with(HISTORY.as_bytes()) => {
+                (DumpItem::Insert, None) => {}
+                (DumpItem::Line, Some(dumped)) if script.text.starts_with(HISTORY_PREFIX.as_bytes()) => {
                     dumped.has_history = true;
                 }
-                (Piece::Line, _) if script.text == EXACT.as_bytes() => self.is_exact = true,
-                (Piece::Line, _) if script.text.starts_with(b"/*!40103 SET TIME_ZONE='+00:00'") => {
+                (DumpItem::Line, _) if script.text == EXACT_MARKER.as_bytes() => self.is_exact = true,
+                (DumpItem::Line, _) if script.text.starts_with(b"/*!40103 SET TIME_ZONE='+00:00'") => {
                     self.zone = "SET time_zone = '+00:00'; ";
                 }
-                (Piece::Line, _) => {
-                    if let Some((name, next)) = sequence_value(&script).filter(|(name, _)| scope.has(name)) {
+                (DumpItem::Line, _) => {
+                    if let Some((name, next)) =
+                        sequence_value(&script).filter(|(name, _)| scope.includes_table(name))
+                    {
                         self.sequence(name, next)?;
                     }
                 }
             }
         }
         open.map_or(Ok(()), |dumped| self.table(&dumped))?;
-        self.settle()
+        self.flush_requests()
     }
 
-    fn request(&mut self, request: Request) -> io::Result<()> {
+    fn request(&mut self, request: ChecksumQuery) -> io::Result<()> {
         if self.requests.iter().chain([&request]).map(|one| one.text.len()).sum::<usize>() > BATCH_BYTES {
-            self.settle()?;
+            self.flush_requests()?;
         }
         self.requests.push(request);
         Ok(())
     }
 
     /// Sends the waiting requests, and reads their answers.
-    fn settle(&mut self) -> io::Result<()> {
+    fn flush_requests(&mut self) -> io::Result<()> {
         let requests = std::mem::take(&mut self.requests);
-        self.loaded.absorb(answers(self.clients, &requests)?);
+        self.loaded.merge(query_checksums(self.clients, &requests)?);
         Ok(())
     }
 
     /// Takes `name` from the tables that are there.
-    fn find(&mut self, name: &str) -> Option<Found> {
+    fn find(&mut self, name: &str) -> Option<ServerTable> {
         let name = &self.staging.name_of(name);
         let folded = self.folds_case.then(|| name.to_lowercase());
-        self.there.remove(name).or_else(|| self.there.remove(&folded?))
+        self.remaining.remove(name).or_else(|| self.remaining.remove(&folded?))
     }
 
     fn sequence(&mut self, name: String, next: i128) -> io::Result<()> {
         if self.find(&name).is_some() {
             let text = format!("SELECT next_not_cached_value FROM {}", self.staging.path_of(&name));
-            self.request(Request { name: name.clone(), text, columns: None })?;
+            self.request(ChecksumQuery { name: name.clone(), text, columns: None })?;
         }
         self.dumped.sequences.insert(name, next.to_string());
         Ok(())
     }
 
-    fn table(&mut self, dumped: &Dumped) -> io::Result<()> {
+    fn table(&mut self, dumped: &DumpedTable) -> io::Result<()> {
         self.dumped.tables.insert(dumped.table.name.clone(), dumped.sum.total);
         self.request_for(dumped).map_or(Ok(()), |request| self.request(request))
     }
 
     /// `None` if the server lacks the table, keeps its rows elsewhere, or has been asked for it before.
-    fn request_for(&mut self, dumped: &Dumped) -> Option<Request> {
-        let Table { name, engine, .. } = &dumped.table;
+    fn request_for(&mut self, dumped: &DumpedTable) -> Option<ChecksumQuery> {
+        let TableDefinition { name, engine, .. } = &dumped.table;
         let found = self.find(name)?;
         let is_indirect = dumped.table.is_indirect();
         let is_same = engine.is_empty() || engine.eq_ignore_ascii_case(&found.engine);
@@ -282,20 +289,20 @@ impl Reading<'_> {
         }
         let all = if dumped.has_history { " FOR SYSTEM_TIME ALL" } else { "" };
         let from = self.staging.path_of(name) + all;
-        let text = format!("{}{}", self.zone, selection(&dumped.columns, &from, self.is_exact));
-        Some(Request { name: name.clone(), text, columns: Some(dumped.columns.clone()) })
+        let text = format!("{}{}", self.zone, select_statement(&dumped.columns, &from, self.is_exact));
+        Some(ChecksumQuery { name: name.clone(), text, columns: Some(dumped.columns.clone()) })
     }
 }
 
-fn answers(clients: Clients<'_>, requests: &[Request]) -> io::Result<Contents> {
+fn query_checksums(clients: ClientRunner<'_>, requests: &[ChecksumQuery]) -> io::Result<DatabaseChecksums> {
     let (mut session, mut loaded) =
-        (clients.batch(requests.iter().map(|one| one.text.as_str()))?, Contents::default());
-    for Request { name, columns, .. } in requests {
+        (clients.batch(requests.iter().map(|one| one.text.as_str()))?, DatabaseChecksums::default());
+    for ChecksumQuery { name, columns, .. } in requests {
         let Some(columns) = columns else {
-            loaded.sequences.insert(name.clone(), session.answer()?.concat().concat());
+            loaded.sequences.insert(name.clone(), session.read_result()?.concat().concat());
             continue;
         };
-        let mut sum = Summing::default();
+        let mut sum = RowHasher::default();
         while let Some(row) = session.next_row(columns.len())? {
             columns.iter().zip(&row).for_each(|(column, it)| sum.value(column.kind, it.as_deref()));
             sum.end_row();
@@ -307,21 +314,21 @@ fn answers(clients: Clients<'_>, requests: &[Request]) -> io::Result<Contents> {
 
 /// A checksum that is given its rows value by value.
 #[derive(Default)]
-struct Summing {
-    total: Sum,
+struct RowHasher {
+    total: RowChecksum,
     /// The values of the current row so far.
     row: Vec<u8>,
 }
 
-impl Summing {
-    fn value(&mut self, kind: Kind, value: Option<&[u8]>) {
+impl RowHasher {
+    fn value(&mut self, kind: ColumnKind, value: Option<&[u8]>) {
         let Some(bytes) = value else { return self.row.push(0) };
         let start = self.row.len();
-        let real = matches!(kind, Kind::Float | Kind::Double).then(|| number(bytes)).flatten();
+        let real = matches!(kind, ColumnKind::Float | ColumnKind::Double).then(|| number(bytes)).flatten();
         match (kind, real) {
             // Servers differ in when they print an exponent, and in whether they keep the sign of zero.
             (_, Some(real)) => self.row.extend_from_slice(&(real + 0.0).to_le_bytes()),
-            (Kind::Json, _) => push_json(&mut self.row, bytes),
+            (ColumnKind::Json, _) => push_json(&mut self.row, bytes),
             _ => self.row.extend_from_slice(bytes),
         }
         self.row.extend_from_slice(&((self.row.len() - start) as u64).to_le_bytes());

@@ -4,17 +4,17 @@ use std::fs;
 use std::path::Path;
 
 use engine::repo::snapshot::attachment::Attachment;
-use engine::repo::snapshot::engine::Engine;
-use engine::sys::command::{Input, Invocation};
+use engine::repo::snapshot::engine::DatabaseEngine;
+use engine::sys::command::{ChildInput, Invocation};
 use machine::action::CommandLine;
 use machine::programs::find_program;
 use machine::script;
 
-use crate::driver::{Daemon, Revival, Usual};
-use crate::restore::Restore;
+use crate::driver::{ServerControl, ServerDefaults, ServerLaunch};
+use crate::restore::LoadPlanner;
 
 /// Directories in the data directory of a new MariaDB.
-const MARIADB_OWN: [&str; 4] = ["mysql", "performance_schema", "sys", "lost+found"];
+const MARIADB_SYSTEM_DIRS: [&str; 4] = ["mysql", "performance_schema", "sys", "lost+found"];
 
 /// A new server has `root` already, so the dump's statement that creates it has no effect.
 const ROOT_LOGIN: &str = script!("daemon/root_login.sh");
@@ -24,21 +24,21 @@ const ROOT_LOGIN: &str = script!("daemon/root_login.sh");
 const START: &str = script!("daemon/start.sh");
 
 /// MySQL or MariaDB. Its client and its unit are named after the engine.
-pub struct Mysql(pub Engine);
+pub struct MysqlDriver(pub DatabaseEngine);
 
-impl Daemon for Mysql {
-    fn usual(&self) -> Usual {
-        let programs = if self.0 == Engine::Mysql {
+impl ServerControl for MysqlDriver {
+    fn defaults(&self) -> ServerDefaults {
+        let programs = if self.0 == DatabaseEngine::Mysql {
             "MySQL's own mysqld with its client"
         } else {
             "mariadbd or mysqld with its client"
         };
-        Usual {
+        ServerDefaults {
             account: "mysql",
             superuser: "root",
             port: 3306,
             unit: self.0.name(),
-            home: "/var/lib/mysql",
+            data_root: "/var/lib/mysql",
             is_table: "/[.](frm|ibd|sdi)$/ && $(NF - 1) !~ /^(mysql|sys|performance_schema)$/",
             programs,
             socket: "/mysqld.sock",
@@ -47,26 +47,26 @@ impl Daemon for Mysql {
     }
 
     /// A dump made with MySQL's tools may come from a MariaDB server.
-    fn maker(&self, dump: &Attachment) -> Engine {
+    fn source_engine(&self, dump: &Attachment) -> DatabaseEngine {
         if dump.version.as_ref().is_some_and(|version| version.contains("MariaDB")) {
-            Engine::Mariadb
+            DatabaseEngine::Mariadb
         } else {
             self.0
         }
     }
 
-    fn is_in(&self, dir: &Path) -> bool {
+    fn is_installed_in(&self, dir: &Path) -> bool {
         let all = |names: &[&str]| names.iter().all(|name| dir.join(name).is_file());
         all(&["mariadbd", "mariadb-install-db", "mariadb"]) || all(&["mysqld", "mysql"])
     }
 
     fn find(&self, _: Option<u32>) -> Option<Option<String>> {
         let all = |names: &[&str]| names.iter().all(|name| find_program(name).is_some());
-        if self.0 == Engine::Mysql {
+        if self.0 == DatabaseEngine::Mysql {
             // MariaDB also installs a `mysqld`, but cannot read every MySQL dump.
             let is_mariadb = |path: &Path| path.canonicalize().is_ok_and(|path| path.ends_with("mariadbd"));
             let server = find_program("mysqld").filter(|path| !is_mariadb(path))?;
-            let dir = server.parent().filter(|dir| self.is_in(dir));
+            let dir = server.parent().filter(|dir| self.is_installed_in(dir));
             return match dir {
                 Some(dir) => Some(Some(dir.to_string_lossy().into_owned())),
                 None => all(&["mysql"]).then_some(None),
@@ -76,8 +76,8 @@ impl Daemon for Mysql {
         (is_there && all(&["mariadb"])).then_some(None)
     }
 
-    fn has(&self, restore: &Restore<'_>, database: &str) -> CommandLine {
-        restore.mysql_has(database)
+    fn has_database_command(&self, restore: &LoadPlanner<'_>, database: &str) -> CommandLine {
+        restore.mysql_has_database(database)
     }
 
     fn ping(&self, socket: &str, _: &str) -> CommandLine {
@@ -89,13 +89,14 @@ impl Daemon for Mysql {
     }
 
     fn start_if_empty(&self, message: &str) -> Option<String> {
-        (self.0 == Engine::Mariadb && message.contains("/run/mysqld/mysqld.sock'")).then(empty_mariadb)?
+        (self.0 == DatabaseEngine::Mariadb && message.contains("/run/mysqld/mysqld.sock'"))
+            .then(empty_mariadb)?
     }
 
-    fn revival<'a>(&self, _: &'a Attachment, place: &str) -> Revival<'a> {
-        Revival {
+    fn launch<'a>(&self, _: &'a Attachment, place: &str) -> ServerLaunch<'a> {
+        ServerLaunch {
             script: include_str!("resident.sh"),
-            words: Vec::new(),
+            arguments: Vec::new(),
             signal: "TERM",
             socket: format!("{place}/socket"),
             port: None,
@@ -107,12 +108,13 @@ impl Daemon for Mysql {
 
 fn empty_mariadb() -> Option<String> {
     let options = Invocation::new("/usr/sbin/mariadbd", ["--print-defaults"]).without_secrets();
-    let options = options.run(Input::Nothing, None).ok()?.text();
+    let options = options.run(ChildInput::Nothing, None).ok()?.text();
     let data = options.split_whitespace().rev().find_map(|option| option.strip_prefix("--datadir="));
     let data = Path::new(data.unwrap_or("/var/lib/mysql"));
     let mut entries = fs::read_dir(data).into_iter().flatten().flatten().map(|entry| entry.path());
     let create = if data.join("mysql").exists() {
-        let is_own = |path: &Path| !path.is_dir() || MARIADB_OWN.iter().any(|own| path.ends_with(own));
+        let is_own =
+            |path: &Path| !path.is_dir() || MARIADB_SYSTEM_DIRS.iter().any(|own| path.ends_with(own));
         entries.all(|path| is_own(&path)).then_some("")
     } else {
         let is_empty = entries.all(|path| path.ends_with("lost+found"));

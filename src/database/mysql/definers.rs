@@ -2,14 +2,14 @@
 
 use std::io;
 
-use machine::action::through::Scope;
+use machine::action::dump_filter::LoadScope;
 
-use crate::mysql::catalogue::is;
-use crate::mysql::clients::{Clients, MARK, code};
+use crate::mysql::catalogue::name_equals;
+use crate::mysql::clients::{ClientRunner, MARKER_PREFIX, error_code};
 use crate::mysql::quoted;
 
 /// How the server refuses a definer.
-pub const REFUSED: &str = "ERROR 1227 ";
+pub const DEFINER_DENIED: &str = "ERROR 1227 ";
 
 /// Statements that fail with that error if the account may not use `clause`. They leave nothing behind.
 pub fn probe(clause: &[u8]) -> Vec<u8> {
@@ -23,9 +23,16 @@ pub fn probe(clause: &[u8]) -> Vec<u8> {
 
 /// An error for each live program of MySQL's root that this account could not drop. A trigger goes with its table,
 /// unless that has to move to another database.
-pub fn undroppable(clients: Clients<'_>, scope: &Scope, moves_tables: bool) -> io::Result<Vec<String>> {
-    let on_chosen: String =
-        scope.tables.iter().map(|table| format!(" OR {}", is("event_object_table", table))).collect();
+pub fn undroppable(
+    clients: ClientRunner<'_>,
+    scope: &LoadScope,
+    moves_tables: bool,
+) -> io::Result<Vec<String>> {
+    let on_chosen: String = scope
+        .tables
+        .iter()
+        .map(|table| format!(" OR {}", name_equals("event_object_table", table)))
+        .collect();
     let is_whole = scope.is_whole().to_string();
     let is_moved = format!("{moves_tables} AND ({is_whole}{on_chosen})");
     let kinds = [
@@ -36,27 +43,27 @@ pub fn undroppable(clients: Clients<'_>, scope: &Scope, moves_tables: bool) -> i
     ];
     let queries = kinds.map(|(kind, of, condition)| {
         format!(
-            "SELECT CONCAT('{MARK}the live {kind} ', {of}_name) FROM information_schema.{kind}s WHERE {} AND {condition} \
+            "SELECT CONCAT('{MARKER_PREFIX}the live {kind} ', {of}_name) FROM information_schema.{kind}s WHERE {} AND {condition} \
              AND definer = 'root@localhost' AND @@version NOT REGEXP '^5|MariaDB';\n",
-            is(&format!("{of}_schema"), &scope.to)
+            name_equals(&format!("{of}_schema"), &scope.to)
         )
     });
-    let lines = clients.lines(queries.concat().as_bytes())?;
+    let lines = clients.forced_output(queries.concat().as_bytes())?;
     let live: Vec<&str> = lines
         .iter()
-        .filter_map(|line| line.strip_prefix(MARK))
+        .filter_map(|line| line.strip_prefix(MARKER_PREFIX))
         .filter(|it| it.starts_with("the live"))
         .collect();
     let probe =
         [format!("USE {};\n", quoted(&scope.to)).into_bytes(), probe(b"DEFINER = root@localhost")].concat();
-    if live.is_empty() || clients.lines(&probe)?.iter().all(|line| code(line).is_none()) {
+    if live.is_empty() || clients.forced_output(&probe)?.iter().all(|line| error_code(line).is_none()) {
         return Ok(Vec::new());
     }
     Ok(live
         .iter()
         .map(|what| {
             format!(
-                "{REFUSED}for {what}: root has defined it, so dropping it needs the privilege SYSTEM_USER"
+                "{DEFINER_DENIED}for {what}: root has defined it, so dropping it needs the privilege SYSTEM_USER"
             )
         })
         .collect())

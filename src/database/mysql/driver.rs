@@ -1,70 +1,81 @@
 //! MySQL and MariaDB as engines.
 
-use engine::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
-use engine::repo::snapshot::engine::Engine;
-use machine::action::{Action, CommandLine};
+use engine::repo::snapshot::attachment::{Attachment, AttachmentSink, ContributeError};
+use engine::repo::snapshot::engine::DatabaseEngine;
+use machine::action::{CommandLine, PlanAction};
 
-use crate::client::Source;
-use crate::driver::{Ability, Daemon, Driver, Facts, Greeting, Query};
+use crate::client::DumpSource;
+use crate::driver::{
+    ConnectionProbe, DatabaseDriver, EngineProperties, RestoreCapability, ServerControl, SqlQuery,
+};
 use crate::mysql::MYSQL_TABLES;
-use crate::mysql::daemon::Mysql;
-use crate::restore::{Restore, RestoreError};
+use crate::mysql::daemon::MysqlDriver;
+use crate::restore::{LoadPlanner, LoadRequestError};
 
-impl Driver for Mysql {
+impl DatabaseDriver for MysqlDriver {
     fn dump(
         &self,
-        source: &Source,
+        source: &DumpSource,
         into: &mut Attachment,
-        sink: &mut dyn Sink,
+        sink: &mut dyn AttachmentSink,
     ) -> Result<(), ContributeError> {
         source.dump_mysql(into, sink)
     }
 
-    fn load(&self, restore: &Restore<'_>) -> Result<Vec<Action>, RestoreError> {
-        restore.mysql()
+    fn load(&self, restore: &LoadPlanner<'_>) -> Result<Vec<PlanAction>, LoadRequestError> {
+        restore.mysql_actions()
     }
 
-    fn facts(&self) -> Facts {
-        let (clients, processes) =
-            if self.0 == Engine::Mysql { (&["mysql"], &["mysqld"]) } else { (&["mariadb"], &["mariadbd"]) };
-        Facts {
-            abilities: &[Ability::Only, Ability::Rename, Ability::Tables, Ability::Accept, Ability::Jobs],
+    fn properties(&self) -> EngineProperties {
+        let (clients, processes) = if self.0 == DatabaseEngine::Mysql {
+            (&["mysql"], &["mysqld"])
+        } else {
+            (&["mariadb"], &["mariadbd"])
+        };
+        EngineProperties {
+            capabilities: &[
+                RestoreCapability::Only,
+                RestoreCapability::Rename,
+                RestoreCapability::Tables,
+                RestoreCapability::Accept,
+                RestoreCapability::Jobs,
+            ],
             clients,
             password_variable: Some("MYSQL_PWD"),
-            common: &[],
+            default_databases: &[],
             table_count: MYSQL_TABLES,
-            dialect: Some((Engine::Mysql, "1")),
+            dialect: Some((DatabaseEngine::Mysql, "1")),
             half_loaded: Some(
                 "the database may now have the dump's tables, and lack triggers, views or routines",
             ),
-            greeting: Some(Greeting {
+            probe: Some(ConnectionProbe {
                 processes,
                 clients: &["mariadb", "mysql"],
                 flags: ["-S", "-P"],
-                question: &["-NBe", "SELECT 1"],
-                answer: "1",
+                query: &["-NBe", "SELECT 1"],
+                expected_output: "1",
                 other_user: None,
             }),
         }
     }
 
-    fn daemon(&self) -> Option<&dyn Daemon> {
+    fn server_control(&self) -> Option<&dyn ServerControl> {
         Some(self)
     }
 
-    fn ask(&self, query: &Query<'_>) -> Option<CommandLine> {
+    fn query_command(&self, query: &SqlQuery<'_>) -> Option<CommandLine> {
         let mut words = vec![self.0.name().to_owned()];
-        words.extend(query.is_ours.then(|| "--no-defaults".to_owned()));
+        words.extend(query.is_temporary_server.then(|| "--no-defaults".to_owned()));
         words.extend(["--batch", "--skip-column-names", "--execute", query.sql].map(str::to_owned));
         let flag = |host: &str| if host.starts_with('/') { "--socket" } else { "--host" };
         words.extend(query.host.map(|host| format!("{}={host}", flag(host))));
         words.extend(query.user.map(|user| format!("--user={user}")));
-        words.extend(query.port.filter(|_| !query.is_ours).map(|port| format!("--port={port}")));
+        words.extend(query.port.filter(|_| !query.is_temporary_server).map(|port| format!("--port={port}")));
         words.extend(query.database.map(str::to_owned));
         Some(CommandLine::new(words))
     }
 
-    fn as_administrator(&self, dump: &Attachment, message: &str) -> Option<String> {
+    fn administrator_hint(&self, dump: &Attachment, message: &str) -> Option<String> {
         let recorded = |name: &str| dump.details.get(name).map(String::as_str);
         let socket = recorded("socket").unwrap_or("/run/mysqld/mysqld.sock");
         // The server authenticates its administrator by the client's Unix account.

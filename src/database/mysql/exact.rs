@@ -7,49 +7,49 @@
 
 use std::io::{self, Read};
 
-use crate::mysql::script::{EXACT, HISTORY, Piece, Script, push_hex, push_string};
-use crate::mysql::session::{Session, selection};
-use crate::mysql::table::{Column, Kind, Table, quoted};
-use crate::produced::Produced;
+use crate::generator::GeneratorReader;
+use crate::mysql::script::{DumpItem, DumpReader, EXACT_MARKER, HISTORY_PREFIX, push_hex, push_string};
+use crate::mysql::session::{MysqlSession, select_statement};
+use crate::mysql::table::{ColumnDefinition, ColumnKind, TableDefinition, quoted};
 
 /// A statement is ended once it has this size.
 const STATEMENT_BYTES: usize = 512 << 10;
 
 /// A transaction that sees one moment of all databases.
-pub struct Moment {
-    session: Session,
+pub struct ConsistentRead {
+    session: MysqlSession,
     /// Comments with the moment's position in the binary log, as the dump program writes them.
     position: String,
     /// Whether the server can load the history of system-versioned tables.
     loads_history: bool,
 }
 
-impl Moment {
-    pub fn begin(mut session: Session, version: &str, has_log: bool) -> io::Result<Self> {
+impl ConsistentRead {
+    pub fn begin(mut session: MysqlSession, version: &str, has_log: bool) -> io::Result<Self> {
         let is_mariadb = version.contains("MariaDB");
         // Only MariaDB knows the position of a snapshot. MySQL's writers wait until it has been read.
         let locks = has_log && !is_mariadb;
-        session.ask("SET time_zone = '+00:00'; SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ")?;
+        session.query("SET time_zone = '+00:00'; SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ")?;
         let loads_history =
-            !session.ask("SHOW VARIABLES LIKE 'system_versioning_insert_history'")?.is_empty();
+            !session.query("SHOW VARIABLES LIKE 'system_versioning_insert_history'")?.is_empty();
         if locks {
-            session.ask("FLUSH LOCAL TABLES; FLUSH TABLES WITH READ LOCK")?;
+            session.query("FLUSH LOCAL TABLES; FLUSH TABLES WITH READ LOCK")?;
         }
-        session.ask("START TRANSACTION WITH CONSISTENT SNAPSHOT")?;
+        session.query("START TRANSACTION WITH CONSISTENT SNAPSHOT")?;
         let position = match (has_log, is_mariadb) {
             (false, _) => String::new(),
             (true, true) => mariadb_position(&mut session)?,
             (true, false) => mysql_position(&mut session)?,
         };
-        session.ask(if locks { "UNLOCK TABLES; SAVEPOINT one" } else { "SAVEPOINT one" })?;
+        session.query(if locks { "UNLOCK TABLES; SAVEPOINT one" } else { "SAVEPOINT one" })?;
         Ok(Self { session, position, loads_history })
     }
 
     /// `definitions`, a dump without rows, with the rows of each table after its definition.
-    pub fn fill(mut self, definitions: Vec<u8>) -> impl Read {
-        let mut script = Script::new(io::Cursor::new(definitions));
-        let (mut database, mut rows) = (None::<String>, None::<Rows>);
-        Produced::new(move |out: &mut Vec<u8>| {
+    pub fn insert_rows(mut self, definitions: Vec<u8>) -> impl Read {
+        let mut script = DumpReader::new(io::Cursor::new(definitions));
+        let (mut database, mut rows) = (None::<String>, None::<RowStream>);
+        GeneratorReader::new(move |out: &mut Vec<u8>| {
             if let Some(open) = &rows {
                 if !self.more_rows(open, out)? {
                     rows = None;
@@ -57,14 +57,14 @@ impl Moment {
                 return Ok(true);
             }
             let Some(piece) = script.advance()? else { return Ok(false) };
-            if let Some((name, _)) = script.named("USE ") {
+            if let Some((name, _)) = script.name_after("USE ") {
                 if database.is_none() {
-                    out.extend_from_slice([EXACT, &self.position, "\n"].concat().as_bytes());
+                    out.extend_from_slice([EXACT_MARKER, &self.position, "\n"].concat().as_bytes());
                 }
                 database = Some(quoted(&name));
             }
             out.extend_from_slice(&script.text);
-            if let (Piece::Table(table), Some(database)) = (piece, &database)
+            if let (DumpItem::Table(table), Some(database)) = (piece, &database)
                 && !table.is_indirect()
             {
                 rows = Some(self.begin_rows(database, &table, out)?);
@@ -73,12 +73,18 @@ impl Moment {
         })
     }
 
-    fn begin_rows(&mut self, database: &str, table: &Table, out: &mut Vec<u8>) -> io::Result<Rows> {
+    fn begin_rows(
+        &mut self,
+        database: &str,
+        table: &TableDefinition,
+        out: &mut Vec<u8>,
+    ) -> io::Result<RowStream> {
         let has_history = table.is_versioned && self.loads_history && !table.has_transaction_history();
-        let is_wanted = |column: &&Column| !column.is_computed && (has_history || !column.is_period);
-        let mut columns: Vec<Column> = table.columns.iter().filter(is_wanted).cloned().collect();
+        let is_wanted =
+            |column: &&ColumnDefinition| !column.is_computed && (has_history || !column.is_period);
+        let mut columns: Vec<ColumnDefinition> = table.columns.iter().filter(is_wanted).cloned().collect();
         if has_history && !columns.iter().any(|column| column.is_period) {
-            columns.extend(["row_start", "row_end"].map(Column::implicit));
+            columns.extend(["row_start", "row_end"].map(ColumnDefinition::implicit));
         }
         let name = quoted(&table.name);
         let names: Vec<String> = columns.iter().map(|column| quoted(&column.name)).collect();
@@ -86,19 +92,24 @@ impl Moment {
         let mut after = format!("/*!40000 ALTER TABLE {name} ENABLE KEYS */;\nUNLOCK TABLES;\n");
         if has_history {
             let setting = "@@session.system_versioning_insert_history";
-            before += &format!("{HISTORY}{setting}, {setting}=1 */;\n");
+            before += &format!("{HISTORY_PREFIX}{setting}, {setting}=1 */;\n");
             after += &format!("/*M!101100 SET {setting}=@old_system_versioning_insert_history */;\n");
         }
         before += &format!("LOCK TABLES {name} WRITE;\n/*!40000 ALTER TABLE {name} DISABLE KEYS */;\n");
         out.extend_from_slice(before.as_bytes());
         let from = format!("{database}.{name}");
         let all = if has_history { " FOR SYSTEM_TIME ALL" } else { "" };
-        self.session.send(&selection(&columns, &format!("{from}{all}"), true))?;
-        Ok(Rows { head: format!("INSERT INTO {name} ({}) VALUES\n", names.join(", ")), from, columns, after })
+        self.session.send(&select_statement(&columns, &format!("{from}{all}"), true))?;
+        Ok(RowStream {
+            head: format!("INSERT INTO {name} ({}) VALUES\n", names.join(", ")),
+            from,
+            columns,
+            after,
+        })
     }
 
     /// Writes one statement. Returns false if it has the table's last rows.
-    fn more_rows(&mut self, rows: &Rows, out: &mut Vec<u8>) -> io::Result<bool> {
+    fn more_rows(&mut self, rows: &RowStream, out: &mut Vec<u8>) -> io::Result<bool> {
         let named = |error: io::Error| io::Error::other(format!("cannot read {}: {error}", rows.from));
         let mut has_more = true;
         while out.len() < STATEMENT_BYTES {
@@ -122,34 +133,36 @@ impl Moment {
         if !has_more {
             out.extend_from_slice(rows.after.as_bytes());
             // Release the table, or a statement that alters it would wait for the whole dump.
-            self.session.ask("ROLLBACK TO SAVEPOINT one")?;
+            self.session.query("ROLLBACK TO SAVEPOINT one")?;
         }
         Ok(has_more)
     }
 }
 
 /// A table whose rows are being written.
-struct Rows {
+struct RowStream {
     from: String,
-    columns: Vec<Column>,
+    columns: Vec<ColumnDefinition>,
     /// The start of each statement.
     head: String,
     /// The statements after the last row.
     after: String,
 }
 
-fn push_value(out: &mut Vec<u8>, column: &Column, value: Option<&[u8]>) {
+fn push_value(out: &mut Vec<u8>, column: &ColumnDefinition, value: Option<&[u8]>) {
     let Some(bytes) = value else { return out.extend_from_slice(b"NULL") };
     let is_readable = || match column.character_set.as_str() {
         "latin1" | "ascii" => bytes.is_ascii(),
         _ => column.is_utf8(),
     };
     match column.kind {
-        Kind::Number | Kind::Double | Kind::Float => out.extend_from_slice(bytes),
-        Kind::Choice if !column.is_utf8() => out.extend_from_slice(bytes),
-        Kind::Bytes => push_hex(out, bytes),
-        Kind::Text if !is_readable() => push_hex(out, bytes),
-        Kind::Text | Kind::Choice | Kind::Json | Kind::Other => push_string(out, bytes),
+        ColumnKind::Number | ColumnKind::Double | ColumnKind::Float => out.extend_from_slice(bytes),
+        ColumnKind::Choice if !column.is_utf8() => out.extend_from_slice(bytes),
+        ColumnKind::Bytes => push_hex(out, bytes),
+        ColumnKind::Text if !is_readable() => push_hex(out, bytes),
+        ColumnKind::Text | ColumnKind::Choice | ColumnKind::Json | ColumnKind::Other => {
+            push_string(out, bytes)
+        }
     }
 }
 
@@ -158,13 +171,13 @@ fn field(rows: &[Vec<String>], row: usize, column: usize) -> &str {
     rows.get(row).and_then(|row| row.get(column)).map_or("", String::as_str)
 }
 
-fn mariadb_position(session: &mut Session) -> io::Result<String> {
+fn mariadb_position(session: &mut MysqlSession) -> io::Result<String> {
     let status = session
-        .ask("SHOW STATUS LIKE 'binlog_snapshot_file'; SHOW STATUS LIKE 'binlog_snapshot_position'")?;
+        .query("SHOW STATUS LIKE 'binlog_snapshot_file'; SHOW STATUS LIKE 'binlog_snapshot_position'")?;
     let (mut file, at) = (Vec::new(), field(&status, 1, 1));
     push_string(&mut file, field(&status, 0, 1).as_bytes());
     let file = String::from_utf8_lossy(&file);
-    let gtid = session.ask(&format!("SELECT COALESCE(BINLOG_GTID_POS({file}, {at}), '')"))?;
+    let gtid = session.query(&format!("SELECT COALESCE(BINLOG_GTID_POS({file}, {at}), '')"))?;
     Ok(format!(
         "-- CHANGE MASTER TO MASTER_LOG_FILE={file}, MASTER_LOG_POS={at};\n\
          -- SET GLOBAL gtid_slave_pos='{}';\n",
@@ -172,11 +185,11 @@ fn mariadb_position(session: &mut Session) -> io::Result<String> {
     ))
 }
 
-fn mysql_position(session: &mut Session) -> io::Result<String> {
+fn mysql_position(session: &mut MysqlSession) -> io::Result<String> {
     // The statement has had another name since version 8.2.
-    let version = session.ask("SELECT 0 /*!80200 + 1 */")?;
+    let version = session.query("SELECT 0 /*!80200 + 1 */")?;
     let is_new = field(&version, 0, 0) == "1";
-    let status = session.ask(if is_new { "SHOW BINARY LOG STATUS" } else { "SHOW MASTER STATUS" })?;
+    let status = session.query(if is_new { "SHOW BINARY LOG STATUS" } else { "SHOW MASTER STATUS" })?;
     let (file, at) = (field(&status, 0, 0), field(&status, 0, 1));
     let gtid = match field(&status, 0, 4) {
         "" => String::new(),

@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use engine::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
+use engine::repo::snapshot::attachment::{Attachment, AttachmentSink, ContributeError};
 
 use crate::caveats;
-use crate::client::Source;
-use crate::mysql::schema::Schema;
-use crate::mysql::split::Contents;
+use crate::client::DumpSource;
+use crate::mysql::schema::MysqlSchema;
+use crate::mysql::split::DumpMetadata;
 use crate::mysql::table::{is_indirect, quoted};
 use crate::mysql::{client_of, fields, literal};
 use crate::spec::is_temporary;
@@ -20,7 +20,7 @@ const NO_SUCH_TABLE: &str = "1146";
 
 /// Columns whose values the dump program changes, as `database.table (column)`.
 #[derive(Default)]
-pub struct Delicate {
+pub struct LossyColumns {
     /// Of type `FLOAT`.
     pub rounded: Vec<String>,
     /// In a character set that does not survive a round trip through UTF-8.
@@ -29,14 +29,14 @@ pub struct Delicate {
     pub has_transaction_history: bool,
 }
 
-impl Delicate {
+impl LossyColumns {
     pub fn is_any(&self) -> bool {
         self.has_transaction_history || !self.rounded.is_empty() || !self.converted.is_empty()
     }
 }
 
 /// The names of `schemas` as a list in SQL.
-fn list(schemas: &[Schema]) -> String {
+fn list(schemas: &[MysqlSchema]) -> String {
     schemas.iter().map(|schema| literal(&schema.name)).collect::<Vec<_>>().join(", ")
 }
 
@@ -51,7 +51,11 @@ fn omission(table: &str, why: &str) -> String {
 /// The key prefix of the detail with the tables of a database that the job's options have left out, one on each line.
 const IGNORED: &str = "ignored in ";
 
-pub(super) fn record_ignored(schemas: &[Schema], dumped: &BTreeMap<String, Contents>, into: &mut Attachment) {
+pub(super) fn record_ignored(
+    schemas: &[MysqlSchema],
+    dumped: &BTreeMap<String, DumpMetadata>,
+    into: &mut Attachment,
+) {
     for (schema, dumped) in schemas.iter().filter_map(|schema| Some((schema, dumped.get(&schema.name)?))) {
         let all = schema.tables.iter().chain(&schema.ignored).map(String::as_str);
         let lacking: Vec<&str> = all.filter(|table| !dumped.rows.contains_key(*table)).collect();
@@ -74,7 +78,11 @@ pub fn omitted_tables<'a>(dump: &'a Attachment, database: &'a str) -> impl Itera
 /// Names the tables that `dumped` lacks because something with nearly their name was left out: the dump program
 /// compares names without case, and perhaps without accents. Other missing tables were dropped meanwhile, or are
 /// left out by an option file.
-pub(super) fn name_mistaken(schemas: &[Schema], dumped: &BTreeMap<String, Contents>, sink: &mut dyn Sink) {
+pub(super) fn report_name_collisions(
+    schemas: &[MysqlSchema],
+    dumped: &BTreeMap<String, DumpMetadata>,
+    sink: &mut dyn AttachmentSink,
+) {
     let is_alike = |one: &str, other: &str| {
         one.chars().count() == other.chars().count()
             && one
@@ -90,23 +98,23 @@ pub(super) fn name_mistaken(schemas: &[Schema], dumped: &BTreeMap<String, Conten
                 && dumped.get(&schema.name).is_some_and(|it| !it.rows.contains_key(*table))
         };
         for table in schema.tables.iter().filter(is_missing).map(|table| format!("{}.{table}", schema.name)) {
-            if let Some(twin) = left_out.iter().find(|name| is_alike(name, &table)) {
-                sink.lack(&omission(
+            if let Some(similar) = left_out.iter().find(|name| is_alike(name, &table)) {
+                sink.report_omission(&omission(
                     &table,
-                    &format!("the dump program takes it for {twin}; rename one of them"),
+                    &format!("the dump program takes it for {similar}; rename one of them"),
                 ));
             }
         }
     }
 }
 
-impl Source {
+impl DumpSource {
     /// Sets aside the tables that the server cannot read, so that they do not stop the dump of the others.
-    pub(super) fn part_tables(
+    pub(super) fn classify_tables(
         &self,
         client: &str,
-        schemas: &mut [Schema],
-        sink: &mut dyn Sink,
+        schemas: &mut [MysqlSchema],
+        sink: &mut dyn AttachmentSink,
     ) -> Result<(), ContributeError> {
         let query = "SELECT table_schema, table_name, engine FROM information_schema.tables \
              WHERE table_type IN ('BASE TABLE', 'SYSTEM VERSIONED') AND table_schema IN";
@@ -135,7 +143,8 @@ impl Source {
         let probes: String = listed.iter().filter(is_read).map(probe).collect();
         let mut invocation = client_of(&self.spec.server, client);
         invocation.arguments.push("--force".into());
-        let answer = self.ask(invocation.within(self.spec.time_limit.unwrap_or(PROBE_LIMIT)), &probes)?;
+        let answer =
+            self.output_of(invocation.with_timeout(self.spec.time_limit.unwrap_or(PROBE_LIMIT)), &probes)?;
         let mut probed = None;
         for row in answer.lines().map(fields) {
             match &row[..] {
@@ -143,7 +152,7 @@ impl Source {
                 [_, code, why] if code != NO_SUCH_TABLE => {
                     let Some((database, table)) = probed.take() else { continue };
                     let Some(schema) = schemas.iter_mut().find(|it| it.name == database) else { continue };
-                    sink.lack(&omission(
+                    sink.report_omission(&omission(
                         &format!("{database}.{table}"),
                         &format!("it cannot be read: {why}"),
                     ));
@@ -155,41 +164,49 @@ impl Source {
         Ok(())
     }
 
-    pub(super) fn delicate(&self, client: &str, schemas: &[Schema]) -> Result<Delicate, ContributeError> {
+    pub(super) fn lossy_columns(
+        &self,
+        client: &str,
+        schemas: &[MysqlSchema],
+    ) -> Result<LossyColumns, ContributeError> {
         let query = "SELECT table_schema, table_name, column_name, data_type FROM information_schema.columns \
              WHERE (data_type = 'float' AND column_type NOT LIKE '%(%' \
              OR character_set_name NOT IN ('utf8', 'utf8mb3', 'utf8mb4', 'latin1', 'binary') \
              /*M!100304 OR data_type = 'bigint' AND generation_expression = 'ROW START' */) \
              AND table_schema IN";
-        let mut delicate = Delicate::default();
+        let mut lossy = LossyColumns::default();
         for row in self.rows(client, &format!("{query} ({}) ORDER BY 1, 2, 3", list(schemas)))? {
             let [database, table, column, kind] = &row[..] else { continue };
             let is_dumped =
-                |schema: &Schema| schema.name == *database && schema.left_out().all(|it| it != table);
+                |schema: &MysqlSchema| schema.name == *database && schema.left_out().all(|it| it != table);
             match kind.as_str() {
                 _ if !schemas.iter().any(is_dumped) => {}
-                "bigint" => delicate.has_transaction_history = true,
-                "float" => delicate.rounded.push(format!("{database}.{table} ({column})")),
-                _ => delicate.converted.push(format!("{database}.{table} ({column})")),
+                "bigint" => lossy.has_transaction_history = true,
+                "float" => lossy.rounded.push(format!("{database}.{table} ({column})")),
+                _ => lossy.converted.push(format!("{database}.{table} ({column})")),
             }
         }
-        Ok(delicate)
+        Ok(lossy)
     }
 
     /// The generated columns, as `database.table (column)`.
-    pub(super) fn generated(&self, client: &str, schemas: &[Schema]) -> Result<Vec<String>, ContributeError> {
+    pub(super) fn generated_columns(
+        &self,
+        client: &str,
+        schemas: &[MysqlSchema],
+    ) -> Result<Vec<String>, ContributeError> {
         let query = "SELECT CONCAT(table_schema, '.', table_name, ' (', column_name, ')') FROM information_schema.columns \
              WHERE extra LIKE '% GENERATED%' AND table_schema IN";
         Ok(self.rows(client, &format!("{query} ({}) ORDER BY 1", list(schemas)))?.concat())
     }
 
     /// Names MySQL's read-only databases. A load that restored the flag could not be repeated or replaced.
-    pub(super) fn name_read_only(
+    pub(super) fn record_read_only(
         &self,
         client: &str,
-        schemas: &[Schema],
+        schemas: &[MysqlSchema],
         into: &mut Attachment,
-        sink: &mut dyn Sink,
+        sink: &mut dyn AttachmentSink,
     ) -> Result<(), ContributeError> {
         let query = "SELECT '' FROM DUAL WHERE FALSE /*!80022 UNION SELECT schema_name \
              FROM information_schema.schemata_extensions WHERE options LIKE '%READ ONLY=1%' */";
@@ -200,12 +217,12 @@ impl Source {
     }
 
     /// Names the views that cannot be created from this dump alone.
-    pub(super) fn name_dependent_views(
+    pub(super) fn record_dependent_views(
         &self,
         client: &str,
-        schemas: &[Schema],
+        schemas: &[MysqlSchema],
         into: &mut Attachment,
-        sink: &mut dyn Sink,
+        sink: &mut dyn AttachmentSink,
     ) -> Result<(), ContributeError> {
         if self.spec.databases.is_empty() && self.spec.exclude.is_empty() {
             return Ok(());

@@ -10,36 +10,36 @@
 //! continue. A load goes on after an error, which is kept with the marker: the comparison reports it, and
 //! `--accept` puts such a load in place.
 //!
-//! An account that may create no other database takes the same steps within its own (`mysql::within`).
+//! An account that may create no other database takes the same steps within its own (`mysql::in_database`).
 
-mod place;
+mod swap;
 mod users;
 
 use engine::repo::snapshot::attachment::AttachedFile;
-use engine::repo::snapshot::engine::Engine;
-use machine::action::task::{Cause, STATUSES, Task};
-use machine::action::through::Scope;
-use machine::action::through::{Staging, Through, Trial};
-use machine::action::{Action, Check, CommandLine, OtherWay, Stdin};
+use engine::repo::snapshot::engine::DatabaseEngine;
+use machine::action::dump_filter::LoadScope;
+use machine::action::dump_filter::{DumpFilter, ProgramTrial, TableStaging};
+use machine::action::task::{EXIT_STATUS_VARIABLES, FailureCause, LoadTask};
+use machine::action::{CommandLine, ConditionalBranch, DoneCheck, PlanAction, StdinSource};
 use machine::script;
 
-use crate::mysql::catalogue::{identifier, is};
+use crate::mysql::catalogue::{identifier, name_equals};
 use crate::mysql::hazards::omitted_tables;
-use crate::mysql::rights::is_unseen;
+use crate::mysql::privileges::was_hidden;
 use crate::mysql::staging::StagedNames as _;
-use crate::mysql::staging::{LOADED, PLACED, TEMPORARY};
+use crate::mysql::staging::{LOADED_MARKER, PLACED_MARKER, TEMPORARY_PATTERN};
 use crate::mysql::{literal, quoted};
-use crate::restore::{Restore, RestoreError, Stages};
+use crate::restore::{LoadPlanner, LoadRequestError, StagingNames};
 
 /// Runs the statements that a query returns. They are sent as one batch, so the server executes them all even
 /// if the client dies.
-const GENERATED: &str = script!("load/generated.sh");
+const RUN_GENERATED: &str = script!("load/generated.sh");
 
 /// Fails if a query returns the names of any databases.
 const NONE_EXISTS: &str = script!("load/none_exists.sh");
 
 /// Fails if a query returns the names of any triggers.
-const UNSAVED: &str = script!("load/unsaved.sh");
+const UNSAVED_TRIGGERS: &str = script!("load/unsaved.sh");
 
 /// Runs all statements, whichever fail, and keeps the first errors in `$errors`. Fails unless the last
 /// statement was reached. The client also prints each failed statement, which may be of any size.
@@ -53,16 +53,16 @@ const DROP: &str = script!("load/drop.sh");
 const CLIENT: &str = script!("load/client.sh");
 
 /// Prints which of two lines of input the account may not run.
-const WAY: &str = script!("load/way.sh");
+const PROBE_PRIVILEGES: &str = script!("load/way.sh");
 
 /// Follows `FORCED`, and exits with `$status` if there were errors.
 const REPORT: &str = script!("load/report.sh");
 
-impl Restore<'_> {
-    pub fn mysql(&self) -> Result<Vec<Action>, RestoreError> {
-        let dumps = self.chosen()?;
-        let stages: Vec<Stages> = dumps.iter().map(|file| self.stages(&file.subject)).collect();
-        let mut actions = vec![self.mysql_begin(&stages)];
+impl LoadPlanner<'_> {
+    pub fn mysql_actions(&self) -> Result<Vec<PlanAction>, LoadRequestError> {
+        let dumps = self.chosen_dumps()?;
+        let stages: Vec<StagingNames> = dumps.iter().map(|file| self.staging_names(&file.subject)).collect();
+        let mut actions = vec![self.mysql_preflight(&stages)];
         let waits = self.target.replace && !stages.is_empty();
         let (mut trials, mut places) = (Vec::new(), Vec::new());
         for (file, stage) in dumps.iter().zip(&stages) {
@@ -72,66 +72,67 @@ impl Restore<'_> {
                 if stages.len() > 1 { self.mysql_trial(stage, &stages, true) } else { Vec::new() };
             actions.push(self.mysql_compare(file, stage, stand_ins));
             let (mut last, trial) =
-                (Task::Verify(stage.source.clone()), self.mysql_trial(stage, &stages, false));
-            if !trial.is_empty() || self.mysql_unsaved(stage).is_some() {
+                (LoadTask::Verify(stage.source.clone()), self.mysql_trial(stage, &stages, false));
+            if !trial.is_empty() || self.unsaved_triggers_guard(stage).is_some() {
                 let title = format!("create the {} of {} on trial", self.mysql_program_kinds(), stage.name);
-                let verify = std::mem::replace(&mut last, Task::Trial(stage.source.clone()));
-                let through = Through::TrialWithin(self.staging(stage, true));
+                let verify = std::mem::replace(&mut last, LoadTask::Trial(stage.source.clone()));
+                let through = DumpFilter::TrialWithin(self.staging(stage, true));
                 let [trial, within] = [trial, self.mysql_program_files(stage, CLIENT, &through)]
-                    .map(|commands| commands.into_iter().chain(self.mysql_unsaved(stage)).collect());
-                let other_way = self.mysql_within(stage, None, within);
-                trials.push(Action { other_way, ..self.action(last.clone(), title, &[verify], trial) });
+                    .map(|commands| commands.into_iter().chain(self.unsaved_triggers_guard(stage)).collect());
+                let other_way = self.in_database_branch(stage, None, within);
+                trials.push(PlanAction { other_way, ..self.action(last.clone(), title, &[verify], trial) });
             }
-            let needs: Vec<Task> = [last].into_iter().chain(waits.then_some(Task::Wait)).collect();
-            places.push(self.mysql_place(file, stage, &needs, stages.len() > 1));
+            let needs: Vec<LoadTask> = [last].into_iter().chain(waits.then_some(LoadTask::Wait)).collect();
+            places.push(self.mysql_finalize(file, stage, &needs, stages.len() > 1));
         }
         // Load all databases before moving any, so that an interrupted run can reuse what it has loaded. Trials
         // run one at a time, because each replaces views that the others may refer to.
-        let ids = |actions: &[Action]| actions.iter().map(|action| action.id.clone()).collect();
+        let ids = |actions: &[PlanAction]| actions.iter().map(|action| action.id.clone()).collect();
         for action in trials.into_iter().chain(waits.then(|| self.mysql_wait(&stages))) {
-            actions.push(Action { after: ids(&actions), ..action });
+            actions.push(PlanAction { after: ids(&actions), ..action });
         }
         let loads: Vec<String> = ids(&actions);
-        actions.extend(places.into_iter().map(|place| Action { after: loads.clone(), ..place }));
+        actions.extend(places.into_iter().map(|place| PlanAction { after: loads.clone(), ..place }));
         // Grants run twice: views need their definers' privileges, and routine grants need the routines.
         let users = self.files("globals").next().and_then(|file| self.mysql_users(file, &stages));
-        let grant = |task: Task, title: &str, actions: &[Action]| {
-            let made =
-                |users: &Vec<CommandLine>| self.action(task, title.into(), &[Task::Begin], users.clone());
-            users.as_ref().map(|users| Action { after: ids(actions), ..made(users) })
+        let grant = |task: LoadTask, title: &str, actions: &[PlanAction]| {
+            let made = |users: &Vec<CommandLine>| {
+                self.action(task, title.into(), &[LoadTask::Preflight], users.clone())
+            };
+            users.as_ref().map(|users| PlanAction { after: ids(actions), ..made(users) })
         };
         let is_whole = self.target.tables.is_empty();
         let title =
             if is_whole { "create users, and grant them their rights" } else { "grant rights on the tables" };
-        actions.extend(grant(Task::Users, title, &actions));
+        actions.extend(grant(LoadTask::Users, title, &actions));
         // One at a time, like the trials.
         for stage in &stages {
-            actions.push(Action { after: ids(&actions), ..self.mysql_programs(stage) });
+            actions.push(PlanAction { after: ids(&actions), ..self.mysql_programs(stage) });
         }
         if is_whole && self.files("programs").next().is_some() {
-            actions.extend(grant(Task::Rights, "grant rights on routines", &actions));
+            actions.extend(grant(LoadTask::Grants, "grant rights on routines", &actions));
         }
         Ok(actions)
     }
 
     /// The script for statements that follow the move. Their errors do not stop the move, so they count as acceptable
     /// only if the user passed `--accept`.
-    fn reporting(&self) -> String {
-        let status = if self.target.accept { Cause::Flawed.status() } else { 1 };
+    fn reporting_script(&self) -> String {
+        let status = if self.target.accept { FailureCause::StatementsFailed.status() } else { 1 };
         format!("status={status}{FORCED}{REPORT}")
     }
 
-    fn scope(&self, stage: &Stages) -> Scope {
-        Scope { from: stage.source.clone(), to: stage.name.clone(), tables: self.target.tables.clone() }
+    fn scope(&self, stage: &StagingNames) -> LoadScope {
+        LoadScope { from: stage.source.clone(), to: stage.name.clone(), tables: self.target.tables.clone() }
     }
 
-    fn staging(&self, stage: &Stages, is_within: bool) -> Staging {
-        let is_shared = self.files("dump").any(|file| file.subject == stage.source && self.is_shared(file));
+    fn staging(&self, stage: &StagingNames, is_within: bool) -> TableStaging {
+        let is_shared = self.files("dump").any(|file| file.subject == stage.source && self.is_parallel(file));
         let jobs = if is_shared { self.target.jobs } else { Some(1) };
-        Staging {
+        TableStaging {
             scope: self.scope(stage),
             staged: stage.loaded.clone(),
-            is_rehearsal: self.target.is_rehearsal(),
+            is_rehearsal: self.target.is_drill(),
             is_within,
             jobs,
             omitted: omitted_tables(self.attachment, &stage.source).map(str::to_owned).collect(),
@@ -140,52 +141,59 @@ impl Restore<'_> {
 
     /// The alternative commands for an account that may rename tables in the final database, but not in the temporary
     /// ones. The server checks the privileges before it looks for the table.
-    fn mysql_within(
+    fn in_database_branch(
         &self,
-        stage: &Stages,
-        check: Option<Check>,
+        stage: &StagingNames,
+        check: Option<DoneCheck>,
         commands: Vec<CommandLine>,
-    ) -> Option<Box<OtherWay>> {
+    ) -> Option<Box<ConditionalBranch>> {
         let [loaded, old, own] =
             [&stage.loaded, &stage.old, &stage.name].map(|name| format!("{}.lifeboat_absent", quoted(name)));
-        let probes = Stdin::Text(format!("RENAME TABLE {loaded} TO {old};\nRENAME TABLE {own} TO {own};\n"));
-        let question = Check::Prints { command: self.with_client(WAY, &[], None, probes), text: "1".into() };
+        let probes =
+            StdinSource::Text(format!("RENAME TABLE {loaded} TO {old};\nRENAME TABLE {own} TO {own};\n"));
+        let question = DoneCheck::Prints {
+            command: self.with_client(PROBE_PRIVILEGES, &[], None, probes),
+            text: "1".into(),
+        };
         let condition = format!("the account may not create the database {}", stage.loaded);
-        (!self.target.is_ours).then(|| Box::new(OtherWay { condition, question, check, commands }))
+        (!self.target.is_temporary_server)
+            .then(|| Box::new(ConditionalBranch { condition, question, check, commands }))
     }
 
-    fn passing(&self, file: &AttachedFile, through: Through) -> CommandLine {
+    fn filtered_client(&self, file: &AttachedFile, through: DumpFilter) -> CommandLine {
         CommandLine { through: Some(through), ..self.with_client(CLIENT, &[], None, self.entry(&file.path)) }
     }
 
     /// A check that the SQL `condition` holds.
-    fn holds(&self, condition: &str) -> Check {
-        Check::Prints {
-            command: self.mysql_client(None).reads(format!("SELECT {condition};\n")),
+    fn sql_check(&self, condition: &str) -> DoneCheck {
+        DoneCheck::Prints {
+            command: self.mysql_client(None).with_stdin(format!("SELECT {condition};\n")),
             text: "1".into(),
         }
     }
 
     /// A condition that `column` names one of the tables to restore.
     fn is_chosen(&self, column: &str) -> String {
-        let each: Vec<String> = self.target.tables.iter().map(|table| is(column, table)).collect();
+        let each: Vec<String> = self.target.tables.iter().map(|table| name_equals(column, table)).collect();
         if each.is_empty() {
-            format!("{column} NOT REGEXP {TEMPORARY}")
+            format!("{column} NOT REGEXP {TEMPORARY_PATTERN}")
         } else {
             format!("({})", each.join(" OR "))
         }
     }
 
     /// A condition that the final database has any of them.
-    fn is_live(&self, stage: &Stages) -> String {
+    fn is_live(&self, stage: &StagingNames) -> String {
         has_table(&stage.name, &self.is_chosen("table_name"))
     }
 
     /// A condition that `column` names a live table that is replaced. One that the backup has not dumped stays, because
     /// it may be the only copy.
-    fn is_replaced(&self, stage: &Stages, column: &str) -> String {
+    fn is_replaced(&self, stage: &StagingNames, column: &str) -> String {
         let kept = omitted_tables(self.attachment, &stage.source);
-        kept.fold(self.is_chosen(column), |so_far, table| format!("{so_far} AND NOT {}", is(column, table)))
+        kept.fold(self.is_chosen(column), |so_far, table| {
+            format!("{so_far} AND NOT {}", name_equals(column, table))
+        })
     }
 
     /// The client command, connected to `database` if given.
@@ -193,7 +201,7 @@ impl Restore<'_> {
         let target = self.target;
         // `--no-defaults` and `--defaults-extra-file` must come first. This machine's option files do not
         // apply to a temporary server.
-        let own = if target.is_ours { vec!["--no-defaults".to_owned()] } else { Vec::new() };
+        let own = if target.is_temporary_server { vec!["--no-defaults".to_owned()] } else { Vec::new() };
         let flags = target.flags(&[
             ("--defaults-extra-file", &target.credentials_file),
             ("--socket", &target.socket),
@@ -203,14 +211,23 @@ impl Restore<'_> {
             ("--database", &database.map(str::to_owned)),
         ]);
         let has = |program| target.has_program(program);
-        let program =
-            if self.engine == Engine::Mysql || !has("mariadb") && has("mysql") { "mysql" } else { "mariadb" };
+        let program = if self.engine == DatabaseEngine::Mysql || !has("mariadb") && has("mysql") {
+            "mysql"
+        } else {
+            "mariadb"
+        };
         let plain = ["--default-character-set=utf8mb4", "--batch", "--raw", "--skip-column-names"];
         target.command(program, own.iter().chain(&flags).map(String::as_str).chain(plain))
     }
 
     /// A shell script with the client as its last arguments.
-    fn with_client(&self, script: &str, words: &[&str], database: Option<&str>, stdin: Stdin) -> CommandLine {
+    fn with_client(
+        &self,
+        script: &str,
+        words: &[&str],
+        database: Option<&str>,
+        stdin: StdinSource,
+    ) -> CommandLine {
         let client = self.mysql_client(database);
         let words: Vec<&str> = words.iter().copied().chain(client.argv.iter().map(String::as_str)).collect();
         CommandLine { user: client.user, env: client.env, stdin, ..self.target.script(script, &words) }
@@ -218,11 +235,11 @@ impl Restore<'_> {
 
     /// Fails if a database that must not be replaced has tables, unless an earlier attempt has moved them
     /// there.
-    fn mysql_begin(&self, stages: &[Stages]) -> Action {
-        let look = |stage: &Stages| {
+    fn mysql_preflight(&self, stages: &[StagingNames]) -> PlanAction {
+        let inspect = |stage: &StagingNames| {
             let name = literal(&stage.name);
             let [placed, placed_within] =
-                [false, true].map(|is_within| has_marker(&self.staging(stage, is_within), PLACED, ""));
+                [false, true].map(|is_within| has_marker(&self.staging(stage, is_within), PLACED_MARKER, ""));
             let shown = if self.target.tables.is_empty() {
                 name.clone()
             } else {
@@ -234,89 +251,110 @@ impl Restore<'_> {
                 self.is_chosen("table_name")
             )
         };
-        let looks = if self.target.replace || self.target.resumes {
+        let queries = if self.target.replace || self.target.resumes {
             "SELECT '' FROM DUAL WHERE FALSE;\n".to_owned()
         } else {
-            stages.iter().map(look).collect()
+            stages.iter().map(inspect).collect()
         };
-        let look = self.with_client(&[STATUSES, NONE_EXISTS].concat(), &[], None, Stdin::Text(looks));
-        self.action(Task::Begin, "inspect the server".into(), &[], vec![look])
+        let inspect = self.with_client(
+            &[EXIT_STATUS_VARIABLES, NONE_EXISTS].concat(),
+            &[],
+            None,
+            StdinSource::Text(queries),
+        );
+        self.action(LoadTask::Preflight, "inspect the server".into(), &[], vec![inspect])
     }
 
     /// Prints 1 if the server has the database `name`.
-    pub fn mysql_has(&self, name: &str) -> CommandLine {
+    pub fn mysql_has_database(&self, name: &str) -> CommandLine {
         let query = "SELECT COUNT(*) > 0 FROM information_schema.schemata WHERE schema_name";
-        self.mysql_client(None).reads(format!("{query} = {};\n", literal(name)))
+        self.mysql_client(None).with_stdin(format!("{query} = {};\n", literal(name)))
     }
 
-    fn mysql_load(&self, file: &AttachedFile, stage: &Stages) -> Action {
-        let Stages { source, name, prefix, loaded, old, .. } = stage;
+    fn mysql_load(&self, file: &AttachedFile, stage: &StagingNames) -> PlanAction {
+        let StagingNames { source, name, prefix, loaded, old, .. } = stage;
         // Drop the leftovers of earlier attempts, whichever snapshot they came from.
         let clear = format!(
             "SELECT CONCAT('SET FOREIGN_KEY_CHECKS = 0; DROP DATABASE `', \
              REPLACE(schema_name, '`', '``'), '`;') \
              FROM information_schema.schemata WHERE {} AND schema_name <> {}",
-            is(&format!("LEFT(schema_name, {})", prefix.chars().count()), prefix),
+            name_equals(&format!("LEFT(schema_name, {})", prefix.chars().count()), prefix),
             literal(old)
         );
-        let load = |is_within| self.passing(file, Through::Load(self.staging(stage, is_within)));
+        let load = |is_within| self.filtered_client(file, DumpFilter::Load(self.staging(stage, is_within)));
         let commands = vec![
-            self.with_client(GENERATED, &[&clear], None, Stdin::Nothing),
-            self.mysql_client(None).reads(format!("CREATE DATABASE {};\n", quoted(loaded))),
+            self.with_client(RUN_GENERATED, &[&clear], None, StdinSource::Nothing),
+            self.mysql_client(None).with_stdin(format!("CREATE DATABASE {};\n", quoted(loaded))),
             load(false),
         ];
         // A load that was rejected is repeated, since its cause may have been removed.
-        let sound = if self.target.accept { "" } else { " AND table_comment = ''" };
+        let without_errors = if self.target.accept { "" } else { " AND table_comment = ''" };
         // Reload if the tables were moved into place but their database has since been dropped. A replacement
         // always does, because those tables have been in use since.
         let (resumes, keeps, live) = (self.target.resumes, !self.target.replace, self.is_live(stage));
         let check = |is_within| {
             let staging = self.staging(stage, is_within);
-            let (loaded, placed) = (has_marker(&staging, LOADED, sound), has_marker(&staging, PLACED, ""));
-            Some(self.holds(&format!("{loaded} OR ({resumes} OR {keeps} AND {placed}) AND {live}")))
+            let (loaded, placed) = (
+                has_marker(&staging, LOADED_MARKER, without_errors),
+                has_marker(&staging, PLACED_MARKER, ""),
+            );
+            Some(self.sql_check(&format!("{loaded} OR ({resumes} OR {keeps} AND {placed}) AND {live}")))
         };
         let title = format!("load the tables of {name}");
-        Action {
+        PlanAction {
             check: check(false),
-            other_way: self.mysql_within(stage, check(true), vec![load(true)]),
-            ..self.action(Task::Load(source.clone()), title, &[Task::Begin], commands)
+            other_way: self.in_database_branch(stage, check(true), vec![load(true)]),
+            ..self.action(LoadTask::Load(source.clone()), title, &[LoadTask::Preflight], commands)
         }
     }
 
-    fn mysql_compare(&self, file: &AttachedFile, stage: &Stages, then: Vec<CommandLine>) -> Action {
-        let (task, load) = (Task::Verify(stage.source.clone()), Task::Load(stage.source.clone()));
+    fn mysql_compare(&self, file: &AttachedFile, stage: &StagingNames, then: Vec<CommandLine>) -> PlanAction {
+        let (task, load) = (LoadTask::Verify(stage.source.clone()), LoadTask::Load(stage.source.clone()));
         let title = format!("compare the tables of {} with their dump", stage.name);
-        let look = |is_within| vec![self.passing(file, Through::Comparison(self.staging(stage, is_within)))];
+        let inspect = |is_within| {
+            vec![self.filtered_client(file, DumpFilter::Comparison(self.staging(stage, is_within)))]
+        };
         // Skip the comparison if the tables have already been moved into place.
         let check = |is_within| {
             (!self.target.resumes)
-                .then(|| self.holds(&has_marker(&self.staging(stage, is_within), PLACED, "")))
+                .then(|| self.sql_check(&has_marker(&self.staging(stage, is_within), PLACED_MARKER, "")))
         };
-        Action {
+        PlanAction {
             check: check(false),
-            other_way: self.mysql_within(stage, check(true), look(true)),
-            ..self.action(task, title, &[load], [look(false), then].concat())
+            other_way: self.in_database_branch(stage, check(true), inspect(true)),
+            ..self.action(task, title, &[load], [inspect(false), then].concat())
         }
     }
 
     /// The commands that test-create the stored programs of `stage`; none unless it may replace a database.
-    fn mysql_trial(&self, stage: &Stages, all: &[Stages], only_stand_ins: bool) -> Vec<CommandLine> {
+    fn mysql_trial(
+        &self,
+        stage: &StagingNames,
+        all: &[StagingNames],
+        only_stand_ins: bool,
+    ) -> Vec<CommandLine> {
         let staged = all.iter().map(|one| (one.source.clone(), one.loaded.clone())).collect();
-        let through = Through::Trial(Trial { scope: self.scope(stage), staged, only_stand_ins });
+        let through = DumpFilter::Trial(ProgramTrial { scope: self.scope(stage), staged, only_stand_ins });
         self.files("programs")
             .filter(|file| self.target.replace && file.subject == stage.source)
-            .map(|file| self.passing(file, through.clone()))
+            .map(|file| self.filtered_client(file, through.clone()))
             .collect()
     }
 
     /// The command that guards live triggers against a dump that was made without any.
-    fn mysql_unsaved(&self, stage: &Stages) -> Option<CommandLine> {
+    fn unsaved_triggers_guard(&self, stage: &StagingNames) -> Option<CommandLine> {
         let (there, replaced) =
-            (is("trigger_schema", &stage.name), self.is_replaced(stage, "event_object_table"));
+            (name_equals("trigger_schema", &stage.name), self.is_replaced(stage, "event_object_table"));
         let query =
             format!("SELECT trigger_name FROM information_schema.triggers WHERE {there} AND {replaced};\n");
-        (self.target.replace && is_unseen(self.attachment, &stage.source, "triggers"))
-            .then(|| self.with_client(&[STATUSES, UNSAVED].concat(), &[], None, Stdin::Text(query)))
+        (self.target.replace && was_hidden(self.attachment, &stage.source, "triggers")).then(|| {
+            self.with_client(
+                &[EXIT_STATUS_VARIABLES, UNSAVED_TRIGGERS].concat(),
+                &[],
+                None,
+                StdinSource::Text(query),
+            )
+        })
     }
 
     fn mysql_program_kinds(&self) -> &'static str {
@@ -324,11 +362,11 @@ impl Restore<'_> {
     }
 
     /// Drops the views, routines and events that were left when the old tables were moved away. Those that the job could not see stay.
-    fn mysql_old_programs(&self, stage: &Stages) -> CommandLine {
+    fn mysql_drop_old_programs(&self, stage: &StagingNames) -> CommandLine {
         let schema = literal(&quoted(&stage.name));
         let drop = |kind: &str, column: &str, from: &str, place: &str| {
-            let (name_of, there) = (identifier(column), is(place, &stage.name));
-            let stays = is_unseen(self.attachment, &stage.source, from);
+            let (name_of, there) = (identifier(column), name_equals(place, &stage.name));
+            let stays = was_hidden(self.attachment, &stage.source, from);
             format!(
                 "SELECT CONCAT('DROP ', {kind}, ' IF EXISTS ', {schema}, '.', {name_of}, ';') FROM \
                      information_schema.{from} WHERE {there} AND NOT {stays}"
@@ -339,11 +377,16 @@ impl Restore<'_> {
             drop("routine_type", "routine_name", "routines", "routine_schema"),
             drop("'EVENT'", "event_name", "events", "event_schema"),
         ];
-        self.with_client(DROP, &[], None, Stdin::Text(query.join(" UNION ALL ")))
+        self.with_client(DROP, &[], None, StdinSource::Text(query.join(" UNION ALL ")))
     }
 
     /// Commands that pass the views, routines, triggers and events of a database `through` to `script`.
-    fn mysql_program_files(&self, stage: &Stages, script: &str, through: &Through) -> Vec<CommandLine> {
+    fn mysql_program_files(
+        &self,
+        stage: &StagingNames,
+        script: &str,
+        through: &DumpFilter,
+    ) -> Vec<CommandLine> {
         let command = |file: &AttachedFile| CommandLine {
             through: Some(through.clone()),
             ..self.with_client(script, &[], Some(&stage.name), self.entry(&file.path))
@@ -352,25 +395,33 @@ impl Restore<'_> {
     }
 
     /// Creates everything that refers to tables, and removes the temporary objects of the load.
-    fn mysql_programs(&self, stage: &Stages) -> Action {
+    fn mysql_programs(&self, stage: &StagingNames) -> PlanAction {
         let scope = self.scope(stage);
         let what = self.mysql_program_kinds();
-        let mut commands =
-            Vec::from_iter((self.target.replace && scope.is_whole()).then(|| self.mysql_old_programs(stage)));
-        commands.extend(self.mysql_program_files(stage, &self.reporting(), &Through::Programs(scope)));
-        let unmark = format!("DROP TABLE IF EXISTS {};\n", self.staging(stage, true).path_of(PLACED));
-        let other_way = self.mysql_within(
+        let mut commands = Vec::from_iter(
+            (self.target.replace && scope.is_whole()).then(|| self.mysql_drop_old_programs(stage)),
+        );
+        commands.extend(self.mysql_program_files(
+            stage,
+            &self.reporting_script(),
+            &DumpFilter::Programs(scope),
+        ));
+        let unmark = format!("DROP TABLE IF EXISTS {};\n", self.staging(stage, true).path_of(PLACED_MARKER));
+        let other_way = self.in_database_branch(
             stage,
             None,
-            [commands.clone(), vec![self.mysql_client(None).reads(unmark)]].concat(),
+            [commands.clone(), vec![self.mysql_client(None).with_stdin(unmark)]].concat(),
         );
         let (loaded, old) = (quoted(&stage.loaded), quoted(&stage.old));
-        commands.push(self.mysql_client(None).reads(format!(
+        commands.push(self.mysql_client(None).with_stdin(format!(
             "SET FOREIGN_KEY_CHECKS = 0;\nDROP DATABASE IF EXISTS {old};\nDROP DATABASE IF EXISTS {loaded};\n"
         )));
         let title = format!("create the {what} of {}", stage.name);
-        let needs = [Task::Place(stage.source.clone())];
-        Action { other_way, ..self.action(Task::Programs(stage.source.clone()), title, &needs, commands) }
+        let needs = [LoadTask::Finalize(stage.source.clone())];
+        PlanAction {
+            other_way,
+            ..self.action(LoadTask::StoredPrograms(stage.source.clone()), title, &needs, commands)
+        }
     }
 }
 
@@ -382,6 +433,6 @@ fn has_table(database: &str, condition: &str) -> String {
     )
 }
 
-fn has_marker(staging: &Staging, marker: &str, more: &str) -> String {
+fn has_marker(staging: &TableStaging, marker: &str, more: &str) -> String {
     has_table(staging.database(), &format!("table_name = '{}'{more}", staging.name_of(marker)))
 }

@@ -9,17 +9,17 @@ use std::io;
 
 use engine::base::hex;
 use engine::crypto::derive::random_bytes;
-use machine::action::through::{Origin, Scope};
+use machine::action::dump_filter::{DumpOrigin, LoadScope};
 
-use crate::mysql::account::{Account, Grant};
-use crate::mysql::clients::Clients;
-use crate::mysql::{granting, quoted};
+use crate::mysql::account::{GrantStatement, MysqlAccount};
+use crate::mysql::clients::ClientRunner;
+use crate::mysql::{grants, quoted};
 
 /// The detail of a dump with the answer to [`server_id_query`].
 pub const SERVER_ID: &str = "server_id";
 
 /// What a definer may use of its global privileges inside one database.
-const OF_A_DATABASE: [&str; 15] = [
+const DATABASE_PRIVILEGES: [&str; 15] = [
     "ALL PRIVILEGES",
     "ALTER",
     "CREATE",
@@ -50,39 +50,40 @@ pub fn server_id_query(is_mariadb: bool) -> &'static str {
 /// Restores what `scopes` need of `dump`, and returns remarks. `definers` has a `DEFINER=…` clause in each line.
 pub fn restore(
     dump: &str,
-    (scopes, definers): (&[Scope], &str),
-    origin: &Origin,
-    clients: Clients<'_>,
+    (scopes, definers): (&[LoadScope], &str),
+    origin: &DumpOrigin,
+    clients: ClientRunner<'_>,
 ) -> io::Result<Vec<String>> {
-    let definer = |clause: &str| Some(Account::at(clause.split_once('=')?.1.trim_start())?.0);
-    let request = Request { dump, scopes, definers: definers.lines().filter_map(definer).collect() };
-    if request.needed().is_empty() {
+    let definer = |clause: &str| Some(MysqlAccount::parse_prefix(clause.split_once('=')?.1.trim_start())?.0);
+    let selection =
+        AccountSelection { dump, scopes, definers: definers.lines().filter_map(definer).collect() };
+    if selection.needed().is_empty() {
         return Ok(Vec::new());
     }
-    let id = clients.ask(server_id_query(clients.is_mariadb()?))?.concat().concat();
+    let id = clients.query(server_id_query(clients.is_mariadb()?))?.concat().concat();
     let is_own_server = origin.id.as_ref().map_or(origin.is_assumed, |own| *own == id);
-    let Ok(present) = accounts(clients) else { return Ok(vec![granting::MAY_NOT_CREATE.into()]) };
-    let sql = request.statements(&present, is_own_server);
-    let mut remarks = Vec::from_iter(granting::grant(sql.join("\n").as_bytes(), &[], clients)?);
+    let Ok(present) = accounts(clients) else { return Ok(vec![grants::MAY_NOT_CREATE.into()]) };
+    let sql = selection.statements(&present, is_own_server);
+    let mut remarks = Vec::from_iter(grants::grant(sql.join("\n").as_bytes(), &[], clients)?);
     let now = accounts(clients)?;
-    let mut remark = |text: &str, accounts: Vec<&Account>| {
+    let mut remark = |text: &str, accounts: Vec<&MysqlAccount>| {
         let names = Vec::from_iter(accounts.iter().map(|account| account.to_string().replace('`', "")));
         remarks.extend((!names.is_empty()).then(|| format!("{text}: {}", names.join(", "))));
     };
-    let created = request.needed();
+    let created = selection.needed();
     let created = Vec::from_iter(created.iter().filter(|one| now.contains(one) && !present.contains(one)));
     if is_own_server {
         remark(
             "the dump needs these definers, so they were created, locked and without their passwords",
             created,
         );
-        let shadowing = request.definers.iter().filter(|one| would_shadow(one, &present));
+        let shadowing = selection.definers.iter().filter(|one| would_shadow(one, &present));
         remark(
             "these definers were not created, because the server would take them for a present account of the same \
              name; what they have defined may not run",
             shadowing.collect(),
         );
-        let dropped = request.grantees();
+        let dropped = selection.grantees();
         remark(
             "these accounts were dropped since the backup, and stay dropped",
             dropped.difference(&now).collect(),
@@ -94,46 +95,48 @@ pub fn restore(
 }
 
 /// The accounts of the server. MariaDB's PUBLIC is there before its first grant gives it a row.
-fn accounts(clients: Clients<'_>) -> io::Result<BTreeSet<Account>> {
+fn accounts(clients: ClientRunner<'_>) -> io::Result<BTreeSet<MysqlAccount>> {
     let account = |row: Vec<String>| {
         let [user, host]: [String; 2] = row.try_into().ok()?;
-        Some(Account { user, host: host.to_ascii_lowercase() })
+        Some(MysqlAccount { user, host: host.to_ascii_lowercase() })
     };
-    let public = Account { user: "PUBLIC".into(), host: String::new() };
+    let public = MysqlAccount { user: "PUBLIC".into(), host: String::new() };
     Ok(clients
-        .ask("SELECT user, host FROM mysql.user")?
+        .query("SELECT user, host FROM mysql.user")?
         .into_iter()
         .filter_map(account)
         .chain([public])
         .collect())
 }
 
-struct Request<'a> {
+struct AccountSelection<'a> {
     dump: &'a str,
-    scopes: &'a [Scope],
-    definers: BTreeSet<Account>,
+    scopes: &'a [LoadScope],
+    definers: BTreeSet<MysqlAccount>,
 }
 
-impl Request<'_> {
+impl AccountSelection<'_> {
     /// Whether `grant` is on a chosen database or table, and on nothing else.
-    fn is_on_chosen(&self, grant: &Grant<'_>) -> bool {
-        let is_within =
-            |scope: &Scope| scope.is_whole() || grant.object.as_ref().is_some_and(|name| scope.has(name));
-        self.scopes.iter().any(|scope| grant.names(&scope.from) && is_within(scope))
+    fn is_on_chosen(&self, grant: &GrantStatement<'_>) -> bool {
+        let is_within = |scope: &LoadScope| {
+            scope.is_whole() || grant.object.as_ref().is_some_and(|name| scope.includes_table(name))
+        };
+        self.scopes.iter().any(|scope| grant.is_exactly_on(&scope.from) && is_within(scope))
     }
 
-    fn is_by_pattern(&self, grant: &Grant<'_>) -> bool {
+    fn is_by_pattern(&self, grant: &GrantStatement<'_>) -> bool {
         self.scopes.iter().any(|scope| scope.is_whole() && grant.matches(&scope.from))
     }
 
     /// The accounts with grants on what is chosen. An anonymous one would let anybody in.
-    fn grantees(&self) -> BTreeSet<Account> {
-        let grants = self.dump.lines().filter(|line| line.starts_with("GRANT ")).filter_map(Grant::parse);
+    fn grantees(&self) -> BTreeSet<MysqlAccount> {
+        let grants =
+            self.dump.lines().filter(|line| line.starts_with("GRANT ")).filter_map(GrantStatement::parse);
         let own = grants.filter(|grant| self.is_on_chosen(grant) || self.is_by_pattern(grant));
         own.map(|grant| grant.account).filter(|account| !account.user.is_empty()).collect()
     }
 
-    fn needed(&self) -> BTreeSet<Account> {
+    fn needed(&self) -> BTreeSet<MysqlAccount> {
         let mut needed = self.grantees();
         // Whoever has created a role holds it in order to administer it.
         let usable = self.dump.lines().filter(|line| !line.contains(" WITH ADMIN OPTION"));
@@ -148,7 +151,7 @@ impl Request<'_> {
     }
 
     /// The SQL for a server that has the accounts `present`.
-    fn statements(&self, present: &BTreeSet<Account>, is_own_server: bool) -> Vec<String> {
+    fn statements(&self, present: &BTreeSet<MysqlAccount>, is_own_server: bool) -> Vec<String> {
         let mut needed = if is_own_server { self.definers.clone() } else { self.needed() };
         needed.retain(|account| !is_own_server || !would_shadow(account, present));
         let mut sql = vec!["SET NAMES utf8mb4;".to_owned()];
@@ -163,9 +166,9 @@ impl Request<'_> {
             }
         }
         // MariaDB would create the missing account of a grant, without a password.
-        let is_there = |account: &Account| new.contains(account) || present.contains(account);
+        let is_there = |account: &MysqlAccount| new.contains(account) || present.contains(account);
         for line in self.dump.lines() {
-            if let Some(grant) = Grant::parse(line).filter(|grant| is_there(&grant.account)) {
+            if let Some(grant) = GrantStatement::parse(line).filter(|grant| is_there(&grant.account)) {
                 let is_revoke = line.starts_with("REVOKE ");
                 let is_wide = grant.database.is_none() || is_revoke || self.is_by_pattern(&grant);
                 if self.is_on_chosen(&grant) && !is_revoke
@@ -192,10 +195,10 @@ impl Request<'_> {
     }
 
     /// Restricts the broader `grant` to the chosen databases.
-    fn narrowed(&self, grant: &Grant<'_>) -> Vec<String> {
+    fn narrowed(&self, grant: &GrantStatement<'_>) -> Vec<String> {
         let privileges =
-            Vec::from_iter(grant.privileges.split(", ").filter(|name| OF_A_DATABASE.contains(name)));
-        let on = |scope: &Scope| {
+            Vec::from_iter(grant.privileges.split(", ").filter(|name| DATABASE_PRIVILEGES.contains(name)));
+        let on = |scope: &LoadScope| {
             let database = quoted(&scope.from.replace('_', "\\_"));
             format!("GRANT {} ON {database}.* TO {};", privileges.join(", "), grant.account)
         };
@@ -204,31 +207,39 @@ impl Request<'_> {
 }
 
 /// True if logins of a `present` account could go to the new `account` instead: the server prefers the more exact host.
-fn would_shadow(account: &Account, present: &BTreeSet<Account>) -> bool {
-    let is_namesake = |other: &Account| other.user == account.user && !other.is_role();
+fn would_shadow(account: &MysqlAccount, present: &BTreeSet<MysqlAccount>) -> bool {
+    let is_namesake = |other: &MysqlAccount| other.user == account.user && !other.is_role();
     !account.is_role() && account.host != "%" && !present.contains(account) && present.iter().any(is_namesake)
 }
 
-fn created_by(line: &str) -> Option<Account> {
+fn created_by(line: &str) -> Option<MysqlAccount> {
     let user = line.strip_prefix("CREATE USER IF NOT EXISTS ");
-    Some(Account::at(user.or_else(|| line.strip_prefix("/*M!100005 CREATE ROLE IF NOT EXISTS "))?)?.0)
+    Some(
+        MysqlAccount::parse_prefix(
+            user.or_else(|| line.strip_prefix("/*M!100005 CREATE ROLE IF NOT EXISTS "))?,
+        )?
+        .0,
+    )
 }
 
 /// The roles that `line` grants, and their new member.
-fn membership(line: &str) -> Option<(Vec<Account>, Account)> {
-    let (roles, rest) = Account::list_at(line.strip_prefix("GRANT ")?)?;
-    Some((roles, Account::at(rest.strip_prefix(" TO ")?)?.0))
+fn membership(line: &str) -> Option<(Vec<MysqlAccount>, MysqlAccount)> {
+    let (roles, rest) = MysqlAccount::parse_list(line.strip_prefix("GRANT ")?)?;
+    Some((roles, MysqlAccount::parse_prefix(rest.strip_prefix(" TO ")?)?.0))
 }
 
 /// The default roles that `line` sets, and for whom.
-fn default_roles(line: &str) -> Option<(Vec<Account>, Account)> {
+fn default_roles(line: &str) -> Option<(Vec<MysqlAccount>, MysqlAccount)> {
     let statement = line.strip_prefix("/*M!100005 ").unwrap_or(line);
-    let (roles, rest) = Account::list_at(statement.strip_prefix("SET DEFAULT ROLE ")?)?;
-    Some((roles, Account::at(rest.strip_prefix(" TO ").or_else(|| rest.strip_prefix(" FOR "))?)?.0))
+    let (roles, rest) = MysqlAccount::parse_list(statement.strip_prefix("SET DEFAULT ROLE ")?)?;
+    Some((
+        roles,
+        MysqlAccount::parse_prefix(rest.strip_prefix(" TO ").or_else(|| rest.strip_prefix(" FOR "))?)?.0,
+    ))
 }
 
 /// Creates `account` so that nobody can log in, even once it is unlocked. The password meets the usual policies.
-fn without_login(account: &Account) -> String {
+fn without_login(account: &MysqlAccount) -> String {
     if account.is_role() {
         return format!("CREATE ROLE IF NOT EXISTS {account};");
     }
@@ -258,12 +269,14 @@ GRANT ALL PRIVILEGES ON `my\_shop`.* TO `rw`;
 ";
 
     fn statements(tables: &[&str], present: &str, is_own_server: bool) -> Vec<String> {
-        let accounts =
-            |list| Account::list_at(list).map(|(all, _)| BTreeSet::from_iter(all)).unwrap_or_default();
+        let accounts = |list| {
+            MysqlAccount::parse_list(list).map(|(all, _)| BTreeSet::from_iter(all)).unwrap_or_default()
+        };
         let tables = tables.iter().map(|table| (*table).to_owned()).collect();
-        let scopes = [Scope { from: "my_shop".into(), to: "my_shop".into(), tables }];
-        let request = Request { dump: DUMP, scopes: &scopes, definers: accounts("`dba`@`localhost`") };
-        request.statements(&accounts(present), is_own_server).split_off(1)
+        let scopes = [LoadScope { from: "my_shop".into(), to: "my_shop".into(), tables }];
+        let selection =
+            AccountSelection { dump: DUMP, scopes: &scopes, definers: accounts("`dba`@`localhost`") };
+        selection.statements(&accounts(present), is_own_server).split_off(1)
     }
 
     #[test]

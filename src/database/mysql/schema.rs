@@ -1,16 +1,16 @@
 //! Lists the databases of a MySQL or MariaDB server, and finds objects that cannot be dumped.
 
-use engine::repo::snapshot::attachment::{ContributeError, Sink};
+use engine::repo::snapshot::attachment::{AttachmentSink, ContributeError};
 
-use crate::client::Source;
+use crate::client::DumpSource;
 use crate::mysql::{literal, quoted};
 
 /// The server's own databases, which are never dumped.
-const OWN: [&str; 4] = ["information_schema", "mysql", "performance_schema", "sys"];
-const NAMED_MAX: usize = 10;
+const SYSTEM_DATABASES: [&str; 4] = ["information_schema", "mysql", "performance_schema", "sys"];
+const LISTED_MAX: usize = 10;
 
 #[derive(Default)]
-pub struct Schema {
+pub struct MysqlSchema {
     pub name: String,
     /// A statement that sets the character set of the current database.
     pub character_set: String,
@@ -28,7 +28,7 @@ pub struct Schema {
     pub temporary: Vec<String>,
 }
 
-impl Schema {
+impl MysqlSchema {
     /// What the dump program must not see.
     pub fn broken(&self) -> impl Iterator<Item = &String> {
         self.broken_views.iter().chain(&self.unreadable).chain(&self.temporary)
@@ -40,9 +40,13 @@ impl Schema {
     }
 }
 
-impl Source {
+impl DumpSource {
     /// The databases to dump. Views that are broken are left out, and a warning names them.
-    pub(super) fn schemas(&self, client: &str, sink: &mut dyn Sink) -> Result<Vec<Schema>, ContributeError> {
+    pub(super) fn schemas(
+        &self,
+        client: &str,
+        sink: &mut dyn AttachmentSink,
+    ) -> Result<Vec<MysqlSchema>, ContributeError> {
         let rows = self.rows(
             client,
             "SELECT schema_name, default_character_set_name, default_collation_name \
@@ -54,7 +58,7 @@ impl Source {
             let [name, set, collation, more @ ..] = &row[..] else {
                 return Err(ContributeError(format!("unexpected answer from {client}: {row:?}")));
             };
-            if !OWN.contains(&name.as_str()) {
+            if !SYSTEM_DATABASES.contains(&name.as_str()) {
                 let alter = format!("ALTER DATABASE CHARACTER SET = {set} COLLATE = {collation}");
                 let properties = match more {
                     [comment, _] if !comment.is_empty() => {
@@ -64,7 +68,12 @@ impl Source {
                     _ => String::new(),
                 };
                 let character_set = format!("{alter};\n");
-                there.push(Schema { name: name.clone(), character_set, properties, ..Schema::default() });
+                there.push(MysqlSchema {
+                    name: name.clone(),
+                    character_set,
+                    properties,
+                    ..MysqlSchema::default()
+                });
             }
         }
         if let Some(missing) =
@@ -85,17 +94,17 @@ impl Source {
             }
         }
         for schema in there.iter_mut().filter(|schema| !schema.views.is_empty()) {
-            self.part_views(client, schema, sink)?;
+            self.separate_broken_views(client, schema, sink)?;
         }
         Ok(there)
     }
 
     /// Sets broken views aside, because they would make the dump program fail.
-    fn part_views(
+    fn separate_broken_views(
         &self,
         client: &str,
-        schema: &mut Schema,
-        sink: &mut dyn Sink,
+        schema: &mut MysqlSchema,
+        sink: &mut dyn AttachmentSink,
     ) -> Result<(), ContributeError> {
         let names: Vec<String> =
             schema.views.iter().map(|view| format!("{}.{}", quoted(&schema.name), quoted(view))).collect();
@@ -117,7 +126,7 @@ impl Source {
         };
         let lacking: Vec<String> = schema.broken_views.iter().filter_map(denied).collect();
         if !lacking.is_empty() {
-            sink.lack(&format!(
+            sink.report_omission(&format!(
                 "these views are not dumped, because their definer lacks a right (grant it, or drop the \
                  view): {}",
                 lacking.join(", ")
@@ -138,11 +147,11 @@ impl Source {
     }
 
     /// Warns of tables that have no snapshots.
-    pub(super) fn warn_of_tables(
+    pub(super) fn warn_nontransactional_tables(
         &self,
         client: &str,
-        schemas: &[Schema],
-        sink: &mut dyn Sink,
+        schemas: &[MysqlSchema],
+        sink: &mut dyn AttachmentSink,
     ) -> Result<(), ContributeError> {
         let without_transactions = "SELECT table_schema, table_name, engine FROM information_schema.tables \
              WHERE table_type = 'BASE TABLE' AND engine NOT IN ('InnoDB', 'ROCKSDB', 'TokuDB') ORDER BY 1, 2";
@@ -152,7 +161,7 @@ impl Source {
             .filter(|row| row.len() == 3 && schemas.iter().any(|schema| schema.name == row[0]))
             .map(|row| format!("{}.{} ({})", row[0], row[1], row[2]))
             .collect();
-        let (first, rest) = tables.split_at(tables.len().min(NAMED_MAX));
+        let (first, rest) = tables.split_at(tables.len().min(LISTED_MAX));
         if !first.is_empty() {
             let what = "these tables are not transactional, so their dump may be inconsistent";
             let more = if rest.is_empty() { String::new() } else { format!(" and {} more", rest.len()) };

@@ -8,65 +8,65 @@ use std::io::{self, BufRead};
 
 use memchr::{memchr, memchr2};
 
-use crate::mysql::table::{Column, Table, blanked, identifier};
+use crate::mysql::table::{ColumnDefinition, TableDefinition, mask_quoted, parse_identifier};
 
 /// The line in a dump's head which says that its values are the stored bytes, not converted to UTF-8.
-pub const EXACT: &str = "-- Lifeboat wrote the rows of this dump as they are stored.\n";
+pub const EXACT_MARKER: &str = "-- Lifeboat wrote the rows of this dump as they are stored.\n";
 /// How the dump of a table begins to load its history.
-pub const HISTORY: &str = "/*M!101100 SET @old_system_versioning_insert_history=";
+pub const HISTORY_PREFIX: &str = "/*M!101100 SET @old_system_versioning_insert_history=";
 const HEX_DIGITS: &[u8; 16] = b"0123456789ABCDEF";
 
-pub enum Piece {
-    Table(Table),
+pub enum DumpItem {
+    Table(TableDefinition),
     Insert,
     /// Any other line, or a routine with the lines around it.
     Line,
 }
 
-pub struct Script<R> {
+pub struct DumpReader<R> {
     input: R,
     /// The text of the latest piece.
     pub text: Vec<u8>,
 }
 
-impl<R: BufRead> Script<R> {
+impl<R: BufRead> DumpReader<R> {
     pub fn new(input: R) -> Self {
         Self { input, text: Vec::new() }
     }
 
-    pub fn advance(&mut self) -> io::Result<Option<Piece>> {
+    pub fn advance(&mut self) -> io::Result<Option<DumpItem>> {
         self.text.clear();
         if self.input.read_until(b'\n', &mut self.text)? == 0 {
             return Ok(None);
         }
         if self.text == b"DELIMITER ;;\n" {
-            complete(&mut self.input, &mut self.text, |text| text.ends_with(b"\nDELIMITER ;\n"))?;
+            complete_statement(&mut self.input, &mut self.text, |text| text.ends_with(b"\nDELIMITER ;\n"))?;
         }
         if self.text.starts_with(b"INSERT ") || self.text.starts_with(b"REPLACE ") {
-            complete(&mut self.input, &mut self.text, |_| true)?;
-            return Ok(Some(Piece::Insert));
+            complete_statement(&mut self.input, &mut self.text, |_| true)?;
+            return Ok(Some(DumpItem::Insert));
         }
-        Ok(Some(definition(&mut self.input, &mut self.text)?.map_or(Piece::Line, Piece::Table)))
+        Ok(Some(definition(&mut self.input, &mut self.text)?.map_or(DumpItem::Line, DumpItem::Table)))
     }
 
     /// The name that follows `start` in the latest piece, and the rest, if the piece begins so.
-    pub fn named(&self, start: &str) -> Option<(String, &[u8])> {
+    pub fn name_after(&self, start: &str) -> Option<(String, &[u8])> {
         let rest = self.text.strip_prefix(start.as_bytes())?;
-        identifier(rest).map(|(name, len)| (name, &rest[len..]))
+        parse_identifier(rest).map(|(name, len)| (name, &rest[len..]))
     }
 }
 
 /// If the line in `text` begins the definition of a table, adds the rest of it, and returns the table.
-pub fn definition(input: &mut impl BufRead, text: &mut Vec<u8>) -> io::Result<Option<Table>> {
+pub fn definition(input: &mut impl BufRead, text: &mut Vec<u8>) -> io::Result<Option<TableDefinition>> {
     if !text.starts_with(b"CREATE TABLE ") {
         return Ok(None);
     }
-    complete(input, text, |text| blanked(text).ends_with(";\n"))?;
-    Table::parse(text).map(Some).ok_or_else(|| strange(text))
+    complete_statement(input, text, |text| mask_quoted(text).ends_with(";\n"))?;
+    TableDefinition::parse(text).map(Some).ok_or_else(|| parse_error(text))
 }
 
 /// Adds lines to `text` up to the one that ends its statement.
-fn complete(
+fn complete_statement(
     input: &mut impl BufRead,
     text: &mut Vec<u8>,
     is_whole: impl Fn(&[u8]) -> bool,
@@ -79,13 +79,13 @@ fn complete(
     Ok(())
 }
 
-pub fn strange(text: &[u8]) -> io::Error {
+pub fn parse_error(text: &[u8]) -> io::Error {
     let start = String::from_utf8_lossy(&text[..text.len().min(80)]);
     io::Error::other(format!("cannot understand this statement of the dump: {start:?}"))
 }
 
 /// An `INSERT` statement, whose rows are read one after the other.
-pub struct Insert<'a> {
+pub struct InsertStatement<'a> {
     /// The statement up to and including `VALUES`.
     pub head: &'a [u8],
     /// `None` if the statement gives all columns without naming them.
@@ -93,18 +93,18 @@ pub struct Insert<'a> {
     rest: &'a [u8],
 }
 
-impl<'a> Insert<'a> {
+impl<'a> InsertStatement<'a> {
     pub fn parse(text: &'a [u8]) -> io::Result<Self> {
         let parse = || {
             let mut at = text.iter().position(|byte| *byte == b'`')?;
-            let (_, len) = identifier(&text[at..])?;
+            let (_, len) = parse_identifier(&text[at..])?;
             at += len;
             let mut names = None;
             if text[at..].starts_with(b" (") {
                 at += 2;
                 let names: &mut Vec<String> = names.insert(Vec::new());
                 while *text.get(at)? != b')' {
-                    let (name, len) = identifier(&text[at..])?;
+                    let (name, len) = parse_identifier(&text[at..])?;
                     names.push(name);
                     at += len + text[at + len..].iter().take_while(|byte| b", ".contains(byte)).count();
                 }
@@ -113,14 +113,14 @@ impl<'a> Insert<'a> {
             let rest = text[at..].strip_prefix(b" VALUES")?;
             Some(Self { head: &text[..text.len() - rest.len()], names, rest })
         };
-        parse().ok_or_else(|| strange(text))
+        parse().ok_or_else(|| parse_error(text))
     }
 
     /// The columns of `table` that the values of a row belong to.
-    pub fn columns(&self, table: &Table) -> Vec<Column> {
+    pub fn columns(&self, table: &TableDefinition) -> Vec<ColumnDefinition> {
         let find = |name: &String| {
             let defined = table.columns.iter().find(|column| column.name == *name);
-            defined.cloned().unwrap_or_else(|| Column::implicit(name))
+            defined.cloned().unwrap_or_else(|| ColumnDefinition::implicit(name))
         };
         self.names.as_ref().map_or_else(|| table.columns.clone(), |names| names.iter().map(find).collect())
     }
@@ -133,7 +133,7 @@ impl<'a> Insert<'a> {
         let (mut start, mut at, mut is_quoted) = (open + 1, open + 1, false);
         while at < text.len() {
             if is_quoted {
-                at += memchr2(b'\\', b'\'', &text[at..]).ok_or_else(|| strange(self.head))?;
+                at += memchr2(b'\\', b'\'', &text[at..]).ok_or_else(|| parse_error(self.head))?;
             }
             match text[at] {
                 b'\\' => at += 1,
@@ -152,7 +152,7 @@ impl<'a> Insert<'a> {
             }
             at += 1;
         }
-        Err(strange(self.head))
+        Err(parse_error(self.head))
     }
 }
 
@@ -250,9 +250,9 @@ mod tests {
                 text.extend(b"),\n");
             }
             text.extend(b"(NULL,-1);\nUNLOCK TABLES;\n");
-            let mut script = Script::new(&text[..]);
-            assert!(matches!(script.advance().unwrap(), Some(Piece::Insert)));
-            let (mut insert, mut row) = (Insert::parse(&script.text).unwrap(), Vec::new());
+            let mut script = DumpReader::new(&text[..]);
+            assert!(matches!(script.advance().unwrap(), Some(DumpItem::Insert)));
+            let (mut insert, mut row) = (InsertStatement::parse(&script.text).unwrap(), Vec::new());
             for bytes in &values {
                 assert!(insert.next_row(&mut row).unwrap());
                 let read: Vec<_> = row.iter().map(|literal| value(literal).unwrap().to_vec()).collect();

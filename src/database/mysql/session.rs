@@ -6,11 +6,11 @@
 use std::borrow::Cow;
 use std::io::{self, BufRead as _, BufReader};
 
-use engine::sys::dialogue::Dialogue;
+use engine::sys::child_session::ChildSession;
 use memchr::memchr_iter;
 
 use crate::mysql::script::unescaped;
-use crate::mysql::table::{Column, Kind, quoted};
+use crate::mysql::table::{ColumnDefinition, ColumnKind, quoted};
 
 /// The options that a client needs for a session, after those for printing plain rows.
 pub const OPTIONS: [&str; 6] =
@@ -22,14 +22,14 @@ const SETTINGS: &str = "SET SESSION sql_mode = '', sql_select_limit = 1844674407
 const END: &str = "--lifeboat-end--";
 
 /// The values of a row; `None` for NULL.
-pub type Row<'a> = Vec<Option<Cow<'a, [u8]>>>;
+pub type MysqlRow<'a> = Vec<Option<Cow<'a, [u8]>>>;
 
 /// The request for `columns` of the table `from`. Values are as they are stored if `is_exact`, and otherwise
 /// as the dump program gets them.
-pub fn selection(columns: &[Column], from: &str, is_exact: bool) -> String {
-    let expression = |column: &Column| match (column.kind, quoted(&column.name)) {
-        (Kind::Float, name) if is_exact => format!(", {name} * 1e0"),
-        (Kind::Choice, name) if is_exact && !column.is_utf8() => format!(", CAST({name} AS UNSIGNED)"),
+pub fn select_statement(columns: &[ColumnDefinition], from: &str, is_exact: bool) -> String {
+    let expression = |column: &ColumnDefinition| match (column.kind, quoted(&column.name)) {
+        (ColumnKind::Float, name) if is_exact => format!(", {name} * 1e0"),
+        (ColumnKind::Choice, name) if is_exact && !column.is_utf8() => format!(", CAST({name} AS UNSIGNED)"),
         (_, name) => format!(", {name}"),
     };
     // The client prints NULL and 'NULL' alike, so a first field says which values are NULL.
@@ -39,41 +39,41 @@ pub fn selection(columns: &[Column], from: &str, is_exact: bool) -> String {
     format!("SET character_set_results = {results}; SELECT CONCAT('r'{nulls}){values} FROM {from}")
 }
 
-pub struct Session {
-    client: BufReader<Dialogue>,
+pub struct MysqlSession {
+    client: BufReader<ChildSession>,
     line: Vec<u8>,
 }
 
-impl Session {
-    pub fn open(client: Dialogue) -> io::Result<Self> {
+impl MysqlSession {
+    pub fn open(client: ChildSession) -> io::Result<Self> {
         let mut session = Self::of(client);
-        session.ask(SETTINGS)?;
+        session.query(SETTINGS)?;
         Ok(session)
     }
 
     /// Gives the client all its input at once; the answers to `requests` are then read one after the other.
     /// All but the last request must fit into a pipe together.
-    pub fn batch<'r>(client: Dialogue, requests: impl IntoIterator<Item = &'r str>) -> io::Result<Self> {
+    pub fn batch<'r>(client: ChildSession, requests: impl IntoIterator<Item = &'r str>) -> io::Result<Self> {
         let mut session = Self::of(client);
         session.send(SETTINGS)?;
         requests.into_iter().try_for_each(|request| session.send(request))?;
-        session.client.get_mut().hang_up();
-        session.answer()?;
+        session.client.get_mut().close_stdin();
+        session.read_result()?;
         Ok(session)
     }
 
-    fn of(client: Dialogue) -> Self {
+    fn of(client: ChildSession) -> Self {
         Self { client: BufReader::with_capacity(64 << 10, client), line: Vec::new() }
     }
 
     /// Runs `statements`, and returns the rows that they print.
-    pub fn ask(&mut self, statements: &str) -> io::Result<Vec<Vec<String>>> {
+    pub fn query(&mut self, statements: &str) -> io::Result<Vec<Vec<String>>> {
         self.send(statements)?;
-        self.answer()
+        self.read_result()
     }
 
     /// The rows of the next answer.
-    pub fn answer(&mut self) -> io::Result<Vec<Vec<String>>> {
+    pub fn read_result(&mut self) -> io::Result<Vec<Vec<String>>> {
         let mut rows = Vec::new();
         while self.next_line()? {
             let text = |field: &[u8]| String::from_utf8_lossy(&unescaped(field)).into_owned();
@@ -82,8 +82,8 @@ impl Session {
         Ok(rows)
     }
 
-    /// The next row of the answer to a [`selection`] of `width` columns; `None` after the last.
-    pub fn next_row(&mut self, width: usize) -> io::Result<Option<Row<'_>>> {
+    /// The next row of the answer to a [`select_statement`] of `width` columns; `None` after the last.
+    pub fn next_row(&mut self, width: usize) -> io::Result<Option<MysqlRow<'_>>> {
         if !self.next_line()? {
             return Ok(None);
         }
@@ -92,7 +92,7 @@ impl Session {
             .chain([line.len()])
             .map(|end| &line[std::mem::replace(&mut start, end + 1)..end]);
         let nulls = fields.next().and_then(|first| first.strip_prefix(b"r")).unwrap_or(b"?");
-        let row: Row<'_> =
+        let row: MysqlRow<'_> =
             fields.zip(nulls).map(|(field, is_null)| (*is_null == b'0').then(|| unescaped(field))).collect();
         if nulls.len() != width || row.len() != width || nulls == b"?" {
             return Err(io::Error::other("the client does not print plain rows: check its option files"));
@@ -101,7 +101,7 @@ impl Session {
     }
 
     pub fn send(&mut self, statements: &str) -> io::Result<()> {
-        self.client.get_mut().say(&format!("{statements}; SELECT '{END}';\n"))
+        self.client.get_mut().send(&format!("{statements}; SELECT '{END}';\n"))
     }
 
     /// Reads a line of the answer, without its line feed. Returns false at the end of the answer.

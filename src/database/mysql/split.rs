@@ -11,8 +11,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, BufRead as _, BufReader, Read};
 
-use crate::mysql::script::{HISTORY, corrected, definition};
-use crate::mysql::table::{Table, identifier, quoted};
+use crate::mysql::script::{HISTORY_PREFIX, corrected, definition};
+use crate::mysql::table::{TableDefinition, parse_identifier, quoted};
 
 /// Maximum bytes of a line held in memory. A single row can be a gigabyte long.
 const PIECE_MAX_BYTES: u64 = 1 << 20;
@@ -23,7 +23,7 @@ const TAIL_BYTES: usize = 64 << 10;
 
 /// Metadata about one database, gathered from the dump.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub struct Contents {
+pub struct DumpMetadata {
     /// The number of rows of each table.
     pub rows: BTreeMap<String, u64>,
     /// System-versioned tables, whose counts include historical rows.
@@ -38,12 +38,12 @@ pub struct Contents {
 }
 
 /// A dump, read database by database.
-pub struct Split<R: Read> {
+pub struct DumpSplitter<R: Read> {
     input: BufReader<R>,
     /// The settings at the start of the dump, which every database's script needs.
     pub preamble: Vec<u8>,
     pub tail: Vec<u8>,
-    pub contents: Contents,
+    pub contents: DumpMetadata,
     next: Option<String>,
     seen: Vec<String>,
     piece: Vec<u8>,
@@ -51,12 +51,12 @@ pub struct Split<R: Read> {
     is_line_start: bool,
     /// The table that is being created or filled.
     table: String,
-    insert: Option<Insert>,
+    insert: Option<RowCounter>,
 }
 
 /// The state within an INSERT statement.
 #[derive(Default)]
-struct Insert {
+struct RowCounter {
     quote: Option<u8>,
     is_escaped: bool,
     /// True until the end of the list of columns, if there is one.
@@ -64,7 +64,7 @@ struct Insert {
     rows: u64,
 }
 
-impl Insert {
+impl RowCounter {
     /// Counts the rows that begin in `piece`. Returns the total once the statement ends.
     fn read(&mut self, piece: &[u8]) -> Option<u64> {
         for &byte in piece {
@@ -85,13 +85,13 @@ impl Insert {
     }
 }
 
-impl<R: Read> Split<R> {
+impl<R: Read> DumpSplitter<R> {
     pub fn new(input: R) -> io::Result<Self> {
         let mut split = Self {
             input: BufReader::with_capacity(256 << 10, input),
             preamble: Vec::new(),
             tail: Vec::new(),
-            contents: Contents::default(),
+            contents: DumpMetadata::default(),
             next: None,
             seen: Vec::new(),
             piece: Vec::new(),
@@ -111,7 +111,7 @@ impl<R: Read> Split<R> {
 
     /// Advances to the next database and returns its name; `None` at the end of a complete dump.
     pub fn next_database(&mut self) -> io::Result<Option<String>> {
-        self.contents = Contents::default();
+        self.contents = DumpMetadata::default();
         let Some(name) = self.next.take() else { return self.expect_end() };
         // Drop the `USE` line, which would redirect the load to the original database.
         self.piece.clear();
@@ -163,7 +163,7 @@ impl<R: Read> Split<R> {
         let mut piece = std::mem::take(&mut self.piece);
         let first_name = |text: &[u8]| {
             let at = text.iter().position(|byte| *byte == b'`')?;
-            identifier(&text[at..]).map(|(name, len)| (name, at + len))
+            parse_identifier(&text[at..]).map(|(name, len)| (name, at + len))
         };
         if let Some(table) = definition(&mut self.input, &mut piece)? {
             self.define(table, &mut piece);
@@ -174,9 +174,10 @@ impl<R: Read> Split<R> {
         } else if let Some((table, end)) = piece.starts_with(b"INSERT").then(|| first_name(&piece)).flatten()
         {
             self.table = table;
-            self.insert = Some(Insert { in_columns: piece[end..].starts_with(b" ("), ..Insert::default() });
+            self.insert =
+                Some(RowCounter { in_columns: piece[end..].starts_with(b" ("), ..RowCounter::default() });
             self.count(&piece);
-        } else if piece.starts_with(HISTORY.as_bytes()) {
+        } else if piece.starts_with(HISTORY_PREFIX.as_bytes()) {
             self.contents.lacks_history.remove(&self.table);
         }
         self.piece = corrected(&piece).unwrap_or(piece);
@@ -184,7 +185,7 @@ impl<R: Read> Split<R> {
     }
 
     /// Notes `table`, and takes the defaults that use sequences out of `text`, its definition.
-    fn define(&mut self, table: Table, text: &mut Vec<u8>) {
+    fn define(&mut self, table: TableDefinition, text: &mut Vec<u8>) {
         let contents = &mut self.contents;
         contents.rows.entry(table.name.clone()).or_default();
         contents.indirect.extend(table.is_indirect().then(|| table.name.clone()));
@@ -211,7 +212,7 @@ impl<R: Read> Split<R> {
     }
 }
 
-impl<R: Read> Read for Split<R> {
+impl<R: Read> Read for DumpSplitter<R> {
     /// Reads the SQL of the current database.
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
         while self.at == self.piece.len() {
@@ -240,8 +241,8 @@ mod tests {
         --\n-- Current Database: `blog`\n--\n\nUSE `blog`;\nINSERT INTO `post` VALUES (0x28,1);\n\
         USE `shop`;\n\nUSE `blog`;\n-- Dump completed\n";
 
-    fn texts(dump: &str) -> io::Result<Vec<(String, String, Contents)>> {
-        let mut split = Split::new(dump.as_bytes())?;
+    fn texts(dump: &str) -> io::Result<Vec<(String, String, DumpMetadata)>> {
+        let mut split = DumpSplitter::new(dump.as_bytes())?;
         let mut all = Vec::new();
         while let Some(name) = split.next_database()? {
             let mut text = String::new();

@@ -1,17 +1,17 @@
 //! The names that tables and their constraints have while they wait beside the live ones.
 
 use engine::base::hex;
-use machine::action::through::Staging;
+use machine::action::dump_filter::TableStaging;
 
 use crate::mysql::literal;
-use crate::mysql::table::{blanked, identifier, quoted};
+use crate::mysql::table::{mask_quoted, parse_identifier, quoted};
 
 /// The marker table. It exists once all of a dump has been read, and its comment has the errors of the load.
-pub const LOADED: &str = "lifeboat_loaded";
+pub const LOADED_MARKER: &str = "lifeboat_loaded";
 /// Its name after the tables have been moved into place.
-pub const PLACED: &str = "lifeboat_placed";
+pub const PLACED_MARKER: &str = "lifeboat_placed";
 /// `spec::is_temporary` as a pattern for `REGEXP`.
-pub const TEMPORARY: &str = "'_lifeboat_x?[0-9a-f]{8}$'";
+pub const TEMPORARY_PATTERN: &str = "'_lifeboat_x?[0-9a-f]{8}$'";
 
 /// A name for `name` that leaves room for the endings of constraints. Backups leave tables with such names out.
 fn temporary(name: &str, kind: &str, salt: &str) -> String {
@@ -26,14 +26,14 @@ pub fn old_name(table: &str) -> String {
 }
 
 /// A row of the marker table, which says how something gets its real name.
-pub struct Renaming {
+pub struct PendingRename {
     pub temporary: String,
     pub is_table: bool,
     /// A table's name, or the statement that adds a constraint anew.
     pub text: Vec<u8>,
 }
 
-impl Renaming {
+impl PendingRename {
     pub fn values(&self) -> String {
         format!("{}, {}, x'{}'", literal(&self.temporary), self.is_table, hex::encode(&self.text))
     }
@@ -57,11 +57,11 @@ pub trait StagedNames {
         table: &str,
         definition: &[u8],
         is_mariadb: bool,
-        later: &mut Vec<Renaming>,
+        later: &mut Vec<PendingRename>,
     ) -> Vec<u8>;
 }
 
-impl StagedNames for Staging {
+impl StagedNames for TableStaging {
     fn database(&self) -> &str {
         if self.is_within { &self.scope.to } else { &self.staged }
     }
@@ -76,7 +76,7 @@ impl StagedNames for Staging {
 
     fn renamed(&self, statement: &[u8]) -> Option<Vec<u8>> {
         let at = statement.iter().position(|byte| *byte == b'`')?;
-        let (name, len) = identifier(&statement[at..])?;
+        let (name, len) = parse_identifier(&statement[at..])?;
         Some([&statement[..at], quoted(&self.name_of(&name)).as_bytes(), &statement[at + len..]].concat())
     }
 
@@ -85,15 +85,15 @@ impl StagedNames for Staging {
         table: &str,
         definition: &[u8],
         is_mariadb: bool,
-        later: &mut Vec<Renaming>,
+        later: &mut Vec<PendingRename>,
     ) -> Vec<u8> {
         const START: &str = "  CONSTRAINT ";
         let (mut out, mut rest) = (Vec::new(), definition);
-        for bare in blanked(definition).split_inclusive('\n') {
+        for bare in mask_quoted(definition).split_inclusive('\n') {
             let line;
             (line, rest) = rest.split_at(bare.len());
             let kind = if bare.contains("` FOREIGN KEY ") { "FOREIGN KEY" } else { "CHECK" };
-            let named = line.strip_prefix(START.as_bytes()).and_then(identifier);
+            let named = line.strip_prefix(START.as_bytes()).and_then(parse_identifier);
             let Some((name, len)) = named.filter(|_| !(is_mariadb && kind == "CHECK")) else {
                 out.extend_from_slice(line);
                 continue;
@@ -108,7 +108,7 @@ impl StagedNames for Staging {
                             format!("ALTER TABLE {} DROP {kind} {}, ADD", quoted(table), quoted(&temporary));
                         let text =
                             [start.as_bytes(), &line[..bare.trim_end_matches([',', '\n']).len()]].concat();
-                        later.push(Renaming { temporary: temporary.clone(), is_table: false, text });
+                        later.push(PendingRename { temporary: temporary.clone(), is_table: false, text });
                         temporary
                     }
                 };

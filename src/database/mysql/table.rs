@@ -6,11 +6,11 @@
 use std::ops::Range;
 
 /// Storage engines whose rows are stored elsewhere. The dump program leaves those rows out.
-const INDIRECT: [&str; 6] = ["MRG_MYISAM", "FEDERATED", "CONNECT", "OQGRAPH", "SPIDER", "VP"];
+const INDIRECT_ENGINES: [&str; 6] = ["MRG_MYISAM", "FEDERATED", "CONNECT", "OQGRAPH", "SPIDER", "VP"];
 
 /// How the values of a column are written and compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
+pub enum ColumnKind {
     /// Written without quotes, and printed exactly.
     Number,
     Double,
@@ -27,29 +27,31 @@ pub enum Kind {
     Other,
 }
 
-impl Kind {
+impl ColumnKind {
     fn of(name: &str, has_size: bool) -> Self {
         match name {
-            "float" if !has_size => Kind::Float,
-            "float" | "double" => Kind::Double,
-            "tinyint" | "smallint" | "mediumint" | "int" | "bigint" | "decimal" | "year" => Kind::Number,
-            "char" | "varchar" | "tinytext" | "text" | "mediumtext" | "longtext" => Kind::Text,
-            "enum" | "set" => Kind::Choice,
-            "json" => Kind::Json,
-            "bit" | "binary" | "varbinary" | "vector" => Kind::Bytes,
-            _ if name.starts_with("geom") => Kind::Bytes,
-            _ if ["blob", "point", "linestring", "polygon"].iter().any(|end| name.ends_with(end)) => {
-                Kind::Bytes
+            "float" if !has_size => ColumnKind::Float,
+            "float" | "double" => ColumnKind::Double,
+            "tinyint" | "smallint" | "mediumint" | "int" | "bigint" | "decimal" | "year" => {
+                ColumnKind::Number
             }
-            _ => Kind::Other,
+            "char" | "varchar" | "tinytext" | "text" | "mediumtext" | "longtext" => ColumnKind::Text,
+            "enum" | "set" => ColumnKind::Choice,
+            "json" => ColumnKind::Json,
+            "bit" | "binary" | "varbinary" | "vector" => ColumnKind::Bytes,
+            _ if name.starts_with("geom") => ColumnKind::Bytes,
+            _ if ["blob", "point", "linestring", "polygon"].iter().any(|end| name.ends_with(end)) => {
+                ColumnKind::Bytes
+            }
+            _ => ColumnKind::Other,
         }
     }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Column {
+pub struct ColumnDefinition {
     pub name: String,
-    pub kind: Kind,
+    pub kind: ColumnKind,
     pub character_set: String,
     /// True if the server computes the value, so that it is neither loaded nor compared.
     pub is_computed: bool,
@@ -59,12 +61,12 @@ pub struct Column {
     pub sequence_default: Option<Range<usize>>,
 }
 
-impl Column {
+impl ColumnDefinition {
     /// A column that the server provides without defining it, such as `row_start`.
     pub fn implicit(name: &str) -> Self {
         Self {
             name: name.to_owned(),
-            kind: Kind::Other,
+            kind: ColumnKind::Other,
             character_set: String::new(),
             is_computed: false,
             is_period: true,
@@ -79,7 +81,7 @@ impl Column {
     /// Parses the definition at `start` of `text`. `bare` is that definition with quoted text masked.
     fn parse(text: &[u8], start: usize, bare: &str, character_set: &str) -> Option<Self> {
         let open = bare.find('`').filter(|at| bare[..*at].trim().is_empty())?;
-        let (name, len) = identifier(&text[start + open..])?;
+        let (name, len) = parse_identifier(&text[start + open..])?;
         let rest = bare.get(open + len..)?;
         let mut words = words(rest);
         let (_, type_) = words.next()?;
@@ -94,7 +96,7 @@ impl Column {
         let base = start + open + len;
         Some(Self {
             name,
-            kind: Kind::of(&type_name, type_.contains('(')),
+            kind: ColumnKind::of(&type_name, type_.contains('(')),
             character_set: own_set.unwrap_or(character_set).to_owned(),
             is_computed: generated.is_some_and(|word| word != "ROW" || type_name == "bigint"),
             is_period: generated == Some("ROW"),
@@ -105,18 +107,18 @@ impl Column {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Table {
+pub struct TableDefinition {
     pub name: String,
-    pub columns: Vec<Column>,
+    pub columns: Vec<ColumnDefinition>,
     /// Empty if the dump does not name it.
     pub engine: String,
     pub is_versioned: bool,
 }
 
-impl Table {
+impl TableDefinition {
     pub fn parse(statement: &[u8]) -> Option<Self> {
-        let bare = blanked(statement);
-        let (name, _) = identifier(&statement[bare.find('`')?..])?;
+        let bare = mask_quoted(statement);
+        let (name, _) = parse_identifier(&statement[bare.find('`')?..])?;
         let open = bare.find('(')?;
         let (mut depth, mut start, mut parts) = (0, open + 1, Vec::new());
         for (at, byte) in bare.bytes().enumerate().skip(open) {
@@ -134,8 +136,9 @@ impl Table {
             let value = options.split_once(key).and_then(|(_, rest)| rest.split([' ', ';', '\n']).next());
             value.unwrap_or_default()
         };
-        let column =
-            |part: Range<usize>| Column::parse(statement, part.start, &bare[part], option(" CHARSET="));
+        let column = |part: Range<usize>| {
+            ColumnDefinition::parse(statement, part.start, &bare[part], option(" CHARSET="))
+        };
         Some(Self {
             name,
             columns: parts.into_iter().filter_map(column).collect(),
@@ -156,7 +159,7 @@ impl Table {
 }
 
 pub fn is_indirect(engine: &str) -> bool {
-    INDIRECT.iter().any(|one| one.eq_ignore_ascii_case(engine))
+    INDIRECT_ENGINES.iter().any(|one| one.eq_ignore_ascii_case(engine))
 }
 
 /// The words of masked text with their offsets. Spaces within parentheses do not end a word.
@@ -175,7 +178,7 @@ fn words(bare: &str) -> impl Iterator<Item = (usize, &str)> {
 }
 
 /// `text` with `_` in place of every byte that is quoted or not ASCII, so that keywords can be searched for.
-pub fn blanked(text: &[u8]) -> String {
+pub fn mask_quoted(text: &[u8]) -> String {
     let (mut quote, mut is_escaped) = (None, false);
     let blank = |&byte: &u8| {
         let is_kept = match quote {
@@ -196,7 +199,7 @@ pub fn blanked(text: &[u8]) -> String {
 }
 
 /// The identifier at the start of `text`, quoted or not, and the number of bytes that it takes.
-pub fn identifier(text: &[u8]) -> Option<(String, usize)> {
+pub fn parse_identifier(text: &[u8]) -> Option<(String, usize)> {
     let Some(&quote) = text.first().filter(|first| matches!(first, b'`' | b'"')) else {
         let is_plain = |byte: &&u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'$' | 0x80..);
         let len = text.iter().take_while(is_plain).count();
@@ -230,10 +233,11 @@ mod tests {
             `n` text COLLATE utf8mb4_bin DEFAULT (nextval(`d`.`s`) + 1) COMMENT 'x',\n  \
             `s` timestamp(6) GENERATED ALWAYS AS ROW START,\n  KEY `k` (`e`,`n`(3))\n\
             ) ENGINE=Aria DEFAULT CHARSET=latin1 COMMENT=' ENGINE=x' WITH SYSTEM VERSIONING;\n";
-        let table = Table::parse(text.as_bytes()).unwrap();
+        let table = TableDefinition::parse(text.as_bytes()).unwrap();
         assert_eq!((&*table.name, &*table.engine, table.is_versioned), ("é`(", "Aria", true));
-        let about =
-            |it: &Column| format!("{} {:?} {} {}", it.name, it.kind, it.character_set, it.is_computed);
+        let about = |it: &ColumnDefinition| {
+            format!("{} {:?} {} {}", it.name, it.kind, it.character_set, it.is_computed)
+        };
         let expected = [
             "a, b Float latin1 false",
             "e Choice cp932 false",

@@ -6,14 +6,16 @@
 use std::collections::BTreeSet;
 use std::io::{self, BufRead, Read};
 
-use machine::action::through::{Scope, Staging};
+use machine::action::dump_filter::{LoadScope, TableStaging};
 
+use crate::generator::GeneratorReader;
 use crate::mysql::literal;
-use crate::mysql::script::{Insert, Piece, Script, corrected, push_hex, strange, value};
-use crate::mysql::staging::Renaming;
+use crate::mysql::script::{DumpItem, DumpReader, InsertStatement, corrected, parse_error, push_hex, value};
+use crate::mysql::staging::PendingRename;
 use crate::mysql::staging::StagedNames as _;
-use crate::mysql::table::{Column, Kind, Table, blanked, identifier, quoted};
-use crate::produced::Produced;
+use crate::mysql::table::{
+    ColumnDefinition, ColumnKind, TableDefinition, mask_quoted, parse_identifier, quoted,
+};
 
 /// The dump program ends a statement at about a megabyte, so a longer one has a single large row.
 const STATEMENT_MAX_BYTES: usize = 2 << 20;
@@ -21,20 +23,20 @@ const STATEMENT_MAX_BYTES: usize = 2 << 20;
 const LITERAL_MAX_BYTES: usize = 8 << 10;
 const PART_BYTES: usize = 256 << 10;
 /// The statements that begin the section of a table or sequence.
-const BEGINNINGS: [&str; 3] = ["DROP TABLE IF EXISTS ", "DROP SEQUENCE IF EXISTS ", "CREATE SEQUENCE "];
+const SECTION_STARTS: [&str; 3] = ["DROP TABLE IF EXISTS ", "DROP SEQUENCE IF EXISTS ", "CREATE SEQUENCE "];
 
 /// Prefixes of the other statements that name a table or sequence.
-const NAMING: [&str; 3] = ["/*!40000 ALTER TABLE ", "DO SETVAL(", "SELECT SETVAL("];
+const TABLE_STATEMENTS: [&str; 3] = ["/*!40000 ALTER TABLE ", "DO SETVAL(", "SELECT SETVAL("];
 /// Statements that a load within the live database skips, because it must change only its own tables.
-const NEEDLESS: [&str; 4] = ["DROP ", "ALTER DATABASE ", "--", "\n"];
+const SKIPPED_IN_LIVE_DATABASE: [&str; 4] = ["DROP ", "ALTER DATABASE ", "--", "\n"];
 /// A lock would keep the other connections out, and so would an open transaction.
 const LOCKING: [&str; 5] =
     ["LOCK TABLES ", "UNLOCK TABLES", "set autocommit=", "SET @OLD_AUTOCOMMIT=", "SET AUTOCOMMIT="];
 
 /// The SQL that loads the chosen tables of `dump` into the current database, over one connection.
-pub fn prepared<'a>(dump: impl BufRead + Send + 'a, staging: &'a Staging) -> impl Read + Send + 'a {
-    let mut load = Load::new(dump, staging, false);
-    Produced::new(move |out: &mut Vec<u8>| {
+pub fn prepared<'a>(dump: impl BufRead + Send + 'a, staging: &'a TableStaging) -> impl Read + Send + 'a {
+    let mut load = LoadStream::new(dump, staging, false);
+    GeneratorReader::new(move |out: &mut Vec<u8>| {
         let goes_on = load.advance(out)?.is_some();
         out.extend(load.analyses.bytes().take_while(|_| !goes_on));
         Ok(goes_on)
@@ -43,24 +45,24 @@ pub fn prepared<'a>(dump: impl BufRead + Send + 'a, staging: &'a Staging) -> imp
 
 /// Which connections can take a statement.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Taker {
+pub enum StatementRouting {
     /// All need it: a setting from before the first table.
-    Each,
+    All,
     First,
     /// Rows whose order does not matter.
     Any,
 }
 
-pub struct Load<'a, R> {
-    script: Script<R>,
-    staging: &'a Staging,
-    scope: &'a Scope,
+pub struct LoadStream<'a, R> {
+    script: DumpReader<R>,
+    staging: &'a TableStaging,
+    scope: &'a LoadScope,
     is_mariadb: bool,
     /// Which connections can take the rows of the latest table.
-    rows: Taker,
-    pub renamings: Vec<Renaming>,
+    row_routing: StatementRouting,
+    pub renamings: Vec<PendingRename>,
     /// The latest table that was defined.
-    table: Option<Table>,
+    table: Option<TableDefinition>,
     /// Whether the current section is loaded.
     is_chosen: bool,
     /// The first value of the latest sequence, and its increment.
@@ -69,16 +71,16 @@ pub struct Load<'a, R> {
     pub analyses: String,
 }
 
-impl<'a, R: BufRead> Load<'a, R> {
-    pub fn new(dump: R, staging: &'a Staging, is_mariadb: bool) -> Self {
-        let (script, scope) = (Script::new(dump), &staging.scope);
+impl<'a, R: BufRead> LoadStream<'a, R> {
+    pub fn new(dump: R, staging: &'a TableStaging, is_mariadb: bool) -> Self {
+        let (script, scope) = (DumpReader::new(dump), &staging.scope);
         let (table, sequence, seen, analyses, renamings) = Default::default();
         Self {
             script,
             staging,
             scope,
             is_mariadb,
-            rows: Taker::First,
+            row_routing: StatementRouting::First,
             renamings,
             table,
             is_chosen: true,
@@ -89,7 +91,7 @@ impl<'a, R: BufRead> Load<'a, R> {
     }
 
     /// Appends the next statements to `out`; `None` at the end.
-    pub fn advance(&mut self, out: &mut Vec<u8>) -> io::Result<Option<Taker>> {
+    pub fn advance(&mut self, out: &mut Vec<u8>) -> io::Result<Option<StatementRouting>> {
         let Some(piece) = self.script.advance()? else {
             if let Some(name) = self.scope.tables.iter().find(|name| !self.seen.contains(*name)) {
                 let there = Vec::from_iter(self.seen.iter().map(String::as_str)).join(", ");
@@ -99,14 +101,14 @@ impl<'a, R: BufRead> Load<'a, R> {
             return Ok(None);
         };
         let begun = match &piece {
-            Piece::Table(table) => Some(table.name.clone()),
-            Piece::Line => BEGINNINGS.iter().find_map(|start| Some(self.script.named(start)?.0)),
-            Piece::Insert => None,
+            DumpItem::Table(table) => Some(table.name.clone()),
+            DumpItem::Line => SECTION_STARTS.iter().find_map(|start| Some(self.script.name_after(start)?.0)),
+            DumpItem::Insert => None,
         };
         if let Some(name) = begun {
-            self.is_chosen = self.scope.has(&name);
+            self.is_chosen = self.scope.includes_table(&name);
             if self.seen.insert(name.clone()) && self.is_chosen && self.staging.is_within {
-                self.renamings.push(Renaming {
+                self.renamings.push(PendingRename {
                     temporary: self.staging.name_of(&name),
                     is_table: true,
                     text: name.into(),
@@ -115,33 +117,35 @@ impl<'a, R: BufRead> Load<'a, R> {
         }
         match piece {
             _ if !self.is_chosen => {}
-            Piece::Table(table) => self.define(table, out)?,
-            Piece::Insert => return self.rename().and_then(|()| self.insert(out)).map(|()| Some(self.rows)),
-            Piece::Line => self.line(out)?,
+            DumpItem::Table(table) => self.define(table, out)?,
+            DumpItem::Insert => {
+                return self.rename().and_then(|()| self.insert(out)).map(|()| Some(self.row_routing));
+            }
+            DumpItem::Line => self.line(out)?,
         }
         Ok(Some(if self.seen.is_empty() && is_setting(&self.script.text) {
-            Taker::Each
+            StatementRouting::All
         } else {
-            Taker::First
+            StatementRouting::First
         }))
     }
 
     fn rename(&mut self) -> io::Result<()> {
         if self.staging.is_within {
             self.script.text =
-                self.staging.renamed(&self.script.text).ok_or_else(|| strange(&self.script.text))?;
+                self.staging.renamed(&self.script.text).ok_or_else(|| parse_error(&self.script.text))?;
         }
         Ok(())
     }
 
-    fn define(&mut self, table: Table, out: &mut Vec<u8>) -> io::Result<()> {
+    fn define(&mut self, table: TableDefinition, out: &mut Vec<u8>) -> io::Result<()> {
         // InnoDB keeps rows in the order of their primary key. Other indexes than trees lock more than a row.
-        let bare = blanked(&self.script.text);
+        let bare = mask_quoted(&self.script.text);
         let is_special = ["FULLTEXT ", "SPATIAL ", "VECTOR ", "USING HASH", "VERSIONING", "OVERLAPS"]
             .iter()
             .any(|word| bare.contains(word));
         let is_plain = table.engine == "InnoDB" && bare.contains(" PRIMARY KEY (") && !is_special;
-        self.rows = if is_plain { Taker::Any } else { Taker::First };
+        self.row_routing = if is_plain { StatementRouting::Any } else { StatementRouting::First };
         if self.staging.is_within {
             self.script.text = self.staging.with_constraints(
                 &table.name,
@@ -163,22 +167,22 @@ impl<'a, R: BufRead> Load<'a, R> {
         let text = &self.script.text;
         let begins = |starts: &[&str]| starts.iter().any(|start| text.starts_with(start.as_bytes()));
         if begins(&LOCKING)
-            || self.staging.is_within && begins(&NEEDLESS)
-            || self.rows == Taker::Any && begins(&NAMING[..1])
+            || self.staging.is_within && begins(&SKIPPED_IN_LIVE_DATABASE)
+            || self.row_routing == StatementRouting::Any && begins(&TABLE_STATEMENTS[..1])
         {
             return Ok(());
         }
-        if begins(&BEGINNINGS) || begins(&NAMING) {
+        if begins(&SECTION_STARTS) || begins(&TABLE_STATEMENTS) {
             self.rename()?;
         } else if self.staging.is_within && !is_setting(text) {
             // Another statement that names something might change the live tables. The rest are comments and commits.
-            return if text.contains(&b'`') { Err(strange(text)) } else { Ok(()) };
+            return if text.contains(&b'`') { Err(parse_error(text)) } else { Ok(()) };
         }
         let number = |text: &[u8], after: &str| {
             let text = String::from_utf8_lossy(text);
             text.split_once(after)?.1.split(' ').next()?.parse::<i128>().ok()
         };
-        if let Some((_, rest)) = self.script.named("CREATE SEQUENCE ") {
+        if let Some((_, rest)) = self.script.name_after("CREATE SEQUENCE ") {
             self.sequence = number(rest, " start with ").zip(number(rest, " increment by "));
         }
         // SETVAL never goes back, but a sequence may have been restarted before its first value.
@@ -198,11 +202,11 @@ impl<'a, R: BufRead> Load<'a, R> {
         const WORD: &str = " REFERENCES ";
         let text = &self.script.text;
         let (mut out, mut done) = (Vec::new(), 0);
-        for (at, _) in blanked(text).match_indices(WORD) {
+        for (at, _) in mask_quoted(text).match_indices(WORD) {
             let at = at + WORD.len();
-            let Some((name, len)) = identifier(&text[at..]) else { continue };
+            let Some((name, len)) = parse_identifier(&text[at..]) else { continue };
             if text.get(at + len) != Some(&b'.') {
-                let place = if self.scope.has(&name) && !self.staging.omitted.contains(&name) {
+                let place = if self.scope.includes_table(&name) && !self.staging.omitted.contains(&name) {
                     quoted(&self.staging.name_of(&name))
                 } else {
                     format!("{}.{}", quoted(&self.scope.to), quoted(&name))
@@ -217,14 +221,15 @@ impl<'a, R: BufRead> Load<'a, R> {
 
     fn insert(&mut self, out: &mut Vec<u8>) -> io::Result<()> {
         let text = &self.script.text;
-        let is_real = |column: &Column| matches!(column.kind, Kind::Float | Kind::Double);
+        let is_real =
+            |column: &ColumnDefinition| matches!(column.kind, ColumnKind::Float | ColumnKind::Double);
         let is_large = text.len() > STATEMENT_MAX_BYTES;
-        let needs_work = |table: &&Table| is_large || table.columns.iter().any(is_real);
+        let needs_work = |table: &&TableDefinition| is_large || table.columns.iter().any(is_real);
         let Some(table) = self.table.as_ref().filter(needs_work) else {
             out.extend_from_slice(text);
             return Ok(());
         };
-        let mut insert = Insert::parse(text)?;
+        let mut insert = InsertStatement::parse(text)?;
         let (columns, head) = (insert.columns(table), insert.head);
         let (mut row, mut statement) = (Vec::new(), Vec::new());
         while insert.next_row(&mut row)? {
@@ -267,8 +272,8 @@ fn is_setting(line: &[u8]) -> bool {
 }
 
 /// The sequence and its next value, if the latest piece of `script` sets one.
-pub fn sequence_value<R: BufRead>(script: &Script<R>) -> Option<(String, i128)> {
-    let (name, rest) = script.named("DO SETVAL(").or_else(|| script.named("SELECT SETVAL("))?;
+pub fn sequence_value<R: BufRead>(script: &DumpReader<R>) -> Option<(String, i128)> {
+    let (name, rest) = script.name_after("DO SETVAL(").or_else(|| script.name_after("SELECT SETVAL("))?;
     Some((name, String::from_utf8_lossy(rest).split(',').nth(1)?.trim().parse().ok()?))
 }
 
@@ -276,13 +281,13 @@ pub fn sequence_value<R: BufRead>(script: &Script<R>) -> Option<(String, i128)> 
 /// expression that joins them. The server's limit then applies to the value, not to its longer literal.
 fn send_ahead(
     out: &mut Vec<u8>,
-    (table, column): (&Table, &Column),
+    (table, column): (&TableDefinition, &ColumnDefinition),
     text: &[u8],
     parts: &mut usize,
 ) -> String {
     let bytes = value(text).unwrap_or_default();
-    let is_text = text.starts_with(b"'") && column.kind != Kind::Bytes;
-    let is_converted = is_text && column.kind == Kind::Text && !column.character_set.is_empty();
+    let is_text = text.starts_with(b"'") && column.kind != ColumnKind::Bytes;
+    let is_converted = is_text && column.kind == ColumnKind::Text && !column.character_set.is_empty();
     let set = if is_converted { column.character_set.as_str() } else { "utf8mb4" };
     let (mut rest, mut names) = (&bytes[..], Vec::new());
     while !rest.is_empty() {

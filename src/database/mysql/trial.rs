@@ -6,95 +6,101 @@
 
 use std::io;
 
-use machine::action::task::Cause;
-use machine::action::through::{Scope, Staging, Trial};
+use machine::action::dump_filter::{LoadScope, ProgramTrial, TableStaging};
+use machine::action::task::FailureCause;
 
-use crate::mysql::clients::{Clients, code};
-use crate::mysql::compare::Verdict;
+use crate::mysql::clients::{ClientRunner, error_code};
+use crate::mysql::compare::CompareResult;
 use crate::mysql::definers::undroppable;
-use crate::mysql::rights::DENIED;
-use crate::mysql::staging::LOADED;
-use crate::mysql::{literal, programs, quoted};
+use crate::mysql::privileges::DENIED;
+use crate::mysql::staging::LOADED_MARKER;
+use crate::mysql::{literal, quoted, stored_programs};
 
 const ERRORS_MAX: usize = 8;
 /// Where the dump begins for the client: after the load's settings, and `USE`.
 const FIRST_LINE: usize = 3;
 /// Prefixes the rows of our own queries, among whatever else the client prints.
-const MARK: &str = "--lifeboat-has--";
+const MARKER_PREFIX: &str = "--lifeboat-has--";
 
 /// The server's errors for a table, column or function that is missing.
-const ABSENT: [&str; 5] = ["1054", "1146", "1305", "1356", "1449"];
+const MISSING_OBJECT_ERRORS: [&str; 5] = ["1054", "1146", "1305", "1356", "1449"];
 
 /// The trial within the live database. Its views see the live tables, so errors about missing objects are ignored.
-pub fn judge_within(staging: &Staging, dump: &[u8], clients: Clients<'_>) -> io::Result<Verdict> {
-    let sql = programs::without_definers(&programs::prepared(dump, &staging.scope), |_| true);
-    let said = clients.lines(&programs::on_trial(&sql, staging))?;
-    let real = errors(&said).filter(|error| code(error).is_some_and(|code| !ABSENT.contains(&code)));
-    let real = real.map(|error| programs::named(error, &sql, FIRST_LINE - 1));
-    Ok(verdict(&real.chain(undroppable(clients, &staging.scope, false)?).collect::<Vec<_>>()))
+pub fn run_trial_in_live_database(
+    staging: &TableStaging,
+    dump: &[u8],
+    clients: ClientRunner<'_>,
+) -> io::Result<CompareResult> {
+    let sql = stored_programs::without_definers(&stored_programs::prepared(dump, &staging.scope), |_| true);
+    let output = clients.forced_output(&stored_programs::trial_sql(&sql, staging))?;
+    let real = errors(&output)
+        .filter(|error| error_code(error).is_some_and(|code| !MISSING_OBJECT_ERRORS.contains(&code)));
+    let real = real.map(|error| stored_programs::annotate_error(error, &sql, FIRST_LINE - 1));
+    Ok(to_result(&real.chain(undroppable(clients, &staging.scope, false)?).collect::<Vec<_>>()))
 }
 
-pub fn judge(trial: &Trial, dump: &[u8], clients: Clients<'_>) -> io::Result<Verdict> {
-    let run = |sql: &[u8]| clients.lines(sql);
-    let Trial { scope, staged, only_stand_ins } = trial;
-    let found = run(questions(trial).as_bytes())?;
+pub fn run_trial(trial: &ProgramTrial, dump: &[u8], clients: ClientRunner<'_>) -> io::Result<CompareResult> {
+    let run = |sql: &[u8]| clients.forced_output(sql);
+    let ProgramTrial { scope, staged, only_stand_ins } = trial;
+    let found = run(state_queries(trial).as_bytes())?;
     if let Some(error) = errors(&found).next() {
-        return Ok(Err((Cause::Flawed, error.to_owned())));
+        return Ok(Err((FailureCause::StatementsFailed, error.to_owned())));
     }
-    let has = |database: &String| found.contains(&format!("{MARK}{database}"));
+    let has = |database: &String| found.contains(&format!("{MARKER_PREFIX}{database}"));
     // Nothing is at stake if an earlier attempt has moved the tables, or if there is no live database.
     let Some(own) = staged.get(&scope.from).filter(|own| has(own) && (*only_stand_ins || has(&scope.to)))
     else {
         return Ok(Ok(()));
     };
-    let mut sql = programs::without_alterations(dump);
+    let mut sql = stored_programs::without_alterations(dump);
     for (from, to) in staged.iter().filter(|(_, to)| has(to)) {
-        sql = programs::prepared(
+        sql = stored_programs::prepared(
             &sql,
-            &Scope { from: from.clone(), to: to.clone(), tables: scope.tables.clone() },
+            &LoadScope { from: from.clone(), to: to.clone(), tables: scope.tables.clone() },
         );
     }
     // Definers have no privileges in the temporary database.
-    let sql = programs::without_definers(&sql, |_| true);
+    let sql = stored_programs::without_definers(&sql, |_| true);
     let create = |sql: &[u8]| run(&[format!("USE {};\n", quoted(own)).as_bytes(), sql].concat());
     if *only_stand_ins {
-        return create(&programs::stand_ins(&sql)).map(|_| Ok(()));
+        return create(&stored_programs::stand_ins(&sql)).map(|_| Ok(()));
     }
     // The server checks the privileges for a move before it looks for the table.
     let [live, new] = [&scope.to, own].map(|database| format!("{}.lifeboat_absent", quoted(database)));
     let (moved, created) =
         (run(format!("RENAME TABLE {live} TO {new}, {new} TO {live};").as_bytes())?, create(&sql)?);
-    let created = errors(&created).map(|error| programs::named(error, &sql, FIRST_LINE));
+    let created = errors(&created).map(|error| stored_programs::annotate_error(error, &sql, FIRST_LINE));
     let moved = errors(&moved).filter(|error| is_denial(error)).map(str::to_owned);
-    Ok(verdict(&moved.chain(created).chain(undroppable(clients, scope, true)?).collect::<Vec<_>>()))
+    Ok(to_result(&moved.chain(created).chain(undroppable(clients, scope, true)?).collect::<Vec<_>>()))
 }
 
 /// Asks which temporary databases still have their tables, and whether the live one has anything.
-fn questions(Trial { scope, staged, .. }: &Trial) -> String {
+fn state_queries(ProgramTrial { scope, staged, .. }: &ProgramTrial) -> String {
     let ask = |database: &str, kind: &str, more: &str| {
-        let (answer, name) = (literal(&format!("{MARK}{database}")), literal(database));
+        let (answer, name) = (literal(&format!("{MARKER_PREFIX}{database}")), literal(database));
         format!(
             "SELECT {answer} FROM information_schema.{kind}s WHERE {kind}_schema = {name} {more} LIMIT 1;\n"
         )
     };
-    let loaded = staged.values().map(|name| ask(name, "table", &format!("AND table_name = '{LOADED}'")));
+    let loaded =
+        staged.values().map(|name| ask(name, "table", &format!("AND table_name = '{LOADED_MARKER}'")));
     loaded.chain(["table", "routine", "event"].map(|kind| ask(&scope.to, kind, ""))).collect()
 }
 
 fn errors(lines: &[String]) -> impl Iterator<Item = &str> {
-    lines.iter().map(String::as_str).filter(|line| code(line).is_some())
+    lines.iter().map(String::as_str).filter(|line| error_code(line).is_some())
 }
 
 fn is_denial(error: &str) -> bool {
-    code(error).is_some_and(|code| DENIED.contains(&code))
+    error_code(error).is_some_and(|code| DENIED.contains(&code))
 }
 
-fn verdict(errors: &[String]) -> Verdict {
+fn to_result(errors: &[String]) -> CompareResult {
     let mut lines = vec!["the server refuses a part of the dump, which replacing the database would lose:"];
     lines.extend(errors.iter().take(ERRORS_MAX).map(String::as_str));
     lines.extend((errors.len() > ERRORS_MAX).then_some("and more errors"));
     if errors.iter().any(|error| is_denial(error)) {
         lines.push("load it as an account that has these privileges: --to USER@SERVER");
     }
-    if errors.is_empty() { Ok(()) } else { Err((Cause::Flawed, lines.join("\n"))) }
+    if errors.is_empty() { Ok(()) } else { Err((FailureCause::StatementsFailed, lines.join("\n"))) }
 }

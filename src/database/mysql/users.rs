@@ -3,26 +3,30 @@
 //! An existing server has its own root account and authentication method. If the dump replaced them, the
 //! restore's own next connection would be refused.
 
-use engine::repo::snapshot::attachment::{ContributeError, Sink};
+use engine::repo::snapshot::attachment::{AttachmentSink, ContributeError};
 
-use crate::client::{Source, fault, file};
-use crate::mysql::{Reach, with_server};
+use crate::client::{DumpSource, file, io_context};
+use crate::mysql::{DumpEnvironment, with_server};
 
-impl Source {
+impl DumpSource {
     /// Dumps users, their grants, and the definitions of foreign servers.
-    pub(super) fn users(&self, reach: &Reach<'_>, sink: &mut dyn Sink) -> Result<(), ContributeError> {
+    pub(super) fn dump_users(
+        &self,
+        environment: &DumpEnvironment<'_>,
+        sink: &mut dyn AttachmentSink,
+    ) -> Result<(), ContributeError> {
         let about = file("users.sql", "globals", "users");
-        let Reach { client, dump, .. } = *reach;
-        let text = if reach.is_mariadb() && !reach.is_mixed() {
+        let DumpEnvironment { client, dump, .. } = *environment;
+        let text = if environment.is_mariadb() && !environment.has_vendor_mismatch() {
             let words = ["--system=users,servers", "--insert-ignore"];
-            let users = self.ask(with_server(&self.spec.server, dump, &words), "")?;
+            let users = self.output_of(with_server(&self.spec.server, dump, &words), "")?;
             // Roles can be granted only while the dump's own role, which administers them, is active.
             let (before, after) = users.split_at(users.rfind("\nSET ROLE NONE;").unwrap_or(users.len()));
             [before, &self.public_grants(client)?, after].concat()
         } else {
             self.mysql_users(client)? + &self.mysql_servers(client)?
         };
-        sink.put(about, &mut without_logins(&text).as_bytes()).map(drop).map_err(fault("users"))
+        sink.put(about, &mut without_logins(&text).as_bytes()).map(drop).map_err(io_context("users"))
     }
 
     /// MariaDB's dump program leaves out grants to PUBLIC.

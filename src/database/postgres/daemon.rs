@@ -4,16 +4,16 @@ use std::fs;
 use std::path::Path;
 
 use engine::repo::snapshot::attachment::Attachment;
-use engine::repo::snapshot::engine::Engine;
+use engine::repo::snapshot::engine::DatabaseEngine;
 use machine::action::CommandLine;
 use machine::script;
 
-use crate::driver::{Daemon, Revival, Usual};
+use crate::driver::{ServerControl, ServerDefaults, ServerLaunch};
 use crate::postgres::roles::literal;
-use crate::restore::Restore;
+use crate::restore::LoadPlanner;
 
 /// Databases in a new cluster: `postgres` and two templates.
-const POSTGRES_OWN: usize = 3;
+const NEW_CLUSTER_DATABASES: usize = 3;
 
 /// What a dump of PostgreSQL records of its cluster, in the order in which `resident.sh` takes it.
 pub const CLUSTER_FACTS: [&str; 5] = ["superuser", "template_encoding", "collate", "ctype", "data_checksums"];
@@ -22,7 +22,7 @@ pub const CLUSTER_FACTS: [&str; 5] = ["superuser", "template_encoding", "collate
 pub const LOAD_SETTINGS: [&str; 2] = ["shared_preload_libraries", "cron.database_name"];
 
 /// PostgreSQL's program directories, as the text before and after the major version.
-const POSTGRES_HOMES: [(&str, &str); 2] = [("/usr/lib/postgresql/", "/bin"), ("/usr/pgsql-", "/bin")];
+const BIN_DIR_PATTERNS: [(&str, &str); 2] = [("/usr/lib/postgresql/", "/bin"), ("/usr/pgsql-", "/bin")];
 
 /// How many newer major versions to look for, beyond the requested one.
 const MAJORS_BEYOND: u32 = 8;
@@ -44,18 +44,18 @@ pub enum Postmaster {
     BaseBackup,
 }
 
-impl Daemon for Postmaster {
-    fn usual(&self) -> Usual {
+impl ServerControl for Postmaster {
+    fn defaults(&self) -> ServerDefaults {
         let (programs, start) = match self {
             Self::Dump => ("postgres, initdb and pg_ctl of that version or a newer one", &[NEW, START]),
             Self::BaseBackup => ("postgres and pg_ctl of exactly that major version", &[UNPACKED, START]),
         };
-        Usual {
+        ServerDefaults {
             account: "postgres",
             superuser: "postgres",
             port: 5432,
             unit: "postgresql",
-            home: "/var/lib/postgresql",
+            data_root: "/var/lib/postgresql",
             is_table: "$0 ~ \"/(base|pg_tblspc)/\" && $NF + 0 >= 16384",
             programs,
             socket: "",
@@ -63,10 +63,10 @@ impl Daemon for Postmaster {
         }
     }
 
-    fn maker(&self, _: &Attachment) -> Engine {
+    fn source_engine(&self, _: &Attachment) -> DatabaseEngine {
         match self {
-            Self::Dump => Engine::Postgres,
-            Self::BaseBackup => Engine::PostgresBase,
+            Self::Dump => DatabaseEngine::Postgres,
+            Self::BaseBackup => DatabaseEngine::PostgresBase,
         }
     }
 
@@ -88,7 +88,7 @@ impl Daemon for Postmaster {
         vec![Vec::from_iter(plain).join(" "), line.unwrap_or_default()]
     }
 
-    fn is_in(&self, dir: &Path) -> bool {
+    fn is_installed_in(&self, dir: &Path) -> bool {
         let all = |names: &[&str]| names.iter().all(|name| dir.join(name).is_file());
         all(&["postgres", "pg_ctl", "psql", "pg_isready"])
             && (matches!(self, Self::BaseBackup) || all(&["initdb", "pg_restore"]))
@@ -98,12 +98,12 @@ impl Daemon for Postmaster {
         let lowest = major.unwrap_or(10);
         let beyond = if matches!(self, Self::Dump) { MAJORS_BEYOND } else { 0 };
         let mut dirs = (lowest..=lowest + beyond)
-            .flat_map(|version| POSTGRES_HOMES.map(|(before, after)| format!("{before}{version}{after}")));
-        dirs.find(|dir| self.is_in(Path::new(dir))).map(Some)
+            .flat_map(|version| BIN_DIR_PATTERNS.map(|(before, after)| format!("{before}{version}{after}")));
+        dirs.find(|dir| self.is_installed_in(Path::new(dir))).map(Some)
     }
 
-    fn has(&self, restore: &Restore<'_>, database: &str) -> CommandLine {
-        restore.postgres_has(database)
+    fn has_database_command(&self, restore: &LoadPlanner<'_>, database: &str) -> CommandLine {
+        restore.postgres_has_database(database)
     }
 
     fn ping(&self, socket: &str, port: &str) -> CommandLine {
@@ -111,20 +111,20 @@ impl Daemon for Postmaster {
     }
 
     fn how_to_start<'m>(&self, message: &'m str) -> (Option<String>, Option<&'m str>) {
-        (start_command(Path::new("/"), looked_for(message)), looked_for(message))
+        (start_command(Path::new("/"), unreachable_address(message)), unreachable_address(message))
     }
 
     fn start_if_empty(&self, message: &str) -> Option<String> {
-        looked_for(message).and_then(empty_postgres)
+        unreachable_address(message).and_then(empty_postgres)
     }
 
-    fn revival<'a>(&self, dump: &'a Attachment, place: &str) -> Revival<'a> {
+    fn launch<'a>(&self, dump: &'a Attachment, address: &str) -> ServerLaunch<'a> {
         let facts = CLUSTER_FACTS.map(|name| dump.details.get(name).map_or("", String::as_str));
-        Revival {
+        ServerLaunch {
             script: include_str!("resident.sh"),
-            words: facts.to_vec(),
+            arguments: facts.to_vec(),
             signal: "INT",
-            socket: place.to_owned(),
+            socket: address.to_owned(),
             port: Some("5432"),
             user: if facts[0].is_empty() { "postgres" } else { facts[0] },
             login: None,
@@ -133,26 +133,26 @@ impl Daemon for Postmaster {
 }
 
 /// The address at which `psql` found no server.
-fn looked_for(message: &str) -> Option<&str> {
+fn unreachable_address(message: &str) -> Option<&str> {
     Some(message.split_once("connection to server ")?.1.split_once(" failed")?.0)
 }
 
-fn empty_postgres(place: &str) -> Option<String> {
-    let command = start_command(Path::new("/"), Some(place))?;
+fn empty_postgres(address: &str) -> Option<String> {
+    let command = start_command(Path::new("/"), Some(address))?;
     let words: Vec<&str> = command.split(' ').collect();
     let ["pg_createcluster" | "pg_ctlcluster", version, name, _] = words[..] else { return None };
     let data = format!("/var/lib/postgresql/{version}/{name}");
     let is_usual = match fs::read_to_string(format!("/etc/postgresql/{version}/{name}/postgresql.conf")) {
         Ok(settings) => settings.contains(&format!("\ndata_directory = '{data}'")),
-        Err(_) => listens("", place),
+        Err(_) => listens("", address),
     };
     let databases = fs::read_dir(format!("{data}/base")).into_iter().flatten().count();
-    (is_usual && databases <= POSTGRES_OWN).then_some(command)
+    (is_usual && databases <= NEW_CLUSTER_DATABASES).then_some(command)
 }
 
 /// The command that starts PostgreSQL: per cluster on Debian, a single service elsewhere. `None` if the address is not
 /// that of a local server.
-fn start_command(root: &Path, place: Option<&str>) -> Option<String> {
+fn start_command(root: &Path, address: Option<&str>) -> Option<String> {
     let names = |dir: &str| {
         let entries = fs::read_dir(root.join(dir)).into_iter().flatten().flatten();
         let mut names: Vec<String> =
@@ -160,11 +160,11 @@ fn start_command(root: &Path, place: Option<&str>) -> Option<String> {
         names.sort_by_key(|name| name.parse::<u32>().unwrap_or_default());
         names
     };
-    let is_elsewhere = |place: &str| {
-        place.starts_with("at ")
-            && !["\"localhost\"", "\"127.", "\"::1\""].iter().any(|own| place.contains(own))
+    let is_elsewhere = |address: &str| {
+        address.starts_with("at ")
+            && !["\"localhost\"", "\"127.", "\"::1\""].iter().any(|own| address.contains(own))
     };
-    if place.is_some_and(is_elsewhere) {
+    if address.is_some_and(is_elsewhere) {
         return None;
     }
     let versions = names("usr/lib/postgresql");
@@ -185,21 +185,21 @@ fn start_command(root: &Path, place: Option<&str>) -> Option<String> {
     let (version, name) = clusters.find(|(version, name)| {
         let file = root.join(format!("etc/postgresql/{version}/{name}/postgresql.conf"));
         let settings = fs::read_to_string(file).unwrap_or_default();
-        place.is_none_or(|place| listens(&settings, place))
+        address.is_none_or(|address| listens(&settings, address))
     })?;
     Some(format!("pg_ctlcluster {version} {name} start"))
 }
 
 /// True if a server with `settings` would listen at the given address, as printed by `psql`.
-fn listens(settings: &str, place: &str) -> bool {
+fn listens(settings: &str, address: &str) -> bool {
     let setting = |name: &str, default: &str| {
         let mut lines =
             settings.lines().filter_map(|line| line.trim_start().strip_prefix(name)?.split('#').next());
         lines.next_back().unwrap_or(default).trim_matches([' ', '\t', '=', '\'']).to_owned()
     };
     let port = setting("port", "5432");
-    let Some((directory, rest)) = place.split_once("/.s.PGSQL.") else {
-        return place.ends_with(&format!("port {port}"));
+    let Some((directory, rest)) = address.split_once("/.s.PGSQL.") else {
+        return address.ends_with(&format!("port {port}"));
     };
     let directory = directory.trim_start_matches("on socket \"").trim_start_matches("/var");
     let sockets = setting("unix_socket_directories", "/var/run/postgresql");
@@ -226,7 +226,7 @@ mod tests {
         let settings =
             "port = 5650   # (change requires restart)\nunix_socket_directories = '/run/postgresql'\n";
         fs::write(root.path().join("etc/postgresql/15/shop/postgresql.conf"), settings).unwrap();
-        for (place, name) in [
+        for (address, name) in [
             ("on socket \"/var/run/postgresql/.s.PGSQL.5650\"", Some("shop")),
             ("on socket \"/var/run/postgresql/.s.PGSQL.5432\"", Some("main")),
             ("at \"localhost\" (127.0.0.1), port 5650", Some("shop")),
@@ -235,7 +235,7 @@ mod tests {
             ("at \"db1\" (10.0.0.1), port 5650", None),
         ] {
             let command = name.map(|name| format!("pg_ctlcluster 15 {name} start"));
-            assert_eq!(start_command(root.path(), Some(place)), command, "{place}");
+            assert_eq!(start_command(root.path(), Some(address)), command, "{address}");
         }
     }
 }

@@ -3,56 +3,64 @@
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use engine::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
-use engine::repo::snapshot::engine::Engine;
-use machine::action::{Action, CommandLine};
+use engine::repo::snapshot::attachment::{Attachment, AttachmentSink, ContributeError};
+use engine::repo::snapshot::engine::DatabaseEngine;
+use machine::action::{CommandLine, PlanAction};
 
-use crate::client::Source;
-use crate::driver::{Ability, Daemon, Driver, Facts, Greeting, Query};
+use crate::client::DumpSource;
+use crate::driver::{
+    ConnectionProbe, DatabaseDriver, EngineProperties, RestoreCapability, ServerControl, SqlQuery,
+};
 use crate::postgres::daemon::Postmaster;
-use crate::postgres::load::ALL_COMMON;
+use crate::postgres::load::DEFAULT_DATABASES;
 use crate::postgres::records::POSTGRES_TABLES;
-use crate::restore::{Restore, RestoreError};
+use crate::restore::{LoadPlanner, LoadRequestError};
 
-pub struct Postgres;
+pub struct PostgresDriver;
 
-impl Driver for Postgres {
+impl DatabaseDriver for PostgresDriver {
     fn dump(
         &self,
-        source: &Source,
+        source: &DumpSource,
         into: &mut Attachment,
-        sink: &mut dyn Sink,
+        sink: &mut dyn AttachmentSink,
     ) -> Result<(), ContributeError> {
         source.dump_postgres(into, sink)
     }
 
-    fn load(&self, restore: &Restore<'_>) -> Result<Vec<Action>, RestoreError> {
-        restore.postgres()
+    fn load(&self, restore: &LoadPlanner<'_>) -> Result<Vec<PlanAction>, LoadRequestError> {
+        restore.postgres_actions()
     }
 
-    fn facts(&self) -> Facts {
-        Facts {
-            abilities: &[Ability::Only, Ability::Rename, Ability::Tables, Ability::Accept, Ability::Jobs],
+    fn properties(&self) -> EngineProperties {
+        EngineProperties {
+            capabilities: &[
+                RestoreCapability::Only,
+                RestoreCapability::Rename,
+                RestoreCapability::Tables,
+                RestoreCapability::Accept,
+                RestoreCapability::Jobs,
+            ],
             // The programs are chosen by their versions.
             clients: &[],
             password_variable: Some("PGPASSWORD"),
-            common: &ALL_COMMON,
+            default_databases: &DEFAULT_DATABASES,
             table_count: POSTGRES_TABLES,
-            dialect: Some((Engine::Postgres, "t")),
+            dialect: Some((DatabaseEngine::Postgres, "t")),
             half_loaded: None,
-            greeting: Some(Greeting {
+            probe: Some(ConnectionProbe {
                 processes: &["postgres", "postmaster"],
                 clients: &["psql"],
                 flags: ["-h", "-p"],
-                question: &["-XwAt", "-d", "postgres", "-c", "SELECT 1"],
-                answer: "1",
+                query: &["-XwAt", "-d", "postgres", "-c", "SELECT 1"],
+                expected_output: "1",
                 // A cluster's first user need not have the same name as the account that runs it.
                 other_user: Some("postgres"),
             }),
         }
     }
 
-    fn daemon(&self) -> Option<&dyn Daemon> {
+    fn server_control(&self) -> Option<&dyn ServerControl> {
         Some(&Postmaster::Dump)
     }
 
@@ -65,8 +73,8 @@ impl Driver for Postgres {
         }))
     }
 
-    fn ask(&self, query: &Query<'_>) -> Option<CommandLine> {
-        let Query { sql, host, port, user, database, .. } = *query;
+    fn query_command(&self, query: &SqlQuery<'_>) -> Option<CommandLine> {
+        let SqlQuery { sql, host, port, user, database, .. } = *query;
         let mut line =
             CommandLine::new(["psql", "-X", "-A", "-t", "-q", "-w", "-v", "ON_ERROR_STOP=1", "-c", sql]);
         line.argv.extend(host.map(|host| format!("--host={host}")));
@@ -78,7 +86,7 @@ impl Driver for Postgres {
         Some(line)
     }
 
-    fn suspect(&self, message: &str) -> Option<String> {
+    fn diagnose(&self, message: &str) -> Option<String> {
         let why = "a function may refer to an object without its schema";
         // The dump itself names everything with its schema.
         let missed = message.lines().filter_map(|line| {

@@ -20,19 +20,19 @@ mod compare;
 mod globals;
 
 use engine::repo::snapshot::attachment::AttachedFile;
-use machine::action::task::{STATUSES, Task};
-use machine::action::{Action, Check, CommandLine, Fallback, Stdout};
+use machine::action::task::{EXIT_STATUS_VARIABLES, LoadTask};
+use machine::action::{CommandLine, DoneCheck, Fallback, PlanAction, StdoutHandling};
 use machine::script;
 
 use crate::postgres::conninfo;
+use crate::postgres::parallel_load::UNORDERED;
 use crate::postgres::records::SELECTIVE;
 use crate::postgres::roles::literal;
-use crate::postgres::sharing::UNORDERED;
-use crate::restore::{Restore, RestoreError, Stages, wrong};
+use crate::restore::{LoadPlanner, LoadRequestError, StagingNames, invalid_request};
 
 /// The maintenance database, which always exists and is used for connecting.
-const COMMON: &str = "postgres";
-pub const ALL_COMMON: [&str; 2] = [COMMON, "template1"];
+const MAINTENANCE_DATABASE: &str = "postgres";
+pub const DEFAULT_DATABASES: [&str; 2] = [MAINTENANCE_DATABASE, "template1"];
 
 /// Up to this size of a dump, keeping the order of rows costs only seconds.
 const ORDERED_MAX_BYTES: u64 = 512 << 20;
@@ -54,10 +54,10 @@ const LEAVE_OUT: &str = include_str!("load/leave_out.sh");
 const ADOPT: &str = include_str!("load/adopt.sh");
 const JOBS: &str = include_str!("load/jobs.sh");
 const GENERATION: &str = include_str!("load/generation.sh");
-const WAY: &str = include_str!("load/way.sh");
+const CHOOSE_STRATEGY: &str = include_str!("load/way.sh");
 /// What a script needs to load directly, if that strategy is chosen.
 const DIRECT: [&str; 8] = [
-    WAY,
+    CHOOSE_STRATEGY,
     LEAVE_OUT,
     MAKE_ROLES,
     ADOPT,
@@ -74,43 +74,47 @@ const NONE_EXISTS: &str = script!("load/none_exists.sh");
 const TOO_OLD_TO_RENEW: &str = script!("load/too_old_to_renew.sh");
 
 /// True for a database that every server has.
-pub fn is_common(name: &str) -> bool {
-    ALL_COMMON.contains(&name)
+pub fn is_default_database(name: &str) -> bool {
+    DEFAULT_DATABASES.contains(&name)
 }
 
-impl Restore<'_> {
-    pub fn postgres(&self) -> Result<Vec<Action>, RestoreError> {
-        if let Some(name) = self.target.rename.as_deref().filter(|name| is_common(name)) {
-            return wrong(format!("every server has a database {name}: choose another name with --as"));
+impl LoadPlanner<'_> {
+    pub fn postgres_actions(&self) -> Result<Vec<PlanAction>, LoadRequestError> {
+        if let Some(name) = self.target.rename.as_deref().filter(|name| is_default_database(name)) {
+            return invalid_request(format!(
+                "every server has a database {name}: choose another name with --as"
+            ));
         }
-        let (in_place, staged): (Vec<&AttachedFile>, Vec<&AttachedFile>) =
-            self.chosen()?.into_iter().partition(|file| is_common(&file.subject) && !self.is_beside());
-        let stages: Vec<Stages> = staged.iter().map(|file| self.stages(&file.subject)).collect();
-        let mut actions = vec![self.postgres_begin(&staged, &stages)];
-        actions.extend(self.postgres_globals(&self.chosen()?));
-        let ids = |actions: &[Action]| actions.iter().map(|action| action.id.clone()).collect::<Vec<_>>();
+        let (in_place, staged): (Vec<&AttachedFile>, Vec<&AttachedFile>) = self
+            .chosen_dumps()?
+            .into_iter()
+            .partition(|file| is_default_database(&file.subject) && !self.is_copy_or_tables());
+        let stages: Vec<StagingNames> = staged.iter().map(|file| self.staging_names(&file.subject)).collect();
+        let mut actions = vec![self.postgres_preflight(&staged, &stages)];
+        actions.extend(self.postgres_globals(&self.chosen_dumps()?));
+        let ids = |actions: &[PlanAction]| actions.iter().map(|action| action.id.clone()).collect::<Vec<_>>();
         let globals = ids(&actions[1..]);
         let mut places = Vec::new();
         for (file, stage) in staged.iter().zip(&stages) {
-            actions.push(Action { after: globals.clone(), ..self.postgres_load(file, stage) });
+            actions.push(PlanAction { after: globals.clone(), ..self.postgres_load(file, stage) });
             actions.push(self.postgres_compare(file, Some(stage)));
-            places.push(self.postgres_place(file, stage));
+            places.push(self.postgres_finalize(file, stage));
         }
         // Load all databases before renaming any, so that an interrupted run can reuse what it has loaded.
         let loads = ids(&actions);
-        actions.extend(places.into_iter().map(|place| Action { after: loads.clone(), ..place }));
+        actions.extend(places.into_iter().map(|place| PlanAction { after: loads.clone(), ..place }));
         for file in in_place {
-            actions.push(Action { after: ids(&actions), ..self.postgres_fill(file) });
+            actions.push(PlanAction { after: ids(&actions), ..self.postgres_load_in_place(file) });
             actions.push(self.postgres_compare(file, None));
         }
         // The check of existing roles comes last, because a plan may stop at the first failure.
         let before = ids(&actions);
-        actions.extend(self.postgres_kept().map(|kept| Action { after: before, ..kept }));
+        actions.extend(self.postgres_compare_roles().map(|kept| PlanAction { after: before, ..kept }));
         Ok(actions)
     }
 
     /// True if a copy or some tables are wanted, rather than the databases as they were.
-    fn is_beside(&self) -> bool {
+    fn is_copy_or_tables(&self) -> bool {
         self.target.rename.is_some() || !self.target.tables.is_empty()
     }
 
@@ -136,8 +140,9 @@ impl Restore<'_> {
     }
 
     /// The script of `parts`, after `server.sh`. Comments are left out, because plans and `--dry-run` show it.
-    fn on_server(&self, parts: &[&str], words: &[&str]) -> CommandLine {
-        let lines = [STATUSES, SERVER].into_iter().chain(parts.iter().copied()).flat_map(str::lines);
+    fn server_script(&self, parts: &[&str], words: &[&str]) -> CommandLine {
+        let lines =
+            [EXIT_STATUS_VARIABLES, SERVER].into_iter().chain(parts.iter().copied()).flat_map(str::lines);
         let lines: Vec<&str> =
             lines.filter(|line| !line.is_empty() && !line.trim_start().starts_with('#')).collect();
         let target = self.target;
@@ -145,22 +150,22 @@ impl Restore<'_> {
         let server = [&bin, self.postgres_host(), &target.port, &target.user];
         let mut all: Vec<&str> = server.map(|word| word.as_deref().unwrap_or_default()).into();
         all.extend(words);
-        let psql = self.psql(COMMON);
+        let psql = self.psql(MAINTENANCE_DATABASE);
         let command =
             CommandLine { user: psql.user, env: psql.env, ..target.script(&lines.join("\n"), &all) };
-        let command = if target.is_rehearsal() { command.variable("IS_REHEARSAL", "1") } else { command };
+        let command = if target.is_drill() { command.variable("IS_REHEARSAL", "1") } else { command };
         self.job_database().into_iter().fold(command, |command, name| command.variable("JOB_DATABASE", name))
     }
 
     /// The database that the job has connected to first, if that was not the usual one.
     fn job_database(&self) -> Option<&str> {
-        self.attachment.details.get("only").filter(|_| !self.target.is_ours)?.split(", ").next()
+        self.attachment.details.get("only").filter(|_| !self.target.is_temporary_server)?.split(", ").next()
     }
 
     /// Runs `query`, which is about the whole server.
-    fn in_lobby(&self, query: impl Into<String>) -> CommandLine {
-        let command = self.job_database().map(|_| self.on_server(&["sql \"$lobby\""], &[]));
-        command.unwrap_or_else(|| self.psql(COMMON)).reads(query.into())
+    fn server_query(&self, query: impl Into<String>) -> CommandLine {
+        let command = self.job_database().map(|_| self.server_script(&["sql \"$lobby\""], &[]));
+        command.unwrap_or_else(|| self.psql(MAINTENANCE_DATABASE)).with_stdin(query.into())
     }
 
     fn is_selective(&self) -> bool {
@@ -168,7 +173,7 @@ impl Restore<'_> {
     }
 
     /// How to treat the contents of a live database; see `way.sh`.
-    fn occupant(&self) -> &'static str {
+    fn existing_data_policy(&self) -> &'static str {
         match (self.target.resumes, self.target.replace) {
             // Single tables are tried in a database of their own, if there can be one.
             _ if !self.target.tables.is_empty() => "replace",
@@ -180,68 +185,76 @@ impl Restore<'_> {
     }
 
     /// Sets the variables that describe the database of `stage` to `way.sh`.
-    fn with_way(&self, stage: &Stages, command: CommandLine) -> CommandLine {
+    fn with_strategy_variables(&self, stage: &StagingNames, command: CommandLine) -> CommandLine {
         command
             .variable("FINAL", if self.compares_rows() { &stage.name } else { "" })
             .variable("STAGED", &stage.loaded)
-            .variable("OCCUPANT", self.occupant())
+            .variable("OCCUPANT", self.existing_data_policy())
             // The subscriptions of a copy would name the slots of the original, and drop them when it is dropped.
             .variable("IS_COPY", flag(stage.name != stage.source))
     }
 
-    /// Like `on_server`, after `archive.sh`, with the dump `file` on standard input and the chosen tables last.
-    fn on_dump(&self, file: &AttachedFile, parts: &[&str], words: &[&str]) -> CommandLine {
-        let (writer, home) = self.writer();
+    /// Like `server_script`, after `archive.sh`, with the dump `file` on standard input and the chosen tables last.
+    fn dump_script(&self, file: &AttachedFile, parts: &[&str], words: &[&str]) -> CommandLine {
+        let (writer, home) = self.pg_dump_version();
         let (mut script, mut all) = (vec![ARCHIVE], vec![writer.as_str(), home]);
         script.extend((!self.target.tables.is_empty()).then_some(CHOOSE));
         script.extend(parts);
         all.extend(words);
         all.extend(self.target.tables.iter().map(String::as_str));
-        CommandLine { stdin: self.entry(&file.path), ..self.on_server(&script, &all) }
+        CommandLine { stdin: self.entry(&file.path), ..self.server_script(&script, &all) }
             .variable("IS_SELECTIVE", flag(self.is_selective()))
     }
 
     /// An action that creates tables. `commands` is passed `--no-tablespaces` if the tablespaces could not be created,
     /// and in a drill, where their directories belong to the machine's real server.
-    fn creating(&self, action: Action, commands: impl Fn(&str) -> Vec<CommandLine>) -> Action {
-        let (option, is_rehearsal) = ("--no-tablespaces", self.target.is_rehearsal());
+    fn with_tablespace_fallback(
+        &self,
+        action: PlanAction,
+        commands: impl Fn(&str) -> Vec<CommandLine>,
+    ) -> PlanAction {
+        let (option, is_rehearsal) = ("--no-tablespaces", self.target.is_drill());
         let fallback = self.files("tablespaces").next().filter(|_| !is_rehearsal).map(|_| Fallback {
-            without: Task::Tablespaces.id(&self.attachment.name),
+            without: LoadTask::Tablespaces.id(&self.attachment.name),
             commands: commands(option),
         });
-        Action { fallback, operation: commands(if is_rehearsal { option } else { "" }).into(), ..action }
+        PlanAction { fallback, operation: commands(if is_rehearsal { option } else { "" }).into(), ..action }
     }
 
     /// Checks that the server responds and, unless replacing or resuming, that the databases do not exist.
-    fn postgres_begin(&self, files: &[&AttachedFile], stages: &[Stages]) -> Action {
-        let mut commands = vec![self.in_lobby("SELECT 1;\n")];
+    fn postgres_preflight(&self, files: &[&AttachedFile], stages: &[StagingNames]) -> PlanAction {
+        let mut commands = vec![self.server_query("SELECT 1;\n")];
         if !self.target.tables.is_empty() {
             let each = files.iter().zip(stages);
             commands.extend(each.map(|(file, stage)| self.postgres_tables("look", file, stage, "")));
         } else if !self.target.replace && !self.target.resumes && !stages.is_empty() {
             let names = stages.iter().map(|stage| stage.name.as_str());
             let names: Vec<&str> = [flag(self.compares_rows())].into_iter().chain(names).collect();
-            commands.push(self.on_server(&[WAY, NONE_EXISTS], &names));
-        } else if self.occupant() == "renew" && !self.compares_rows() {
-            commands.extend(stages.iter().map(|stage| self.on_server(&[TOO_OLD_TO_RENEW], &[&stage.name])));
+            commands.push(self.server_script(&[CHOOSE_STRATEGY, NONE_EXISTS], &names));
+        } else if self.existing_data_policy() == "renew" && !self.compares_rows() {
+            commands
+                .extend(stages.iter().map(|stage| self.server_script(&[TOO_OLD_TO_RENEW], &[&stage.name])));
         }
-        self.action(Task::Begin, "inspect the server".into(), &[], commands)
+        self.action(LoadTask::Preflight, "inspect the server".into(), &[], commands)
     }
 
     /// Prints 1 if the server has the database `name` or, for one that is not swapped, anything in it.
-    pub fn postgres_has(&self, name: &str) -> CommandLine {
-        if is_common(name) {
-            self.psql(name).reads(has_objects())
+    pub fn postgres_has_database(&self, name: &str) -> CommandLine {
+        if is_default_database(name) {
+            self.psql(name).with_stdin(has_objects())
         } else {
-            self.on_server(
-                &[WAY, r#"if is_taken "$1" || { [ -n "$there" ] && ! cannot_swap "$1"; }; then echo 1; fi"#],
+            self.server_script(
+                &[
+                    CHOOSE_STRATEGY,
+                    r#"if is_taken "$1" || { [ -n "$there" ] && ! cannot_swap "$1"; }; then echo 1; fi"#,
+                ],
                 &[name],
             )
         }
     }
 
     /// The names that a database may have once it is loaded, the likeliest first.
-    fn loaded_as<'s>(&self, stage: &'s Stages) -> Vec<&'s str> {
+    fn loaded_as<'s>(&self, stage: &'s StagingNames) -> Vec<&'s str> {
         let mut names = vec![stage.loaded.as_str()];
         names.extend(self.target.accept.then_some(stage.flawed.as_str()));
         // An interrupted run may already have given the database its final name.
@@ -249,22 +262,23 @@ impl Restore<'_> {
         names
     }
 
-    fn postgres_load(&self, file: &AttachedFile, stage: &Stages) -> Action {
+    fn postgres_load(&self, file: &AttachedFile, stage: &StagingNames) -> PlanAction {
         let target = self.target;
-        let (is_shared, jobs) = (self.is_shared(file), self.jobs());
+        let (is_shared, jobs) = (self.is_parallel(file), self.jobs());
         let sharing = if is_shared && file.bytes > ORDERED_MAX_BYTES { UNORDERED } else { flag(is_shared) };
         let query = format!("SELECT least(count(*), 1) FROM {};\n", one_of(&self.loaded_as(stage)));
-        let check = Check::Prints { command: self.in_lobby(query), text: "1".into() };
+        let check = DoneCheck::Prints { command: self.server_query(query), text: "1".into() };
         let title = format!("load {}", self.subject(stage));
-        let action = self.action(Task::Load(stage.source.clone()), title, &[Task::Begin], Vec::new());
-        self.creating(Action { check: Some(check), ..action }, |spaces| {
+        let action =
+            self.action(LoadTask::Load(stage.source.clone()), title, &[LoadTask::Preflight], Vec::new());
+        self.with_tablespace_fallback(PlanAction { check: Some(check), ..action }, |spaces| {
             let pass = |pass: &str| {
                 let words = [pass, &stage.prefix, &stage.loading, &target.snapshot, sharing, &jobs, spaces];
-                self.with_way(
+                self.with_strategy_variables(
                     stage,
-                    self.on_dump(
+                    self.dump_script(
                         file,
-                        &[WAY, LEAVE_OUT, MAKE_ROLES, ADOPT, JOBS, DESCRIBE, DROP, LOAD],
+                        &[CHOOSE_STRATEGY, LEAVE_OUT, MAKE_ROLES, ADOPT, JOBS, DESCRIBE, DROP, LOAD],
                         &words,
                     ),
                 )
@@ -272,7 +286,7 @@ impl Restore<'_> {
             if !is_shared {
                 return vec![pass("first"), pass("second")];
             }
-            let first = CommandLine { stdout: Stdout::SharedRows, ..pass("first") };
+            let first = CommandLine { stdout: StdoutHandling::SharedRows, ..pass("first") };
             vec![first, self.worker(&stage.loading), pass("rest"), pass("second")]
         })
     }
@@ -284,18 +298,18 @@ impl Restore<'_> {
 
     /// One of the connections that share the work on `database`. It uses the programs that can read the dump.
     fn worker(&self, database: &str) -> CommandLine {
-        let (writer, home) = self.writer();
-        self.on_server(&[ARCHIVE, "widen_buffers; sql \"$1\""], &[&writer, home, database])
+        let (writer, home) = self.pg_dump_version();
+        self.server_script(&[ARCHIVE, "widen_buffers; sql \"$1\""], &[&writer, home, database])
     }
 
     /// The major version of the `pg_dump` that wrote the dump, and its directory.
-    fn writer(&self) -> (String, &str) {
+    fn pg_dump_version(&self) -> (String, &str) {
         let home = self.attachment.details.get("bin_dir").map_or("", String::as_str);
         (major(self.attachment.tool.as_deref()).unwrap_or(0).to_string(), home)
     }
 
     /// What is restored, for titles.
-    fn subject(&self, stage: &Stages) -> String {
+    fn subject(&self, stage: &StagingNames) -> String {
         match self.target.tables.as_slice() {
             [] => format!("the database {}", stage.source),
             [table] => format!("the table {table} of {}", stage.source),
@@ -303,55 +317,64 @@ impl Restore<'_> {
         }
     }
 
-    fn postgres_fill(&self, file: &AttachedFile) -> Action {
+    fn postgres_load_in_place(&self, file: &AttachedFile) -> PlanAction {
         let (target, name) = (self.target, &file.subject);
         let title = format!("load the database {name}");
-        let action = self.action(Task::Load(name.clone()), title, &[Task::Begin], Vec::new());
-        let overwrites = self.overwrite(Some(self.on_server(&[GENERATION], &[name, ""])));
-        self.creating(Action { overwrites, ..action }, |spaces| {
+        let action = self.action(LoadTask::Load(name.clone()), title, &[LoadTask::Preflight], Vec::new());
+        let overwrites = self.overwrite(Some(self.server_script(&[GENERATION], &[name, ""])));
+        self.with_tablespace_fallback(PlanAction { overwrites, ..action }, |spaces| {
             let occupant = if target.replace || target.resumes { "renew" } else { "share" };
             let words = [flag(target.accept), spaces, &has_objects()];
-            let fill = self.on_dump(file, &[&DIRECT[..], &[FILL]].concat(), &words);
+            let fill = self.dump_script(file, &[&DIRECT[..], &[FILL]].concat(), &words);
             vec![fill.variable("FINAL", name).variable("OCCUPANT", occupant).variable("IS_COPY", "")]
         })
     }
 
-    fn postgres_tables(&self, mode: &str, file: &AttachedFile, stage: &Stages, spaces: &str) -> CommandLine {
-        self.on_dump(file, &[ROWS, TABLES], &self.table_words(mode, stage, spaces))
+    fn postgres_tables(
+        &self,
+        mode: &str,
+        file: &AttachedFile,
+        stage: &StagingNames,
+        spaces: &str,
+    ) -> CommandLine {
+        self.dump_script(file, &[ROWS, TABLES], &self.table_arguments(mode, stage, spaces))
     }
 
-    fn table_words<'w>(&self, mode: &'w str, stage: &'w Stages, spaces: &'w str) -> [&'w str; 6] {
+    fn table_arguments<'w>(&self, mode: &'w str, stage: &'w StagingNames, spaces: &'w str) -> [&'w str; 6] {
         let target = self.target;
         [mode, &stage.name, flag(target.rename.is_some()), flag(target.replace), flag(target.accept), spaces]
     }
 
-    fn postgres_place(&self, file: &AttachedFile, stage: &Stages) -> Action {
-        let (task, needs) = (Task::Place(stage.source.clone()), [Task::Verify(stage.source.clone())]);
+    fn postgres_finalize(&self, file: &AttachedFile, stage: &StagingNames) -> PlanAction {
+        let (task, needs) =
+            (LoadTask::Finalize(stage.source.clone()), [LoadTask::Verify(stage.source.clone())]);
         let flawed = if self.target.accept { stage.flawed.as_str() } else { "" };
         let place = |other: &str| {
-            self.on_server(&[DROP, PLACE], &[&stage.name, &stage.loaded, flawed, &stage.old, other])
+            self.server_script(&[DROP, PLACE], &[&stage.name, &stage.loaded, flawed, &stage.old, other])
         };
-        let generation =
-            self.on_server(&[WAY, GENERATION], &[&stage.name, flag(self.target.tables.is_empty())]);
-        let overwrites = self.overwrite(Some(self.with_way(stage, generation)));
-        let action = |title| Action { overwrites, ..self.action(task, title, &needs, Vec::new()) };
+        let generation = self.server_script(
+            &[CHOOSE_STRATEGY, GENERATION],
+            &[&stage.name, flag(self.target.tables.is_empty())],
+        );
+        let overwrites = self.overwrite(Some(self.with_strategy_variables(stage, generation)));
+        let action = |title| PlanAction { overwrites, ..self.action(task, title, &needs, Vec::new()) };
         if !self.target.tables.is_empty() {
             let title = format!("bring {} into {}", self.subject(stage), stage.name);
-            return self.creating(action(title), |spaces| {
-                let objects = self.on_dump(file, &[OBJECTS], &[&stage.name]);
+            return self.with_tablespace_fallback(action(title), |spaces| {
+                let objects = self.dump_script(file, &[OBJECTS], &[&stage.name]);
                 vec![self.postgres_tables("bring", file, stage, spaces), place("keep"), objects]
             });
         }
-        let other = if self.occupant() == "renew" { "keep" } else { "replace" };
+        let other = if self.existing_data_policy() == "renew" { "keep" } else { "replace" };
         let (other, more) =
             if self.target.replace { (other, ", and drop what it replaces") } else { ("", "") };
         let title = format!("put the database {} in place{more}", stage.name);
-        self.creating(action(title), |spaces| {
+        self.with_tablespace_fallback(action(title), |spaces| {
             let script = [&DIRECT[..], &[DROP, COMMIT]].concat();
             vec![
-                self.with_way(
+                self.with_strategy_variables(
                     stage,
-                    self.on_dump(file, &script, &[flag(self.target.accept), spaces, flawed, &stage.old]),
+                    self.dump_script(file, &script, &[flag(self.target.accept), spaces, flawed, &stage.old]),
                 ),
                 place(other),
             ]

@@ -39,7 +39,7 @@ pub fn select(roles: &str, accounts: &str) -> String {
     all.iter().filter(is_wanted).flat_map(|statement| [statement.as_str(), "\n"]).collect()
 }
 
-/// The role that a block of `Globals::roles` creates, and whether it is a superuser.
+/// The role that a block of `PgGlobals::roles` creates, and whether it is a superuser.
 fn created_by(statement: &str) -> Option<(String, bool)> {
     let block = statement.strip_prefix("DO '")?.replace("''", "'");
     let role = block.split_once("\nCREATE ROLE ")?.1.split_once(";\n")?.0;
@@ -49,23 +49,23 @@ fn created_by(statement: &str) -> Option<(String, bool)> {
 /// What `statement` grants, and to which role.
 fn grant_in(statement: &str) -> Option<(&str, &str)> {
     let rest = statement.strip_prefix("GRANT ")?;
-    let after_name = name_at(rest).len();
+    let after_name = leading_name(rest).len();
     let (granted, member) = rest.split_at(after_name + rest[after_name..].find(" TO ")?);
-    Some((granted, name_at(&member[" TO ".len()..])))
+    Some((granted, leading_name(&member[" TO ".len()..])))
 }
 
 /// The names in a list such as `clerk, "Night Shift"`.
 fn names_in(mut list: &str) -> Vec<&str> {
-    let mut names = vec![name_at(list)];
-    while let Some(rest) = list[name_at(list).len()..].strip_prefix(", ") {
-        names.push(name_at(rest));
+    let mut names = vec![leading_name(list)];
+    while let Some(rest) = list[leading_name(list).len()..].strip_prefix(", ") {
+        names.push(leading_name(rest));
         list = rest;
     }
     names
 }
 
 /// The name with which `text` begins, with its quotes.
-fn name_at(text: &str) -> &str {
+fn leading_name(text: &str) -> &str {
     let mut is_quoted = false;
     let end = text.find(|c| {
         is_quoted ^= c == '"';
@@ -77,7 +77,7 @@ fn name_at(text: &str) -> &str {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::postgres::roles::Globals;
+    use crate::postgres::roles::PgGlobals;
 
     /// The roles that are created, and the grants that are made.
     fn selected(accounts: &str) -> Vec<String> {
@@ -94,7 +94,7 @@ mod tests {
             role("postgres", "SUPERUSER"),
             grants.into(),
         ];
-        let chosen = statements(&select(&Globals::read(&text.concat()).roles, accounts));
+        let chosen = statements(&select(&PgGlobals::read(&text.concat()).roles, accounts));
         chosen.into_iter().map(|one| created_by(&one).map_or(one, |(role, _)| role)).collect()
     }
 

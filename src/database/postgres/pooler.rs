@@ -5,19 +5,23 @@
 
 use engine::repo::snapshot::attachment::ContributeError;
 
-use crate::client::Source;
-use crate::postgres::session::Session;
+use crate::client::DumpSource;
+use crate::postgres::session::PsqlSession;
 
-const WHO: &str = "SELECT pg_backend_pid(), pg_postmaster_start_time()";
+const BACKEND_QUERY: &str = "SELECT pg_backend_pid(), pg_postmaster_start_time()";
 /// In a busy pool, chance may give `own` the same connection again.
 const ROUNDS: usize = 8;
 
-impl Source {
+impl DumpSource {
     /// Fails if `own`, a new session in `database`, does not have a connection to itself.
-    pub(super) fn expect_no_pooler(&self, own: &mut Session, database: &str) -> Result<(), ContributeError> {
-        let (first, mut other) = (own.ask(WHO)?, self.session(database)?);
+    pub(super) fn ensure_no_pooler(
+        &self,
+        own: &mut PsqlSession,
+        database: &str,
+    ) -> Result<(), ContributeError> {
+        let (first, mut other) = (own.query(BACKEND_QUERY)?, self.session(database)?);
         for _ in 0..ROUNDS {
-            if other.ask(WHO)? == first || own.ask(WHO)? != first {
+            if other.query(BACKEND_QUERY)? == first || own.query(BACKEND_QUERY)? != first {
                 return Err(ContributeError(
                     "this address is that of a pooler in transaction mode, such as pgbouncer, and a dump through it would break the \
                      application's sessions; give the job the server's own `host` and `port`, or a pool in session mode"

@@ -12,13 +12,13 @@ use std::io::{self, BufReader, Read};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 
-use engine::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
-use machine::action::contents::{self, Contents};
+use engine::repo::snapshot::attachment::{Attachment, AttachmentSink, ContributeError};
+use machine::action::checksums::{self, DatabaseChecksums};
 
 use crate::caveats;
-use crate::client::fault;
-use crate::manifest::Database;
-use crate::postgres::session::Session;
+use crate::client::io_context;
+use crate::manifest::DatabaseEntry;
+use crate::postgres::session::PsqlSession;
 
 /// Counts PostgreSQL's tables, excluding temporary tables and those owned by extensions.
 pub const POSTGRES_TABLES: &str = "SELECT count(*) FROM pg_class c \
@@ -27,11 +27,11 @@ pub const POSTGRES_TABLES: &str = "SELECT count(*) FROM pg_class c \
     AND NOT EXISTS (SELECT FROM pg_depend d WHERE d.objid = c.oid AND d.deptype = 'e')";
 
 /// `pg_dump` options that choose objects, and thereby leave out large objects unless those are asked for.
-const CHOOSING: [&str; 7] = ["--table", "--schema", "--extension", "-t", "-n", "-s", "-e"];
+const SELECTING_OPTIONS: [&str; 7] = ["--table", "--schema", "--extension", "-t", "-n", "-s", "-e"];
 const WITHOUT_LARGE: [&str; 3] = ["--no-large", "--no-blobs", "-B"];
 const WITH_LARGE: [&str; 3] = ["--large-objects", "--blobs", "-b"];
 /// Other options that leave out tables or rows, or that write values in another way.
-const ALTERING: [&str; 13] = [
+const ALTERING_OPTIONS: [&str; 13] = [
     "--exclude-",
     "--section",
     "--filter",
@@ -98,8 +98,8 @@ fn has_any(options: &[String], starts: &[&str]) -> bool {
 }
 
 /// True if a dump with these `options` has every row, as the server prints it by default.
-pub(super) fn is_whole(options: &[String]) -> bool {
-    !has_any(options, &[&CHOOSING[..], &WITHOUT_LARGE, &ALTERING].concat())
+pub(super) fn dumps_all_rows(options: &[String]) -> bool {
+    !has_any(options, &[&SELECTING_OPTIONS[..], &WITHOUT_LARGE, &ALTERING_OPTIONS].concat())
 }
 
 /// The detail of a dump whose options leave out whole tables.
@@ -108,7 +108,7 @@ pub const SELECTIVE: &str = "is_selective";
 pub(super) fn is_selective(options: &[String]) -> bool {
     let mut options = options.to_vec();
     options.retain(|word| !word.starts_with("--exclude-table-data"));
-    has_any(&options, &[&CHOOSING[..], &["--exclude-", "--filter", "-T", "-N"]].concat())
+    has_any(&options, &[&SELECTING_OPTIONS[..], &["--exclude-", "--filter", "-T", "-N"]].concat())
 }
 
 /// Statements for `psql` that print a database's data as `contents::postgres` reads them; see the file.
@@ -121,32 +121,32 @@ pub fn contents_query(again: bool, with_sequences: bool) -> String {
 }
 
 /// Locks the tables, so that no TRUNCATE comes between the two readings; false if that would mean waiting.
-pub(super) fn lock(session: &mut Session) -> Result<bool, ContributeError> {
-    session.ask("SAVEPOINT unlocked")?;
+pub(super) fn lock(session: &mut PsqlSession) -> Result<bool, ContributeError> {
+    session.query("SAVEPOINT unlocked")?;
     let all = "string_agg('ONLY ' || c.oid::regclass, ', ')";
     let locked = session
-        .attempt(&format!("SELECT 'LOCK ' || {all} || ' IN ACCESS SHARE MODE NOWAIT' {TABLES} \\gexec"));
+        .try_query(&format!("SELECT 'LOCK ' || {all} || ' IN ACCESS SHARE MODE NOWAIT' {TABLES} \\gexec"));
     let is_locked = locked?.is_some();
     if !is_locked {
-        session.ask("ROLLBACK TO unlocked")?;
+        session.query("ROLLBACK TO unlocked")?;
     }
     Ok(is_locked)
 }
 
 /// The tables that were truncated, rewritten, renamed or dropped since the transaction's snapshot.
-pub(super) fn rewritten(session: &mut Session) -> Result<Vec<String>, ContributeError> {
+pub(super) fn rewritten_tables(session: &mut PsqlSession) -> Result<Vec<String>, ContributeError> {
     // `pg_dump` finds tables in the snapshot's catalogue, but reads whatever has their names now.
     let differs = "AND relfilenode IS DISTINCT FROM pg_relation_filenode(to_regclass(format('%I.%I', nspname, relname)))";
     let names =
-        session.ask(&format!("SELECT format('%I.%I', nspname, relname) {TABLES} {differs} ORDER BY 1"))?;
+        session.query(&format!("SELECT format('%I.%I', nspname, relname) {TABLES} {differs} ORDER BY 1"))?;
     Ok(names.lines().map(str::to_owned).collect())
 }
 
 /// Runs `dump`, and meanwhile records in `database` what the server has. The session has the tables locked.
 /// The inner error says why nothing was recorded; the dump is then stored, and the session is of no more use.
-pub(super) fn beside(
-    session: &mut Session,
-    database: &mut Database,
+pub(super) fn dump_with_checksums(
+    session: &mut PsqlSession,
+    database: &mut DatabaseEntry,
     dump: impl FnOnce() -> Result<(), ContributeError>,
 ) -> Result<Result<(), ContributeError>, ContributeError> {
     let has_failed = AtomicBool::new(false);
@@ -160,16 +160,19 @@ pub(super) fn beside(
 }
 
 fn record(
-    session: &mut Session,
-    database: &mut Database,
+    session: &mut PsqlSession,
+    database: &mut DatabaseEntry,
     has_failed: &AtomicBool,
 ) -> Result<(), ContributeError> {
-    let (tables, count) = (tables(session)?, session.ask(POSTGRES_TABLES)?);
-    database.contents = checksums(session, has_failed).map_err(fault("reading its tables"))?;
+    let (tables, count) = (tables(session)?, session.query(POSTGRES_TABLES)?);
+    database.contents = checksums(session, has_failed).map_err(io_context("reading its tables"))?;
     // Also compare the table count, so that a database without tables is still verified.
     database.expect = BTreeMap::from([(POSTGRES_TABLES.to_owned(), count)]);
     for (schema, name, quoted) in tables {
-        let sum = database.contents.tables.get(&contents::postgres::key(schema.as_bytes(), name.as_bytes()));
+        let sum = database
+            .contents
+            .tables
+            .get(&checksums::postgres::qualified_name(schema.as_bytes(), name.as_bytes()));
         database
             .expect
             .extend(sum.map(|sum| (format!("SELECT count(*) FROM ONLY {quoted}"), sum.rows.to_string())));
@@ -178,9 +181,10 @@ fn record(
 }
 
 /// The tables whose rows a restore can count: schema, name, and both as SQL.
-fn tables(session: &mut Session) -> Result<Vec<(String, String, String)>, ContributeError> {
-    let knows_ancestors = session.ask("SELECT current_setting('server_version_num')::int >= 120000")? == "t";
-    let list = session.ask(&format!(
+fn tables(session: &mut PsqlSession) -> Result<Vec<(String, String, String)>, ContributeError> {
+    let knows_ancestors =
+        session.query("SELECT current_setting('server_version_num')::int >= 120000")? == "t";
+    let list = session.query(&format!(
         "SELECT coalesce(json_agg(json_build_array(nspname, relname, format('%I.%I', nspname, relname))), \
          '[]'::json)::text {TABLES} {HAS_PLAIN_NAME} {}",
         if knows_ancestors { KEEPS_ITS_ROWS } else { "" }
@@ -190,19 +194,19 @@ fn tables(session: &mut Session) -> Result<Vec<(String, String, String)>, Contri
 }
 
 /// Sequences are left out, because they move on regardless of the snapshot.
-fn checksums(session: &mut Session, has_failed: &AtomicBool) -> io::Result<Contents> {
-    session.dialogue.say(&contents_query(false, false))?;
-    let answer = Until { inner: &mut session.dialogue, has_failed };
-    contents::postgres::read(&mut BufReader::with_capacity(64 << 10, answer))
+fn checksums(session: &mut PsqlSession, has_failed: &AtomicBool) -> io::Result<DatabaseChecksums> {
+    session.dialogue.send(&contents_query(false, false))?;
+    let answer = AbortableReader { inner: &mut session.dialogue, has_failed };
+    checksums::postgres::read(&mut BufReader::with_capacity(64 << 10, answer))
 }
 
 /// A reader that returns EOF once the dump has failed.
-struct Until<'a, R> {
+struct AbortableReader<'a, R> {
     inner: R,
     has_failed: &'a AtomicBool,
 }
 
-impl<R: Read> Read for Until<'_, R> {
+impl<R: Read> Read for AbortableReader<'_, R> {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
         if self.has_failed.load(Ordering::Relaxed) { Ok(0) } else { self.inner.read(into) }
     }
@@ -210,19 +214,23 @@ impl<R: Read> Read for Until<'_, R> {
 
 /// The caveats of a server's databases: each sentence, with the objects that it is about.
 #[derive(Default)]
-pub(super) struct Caveats(BTreeMap<&'static str, Vec<String>>);
+pub(super) struct PgCaveats(BTreeMap<&'static str, Vec<String>>);
 
-impl Caveats {
-    pub(super) fn look(&mut self, session: &mut Session, options: &[String]) -> Result<(), ContributeError> {
-        let lacks_large =
-            has_any(options, &WITHOUT_LARGE) || has_any(options, &CHOOSING) && !has_any(options, &WITH_LARGE);
+impl PgCaveats {
+    pub(super) fn collect(
+        &mut self,
+        session: &mut PsqlSession,
+        options: &[String],
+    ) -> Result<(), ContributeError> {
+        let lacks_large = has_any(options, &WITHOUT_LARGE)
+            || has_any(options, &SELECTING_OPTIONS) && !has_any(options, &WITH_LARGE);
         for (what, query) in CAVEATS.into_iter().chain(lacks_large.then_some(WITHOUT_LARGE_OBJECTS)) {
-            self.0.entry(what).or_default().extend(session.ask(query)?.lines().map(str::to_owned));
+            self.0.entry(what).or_default().extend(session.query(query)?.lines().map(str::to_owned));
         }
         Ok(())
     }
 
-    pub(super) fn record(self, into: &mut Attachment, sink: &mut dyn Sink) {
+    pub(super) fn record(self, into: &mut Attachment, sink: &mut dyn AttachmentSink) {
         self.0.into_iter().for_each(|(what, names)| caveats::record(into, sink, what, &names));
     }
 }

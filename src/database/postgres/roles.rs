@@ -4,23 +4,23 @@
 //! live server, that would restore old passwords and fail for each existing role. So a role and its
 //! attributes are only created if the role is missing. An existing role keeps its password, privileges and
 //! settings; it gets the dump's settings only if it has none. If it differs from the dump, a warning
-//! containing [`KEPT`] shows the dump's version.
+//! containing [`ROLE_KEPT_WARNING`] shows the dump's version.
 
 /// The prefix of statements that change a setting for all roles.
 const FOR_ALL: &str = "ALTER ROLE ALL SET ";
 
 /// Part of the warning for each existing role that differs from the dump.
-pub const KEPT: &str = "exists already, and keeps what it has";
+pub const ROLE_KEPT_WARNING: &str = "exists already, and keeps what it has";
 
 /// Roles with their memberships, and tablespaces, from the output of `pg_dumpall --globals-only`.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub struct Globals {
+pub struct PgGlobals {
     pub roles: String,
     /// Kept separate from the roles, because a drill's server needs no tablespaces.
     pub tablespaces: String,
 }
 
-impl Globals {
+impl PgGlobals {
     pub fn read(text: &str) -> Self {
         let all = statements(text);
         let mut globals = Self::default();
@@ -91,7 +91,7 @@ fn first_password(role: &str, statements: &[&str]) -> Option<String> {
 /// SQL that runs `changes`, then rolls them back with a warning if they altered privileges or existing
 /// settings. `has` is the query fragment that selects the privileges and settings.
 fn unless_it_differs(what: &str, has: &str, changes: &str) -> String {
-    let warning = literal(&format!("{what} {KEPT}; the dump has: {changes}"));
+    let warning = literal(&format!("{what} {ROLE_KEPT_WARNING}; the dump has: {changes}"));
     format!(
         "BEGIN SELECT {has} INTO rights, settings;\n{changes}\nSELECT {has} INTO new_rights, new_settings;\n\
          IF rights IS DISTINCT FROM new_rights OR settings <> new_settings THEN RAISE 'it differs'; END IF;\n\
@@ -157,7 +157,7 @@ mod tests {
             ALTER ROLE \"it's\" WITH LOGIN PASSWORD 'SCRAM' VALID UNTIL 'x';\nCREATE ROLE b;\n\
             ALTER ROLE b SET x TO 'one\ntwo';\nGRANT b TO \"it's\" GRANTED BY postgres;\n\
             CREATE TABLESPACE fast OWNER b LOCATION '/fast';\nGRANT ALL ON TABLESPACE fast TO b;\n";
-        let globals = Globals::read(text);
+        let globals = PgGlobals::read(text);
         let has = |part: &str| assert!(globals.roles.contains(part), "{part}: {}", globals.roles);
         has("BEGIN IF to_regrole(''\"it''''s\"'') IS NULL THEN\nCREATE ROLE \"it''s\";\n\
             ALTER ROLE \"it''s\" WITH LOGIN PASSWORD ''SCRAM'' VALID UNTIL ''x'';\nELSE\n");

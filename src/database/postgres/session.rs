@@ -1,15 +1,15 @@
 //! A connection to PostgreSQL that is kept open, through `psql`.
 
 use engine::repo::snapshot::attachment::ContributeError;
-use engine::sys::dialogue::Dialogue;
+use engine::sys::child_session::ChildSession;
 use serde::de::DeserializeOwned;
 
-use crate::client::fault;
+use crate::client::io_context;
 
-const MARK: &str = "--lifeboat-end-of-answer--";
+const END_MARKER: &str = "--lifeboat-end-of-answer--";
 
-pub struct Session {
-    pub(super) dialogue: Dialogue,
+pub struct PsqlSession {
+    pub(super) dialogue: ChildSession,
     database: String,
 }
 
@@ -18,41 +18,41 @@ pub fn literal(text: &str) -> String {
     format!("E'{}'", text.replace('\\', "\\\\").replace('\'', "''"))
 }
 
-impl Session {
-    pub fn new(dialogue: Dialogue, database: &str) -> Self {
+impl PsqlSession {
+    pub fn new(dialogue: ChildSession, database: &str) -> Self {
         Self { dialogue, database: database.to_owned() }
     }
 
     /// The result of `query`, line by line. An error ends the session.
-    pub fn ask(&mut self, query: &str) -> Result<String, ContributeError> {
-        let failed = fault(format!("database {:?}", self.database));
-        self.dialogue.say(&format!("{query};\n\\echo {MARK}\n")).map_err(&failed)?;
+    pub fn query(&mut self, query: &str) -> Result<String, ContributeError> {
+        let failed = io_context(format!("database {:?}", self.database));
+        self.dialogue.send(&format!("{query};\n\\echo {END_MARKER}\n")).map_err(&failed)?;
         let mut answer = Vec::new();
         loop {
-            match self.dialogue.line().map_err(&failed)? {
-                line if line == MARK => return Ok(answer.join("\n")),
+            match self.dialogue.next_line().map_err(&failed)? {
+                line if line == END_MARKER => return Ok(answer.join("\n")),
                 line => answer.push(line),
             }
         }
     }
 
     /// Like `ask`, but `None` if the server refuses the one statement `query`.
-    pub fn attempt(&mut self, query: &str) -> Result<Option<String>, ContributeError> {
+    pub fn try_query(&mut self, query: &str) -> Result<Option<String>, ContributeError> {
         let end = if query.ends_with("\\gexec") { "" } else { ";" };
         let answer = self
-            .ask(&format!("\\set ON_ERROR_STOP 0\n{query}{end}\n\\echo :ERROR\n\\set ON_ERROR_STOP 1\n"))?;
+            .query(&format!("\\set ON_ERROR_STOP 0\n{query}{end}\n\\echo :ERROR\n\\set ON_ERROR_STOP 1\n"))?;
         let (result, has_failed) = answer.rsplit_once('\n').unwrap_or(("", &answer));
         Ok((has_failed != "true").then(|| result.to_owned()))
     }
 
     /// The result of `query`, which is one value of JSON.
-    pub fn json<T: DeserializeOwned>(&mut self, query: &str) -> Result<T, ContributeError> {
-        serde_json::from_str(&self.ask(query)?)
+    pub fn query_json<T: DeserializeOwned>(&mut self, query: &str) -> Result<T, ContributeError> {
+        serde_json::from_str(&self.query(query)?)
             .map_err(|error| ContributeError(format!("unexpected answer from psql: {error}")))
     }
 
     pub fn close(self) -> Result<(), ContributeError> {
-        let failed = fault(format!("database {:?}", self.database));
+        let failed = io_context(format!("database {:?}", self.database));
         self.dialogue.finish().map_err(failed)
     }
 }

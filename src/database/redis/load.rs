@@ -1,12 +1,12 @@
 //! Redis and Valkey: the file is written under a temporary name, checked, and renamed while its server is
 //! stopped. The other shards of a cluster are written beside it, or one of them takes its place.
 
-use machine::action::{Action, CommandLine};
+use machine::action::{CommandLine, PlanAction};
 use machine::script;
 
 use crate::redis::{self, SHARD};
-use crate::restore::files::beside;
-use crate::restore::{Restore, RestoreError, wrong};
+use crate::restore::files::temporary_path;
+use crate::restore::{LoadPlanner, LoadRequestError, invalid_request};
 
 /// Fails if the server that uses the file is running, or would load an append-only file instead. Other
 /// servers are ignored.
@@ -14,7 +14,7 @@ use crate::restore::{Restore, RestoreError, wrong};
 /// The server at the recorded address is asked; if it does not report its directory, it is assumed to use
 /// `$2`, the path that the dump came from. No client may be installed, and the address may have changed, so
 /// the processes are searched too: a server works in the directory of its file.
-const REDIS_RESTS: &str = script!("load/rests.sh");
+const ENSURE_STOPPED: &str = script!("load/rests.sh");
 
 /// Writes a Redis file. Creates a missing directory, owned by the server's usual account if that exists.
 const WRITE_REDIS: &str = script!("load/write.sh");
@@ -27,11 +27,13 @@ const CHECK_REDIS: &str = script!("load/check.sh");
 /// that file and would start empty, so the dump also becomes the base of a new append-only file.
 const PLACE_REDIS: &str = script!("load/place.sh");
 
-impl Restore<'_> {
-    pub fn redis(&self) -> Result<Vec<Action>, RestoreError> {
+impl LoadPlanner<'_> {
+    pub fn redis_actions(&self) -> Result<Vec<PlanAction>, LoadRequestError> {
         let target = self.target;
         let Some(path) = target.path.as_deref() else {
-            return wrong("a Redis database is restored to its server's directory: say which with --to");
+            return invalid_request(
+                "a Redis database is restored to its server's directory: say which with --to",
+            );
         };
         let path = if path.ends_with(".rdb") {
             path.to_owned()
@@ -43,28 +45,28 @@ impl Restore<'_> {
         let mut words = vec![path.as_str(), detail("path"), append, bin];
         let flags = [("-s", &target.socket), ("-h", &target.host), ("-p", &target.port)];
         words.extend(flags.iter().filter_map(|(flag, value)| Some([*flag, value.as_deref()?])).flatten());
-        let mut commands = vec![target.script(REDIS_RESTS, &words)];
+        let mut commands = vec![target.script(ENSURE_STOPPED, &words)];
         let mut files = vec![(self.chosen_shard()?, path.clone(), append)];
         let dir = path.rfind('/').map_or("", |at| &path[..=at]);
         let others = self.files(SHARD).filter(|_| target.databases.is_empty());
         files.extend(others.map(|file| (file.path.as_str(), format!("{dir}{}.rdb", file.subject), "")));
         if files.iter().skip(1).any(|(_, path, _)| path[dir.len()..].contains('/')) {
-            return wrong(format!("{} has a shard with an invalid name", self.attachment.name));
+            return invalid_request(format!("{} has a shard with an invalid name", self.attachment.name));
         }
-        commands.extend(files.iter().flat_map(|(_, path, _)| self.unless_there(path)));
+        commands.extend(files.iter().flat_map(|(_, path, _)| self.fail_if_exists(path)));
         // The server's own file comes last, so that it is there only if the others are.
         for (file, path, append) in files.iter().rev() {
-            let part = beside(path);
+            let part = temporary_path(path);
             commands.push(CommandLine { stdin: self.entry(file), ..target.script(WRITE_REDIS, &[&part]) });
             commands.push(target.script(CHECK_REDIS, &[&part, bin]));
             commands.push(target.script(PLACE_REDIS, &[&part, path, append]));
         }
         let others = if files.len() > 1 { ", and the other shards beside it" } else { "" };
-        Ok(vec![self.place(&path, format!("write the dump to {path}{others}"), commands)])
+        Ok(vec![self.write_file_action(&path, format!("write the dump to {path}{others}"), commands)])
     }
 
     /// The file that the server gets: its own, unless another shard is asked for.
-    fn chosen_shard(&self) -> Result<&str, RestoreError> {
+    fn chosen_shard(&self) -> Result<&str, LoadRequestError> {
         let shards = || self.files("dump").chain(self.files(SHARD));
         let found = match &self.target.databases[..] {
             [] => return self.file("dump"),
@@ -73,7 +75,7 @@ impl Restore<'_> {
         };
         let there = shards().map(|file| file.subject.as_str()).collect::<Vec<_>>().join(", ");
         found.map_or_else(
-            || wrong(format!("--only takes one of these: {there}")),
+            || invalid_request(format!("--only takes one of these: {there}")),
             |file| Ok(file.path.as_str()),
         )
     }

@@ -43,7 +43,7 @@ fn crc64(mut crc: u64, bytes: &[u8]) -> u64 {
 
 /// A pass-through reader that fails at the end unless the RDB stream is complete.
 #[derive(Debug)]
-pub struct Rdb<R> {
+pub struct RdbReader<R> {
     input: R,
     head: Vec<u8>,
     /// Checksum of the bytes returned so far.
@@ -56,7 +56,7 @@ pub struct Rdb<R> {
     buffer: Vec<u8>,
 }
 
-impl<R: Read> Rdb<R> {
+impl<R: Read> RdbReader<R> {
     pub fn new(input: R) -> Self {
         let buffer = vec![0; 64 << 10];
         Self { input, head: Vec::new(), crc: 0, held: Vec::new(), free: 0, ended: false, buffer }
@@ -98,7 +98,7 @@ impl<R: Read> Rdb<R> {
     }
 }
 
-impl<R: Read> Read for Rdb<R> {
+impl<R: Read> Read for RdbReader<R> {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
         while self.free == 0 && !self.ended {
             self.fill()?;
@@ -161,7 +161,7 @@ mod tests {
 
     fn read(bytes: &[u8]) -> io::Result<Vec<u8>> {
         let mut out = Vec::new();
-        Rdb::new(bytes).read_to_end(&mut out).map(|_| out)
+        RdbReader::new(bytes).read_to_end(&mut out).map(|_| out)
     }
 
     #[test]
@@ -195,7 +195,7 @@ mod tests {
     #[test]
     fn metadata_are_read_from_the_beginning() {
         let file = sample(true);
-        let mut rdb = Rdb::new(&file[..]);
+        let mut rdb = RdbReader::new(&file[..]);
         io::copy(&mut rdb, &mut io::sink()).unwrap();
         assert_eq!(rdb.field("repl-offset").as_deref(), Some("12345"));
         assert_eq!(rdb.field("repl-id").as_deref(), Some("abc"));

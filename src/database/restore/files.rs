@@ -1,21 +1,21 @@
 //! Dumps that become files: created under a temporary name, verified, and renamed.
 
 use machine::action::CommandLine;
-use machine::action::task::STATUSES;
+use machine::action::task::EXIT_STATUS_VARIABLES;
 use machine::script;
 
-use crate::restore::Restore;
+use crate::restore::LoadPlanner;
 
 /// Fails if a file exists.
-const NOT_THERE: &str = script!("files/not_there.sh");
+const FAIL_IF_EXISTS: &str = script!("files/not_there.sh");
 
-impl Restore<'_> {
+impl LoadPlanner<'_> {
     /// Commands that fail if `path` exists; empty if it may be replaced.
-    pub fn unless_there(&self, path: &str) -> Vec<CommandLine> {
+    pub fn fail_if_exists(&self, path: &str) -> Vec<CommandLine> {
         if self.target.replace {
             Vec::new()
         } else {
-            vec![self.target.script(&[STATUSES, NOT_THERE].concat(), &[path])]
+            vec![self.target.script(&[EXIT_STATUS_VARIABLES, FAIL_IF_EXISTS].concat(), &[path])]
         }
     }
 
@@ -25,6 +25,6 @@ impl Restore<'_> {
 }
 
 /// The temporary name of a file before it is moved to `path`.
-pub fn beside(path: &str) -> String {
+pub fn temporary_path(path: &str) -> String {
     format!("{path}.lifeboat-restore")
 }

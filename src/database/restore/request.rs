@@ -2,18 +2,18 @@
 
 use engine::repo::snapshot::attachment::AttachedFile;
 
-use crate::restore::{Restore, RestoreError, wrong};
+use crate::restore::{LoadPlanner, LoadRequestError, invalid_request};
 
-impl Restore<'_> {
+impl LoadPlanner<'_> {
     /// The dumps to load, for engines with one file per database. Exactly one for `rename` and `tables`.
-    pub fn chosen(&self) -> Result<Vec<&AttachedFile>, RestoreError> {
+    pub fn chosen_dumps(&self) -> Result<Vec<&AttachedFile>, LoadRequestError> {
         let (what, only) = (&self.attachment.name, &self.target.databases);
         let there: Vec<&str> = self.files("dump").map(|file| file.subject.as_str()).collect();
         if let Some(name) = only.iter().find(|name| !there.contains(&name.as_str())) {
-            return wrong(format!("{what} has no database {name:?}; it has {}", there.join(", ")));
+            return invalid_request(format!("{what} has no database {name:?}; it has {}", there.join(", ")));
         }
         if there.is_empty() {
-            return wrong(format!("{what} has no database"));
+            return invalid_request(format!("{what} has no database"));
         }
         let wanted = self.files("dump").filter(|file| only.is_empty() || only.contains(&file.subject));
         let mut wanted: Vec<_> = wanted.filter(|file| !self.target.without.contains(&file.subject)).collect();
@@ -21,10 +21,10 @@ impl Restore<'_> {
             return Ok(wanted);
         }
         if only.is_empty() && wanted.len() > 1 {
-            wanted.retain(|file| !self.common.contains(&file.subject.as_str()));
+            wanted.retain(|file| !self.default_databases.contains(&file.subject.as_str()));
         }
         if wanted.len() != 1 {
-            return wrong(format!(
+            return invalid_request(format!(
                 "--as and --table are for one database: choose it with --only, or with `databases` in a plan; \
                  {what} has {}",
                 there.join(", ")

@@ -6,21 +6,21 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use engine::repo::tree::sqlite::is_sqlite;
-use engine::sys::command::{Input, Invocation};
-use engine::sys::holders::{holders, identity, service};
+use engine::sys::command::{ChildInput, Invocation};
+use engine::sys::open_files::{identity, other_processes, service};
 
 use crate::sqlite::uri;
 
 /// A file that has not changed for this long is unlikely to change while it is read.
-const QUIET: Duration = Duration::from_secs(60);
-const ANSWER_LIMIT: Duration = Duration::from_secs(20);
+const IDLE_AFTER: Duration = Duration::from_secs(60);
+const QUERY_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The busy files that match `is_wanted`. Interactive programs, such as browsers, keep their files locked, and are
 /// skipped.
 pub fn files(is_wanted: impl Fn(&Path) -> bool) -> BTreeSet<PathBuf> {
     let mut files = BTreeSet::new();
-    for holder in holders().iter().filter(|holder| service(holder.process).is_some()) {
-        let written = holder.files();
+    for holder in other_processes().iter().filter(|holder| service(holder.pid).is_some()) {
+        let written = holder.writable_files();
         let paths = holder.descriptors().filter_map(|link| fs::read_link(link.path()).ok());
         files.extend(
             paths.filter(|path| is_wanted(path) && identity(path).is_some_and(|it| written.contains(&it))),
@@ -36,15 +36,19 @@ fn is_busy(path: &Path) -> bool {
         file.push(ending);
         fs::metadata(file)
             .and_then(|found| found.modified())
-            .is_ok_and(|time| time.elapsed().unwrap_or_default() < QUIET)
+            .is_ok_and(|time| time.elapsed().unwrap_or_default() < IDLE_AFTER)
     };
     ["", "-wal"].iter().any(is_recent) && is_sqlite(path)
 }
 
 /// Fails with the reason unless `sqlite3` can read the file beside its service.
-pub fn expect_readable(path: &Path) -> Result<(), String> {
+pub fn ensure_readable(path: &Path) -> Result<(), String> {
     let words = ["-cmd".into(), ".timeout 5000".into(), uri(path), "PRAGMA schema_version".into()];
-    match Invocation::new("sqlite3", words).without_secrets().within(ANSWER_LIMIT).run(Input::Nothing, None) {
+    match Invocation::new("sqlite3", words)
+        .without_secrets()
+        .with_timeout(QUERY_TIMEOUT)
+        .run(ChildInput::Nothing, None)
+    {
         Ok(finished) if finished.is_success() => Ok(()),
         Ok(finished) => Err(format!("sqlite3 {}", finished.describe())),
         Err(_) => Err("install sqlite3, and run `lifeboat setup` again".into()),

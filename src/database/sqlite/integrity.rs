@@ -19,18 +19,21 @@ const HEADER: &[u8] = b"SQLite format 3\0";
 const JOURNAL_MAGIC: [u8; 8] = [0xd9, 0xd5, 0x05, 0xf9, 0x20, 0xa1, 0x63, 0xd7];
 const EXTENSIONS: [&str; 5] = ["db", "db3", "s3db", "sqlite", "sqlite3"];
 /// Applications keep a file under such a name after they have found it damaged.
-const SET_ASIDE: [&str; 4] = ["broken", "corrupt", "damaged", "malformed"];
+const KNOWN_CORRUPT_NAMES: [&str; 4] = ["broken", "corrupt", "damaged", "malformed"];
 const PAGE_MIN_BYTES: u64 = 512;
-const PAGE_USUAL_BYTES: u16 = 4096;
+const PAGE_DEFAULT_BYTES: u16 = 4096;
 /// Complaints of `quick_check` that depend on an application's own collations, tokenizers or history.
-const NO_DAMAGE: [&str; 3] = ["not in PRIMARY KEY order", "inverted index", "NULL value in"];
+const BENIGN_FINDINGS: [&str; 3] = ["not in PRIMARY KEY order", "inverted index", "NULL value in"];
 
 /// The result for the regular file `path` of `size_bytes`; `None` if it is no SQLite database in use.
 pub fn check(path: &Path, size_bytes: u64, interrupt: &Interrupt) -> Option<CheckResult> {
     let name = path.file_name()?.to_string_lossy().to_lowercase();
     let is_named = EXTENSIONS.iter().any(|extension| path.extension().is_some_and(|own| own == *extension));
     let has_whole_pages = size_bytes.is_multiple_of(PAGE_MIN_BYTES);
-    if size_bytes == 0 || !is_named && !has_whole_pages || SET_ASIDE.iter().any(|word| name.contains(word)) {
+    if size_bytes == 0
+        || !is_named && !has_whole_pages
+        || KNOWN_CORRUPT_NAMES.iter().any(|word| name.contains(word))
+    {
         return None;
     }
     let file = match File::open(path) {
@@ -82,7 +85,7 @@ fn first_damage(database: &Connection) -> rusqlite::Result<Option<String>> {
     let damage_in = |scope: &str| {
         let complaints = texts(&format!("PRAGMA quick_check({scope})"))?;
         let is_damage =
-            |text: &String| text != "ok" && !NO_DAMAGE.iter().any(|harmless| text.contains(harmless));
+            |text: &String| text != "ok" && !BENIGN_FINDINGS.iter().any(|harmless| text.contains(harmless));
         let first_line = |text: String| text.lines().find(|line| !line.starts_with("***")).map(str::to_owned);
         Ok(complaints.into_iter().find(is_damage).and_then(first_line))
     };
@@ -109,14 +112,14 @@ fn is_damage(error: &rusqlite::Error) -> bool {
 /// Whether pages after the first begin as those of a b-tree do. Those of other engines and of encrypted files do not.
 fn has_btree_pages(file: &File) -> bool {
     let starts: Vec<[u8; 8]> =
-        (1..=16).map_while(|page| bytes_at(file, page * u64::from(PAGE_USUAL_BYTES))).collect();
+        (1..=16).map_while(|page| bytes_at(file, page * u64::from(PAGE_DEFAULT_BYTES))).collect();
     let is_btree = |start: &&[u8; 8]| {
         let number = |at: usize| u16::from_be_bytes([start[at], start[at + 1]]);
         let (free_block, cells, contents) = (number(1), number(3), number(5));
         [2, 5, 10, 13].contains(&start[0])
-            && free_block < PAGE_USUAL_BYTES
-            && cells < PAGE_USUAL_BYTES / 4
-            && (8..=PAGE_USUAL_BYTES).contains(&contents)
+            && free_block < PAGE_DEFAULT_BYTES
+            && cells < PAGE_DEFAULT_BYTES / 4
+            && (8..=PAGE_DEFAULT_BYTES).contains(&contents)
     };
     starts.iter().filter(is_btree).count() * 4 > starts.len()
 }
@@ -157,7 +160,7 @@ mod tests {
         let mut bytes = fs::read(&path).unwrap();
         harm(&mut bytes);
         fs::write(&path, &bytes).unwrap();
-        check(&path, bytes.len() as u64, &Interrupt::default()).map(|result| result.word())
+        check(&path, bytes.len() as u64, &Interrupt::default()).map(|result| result.label())
     }
 
     fn zero_page(number: usize) -> impl Fn(&mut Vec<u8>) {
@@ -192,7 +195,7 @@ mod tests {
     fn a_dump_is_checked_and_gets_no_file_beside_it() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("a b?%41.lifeboat-restore");
-        let result = || check_copy(&path, &Interrupt::default()).word();
+        let result = || check_copy(&path, &Interrupt::default()).label();
         assert_eq!(result(), "not checked");
         Connection::open(&path)
             .unwrap()

@@ -3,13 +3,13 @@
 
 use std::path::Path;
 
-use machine::action::task::STATUSES;
-use machine::action::{Action, CommandLine, Stdout};
+use machine::action::task::EXIT_STATUS_VARIABLES;
+use machine::action::{CommandLine, PlanAction, StdoutHandling};
 use machine::script;
 
-use crate::restore::files::beside;
-use crate::restore::{Restore, RestoreError, wrong};
-use crate::sqlite::{COPY, EXAMINE};
+use crate::restore::files::temporary_path;
+use crate::restore::{LoadPlanner, LoadRequestError, invalid_request};
+use crate::sqlite::{COPY_ROLE, INTEGRITY_CHECK};
 
 /// Fails if the destination is a directory, or if a program has open a file that `$3` says is replaced, since
 /// it would keep writing to a deleted file. Also removes stale temporary files.
@@ -26,7 +26,7 @@ const PLACE_SQLITE: &str = script!("load/place.sh");
 /// Fails if the integrity check of `$1`, run by the other arguments, finds anything. The check cannot run without the
 /// application's own functions, collations and tokenizers, and versions of SQLite differ in which of them it needs.
 /// Prints `$1` if `sqlite3` is not installed.
-const EXAMINE_SQLITE: &str = script!("load/examine.sh");
+const CHECK_SQLITE: &str = script!("load/examine.sh");
 
 /// Copies tables from `$1` into `$2` by the statements that the query `$6` returns, unless the query `$7`
 /// finds them there. If there is no `$2` yet, they replace `$1`, and `PLACE_SQLITE` follows.
@@ -35,19 +35,19 @@ const TABLES_SQLITE: &str = script!("load/tables.sh");
 /// Prints the version of the schema in `$1`, which changes when a table is replaced.
 const SCHEMA_VERSION: &str = script!("load/schema_version.sh");
 
-impl Restore<'_> {
-    pub fn sqlite(&self) -> Result<Vec<Action>, RestoreError> {
+impl LoadPlanner<'_> {
+    pub fn sqlite_actions(&self) -> Result<Vec<PlanAction>, LoadRequestError> {
         let target = self.target;
         // Older snapshots have SQL text.
-        let copy = self.files(COPY).next();
+        let copy = self.files(COPY_ROLE).next();
         let file = copy.map_or_else(|| self.file("dump"), |file| Ok(&file.path))?;
         let (path, is_whole) = (&self.sqlite_path()?, target.tables.is_empty());
-        let part = beside(path);
+        let part = temporary_path(path);
         let sqlite = |more: &[&str]| {
             let words = ["-batch", "-bail", "-init", "/dev/null", part.as_str()];
             target.command("sqlite3", words.into_iter().chain(more.iter().copied()))
         };
-        let mut commands = if is_whole { self.unless_there(path) } else { Vec::new() };
+        let mut commands = if is_whole { self.fail_if_exists(path) } else { Vec::new() };
         let replaces = if is_whole { "replaces" } else { "" };
         commands.push(self.as_owner(target.script(BEGIN_SQLITE, &[&part, path, replaces])));
         let mut load = match copy {
@@ -58,17 +58,20 @@ impl Restore<'_> {
         commands.push(load);
         let name = self.attachment.files.first().map_or("", |file| file.subject.as_str());
         let expect = self.expectations(name).map(|one| &one.expect);
-        if copy.is_none() || expect.is_some_and(|expect| expect.contains_key(EXAMINE)) {
-            let examine = sqlite(&[EXAMINE]);
+        if copy.is_none() || expect.is_some_and(|expect| expect.contains_key(INTEGRITY_CHECK)) {
+            let examine = sqlite(&[INTEGRITY_CHECK]);
             let words: Vec<&str> = [&part].into_iter().chain(&examine.argv).map(String::as_str).collect();
-            let script = self.as_owner(target.script(&[STATUSES, EXAMINE_SQLITE].concat(), &words));
+            let script =
+                self.as_owner(target.script(&[EXIT_STATUS_VARIABLES, CHECK_SQLITE].concat(), &words));
             commands.push(CommandLine {
                 env: examine.env.clone(),
-                stdout: Stdout::UncheckedSqlite,
+                stdout: StdoutHandling::UncheckedSqlite,
                 ..script
             });
         }
-        for (question, text) in expect.into_iter().flatten().filter(|(question, _)| *question != EXAMINE) {
+        for (question, text) in
+            expect.into_iter().flatten().filter(|(question, _)| *question != INTEGRITY_CHECK)
+        {
             commands.push(target.must_print(&sqlite(&[question]), text));
         }
         let detail = |name: &str| self.attachment.details.get(name).map_or("", String::as_str);
@@ -79,29 +82,32 @@ impl Restore<'_> {
         let place: [&str; 5] = [&part, path, detail("owner"), detail("mode"), &program];
         if is_whole {
             commands.push(self.as_owner(target.script(PLACE_SQLITE, &place)));
-            return Ok(vec![self.place(path, format!("load the database {path}"), commands)]);
+            return Ok(vec![self.write_file_action(path, format!("load the database {path}"), commands)]);
         }
         let (copying, looking) = self.sqlite_queries(&part);
         let words = [&place[..], &[copying.as_str(), looking.as_str()]].concat();
-        commands
-            .push(self.as_owner(target.script(&[STATUSES, TABLES_SQLITE, PLACE_SQLITE].concat(), &words)));
+        commands.push(
+            self.as_owner(
+                target.script(&[EXIT_STATUS_VARIABLES, TABLES_SQLITE, PLACE_SQLITE].concat(), &words),
+            ),
+        );
         let overwrites =
             self.overwrite(Some(self.as_owner(target.script(SCHEMA_VERSION, &[path, &program]))));
         let title = format!("copy {} into {path}", target.tables.join(", "));
-        Ok(vec![Action { overwrites, ..self.place(path, title, commands) }])
+        Ok(vec![PlanAction { overwrites, ..self.write_file_action(path, title, commands) }])
     }
 
     /// The file to restore to. A new name is that of a file beside the original.
-    fn sqlite_path(&self) -> Result<String, RestoreError> {
+    fn sqlite_path(&self) -> Result<String, LoadRequestError> {
         let Some(path) = self.target.path.as_deref() else {
-            return wrong("a SQLite database is restored to a file: say which with --to");
+            return invalid_request("a SQLite database is restored to a file: say which with --to");
         };
         match self.target.rename.as_deref() {
             None => Ok(path.to_owned()),
             Some(name)
                 if name.contains('/') || self.attachment.details.get("path").is_none_or(|it| it != path) =>
             {
-                wrong("--as names a file beside the original; for another place, use --to alone")
+                invalid_request("--as names a file beside the original; for another place, use --to alone")
             }
             Some(name) => Ok(Path::new(path).with_file_name(name).to_string_lossy().into_owned()),
         }

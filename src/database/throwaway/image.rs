@@ -6,12 +6,12 @@
 
 use engine::base::hex;
 use engine::repo::snapshot::attachment::Attachment;
-use machine::action::{Action, Check, CommandLine};
-use machine::container::Runtime;
-use machine::container::inside::Inside;
+use machine::action::{CommandLine, DoneCheck, PlanAction};
+use machine::container::ContainerRuntime;
+use machine::container::exec::ContainerExec;
 use machine::script;
 
-use crate::throwaway::{GIVE_UP, Throwaway};
+use crate::throwaway::{GIVE_UP, ThrowawayServer};
 
 /// Starts an idle container, after removing those of killed runs. It ends by itself after a week.
 const RUN: &str = script!("image/run.sh");
@@ -21,17 +21,18 @@ const PREPARE_INSIDE: &str = script!("image/prepare_inside.sh");
 
 /// An image on this machine.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Image {
-    pub runtime: Runtime,
+pub struct ServerImage {
+    pub runtime: ContainerRuntime,
     pub name: String,
 }
 
-impl Image {
+impl ServerImage {
     /// The image of `dump`'s container, by its id or else by its name, if this machine has it.
     pub fn of(dump: &Attachment) -> Option<Self> {
         let mut names = ["image_id", "image"].into_iter().filter_map(|fact| dump.details.get(fact));
         names.find_map(|name| {
-            let runtime = name.starts_with(char::is_alphanumeric).then(|| Runtime::with_image(name))??;
+            let runtime =
+                name.starts_with(char::is_alphanumeric).then(|| ContainerRuntime::with_image(name))??;
             Some(Self { runtime, name: name.clone() })
         })
     }
@@ -42,40 +43,40 @@ pub fn container_of(root: &str, dump: &str) -> String {
     format!("lifeboat-{}", hex::encode(&blake3::hash(format!("{root}/{dump}").as_bytes()).as_bytes()[..8]))
 }
 
-impl Throwaway {
+impl ThrowawayServer {
     /// The container in which the server runs, if it has one.
-    pub fn container(&self) -> Option<Inside> {
+    pub fn container(&self) -> Option<ContainerExec> {
         self.image.as_ref().map(|image| self.inside(image))
     }
 
-    fn inside(&self, image: &Image) -> Inside {
-        Inside {
+    fn inside(&self, image: &ServerImage) -> ContainerExec {
+        ContainerExec {
             runtime: image.runtime,
             name: container_of(&self.root, &self.name),
             account: Some(self.account.clone()),
         }
     }
 
-    pub(super) fn start_in(&self, image: &Image) -> Action {
+    pub(super) fn start_in(&self, image: &ServerImage) -> PlanAction {
         let inside = self.inside(image);
         let (runtime, dir, port) = (image.runtime.program(), self.directory(), self.port.to_string());
         let outside =
             |words: &[&str]| CommandLine { unconfined: true, ..CommandLine::new(words.iter().copied()) };
         let within = |command: CommandLine| CommandLine { container: Some(inside.clone()), ..command };
-        let script = [PREPARE_INSIDE, GIVE_UP, &self.daemon.usual().start.concat()].concat();
+        let script = [PREPARE_INSIDE, GIVE_UP, &self.daemon.defaults().start.concat()].concat();
         let bin = self.bin_dir.as_deref().unwrap_or_default();
         let run =
             ["sh", "-c", RUN, "sh", runtime, &inside.name, &image.name, &self.base(), &dir, &self.account];
         let start =
             ["sh", "-c", &script, "sh", "/lifeboat", &dir, &self.account, bin, &port, self.engine.name()];
-        Action {
+        PlanAction {
             title: format!("start a temporary server for {} in a container of {}", self.name, image.name),
             operation: vec![
                 outside(&run),
                 within(CommandLine::new(start.into_iter().chain(self.settings.iter().map(String::as_str)))),
             ]
             .into(),
-            check: Some(Check::Succeeds(within(self.asks()))),
+            check: Some(DoneCheck::Succeeds(within(self.ping_command()))),
             release: vec![outside(&[runtime, "rm", "-fv", &inside.name])],
             programs: None,
             ..self.start()

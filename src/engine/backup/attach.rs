@@ -3,33 +3,33 @@
 //! They are stored before the walk, so that files in the snapshot are never older than the dumps that refer
 //! to them. This module knows nothing about the kinds of attachment: see `repo::snapshot::attachment`.
 
+mod cache;
 mod dir;
-mod memory;
 
-use crate::backup::Context;
-use crate::backup::attach::dir::{AttachmentDir, Folder};
+use crate::backup::BackupContext;
+use crate::backup::attach::dir::{AttachmentDir, DirTree};
 use crate::backup::error::BackupError;
-use crate::backup::feeder::Feeder;
-use crate::backup::notes::Notes;
+use crate::backup::feeder::StreamFeeder;
 use crate::backup::options::BackupOptions;
+use crate::backup::tracker::BackupTracker;
 use crate::repo::open::Repository;
 use crate::repo::snapshot::attachment::{Attachment, Contributor, DIRECTORY, Necessity, names_below};
-use crate::repo::tree::Entry;
+use crate::repo::tree::TreeEntry;
 use crate::repo::tree::sqlite::dumped_files;
 
 #[derive(Debug, Default)]
-pub struct Attached {
+pub struct StoredAttachments {
     /// The entry of `/.lifeboat`; `None` if nothing was attached.
-    pub entry: Option<Entry>,
+    pub entry: Option<TreeEntry>,
     pub records: Vec<Attachment>,
 }
 
 /// The backup that attachments are stored for.
-pub struct Setting<'a> {
+pub struct AttachContext<'a> {
     pub repository: &'a Repository,
     pub options: &'a BackupOptions,
-    pub context: &'a Context<'a>,
-    pub notes: &'a Notes<'a>,
+    pub context: &'a BackupContext<'a>,
+    pub tracker: &'a BackupTracker<'a>,
 }
 
 /// Checks that the contributors' paths are valid and do not overlap.
@@ -56,16 +56,16 @@ pub fn check(contributors: &[Box<dyn Contributor>]) -> Result<(), BackupError> {
 
 /// Stores the files of all `contributors`.
 pub fn store(
-    feeder: &mut Feeder<'_, '_>,
+    feeder: &mut StreamFeeder<'_, '_>,
     contributors: &mut [Box<dyn Contributor>],
-    setting: &Setting<'_>,
-) -> Result<Attached, BackupError> {
-    let (notes, interrupt) = (setting.notes, setting.context.interrupt);
-    let mut top = Folder::default();
+    backup: &AttachContext<'_>,
+) -> Result<StoredAttachments, BackupError> {
+    let (tracker, interrupt) = (backup.tracker, backup.context.interrupt);
+    let mut top = DirTree::default();
     let mut records = Vec::new();
     for contributor in contributors {
         let mut attachment = contributor.attachment();
-        let mut dir = AttachmentDir::new(feeder, setting, &attachment.path, &mut top);
+        let mut dir = AttachmentDir::new(feeder, backup, &attachment.path, &mut top);
         let result = contributor.contribute(&mut attachment, &mut dir);
         dir.finish(&mut attachment)?;
         if interrupt.is_set() {
@@ -75,26 +75,26 @@ pub fn store(
             let what = format!("{} {}: {error}", attachment.kind, attachment.name);
             match contributor.necessity() {
                 Necessity::Required => return Err(BackupError::Attachment { what }),
-                Necessity::Wanted => notes.fault(attachment.path.as_bytes(), &what),
-                Necessity::Optional => notes.warn(&what),
+                Necessity::Expected => tracker.fault(attachment.path.as_bytes(), &what),
+                Necessity::Optional => tracker.warn(&what),
             }
             attachment.fault = Some(error.to_string());
         }
-        notes.has_dumped(dumped_files(&attachment));
+        tracker.record_dumped(dumped_files(&attachment));
         records.push(attachment);
     }
     let entry = if records.is_empty() { None } else { Some(finish(feeder, DIRECTORY.as_bytes(), b"", top)?) };
-    Ok(Attached { entry, records })
+    Ok(StoredAttachments { entry, records })
 }
 
 fn finish(
-    feeder: &mut Feeder<'_, '_>,
+    feeder: &mut StreamFeeder<'_, '_>,
     name: &[u8],
     above: &[u8],
-    folder: Folder,
-) -> Result<Entry, BackupError> {
+    folder: DirTree,
+) -> Result<TreeEntry, BackupError> {
     let path = [above, b"/", name].concat();
-    let mut entries: Vec<Entry> = folder.files.into_values().collect();
+    let mut entries: Vec<TreeEntry> = folder.files.into_values().collect();
     for (name, folder) in folder.folders {
         entries.push(finish(feeder, &name, &path, folder)?);
     }

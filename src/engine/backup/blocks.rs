@@ -6,14 +6,14 @@
 use std::sync::atomic::Ordering;
 
 use crate::backup::error::BackupError;
-use crate::backup::storer::Storer;
+use crate::backup::uploader::PackUploader;
 use crate::base::ids::{ChunkId, ChunkKind};
-use crate::base::{limits, recycle};
-use crate::pack::block::{BlockCompressor, Summed};
+use crate::base::{buffer_pool, limits};
+use crate::pack::block::{BlockCompressor, ChecksummedChunk};
 use crate::repo::tree::ChunkList;
 
 pub struct BlockWriter<'s, 'a> {
-    pub storer: &'s Storer<'a>,
+    pub uploader: &'s PackUploader<'a>,
     compressor: BlockCompressor,
     data: OpenBlock,
     meta: OpenBlock,
@@ -24,7 +24,7 @@ pub struct BlockWriter<'s, 'a> {
 #[derive(Default)]
 struct OpenBlock {
     plain: Vec<u8>,
-    chunks: Vec<Summed>,
+    chunks: Vec<ChecksummedChunk>,
 }
 
 /// The size of the next block of contents, given that the last shrank from `plain` to `frame` bytes.
@@ -35,17 +35,17 @@ fn next_target(plain: usize, frame: usize) -> usize {
 
 impl<'s, 'a> BlockWriter<'s, 'a> {
     /// Creates a writer for one thread.
-    pub fn new(storer: &'s Storer<'a>) -> Result<Self, BackupError> {
-        let compressor = BlockCompressor::new(storer.level).map_err(BackupError::Compress)?;
+    pub fn new(uploader: &'s PackUploader<'a>) -> Result<Self, BackupError> {
+        let compressor = BlockCompressor::new(uploader.level).map_err(BackupError::Compress)?;
         let (data, meta, frame, sealed) = Default::default();
-        Ok(Self { storer, compressor, data, meta, frame, sealed })
+        Ok(Self { uploader, compressor, data, meta, frame, sealed })
     }
 
     /// Stores `plain` unless the repository has it; returns its id.
     pub fn put(&mut self, kind: ChunkKind, plain: &[u8]) -> Result<ChunkId, BackupError> {
         assert!(plain.len() <= limits::CHUNK_MAX_BYTES);
         let chunk = self.sum(kind, plain);
-        if self.storer.claim(&chunk.id, plain.len()) {
+        if self.uploader.claim(&chunk.id, plain.len()) {
             self.append(kind, chunk, plain)?;
         }
         Ok(chunk.id)
@@ -53,26 +53,26 @@ impl<'s, 'a> BlockWriter<'s, 'a> {
 
     /// Stores `plain`, whose id is known already, unless the repository has it.
     pub fn put_as(&mut self, kind: ChunkKind, id: ChunkId, plain: &[u8]) -> Result<(), BackupError> {
-        if !self.storer.claim(&id, plain.len()) {
+        if !self.uploader.claim(&id, plain.len()) {
             return Ok(());
         }
-        self.append(kind, self.sum(kind, plain).known_as(&id).map_err(BackupError::Compress)?, plain)
+        self.append(kind, self.sum(kind, plain).expect_id(&id).map_err(BackupError::Compress)?, plain)
     }
 
-    fn sum(&self, kind: ChunkKind, plain: &[u8]) -> Summed {
-        Summed::of(plain, |plain| self.storer.id_of(kind, plain))
+    fn sum(&self, kind: ChunkKind, plain: &[u8]) -> ChecksummedChunk {
+        ChecksummedChunk::of(plain, |plain| self.uploader.id_of(kind, plain))
     }
 
-    fn append(&mut self, kind: ChunkKind, chunk: Summed, plain: &[u8]) -> Result<(), BackupError> {
+    fn append(&mut self, kind: ChunkKind, chunk: ChecksummedChunk, plain: &[u8]) -> Result<(), BackupError> {
         let (block, target) = match kind {
-            ChunkKind::Data => (&mut self.data, self.storer.block_bytes()),
+            ChunkKind::Data => (&mut self.data, self.uploader.block_bytes()),
             // Trees are read one by one, so their blocks stay small.
             ChunkKind::Meta => (&mut self.meta, limits::BLOCK_TARGET_BYTES),
         };
         if block.plain.capacity() == 0 {
             // Untouched memory costs nothing, whereas growing leaves the old buffer behind.
             block.plain =
-                Vec::with_capacity(limits::BLOCK_TARGET_MAX_BYTES + self.storer.chunker().max_bytes());
+                Vec::with_capacity(limits::BLOCK_TARGET_MAX_BYTES + self.uploader.chunker().max_bytes());
         }
         block.plain.extend_from_slice(plain);
         block.chunks.push(chunk);
@@ -86,7 +86,7 @@ impl<'s, 'a> BlockWriter<'s, 'a> {
         let (mut start, mut new_bytes) = (0, 0);
         for end in ends.iter().copied() {
             let (chunk, len) = (self.sum(ChunkKind::Data, &piece[start..end]), end - start);
-            if self.storer.claim(&chunk.id, len) {
+            if self.uploader.claim(&chunk.id, len) {
                 if new_bytes < start {
                     piece.copy_within(start..end, new_bytes);
                 }
@@ -96,7 +96,7 @@ impl<'s, 'a> BlockWriter<'s, 'a> {
             ids.push(chunk.id);
             start = end;
         }
-        if new_bytes >= self.storer.block_bytes() / 4 * 3 {
+        if new_bytes >= self.uploader.block_bytes() / 4 * 3 {
             self.store(ChunkKind::Data, &mut piece[..new_bytes], &new)?;
         } else {
             let mut at = 0;
@@ -105,14 +105,14 @@ impl<'s, 'a> BlockWriter<'s, 'a> {
                 at += chunk.len as usize;
             }
         }
-        recycle::give(piece);
+        buffer_pool::release(piece);
         Ok(ids)
     }
 
     /// Cuts `plain` into chunks, stores them, and returns their ids.
     pub fn put_all(&mut self, kind: ChunkKind, plain: &[u8]) -> Result<Vec<ChunkId>, BackupError> {
         let mut ids = Vec::new();
-        self.put_start(kind, plain, true, &mut ids)?;
+        self.put_complete_chunks(kind, plain, true, &mut ids)?;
         Ok(ids)
     }
 
@@ -124,15 +124,15 @@ impl<'s, 'a> BlockWriter<'s, 'a> {
         let (mut ids, mut plain) = (Vec::new(), Vec::new());
         for part in parts {
             plain.extend_from_slice(part);
-            plain.drain(..self.put_start(ChunkKind::Meta, &plain, false, &mut ids)?);
+            plain.drain(..self.put_complete_chunks(ChunkKind::Meta, &plain, false, &mut ids)?);
         }
-        self.put_start(ChunkKind::Meta, &plain, true, &mut ids)?;
+        self.put_complete_chunks(ChunkKind::Meta, &plain, true, &mut ids)?;
         Ok(ids)
     }
 
     /// Stores the chunks at the start of `plain` that are complete, or all if it has `ended`. Adds them to
     /// `ids`, and returns their length.
-    fn put_start(
+    fn put_complete_chunks(
         &mut self,
         kind: ChunkKind,
         plain: &[u8],
@@ -140,7 +140,7 @@ impl<'s, 'a> BlockWriter<'s, 'a> {
         ids: &mut Vec<ChunkId>,
     ) -> Result<usize, BackupError> {
         let mut at = 0;
-        while let Some(len) = self.storer.chunker().first_len(&plain[at..], ended) {
+        while let Some(len) = self.uploader.chunker().first_len(&plain[at..], ended) {
             ids.push(self.put(kind, &plain[at..at + len])?);
             at += len;
         }
@@ -176,15 +176,20 @@ impl<'s, 'a> BlockWriter<'s, 'a> {
         stored
     }
 
-    fn store(&mut self, kind: ChunkKind, plain: &mut [u8], chunks: &[Summed]) -> Result<(), BackupError> {
+    fn store(
+        &mut self,
+        kind: ChunkKind,
+        plain: &mut [u8],
+        chunks: &[ChecksummedChunk],
+    ) -> Result<(), BackupError> {
         if self.frame.capacity() == 0 {
             self.frame.reserve(2 * limits::BLOCK_TARGET_MAX_BYTES);
         }
         let len = plain.len();
         let frame = self.compressor.frame(plain, chunks, &mut self.frame).map_err(BackupError::Compress)?;
         if kind == ChunkKind::Data {
-            self.storer.block_bytes.store(next_target(len, frame.bytes()), Ordering::Relaxed);
+            self.uploader.block_bytes.store(next_target(len, frame.bytes()), Ordering::Relaxed);
         }
-        self.storer.push_block(kind, frame, &mut self.sealed)
+        self.uploader.push_block(kind, frame, &mut self.sealed)
     }
 }

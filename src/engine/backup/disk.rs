@@ -13,10 +13,10 @@ use crossbeam_channel::bounded;
 use crate::backup::read::FileRead;
 use crate::base::limits;
 use crate::base::time::Clock as _;
-use crate::sys::block::{Aligned, Device, is_block_device};
+use crate::sys::block::{AlignedBuffer, BlockDevice, is_block_device};
 use crate::sys::clock::SystemClock;
 use crate::sys::error::{SysError, SysResult, show_path};
-use crate::sys::mounts::Mount;
+use crate::sys::mounts::MountEntry;
 use crate::sys::stat::Stat;
 
 /// Reads in flight, and their size.
@@ -38,7 +38,7 @@ pub struct DiskJob {
 }
 
 /// The fault for a source that is a symlink to a missing device, which would otherwise silently be saved as a link.
-pub fn absence(source: &Path) -> Option<String> {
+pub fn missing_device_fault(source: &Path) -> Option<String> {
     let target = std::fs::read_link(source).ok().filter(|_| !source.exists())?;
     let is_of_devices = |path: &Path| path.starts_with("/dev") && !path.starts_with("/dev/shm");
     let shown = show_path(target.as_os_str().as_bytes());
@@ -48,22 +48,23 @@ pub fn absence(source: &Path) -> Option<String> {
 
 /// Passes the contents of the device, without its holes, to `take` until that returns false.
 pub fn read_disk(job: &DiskJob, take: &mut dyn FnMut(&[u8]) -> bool) -> SysResult<FileRead> {
-    let unfit = |why: &str| SysError::at("read", &job.path, io::Error::other(why.to_owned()));
+    let read_error = |why: &str| SysError::at("read", &job.path, io::Error::other(why.to_owned()));
     if !is_block_device(&job.path) {
-        return Err(unfit("it is not a block device, or no longer"));
+        return Err(read_error("it is not a block device, or no longer"));
     }
-    let device = Device::open_direct(&job.path)?;
+    let device = BlockDevice::open_direct(&job.path)?;
     let size = device.disk.size_bytes;
     if size == 0 {
-        return Err(unfit("it has no medium"));
+        return Err(read_error("it has no medium"));
     }
-    let (began, before) = (SystemClock.now(), device.changes());
+    let (began, before) = (SystemClock.now(), device.changed_sectors());
     let use_by_others = if job.is_frozen { None } else { writable_use(&device)? };
-    let mut holes = Holes::new(size);
-    if !read_in_order(&device, &mut |piece| holes.push(piece, take) && take(&[]))? || !holes.settle(take) {
-        return Err(unfit("the backup has stopped"));
+    let mut holes = HoleDetector::new(size);
+    if !read_in_order(&device, &mut |piece| holes.push(piece, take) && take(&[]))? || !holes.end_run(take) {
+        return Err(read_error("the backup has stopped"));
     }
-    let written = (device.changes() != before).then(|| "it was written to while it was read".to_owned());
+    let written =
+        (device.changed_sectors() != before).then(|| "it was written to while it was read".to_owned());
     let hole_bytes: u64 = holes.found.iter().map(|(_, len)| len).sum();
     // The time of reading, so that no two versions look alike. Size 0 keeps the files cache from trusting it.
     let stat = Stat { mtime: began, atime: began, nlink: 1, size: 0, ..device.stat };
@@ -79,7 +80,7 @@ pub fn read_disk(job: &DiskJob, take: &mut dyn FnMut(&[u8]) -> bool) -> SysResul
 }
 
 /// Describes any use of the device that may hold unwritten changes.
-fn writable_use(device: &Device) -> SysResult<Option<String>> {
+fn writable_use(device: &BlockDevice) -> SysResult<Option<String>> {
     let mounts = device.disk.mounts();
     for mount in mounts.iter().filter(|mount| mount.is_writable) {
         if !is_frozen_ext(device, mount)? {
@@ -87,14 +88,14 @@ fn writable_use(device: &Device) -> SysResult<Option<String>> {
             return Ok(Some(format!("it is mounted for writing at {point}")));
         }
     }
-    let is_hidden = mounts.is_empty() && device.disk.users().is_empty() && !device.disk.is_free()?;
+    let is_hidden = mounts.is_empty() && device.disk.uses().is_empty() && !device.disk.is_free()?;
     Ok(is_hidden.then(|| "it is in use, perhaps by a mount in another namespace".into()))
 }
 
 /// True if `mount` is an ext3 or ext4 on `device` itself that somebody has frozen. The kernel cannot be
 /// asked, but these two mark their superblock as needing recovery whenever they are mounted for writing and
 /// not frozen.
-fn is_frozen_ext(device: &Device, mount: &Mount) -> SysResult<bool> {
+fn is_frozen_ext(device: &BlockDevice, mount: &MountEntry) -> SysResult<bool> {
     const SUPERBLOCK: usize = 1024;
     const HAS_JOURNAL: (usize, u8) = (0x5c, 4);
     const NEEDS_RECOVERY: (usize, u8) = (0x60, 4);
@@ -102,22 +103,22 @@ fn is_frozen_ext(device: &Device, mount: &Mount) -> SysResult<bool> {
     if !matches!(mount.kind.as_str(), "ext3" | "ext4") || mount.device != format!("{major}:{minor}") {
         return Ok(false);
     }
-    let mut start = Aligned::new(BLOCK_BYTES);
+    let mut start = AlignedBuffer::new(BLOCK_BYTES);
     device.read_direct(0, BLOCK_BYTES, &mut start)?;
     let has = |(at, bit): (usize, u8)| start.get(BLOCK_BYTES)[SUPERBLOCK + at] & bit != 0;
     Ok(has(HAS_JOURNAL) && !has(NEEDS_RECOVERY))
 }
 
 /// Passes the whole device to `take`; returns false as soon as that does.
-fn read_in_order(device: &Device, take: &mut dyn FnMut(&[u8]) -> bool) -> SysResult<bool> {
+fn read_in_order(device: &BlockDevice, take: &mut dyn FnMut(&[u8]) -> bool) -> SysResult<bool> {
     let size = device.disk.size_bytes;
     let len_at = |offset: u64| (size - offset).min(PIECE_BYTES as u64) as usize;
     thread::scope(|scope| {
         // Each reader has two buffers, which it exchanges with the consumer, and reads every `READERS`th piece.
         let start = |number: usize| {
-            let ((give, filled), (give_back, empty)) = (bounded(2), bounded::<Aligned>(2));
+            let ((give, filled), (give_back, empty)) = (bounded(2), bounded::<AlignedBuffer>(2));
             scope.spawn(move || {
-                let buffers = std::iter::repeat_with(|| Aligned::new(PIECE_BYTES)).take(2).chain(empty);
+                let buffers = std::iter::repeat_with(|| AlignedBuffer::new(PIECE_BYTES)).take(2).chain(empty);
                 let offsets = ((number * PIECE_BYTES) as u64..size).step_by(READERS * PIECE_BYTES);
                 for (offset, mut buffer) in offsets.zip(buffers) {
                     let read = device.read_direct(offset, len_at(offset), &mut buffer);
@@ -132,7 +133,7 @@ fn read_in_order(device: &Device, take: &mut dyn FnMut(&[u8]) -> bool) -> SysRes
         for (offset, (filled, give_back)) in (0..size).step_by(PIECE_BYTES).zip(readers.iter().cycle()) {
             // A reader ends early only by a panic, which the scope passes on.
             let Ok(read) = filled.recv() else { return Ok(false) };
-            let buffer: Aligned = read?;
+            let buffer: AlignedBuffer = read?;
             if !take(buffer.get(len_at(offset))) {
                 return Ok(false);
             }
@@ -143,7 +144,7 @@ fn read_in_order(device: &Device, take: &mut dyn FnMut(&[u8]) -> bool) -> SysRes
 }
 
 /// Takes long runs of zeros out of a stream.
-struct Holes {
+struct HoleDetector {
     found: Vec<(u64, u64)>,
     /// Minimum hole size, chosen so that all holes of the device fit into its entry. Shorter runs are stored, which
     /// costs little.
@@ -153,7 +154,7 @@ struct Holes {
     zeros: u64,
 }
 
-impl Holes {
+impl HoleDetector {
     fn new(size: u64) -> Self {
         let min_bytes = size.div_ceil(limits::HOLES_MAX as u64).max(BLOCK_BYTES as u64);
         Self { found: Vec::new(), min_bytes, position: 0, zeros: 0 }
@@ -163,7 +164,7 @@ impl Holes {
         for block in piece.chunks(BLOCK_BYTES) {
             if *block == ZEROS[..block.len()] {
                 self.zeros += block.len() as u64;
-            } else if !self.settle(take) || !take(block) {
+            } else if !self.end_run(take) || !take(block) {
                 return false;
             }
             self.position += block.len() as u64;
@@ -172,7 +173,7 @@ impl Holes {
     }
 
     /// Ends the current run of zeros: makes it a hole, or passes it on.
-    fn settle(&mut self, take: &mut dyn FnMut(&[u8]) -> bool) -> bool {
+    fn end_run(&mut self, take: &mut dyn FnMut(&[u8]) -> bool) -> bool {
         let zeros = std::mem::take(&mut self.zeros);
         if zeros >= self.min_bytes {
             self.found.push((self.position - zeros, zeros));

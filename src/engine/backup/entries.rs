@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, HashMap};
 
 use crate::backup::read::FileRead;
-use crate::repo::tree::Entry;
+use crate::repo::tree::TreeEntry;
 use crate::sources::list::xattrs_and_fault;
-use crate::sources::scanned::Scanned;
-use crate::sys::dir::{DirHandle, Listed};
+use crate::sources::scanned::SourceDir;
+use crate::sys::dir::{DirHandle, StatEntry};
 use crate::sys::error::SysResult;
-use crate::sys::meta::owners::Owners;
+use crate::sys::meta::owners::OwnerCache;
 use crate::sys::meta::xattrs;
 use crate::sys::stat::{FileKind, Stat};
 
@@ -20,25 +20,30 @@ pub struct OwnerNames {
 }
 
 /// Creates entries; looks up each owner only once.
-pub struct EntryMaker {
+pub struct EntryBuilder {
     with_atime: bool,
-    owners: Owners,
+    owners: OwnerCache,
     names: OwnerNames,
     /// The number assigned to each file system seen so far, by device.
-    systems: HashMap<u64, u64>,
+    file_systems: HashMap<u64, u64>,
 }
 
-impl EntryMaker {
+impl EntryBuilder {
     /// Creates a builder; `with_atime` keeps access times.
     pub fn new(with_atime: bool) -> Self {
-        Self { with_atime, owners: Owners::new(), names: OwnerNames::default(), systems: HashMap::new() }
+        Self {
+            with_atime,
+            owners: OwnerCache::new(),
+            names: OwnerNames::default(),
+            file_systems: HashMap::new(),
+        }
     }
 
     pub fn names(&self) -> OwnerNames {
         self.names.clone()
     }
 
-    fn add_names(&mut self, entry: &mut Entry) {
+    fn add_names(&mut self, entry: &mut TreeEntry) {
         let owners = &self.owners;
         let user = self.names.users.entry(entry.uid);
         entry.user = user.or_insert_with(|| owners.user_name(entry.uid).map(|n| n.to_string())).clone();
@@ -48,23 +53,23 @@ impl EntryMaker {
 
     /// An identifier shared by all hard links to a file; `None` if there is only one link. Device numbers can
     /// change at each boot, so the snapshot numbers file systems in the order it encounters them.
-    pub fn group(&mut self, stat: &Stat) -> Option<(u64, u64)> {
+    pub fn link_group(&mut self, stat: &Stat) -> Option<(u64, u64)> {
         if stat.nlink < 2 {
             return None;
         }
-        let next = self.systems.len() as u64;
-        Some((*self.systems.entry(stat.dev).or_insert(next), stat.ino))
+        let next = self.file_systems.len() as u64;
+        Some((*self.file_systems.entry(stat.dev).or_insert(next), stat.ino))
     }
 
-    fn make(&mut self, name: &[u8], stat: &Stat) -> Entry {
-        let mut entry = Entry::new(name, stat);
+    fn make(&mut self, name: &[u8], stat: &Stat) -> TreeEntry {
+        let mut entry = TreeEntry::new(name, stat);
         entry.atime = self.with_atime.then_some(stat.atime);
         self.add_names(&mut entry);
         entry
     }
 
     /// The entry of a listed directory, without its chunks.
-    pub fn dir(&mut self, scanned: &Scanned, name: &[u8]) -> Entry {
+    pub fn dir(&mut self, scanned: &SourceDir, name: &[u8]) -> TreeEntry {
         let mut entry = self.make(name, &scanned.stat);
         entry.xattrs = scanned.xattrs.clone();
         entry.flags = scanned.flags;
@@ -73,18 +78,18 @@ impl EntryMaker {
     }
 
     /// The entry of a directory whose contents are left out.
-    pub fn empty_dir(&mut self, listed: &Listed) -> Entry {
+    pub fn empty_dir(&mut self, listed: &StatEntry) -> TreeEntry {
         self.make(&listed.name, &listed.stat)
     }
 
-    pub fn file(&mut self, name: &[u8], read: &FileRead) -> Entry {
+    pub fn file(&mut self, name: &[u8], read: &FileRead) -> TreeEntry {
         let mut entry = self.make(name, &read.stat);
         if read.stat.kind == FileKind::BlockDev {
             (entry.kind, entry.device) = (FileKind::File, Some(read.stat.rdev));
             entry.sector_bytes = read.sector_bytes;
         }
         entry.size = read.size;
-        entry.hardlink = self.group(&read.stat);
+        entry.hardlink = self.link_group(&read.stat);
         entry.xattrs = read.xattrs.clone();
         entry.flags = read.flags;
         entry.holes = read.holes.clone();
@@ -94,14 +99,14 @@ impl EntryMaker {
     }
 
     /// The entry of a link, pipe, socket or device.
-    pub fn special(&mut self, dir: &DirHandle, listed: &Listed) -> SysResult<Entry> {
+    pub fn special(&mut self, dir: &DirHandle, listed: &StatEntry) -> SysResult<TreeEntry> {
         let mut entry = self.make(&listed.name, &listed.stat);
         match listed.stat.kind {
             FileKind::Symlink => entry.target = Some(dir.read_link_child(&listed.name)?),
             FileKind::CharDev | FileKind::BlockDev => entry.device = Some(listed.stat.rdev),
             _ => {}
         }
-        entry.hardlink = self.group(&listed.stat);
+        entry.hardlink = self.link_group(&listed.stat);
         (entry.xattrs, entry.fault) = xattrs_and_fault(xattrs::read_child(dir, &listed.name));
         Ok(entry)
     }

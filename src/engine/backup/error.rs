@@ -15,7 +15,7 @@ use crate::repo::snapshot::session::SessionError;
 use crate::repo::tree::TreeError;
 use crate::store::error::StoreError;
 use crate::sys::error::SysError;
-use crate::sys::lock::LockError;
+use crate::sys::lock::FileLockError;
 
 /// An error that ends the backup. Data that was already committed is not affected.
 #[derive(Debug, thiserror::Error)]
@@ -65,7 +65,7 @@ pub enum BackupError {
     Local { path: PathBuf, source: std::io::Error },
     /// Another run of the job is active.
     #[error(transparent)]
-    Lock(#[from] LockError),
+    Lock(#[from] FileLockError),
     #[error("interrupted; there is no snapshot, but the next backup uses what was stored")]
     Interrupted,
     /// A worker thread panicked.
@@ -88,7 +88,7 @@ impl From<ChainError> for BackupError {
 impl BackupError {
     /// Whether a garbage collection has invalidated the backup, which must then start over.
     pub fn is_overtaken(&self) -> bool {
-        matches!(self, BackupError::Session(SessionError::Overtaken))
+        matches!(self, BackupError::Session(SessionError::InvalidatedByPrune))
     }
 
     pub fn kind(&self) -> ErrorKind {

@@ -9,21 +9,21 @@ use std::thread;
 
 use crossbeam_channel::{Receiver, Sender, unbounded};
 
-use crate::backup::Context;
-use crate::backup::entries::EntryMaker;
+use crate::backup::BackupContext;
+use crate::backup::entries::EntryBuilder;
 use crate::backup::error::BackupError;
-use crate::backup::notes::Notes;
-use crate::backup::pieces::{Pieces, Slot};
+use crate::backup::pieces::{PieceSplitter, SlotId};
 use crate::backup::read::{FileRead, READ_BYTES};
-use crate::backup::storer::Storer;
-use crate::backup::trees::{EntrySlot, EntryState, Slots, TreeJob};
-use crate::backup::worker::{Done, Job, piece_queue, work};
+use crate::backup::tracker::BackupTracker;
+use crate::backup::trees::{DirSlots, EntrySlot, EntryState, TreeJob};
+use crate::backup::uploader::PackUploader;
+use crate::backup::worker::{WorkerJob, WorkerResult, piece_queue, work};
 use crate::base::ids::ChunkId;
-use crate::base::monitor::Event;
+use crate::base::monitor::MonitorEvent;
 use crate::base::time::Timestamp;
-use crate::repo::snapshot::attachment::Fill;
-use crate::repo::tree::{ChunkList, Entry, EntryKind, LeftOut};
-use crate::sources::catalogue::StatKey;
+use crate::repo::snapshot::attachment::ContentSource;
+use crate::repo::tree::{ChunkList, EntryKind, OmittedEntries, TreeEntry};
+use crate::sources::files_cache::StatKey;
 use crate::sys::process;
 use crate::sys::stat::{FileKind, Stat};
 
@@ -41,24 +41,24 @@ impl From<BackupError> for FeedError {
     }
 }
 
-pub struct Feeder<'f, 'w> {
-    storer: &'f Storer<'w>,
-    context: &'f Context<'f>,
-    notes: &'f Notes<'f>,
-    maker: EntryMaker,
-    jobs: Sender<Job<'static>>,
-    done: Receiver<Done>,
+pub struct StreamFeeder<'f, 'w> {
+    uploader: &'f PackUploader<'w>,
+    context: &'f BackupContext<'f>,
+    tracker: &'f BackupTracker<'f>,
+    builder: EntryBuilder,
+    jobs: Sender<WorkerJob<'static>>,
+    done: Receiver<WorkerResult>,
     /// The number of files that were begun.
     count: u64,
 }
 
 /// Runs `body` with a feeder of `threads` workers, and returns its result once the workers have ended.
 pub fn with_feeder<T>(
-    storer: &Storer<'_>,
-    notes: &Notes<'_>,
-    context: &Context<'_>,
+    uploader: &PackUploader<'_>,
+    tracker: &BackupTracker<'_>,
+    context: &BackupContext<'_>,
     threads: usize,
-    body: impl FnOnce(&mut Feeder<'_, '_>) -> Result<T, BackupError>,
+    body: impl FnOnce(&mut StreamFeeder<'_, '_>) -> Result<T, BackupError>,
 ) -> Result<T, BackupError> {
     let stopped = AtomicBool::new(false);
     let (jobs, job_queue) = piece_queue(threads);
@@ -66,71 +66,71 @@ pub fn with_feeder<T>(
     thread::scope(|scope| {
         for _ in 0..threads {
             let (queue, done, stopped) = (job_queue.clone(), done_sender.clone(), &stopped);
-            scope.spawn(move || work(storer, vec![queue], &done, stopped));
+            scope.spawn(move || work(uploader, vec![queue], &done, stopped));
         }
         drop((job_queue, done_sender));
-        let maker = EntryMaker::new(false);
-        let mut feeder = Feeder { storer, context, notes, maker, jobs, done, count: 0 };
+        let builder = EntryBuilder::new(false);
+        let mut feeder = StreamFeeder { uploader, context, tracker, builder, jobs, done, count: 0 };
         let result = body(&mut feeder);
         if result.is_err() {
             stopped.store(true, Ordering::Release);
         }
-        let Feeder { jobs, done, .. } = feeder;
+        let StreamFeeder { jobs, done, .. } = feeder;
         drop(jobs);
-        match (result, done.iter().find_map(Done::failure)) {
+        match (result, done.iter().find_map(WorkerResult::failure)) {
             (Ok(_) | Err(BackupError::Worker), Some(error)) => Err(error),
             (result, _) => result,
         }
     })
 }
 
-impl Feeder<'_, '_> {
+impl StreamFeeder<'_, '_> {
     /// Stores all of `content` as a private file `name`, and returns its entry. `shown` is the name for the
     /// progress display.
-    pub fn file(&mut self, shown: &str, name: &str, content: &mut dyn Read) -> Result<Entry, FeedError> {
-        self.feed(shown, None, &mut Stream { content, buffer: vec![0; READ_BYTES] })?;
-        let (_, read) = self.stored(true)?.ok_or(BackupError::Worker)?;
-        Ok(self.maker.file(name.as_bytes(), &read))
+    pub fn file(&mut self, shown: &str, name: &str, content: &mut dyn Read) -> Result<TreeEntry, FeedError> {
+        self.feed(shown, None, &mut ReaderFill { content, buffer: vec![0; READ_BYTES] })?;
+        let (_, read) = self.next_finished(true)?.ok_or(BackupError::Worker)?;
+        Ok(self.builder.file(name.as_bytes(), &read))
     }
 
-    /// Reads all of `content` for a file with the metadata `stat`, and returns its length. [`Feeder::stored`] has
+    /// Reads all of `content` for a file with the metadata `stat`, and returns its length. [`StreamFeeder::next_finished`] has
     /// the result, which must be taken before any other method waits for the workers.
     pub fn begin(
         &mut self,
         shown: &str,
         stat: &Stat,
-        content: &mut dyn Fill,
-    ) -> Result<(Slot, u64), FeedError> {
+        content: &mut dyn ContentSource,
+    ) -> Result<(SlotId, u64), FeedError> {
         self.feed(shown, Some(stat), content)
     }
 
-    /// Like [`Feeder::begin`], for contents that an earlier backup has stored as `ids`; `None` if any is gone.
-    pub fn begin_known(&mut self, stat: &Stat, ids: &[ChunkId]) -> Result<Option<Slot>, BackupError> {
-        if !ids.iter().all(|id| self.storer.has(id)) {
+    /// Like [`StreamFeeder::begin`], for contents that an earlier backup has stored as `ids`; `None` if any is gone.
+    pub fn begin_known(&mut self, stat: &Stat, ids: &[ChunkId]) -> Result<Option<SlotId>, BackupError> {
+        if !ids.iter().all(|id| self.uploader.has(id)) {
             return Ok(None);
         }
         let (slot, read) = (self.next_slot(), Box::new(live_read(stat, stat.size)));
-        self.send(Job::Piece(Pieces::new(self.storer, slot).with_known(ids).finish(read)))?;
-        self.notes.live(stat.size, false);
+        self.send(WorkerJob::Piece(PieceSplitter::new(self.uploader, slot).with_known(ids).finish(read)))?;
+        self.tracker.count_live(stat.size, false);
         Ok(Some(slot))
     }
 
     /// A file that the workers have finished; with `waits`, the next one.
-    pub fn stored(&self, waits: bool) -> Result<Option<(Slot, Box<FileRead>)>, BackupError> {
+    pub fn next_finished(&self, waits: bool) -> Result<Option<(SlotId, Box<FileRead>)>, BackupError> {
         match if waits { Some(self.receive()?) } else { self.done.try_recv().ok() } {
             None => Ok(None),
-            Some(Done::File(slot, Ok(read))) => Ok(Some((slot, read))),
-            Some(Done::Failed(error)) => Err(error),
+            Some(WorkerResult::File(slot, Ok(read))) => Ok(Some((slot, read))),
+            Some(WorkerResult::Failed(error)) => Err(error),
             Some(_) => Err(BackupError::Worker),
         }
     }
 
     /// The entry of a stored file, as yet without a name.
-    pub fn entry(&mut self, read: &FileRead) -> Entry {
-        self.maker.file(b"", read)
+    pub fn entry(&mut self, read: &FileRead) -> TreeEntry {
+        self.builder.file(b"", read)
     }
 
-    fn next_slot(&mut self) -> Slot {
+    fn next_slot(&mut self) -> SlotId {
         self.count += 1;
         (self.count, 0)
     }
@@ -139,11 +139,11 @@ impl Feeder<'_, '_> {
         &mut self,
         shown: &str,
         live: Option<&Stat>,
-        content: &mut dyn Fill,
-    ) -> Result<(Slot, u64), FeedError> {
-        self.context.monitor.event(Event::Current(shown));
+        content: &mut dyn ContentSource,
+    ) -> Result<(SlotId, u64), FeedError> {
+        self.context.monitor.event(MonitorEvent::Current(shown));
         let slot = self.next_slot();
-        let (mut pieces, mut size) = (Pieces::new(self.storer, slot), 0u64);
+        let (mut pieces, mut size) = (PieceSplitter::new(self.uploader, slot), 0u64);
         loop {
             if self.context.interrupt.is_set() {
                 return Err(BackupError::Interrupted.into());
@@ -155,63 +155,63 @@ impl Feeder<'_, '_> {
                 Err(error) => return Err(FeedError::Content(error)),
             };
             size += len as u64;
-            self.context.monitor.event(Event::Advance { files: 0, bytes: len as u64 });
+            self.context.monitor.event(MonitorEvent::Advance { files: 0, bytes: len as u64 });
             let (jobs, mut failed) = (&self.jobs, false);
-            pieces.grown(&mut |piece| failed |= jobs.send(Job::Piece(piece)).is_err());
+            pieces.process_appended(&mut |piece| failed |= jobs.send(WorkerJob::Piece(piece)).is_err());
             if failed {
                 return Err(BackupError::Worker.into());
             }
         }
         let read =
             live.map_or_else(|| file_read(self.context.clock.now(), size), |stat| live_read(stat, size));
-        self.send(Job::Piece(pieces.finish(Box::new(read))))?;
+        self.send(WorkerJob::Piece(pieces.finish(Box::new(read))))?;
         match live {
-            Some(_) => self.notes.live(size, true),
-            None => self.notes.stream(size),
+            Some(_) => self.tracker.count_live(size, true),
+            None => self.tracker.count_stream(size),
         }
         Ok((slot, size))
     }
 
     /// Stores the tree of the directory `path` with these entries, and returns its chunks.
-    pub fn tree(&mut self, path: &[u8], mut entries: Vec<Entry>) -> Result<ChunkList, BackupError> {
+    pub fn tree(&mut self, path: &[u8], mut entries: Vec<TreeEntry>) -> Result<ChunkList, BackupError> {
         entries.sort_by(|one, two| one.name.cmp(&two.name));
         let slots =
-            Slots::of(entries.into_iter().map(|entry| slot(entry, self.context.clock.now())).collect());
+            DirSlots::of(entries.into_iter().map(|entry| slot(entry, self.context.clock.now())).collect());
         // The real `/` also has entries that are not in this tree.
-        let left_out = if path == b"/" { LeftOut::everything() } else { LeftOut::default() };
-        self.send(Job::Tree(Box::new(TreeJob { node: 0, path: path.to_vec(), slots, left_out })))?;
+        let left_out = if path == b"/" { OmittedEntries::everything() } else { OmittedEntries::default() };
+        self.send(WorkerJob::Tree(Box::new(TreeJob { node: 0, path: path.to_vec(), slots, left_out })))?;
         match self.receive()? {
-            Done::Tree(encoded) => Ok(encoded.chunks),
-            Done::Failed(error) => Err(error),
-            Done::File(..) | Done::Batch(_) => Err(BackupError::Worker),
+            WorkerResult::Tree(encoded) => Ok(encoded.chunks),
+            WorkerResult::Failed(error) => Err(error),
+            WorkerResult::File(..) | WorkerResult::Batch(_) => Err(BackupError::Worker),
         }
     }
 
     /// The entry of a directory `name` whose tree is stored in `chunks`. Without `live` metadata it is private.
-    pub fn dir(&mut self, name: &[u8], live: Option<&Stat>, chunks: ChunkList) -> Entry {
-        self.notes.dir();
+    pub fn dir(&mut self, name: &[u8], live: Option<&Stat>, chunks: ChunkList) -> TreeEntry {
+        self.tracker.count_dir();
         let read = live.map_or_else(|| file_read(self.context.clock.now(), 0), |stat| live_read(stat, 0));
-        let mut entry = self.maker.file(name, &read);
+        let mut entry = self.builder.file(name, &read);
         (entry.kind, entry.mode, entry.chunks) =
             (EntryKind::Dir, live.map_or(0o700, |stat| stat.mode12), chunks);
         entry
     }
 
-    fn send(&self, job: Job<'static>) -> Result<(), BackupError> {
+    fn send(&self, job: WorkerJob<'static>) -> Result<(), BackupError> {
         self.jobs.send(job).map_err(|_| BackupError::Worker)
     }
 
-    fn receive(&self) -> Result<Done, BackupError> {
+    fn receive(&self) -> Result<WorkerResult, BackupError> {
         self.done.recv().map_err(|_| BackupError::Worker)
     }
 }
 
-struct Stream<'a> {
+struct ReaderFill<'a> {
     content: &'a mut dyn Read,
     buffer: Vec<u8>,
 }
 
-impl Fill for Stream<'_> {
+impl ContentSource for ReaderFill<'_> {
     fn fill(&mut self, onto: &mut Vec<u8>, max_bytes: usize) -> io::Result<usize> {
         let len = self.content.read(&mut self.buffer[..max_bytes])?;
         onto.extend_from_slice(&self.buffer[..len]);
@@ -220,17 +220,17 @@ impl Fill for Stream<'_> {
 }
 
 /// Wraps `entry` for a directory being built; the next backup always reads it again.
-pub fn slot(entry: Entry, now: Timestamp) -> EntrySlot<'static> {
+pub fn slot(entry: TreeEntry, now: Timestamp) -> EntrySlot<'static> {
     EntrySlot {
         name: entry.name.clone(),
-        key: StatKey::of(&stat(now, entry.size)),
+        key: StatKey::of(&synthetic_stat(now, entry.size)),
         trusted: false,
         state: EntryState::Fresh(Box::new(entry)),
     }
 }
 
 /// Synthetic metadata for a stream: a private file created now and owned by the current user.
-fn stat(now: Timestamp, size: u64) -> Stat {
+fn synthetic_stat(now: Timestamp, size: u64) -> Stat {
     let (uid, gid) = process::own_ids();
     Stat {
         kind: FileKind::File,
@@ -262,5 +262,5 @@ fn live_read(stat: &Stat, size: u64) -> FileRead {
 }
 
 fn file_read(now: Timestamp, size: u64) -> FileRead {
-    FileRead::whole(stat(now, size), size)
+    FileRead::whole(synthetic_stat(now, size), size)
 }

@@ -1,44 +1,44 @@
 //! The assembler's records of directories and linked files in progress.
 
-use crate::backup::pieces::Slot;
+use crate::backup::pieces::SlotId;
 use crate::backup::read::FileRead;
-use crate::backup::trees::Slots;
+use crate::backup::trees::DirSlots;
 use crate::backup::worker::FileJob;
-use crate::repo::tree::{Entry, LeftOut};
-use crate::sources::catalogue::{DirRecord, EntryRecords, StatKey};
-use crate::sources::scanned::Scanned;
+use crate::repo::tree::{OmittedEntries, TreeEntry};
+use crate::sources::files_cache::{DirRecord, EntryRecords, StatKey};
+use crate::sources::scanned::SourceDir;
 use crate::sys::stat::Stat;
 
 /// A directory in progress.
-pub struct Node<'c> {
+pub struct DirNode<'c> {
     /// The directory's slot in its parent; `None` for `/`.
-    pub parent: Option<Slot>,
+    pub parent: Option<SlotId>,
     pub path: Vec<u8>,
     /// The directory's own entry, without chunks.
-    pub entry: Entry,
+    pub entry: TreeEntry,
     pub key: StatKey,
-    pub slots: Slots<'c>,
-    pub left_out: LeftOut,
+    pub slots: DirSlots<'c>,
+    pub left_out: OmittedEntries,
     /// Number of unfinished entries, plus one while the directory is being walked.
     pub pending: usize,
     pub old: Option<DirRecord<'c>>,
     /// True if every entry so far is unchanged.
-    pub same: bool,
+    pub is_unchanged: bool,
     /// The directory's line in its parent's previous tree, if its own metadata is unchanged.
     pub old_line: Option<&'c [u8]>,
 }
 
 /// A directory that is being walked.
-pub struct Frame<'c> {
+pub struct AssemblerFrame<'c> {
     pub node: u64,
     /// The entries not yet visited.
-    pub scanned: Scanned,
+    pub scanned: SourceDir,
     /// The previous backup's entries, from the current position on.
     pub old: EntryRecords<'c>,
 }
 
 /// A file with several hard links.
-pub enum Linked {
+pub enum HardLinkState {
     /// The file is being read through one link; these other links wait for the result.
     Waiting(Vec<(FileJob, Stat)>),
     /// The file was read, and this many of its links have not been seen yet.

@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 
 /// Called before the first file is read and after the last, even if the backup fails.
-pub trait FilesGuard: Send {
+pub trait QuiesceHook: Send {
     /// Called before the first file. An error ends the backup.
     fn before(&mut self) -> Result<(), String>;
 

@@ -6,9 +6,9 @@ use crate::backup::entries::OwnerNames;
 use crate::backup::error::BackupError;
 use crate::backup::options::BackupOptions;
 use crate::repo::config::disk::DiskId;
-use crate::sources::catalogue::Description;
+use crate::sources::files_cache::FilesCacheHeader;
 use crate::sys::file::create_private_dir;
-use crate::sys::lock::{Lock, LockError};
+use crate::sys::lock::{FileLock, FileLockError};
 
 /// A key shared by all backups of one job: a hash of the job name (or else the host) and the sources.
 pub fn job_key(options: &BackupOptions, names: &[String]) -> String {
@@ -25,24 +25,24 @@ pub fn job_key(options: &BackupOptions, names: &[String]) -> String {
 
 /// Locks the job `job` while the returned guard exists. If the state directory cannot be used there is no
 /// lock: two simultaneous runs do the same work twice but harm nothing.
-pub fn lock_job(state_dir: &Path, job: &str) -> Result<Option<Lock>, BackupError> {
+pub fn lock_job(state_dir: &Path, job: &str) -> Result<Option<FileLock>, BackupError> {
     let dir = state_dir.join("locks");
     if create_private_dir(&dir).is_err() {
         return Ok(None);
     }
-    match Lock::acquire(&dir.join(format!("{job}.lock"))) {
-        Err(LockError::Sys(_)) => Ok(None),
+    match FileLock::acquire(&dir.join(format!("{job}.lock"))) {
+        Err(FileLockError::Sys(_)) => Ok(None),
         locked => Ok(Some(locked?)),
     }
 }
 
 /// The file that names the session of the job's running or interrupted backup.
-pub fn session_note(state_dir: &Path, job: &str, disk: DiskId) -> PathBuf {
+pub fn session_marker(state_dir: &Path, job: &str, disk: DiskId) -> PathBuf {
     state_dir.join("locks").join(format!("{job}{}.session", disk.suffix()))
 }
 
 /// Merges this backup's owner names with the previous backup's, which copied lines may still use.
-pub fn merged_names(old: Option<Description>, new: &OwnerNames) -> OwnerNames {
+pub fn merged_names(old: Option<FilesCacheHeader>, new: &OwnerNames) -> OwnerNames {
     let mut names = new.clone();
     if let Some(old) = old {
         for (uid, name) in old.users {

@@ -6,7 +6,7 @@
 //! - one assembler goes through them in order, compares them with the host's files cache and hands out work
 //!   ([`assemble`]);
 //! - workers read, cut, hash, deduplicate and compress ([`worker`], [`blocks`]);
-//! - packs are sealed as they fill, and stored in the background ([`storer`]);
+//! - packs are sealed as they fill, and stored in the background ([`uploader`]);
 //! - directories are encoded bottom-up, each after its last entry ([`trees`]);
 //! - storing the snapshot is the commit ([`run`]).
 //!
@@ -16,21 +16,20 @@
 pub mod assemble;
 pub mod attach;
 pub mod blocks;
-mod copies;
 mod disk;
 pub mod dry_run;
 pub mod entries;
 pub mod error;
+mod estimate;
 pub mod feeder;
 mod frames;
 pub mod guard;
-mod instant;
 pub mod job;
-pub mod notes;
 pub mod options;
 mod packs;
 mod pass;
 mod pieces;
+mod point_in_time;
 mod predecessor;
 pub mod prepare;
 mod read;
@@ -38,18 +37,19 @@ pub mod report;
 pub mod restart;
 pub mod roots;
 pub mod run;
-pub mod storer;
+mod staging;
 pub mod stream;
-mod total;
+pub mod tracker;
 pub mod trees;
 pub mod unpublished;
+pub mod uploader;
 pub mod worker;
 
 use crate::base::monitor::{Interrupt, Monitor};
 use crate::base::time::Clock;
 
 /// The caller's monitor, interrupt and clock.
-pub struct Context<'a> {
+pub struct BackupContext<'a> {
     pub monitor: &'a dyn Monitor,
     pub interrupt: &'a Interrupt,
     pub clock: &'a dyn Clock,

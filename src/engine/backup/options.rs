@@ -5,10 +5,10 @@ use std::path::PathBuf;
 
 use crate::base::time::Timestamp;
 use crate::filter::FilterOptions;
-use crate::sources::catalogue::Leniency;
+use crate::sources::files_cache::IgnoredMetadata;
 
 #[derive(Clone, Debug)]
-pub enum Source {
+pub enum BackupSource {
     Paths(Vec<PathBuf>),
     /// Standard input, stored as one file.
     Stdin {
@@ -24,16 +24,16 @@ pub enum Source {
     Attachments,
 }
 
-impl Source {
+impl BackupSource {
     /// Whether the source can be read again.
     pub fn can_be_repeated(&self) -> bool {
-        !matches!(self, Source::Stdin { .. })
+        !matches!(self, BackupSource::Stdin { .. })
     }
 }
 
 #[derive(Clone, Debug)]
 pub struct BackupOptions {
-    pub source: Source,
+    pub source: BackupSource,
     pub filter: FilterOptions,
     pub host: String,
     pub user: Option<String>,
@@ -44,7 +44,7 @@ pub struct BackupOptions {
     /// Read every file, even if the files cache says that it is unchanged.
     pub force: bool,
     /// Metadata to ignore when looking for changes.
-    pub leniency: Leniency,
+    pub leniency: IgnoredMetadata,
     pub with_atime: bool,
     /// zstd level; 0 is the default.
     pub level: i32,

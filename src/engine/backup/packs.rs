@@ -6,62 +6,63 @@
 use std::sync::{Arc, OnceLock};
 
 use crate::backup::error::BackupError;
-use crate::base::budget::Budget;
+use crate::base::budget::MemoryBudget;
 use crate::base::ids::{ChunkKind, PackName};
 use crate::base::limits;
 use crate::crypto::sealed::sealed_len;
-use crate::crypto::stream::{Portion, Sealer};
+use crate::crypto::stream::{PieceBatch, StreamSealer};
 use crate::index::rows::PackRow;
-use crate::pack::block::Frame;
-use crate::pack::directory::Directory;
+use crate::pack::block::BlockFrame;
+use crate::pack::directory::PackDirectory;
 use crate::pack::reader::pack_key;
-use crate::pack::writer::{Contents, new_name, room_for};
+use crate::pack::writer::{PackLayout, capacity_for, new_name};
 use crate::repo::open::Repository;
-use crate::store::draft::Draft;
-use crate::store::key::Key;
+use crate::store::draft::ObjectDraft;
+use crate::store::key::ObjectKey;
 
 pub struct OpenPack {
-    contents: Contents,
-    sealer: Sealer,
+    contents: PackLayout,
+    sealer: StreamSealer,
     target_bytes: usize,
-    shared: Arc<Shared>,
+    shared: Arc<SharedPack>,
 }
 
-struct Shared {
+struct SharedPack {
     name: PackName,
-    draft: Draft,
+    draft: ObjectDraft,
     /// Set when the pack is closed.
-    description: OnceLock<(PackRow, Directory)>,
+    description: OnceLock<(PackRow, PackDirectory)>,
 }
 
 /// A reserved range in a pack, and the data to write there.
-pub struct Part<'a> {
-    portion: Portion<'a>,
-    shared: Arc<Shared>,
+pub struct PackPart<'a> {
+    portion: PieceBatch<'a>,
+    shared: Arc<SharedPack>,
 }
 
 /// A pack to which nothing more is written.
-pub struct Written {
-    pub draft: Draft,
+pub struct FinishedPack {
+    pub draft: ObjectDraft,
     pub row: PackRow,
-    pub directory: Directory,
+    pub directory: PackDirectory,
 }
 
 impl OpenPack {
     pub fn create(repository: &Repository, kind: ChunkKind) -> Result<Self, BackupError> {
-        let (name, held_bytes) = (new_name(kind), Budget::of_process().pack_bytes());
-        let key = Key::new(pack_key(&name)).map_err(|source| BackupError::Pack { pack: name, source })?;
+        let (name, held_bytes) = (new_name(kind), MemoryBudget::current().pack_bytes());
+        let key =
+            ObjectKey::new(pack_key(&name)).map_err(|source| BackupError::Pack { pack: name, source })?;
         let sealer =
-            Sealer::create(repository.keyring().pack_recipient(kind)).map_err(BackupError::Crypto)?;
-        let draft = Draft::begin(repository.client(), key, room_for(held_bytes));
+            StreamSealer::create(repository.keyring().pack_recipient(kind)).map_err(BackupError::Crypto)?;
+        let draft = ObjectDraft::begin(repository.client(), key, capacity_for(held_bytes));
         let target_bytes = if draft.is_in_memory() { held_bytes } else { limits::PACK_TARGET_BYTES };
-        let shared = Arc::new(Shared { name, draft, description: OnceLock::new() });
-        Ok(Self { contents: Contents::new(kind), sealer, target_bytes, shared })
+        let shared = Arc::new(SharedPack { name, draft, description: OnceLock::new() });
+        Ok(Self { contents: PackLayout::new(kind), sealer, target_bytes, shared })
     }
 
-    pub fn push<'a>(&mut self, frame: Frame<'a>) -> Part<'a> {
+    pub fn push<'a>(&mut self, frame: BlockFrame<'a>) -> PackPart<'a> {
         self.contents.push(frame.bytes(), frame.rows);
-        Part { portion: self.sealer.push(&frame.parts), shared: Arc::clone(&self.shared) }
+        PackPart { portion: self.sealer.push(&frame.parts), shared: Arc::clone(&self.shared) }
     }
 
     pub fn is_full(&self) -> bool {
@@ -73,23 +74,23 @@ impl OpenPack {
     }
 
     /// Closes the pack; the given empty buffer receives its directory and padding.
-    pub fn close(self, ending: &mut Vec<u8>) -> Part<'_> {
+    pub fn close(self, trailer: &mut Vec<u8>) -> PackPart<'_> {
         let frame_bytes = self.frame_bytes();
-        let directory = self.contents.finish(ending);
-        let sealed_len = sealed_len(frame_bytes + ending.len()) as u64;
+        let directory = self.contents.finish(trailer);
+        let sealed_len = sealed_len(frame_bytes + trailer.len()) as u64;
         let row = PackRow { name: self.shared.name, kind: directory.kind, sealed_len };
         self.shared.description.get_or_init(|| (row, directory));
-        Part { portion: self.sealer.finish(ending), shared: self.shared }
+        PackPart { portion: self.sealer.finish(trailer), shared: self.shared }
     }
 }
 
-impl Part<'_> {
+impl PackPart<'_> {
     /// Encrypts the part in `buffer`, and writes it. Returns the pack if this was its last part.
-    pub fn write(self, buffer: &mut Vec<u8>) -> Result<Option<Written>, BackupError> {
+    pub fn write(self, buffer: &mut Vec<u8>) -> Result<Option<FinishedPack>, BackupError> {
         let Self { portion, shared } = self;
         let written = portion.write(buffer, |offset, bytes| shared.draft.write_at(offset, bytes));
         written.map_err(|source| BackupError::Pack { pack: shared.name, source })?;
-        let Some(Shared { draft, description, .. }) = Arc::into_inner(shared) else { return Ok(None) };
-        Ok(description.into_inner().map(|(row, directory)| Written { draft, row, directory }))
+        let Some(SharedPack { draft, description, .. }) = Arc::into_inner(shared) else { return Ok(None) };
+        Ok(description.into_inner().map(|(row, directory)| FinishedPack { draft, row, directory }))
     }
 }

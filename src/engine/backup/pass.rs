@@ -5,51 +5,51 @@ use std::thread;
 
 use crossbeam_channel::{bounded, unbounded};
 
-use crate::backup::Context;
+use crate::backup::BackupContext;
 use crate::backup::assemble::{self, assemble};
-use crate::backup::copies::Copies;
 use crate::backup::error::BackupError;
-use crate::backup::notes::Notes;
 use crate::backup::options::BackupOptions;
-use crate::backup::prepare::Resolved;
-use crate::backup::storer::Storer;
-use crate::backup::worker::{Done, piece_queue, read_large, work};
-use crate::repo::tree::{ChunkList, Entry};
-use crate::sources::catalogue::{Catalogue, CatalogueWriter};
+use crate::backup::prepare::PreparedSources;
+use crate::backup::staging::StagedCopies;
+use crate::backup::tracker::BackupTracker;
+use crate::backup::uploader::PackUploader;
+use crate::backup::worker::{WorkerResult, piece_queue, read_large, work};
+use crate::repo::tree::{ChunkList, TreeEntry};
+use crate::sources::files_cache::{FilesCache, FilesCacheWriter};
 use crate::sources::root::RootNode;
-use crate::sources::walk::Walk;
+use crate::sources::walk::SourceWalk;
 use crate::sys::{memory, parallel, process};
 
 #[derive(Clone, Copy)]
-pub(super) struct Pass<'p> {
+pub(super) struct BackupPass<'p> {
     pub options: &'p BackupOptions,
-    pub context: &'p Context<'p>,
-    pub storer: &'p Storer<'p>,
-    pub notes: &'p Notes<'p>,
-    pub resolved: &'p Resolved,
+    pub context: &'p BackupContext<'p>,
+    pub uploader: &'p PackUploader<'p>,
+    pub tracker: &'p BackupTracker<'p>,
+    pub prepared: &'p PreparedSources,
     pub roots: &'p RootNode,
     /// The entry of `/.lifeboat`.
-    pub attached: Option<&'p Entry>,
+    pub attached: Option<&'p TreeEntry>,
     /// What is known of the files from an earlier backup or pass.
-    pub old: Option<&'p Catalogue>,
+    pub old: Option<&'p FilesCache>,
     /// True if all chunks in `old` are known to be stored.
-    pub all_there: bool,
+    pub all_chunks_stored: bool,
 }
 
-impl Pass<'_> {
+impl BackupPass<'_> {
     /// Returns the chunks of the root's tree. With `copies`, the writers are paused, and resume during the pass.
     pub fn run(
         &self,
-        catalogue: &mut CatalogueWriter,
-        copies: Option<Copies<'_>>,
+        files_cache: &mut FilesCacheWriter,
+        copies: Option<StagedCopies<'_>>,
     ) -> Result<ChunkList, BackupError> {
-        let Self { storer, resolved, roots, .. } = *self;
+        let Self { uploader, prepared, roots, .. } = *self;
         // The buffers that are needed again are pooled. The others would stay behind in each worker's heap.
         memory::return_large_buffers();
         let stopped = AtomicBool::new(false);
-        let walk = Walk::new(&resolved.filter, process::raise_open_files_limit())
-            .reserving(self.attached.is_some())
-            .redirected(&resolved.redirects);
+        let walk = SourceWalk::new(&prepared.filter, process::raise_open_files_limit())
+            .reserving_attachment_dir(self.attached.is_some())
+            .redirected(&prepared.redirects);
         let threads = parallel::workers(self.options.threads);
         let (jobs, job_queue) = bounded(2 * threads);
         let (large, large_queue) = bounded(16);
@@ -59,43 +59,43 @@ impl Pass<'_> {
             for _ in 0..threads {
                 let (queues, done) = (vec![job_queue.clone(), piece_queue.clone()], done_sender.clone());
                 let (walk, stopped) = (&walk, &stopped);
-                scope.spawn(move || work(storer, queues, &done, stopped));
-                scope.spawn(move || walk.help());
+                scope.spawn(move || work(uploader, queues, &done, stopped));
+                scope.spawn(move || walk.run_helper());
             }
             drop((job_queue, piece_queue));
             let (reports, stop) = (done_sender.clone(), &stopped);
             let monitor = self.context.monitor;
             scope.spawn(move || {
                 process::name_thread(c"read-large");
-                read_large(storer, &large_queue, &pieces, &reports, stop, monitor)
+                read_large(uploader, &large_queue, &pieces, &reports, stop, monitor)
             });
             drop(done_sender);
-            let context = assemble::Context {
+            let context = assemble::AssemblerContext {
                 options: self.options,
                 walk: &walk,
-                storer,
-                catalogue: self.old,
+                uploader,
+                files_cache: self.old,
                 sources: roots.sources().len(),
-                is_frozen: resolved.is_frozen,
-                all_there: self.all_there,
+                is_frozen: prepared.is_frozen,
+                all_chunks_stored: self.all_chunks_stored,
                 jobs,
                 large,
                 done,
-                notes: self.notes,
+                tracker: self.tracker,
                 clock: self.context.clock,
                 interrupt: self.context.interrupt,
                 stopped: &stopped,
             };
             let root = walk.start(roots.clone());
-            let result = assemble(&context, &root, self.attached.cloned(), catalogue, copies);
+            let result = assemble(&context, &root, self.attached.cloned(), files_cache, copies);
             if result.is_err() {
                 stopped.store(true, Ordering::Release);
             }
             walk.stop();
-            let assemble::Context { jobs, large, done, .. } = context;
+            let assemble::AssemblerContext { jobs, large, done, .. } = context;
             drop((jobs, large));
             // Workers flush their blocks before they end, so their errors arrive last.
-            match (result, done.iter().find_map(Done::failure)) {
+            match (result, done.iter().find_map(WorkerResult::failure)) {
                 (Ok(_), Some(error)) => Err(error),
                 (result, _) => result,
             }

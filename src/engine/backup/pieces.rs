@@ -8,15 +8,15 @@ use std::sync::{Arc, Mutex, PoisonError};
 use crate::backup::blocks::BlockWriter;
 use crate::backup::error::BackupError;
 use crate::backup::read::{FileRead, READ_BYTES};
-use crate::backup::storer::Storer;
+use crate::backup::uploader::PackUploader;
 use crate::base::ids::ChunkId;
-use crate::base::{limits, recycle};
-use crate::sys::table::Table;
+use crate::base::{buffer_pool, limits};
+use crate::sys::spill_vec::SpillVec;
 
 /// The entry that a result belongs to: the directory's number, and the index of the entry in it.
-pub type Slot = (u64, usize);
+pub type SlotId = (u64, usize);
 
-pub struct Piece {
+pub struct FilePiece {
     file: Arc<LargeFile>,
     number: usize,
     data: Vec<u8>,
@@ -26,14 +26,14 @@ pub struct Piece {
 }
 
 struct LargeFile {
-    slot: Slot,
-    progress: Mutex<Progress>,
+    slot: SlotId,
+    progress: Mutex<PieceProgress>,
 }
 
 #[derive(Default)]
-struct Progress {
+struct PieceProgress {
     /// The chunks of the first `joined` pieces.
-    ids: Table<ChunkId>,
+    ids: SpillVec<ChunkId>,
     joined: usize,
     /// Pieces that were stored before an earlier one.
     early: BTreeMap<usize, Vec<ChunkId>>,
@@ -41,8 +41,8 @@ struct Progress {
     read: Option<Box<FileRead>>,
 }
 
-pub struct Pieces<'k> {
-    storer: &'k Storer<'k>,
+pub struct PieceSplitter<'k> {
+    uploader: &'k PackUploader<'k>,
     /// The length at which `data` becomes a piece.
     target_bytes: usize,
     file: Arc<LargeFile>,
@@ -52,11 +52,11 @@ pub struct Pieces<'k> {
     ends: Vec<usize>,
 }
 
-impl<'k> Pieces<'k> {
-    pub fn new(storer: &'k Storer<'k>, slot: Slot) -> Self {
+impl<'k> PieceSplitter<'k> {
+    pub fn new(uploader: &'k PackUploader<'k>, slot: SlotId) -> Self {
         let file = Arc::new(LargeFile { slot, progress: Mutex::default() });
-        let (target_bytes, data) = begin_piece(storer);
-        Self { storer, target_bytes, file, number: 0, data, ends: Vec::new() }
+        let (target_bytes, data) = begin_piece(uploader);
+        Self { uploader, target_bytes, file, number: 0, data, ends: Vec::new() }
     }
 
     /// Begins the file with chunks that are stored already.
@@ -66,46 +66,46 @@ impl<'k> Pieces<'k> {
     }
 
     /// Adds more of the stream, and passes complete pieces to the callback.
-    pub fn push(&mut self, more: &[u8], give: &mut dyn FnMut(Piece)) {
+    pub fn push(&mut self, more: &[u8], emit: &mut dyn FnMut(FilePiece)) {
         for part in more.chunks(READ_BYTES) {
             self.data.extend_from_slice(part);
-            self.grown(give);
+            self.process_appended(emit);
         }
     }
 
-    /// The end of the stream so far. Append at most `READ_BYTES`, then call [`Pieces::grown`].
+    /// The end of the stream so far. Append at most `READ_BYTES`, then call [`PieceSplitter::process_appended`].
     pub fn buffer(&mut self) -> &mut Vec<u8> {
         &mut self.data
     }
 
     /// Passes a piece to the callback if one is complete.
-    pub fn grown(&mut self, give: &mut dyn FnMut(Piece)) {
+    pub fn process_appended(&mut self, emit: &mut dyn FnMut(FilePiece)) {
         self.cut(false);
         if let Some(end) = self.ends.last().filter(|end| **end >= self.target_bytes) {
-            let (target_bytes, mut next) = begin_piece(self.storer);
+            let (target_bytes, mut next) = begin_piece(self.uploader);
             next.extend_from_slice(&self.data[*end..]);
             self.target_bytes = target_bytes;
-            give(self.split_off(next, None));
+            emit(self.split_off(next, None));
         }
     }
 
     fn cut(&mut self, ended: bool) {
         let mut at = self.ends.last().copied().unwrap_or(0);
-        while let Some(len) = self.storer.chunker().first_len(&self.data[at..], ended) {
+        while let Some(len) = self.uploader.chunker().first_len(&self.data[at..], ended) {
             at += len;
             self.ends.push(at);
         }
     }
 
-    fn split_off(&mut self, next: Vec<u8>, last: Option<Box<FileRead>>) -> Piece {
+    fn split_off(&mut self, next: Vec<u8>, last: Option<Box<FileRead>>) -> FilePiece {
         let data = std::mem::replace(&mut self.data, next);
         let number = self.number;
         self.number += 1;
-        Piece { file: Arc::clone(&self.file), number, data, ends: std::mem::take(&mut self.ends), last }
+        FilePiece { file: Arc::clone(&self.file), number, data, ends: std::mem::take(&mut self.ends), last }
     }
 
     /// Returns the last piece, with the file's metadata `read`.
-    pub fn finish(mut self, read: Box<FileRead>) -> Piece {
+    pub fn finish(mut self, read: Box<FileRead>) -> FilePiece {
         self.cut(true);
         self.split_off(Vec::new(), Some(read))
     }
@@ -113,18 +113,18 @@ impl<'k> Pieces<'k> {
 
 /// The length that the next piece should have, and a buffer for it. All buffers can hold the longest piece, so
 /// that any can be used again; untouched memory costs nothing.
-fn begin_piece(storer: &Storer<'_>) -> (usize, Vec<u8>) {
+fn begin_piece(uploader: &PackUploader<'_>) -> (usize, Vec<u8>) {
     (
-        storer.block_bytes(),
-        recycle::take(limits::BLOCK_TARGET_MAX_BYTES + storer.chunker().max_bytes() + READ_BYTES),
+        uploader.block_bytes(),
+        buffer_pool::take(limits::BLOCK_TARGET_MAX_BYTES + uploader.chunker().max_bytes() + READ_BYTES),
     )
 }
 
 /// Stores a piece. Returns the file's result once all its pieces are stored.
 pub fn store_piece(
-    piece: Piece,
+    piece: FilePiece,
     writer: &mut BlockWriter<'_, '_>,
-) -> Result<Option<(Slot, Box<FileRead>)>, BackupError> {
+) -> Result<Option<(SlotId, Box<FileRead>)>, BackupError> {
     let ids = writer.put_piece(piece.data, &piece.ends)?;
     let complete = {
         let progress = &mut *piece.file.progress.lock().unwrap_or_else(PoisonError::into_inner);

@@ -7,43 +7,43 @@ use std::path::{Path, PathBuf};
 use crate::backup::attach;
 use crate::backup::disk;
 use crate::backup::error::BackupError;
-use crate::backup::guard::FilesGuard;
-use crate::backup::options::{BackupOptions, Source};
-use crate::backup::roots::{Sources, resolve};
+use crate::backup::guard::QuiesceHook;
+use crate::backup::options::{BackupOptions, BackupSource};
+use crate::backup::roots::{ResolvedSources, resolve};
 use crate::backup::stream;
-use crate::filter::{Filter, Rules};
+use crate::filter::{ExcludeRules, Filter};
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::attachment::{Contributor, DIRECTORY};
-use crate::sources::catalogue::{Catalogue, CatalogueWriter};
+use crate::sources::files_cache::{FilesCache, FilesCacheWriter};
 use crate::sources::root::RootNode;
 use crate::sources::walk::Redirects;
 use crate::sys::error::{SysError, show_path};
-use crate::sys::mounts::Mounts;
+use crate::sys::mounts::MountTable;
 use crate::sys::quote;
 use crate::sys::stat::FileKind;
 
 /// The files caches of the previous backup and of this one.
-pub type Catalogues<'a> = (&'a Catalogue, &'a mut CatalogueWriter);
+pub type FilesCachePair<'a> = (&'a FilesCache, &'a mut FilesCacheWriter);
 
 /// Looks for destroyed contents, and marks the snapshot's statistics if it finds any.
-pub type Judge = Box<dyn FnOnce(&mut Snapshot, Option<Catalogues<'_>>) + Send + Sync>;
+pub type DamageDetector = Box<dyn FnOnce(&mut Snapshot, Option<FilesCachePair<'_>>) + Send + Sync>;
 
-pub struct Resolved {
+pub struct PreparedSources {
     /// Called before the snapshot is written; its result is stored in the snapshot.
-    pub judge: Option<Judge>,
+    pub damage_detector: Option<DamageDetector>,
     /// Where the walk begins; `None` for a stream.
     pub roots: Option<RootNode>,
     /// The sources that exist, as the snapshot names them.
     pub names: Vec<String>,
     /// All sources that the user named, including missing ones. They are part of the job's key.
-    pub(super) asked: Vec<String>,
+    pub(super) requested: Vec<String>,
     pub(super) filter: Filter,
     pub(super) contributors: Vec<Box<dyn Contributor>>,
-    pub(super) guard: Option<Box<dyn FilesGuard>>,
+    pub(super) guard: Option<Box<dyn QuiesceHook>>,
     /// True if there is a guard, or was one before the run took it.
     pub(super) is_frozen: bool,
     /// True if the guard is only for the files that change while the others are read.
-    pub(super) is_instant: bool,
+    pub(super) is_point_in_time: bool,
     pub(super) redirects: Redirects,
     /// Paths that are missing from the file system snapshot, with the reason.
     pub(super) missing: Vec<(PathBuf, String)>,
@@ -53,24 +53,24 @@ pub struct Resolved {
     pub(super) remarks: Vec<String>,
 }
 
-impl Resolved {
+impl PreparedSources {
     /// The sources that are paths, as they are on this machine.
     pub fn source_paths(&self) -> Vec<PathBuf> {
         self.roots.as_ref().map(RootNode::sources).unwrap_or_default()
     }
 
     /// The rules, as the snapshot will have them.
-    pub fn rules(&self) -> Rules {
-        self.filter.kept().unwrap_or_default()
+    pub fn rules(&self) -> ExcludeRules {
+        self.filter.snapshot_rules().unwrap_or_default()
     }
 
     /// For each `(from, to)` in `redirects`, reads files from `to` but records them under `from`. `missing`
     /// lists source paths that are unavailable there, with the reason; each is a fault unless a pattern
     /// excludes it.
     pub fn redirected(self, redirects: Redirects, mut missing: Vec<(PathBuf, String)>) -> Self {
-        let (rules, sources) = (self.filter.of_stored(), self.source_paths());
+        let (rules, sources) = (self.filter.for_snapshot(), self.source_paths());
         let is_out =
-            |path: &Path| rules.judge_unseen(path.as_os_str().as_bytes(), Some(FileKind::Dir)).is_some();
+            |path: &Path| rules.evaluate_path(path.as_os_str().as_bytes(), Some(FileKind::Dir)).is_some();
         missing.retain(|(path, _)| {
             let within = path.ancestors().take_while(|above| !sources.iter().any(|source| source == above));
             !within.into_iter().any(is_out)
@@ -81,20 +81,21 @@ impl Resolved {
     /// Excludes lifeboat's own directories, regardless of other rules.
     pub(super) fn excluding_own(mut self, own: [PathBuf; 2]) -> Self {
         // A backup of a mount of all snapshots would never end.
-        let (mounts, sources) = (Mounts::of_system().unwrap_or_default(), self.source_paths());
-        let inside = mounts.of_snapshots().filter(|point| sources.iter().any(|one| point.starts_with(one)));
+        let (mounts, sources) = (MountTable::read().unwrap_or_default(), self.source_paths());
+        let inside =
+            mounts.snapshot_mount_points().filter(|point| sources.iter().any(|one| point.starts_with(one)));
         self.filter = self.filter.excluding_own(own).excluding_own(inside.map(Path::to_owned));
         self
     }
 
     /// Calls `guard` before and after files are read.
-    pub fn guarded(self, guard: Box<dyn FilesGuard>) -> Self {
+    pub fn guarded(self, guard: Box<dyn QuiesceHook>) -> Self {
         Self { guard: Some(guard), is_frozen: true, ..self }
     }
 
     /// Reads the files first, and calls `guard` only around a final pass over those that have changed since.
-    pub fn at_one_instant(self, guard: Box<dyn FilesGuard>) -> Self {
-        Self { guard: Some(guard), is_instant: true, ..self }
+    pub fn point_in_time(self, guard: Box<dyn QuiesceHook>) -> Self {
+        Self { guard: Some(guard), is_point_in_time: true, ..self }
     }
 
     /// Attaches the files of `contributors`, which are stored first and in this order.
@@ -111,7 +112,7 @@ impl Resolved {
         }
         if self.names.is_empty() {
             self.names = contributors.iter().map(|one| one.attachment().path).collect();
-            self.asked = self.names.clone();
+            self.requested = self.names.clone();
         }
         self.contributors.extend(contributors);
         Ok(self)
@@ -130,7 +131,7 @@ fn contentless_remark(path: &Path) -> Option<String> {
     } else {
         return None;
     };
-    let (word, path) = (quote::printed(path), show_path(path.as_os_str().as_bytes()));
+    let (word, path) = (quote::for_display(path), show_path(path.as_os_str().as_bytes()));
     let mut text = format!("{path} is {what}, and only its name is backed up, not its contents");
     if can_be_read {
         text.push_str(&format!("; for that, run `lifeboat backup --stdin --stdin-name NAME < {word}`"));
@@ -139,29 +140,29 @@ fn contentless_remark(path: &Path) -> Option<String> {
 }
 
 /// Resolves the sources and compiles the rules, before anything is opened.
-pub fn prepare(options: &BackupOptions) -> Result<Resolved, BackupError> {
+pub fn prepare(options: &BackupOptions) -> Result<PreparedSources, BackupError> {
     let filter =
         Filter::new(options.filter.clone()).map_err(|error| BackupError::Usage(error.to_string()))?;
     let show = |path: &PathBuf| show_path(path.as_os_str().as_bytes());
-    let mut found = Sources::default();
-    let mut asked = Vec::new();
+    let mut found = ResolvedSources::default();
+    let mut requested = Vec::new();
     let (roots, names) = match &options.source {
-        Source::Paths(paths) if paths.is_empty() => {
+        BackupSource::Paths(paths) if paths.is_empty() => {
             return Err(BackupError::Usage("there is nothing to back up: name a path or a job".into()));
         }
-        Source::Paths(paths) => {
+        BackupSource::Paths(paths) => {
             found = resolve(paths)?;
             let names: Vec<String> = found.paths.iter().map(show).collect();
-            asked = names.clone();
-            asked.extend(found.missing.iter().map(|(path, _)| show(path)));
-            asked.sort();
+            requested = names.clone();
+            requested.extend(found.missing.iter().map(|(path, _)| show(path)));
+            requested.sort();
             (Some(std::mem::take(&mut found.root)), names)
         }
-        Source::Stdin { name } | Source::Command { name, .. } => {
+        BackupSource::Stdin { name } | BackupSource::Command { name, .. } => {
             stream::check_name(name)?;
             (None, vec![name.clone()])
         }
-        Source::Attachments => (None, Vec::new()),
+        BackupSource::Attachments => (None, Vec::new()),
     };
     let fault = |(path, error): (PathBuf, SysError)| {
         (path, format!("this source cannot be found ({}); the others are backed up", error.source))
@@ -170,21 +171,22 @@ pub fn prepare(options: &BackupOptions) -> Result<Resolved, BackupError> {
         let path = show(path);
         format!("{path} is a link, and only the link is backed up; write {path}/ to back up its destination")
     };
-    let hollow = found.paths.iter().filter_map(|path| contentless_remark(path));
-    let absent = found.paths.iter().filter_map(|path| Some((path.clone(), disk::absence(path)?)));
-    Ok(Resolved {
-        judge: None,
+    let contentless = found.paths.iter().filter_map(|path| contentless_remark(path));
+    let absent =
+        found.paths.iter().filter_map(|path| Some((path.clone(), disk::missing_device_fault(path)?)));
+    Ok(PreparedSources {
+        damage_detector: None,
         roots,
-        asked: if asked.is_empty() { names.clone() } else { asked },
+        requested: if requested.is_empty() { names.clone() } else { requested },
         names,
         filter,
         contributors: Vec::new(),
         guard: None,
         is_frozen: false,
-        is_instant: false,
+        is_point_in_time: false,
         redirects: Vec::new(),
         missing: Vec::new(),
-        remarks: found.links.iter().map(remark).chain(hollow).collect(),
+        remarks: found.links.iter().map(remark).chain(contentless).collect(),
         faults: found.missing.into_iter().map(fault).chain(absent).collect(),
     })
 }

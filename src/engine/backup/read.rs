@@ -17,26 +17,26 @@ use crate::base::ids::ChunkId;
 use crate::base::limits;
 use crate::base::time::Clock as _;
 use crate::repo::tree::ChunkList;
-use crate::sources::folder::Folder;
+use crate::sources::content_class::{ContentClass, ContentSample};
 use crate::sources::list::xattrs_and_fault;
-use crate::sources::texture::{Ends, Texture};
+use crate::sources::open_dirs::WalkDir;
 use crate::sys::clock::SystemClock;
 use crate::sys::error::SysResult;
-use crate::sys::file::read_onto;
+use crate::sys::fd_retry::with_fd_retry;
+use crate::sys::file::read_append;
 use crate::sys::meta::writers::may_be_written;
 use crate::sys::meta::{flags, sparse, xattrs};
-use crate::sys::patience::patiently;
 use crate::sys::stat::Stat;
 
 /// Bytes that are read at once: few enough to stay in the processor's cache.
 pub const READ_BYTES: usize = 256 << 10;
 /// How long writes through a memory mapping may go without updating the timestamp. A dirty page can change
 /// unnoticed until the kernel writes it back, after at most 35 seconds; this is twice that.
-const UNSEEN_SECONDS: u64 = 70;
+const WRITEBACK_SECONDS: u64 = 70;
 /// Maximum bytes read beyond a file's reported length, because some files never end.
-const BEYOND_MAX_BYTES: u64 = 64 << 20;
+const OVERRUN_MAX_BYTES: u64 = 64 << 20;
 /// See <https://systemd.io/JOURNAL_FILE_FORMAT>.
-const JOURNAL: &[u8] = b"LPKSHHRH";
+const JOURNAL_MAGIC: &[u8] = b"LPKSHHRH";
 
 #[derive(Debug)]
 pub struct FileRead {
@@ -66,7 +66,7 @@ pub struct FileRead {
     pub has_changed: bool,
     /// Whether the file grew, and no checksum shows whether the rest is unchanged.
     pub has_unverified_growth: bool,
-    pub texture: Texture,
+    pub texture: ContentClass,
     /// Whether it is a file of systemd's journal, which `journalctl` reads even if it was copied during a write.
     pub is_journal: bool,
 }
@@ -89,7 +89,7 @@ impl FileRead {
             fault: None,
             has_changed: false,
             has_unverified_growth: false,
-            texture: Texture::Unknown,
+            texture: ContentClass::Unknown,
             is_journal: false,
         }
     }
@@ -100,7 +100,7 @@ impl FileRead {
     }
 
     /// Notes that the contents may mix two states of the file.
-    pub fn doubt(&mut self) {
+    pub fn mark_changed(&mut self) {
         self.has_changed = true;
         if !self.is_journal {
             self.fault.get_or_insert_with(|| "it changed while it was read".into());
@@ -109,47 +109,47 @@ impl FileRead {
 }
 
 /// Receives contents, which are read straight into its buffer.
-pub trait Sink {
+pub trait ContentSink {
     fn buffer(&mut self) -> &mut Vec<u8>;
 
     /// The buffer has grown by `len` bytes, which may be none. Returns whether to go on.
-    fn grown(&mut self, len: usize) -> bool;
+    fn appended(&mut self, len: usize) -> bool;
 }
 
 /// Passes each buffer to a callback, then clears it.
-struct Passing<F>(Vec<u8>, F);
+struct CallbackSink<F>(Vec<u8>, F);
 
-impl<F: FnMut(&[u8]) -> bool> Sink for Passing<F> {
+impl<F: FnMut(&[u8]) -> bool> ContentSink for CallbackSink<F> {
     fn buffer(&mut self) -> &mut Vec<u8> {
         &mut self.0
     }
 
-    fn grown(&mut self, _: usize) -> bool {
-        let goes_on = (self.1)(&self.0);
+    fn appended(&mut self, _: usize) -> bool {
+        let should_continue = (self.1)(&self.0);
         self.0.clear();
-        goes_on
+        should_continue
     }
 }
 
 /// Counts what another sink receives.
-struct Counting<'s> {
-    sink: &'s mut dyn Sink,
+struct CountingSink<'s> {
+    sink: &'s mut dyn ContentSink,
     bytes: u64,
     checksum: Option<Digest>,
-    ends: Ends,
+    ends: ContentSample,
 }
 
-impl Sink for Counting<'_> {
+impl ContentSink for CountingSink<'_> {
     fn buffer(&mut self) -> &mut Vec<u8> {
         self.sink.buffer()
     }
 
-    fn grown(&mut self, len: usize) -> bool {
+    fn appended(&mut self, len: usize) -> bool {
         let buffer = self.sink.buffer();
         self.checksum.iter_mut().for_each(|checksum| checksum.update(&buffer[buffer.len() - len..]));
         self.ends.feed(&buffer[buffer.len() - len..]);
         self.bytes += len as u64;
-        self.sink.grown(len)
+        self.sink.appended(len)
     }
 }
 
@@ -157,27 +157,32 @@ impl Sink for Counting<'_> {
 ///
 /// To save time, a file that seems idle gets a checksum only if `is_retry` is set. Without a checksum, growth
 /// counts as a change.
-pub fn read_file(folder: &Folder, name: &[u8], is_retry: bool, sink: &mut dyn Sink) -> SysResult<FileRead> {
+pub fn read_file(
+    folder: &WalkDir,
+    name: &[u8],
+    is_retry: bool,
+    sink: &mut dyn ContentSink,
+) -> SysResult<FileRead> {
     let dir = folder.open()?;
-    let (mut file, stat) = patiently(|| dir.open_regular_child(name))?;
+    let (mut file, stat) = with_fd_retry(|| dir.open_regular_child(name))?;
     let failed = |error: io::Error| dir.error("read", name, error);
     let is_recent = is_recent(&stat);
     // Only current writers matter: a process that opens the file later will update its timestamps.
     let is_mapped = is_recent && may_be_written(&file);
     let holes = find_holes(&file, &stat);
     let checksum = (is_recent || is_retry).then(|| Digest::new(CrcAlgorithm::Crc64Nvme));
-    let mut count = Counting { sink, bytes: 0, checksum, ends: Ends::default() };
+    let mut count = CountingSink { sink, bytes: 0, checksum, ends: ContentSample::default() };
     let is_whole = read_content(&mut file, stat.size, &holes, &mut count).map_err(failed)?;
     let after = Stat::of_fd(&file).map_err(|error| dir.error("look at", name, error))?;
     let has_grown = is_whole && after.size > stat.size;
     let mut has_changed = !has_grown && (after.size != stat.size || after.mtime != stat.mtime);
     let beyond = if is_whole && !has_grown && !has_changed {
-        read_beyond(&file, &mut count).map_err(failed)?
+        read_overrun(&file, &mut count).map_err(failed)?
     } else {
         Overrun::End(0)
     };
-    let Counting { sink, bytes: read_bytes, checksum, ends } = count;
-    let is_journal = is_whole && ends.head.starts_with(JOURNAL);
+    let CountingSink { sink, bytes: read_bytes, checksum, ends } = count;
+    let is_journal = is_whole && ends.head.starts_with(JOURNAL_MAGIC);
     let (more, mut fault) = match beyond {
         Overrun::End(more) => (more, None),
         Overrun::Endless(more) => (more, Some(format!("it has no end; its first {more} bytes are kept"))),
@@ -188,7 +193,8 @@ pub fn read_file(folder: &Folder, name: &[u8], is_retry: bool, sink: &mut dyn Si
             // Some FUSE files cannot seek.
             file = dir.open_regular_child(name)?.0;
         }
-        let compare = |first: Digest| reads_the_same(&mut file, size, &holes, first, &mut || sink.grown(0));
+        let compare =
+            |first: Digest| verify_unchanged(&mut file, size, &holes, first, &mut || sink.appended(0));
         has_changed = !checksum.map_or(Ok(false), compare).map_err(failed)?;
     }
     if has_changed && !is_journal {
@@ -215,7 +221,7 @@ pub fn read_file(folder: &Folder, name: &[u8], is_retry: bool, sink: &mut dyn Si
         fault: fault.or(unreadable),
         has_changed,
         has_unverified_growth: has_grown && !is_recent && !is_retry,
-        texture: ends.texture(),
+        texture: ends.classify(),
         is_journal,
         stat,
     })
@@ -223,14 +229,19 @@ pub fn read_file(folder: &Folder, name: &[u8], is_retry: bool, sink: &mut dyn Si
 
 /// Reads a small file that has not changed since it was `listed` onto `buffer`, with fewer system calls than
 /// [`read_file`]. `None` if anything about it is unusual; `buffer` may have grown then.
-pub fn read_idle(folder: &Folder, name: &[u8], listed: &Stat, buffer: &mut Vec<u8>) -> Option<FileRead> {
+pub fn read_small_unchanged(
+    folder: &WalkDir,
+    name: &[u8],
+    listed: &Stat,
+    buffer: &mut Vec<u8>,
+) -> Option<FileRead> {
     let (dir, start) = (folder.open().ok()?, buffer.len());
     if is_recent(listed) || listed.may_have_holes() || !dir.tracks_changes_of(listed) {
         return None;
     }
     let file = dir.open_file_child(name).ok()?;
     // Asking for one byte more shows that the file ends where it says.
-    let len = read_onto(&file, buffer, listed.size as usize + 1).ok()?;
+    let len = read_append(&file, buffer, listed.size as usize + 1).ok()?;
     let stat = Stat::of_fd(&file).ok()?;
     if len as u64 != listed.size || stat != (Stat { atime: stat.atime, ..listed.clone() }) {
         return None;
@@ -240,33 +251,33 @@ pub fn read_idle(folder: &Folder, name: &[u8], listed: &Stat, buffer: &mut Vec<u
         xattrs,
         flags: flags::get(&file).unwrap_or(0),
         fault,
-        texture: Texture::of_whole(contents),
-        is_journal: contents.starts_with(JOURNAL),
+        texture: ContentClass::of_whole(contents),
+        is_journal: contents.starts_with(JOURNAL_MAGIC),
         ..FileRead::whole(listed.clone(), listed.size)
     })
 }
 
 /// Whether the file was written so recently that its timestamps may not show the next write.
 fn is_recent(stat: &Stat) -> bool {
-    SystemClock.now().seconds.abs_diff(stat.mtime.seconds) < UNSEEN_SECONDS
+    SystemClock.now().seconds.abs_diff(stat.mtime.seconds) < WRITEBACK_SECONDS
 }
 
 /// True if the first `size` bytes of the rewound `file` still have `checksum`, and only zeros in `holes`.
-fn reads_the_same(
+fn verify_unchanged(
     file: &mut File,
     size: u64,
     holes: &[(u64, u64)],
     checksum: Digest,
-    goes_on: &mut dyn FnMut() -> bool,
+    should_continue: &mut dyn FnMut() -> bool,
 ) -> io::Result<bool> {
     let mut second = Digest::new(CrcAlgorithm::Crc64Nvme);
     let is_whole = read_content(
         file,
         size,
         holes,
-        &mut Passing(Vec::new(), |data: &[u8]| {
+        &mut CallbackSink(Vec::new(), |data: &[u8]| {
             second.update(data);
-            goes_on()
+            should_continue()
         }),
     )?;
     let is_same = is_whole && second.finalize() == checksum.finalize();
@@ -281,8 +292,8 @@ fn reads_the_same(
         at = hole + len;
     }
     skipped.sort_unstable();
-    let is_zero = |data: &[u8]| data.iter().all(|byte| *byte == 0) && goes_on();
-    read_content(file, size, &skipped, &mut Passing(Vec::new(), is_zero))
+    let is_zero = |data: &[u8]| data.iter().all(|byte| *byte == 0) && should_continue();
+    read_content(file, size, &skipped, &mut CallbackSink(Vec::new(), is_zero))
 }
 
 pub(super) fn find_holes(file: &File, stat: &Stat) -> Vec<(u64, u64)> {
@@ -294,15 +305,20 @@ pub(super) fn find_holes(file: &File, stat: &Stat) -> Vec<(u64, u64)> {
 }
 
 /// Reads the first `size` bytes of `file`, without `holes`, into `sink`; returns true if all were read.
-fn read_content(file: &mut File, size: u64, holes: &[(u64, u64)], sink: &mut dyn Sink) -> io::Result<bool> {
+fn read_content(
+    file: &mut File,
+    size: u64,
+    holes: &[(u64, u64)],
+    sink: &mut dyn ContentSink,
+) -> io::Result<bool> {
     let mut at = 0;
     for (hole, len) in holes.iter().copied().chain([(size, 0)]) {
         if at > 0 {
             file.seek(SeekFrom::Start(at))?;
         }
         while at < hole {
-            let got = read_onto(file, sink.buffer(), (hole - at).min(READ_BYTES as u64) as usize)?;
-            if got == 0 || !sink.grown(got) {
+            let got = read_append(file, sink.buffer(), (hole - at).min(READ_BYTES as u64) as usize)?;
+            if got == 0 || !sink.appended(got) {
                 return Ok(false);
             }
             at += got as u64;
@@ -320,13 +336,13 @@ enum Overrun {
     Endless(u64),
 }
 
-fn read_beyond(file: &File, sink: &mut dyn Sink) -> io::Result<Overrun> {
+fn read_overrun(file: &File, sink: &mut dyn ContentSink) -> io::Result<Overrun> {
     let mut more = 0;
-    while more < BEYOND_MAX_BYTES {
+    while more < OVERRUN_MAX_BYTES {
         // Nearly always, the first call finds nothing more.
-        let got = read_onto(file, sink.buffer(), if more == 0 { 4096 } else { READ_BYTES })?;
+        let got = read_append(file, sink.buffer(), if more == 0 { 4096 } else { READ_BYTES })?;
         more += got as u64;
-        if got == 0 || !sink.grown(got) {
+        if got == 0 || !sink.appended(got) {
             return Ok(Overrun::End(more));
         }
     }
@@ -340,7 +356,7 @@ mod tests {
     use std::os::unix::fs::FileExt as _;
 
     use super::*;
-    use crate::sources::folder::OpenFolders;
+    use crate::sources::open_dirs::OpenDirLimit;
     use crate::sys::dir::DirHandle;
 
     /// Reads a file of `hello`, to which `change` is done once its contents were read.
@@ -348,13 +364,13 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("log");
         std::fs::write(&path, "hello").unwrap();
-        let folder = Folder::new(DirHandle::open_root(dir.path()).unwrap(), &OpenFolders::within(64));
+        let folder = WalkDir::new(DirHandle::open_root(dir.path()).unwrap(), &OpenDirLimit::for_fd_limit(64));
         let mut content = Vec::new();
         let read = read_file(
             &folder,
             b"log",
             false,
-            &mut Passing(Vec::new(), |data: &[u8]| {
+            &mut CallbackSink(Vec::new(), |data: &[u8]| {
                 content.extend_from_slice(data);
                 change(OpenOptions::new().append(true).open(&path).unwrap());
                 true
@@ -375,7 +391,7 @@ mod tests {
     fn the_short_way_gives_the_same_as_the_long_one_or_nothing() {
         let dir = tempfile::tempdir().unwrap();
         let (path, handle) = (dir.path().join("file"), DirHandle::open_root(dir.path()).unwrap());
-        let folder = Folder::new(handle.clone(), &OpenFolders::within(64));
+        let folder = WalkDir::new(handle.clone(), &OpenDirLimit::for_fd_limit(64));
         let write = |path: &std::path::Path, text: &str| {
             std::fs::write(path, text).unwrap();
             File::open(path).unwrap().set_modified(std::time::UNIX_EPOCH).unwrap();
@@ -395,16 +411,17 @@ mod tests {
         for change in changes {
             write(&path, "hello");
             let (listed, mut buffer) = (handle.stat_child(b"file").unwrap(), Vec::new());
-            let short = read_idle(&folder, b"file", &listed, &mut buffer);
-            let long = read_file(&folder, b"file", false, &mut Passing(Vec::new(), |_: &[u8]| true)).unwrap();
-            if handle.habits().tracks_changes() {
+            let short = read_small_unchanged(&folder, b"file", &listed, &mut buffer);
+            let long =
+                read_file(&folder, b"file", false, &mut CallbackSink(Vec::new(), |_: &[u8]| true)).unwrap();
+            if handle.capabilities().tracks_changes() {
                 assert_eq!(
                     (format!("{:?}", short.unwrap()), &buffer[..]),
                     (format!("{long:?}"), &b"hello"[..])
                 );
             }
             change();
-            assert!(read_idle(&folder, b"file", &listed, &mut buffer).is_none());
+            assert!(read_small_unchanged(&folder, b"file", &listed, &mut buffer).is_none());
         }
     }
 
@@ -416,12 +433,13 @@ mod tests {
             let dir = tempfile::tempdir().unwrap();
             let file = File::create(dir.path().join("db")).unwrap();
             file.write_all_at(b"old", 0).and_then(|()| file.write_all_at(b"end", END - 3)).unwrap();
-            let folder = Folder::new(DirHandle::open_root(dir.path()).unwrap(), &OpenFolders::within(64));
+            let folder =
+                WalkDir::new(DirHandle::open_root(dir.path()).unwrap(), &OpenDirLimit::for_fd_limit(64));
             let read = read_file(
                 &folder,
                 b"db",
                 false,
-                &mut Passing(Vec::new(), |data: &[u8]| {
+                &mut CallbackSink(Vec::new(), |data: &[u8]| {
                     if data.ends_with(b"end") {
                         file.write_all_at(b"new", offset).and_then(|()| file.set_len(END + 9)).unwrap();
                     }

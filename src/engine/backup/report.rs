@@ -4,7 +4,7 @@ use serde::Serialize;
 
 use crate::base::ids::{PackName, SnapshotId};
 use crate::base::time::Timestamp;
-use crate::repo::snapshot::Statistics;
+use crate::repo::snapshot::SnapshotStats;
 use crate::repo::snapshot::attachment::Attachment;
 use crate::repo::tree::live_servers::LiveServer;
 
@@ -21,7 +21,7 @@ pub struct BackupReport {
     /// The previous snapshot, if its files cache was used to skip unchanged files.
     pub parent: Option<SnapshotId>,
     #[serde(flatten)]
-    pub statistics: Statistics,
+    pub statistics: SnapshotStats,
     /// Databases and other data stored beside the files.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub attachments: Vec<Attachment>,
@@ -53,7 +53,7 @@ pub struct DryRunReport {
     pub schema: &'static str,
     /// Counts of what would be backed up; nothing is read or stored.
     #[serde(flatten)]
-    pub statistics: Statistics,
+    pub statistics: SnapshotStats,
     pub warning_count: u64,
     /// The first warnings.
     pub warnings: Vec<String>,
@@ -63,7 +63,7 @@ pub struct DryRunReport {
 
 impl Default for DryRunReport {
     fn default() -> Self {
-        let statistics = Statistics::default();
+        let statistics = SnapshotStats::default();
         let (warnings, unmatched_patterns) = (Vec::new(), Vec::new());
         Self { schema: "lifeboat.backup-plan/1", statistics, warning_count: 0, warnings, unmatched_patterns }
     }

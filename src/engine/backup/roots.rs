@@ -13,7 +13,7 @@ use crate::sources::root::RootNode;
 use crate::sys::error::{SysError, show_path};
 
 #[derive(Debug, Default)]
-pub struct Sources {
+pub struct ResolvedSources {
     /// Sorted absolute paths, with symlinks in their parent directories resolved.
     pub paths: Vec<PathBuf>,
     /// The tree of these sources.
@@ -28,8 +28,8 @@ pub struct Sources {
 ///
 /// A source that is a link is stored as a link, unless its path ends with `/`. Tar, restic and borg do the
 /// same; otherwise a shell's `*` would follow each link it meets.
-pub fn resolve(sources: &[PathBuf]) -> Result<Sources, BackupError> {
-    let mut found = Sources::default();
+pub fn resolve(sources: &[PathBuf]) -> Result<ResolvedSources, BackupError> {
+    let mut found = ResolvedSources::default();
     for source in sources {
         let path = match absolute(source) {
             Ok(path) => path,
@@ -41,9 +41,9 @@ pub fn resolve(sources: &[PathBuf]) -> Result<Sources, BackupError> {
         };
         found.root.at(&path).is_source = true;
         let mut links = BTreeSet::new();
-        let way = if follows_last(source) { source } else { parent_of(source) };
+        let traversed = if follows_last(source) { source } else { parent_of(source) };
         // If a link cannot be added, the source can still be found by its real path.
-        let _ = add_links(way, &mut links);
+        let _ = add_links(traversed, &mut links);
         links.iter().for_each(|link| found.root.at(link).is_link = true);
         if path.is_symlink() && path.is_dir() {
             found.links.push(path.clone());
@@ -73,9 +73,9 @@ fn parent_of(path: &Path) -> &Path {
 
 /// Adds every symlink that `path` passes through, recursively.
 fn add_links(path: &Path, links: &mut BTreeSet<PathBuf>) -> std::io::Result<()> {
-    for place in path.ancestors() {
-        let Some(name) = place.file_name() else { continue };
-        let parent = std::fs::canonicalize(parent_of(place))?;
+    for ancestor in path.ancestors() {
+        let Some(name) = ancestor.file_name() else { continue };
+        let parent = std::fs::canonicalize(parent_of(ancestor))?;
         let link = parent.join(name);
         if let Ok(target) = std::fs::read_link(&link)
             && links.insert(link)

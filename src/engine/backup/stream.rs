@@ -5,13 +5,13 @@
 use std::io::{self, Read};
 
 use crate::backup::error::BackupError;
-use crate::backup::feeder::{FeedError, Feeder};
-use crate::backup::options::{BackupOptions, Source};
+use crate::backup::feeder::{FeedError, StreamFeeder};
+use crate::backup::options::{BackupOptions, BackupSource};
 use crate::base::monitor::Interrupt;
 use crate::repo::snapshot::attachment::is_name;
-use crate::repo::tree::Entry;
+use crate::repo::tree::TreeEntry;
+use crate::sys::child_session::{ChildSession, InterruptibleStdin};
 use crate::sys::command::Invocation;
-use crate::sys::dialogue::{Dialogue, PatientStdin};
 
 /// Checks that a stream can be stored under `name`.
 pub fn check_name(name: &str) -> Result<(), BackupError> {
@@ -26,20 +26,20 @@ pub fn check_name(name: &str) -> Result<(), BackupError> {
 
 /// Stores the stream if the source is one, and returns its entry.
 pub fn store(
-    feeder: &mut Feeder<'_, '_>,
+    feeder: &mut StreamFeeder<'_, '_>,
     options: &BackupOptions,
     interrupt: &Interrupt,
-) -> Result<Option<Entry>, BackupError> {
+) -> Result<Option<TreeEntry>, BackupError> {
     let (name, entry) = match &options.source {
-        Source::Paths(_) | Source::Attachments => return Ok(None),
-        Source::Stdin { name } => {
+        BackupSource::Paths(_) | BackupSource::Attachments => return Ok(None),
+        BackupSource::Stdin { name } => {
             let failed = |source| BackupError::Stream { name: name.clone(), source };
-            let mut input = PatientStdin::open(interrupt).map_err(failed)?;
+            let mut input = InterruptibleStdin::open(interrupt).map_err(failed)?;
             (name, read(feeder, name, &mut input, interrupt, failed)?)
         }
-        Source::Command { name, program, arguments } => {
+        BackupSource::Command { name, program, arguments } => {
             let invocation = Invocation::new(program, arguments).without_secrets();
-            let mut output = Dialogue::listen(&invocation, interrupt)
+            let mut output = ChildSession::start_without_stdin(&invocation, interrupt)
                 .map_err(|error| BackupError::Command(format!("{error}: {}", error.source)))?;
             // The reader returns an error at the end of the output unless the program succeeded.
             let failed = |error: io::Error| BackupError::Command(error.to_string());
@@ -54,12 +54,12 @@ pub fn store(
 }
 
 fn read(
-    feeder: &mut Feeder<'_, '_>,
+    feeder: &mut StreamFeeder<'_, '_>,
     name: &str,
     content: &mut dyn Read,
     interrupt: &Interrupt,
     failed: impl FnOnce(io::Error) -> BackupError,
-) -> Result<Entry, BackupError> {
+) -> Result<TreeEntry, BackupError> {
     feeder.file(name, name, content).map_err(|error| match error {
         FeedError::Content(_) if interrupt.is_set() => BackupError::Interrupted,
         FeedError::Content(error) => failed(error),

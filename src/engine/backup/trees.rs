@@ -8,8 +8,8 @@ use std::ops::{Index, IndexMut};
 use crate::backup::blocks::BlockWriter;
 use crate::backup::error::BackupError;
 use crate::base::limits;
-use crate::repo::tree::{ChunkList, Entry, LeftOut, TreeError, check_entry, encode_entry};
-use crate::sources::catalogue::{Record, RecordBuilder, StatKey};
+use crate::repo::tree::{ChunkList, OmittedEntries, TreeEntry, TreeError, check_entry, encode_entry};
+use crate::sources::files_cache::{DirPayload, DirRecordBuilder, StatKey};
 use crate::sys::error::show_path;
 
 /// Entries of a directory after which the finished ones are encoded.
@@ -23,12 +23,12 @@ pub enum EntryState<'c> {
     /// The entry vanished before it was read.
     Gone,
     /// The entry exists but cannot be backed up.
-    Untaken,
+    Skipped,
     /// Unchanged: the previous backup's line.
     Reused(&'c [u8]),
     /// A line that this backup has already stored.
     Stored(Vec<u8>),
-    Fresh(Box<Entry>),
+    Fresh(Box<TreeEntry>),
 }
 
 /// An entry with its name and the metadata that the next backup compares.
@@ -44,8 +44,8 @@ pub struct EntrySlot<'c> {
 /// The entries of a directory, numbered in arrival order. Those of a large one are encoded while it is walked, so that
 /// only their lines take up memory.
 #[derive(Debug, Default)]
-pub struct Slots<'c> {
-    lines: Lines,
+pub struct DirSlots<'c> {
+    lines: EncodedLines,
     /// The number of entries in `lines`, including those that produced no line.
     encoded: usize,
     open: Vec<EntrySlot<'c>>,
@@ -54,8 +54,8 @@ pub struct Slots<'c> {
 }
 
 #[derive(Debug, Default)]
-struct Lines {
-    record: RecordBuilder,
+struct EncodedLines {
+    record: DirRecordBuilder,
     tree_bytes: u64,
     unread: Vec<Vec<u8>>,
     faults: Vec<(Vec<u8>, String)>,
@@ -63,13 +63,13 @@ struct Lines {
     scratch: Vec<u8>,
 }
 
-impl<'c> Slots<'c> {
+impl<'c> DirSlots<'c> {
     /// Sorted entries, to which more may be added in any order.
     pub fn of(open: Vec<EntrySlot<'c>>) -> Self {
         Self { open, is_unsorted: true, ..Self::default() }
     }
 
-    /// The entries that are not encoded yet: all, if they began with [`Slots::of`].
+    /// The entries that are not encoded yet: all, if they began with [`DirSlots::of`].
     pub fn open(&mut self) -> &mut [EntrySlot<'c>] {
         &mut self.open
     }
@@ -84,7 +84,7 @@ impl<'c> Slots<'c> {
         self.count() - 1
     }
 
-    /// True every few thousand entries, when it is time for [`Slots::encode_finished`].
+    /// True every few thousand entries, when it is time for [`DirSlots::encode_finished`].
     pub fn is_due(&self) -> bool {
         !self.is_unsorted && self.count() > 0 && self.count().is_multiple_of(ENCODE_EVERY)
     }
@@ -102,7 +102,7 @@ impl<'c> Slots<'c> {
     }
 }
 
-impl<'c> Index<usize> for Slots<'c> {
+impl<'c> Index<usize> for DirSlots<'c> {
     type Output = EntrySlot<'c>;
 
     fn index(&self, number: usize) -> &Self::Output {
@@ -110,15 +110,15 @@ impl<'c> Index<usize> for Slots<'c> {
     }
 }
 
-impl IndexMut<usize> for Slots<'_> {
+impl IndexMut<usize> for DirSlots<'_> {
     fn index_mut(&mut self, number: usize) -> &mut Self::Output {
         &mut self.open[number - self.encoded]
     }
 }
 
-impl Lines {
+impl EncodedLines {
     fn add(&mut self, mut slot: EntrySlot<'_>) -> Result<(), TreeError> {
-        self.faults.extend(shorten(&mut slot).map(|what| (slot.name.clone(), what)));
+        self.faults.extend(enforce_limits(&mut slot).map(|what| (slot.name.clone(), what)));
         let line = match &slot.state {
             EntryState::Reused(line) => line,
             EntryState::Stored(line) => &line[..],
@@ -127,7 +127,7 @@ impl Lines {
                 encode_entry(entry, &mut self.scratch)?;
                 &self.scratch[..]
             }
-            EntryState::Untaken => {
+            EntryState::Skipped => {
                 self.unread.push(slot.name);
                 return Ok(());
             }
@@ -153,46 +153,49 @@ pub struct TreeJob<'c> {
     /// The directory's path, for messages.
     pub path: Vec<u8>,
     /// The directory's entries; none is pending.
-    pub slots: Slots<'c>,
-    pub left_out: LeftOut,
+    pub slots: DirSlots<'c>,
+    pub left_out: OmittedEntries,
 }
 
 #[derive(Debug)]
-pub struct Encoded {
+pub struct EncodedTree {
     pub node: u64,
     pub chunks: ChunkList,
-    pub record: Record,
+    pub record: DirPayload,
     /// Entries that were dropped or trimmed during encoding, with the reason.
     pub faults: Vec<(Vec<u8>, String)>,
 }
 
-pub fn encode_tree(mut job: TreeJob<'_>, writer: &mut BlockWriter<'_, '_>) -> Result<Encoded, BackupError> {
+pub fn encode_tree(
+    mut job: TreeJob<'_>,
+    writer: &mut BlockWriter<'_, '_>,
+) -> Result<EncodedTree, BackupError> {
     let failed = |source| BackupError::Tree { path: show_path(&job.path), source };
-    let Slots { mut lines, mut open, .. } = std::mem::take(&mut job.slots);
+    let DirSlots { mut lines, mut open, .. } = std::mem::take(&mut job.slots);
     // Entries found by a rescan were appended out of order.
     open.sort_by(|one, other| one.name.cmp(&other.name));
     open.into_iter().try_for_each(|slot| lines.add(slot)).map_err(failed)?;
-    let Lines { record, tree_bytes, unread, mut faults, .. } = lines;
+    let EncodedLines { record, tree_bytes, unread, mut faults, .. } = lines;
     job.left_out.unread.extend(unread);
     let mut left_out = Vec::new();
     job.left_out.encode(&mut left_out).map_err(failed)?;
     if left_out.len() as u64 + tree_bytes > limits::TREE_MAX_BYTES {
-        job.left_out = LeftOut { rules: job.left_out.rules, ..LeftOut::everything() };
+        job.left_out = OmittedEntries { rules: job.left_out.rules, ..OmittedEntries::everything() };
         faults.push((b"*".to_vec(), "left out: the directory is too large for a snapshot".into()));
         let encoded = encode_tree(job, writer)?;
-        return Ok(Encoded { faults, ..encoded });
+        return Ok(EncodedTree { faults, ..encoded });
     }
     let ids = writer.put_joined(std::iter::once(&left_out[..]).chain(record.lines()))?;
     let chunks = writer.put_list(&ids)?;
     let record = record.finish(&chunks, &left_out);
-    Ok(Encoded { node: job.node, chunks, record, faults })
+    Ok(EncodedTree { node: job.node, chunks, record, faults })
 }
 
 /// Drops or trims an entry that a reader would refuse, and returns the reason.
-fn shorten(slot: &mut EntrySlot<'_>) -> Option<String> {
+fn enforce_limits(slot: &mut EntrySlot<'_>) -> Option<String> {
     let EntryState::Fresh(entry) = &mut slot.state else { return None };
     if let Err(what) = check_entry(entry) {
-        (slot.state, slot.trusted) = (EntryState::Untaken, false);
+        (slot.state, slot.trusted) = (EntryState::Skipped, false);
         return Some(format!("left out: {what}"));
     }
     // Base64 turns three bytes into four; names and the rest of a line are short in comparison.
@@ -219,9 +222,9 @@ mod tests {
         #[test]
         fn a_tree_is_encoded_only_if_a_reader_accepts_it(names in prop::collection::vec("[a-f]", 0..5)) {
             let stat = Stat::of_path(b"/").unwrap();
-            let (mut lines, mut tree, mut is_encoded) = (Lines::default(), Vec::new(), true);
+            let (mut lines, mut tree, mut is_encoded) = (EncodedLines::default(), Vec::new(), true);
             for name in names.into_iter().map(String::into_bytes) {
-                let entry = Entry::new(&name, &stat);
+                let entry = TreeEntry::new(&name, &stat);
                 encode_entry(&entry, &mut tree).unwrap();
                 let (key, state) = (StatKey::of(&stat), EntryState::Fresh(Box::new(entry)));
                 is_encoded &= lines.add(EntrySlot { name, key, trusted: true, state }).is_ok();

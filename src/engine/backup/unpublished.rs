@@ -17,12 +17,12 @@ use crate::base::ids::PackName;
 use crate::base::time::Timestamp;
 use crate::index::rows::PackRow;
 use crate::index::segment::{self, Segment, SegmentHeader, SegmentRows};
-use crate::pack::directory::Directory;
+use crate::pack::directory::PackDirectory;
 use crate::pack::reader::pack_key;
 use crate::repo::keys::publisher::verify_segment;
 use crate::repo::open::Repository;
-use crate::repo::snapshot::session::Session;
-use crate::store::key::Key;
+use crate::repo::snapshot::session::WriteSession;
+use crate::store::key::ObjectKey;
 
 /// The folder in the cache, with one folder for each session.
 const FOLDER: &str = "unpublished";
@@ -30,22 +30,22 @@ const FOLDER: &str = "unpublished";
 const PACK_MIN_BYTES: u64 = 1 << 20;
 
 /// The records of one session's unpublished packs.
-pub struct Unpublished<'a> {
+pub struct PackJournal<'a> {
     repository: &'a Repository,
-    session: &'a Session,
+    session: &'a WriteSession,
     dir: PathBuf,
     /// The folder, locked for as long as the session lives; `None` if it cannot be made.
     lock: OnceLock<Option<File>>,
 }
 
-impl<'a> Unpublished<'a> {
-    pub fn new(repository: &'a Repository, session: &'a Session) -> Self {
+impl<'a> PackJournal<'a> {
+    pub fn new(repository: &'a Repository, session: &'a WriteSession) -> Self {
         let dir = repository.cache_dir().join(FOLDER).join(session.id().to_string());
         Self { repository, session, dir, lock: OnceLock::new() }
     }
 
     /// Records a pack that is about to be uploaded.
-    pub fn note(&self, pack: PackRow, directory: &Directory) {
+    pub fn record(&self, pack: PackRow, directory: &PackDirectory) {
         let make = || DirBuilder::new().recursive(true).mode(0o700).create(&self.dir).ok();
         if pack.sealed_len < PACK_MIN_BYTES
             || self.lock.get_or_init(|| make().and_then(|()| locked(&self.dir))).is_none()
@@ -58,8 +58,8 @@ impl<'a> Unpublished<'a> {
         let keyring = self.repository.keyring();
         let header = SegmentHeader::first(self.session.id(), self.session.host(), keyring.certificate());
         let sign = |hash: &[u8; 32]| keyring.sign(segment::SIGN_CONTEXT, hash);
-        if let Ok(note) = segment::encode_segment(&header, &rows, keyring.index_recipient(), sign) {
-            let _ = fs::write(self.dir.join(pack.name.to_string()), note);
+        if let Ok(record) = segment::encode_segment(&header, &rows, keyring.index_recipient(), sign) {
+            let _ = fs::write(self.dir.join(pack.name.to_string()), record);
         }
     }
 
@@ -71,7 +71,7 @@ impl<'a> Unpublished<'a> {
     }
 }
 
-impl Drop for Unpublished<'_> {
+impl Drop for PackJournal<'_> {
     /// Removes the folder only if it is empty: after a failure, its packs may have arrived all the same.
     fn drop(&mut self) {
         if self.lock.get().is_some() {
@@ -89,7 +89,7 @@ pub fn publish(repository: &Repository, host: &str, now: Timestamp) {
     let Ok(sessions) = fs::read_dir(repository.cache_dir().join(FOLDER)) else { return };
     for dir in sessions.flatten().map(|entry| entry.path()) {
         if let Some(_dead) = locked(&dir)
-            && publish_notes(repository, &dir, host, now).is_some()
+            && publish_records(repository, &dir, host, now).is_some()
         {
             let _ = fs::remove_dir_all(&dir);
         }
@@ -97,44 +97,45 @@ pub fn publish(repository: &Repository, host: &str, now: Timestamp) {
 }
 
 /// `None` if the store has failed, so that the records are still needed.
-fn publish_notes(repository: &Repository, dir: &Path, host: &str, now: Timestamp) -> Option<()> {
+fn publish_records(repository: &Repository, dir: &Path, host: &str, now: Timestamp) -> Option<()> {
     let (client, keyring) = (repository.client(), repository.keyring());
-    let is_own = |note: &Segment| {
-        verify_segment(keyring, note)
+    let is_own = |record: &Segment| {
+        verify_segment(keyring, record)
             .is_ok_and(|by| by.certificate.public_key == keyring.signing_key().public())
     };
-    let notes = fs::read_dir(dir).ok()?.flatten().filter_map(|entry| fs::read(entry.path()).ok());
-    let notes = notes.filter_map(|note| segment::decode_segment(keyring.index_identities(), &note).ok());
+    let records = fs::read_dir(dir).ok()?.flatten().filter_map(|entry| fs::read(entry.path()).ok());
+    let records =
+        records.filter_map(|record| segment::decode_segment(keyring.index_identities(), &record).ok());
     let (mut rows, mut listings) = (SegmentRows::default(), HashMap::new());
     // A writer may list packs, but not stat one.
-    let mut size_of = |key: &Key| {
+    let mut size_of = |key: &ObjectKey| {
         let folder = format!("{}/", key.split().0);
         if !listings.contains_key(&folder) {
             listings.insert(folder.clone(), client.list_stored(&folder).ok()?);
         }
         Some(listings[&folder].iter().find(|meta| meta.key == *key).map(|meta| meta.size))
     };
-    for note in notes.filter(is_own) {
-        let [pack] = note.rows.packs[..] else { continue };
-        let key = Key::new(pack_key(&pack.name)).ok()?;
+    for record in records.filter(is_own) {
+        let [pack] = record.rows.packs[..] else { continue };
+        let key = ObjectKey::new(pack_key(&pack.name)).ok()?;
         let mut is_whole = size_of(&key)? == Some(pack.sealed_len);
-        if let [side] = &client.sides_of(std::slice::from_ref(&key))[..]
+        if let [sidecar] = &client.sidecar_keys(std::slice::from_ref(&key))[..]
             && is_whole
-            && size_of(side)?.is_none()
+            && size_of(sidecar)?.is_none()
         {
             // The missing sidecar is rebuilt from the pack. A writer that may not read the pack stores the chunks
             // again.
             is_whole =
-                client.get_bounded(&key, pack.sealed_len).map(|body| client.add_side(&key, &body)).is_ok();
+                client.get_bounded(&key, pack.sealed_len).map(|body| client.add_sidecar(&key, &body)).is_ok();
         }
         if is_whole {
-            rows.append(note.rows);
+            rows.append(record.rows);
         }
     }
     if rows.packs.is_empty() {
         return Some(());
     }
-    let session = Session::begin(client, keyring, host, now).ok()?;
+    let session = WriteSession::begin(client, keyring, host, now).ok()?;
     let published = session.publish(keyring, &mut rows);
     session.abandon();
     published.ok().map(drop)

@@ -12,14 +12,14 @@ use crossbeam_channel::{Receiver, Select, Sender, bounded};
 use crate::backup::blocks::BlockWriter;
 use crate::backup::disk::{DiskJob, read_disk};
 use crate::backup::error::BackupError;
-use crate::backup::pieces::{Piece, Pieces, Slot, store_piece};
-use crate::backup::read::{FileRead, READ_BYTES, Sink, read_file, read_idle};
-use crate::backup::storer::Storer;
-use crate::backup::trees::{Encoded, TreeJob, encode_tree};
+use crate::backup::pieces::{FilePiece, PieceSplitter, SlotId, store_piece};
+use crate::backup::read::{ContentSink, FileRead, READ_BYTES, read_file, read_small_unchanged};
+use crate::backup::trees::{EncodedTree, TreeJob, encode_tree};
+use crate::backup::uploader::PackUploader;
+use crate::base::buffer_pool;
 use crate::base::ids::ChunkKind;
-use crate::base::monitor::{Event, Monitor, Silent};
-use crate::base::recycle;
-use crate::sources::folder::Folder;
+use crate::base::monitor::{Monitor, MonitorEvent, NullMonitor};
+use crate::sources::open_dirs::WalkDir;
 use crate::sys::error::{SysError, SysResult};
 use crate::sys::stat::Stat;
 
@@ -36,8 +36,8 @@ const RETRIED_MAX_BYTES: u64 = 128 << 20;
 
 #[derive(Debug)]
 pub struct FileJob {
-    pub slot: Slot,
-    pub dir: Arc<Folder>,
+    pub slot: SlotId,
+    pub dir: Arc<WalkDir>,
     pub name: Vec<u8>,
     /// Its metadata from the walk, if the file is small and is read in place.
     pub listed: Option<Stat>,
@@ -54,35 +54,35 @@ impl FileJob {
     }
 }
 
-pub enum Job<'c> {
+pub enum WorkerJob<'c> {
     Batch(Vec<FileJob>),
-    Piece(Piece),
+    Piece(FilePiece),
     /// A directory whose entries are all finished.
     Tree(Box<TreeJob<'c>>),
 }
 
-pub enum Done {
-    File(Slot, Result<Box<FileRead>, SysError>),
+pub enum WorkerResult {
+    File(SlotId, Result<Box<FileRead>, SysError>),
     /// The files of a batch. One message for all, so that the assembler is not woken for each file.
-    Batch(Vec<(Slot, Result<Box<FileRead>, SysError>)>),
-    Tree(Encoded),
+    Batch(Vec<(SlotId, Result<Box<FileRead>, SysError>)>),
+    Tree(EncodedTree),
     /// The backup cannot continue.
     Failed(BackupError),
 }
 
-impl Done {
+impl WorkerResult {
     pub fn failure(self) -> Option<BackupError> {
-        if let Done::Failed(error) = self { Some(error) } else { None }
+        if let WorkerResult::Failed(error) = self { Some(error) } else { None }
     }
 }
 
 /// A queue for pieces. It is short, because they are large.
-pub fn piece_queue<'c>(threads: usize) -> (Sender<Job<'c>>, Receiver<Job<'c>>) {
+pub fn piece_queue<'c>(threads: usize) -> (Sender<WorkerJob<'c>>, Receiver<WorkerJob<'c>>) {
     bounded(threads.div_ceil(2))
 }
 
 /// The next job of any of `queues`; those that have ended are removed.
-fn next_job<'c>(queues: &mut Vec<Receiver<Job<'c>>>) -> Option<Job<'c>> {
+fn next_job<'c>(queues: &mut Vec<Receiver<WorkerJob<'c>>>) -> Option<WorkerJob<'c>> {
     while !queues.is_empty() {
         let mut select = Select::new();
         for queue in queues.iter() {
@@ -100,13 +100,13 @@ fn next_job<'c>(queues: &mut Vec<Receiver<Job<'c>>>) -> Option<Job<'c>> {
 
 /// Processes jobs until there are no more; run by each worker thread.
 pub fn work(
-    storer: &Storer<'_>,
-    mut queues: Vec<Receiver<Job<'_>>>,
-    done: &Sender<Done>,
+    uploader: &PackUploader<'_>,
+    mut queues: Vec<Receiver<WorkerJob<'_>>>,
+    done: &Sender<WorkerResult>,
     stopped: &AtomicBool,
 ) {
-    let result = BlockWriter::new(storer).and_then(|mut writer| {
-        let mut small = Small::default();
+    let result = BlockWriter::new(uploader).and_then(|mut writer| {
+        let mut small = SmallFileSink::default();
         while let Some(job) = next_job(&mut queues) {
             if stopped.load(Ordering::Acquire) {
                 continue;
@@ -116,36 +116,36 @@ pub fn work(
                 let _ = done.send(answer);
             };
             match job {
-                Job::Batch(files) => {
+                WorkerJob::Batch(files) => {
                     let store = |file: &FileJob| {
                         Ok((file.slot, store_small(file, &mut writer, &mut small, stopped)?))
                     };
-                    answer(Done::Batch(files.iter().map(store).collect::<Result<_, BackupError>>()?));
+                    answer(WorkerResult::Batch(files.iter().map(store).collect::<Result<_, BackupError>>()?));
                 }
-                Job::Piece(piece) => {
+                WorkerJob::Piece(piece) => {
                     if let Some((slot, read)) = store_piece(piece, &mut writer)? {
-                        answer(Done::File(slot, Ok(read)));
+                        answer(WorkerResult::File(slot, Ok(read)));
                     }
                 }
-                Job::Tree(tree) => answer(Done::Tree(encode_tree(*tree, &mut writer)?)),
+                WorkerJob::Tree(tree) => answer(WorkerResult::Tree(encode_tree(*tree, &mut writer)?)),
             }
         }
         writer.flush()
     });
     if let Err(error) = result {
-        let _ = done.send(Done::Failed(error));
+        let _ = done.send(WorkerResult::Failed(error));
     }
 }
 
 fn store_small(
     file: &FileJob,
     writer: &mut BlockWriter<'_, '_>,
-    small: &mut Small,
+    small: &mut SmallFileSink,
     stopped: &AtomicBool,
 ) -> Result<SysResult<Box<FileRead>>, BackupError> {
     let read = read_small(file, small);
     if small.has_grown() {
-        return stream_here(file, writer, stopped);
+        return stream_inline(file, writer, stopped);
     }
     Ok(match read {
         Ok(mut read) => {
@@ -159,14 +159,14 @@ fn store_small(
 
 /// Collects a file that is expected to be small.
 #[derive(Default)]
-struct Small {
+struct SmallFileSink {
     buffer: Vec<u8>,
     start: usize,
 }
 
-impl Small {
+impl SmallFileSink {
     fn clear(&mut self) {
-        self.start = recycle::align(&mut self.buffer, SMALL_FILE_MAX_BYTES as usize + READ_BYTES);
+        self.start = buffer_pool::align(&mut self.buffer, SMALL_FILE_MAX_BYTES as usize + READ_BYTES);
     }
 
     fn contents(&self) -> &[u8] {
@@ -178,21 +178,23 @@ impl Small {
     }
 }
 
-impl Sink for Small {
+impl ContentSink for SmallFileSink {
     fn buffer(&mut self) -> &mut Vec<u8> {
         &mut self.buffer
     }
 
-    fn grown(&mut self, _: usize) -> bool {
+    fn appended(&mut self, _: usize) -> bool {
         !self.has_grown()
     }
 }
 
 /// Reads a small file, retrying if it changes.
-fn read_small(file: &FileJob, small: &mut Small) -> SysResult<FileRead> {
+fn read_small(file: &FileJob, small: &mut SmallFileSink) -> SysResult<FileRead> {
     small.clear();
-    if let Some(read) =
-        file.listed.as_ref().and_then(|stat| read_idle(&file.dir, &file.name, stat, &mut small.buffer))
+    if let Some(read) = file
+        .listed
+        .as_ref()
+        .and_then(|stat| read_small_unchanged(&file.dir, &file.name, stat, &mut small.buffer))
     {
         return Ok(read);
     }
@@ -206,21 +208,21 @@ fn read_small(file: &FileJob, small: &mut Small) -> SysResult<FileRead> {
             return Ok(read);
         }
         if reads == READS_MAX {
-            read.doubt();
+            read.mark_changed();
             return Ok(read);
         }
     }
 }
 
 /// Reads and stores a file of any length in this thread.
-fn stream_here(
+fn stream_inline(
     file: &FileJob,
     writer: &mut BlockWriter<'_, '_>,
     stopped: &AtomicBool,
 ) -> Result<SysResult<Box<FileRead>>, BackupError> {
-    let storer = writer.storer;
+    let uploader = writer.uploader;
     let mut stored = Ok(None);
-    let streamed = stream_file(storer, file, stopped, &Silent, &mut |piece| {
+    let streamed = stream_file(uploader, file, stopped, &NullMonitor, &mut |piece| {
         if stored.is_ok() {
             stored = store_piece(piece, writer);
         }
@@ -234,10 +236,10 @@ fn stream_here(
 
 /// Reads and cuts large files one after another, and passes their pieces to the workers.
 pub fn read_large<'c>(
-    storer: &Storer<'_>,
+    uploader: &PackUploader<'_>,
     files: &Receiver<FileJob>,
-    jobs: &Sender<Job<'c>>,
-    done: &Sender<Done>,
+    jobs: &Sender<WorkerJob<'c>>,
+    done: &Sender<WorkerResult>,
     stopped: &AtomicBool,
     monitor: &dyn Monitor,
 ) {
@@ -245,58 +247,59 @@ pub fn read_large<'c>(
         if stopped.load(Ordering::Acquire) {
             continue;
         }
-        let mut give = |piece| drop(jobs.send(Job::Piece(piece)));
-        if let Err(error) = stream_file(storer, &file, stopped, monitor, &mut give) {
-            let _ = done.send(Done::File(file.slot, Err(error)));
+        let mut emit = |piece| drop(jobs.send(WorkerJob::Piece(piece)));
+        if let Err(error) = stream_file(uploader, &file, stopped, monitor, &mut emit) {
+            let _ = done.send(WorkerResult::File(file.slot, Err(error)));
         }
     }
 }
 
 /// Cuts a large file into pieces while it is read.
-struct Large<'a> {
-    pieces: Pieces<'a>,
-    give: &'a mut dyn FnMut(Piece),
+struct LargeFileSink<'a> {
+    pieces: PieceSplitter<'a>,
+    emit: &'a mut dyn FnMut(FilePiece),
     stopped: &'a AtomicBool,
     monitor: &'a dyn Monitor,
 }
 
-impl Large<'_> {
+impl LargeFileSink<'_> {
     /// Adds what was read elsewhere; returns whether to go on.
     fn push(&mut self, data: &[u8]) -> bool {
-        self.pieces.push(data, self.give);
-        self.grown(data.len())
+        self.pieces.push(data, self.emit);
+        self.appended(data.len())
     }
 }
 
-impl Sink for Large<'_> {
+impl ContentSink for LargeFileSink<'_> {
     fn buffer(&mut self) -> &mut Vec<u8> {
         self.pieces.buffer()
     }
 
-    fn grown(&mut self, len: usize) -> bool {
-        self.pieces.grown(self.give);
-        self.monitor.event(Event::Advance { files: 0, bytes: len as u64 });
+    fn appended(&mut self, len: usize) -> bool {
+        self.pieces.process_appended(self.emit);
+        self.monitor.event(MonitorEvent::Advance { files: 0, bytes: len as u64 });
         !self.stopped.load(Ordering::Acquire)
     }
 }
 
 fn stream_file(
-    storer: &Storer<'_>,
+    uploader: &PackUploader<'_>,
     file: &FileJob,
     stopped: &AtomicBool,
     monitor: &dyn Monitor,
-    give: &mut dyn FnMut(Piece),
+    emit: &mut dyn FnMut(FilePiece),
 ) -> SysResult<()> {
     let mut reads = 0;
     loop {
-        let (pieces, monitor) = (Pieces::new(storer, file.slot), if reads == 0 { monitor } else { &Silent });
-        let mut large = Large { pieces, give: &mut *give, stopped, monitor };
+        let (pieces, monitor) =
+            (PieceSplitter::new(uploader, file.slot), if reads == 0 { monitor } else { &NullMonitor });
+        let mut large = LargeFileSink { pieces, emit: &mut *emit, stopped, monitor };
         let mut read = match &file.disk {
             Some(disk) => read_disk(disk, &mut |data| large.push(data))?,
             None => read_file(&file.dir, &file.name, reads > 0, &mut large)?,
         };
         let hole_bytes = read.size.saturating_sub(read.read_bytes);
-        monitor.event(Event::Advance { files: 0, bytes: hole_bytes });
+        monitor.event(MonitorEvent::Advance { files: 0, bytes: hole_bytes });
         reads += 1;
         let is_worth_retry = read.has_changed && reads == 1 && read.size <= RETRIED_MAX_BYTES;
         if file.is_torn(&read) || read.has_unverified_growth || is_worth_retry {
@@ -304,9 +307,9 @@ fn stream_file(
             if reads < READS_MAX && !stopped.load(Ordering::Acquire) {
                 continue;
             }
-            read.doubt();
+            read.mark_changed();
         }
-        (large.give)(large.pieces.finish(Box::new(read)));
+        (large.emit)(large.pieces.finish(Box::new(read)));
         return Ok(());
     }
 }

@@ -23,15 +23,15 @@ static LIMIT_BYTES: AtomicU64 = AtomicU64::new(u64::MAX);
 
 /// A limit in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Budget(u64);
+pub struct MemoryBudget(u64);
 
-impl Budget {
+impl MemoryBudget {
     pub fn new(limit_bytes: u64) -> Self {
         Self(limit_bytes.max(LIMIT_MIN_BYTES))
     }
 
     /// The budget that was last applied; unlimited before that.
-    pub fn of_process() -> Self {
+    pub fn current() -> Self {
         Self(LIMIT_BYTES.load(Ordering::Relaxed))
     }
 
@@ -100,12 +100,12 @@ impl Budget {
     }
 
     /// Packs of trees that are read ahead from a remote store.
-    pub fn ahead_bytes(self) -> usize {
+    pub fn read_ahead_bytes(self) -> usize {
         self.share(4, 128 << 20)
     }
 
     /// Idle buffers in the pool.
-    pub fn idle_bytes(self) -> usize {
+    pub fn buffer_pool_bytes(self) -> usize {
         self.share(6, 128 << 20)
     }
 
@@ -124,13 +124,13 @@ mod tests {
     proptest! {
         #[test]
         fn the_shares_of_a_command_stay_within_the_limit(limit in (128u64 << 20)..(4 << 30), cpus in 1usize..256) {
-            let budget = Budget::new(limit);
+            let budget = MemoryBudget::new(limit);
             let workers = budget.workers(cpus) * WORKER_BYTES as usize;
             let chunks = budget.segment_chunks() * UNPUBLISHED_CHUNK_BYTES as usize;
             let tables = 5 * budget.table_bytes();
             let backup = workers + 5 * budget.pack_bytes() + chunks;
-            let planning = tables + budget.cache_bytes() + budget.ahead_bytes() + budget.idle_bytes();
-            let writing = tables + workers + budget.fetch_bytes() + budget.idle_bytes();
+            let planning = tables + budget.cache_bytes() + budget.read_ahead_bytes() + budget.buffer_pool_bytes();
+            let writing = tables + workers + budget.fetch_bytes() + budget.buffer_pool_bytes();
             for used in [backup, planning, writing] {
                 prop_assert!(PROGRAM_BYTES + used as u64 <= limit, "{used} of {limit}");
             }
@@ -140,7 +140,7 @@ mod tests {
 
     #[test]
     fn the_smallest_budget_still_holds_a_block_and_the_largest_changes_no_target() {
-        let (least, most) = (Budget::new(0), Budget::new(u64::MAX));
+        let (least, most) = (MemoryBudget::new(0), MemoryBudget::new(u64::MAX));
         assert!(least.pack_bytes() > limits::BLOCK_TARGET_BYTES && least.segment_chunks() > 10_000);
         assert!(least.cache_bytes().min(least.fetch_bytes()) > limits::BLOCK_TARGET_MAX_BYTES);
         assert_eq!(most.pack_bytes(), limits::PACK_TARGET_BYTES);

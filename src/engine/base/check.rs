@@ -24,7 +24,7 @@ impl CheckResult {
         Self::NotChecked { why: why.into() }
     }
 
-    pub fn word(&self) -> &'static str {
+    pub fn label(&self) -> &'static str {
         match self {
             Self::Passed => "passed",
             Self::Failed { .. } => "failed",
@@ -76,7 +76,7 @@ impl CheckRecord {
 
 impl fmt::Display for CheckRecord {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", self.result.word(), self.subject)?;
+        write!(f, "{}: {}", self.result.label(), self.subject)?;
         self.result.why().map_or(Ok(()), |why| write!(f, ": {why}"))
     }
 }

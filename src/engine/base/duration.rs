@@ -34,7 +34,7 @@ pub fn parse(text: &str) -> Result<Duration, String> {
 }
 
 /// The shortest text that `parse` reads as this duration, in whole seconds: `1h30m`.
-pub fn spell(duration: Duration) -> String {
+pub fn format_duration(duration: Duration) -> String {
     let mut seconds = duration.as_secs();
     let mut text = String::new();
     for (unit, length) in [("w", 604_800), ("d", 86_400), ("h", 3600), ("m", 60), ("s", 1)] {
@@ -50,14 +50,14 @@ pub fn spell(duration: Duration) -> String {
 mod tests {
     use std::time::Duration;
 
-    use super::{parse, spell};
+    use super::{format_duration, parse};
 
     #[test]
     fn what_is_spelled_is_read_as_the_same() {
         for seconds in [0, 1, 59, 60, 61, 3600, 5400, 86_400, 604_801] {
             let duration = Duration::from_secs(seconds);
-            assert_eq!(parse(&spell(duration)), Ok(duration));
+            assert_eq!(parse(&format_duration(duration)), Ok(duration));
         }
-        assert_eq!(spell(Duration::from_secs(5400)), "1h30m");
+        assert_eq!(format_duration(Duration::from_secs(5400)), "1h30m");
     }
 }

@@ -27,7 +27,7 @@ pub enum ErrorKind {
     /// A person has to act first.
     Waiting,
     /// Deferred to a later run: on battery, on a metered network, or the repository is unreachable.
-    NotNow,
+    Deferred,
     /// A signal ended the run.
     Interrupted,
 }
@@ -45,7 +45,7 @@ impl ErrorKind {
         ErrorKind::Busy,
         ErrorKind::Key,
         ErrorKind::Waiting,
-        ErrorKind::NotNow,
+        ErrorKind::Deferred,
         ErrorKind::Interrupted,
     ];
 
@@ -61,7 +61,7 @@ impl ErrorKind {
             ErrorKind::Busy => 11,
             ErrorKind::Key => 12,
             ErrorKind::Waiting => 13,
-            ErrorKind::NotNow => 14,
+            ErrorKind::Deferred => 14,
             ErrorKind::Interrupted => 130,
         }
     }
@@ -79,7 +79,7 @@ impl ErrorKind {
             ErrorKind::Busy => "busy",
             ErrorKind::Key => "key",
             ErrorKind::Waiting => "waiting",
-            ErrorKind::NotNow => "not-now",
+            ErrorKind::Deferred => "not-now",
             ErrorKind::Interrupted => "interrupted",
         }
     }
@@ -99,7 +99,7 @@ impl ErrorKind {
             ErrorKind::Busy => "busy: the same job is running already",
             ErrorKind::Key => "wrong or missing key, or a key without the required role",
             ErrorKind::Waiting => "waiting for a person",
-            ErrorKind::NotNow => {
+            ErrorKind::Deferred => {
                 "not now: on battery, on a metered network, or the repository is out of reach"
             }
             ErrorKind::Interrupted => "interrupted; what was stored is kept",

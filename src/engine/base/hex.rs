@@ -38,7 +38,7 @@ pub fn percent_encode(bytes: &[u8]) -> String {
 }
 
 /// Percent-encodes text for one part of a URL's path or query, or for a file's name.
-pub fn percent(text: &str) -> String {
+pub fn percent_encode_component(text: &str) -> String {
     percent_encode_except(text.as_bytes(), b"-._~")
 }
 

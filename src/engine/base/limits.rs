@@ -48,7 +48,7 @@ pub const TREE_LINE_MAX_BYTES: usize = 64 << 20;
 /// Largest tree (one directory).
 pub const TREE_MAX_BYTES: u64 = 16 << 30;
 /// Maximum omitted names listed in a tree. Beyond this, any name not in the tree counts as omitted.
-pub const LEFT_OUT_NAMES_MAX: usize = 1 << 14;
+pub const OMITTED_NAMES_MAX: usize = 1 << 14;
 /// Maximum chunk ids inline in an entry; longer lists are stored separately.
 pub const INLINE_CHUNKS_MAX: usize = 1024;
 /// Maximum holes per entry; any further holes are stored as zeros.

@@ -7,18 +7,18 @@ use std::collections::{BTreeMap, HashMap};
 use std::hash::Hash;
 
 pub struct Lru<K, V> {
-    values: HashMap<K, Kept<V>>,
+    values: HashMap<K, LruEntry<V>>,
     by_use: BTreeMap<u64, K>,
     clock: u64,
     bytes: u64,
     limit_bytes: u64,
-    heaviest: Option<(K, u64)>,
+    largest: Option<(K, u64)>,
 }
 
-struct Kept<V> {
+struct LruEntry<V> {
     value: V,
     bytes: u64,
-    used: u64,
+    last_used: u64,
 }
 
 impl<K: Copy + Eq + Hash, V: Clone> Lru<K, V> {
@@ -29,32 +29,32 @@ impl<K: Copy + Eq + Hash, V: Clone> Lru<K, V> {
             clock: 0,
             bytes: 0,
             limit_bytes,
-            heaviest: None,
+            largest: None,
         }
     }
 
     pub fn get(&mut self, key: &K) -> Option<V> {
-        let kept = self.values.get_mut(key)?;
-        if kept.used != self.clock {
-            self.by_use.remove(&kept.used);
+        let entry = self.values.get_mut(key)?;
+        if entry.last_used != self.clock {
+            self.by_use.remove(&entry.last_used);
             self.clock += 1;
-            kept.used = self.clock;
+            entry.last_used = self.clock;
             self.by_use.insert(self.clock, *key);
         }
-        Some(kept.value.clone())
+        Some(entry.value.clone())
     }
 
     pub fn insert(&mut self, key: K, value: V, bytes: u64) {
         self.remove(&key);
         self.clock += 1;
         self.by_use.insert(self.clock, key);
-        self.values.insert(key, Kept { value, bytes, used: self.clock });
+        self.values.insert(key, LruEntry { value, bytes, last_used: self.clock });
         self.bytes += bytes;
         loop {
-            if self.heaviest.is_none_or(|(_, most)| bytes > most) {
-                self.heaviest = Some((key, bytes));
+            if self.largest.is_none_or(|(_, most)| bytes > most) {
+                self.largest = Some((key, bytes));
             }
-            let counted = self.bytes - self.heaviest.map_or(0, |(_, most)| most);
+            let counted = self.bytes - self.largest.map_or(0, |(_, most)| most);
             let oldest = self.by_use.values().next().copied();
             let Some(oldest) = oldest.filter(|_| counted > self.limit_bytes) else { return };
             self.remove(&oldest);
@@ -62,10 +62,10 @@ impl<K: Copy + Eq + Hash, V: Clone> Lru<K, V> {
     }
 
     pub fn remove(&mut self, key: &K) {
-        let Some(kept) = self.values.remove(key) else { return };
-        self.by_use.remove(&kept.used);
-        self.bytes -= kept.bytes;
-        self.heaviest.take_if(|(heaviest, _)| heaviest == key);
+        let Some(entry) = self.values.remove(key) else { return };
+        self.by_use.remove(&entry.last_used);
+        self.bytes -= entry.bytes;
+        self.largest.take_if(|(heaviest, _)| heaviest == key);
     }
 }
 
@@ -88,9 +88,9 @@ mod tests {
                 recent.retain(|other| *other != key);
                 recent.insert(0, key);
                 let value_of = |key: &u8| Some(lru.values.get(key)?.value);
-                let kept: Vec<u64> = recent.iter().map_while(value_of).collect();
-                prop_assert!(!kept.is_empty() && kept.len() == lru.values.len());
-                prop_assert!(kept.iter().sum::<u64>() - kept.iter().max().unwrap() <= 100);
+                let entry: Vec<u64> = recent.iter().map_while(value_of).collect();
+                prop_assert!(!entry.is_empty() && entry.len() == lru.values.len());
+                prop_assert!(entry.iter().sum::<u64>() - entry.iter().max().unwrap() <= 100);
             }
         }
     }

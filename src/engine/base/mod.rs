@@ -3,6 +3,7 @@
 //! Nothing here does input or output, or knows a file format.
 
 pub mod budget;
+pub mod buffer_pool;
 pub mod check;
 pub mod duration;
 pub mod error_kind;
@@ -10,14 +11,13 @@ pub mod hex;
 pub mod ids;
 pub mod limits;
 pub mod lru;
-pub mod moment;
 pub mod monitor;
 pub mod order;
 pub mod password;
-pub mod recycle;
+pub mod period;
 pub mod role;
-pub mod saved;
 pub mod secret;
-pub mod setbacks;
 pub mod size;
+pub mod text_decode;
 pub mod time;
+pub mod warnings;

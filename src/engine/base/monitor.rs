@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 /// A progress event or message during a run.
 #[derive(Clone, Debug)]
-pub enum Event<'a> {
+pub enum MonitorEvent<'a> {
     /// A new stage began; its name is shown to the user ("scanning", "restoring").
     Stage(&'a str),
     /// The files and bytes to be processed, as far as is known. May be reported again.
@@ -19,14 +19,14 @@ pub enum Event<'a> {
     /// A problem that does not end the run; the result counts it as well.
     Warning(&'a str),
     /// A local directory cannot be used, for the given reason. The run continues, but more slowly.
-    Unusable(Local, &'a str),
+    Unusable(LocalDir, &'a str),
     /// A remark for `--verbose`.
     Detail(&'a str),
 }
 
 /// One of lifeboat's local directories.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Local {
+pub enum LocalDir {
     /// For indexes, which can be recreated.
     Cache,
     /// For fingerprints, files caches and journals, which should be kept.
@@ -35,27 +35,27 @@ pub enum Local {
 
 /// Receives events from any thread; must not block for long.
 pub trait Monitor: Send + Sync {
-    fn event(&self, event: Event<'_>);
+    fn event(&self, event: MonitorEvent<'_>);
 
     /// Whether progress is displayed, which justifies extra work to compute a total.
-    fn is_watched(&self) -> bool {
+    fn shows_progress(&self) -> bool {
         false
     }
 }
 
 /// Ignores all events.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Silent;
+pub struct NullMonitor;
 
-impl Monitor for Silent {
-    fn event(&self, _event: Event<'_>) {}
+impl Monitor for NullMonitor {
+    fn event(&self, _event: MonitorEvent<'_>) {}
 }
 
 /// A monitor that can outlive the call it is passed to.
 #[derive(Clone)]
-pub struct Listener(Arc<dyn Monitor>);
+pub struct SharedMonitor(Arc<dyn Monitor>);
 
-impl Listener {
+impl SharedMonitor {
     /// Passes all events on to `monitor`.
     pub fn new(monitor: Arc<dyn Monitor>) -> Self {
         Self(monitor)
@@ -63,22 +63,22 @@ impl Listener {
 
     /// Reports a problem that does not end the run.
     pub fn warn(&self, text: &str) {
-        self.0.event(Event::Warning(text));
+        self.0.event(MonitorEvent::Warning(text));
     }
 
     /// Reports that the local cache or state directory cannot be used.
-    pub fn unusable(&self, directory: Local, why: &str) {
-        self.0.event(Event::Unusable(directory, why));
+    pub fn unusable(&self, directory: LocalDir, why: &str) {
+        self.0.event(MonitorEvent::Unusable(directory, why));
     }
 }
 
-impl Default for Listener {
+impl Default for SharedMonitor {
     fn default() -> Self {
-        Self(Arc::new(Silent))
+        Self(Arc::new(NullMonitor))
     }
 }
 
-impl std::fmt::Debug for Listener {
+impl std::fmt::Debug for SharedMonitor {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("Listener")
     }

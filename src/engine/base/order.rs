@@ -3,22 +3,23 @@
 use std::collections::HashMap;
 
 /// The indices of the items in dependency order, or the ids of a cycle. Unknown ids are ignored.
-pub fn by_need<'a, T, N: IntoIterator<Item = &'a str>>(
-    things: &'a [T],
+pub fn topological_sort<'a, T, N: IntoIterator<Item = &'a str>>(
+    items: &'a [T],
     id: impl Fn(&'a T) -> &'a str,
     needs: impl Fn(&'a T) -> N,
 ) -> Result<Vec<usize>, Vec<&'a str>> {
     // Reversed, so that the first of several with one id counts.
-    let places: HashMap<&str, usize> = things.iter().enumerate().rev().map(|(at, it)| (id(it), at)).collect();
-    let place = |need: &str| places.get(need).copied();
+    let positions: HashMap<&str, usize> =
+        items.iter().enumerate().rev().map(|(at, it)| (id(it), at)).collect();
+    let position_of = |need: &str| positions.get(need).copied();
     let needs: Vec<Vec<usize>> =
-        things.iter().map(|thing| needs(thing).into_iter().filter_map(place).collect()).collect();
-    let mut done = vec![false; things.len()];
-    let mut ordered = Vec::with_capacity(things.len());
-    while ordered.len() < things.len() {
+        items.iter().map(|item| needs(item).into_iter().filter_map(position_of).collect()).collect();
+    let mut done = vec![false; items.len()];
+    let mut ordered = Vec::with_capacity(items.len());
+    while ordered.len() < items.len() {
         let is_ready = |at: &usize| !done[*at] && needs[*at].iter().all(|need| done[*need]);
-        let Some(next) = (0..things.len()).find(is_ready) else {
-            return Err(circle(&needs, &done).into_iter().map(|at| id(&things[at])).collect());
+        let Some(next) = (0..items.len()).find(is_ready) else {
+            return Err(find_cycle(&needs, &done).into_iter().map(|at| id(&items[at])).collect());
         };
         done[next] = true;
         ordered.push(next);
@@ -27,7 +28,7 @@ pub fn by_need<'a, T, N: IntoIterator<Item = &'a str>>(
 }
 
 /// Finds a cycle by following dependencies: every unfinished item has an unfinished dependency.
-fn circle(needs: &[Vec<usize>], done: &[bool]) -> Vec<usize> {
+fn find_cycle(needs: &[Vec<usize>], done: &[bool]) -> Vec<usize> {
     let mut path = Vec::new();
     let mut next = done.iter().position(|done| !done);
     while let Some(at) = next {
@@ -42,10 +43,10 @@ fn circle(needs: &[Vec<usize>], done: &[bool]) -> Vec<usize> {
 
 #[cfg(test)]
 mod tests {
-    use super::by_need;
+    use super::topological_sort;
 
-    fn order(things: &[(&str, &[&str])]) -> Result<Vec<usize>, Vec<String>> {
-        let ordered = by_need(things, |thing| thing.0, |thing| thing.1.iter().copied());
+    fn order(items: &[(&str, &[&str])]) -> Result<Vec<usize>, Vec<String>> {
+        let ordered = topological_sort(items, |item| item.0, |item| item.1.iter().copied());
         ordered.map_err(|circle| circle.into_iter().map(str::to_owned).collect())
     }
 
@@ -56,7 +57,7 @@ mod tests {
 
     #[test]
     fn a_circle_is_told_without_those_that_only_wait_for_it() {
-        let things: [(&str, &[&str]); 4] = [("x", &["b"]), ("a", &["b"]), ("b", &["a"]), ("y", &[])];
-        assert_eq!(order(&things), Err(vec!["b".into(), "a".into()]));
+        let items: [(&str, &[&str]); 4] = [("x", &["b"]), ("a", &["b"]), ("b", &["a"]), ("y", &[])];
+        assert_eq!(order(&items), Err(vec!["b".into(), "a".into()]));
     }
 }

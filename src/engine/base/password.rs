@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 /// `address` with `***` for its password, which may contain anything.
-pub fn hidden(address: &str) -> String {
+pub fn redact(address: &str) -> String {
     let mut address = address.to_owned();
     if let Some(password) = find(&address) {
         address.replace_range(password, "***");
@@ -12,8 +12,8 @@ pub fn hidden(address: &str) -> String {
 }
 
 /// `text` without the passwords of the addresses in it.
-pub fn hidden_in(text: &str) -> String {
-    text.split_inclusive(char::is_whitespace).map(hidden).collect()
+pub fn redact_all(text: &str) -> String {
+    text.split_inclusive(char::is_whitespace).map(redact).collect()
 }
 
 fn find(address: &str) -> Option<Range<usize>> {
@@ -22,7 +22,7 @@ fn find(address: &str) -> Option<Range<usize>> {
     let mut starts = before.match_indices("://").chain(before.match_indices("sftp:"));
     starts.find_map(|(at, scheme)| {
         let (user, password) = before[at + scheme.len()..].split_once(':')?;
-        let is_place = if scheme == "sftp:" {
+        let is_port_or_path = if scheme == "sftp:" {
             // restic writes `sftp:USER@HOST:PATH`.
             user.contains('@') || password.contains('/') || !server.split('/').next()?.contains(':')
         } else {
@@ -30,7 +30,7 @@ fn find(address: &str) -> Option<Range<usize>> {
                 .split_once(['/', '?', '&'])
                 .is_some_and(|(port, _)| port.is_empty() || port.parse::<u16>().is_ok())
         };
-        (!is_place && !user.contains(['/', '?', '['])).then(|| end - password.len()..end)
+        (!is_port_or_path && !user.contains(['/', '?', '['])).then(|| end - password.len()..end)
     })
 }
 
@@ -42,13 +42,13 @@ mod tests {
     fn passwords_are_hidden_and_ports_and_paths_are_not() {
         for form in ["sftp://me:X@nas/r", "rest:https://a@b.org:X@h:8000/", "s3://b?endpoint=http://id:X@h"] {
             for password in ["secret", "1234", "a@b/c?d:e f"] {
-                assert_eq!(hidden(&form.replace('X', password)), form.replace('X', "***"));
+                assert_eq!(redact(&form.replace('X', password)), form.replace('X', "***"));
             }
         }
-        assert_eq!(hidden_in("url = 'sftp:me:pw@nas:/r' # a@b"), "url = 'sftp:me:***@nas:/r' # a@b");
+        assert_eq!(redact_all("url = 'sftp:me:pw@nas:/r' # a@b"), "url = 'sftp:me:***@nas:/r' # a@b");
         for plain in ["sftp://me@nas:22/@home", "sftp:nas:@r", "sftp:me@nas:a@b:c", "ssh://[::1]/@", "/a:b@c"]
         {
-            assert_eq!(hidden(plain), plain);
+            assert_eq!(redact(plain), plain);
         }
     }
 }

@@ -36,25 +36,25 @@ impl fmt::Debug for Secret32 {
 pub struct SecretText {
     text: Zeroizing<String>,
     /// How the first release decoded the same input, if that differs.
-    former: Option<Zeroizing<String>>,
+    legacy: Option<Zeroizing<String>>,
 }
 
 impl SecretText {
     pub fn new(text: String) -> Self {
-        Self { text: Zeroizing::new(text), former: None }
+        Self { text: Zeroizing::new(text), legacy: None }
     }
 
     /// Records how the first release decoded the same input.
     #[must_use]
-    pub fn formerly(self, former: &str) -> Self {
-        Self { former: (former != self.expose()).then(|| Zeroizing::new(former.to_owned())), ..self }
+    pub fn with_legacy(self, legacy: &str) -> Self {
+        Self { legacy: (legacy != self.expose()).then(|| Zeroizing::new(legacy.to_owned())), ..self }
     }
 
     /// Other passphrases that the same input may have produced when a key slot was created.
-    pub fn other_readings(&self) -> impl Iterator<Item = Self> {
-        self.former
+    pub fn alternatives(&self) -> impl Iterator<Item = Self> {
+        self.legacy
             .as_ref()
-            .map(|former| Self::new(former.as_str().to_owned()))
+            .map(|legacy| Self::new(legacy.as_str().to_owned()))
             .into_iter()
             .chain(self.trimmed())
     }

@@ -4,54 +4,54 @@
 //! sees nothing but the archive, so the first damage ends it, without the records that would complete it.
 
 pub(super) mod members;
-mod zipping;
+mod zip_writer;
 
 use std::cell::Cell;
 use std::io::{self, Write};
 
-pub use self::zipping::portable_name;
-use crate::browse::archive::members::{Member, Members};
-use crate::browse::archive::zipping::Zip;
-use crate::browse::cat::{browse_error, note_log};
-use crate::browse::content::{Body, write_zeros};
-use crate::browse::directory::Directory;
+pub use self::zip_writer::portable_name;
+use crate::browse::archive::members::{ArchiveMember, MemberFeeder};
+use crate::browse::archive::zip_writer::ZipArchiveWriter;
+use crate::browse::browse_context::BrowseContext;
+use crate::browse::cat::{browse_error, warn_of_sqlite_log};
+use crate::browse::content::{ContentWriter, write_zeros};
+use crate::browse::directory::DirectoryReader;
 use crate::browse::error::BrowseError;
 use crate::browse::path::SnapPath;
-use crate::browse::reading::Reading;
-use crate::browse::stream::{self, Feeder, Output};
+use crate::browse::stream::{self, ChunkFeeder, StreamItem};
 use crate::browse::tar_header::{end_blocks, member_header, padding_len};
-use crate::browse::walk::{Step, Visitor, walk_below};
+use crate::browse::walk::{TreeVisitor, WalkControl, walk_below};
 use crate::repo::snapshot::Snapshot;
 use crate::repo::tree::lookup::show;
-use crate::repo::tree::sqlite::main_of;
-use crate::repo::tree::{ChunkList, Entry, EntryKind};
+use crate::repo::tree::sqlite::database_of_log;
+use crate::repo::tree::{ChunkList, EntryKind, TreeEntry};
 
 /// Maximum number of omissions listed by name; all are counted.
 const NAMED_MAX: usize = 100;
-pub const SAVED_IN_PART: &str = "this backup was not set up to save all of it";
+pub const PARTIALLY_SAVED: &str = "this backup was not set up to save all of it";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Format {
+pub enum ArchiveFormat {
     Tar,
     Zip,
 }
 
 /// What goes into an archive. Members are named by their paths below `tree`.
-pub struct Selection {
+pub struct ArchiveSelection {
     pub tree: ChunkList,
     /// Entries of `tree`, each once; `None` for all.
-    pub entries: Option<Vec<Entry>>,
+    pub entries: Option<Vec<TreeEntry>>,
 }
 
 /// What an archive would lack although nothing is damaged.
 #[derive(Debug, Default)]
-pub struct Gaps {
+pub struct ArchiveOmissions {
     pub count: u64,
     /// The first ones: a path, and what is wrong with it.
     pub named: Vec<(String, String)>,
 }
 
-impl Gaps {
+impl ArchiveOmissions {
     pub fn add(&mut self, path: &[u8], why: &str) {
         self.count += 1;
         if self.named.len() < NAMED_MAX {
@@ -67,7 +67,7 @@ impl Gaps {
     /// Adds what the directory `path` of `snapshot` lacks, except for what was excluded by a rule.
     pub fn add_left_out(
         &mut self,
-        directory: &Directory<'_>,
+        directory: &DirectoryReader<'_>,
         path: &[u8],
         snapshot: &Snapshot,
     ) -> Result<(), BrowseError> {
@@ -75,78 +75,85 @@ impl Gaps {
         for name in &left_out.unread {
             self.add(&[path, b"/", name].concat(), "the backup could not read it");
         }
-        if left_out.rest && snapshot.knows_left_out() && directory.find(b"CACHEDIR.TAG")?.is_none() {
-            self.add(path, SAVED_IN_PART);
+        if left_out.rest && snapshot.records_exclusions() && directory.find(b"CACHEDIR.TAG")?.is_none() {
+            self.add(path, PARTIALLY_SAVED);
         }
         Ok(())
     }
 }
 
-impl Selection {
+impl ArchiveSelection {
     /// Reads all trees, and no contents but the first bytes of SQLite's logs.
-    pub fn survey(
+    pub fn find_omissions(
         &self,
-        reading: &Reading<'_>,
+        context: &BrowseContext<'_>,
         snapshot: &Snapshot,
-        format: Format,
-    ) -> Result<Gaps, BrowseError> {
-        let mut gaps = Gaps::default();
+        format: ArchiveFormat,
+    ) -> Result<ArchiveOmissions, BrowseError> {
+        let mut omissions = ArchiveOmissions::default();
         if self.entries.is_none() {
-            gaps.add_left_out(&Directory::open(reading, b"", &self.tree)?, b"", snapshot)?;
+            omissions.add_left_out(&DirectoryReader::open(context, b"", &self.tree)?, b"", snapshot)?;
         }
         let chosen = || self.entries.iter().flatten();
         for file in chosen().filter(|one| one.kind == EntryKind::File && one.fault.is_none()) {
-            if !chosen().any(|log| main_of(&log.name) == Some(&file.name)) {
+            if !chosen().any(|log| database_of_log(&log.name) == Some(&file.name)) {
                 let mut noted = file.clone();
-                note_log(reading, &self.tree, &SnapPath::default().child(&file.name), &mut noted)?;
-                noted.fault.iter().for_each(|why| gaps.add(&file.name, why));
+                warn_of_sqlite_log(context, &self.tree, &SnapPath::default().child(&file.name), &mut noted)?;
+                noted.fault.iter().for_each(|why| omissions.add(&file.name, why));
             }
         }
-        self.walk(reading, &mut |path: &[u8], entry: &mut Entry| {
-            entry.fault.iter().for_each(|why| gaps.add(path, why));
+        self.walk(context, &mut |path: &[u8], entry: &mut TreeEntry| {
+            entry.fault.iter().for_each(|why| omissions.add(path, why));
             if entry.kind == EntryKind::Dir {
-                gaps.add_left_out(&Directory::open(reading, path, &entry.chunks)?, path, snapshot)?;
+                omissions.add_left_out(
+                    &DirectoryReader::open(context, path, &entry.chunks)?,
+                    path,
+                    snapshot,
+                )?;
             }
             // A socket is of no use without its program, which makes it again.
-            if format == Format::Zip && !zipping::holds(entry) && entry.kind != EntryKind::Socket {
-                gaps.add(path, "a zip archive cannot hold it, but a tar archive can");
+            if format == ArchiveFormat::Zip
+                && !zip_writer::can_store(entry)
+                && entry.kind != EntryKind::Socket
+            {
+                omissions.add(path, "a zip archive cannot hold it, but a tar archive can");
             }
-            Ok(Step::Into)
+            Ok(WalkControl::Descend)
         })?;
-        Ok(gaps)
+        Ok(omissions)
     }
 
     /// The same selection always gives the same bytes.
     pub fn write(
         &self,
-        reading: &Reading<'_>,
-        format: Format,
+        context: &BrowseContext<'_>,
+        format: ArchiveFormat,
         out: &mut dyn Write,
     ) -> Result<(), BrowseError> {
         match format {
-            Format::Tar => self.pack(reading, Tar { out, padding_bytes: 0 }),
-            Format::Zip => self.pack(reading, Zip::new(out, &Cell::new(true))),
+            ArchiveFormat::Tar => self.pack(context, TarArchive { out, padding_bytes: 0 }),
+            ArchiveFormat::Zip => self.pack(context, ZipArchiveWriter::new(out, &Cell::new(true))),
         }
     }
 
-    fn pack<P: Packer>(&self, reading: &Reading<'_>, mut packer: P) -> Result<(), BrowseError> {
-        let feed = |feeder: &mut Feeder<'_, Member>| {
-            let mut members = Members::new(reading, feeder, P::HAS_HARD_LINKS);
-            self.walk(reading, &mut |path: &[u8], entry: &mut Entry| members.feed(path, entry))
+    fn pack<P: ArchiveWriter>(&self, context: &BrowseContext<'_>, mut packer: P) -> Result<(), BrowseError> {
+        let feed = |feeder: &mut ChunkFeeder<'_, ArchiveMember>| {
+            let mut members = MemberFeeder::new(context, feeder, P::HAS_HARD_LINKS);
+            self.walk(context, &mut |path: &[u8], entry: &mut TreeEntry| members.feed(path, entry))
         };
-        let mut open: Option<(Member, Body)> = None;
-        stream::run(reading, feed, |output| match (output, &mut open) {
-            (Output::Mark(member), open) => {
+        let mut open: Option<(ArchiveMember, ContentWriter)> = None;
+        stream::run(context, feed, |output| match (output, &mut open) {
+            (StreamItem::Mark(member), open) => {
                 close(open.take(), packer.contents())?;
                 packer.begin(&member).map_err(BrowseError::Output)?;
-                let body = Body::new(&member.entry);
+                let body = ContentWriter::new(&member.entry);
                 *open = has_contents(&member).then_some((member, body));
                 Ok(())
             }
-            (Output::Chunk(bytes), Some((file, body))) => body
+            (StreamItem::Chunk(bytes), Some((file, body))) => body
                 .write(&bytes, packer.contents())
                 .map_err(|error| browse_error(error, &file.path, &file.entry)),
-            (Output::Lost(_, source), Some((file, _))) => {
+            (StreamItem::Lost(_, source), Some((file, _))) => {
                 Err(BrowseError::Read { path: show(&file.path), source })
             }
             // Only files have chunks.
@@ -156,27 +163,27 @@ impl Selection {
         packer.finish().map_err(BrowseError::Output)
     }
 
-    fn walk(&self, reading: &Reading<'_>, visitor: &mut dyn Visitor) -> Result<(), BrowseError> {
+    fn walk(&self, context: &BrowseContext<'_>, visitor: &mut dyn TreeVisitor) -> Result<(), BrowseError> {
         let Some(entries) = &self.entries else {
-            return walk_below(reading, &mut Vec::new(), &self.tree, None, visitor);
+            return walk_below(context, &mut Vec::new(), &self.tree, None, visitor);
         };
         for entry in entries {
             let mut path = [b"/", &entry.name[..]].concat();
             visitor.entry(&path, &mut entry.clone())?;
             if entry.kind == EntryKind::Dir {
-                walk_below(reading, &mut path, &entry.chunks, None, visitor)?;
+                walk_below(context, &mut path, &entry.chunks, None, visitor)?;
             }
         }
         Ok(())
     }
 }
 
-fn has_contents(member: &Member) -> bool {
+fn has_contents(member: &ArchiveMember) -> bool {
     member.entry.kind == EntryKind::File && member.link_to.is_none()
 }
 
-fn close(open: Option<(Member, Body)>, out: &mut dyn Write) -> Result<(), BrowseError> {
-    let Some((Member { path, entry, .. }, mut body)) = open else { return Ok(()) };
+fn close(open: Option<(ArchiveMember, ContentWriter)>, out: &mut dyn Write) -> Result<(), BrowseError> {
+    let Some((ArchiveMember { path, entry, .. }, mut body)) = open else { return Ok(()) };
     match body.finish(out).map_err(|error| browse_error(error, &path, &entry))? {
         0 => Ok(()),
         missing => {
@@ -186,24 +193,24 @@ fn close(open: Option<(Member, Body)>, out: &mut dyn Write) -> Result<(), Browse
 }
 
 /// The records of one format. Dropping a packer writes nothing.
-trait Packer {
+trait ArchiveWriter {
     const HAS_HARD_LINKS: bool;
 
-    fn begin(&mut self, member: &Member) -> io::Result<()>;
+    fn begin(&mut self, member: &ArchiveMember) -> io::Result<()>;
     fn contents(&mut self) -> &mut dyn Write;
     fn finish(self) -> io::Result<()>;
 }
 
-struct Tar<'a> {
+struct TarArchive<'a> {
     out: &'a mut dyn Write,
     /// The padding to write after the current member.
     padding_bytes: u64,
 }
 
-impl Packer for Tar<'_> {
+impl ArchiveWriter for TarArchive<'_> {
     const HAS_HARD_LINKS: bool = true;
 
-    fn begin(&mut self, member: &Member) -> io::Result<()> {
+    fn begin(&mut self, member: &ArchiveMember) -> io::Result<()> {
         write_zeros(self.padding_bytes, self.out)?;
         self.padding_bytes = if has_contents(member) { padding_len(member.entry.size) } else { 0 };
         self.out.write_all(

@@ -3,64 +3,64 @@
 use std::io::Write;
 
 use crate::base::ids::ChunkKind;
-use crate::base::monitor::Event;
-use crate::browse::content::{Body, BodyError};
+use crate::base::monitor::MonitorEvent;
+use crate::browse::browse_context::{BrowseContext, root_of};
+use crate::browse::content::{ContentWriteError, ContentWriter};
 use crate::browse::error::BrowseError;
 use crate::browse::path::SnapPath;
-use crate::browse::reading::{Reading, root_of};
 use crate::browse::row::kind_word;
-use crate::browse::stream::{self, Output};
+use crate::browse::stream::{self, StreamItem};
 use crate::browse::walk::look_up;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::tree::lookup::show;
 use crate::repo::tree::sqlite::{LOG_HEADER_BYTES, LOGS, is_log};
-use crate::repo::tree::{ChunkList, Entry, EntryKind};
+use crate::repo::tree::{ChunkList, EntryKind, TreeEntry};
 
 /// Writes the contents of the file `path` in `snapshot` to `out`, and returns its entry. The entry's `fault`
 /// is set if the file was backed up incompletely, or is a database whose latest changes are in a separate
 /// log. Each chunk is verified before it is written, and the first unreadable chunk is an error.
 pub fn cat(
-    reading: &Reading<'_>,
+    context: &BrowseContext<'_>,
     snapshot: &Snapshot,
     path: &SnapPath,
     out: &mut dyn Write,
-) -> Result<Entry, BrowseError> {
+) -> Result<TreeEntry, BrowseError> {
     let root = root_of(snapshot)?;
-    let mut entry = match look_up(reading, &root, path)? {
+    let mut entry = match look_up(context, &root, path)? {
         Some(entry) if entry.kind == EntryKind::File => entry,
         Some(entry) => {
             return Err(BrowseError::NotFile { path: path.to_string(), kind: kind_word(entry.kind) });
         }
         None => return Err(BrowseError::NotFile { path: "/".into(), kind: kind_word(EntryKind::Dir) }),
     };
-    write_file(reading, &path.to_bytes(), &entry, out)?;
-    note_log(reading, &root, path, &mut entry)?;
+    write_file(context, &path.to_bytes(), &entry, out)?;
+    warn_of_sqlite_log(context, &root, path, &mut entry)?;
     Ok(entry)
 }
 
 /// Warns, and sets `entry.fault`, if `entry` is an SQLite database whose latest changes are in a log beside
 /// it.
-pub fn note_log(
-    reading: &Reading<'_>,
+pub fn warn_of_sqlite_log(
+    context: &BrowseContext<'_>,
     root: &ChunkList,
     path: &SnapPath,
-    entry: &mut Entry,
+    entry: &mut TreeEntry,
 ) -> Result<(), BrowseError> {
     for (end, _) in LOGS {
         let place = [&path.to_bytes()[..], end.as_bytes()].concat();
-        let Ok(Some(log)) = look_up(reading, root, &SnapPath::parse(&place)?) else { continue };
+        let Ok(Some(log)) = look_up(context, root, &SnapPath::parse(&place)?) else { continue };
         if log.kind != EntryKind::File || log.size <= LOG_HEADER_BYTES {
             continue;
         }
-        let first = reading.repository.resolve(&log.chunks).ok().and_then(|ids| ids.first().copied());
-        let start = first.and_then(|first| reading.repository.read_chunk(ChunkKind::Data, &first).ok());
+        let first = context.repository.resolve(&log.chunks).ok().and_then(|ids| ids.first().copied());
+        let start = first.and_then(|first| context.repository.read_chunk(ChunkKind::Data, &first).ok());
         if start.is_none_or(|start| is_log(&place, &start)) {
             let (shown, log) = (show(&path.to_bytes()), show(&place));
             let text = format!(
                 "{shown}: the newest changes of this database are in {log}; `lifeboat restore` brings back \
                  both"
             );
-            reading.monitor.event(Event::Warning(&text));
+            context.monitor.event(MonitorEvent::Warning(&text));
             entry.fault.get_or_insert(text);
         }
     }
@@ -69,27 +69,27 @@ pub fn note_log(
 
 /// Writes the contents of the file `entry`, whose path is `path`.
 pub fn write_file(
-    reading: &Reading<'_>,
+    context: &BrowseContext<'_>,
     path: &[u8],
-    entry: &Entry,
+    entry: &TreeEntry,
     out: &mut dyn Write,
 ) -> Result<(), BrowseError> {
-    reading.monitor.event(Event::Total { files: 1, bytes: entry.size });
-    let mut body = Body::new(entry);
+    context.monitor.event(MonitorEvent::Total { files: 1, bytes: entry.size });
+    let mut body = ContentWriter::new(entry);
     stream::run::<()>(
-        reading,
+        context,
         |feeder| {
-            reading.each_id(path, &entry.chunks, |id| {
+            context.each_id(path, &entry.chunks, |id| {
                 if feeder.chunk(id) { Ok(()) } else { Err(BrowseError::Interrupted) }
             })
         },
         |output| match output {
-            Output::Chunk(bytes) => {
-                reading.monitor.event(Event::Advance { files: 0, bytes: bytes.len() as u64 });
+            StreamItem::Chunk(bytes) => {
+                context.monitor.event(MonitorEvent::Advance { files: 0, bytes: bytes.len() as u64 });
                 body.write(&bytes, out).map_err(|error| browse_error(error, path, entry))
             }
-            Output::Lost(_, source) => Err(BrowseError::Read { path: show(path), source }),
-            Output::Mark(()) => Ok(()),
+            StreamItem::Lost(_, source) => Err(BrowseError::Read { path: show(path), source }),
+            StreamItem::Mark(()) => Ok(()),
         },
     )?;
     let missing = body.finish(out).map_err(|error| browse_error(error, path, entry))?;
@@ -97,24 +97,24 @@ pub fn write_file(
         let (expected, actual) = (entry.size, entry.size - missing);
         return Err(BrowseError::Length { path: show(path), expected, actual });
     }
-    reading.monitor.event(Event::Advance { files: 1, bytes: 0 });
+    context.monitor.event(MonitorEvent::Advance { files: 1, bytes: 0 });
     out.flush().map_err(BrowseError::Output)?;
-    warn_of_fault(reading, path, entry);
+    warn_of_fault(context, path, entry);
     Ok(())
 }
 
 /// Warns if `entry` was not backed up completely.
-pub fn warn_of_fault(reading: &Reading<'_>, path: &[u8], entry: &Entry) {
+pub fn warn_of_fault(context: &BrowseContext<'_>, path: &[u8], entry: &TreeEntry) {
     if let Some(fault) = &entry.fault {
         let text = format!("{}: it is incomplete in the snapshot: {fault}", show(path));
-        reading.monitor.event(Event::Warning(&text));
+        context.monitor.event(MonitorEvent::Warning(&text));
     }
 }
 
-pub(super) fn browse_error(error: BodyError, path: &[u8], entry: &Entry) -> BrowseError {
+pub(super) fn browse_error(error: ContentWriteError, path: &[u8], entry: &TreeEntry) -> BrowseError {
     match error {
-        BodyError::Output(error) => BrowseError::Output(error),
-        BodyError::TooLong => BrowseError::Length {
+        ContentWriteError::Output(error) => BrowseError::Output(error),
+        ContentWriteError::TooLong => BrowseError::Length {
             path: show(path),
             expected: entry.size,
             actual: entry.size.saturating_add(1),

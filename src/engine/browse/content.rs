@@ -2,14 +2,14 @@
 
 use std::io::{self, Write};
 
-use crate::repo::tree::Entry;
+use crate::repo::tree::TreeEntry;
 
 /// Zeros are written in pieces of this size.
 static ZEROS: [u8; 64 << 10] = [0; 64 << 10];
 
 /// Writes the contents of one file in order: chunks as they arrive, with zeros for the holes between them.
 #[derive(Clone, Debug, Default)]
-pub struct Body {
+pub struct ContentWriter {
     size: u64,
     position: u64,
     holes: std::vec::IntoIter<(u64, u64)>,
@@ -17,36 +17,36 @@ pub struct Body {
 }
 
 #[derive(Debug)]
-pub enum BodyError {
+pub enum ContentWriteError {
     /// The chunks are longer than the file.
     TooLong,
     Output(io::Error),
 }
 
-impl Body {
-    pub fn new(entry: &Entry) -> Self {
+impl ContentWriter {
+    pub fn new(entry: &TreeEntry) -> Self {
         let mut holes = entry.holes.clone().into_iter();
         let hole = holes.next();
         Self { size: entry.size, position: 0, holes, hole }
     }
 
     /// Remaining bytes.
-    pub fn left(&self) -> u64 {
+    pub fn remaining_bytes(&self) -> u64 {
         self.size.saturating_sub(self.position)
     }
 
     /// Writes the next `bytes` of content, and the holes before and between them.
-    pub fn write(&mut self, mut bytes: &[u8], out: &mut dyn Write) -> Result<(), BodyError> {
+    pub fn write(&mut self, mut bytes: &[u8], out: &mut dyn Write) -> Result<(), ContentWriteError> {
         while !bytes.is_empty() {
             self.write_holes(out)?;
             let end = self.hole.map_or(self.size, |(start, _)| start);
             let room = end.saturating_sub(self.position);
             let now = usize::try_from(room).unwrap_or(usize::MAX).min(bytes.len());
             if now == 0 {
-                return Err(BodyError::TooLong);
+                return Err(ContentWriteError::TooLong);
             }
             let (head, rest) = bytes.split_at(now);
-            out.write_all(head).map_err(BodyError::Output)?;
+            out.write_all(head).map_err(ContentWriteError::Output)?;
             self.position += now as u64;
             bytes = rest;
         }
@@ -54,7 +54,7 @@ impl Body {
     }
 
     /// Writes `len` zeros in place of a lost chunk.
-    pub fn write_lost(&mut self, len: u64, out: &mut dyn Write) -> Result<(), BodyError> {
+    pub fn write_lost(&mut self, len: u64, out: &mut dyn Write) -> Result<(), ContentWriteError> {
         let mut left = len;
         while left > 0 {
             let now = left.min(ZEROS.len() as u64);
@@ -65,23 +65,23 @@ impl Body {
     }
 
     /// Writes the holes at the end; returns how many bytes of content are missing.
-    pub fn finish(&mut self, out: &mut dyn Write) -> Result<u64, BodyError> {
+    pub fn finish(&mut self, out: &mut dyn Write) -> Result<u64, ContentWriteError> {
         self.write_holes(out)?;
-        Ok(self.left())
+        Ok(self.remaining_bytes())
     }
 
     /// Fills the rest with zeros.
     pub fn fill(&mut self, out: &mut dyn Write) -> io::Result<()> {
-        let left = self.left();
+        let left = self.remaining_bytes();
         self.position = self.size;
         write_zeros(left, out)
     }
 
-    fn write_holes(&mut self, out: &mut dyn Write) -> Result<(), BodyError> {
+    fn write_holes(&mut self, out: &mut dyn Write) -> Result<(), ContentWriteError> {
         while let Some((start, len)) = self.hole.filter(|(start, _)| *start <= self.position) {
             // Checked when the tree was decoded: holes are in order, separate, and within the size.
             let end = start.saturating_add(len).min(self.size);
-            write_zeros(end.saturating_sub(self.position), out).map_err(BodyError::Output)?;
+            write_zeros(end.saturating_sub(self.position), out).map_err(ContentWriteError::Output)?;
             self.position = end;
             self.hole = self.holes.next();
         }
@@ -103,10 +103,10 @@ pub fn write_zeros(len: u64, out: &mut dyn Write) -> io::Result<()> {
 mod tests {
     use super::*;
 
-    fn body(size: u64, holes: &[(u64, u64)]) -> Body {
+    fn body(size: u64, holes: &[(u64, u64)]) -> ContentWriter {
         let mut holes = Vec::from(holes).into_iter();
         let hole = holes.next();
-        Body { size, position: 0, holes, hole }
+        ContentWriter { size, position: 0, holes, hole }
     }
 
     #[test]
@@ -122,10 +122,10 @@ mod tests {
     #[test]
     fn content_that_is_too_long_or_too_short_is_told() {
         let mut out = Vec::new();
-        assert!(matches!(body(3, &[]).write(b"abcd", &mut out), Err(BodyError::TooLong)));
+        assert!(matches!(body(3, &[]).write(b"abcd", &mut out), Err(ContentWriteError::TooLong)));
         let mut short = body(9, &[(4, 2)]);
         short.write(b"abc", &mut out).unwrap();
         assert_eq!(short.finish(&mut out).unwrap(), 6);
-        assert!(matches!(body(4, &[(0, 4)]).write(b"x", &mut out), Err(BodyError::TooLong)));
+        assert!(matches!(body(4, &[(0, 4)]).write(b"x", &mut out), Err(ContentWriteError::TooLong)));
     }
 }

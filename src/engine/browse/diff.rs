@@ -8,25 +8,25 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use crate::base::limits;
-use crate::browse::directory::differing;
+use crate::browse::browse_context::{BrowseContext, root_of};
+use crate::browse::directory::differing_entries;
 use crate::browse::error::BrowseError;
 use crate::browse::live::{LiveEntry, LiveTree, warn};
 use crate::browse::path::{SnapPath, push};
-use crate::browse::reading::{Reading, root_of};
 use crate::browse::row::encode_path;
-use crate::browse::walk::{Unreadable, look_up};
+use crate::browse::walk::{UnreadableDirs, look_up};
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::attachment::DIRECTORY;
 use crate::repo::tree::lookup::show;
-use crate::repo::tree::{ChunkList, Entry, EntryKind};
-use crate::sources::scanned::{Next, Ticket};
+use crate::repo::tree::{ChunkList, EntryKind, TreeEntry};
+use crate::sources::scanned::{ListingTicket, WalkAction};
 
 const CHANGE_SCHEMA: &str = "lifeboat.change/1";
 const DIFF_SCHEMA: &str = "lifeboat.diff/1";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub enum ChangeKind {
+pub enum DiffKind {
     Added,
     Removed,
     /// The contents or the link target differ.
@@ -37,9 +37,9 @@ pub enum ChangeKind {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Change {
+pub struct DiffEntry {
     pub schema: &'static str,
-    pub change: ChangeKind,
+    pub change: DiffKind,
     /// The path, for display: invalid UTF-8 is replaced.
     pub path: String,
     /// The path in base64, only if it is not valid UTF-8.
@@ -71,7 +71,7 @@ pub struct DiffSummary {
     /// Bytes of removed files, plus the old size of modified files.
     pub removed_bytes: u64,
     /// Directories that could not be compared.
-    pub unreadable: Unreadable,
+    pub unreadable: UnreadableDirs,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -84,93 +84,93 @@ pub struct DiffOptions {
 
 /// Compares `path` in `old` with `path` in `new`, and calls the callback for each difference, in order.
 pub fn diff_snapshots(
-    reading: &Reading<'_>,
+    context: &BrowseContext<'_>,
     old: &Snapshot,
     new: &Snapshot,
     path: &SnapPath,
     options: DiffOptions,
-    see: &mut dyn FnMut(Change) -> Result<(), BrowseError>,
+    visit: &mut dyn FnMut(DiffEntry) -> Result<(), BrowseError>,
 ) -> Result<DiffSummary, BrowseError> {
-    let sides = [find(reading, old, path)?, find(reading, new, path)?];
-    let mut diff = Diff::new(*reading, options, see);
+    let sides = [find(context, old, path)?, find(context, new, path)?];
+    let mut diff = TreeDiffer::new(*context, options, visit);
     let [old, new] = sides;
     match (old, new) {
         (None, None) => return Err(BrowseError::not_found(path.to_string())),
-        (Some(Found::Root(one)), Some(Found::Root(two))) => {
-            diff.push(Vec::new(), Some(one), Some(Contents::Tree(two)))?;
+        (Some(DiffStart::Root(one)), Some(DiffStart::Root(two))) => {
+            diff.push(Vec::new(), Some(one), Some(NewSideDir::Tree(two)))?;
         }
         (one, two) => {
-            let (one, two) = (one.and_then(Found::entry), two.and_then(Found::entry));
-            diff.pair(&path.to_bytes(), one, two.map(|entry| (entry, None)))?;
+            let (one, two) = (one.and_then(DiffStart::entry), two.and_then(DiffStart::entry));
+            diff.compare_entries(&path.to_bytes(), one, two.map(|entry| (entry, None)))?;
         }
     }
     diff.run()?;
     Ok(diff.finish())
 }
 
-pub(super) enum Found {
+pub(super) enum DiffStart {
     Root(ChunkList),
-    Entry(Box<Entry>),
+    Entry(Box<TreeEntry>),
 }
 
-impl Found {
-    pub(super) fn entry(self) -> Option<Entry> {
+impl DiffStart {
+    pub(super) fn entry(self) -> Option<TreeEntry> {
         match self {
-            Found::Root(_) => None,
-            Found::Entry(entry) => Some(*entry),
+            DiffStart::Root(_) => None,
+            DiffStart::Entry(entry) => Some(*entry),
         }
     }
 }
 
 pub(super) fn find(
-    reading: &Reading<'_>,
+    context: &BrowseContext<'_>,
     snapshot: &Snapshot,
     path: &SnapPath,
-) -> Result<Option<Found>, BrowseError> {
+) -> Result<Option<DiffStart>, BrowseError> {
     let root = root_of(snapshot)?;
-    match look_up(reading, &root, path) {
-        Ok(Some(entry)) => Ok(Some(Found::Entry(Box::new(entry)))),
-        Ok(None) => Ok(Some(Found::Root(root))),
+    match look_up(context, &root, path) {
+        Ok(Some(entry)) => Ok(Some(DiffStart::Entry(Box::new(entry)))),
+        Ok(None) => Ok(Some(DiffStart::Root(root))),
         Err(BrowseError::NotFound { .. } | BrowseError::NotDirectory { .. }) => Ok(None),
         Err(error) => Err(error),
     }
 }
 
 /// An entry of the new side, with its location if it is live.
-type New = (Entry, Option<LiveEntry>);
+type NewSideEntry = (TreeEntry, Option<LiveEntry>);
 type Children<T> = std::iter::Peekable<std::vec::IntoIter<T>>;
 
 /// What is in a directory of the new side.
-pub(super) enum Contents {
+pub(super) enum NewSideDir {
     Tree(ChunkList),
-    Live(Arc<Ticket>),
+    Live(Arc<ListingTicket>),
 }
 
-struct Level {
+struct DiffFrame {
     path: Vec<u8>,
-    old: Children<Entry>,
-    new: Children<New>,
+    old: Children<TreeEntry>,
+    new: Children<NewSideEntry>,
 }
 
-pub(super) struct Diff<'a, 'r> {
-    reading: Reading<'r>,
+pub(super) struct TreeDiffer<'a, 'r> {
+    context: BrowseContext<'r>,
     options: DiffOptions,
-    see: &'a mut dyn FnMut(Change) -> Result<(), BrowseError>,
+    visit: &'a mut dyn FnMut(DiffEntry) -> Result<(), BrowseError>,
     live: Option<LiveTree<'r>>,
     /// Ignore the attachments of the old side, which do not exist in the live `/`.
     without_attachments: bool,
-    levels: Vec<Level>,
+    levels: Vec<DiffFrame>,
     summary: DiffSummary,
 }
 
-impl<'a, 'r> Diff<'a, 'r> {
+impl<'a, 'r> TreeDiffer<'a, 'r> {
     pub fn new(
-        reading: Reading<'r>,
+        context: BrowseContext<'r>,
         options: DiffOptions,
-        see: &'a mut dyn FnMut(Change) -> Result<(), BrowseError>,
+        visit: &'a mut dyn FnMut(DiffEntry) -> Result<(), BrowseError>,
     ) -> Self {
         let summary = DiffSummary { schema: DIFF_SCHEMA, ..DiffSummary::default() };
-        Self { reading, options, see, live: None, without_attachments: false, levels: Vec::new(), summary }
+        Self { context, options, visit, live: None, without_attachments: false, levels: Vec::new(), summary }
     }
 
     pub fn with_live(self, live: LiveTree<'r>, without_attachments: bool) -> Self {
@@ -186,10 +186,10 @@ impl<'a, 'r> Diff<'a, 'r> {
         &mut self,
         path: Vec<u8>,
         old: Option<ChunkList>,
-        new: Option<Contents>,
+        new: Option<NewSideDir>,
     ) -> Result<(), BrowseError> {
         // With the same tree on both sides, nothing below can differ.
-        if let (Some(one), Some(Contents::Tree(two))) = (&old, &new)
+        if let (Some(one), Some(NewSideDir::Tree(two))) = (&old, &new)
             && one == two
         {
             return Ok(());
@@ -208,7 +208,11 @@ impl<'a, 'r> Diff<'a, 'r> {
         if self.without_attachments && path.is_empty() {
             old.retain(|entry| entry.name != DIRECTORY.as_bytes());
         }
-        self.levels.push(Level { path, old: old.into_iter().peekable(), new: new.into_iter().peekable() });
+        self.levels.push(DiffFrame {
+            path,
+            old: old.into_iter().peekable(),
+            new: new.into_iter().peekable(),
+        });
         Ok(())
     }
 
@@ -217,16 +221,16 @@ impl<'a, 'r> Diff<'a, 'r> {
         &self,
         path: &[u8],
         old: Option<ChunkList>,
-        new: Option<Contents>,
-    ) -> Result<(Vec<Entry>, Vec<New>), BrowseError> {
+        new: Option<NewSideDir>,
+    ) -> Result<(Vec<TreeEntry>, Vec<NewSideEntry>), BrowseError> {
         let (tree, live) = match (new, &self.live) {
-            (Some(Contents::Tree(tree)), _) => (tree, Vec::new()),
-            (Some(Contents::Live(ticket)), Some(live)) => {
-                (ChunkList::default(), live.list(&self.reading, &ticket))
+            (Some(NewSideDir::Tree(tree)), _) => (tree, Vec::new()),
+            (Some(NewSideDir::Live(ticket)), Some(live)) => {
+                (ChunkList::default(), live.list(&self.context, &ticket))
             }
             _ => Default::default(),
         };
-        let [old, new] = differing(&self.reading, path, [&old.unwrap_or_default(), &tree])?;
+        let [old, new] = differing_entries(&self.context, path, [&old.unwrap_or_default(), &tree])?;
         let live = live.into_iter().map(|(one, at)| (one, Some(at)));
         Ok((old, new.into_iter().map(|one| (one, None)).chain(live).collect()))
     }
@@ -249,27 +253,32 @@ impl<'a, 'r> Diff<'a, 'r> {
             if let Some(entry) = old.as_ref().or(new.as_ref().map(|(entry, _)| entry)) {
                 push(&mut path, &entry.name);
             }
-            self.reading.check()?;
-            self.pair(&path, old, new)?;
+            self.context.check_interrupt()?;
+            self.compare_entries(&path, old, new)?;
         }
         Ok(())
     }
 
     /// Compares two entries with the same name.
-    pub fn pair(&mut self, path: &[u8], old: Option<Entry>, new: Option<New>) -> Result<(), BrowseError> {
+    pub fn compare_entries(
+        &mut self,
+        path: &[u8],
+        old: Option<TreeEntry>,
+        new: Option<NewSideEntry>,
+    ) -> Result<(), BrowseError> {
         match (&old, &new) {
-            (Some(one), None) => self.emit(path, ChangeKind::Removed, Some(one), None, vec![])?,
-            (None, Some((two, _))) => self.emit(path, ChangeKind::Added, None, Some(two), vec![])?,
+            (Some(one), None) => self.emit(path, DiffKind::Removed, Some(one), None, vec![])?,
+            (None, Some((two, _))) => self.emit(path, DiffKind::Added, None, Some(two), vec![])?,
             (Some(one), Some((two, _))) if one.kind != two.kind => {
-                self.emit(path, ChangeKind::Type, Some(one), Some(two), vec!["type"])?;
+                self.emit(path, DiffKind::Type, Some(one), Some(two), vec!["type"])?;
             }
             (Some(one), Some((_, Some(live)))) if self.was_not_entered(one, live) => return Ok(()),
             (Some(one), Some((two, live))) => {
                 let fields = metadata_changes(one, two, live.is_some());
                 if self.contents_differ(path, one, two, live.as_ref())? {
-                    self.emit(path, ChangeKind::Modified, Some(one), Some(two), fields)?;
+                    self.emit(path, DiffKind::Modified, Some(one), Some(two), fields)?;
                 } else if !fields.is_empty() && !self.options.contents_only {
-                    self.emit(path, ChangeKind::Metadata, Some(one), Some(two), fields)?;
+                    self.emit(path, DiffKind::Metadata, Some(one), Some(two), fields)?;
                 }
             }
             (None, None) => return Ok(()),
@@ -278,13 +287,13 @@ impl<'a, 'r> Diff<'a, 'r> {
         let new = new.filter(|(entry, _)| entry.kind == EntryKind::Dir).and_then(|(entry, live)| match live
             .map(|live| live.next)
         {
-            None => Some(Contents::Tree(entry.chunks)),
-            Some(Next::Enter(ticket)) => Some(Contents::Live(ticket)),
-            Some(Next::Closed(error)) => {
-                warn(&self.reading, &error);
+            None => Some(NewSideDir::Tree(entry.chunks)),
+            Some(WalkAction::Enter(ticket)) => Some(NewSideDir::Live(ticket)),
+            Some(WalkAction::Unreadable(error)) => {
+                warn(&self.context, &error);
                 None
             }
-            Some(Next::Keep(_) | Next::Take) => None,
+            Some(WalkAction::SkipContents(_) | WalkAction::BackUp) => None,
         });
         match (&old, &new) {
             (None, None) => Ok(()),
@@ -295,8 +304,8 @@ impl<'a, 'r> Diff<'a, 'r> {
 
     /// True for a mount point that the backup left out. Not every snapshot's rules say that it stayed on one
     /// file system, but its trees do.
-    fn was_not_entered(&self, old: &Entry, live: &LiveEntry) -> bool {
-        let read = || self.reading.repository.read_directory(&old.chunks);
+    fn was_not_entered(&self, old: &TreeEntry, live: &LiveEntry) -> bool {
+        let read = || self.context.repository.read_directory(&old.chunks);
         old.kind == EntryKind::Dir
             && old.fault.is_none()
             && live.stat.is_mount_root()
@@ -306,8 +315,8 @@ impl<'a, 'r> Diff<'a, 'r> {
     fn contents_differ(
         &mut self,
         path: &[u8],
-        old: &Entry,
-        new: &Entry,
+        old: &TreeEntry,
+        new: &TreeEntry,
         live: Option<&LiveEntry>,
     ) -> Result<bool, BrowseError> {
         match (old.kind, self.live.as_mut().zip(live)) {
@@ -316,7 +325,7 @@ impl<'a, 'r> Diff<'a, 'r> {
             (EntryKind::File, _) if old.size != new.size => Ok(true),
             (EntryKind::File, None) => Ok(old.chunks != new.chunks || old.holes != new.holes),
             (EntryKind::File, Some((tree, live))) if old.size > 0 => {
-                tree.differs(&self.reading, (path, old), (&new.name, live))
+                tree.differs(&self.context, (path, old), (&new.name, live))
             }
             _ => Ok(false),
         }
@@ -325,28 +334,28 @@ impl<'a, 'r> Diff<'a, 'r> {
     fn emit(
         &mut self,
         path: &[u8],
-        change: ChangeKind,
-        old: Option<&Entry>,
-        new: Option<&Entry>,
+        change: DiffKind,
+        old: Option<&TreeEntry>,
+        new: Option<&TreeEntry>,
         fields: Vec<&'static str>,
     ) -> Result<(), BrowseError> {
         let bytes =
-            |entry: Option<&Entry>| entry.filter(|entry| entry.kind == EntryKind::File).map(|e| e.size);
+            |entry: Option<&TreeEntry>| entry.filter(|entry| entry.kind == EntryKind::File).map(|e| e.size);
         let (old_bytes, new_bytes) = (bytes(old), bytes(new));
         let summary = &mut self.summary;
         *match change {
-            ChangeKind::Added => &mut summary.added,
-            ChangeKind::Removed => &mut summary.removed,
-            ChangeKind::Modified => &mut summary.modified,
-            ChangeKind::Metadata => &mut summary.metadata,
-            ChangeKind::Type => &mut summary.type_changed,
+            DiffKind::Added => &mut summary.added,
+            DiffKind::Removed => &mut summary.removed,
+            DiffKind::Modified => &mut summary.modified,
+            DiffKind::Metadata => &mut summary.metadata,
+            DiffKind::Type => &mut summary.type_changed,
         } += 1;
-        if change != ChangeKind::Metadata {
+        if change != DiffKind::Metadata {
             summary.added_bytes = summary.added_bytes.saturating_add(new_bytes.unwrap_or(0));
             summary.removed_bytes = summary.removed_bytes.saturating_add(old_bytes.unwrap_or(0));
         }
         let (text, path_base64) = encode_path(path);
-        (self.see)(Change {
+        (self.visit)(DiffEntry {
             schema: CHANGE_SCHEMA,
             change,
             path: text,
@@ -361,7 +370,7 @@ impl<'a, 'r> Diff<'a, 'r> {
 }
 
 /// Names of the metadata fields that differ, skipping fields that the live side does not provide.
-pub fn metadata_changes(old: &Entry, new: &Entry, is_live: bool) -> Vec<&'static str> {
+pub fn metadata_changes(old: &TreeEntry, new: &TreeEntry, is_live: bool) -> Vec<&'static str> {
     // A link's permission bits have no meaning, and differ between systems.
     let mode = old.kind != EntryKind::Symlink && old.mode != new.mode;
     let both = [

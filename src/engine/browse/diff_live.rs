@@ -8,26 +8,26 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::browse::diff::{Change, Contents, Diff, DiffOptions, DiffSummary, Found, find};
+use crate::browse::browse_context::{BrowseContext, read_error, root_of};
+use crate::browse::diff::{DiffEntry, DiffOptions, DiffStart, DiffSummary, NewSideDir, TreeDiffer, find};
 use crate::browse::error::BrowseError;
 use crate::browse::live::{LiveEntry, LiveTree};
 use crate::browse::path::SnapPath;
-use crate::browse::reading::{Reading, at, root_of};
 use crate::filter::{Filter, FilterOptions};
 use crate::repo::snapshot::{Snapshot, SnapshotError};
 use crate::repo::tree::EntryKind;
-use crate::repo::tree::lookup::Shortcut;
+use crate::repo::tree::lookup::LookupCache;
 use crate::sources::root::RootNode;
-use crate::sources::saved::Saved;
-use crate::sources::scanned::{Next, Ticket};
-use crate::sources::walk::Walk;
+use crate::sources::scanned::{ListingTicket, WalkAction};
+use crate::sources::unchanged::UnchangedFiles;
+use crate::sources::walk::SourceWalk;
 use crate::sys::error::SysError;
 use crate::sys::process;
 use crate::sys::stat::Stat;
 
 /// What the live side of a comparison consists of.
 #[derive(Clone, Debug)]
-pub enum Live {
+pub enum LiveScope {
     /// What a backup would take, which is never one of Lifeboat's `own` directories.
     AsBackedUp { own: Vec<PathBuf> },
     /// Everything, and every file is read.
@@ -36,26 +36,26 @@ pub enum Live {
 
 /// Compares `path` in `old` with the live entry at `place`, and calls the callback for each difference, in order.
 pub fn diff_live(
-    reading: &Reading<'_>,
+    context: &BrowseContext<'_>,
     old: &Snapshot,
     (path, place): (&SnapPath, &Path),
-    live: Live,
+    live: LiveScope,
     options: DiffOptions,
-    see: &mut dyn FnMut(Change) -> Result<(), BrowseError>,
+    visit: &mut dyn FnMut(DiffEntry) -> Result<(), BrowseError>,
 ) -> Result<DiffSummary, BrowseError> {
     let asked = PathBuf::from(OsStr::from_bytes(&path.to_bytes()));
     let (filter, sources, saved) = match live {
-        Live::AsBackedUp { own } => {
-            let saved = Saved::new(&reading.repository.repository().state_dir());
-            (filter_of(reading, old, own)?, sources_of(old), Some(saved))
+        LiveScope::AsBackedUp { own } => {
+            let saved = UnchangedFiles::new(&context.repository.repository().state_dir());
+            (filter_of(context, old, own)?, sources_of(old), Some(saved))
         }
-        Live::Whole => {
+        LiveScope::Whole => {
             let nothing = FilterOptions { ignore_files: false, ..FilterOptions::default() };
             (Filter::new(nothing).map_err(|error| damaged(old, &error))?, vec![asked.clone()], None)
         }
     };
-    let tops = tops(&asked, &sources);
-    if tops.is_empty() || find(reading, old, path)?.is_none() {
+    let tops = comparison_roots(&asked, &sources);
+    if tops.is_empty() || find(context, old, path)?.is_none() {
         return Err(BrowseError::not_found(if tops.is_empty() {
             "source that is a path".into()
         } else {
@@ -68,44 +68,46 @@ pub fn diff_live(
     }
     let redirects = if is_in_place { Vec::new() } else { vec![(asked.clone(), place.to_owned())] };
     let has_attachments = !old.attachments.is_empty();
-    let walk = Walk::new(&filter, process::raise_open_files_limit());
-    let walk = walk.redirected(&redirects).reserving(has_attachments);
+    let walk = SourceWalk::new(&filter, process::raise_open_files_limit());
+    let walk = walk.redirected(&redirects).reserving_attachment_dir(has_attachments);
     let mut diff =
-        Diff::new(*reading, options, see).with_live(LiveTree { walk: &walk, saved }, has_attachments);
-    let (root, mut shortcut) = (root_of(old)?, Shortcut::default());
+        TreeDiffer::new(*context, options, visit).with_live(LiveTree { walk: &walk, saved }, has_attachments);
+    let (root, mut lookup_cache) = (root_of(old)?, LookupCache::default());
     for top in tops {
         let place =
             top.strip_prefix(&asked).unwrap_or(&top).iter().fold(place.to_owned(), |at, name| at.join(name));
         let is_source = |path: &&Path| sources.binary_search_by(|source| source.as_path().cmp(*path)).is_ok();
         let within = top.ancestors().find(is_source).filter(|_| is_in_place);
         let ticket = || {
-            let reached = within.and_then(|source| reach(&walk, source, &top, &sources));
-            reached.unwrap_or_else(|| start(&walk, &top, &sources))
+            let reached = within.and_then(|source| nested_ticket(&walk, source, &top, &sources));
+            reached.unwrap_or_else(|| source_ticket(&walk, &top, &sources))
         };
-        let near = shortcut.find(&root, bytes(&top), |list| reading.tree(b"", list));
-        let found = match near.and_then(|found| found.entry) {
-            Some(entry) => Some(Found::Entry(Box::new(entry))),
-            None => find(reading, old, &SnapPath::parse(bytes(&top))?)?,
+        let cached = lookup_cache.find(&root, bytes(&top), |list| context.tree(b"", list));
+        let found = match cached.and_then(|found| found.entry) {
+            Some(entry) => Some(DiffStart::Entry(Box::new(entry))),
+            None => find(context, old, &SnapPath::parse(bytes(&top))?)?,
         };
         let old = match found {
-            Some(Found::Root(tree)) => {
-                diff.push(Vec::new(), Some(tree), Some(Contents::Live(ticket())))?;
+            Some(DiffStart::Root(tree)) => {
+                diff.push(Vec::new(), Some(tree), Some(NewSideDir::Live(ticket())))?;
                 diff.run()?;
                 continue;
             }
-            found => found.and_then(Found::entry),
+            found => found.and_then(DiffStart::entry),
         };
         let was_dir = old.as_ref().is_some_and(|old| old.kind == EntryKind::Dir);
         // A directory that the user names may be reached through a link.
-        let new = LiveEntry::at(reading, &place, was_dir && top == asked, ticket);
+        let new = LiveEntry::at(context, &place, was_dir && top == asked, ticket);
         match (old, new) {
             // A different path is compared by its contents alone.
-            (Some(old), Some((_, LiveEntry { next: Next::Enter(ticket), .. })))
+            (Some(old), Some((_, LiveEntry { next: WalkAction::Enter(ticket), .. })))
                 if was_dir && !is_in_place =>
             {
-                diff.push(bytes(&top).to_vec(), Some(old.chunks), Some(Contents::Live(ticket)))?;
+                diff.push(bytes(&top).to_vec(), Some(old.chunks), Some(NewSideDir::Live(ticket)))?;
             }
-            (old, new) => diff.pair(bytes(&top), old, new.map(|(entry, live)| (entry, Some(live))))?,
+            (old, new) => {
+                diff.compare_entries(bytes(&top), old, new.map(|(entry, live)| (entry, Some(live))))?
+            }
         }
         diff.run()?;
     }
@@ -121,9 +123,14 @@ fn damaged(snapshot: &Snapshot, error: &dyn std::error::Error) -> BrowseError {
     SnapshotError::Damaged { id: snapshot.id.to_string(), what }.into()
 }
 
-fn filter_of(reading: &Reading<'_>, snapshot: &Snapshot, own: Vec<PathBuf>) -> Result<Filter, BrowseError> {
-    let repository = reading.repository.repository();
-    let root = reading.repository.read_directory(&root_of(snapshot)?).map_err(|error| at(b"", error))?;
+fn filter_of(
+    context: &BrowseContext<'_>,
+    snapshot: &Snapshot,
+    own: Vec<PathBuf>,
+) -> Result<Filter, BrowseError> {
+    let repository = context.repository.repository();
+    let root =
+        context.repository.read_directory(&root_of(snapshot)?).map_err(|error| read_error(b"", error))?;
     let filter = root.1.rules.unwrap_or_default().for_walk().map_err(|error| damaged(snapshot, &error))?;
     Ok(filter.excluding_own(own).excluding_own([repository.cache_dir(), repository.state_dir()]))
 }
@@ -139,7 +146,7 @@ fn sources_of(snapshot: &Snapshot) -> Vec<PathBuf> {
 }
 
 /// Where the comparison of `asked` begins: at the outermost sources below it, if it is only an ancestor of sources.
-fn tops(asked: &Path, sources: &[PathBuf]) -> Vec<PathBuf> {
+fn comparison_roots(asked: &Path, sources: &[PathBuf]) -> Vec<PathBuf> {
     let mut below: Vec<PathBuf> =
         sources.iter().filter(|source| source.starts_with(asked)).cloned().collect();
     below.dedup_by(|inner, outer| inner.starts_with(outer));
@@ -148,7 +155,7 @@ fn tops(asked: &Path, sources: &[PathBuf]) -> Vec<PathBuf> {
 }
 
 /// The ticket of `top` as a source, with the sources inside it.
-fn start(walk: &Walk<'_>, top: &Path, sources: &[PathBuf]) -> Arc<Ticket> {
+fn source_ticket(walk: &SourceWalk<'_>, top: &Path, sources: &[PathBuf]) -> Arc<ListingTicket> {
     let mut node = RootNode { is_source: true, ..RootNode::default() };
     let from = sources.partition_point(|source| source.as_path() < top);
     for inner in sources[from..].iter().map_while(|source| source.strip_prefix(top).ok()) {
@@ -158,11 +165,16 @@ fn start(walk: &Walk<'_>, top: &Path, sources: &[PathBuf]) -> Arc<Ticket> {
 }
 
 /// The ticket of `top` as a walk from `source` gets it, under the ignore files on the way.
-fn reach(walk: &Walk<'_>, source: &Path, top: &Path, sources: &[PathBuf]) -> Option<Arc<Ticket>> {
-    top.strip_prefix(source).ok()?.iter().try_fold(start(walk, source, sources), |ticket, name| {
+fn nested_ticket(
+    walk: &SourceWalk<'_>,
+    source: &Path,
+    top: &Path,
+    sources: &[PathBuf],
+) -> Option<Arc<ListingTicket>> {
+    top.strip_prefix(source).ok()?.iter().try_fold(source_ticket(walk, source, sources), |ticket, name| {
         let mut entries = walk.take(&ticket).ok()?.entries.into_iter();
-        match entries.find(|found| found.listed.name == name.as_bytes())?.next {
-            Next::Enter(ticket) => Some(ticket),
+        match entries.find(|found| found.listed.name == name.as_bytes())?.action {
+            WalkAction::Enter(ticket) => Some(ticket),
             _ => None,
         }
     })

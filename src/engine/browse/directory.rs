@@ -11,11 +11,11 @@ use bytes::Bytes;
 
 use crate::base::ids::{ChunkId, ChunkKind};
 use crate::base::limits;
+use crate::browse::browse_context::{BrowseContext, read_error};
 use crate::browse::error::BrowseError;
-use crate::browse::reading::{Reading, at};
 use crate::repo::read::ReadError;
 use crate::repo::tree::{
-    ChunkList, Entry, Glance, LeftOut, TreeError, decode_entry, decode_left_out, entry_lines,
+    ChunkList, FilePeek, OmittedEntries, TreeEntry, TreeError, decode_entry, decode_left_out, entry_lines,
 };
 use crate::sys::parallel;
 
@@ -24,18 +24,18 @@ const SMALL_CHUNKS_MAX: usize = 8;
 
 /// Identifies a part by its chunk and the next.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Joint([u8; 16]);
+pub struct PartId([u8; 16]);
 
-impl Joint {
+impl PartId {
     /// The same, but only in the directory `path`.
-    pub fn at(mut self, path: &[u8]) -> Self {
+    pub fn in_directory(mut self, path: &[u8]) -> Self {
         blake3::Hasher::new().update(&self.0).update(path).finalize_xof().fill(&mut self.0);
         self
     }
 }
 
-pub struct Directory<'r> {
-    reading: Reading<'r>,
+pub struct DirectoryReader<'r> {
+    context: BrowseContext<'r>,
     /// For errors.
     path: Vec<u8>,
     ids: Vec<ChunkId>,
@@ -43,17 +43,17 @@ pub struct Directory<'r> {
     last_chunk: RefCell<Option<(usize, Bytes)>>,
 }
 
-impl<'r> Directory<'r> {
-    pub fn open(reading: &Reading<'r>, path: &[u8], list: &ChunkList) -> Result<Self, BrowseError> {
-        let ids = reading.repository.resolve(list).map_err(|source| at(path, source))?;
-        Ok(Self { reading: *reading, path: path.to_vec(), ids, last_chunk: RefCell::default() })
+impl<'r> DirectoryReader<'r> {
+    pub fn open(context: &BrowseContext<'r>, path: &[u8], list: &ChunkList) -> Result<Self, BrowseError> {
+        let ids = context.repository.resolve(list).map_err(|source| read_error(path, source))?;
+        Ok(Self { context: *context, path: path.to_vec(), ids, last_chunk: RefCell::default() })
     }
 
-    pub fn left_out(&self) -> Result<LeftOut, BrowseError> {
+    pub fn left_out(&self) -> Result<OmittedEntries, BrowseError> {
         decode_left_out(&self.text(0)?).map_err(|error| self.damaged(error))
     }
 
-    pub fn find(&self, name: &[u8]) -> Result<Option<Entry>, BrowseError> {
+    pub fn find(&self, name: &[u8]) -> Result<Option<TreeEntry>, BrowseError> {
         Ok(self
             .part(self.part_of(name)?, &mut |file| file.name == name)?
             .into_iter()
@@ -61,7 +61,7 @@ impl<'r> Directory<'r> {
     }
 
     /// The entry `name`, or else entries that may have been meant.
-    pub fn around(self, name: &[u8]) -> Result<Vec<Entry>, BrowseError> {
+    pub fn find_or_neighbours(self, name: &[u8]) -> Result<Vec<TreeEntry>, BrowseError> {
         match self.find(name)? {
             Some(entry) => Ok(vec![entry]),
             None if self.ids.len() > SMALL_CHUNKS_MAX => self.part(self.part_of(name)?, &mut |_| true),
@@ -70,7 +70,7 @@ impl<'r> Directory<'r> {
     }
 
     /// Up to `count` entries, from the first whose name is not before `name`.
-    pub fn from(&self, name: &[u8], count: usize) -> Result<Vec<Entry>, BrowseError> {
+    pub fn entries_from(&self, name: &[u8], count: usize) -> Result<Vec<TreeEntry>, BrowseError> {
         let (mut parts, mut found) = (self.part_of(name)?..self.ids.len(), Vec::new());
         while let Some(part) = parts.next().filter(|_| found.len() < count) {
             found.extend(self.part(part, &mut |_| true)?.into_iter().filter(|entry| *entry.name >= *name));
@@ -80,7 +80,7 @@ impl<'r> Directory<'r> {
     }
 
     /// Up to `count` entries before `name`, the nearest first.
-    pub fn before(&self, name: &[u8], count: usize) -> Result<Vec<Entry>, BrowseError> {
+    pub fn entries_before(&self, name: &[u8], count: usize) -> Result<Vec<TreeEntry>, BrowseError> {
         let (mut parts, mut found) = (0..=self.part_of(name)?, Vec::new());
         while let Some(part) = parts.next_back().filter(|_| found.len() < count) {
             found.extend(
@@ -91,14 +91,20 @@ impl<'r> Directory<'r> {
         Ok(found)
     }
 
-    pub fn entries(self) -> Entries<'r> {
-        self.reading.repository.fetch_trees_ahead(&self.ids);
-        Entries { directory: self, due: 0, unread: 0, ready: Vec::new().into_iter(), last_name: Vec::new() }
+    pub fn entries(self) -> DirectoryCursor<'r> {
+        self.context.repository.fetch_trees_ahead(&self.ids);
+        DirectoryCursor {
+            directory: self,
+            next_part: 0,
+            unread: 0,
+            ready: Vec::new().into_iter(),
+            last_name: Vec::new(),
+        }
     }
 
-    fn joint(&self, part: usize) -> Joint {
+    fn part_id(&self, part: usize) -> PartId {
         let ids = self.ids[part..].iter().take(2).copied().collect();
-        Joint(ChunkList { ids, indirect: false }.key(&[u8::from(part == 0)]))
+        PartId(ChunkList { ids, indirect: false }.key(&[u8::from(part == 0)]))
     }
 
     /// The last part that begins at or before `name`, or else the first.
@@ -131,10 +137,11 @@ impl<'r> Directory<'r> {
     fn part(
         &self,
         part: usize,
-        wanted: &mut dyn FnMut(Glance<'_>) -> bool,
-    ) -> Result<Vec<Entry>, BrowseError> {
-        let (text, mut entries) = (self.text(part)?, Vec::<Entry>::new());
-        for (number, line) in entry_lines(&text).filter(|(_, line)| Glance::at(line).is_none_or(&mut *wanted))
+        wanted: &mut dyn FnMut(FilePeek<'_>) -> bool,
+    ) -> Result<Vec<TreeEntry>, BrowseError> {
+        let (text, mut entries) = (self.text(part)?, Vec::<TreeEntry>::new());
+        for (number, line) in
+            entry_lines(&text).filter(|(_, line)| FilePeek::of_line(line).is_none_or(&mut *wanted))
         {
             let entry = decode_entry(line, number).map_err(|error| self.damaged(error))?;
             self.expect_order(entries.last().map_or(&[], |last| &last.name), &entry, number)?;
@@ -152,7 +159,7 @@ impl<'r> Directory<'r> {
             let end = line_len(&chunk);
             text.extend_from_slice(&chunk[..end.unwrap_or(chunk.len())]);
             if text.len() as u64 > limits::TREE_MAX_BYTES {
-                return Err(at(&self.path, ReadError::Limit("a directory exceeds the size limit")));
+                return Err(read_error(&self.path, ReadError::Limit("a directory exceeds the size limit")));
             }
             if end.is_some() {
                 break;
@@ -162,21 +169,21 @@ impl<'r> Directory<'r> {
     }
 
     fn chunk(&self, index: usize) -> Result<Bytes, BrowseError> {
-        self.reading.check()?;
+        self.context.check_interrupt()?;
         let Some(id) = self.ids.get(index) else { return Ok(Bytes::new()) };
         let chunk = match self.last_chunk.take() {
             Some((last, chunk)) if last == index => chunk,
             _ => self
-                .reading
+                .context
                 .repository
                 .read_chunk(ChunkKind::Meta, id)
-                .map_err(|source| at(&self.path, source))?,
+                .map_err(|source| read_error(&self.path, source))?,
         };
         self.last_chunk.replace(Some((index, chunk.clone())));
         Ok(chunk)
     }
 
-    fn expect_order(&self, before: &[u8], entry: &Entry, line: usize) -> Result<(), BrowseError> {
+    fn expect_order(&self, before: &[u8], entry: &TreeEntry, line: usize) -> Result<(), BrowseError> {
         if *before >= *entry.name {
             return Err(self.damaged(TreeError::Value { line, what: "names are not in ascending order" }));
         }
@@ -184,7 +191,7 @@ impl<'r> Directory<'r> {
     }
 
     fn damaged(&self, error: TreeError) -> BrowseError {
-        at(&self.path, ReadError::Tree(error))
+        read_error(&self.path, ReadError::Tree(error))
     }
 }
 
@@ -194,28 +201,29 @@ fn line_len(text: &[u8]) -> Option<usize> {
 }
 
 /// The entries of a directory in order. The caller decides for each part whether it is read.
-pub struct Entries<'r> {
-    directory: Directory<'r>,
-    due: usize,
+pub struct DirectoryCursor<'r> {
+    directory: DirectoryReader<'r>,
+    next_part: usize,
     /// The first of the parts that were skipped just before the next one.
     unread: usize,
-    ready: std::vec::IntoIter<Entry>,
+    ready: std::vec::IntoIter<TreeEntry>,
     last_name: Vec<u8>,
 }
 
-impl Entries<'_> {
+impl DirectoryCursor<'_> {
     /// The next part, once all entries before it are taken.
-    pub fn due(&self) -> Option<Joint> {
-        (self.ready.len() == 0 && self.due < self.directory.ids.len()).then(|| self.directory.joint(self.due))
+    pub fn next_part(&self) -> Option<PartId> {
+        (self.ready.len() == 0 && self.next_part < self.directory.ids.len())
+            .then(|| self.directory.part_id(self.next_part))
     }
 
     pub fn skip_part(&mut self) {
-        self.due += 1;
+        self.next_part += 1;
     }
 
     /// Regular files that are not `wanted` may be left out.
-    pub fn read_part(&mut self, wanted: &mut dyn FnMut(Glance<'_>) -> bool) -> Result<(), BrowseError> {
-        let mut part = self.due;
+    pub fn read_part(&mut self, wanted: &mut dyn FnMut(FilePeek<'_>) -> bool) -> Result<(), BrowseError> {
+        let mut part = self.next_part;
         // A line that is longer than a chunk has begun in a part that was skipped.
         while part > self.unread && line_len(&self.directory.chunk(part)?).is_none() {
             part -= 1;
@@ -225,19 +233,19 @@ impl Entries<'_> {
             self.directory.expect_order(&self.last_name, first, 1)?;
             self.last_name.clone_from(&last.name);
         }
-        self.due += 1;
-        (self.unread, self.ready) = (self.due, entries.into_iter());
+        self.next_part += 1;
+        (self.unread, self.ready) = (self.next_part, entries.into_iter());
         Ok(())
     }
 
-    pub fn take(&mut self) -> Option<Entry> {
+    pub fn take(&mut self) -> Option<TreeEntry> {
         self.ready.next()
     }
 
-    fn collect(mut self, is_wanted: impl Fn(Joint) -> bool) -> Result<Vec<Entry>, BrowseError> {
+    fn collect(mut self, is_wanted: impl Fn(PartId) -> bool) -> Result<Vec<TreeEntry>, BrowseError> {
         let mut all = Vec::new();
-        while let Some(joint) = self.due() {
-            if is_wanted(joint) {
+        while let Some(part_id) = self.next_part() {
+            if is_wanted(part_id) {
                 self.read_part(&mut |_| true)?;
                 all.extend(&mut self.ready);
             } else {
@@ -249,22 +257,23 @@ impl Entries<'_> {
 }
 
 /// The entries of two versions of the directory `path`, without the parts that they share.
-pub fn differing(
-    reading: &Reading<'_>,
+pub fn differing_entries(
+    context: &BrowseContext<'_>,
     path: &[u8],
     trees: [&ChunkList; 2],
-) -> Result<[Vec<Entry>; 2], BrowseError> {
-    let sides = [Directory::open(reading, path, trees[0])?, Directory::open(reading, path, trees[1])?];
+) -> Result<[Vec<TreeEntry>; 2], BrowseError> {
+    let sides =
+        [DirectoryReader::open(context, path, trees[0])?, DirectoryReader::open(context, path, trees[1])?];
     // With a chunk that occurs twice, parts with equal ids could have different lines.
     let repeats = sides.iter().any(|side| side.ids.iter().collect::<HashSet<_>>().len() < side.ids.len());
-    let joints: [HashSet<Joint>; 2] =
-        sides.each_ref().map(|side| (0..side.ids.len()).map(|part| side.joint(part)).collect());
-    let differs = |joint| repeats || joints.iter().any(|side| !side.contains(&joint));
+    let part_ids: [HashSet<PartId>; 2] =
+        sides.each_ref().map(|side| (0..side.ids.len()).map(|part| side.part_id(part)).collect());
+    let differs = |part_id| repeats || part_ids.iter().any(|side| !side.contains(&part_id));
     let workers =
-        if sides.iter().all(|side| side.ids.len() > SMALL_CHUNKS_MAX) { reading.threads } else { 1 };
+        if sides.iter().all(|side| side.ids.len() > SMALL_CHUNKS_MAX) { context.threads } else { 1 };
     let lists = sides.map(|side| ChunkList { ids: side.ids, indirect: false });
     let read = parallel::try_map(workers, &lists, |list| {
-        Directory::open(reading, path, list)?.entries().collect(differs)
+        DirectoryReader::open(context, path, list)?.entries().collect(differs)
     })?;
     Ok(read.try_into().unwrap_or_default())
 }
@@ -299,21 +308,21 @@ mod tests {
         ) {
             let mut fixture = Fixture::new();
             let specs = [spec(&lengths, &[]), spec(&lengths[..lengths.len().saturating_sub(cut)], &changed)];
-            let trees = specs.map(|spec| fixture.backup("host", &spec).root.read().unwrap());
+            let trees = specs.map(|spec| fixture.backup("host", &spec).root.decode().unwrap());
             let repository = fixture.open();
-            let reading = Reading { repository: &repository, monitor: &SILENT, interrupt: &fixture.interrupt, threads: 1 };
+            let context = BrowseContext { repository: &repository, monitor: &SILENT, interrupt: &fixture.interrupt, threads: 1 };
             let whole = trees.each_ref().map(|tree| repository.read_tree(tree).unwrap());
-            let directory = Directory::open(&reading, b"", &trees[0]).unwrap();
+            let directory = DirectoryReader::open(&context, b"", &trees[0]).unwrap();
             for (at, entry) in whole[0].iter().enumerate() {
                 prop_assert!(directory.find(&entry.name).unwrap().as_ref() == Some(entry));
                 prop_assert!(directory.find(&[&entry.name[..], b"x"].concat()).unwrap().is_none());
-                prop_assert!(directory.from(&entry.name, 9).unwrap().iter().eq(whole[0][at..].iter().take(9)));
-                prop_assert!(directory.before(&entry.name, 9).unwrap().iter().eq(whole[0][..at].iter().rev().take(9)));
+                prop_assert!(directory.entries_from(&entry.name, 9).unwrap().iter().eq(whole[0][at..].iter().take(9)));
+                prop_assert!(directory.entries_before(&entry.name, 9).unwrap().iter().eq(whole[0][..at].iter().rev().take(9)));
             }
-            let only = |sides: &[Vec<Entry>; 2]| {
+            let only = |sides: &[Vec<TreeEntry>; 2]| {
                 [0, 1].map(|at| sides[at].iter().filter(|one| !sides[1 - at].contains(one)).cloned().collect::<Vec<_>>())
             };
-            prop_assert!(only(&differing(&reading, b"", trees.each_ref()).unwrap()) == only(&whole));
+            prop_assert!(only(&differing_entries(&context, b"", trees.each_ref()).unwrap()) == only(&whole));
         }
     }
 }

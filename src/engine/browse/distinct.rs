@@ -7,13 +7,13 @@
 use std::collections::HashMap;
 
 use crate::base::ids::ChunkId;
-use crate::index::rows::{Location, filter_key};
+use crate::index::rows::{ChunkLocation, filter_key};
 
 /// Maximum number of ids kept, which takes about 100 MB.
 const KEPT_MAX: usize = 4 << 20;
 
 #[derive(Debug, Default)]
-pub struct Distinct {
+pub struct DistinctCounter {
     kept: HashMap<u64, (u32, u32)>,
     level: u32,
     max: usize,
@@ -29,13 +29,13 @@ pub struct DistinctTotals {
     pub is_estimate: bool,
 }
 
-impl Distinct {
+impl DistinctCounter {
     pub fn new() -> Self {
         Self { kept: HashMap::new(), level: 0, max: KEPT_MAX }
     }
 
     /// Counts a chunk, ignoring duplicates.
-    pub fn see(&mut self, id: &ChunkId, place: &Location) {
+    pub fn add(&mut self, id: &ChunkId, place: &ChunkLocation) {
         let key = filter_key(&id.0);
         if key.trailing_zeros() < self.level {
             return;
@@ -70,7 +70,7 @@ mod tests {
 
     #[test]
     fn counts_are_exact_while_they_fit_and_close_beyond() {
-        let place = Location {
+        let place = ChunkLocation {
             pack: PackName([0; 16]),
             kind: ChunkKind::Data,
             pack_len: 1000,
@@ -82,8 +82,8 @@ mod tests {
         };
         let id = |n: u64| ChunkId(*blake3::hash(&n.to_le_bytes()).as_bytes());
         for (count, max, slack) in [(1000, 4096, 0.0), (200_000, 4096, 0.08)] {
-            let mut distinct = Distinct { max, ..Distinct::new() };
-            (0..count).chain(0..count).for_each(|n| distinct.see(&id(n), &place));
+            let mut distinct = DistinctCounter { max, ..DistinctCounter::new() };
+            (0..count).chain(0..count).for_each(|n| distinct.add(&id(n), &place));
             let totals = distinct.totals();
             let off = (totals.chunks as f64 - count as f64).abs() / count as f64;
             assert!(off <= slack, "{} for {count}", totals.chunks);

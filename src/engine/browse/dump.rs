@@ -9,19 +9,19 @@ use std::io::Write;
 use serde::Serialize;
 
 use crate::base::error_kind::ErrorKind;
-use crate::base::monitor::Event;
-use crate::browse::archive::members::{Member, Members};
-use crate::browse::cat::{note_log, warn_of_fault, write_file};
-use crate::browse::content::{Body, BodyError, write_zeros};
+use crate::base::monitor::MonitorEvent;
+use crate::browse::archive::members::{ArchiveMember, MemberFeeder};
+use crate::browse::browse_context::{BrowseContext, root_of};
+use crate::browse::cat::{warn_of_fault, warn_of_sqlite_log, write_file};
+use crate::browse::content::{ContentWriteError, ContentWriter, write_zeros};
 use crate::browse::error::BrowseError;
 use crate::browse::path::SnapPath;
-use crate::browse::reading::{Reading, root_of};
-use crate::browse::stream::{self, Feeder, Output};
+use crate::browse::stream::{self, ChunkFeeder, StreamItem};
 use crate::browse::tar_header::{end_blocks, member_header, padding_len};
-use crate::browse::walk::{TolerantVisitor, Unreadable, look_up, walk};
+use crate::browse::walk::{TolerantVisitor, UnreadableDirs, look_up, walk};
 use crate::repo::snapshot::Snapshot;
 use crate::repo::tree::lookup::show;
-use crate::repo::tree::{ChunkList, Entry, EntryKind};
+use crate::repo::tree::{ChunkList, EntryKind, TreeEntry};
 
 const DUMP_SCHEMA: &str = "lifeboat.dump/1";
 /// Maximum number of damaged files listed by name; all are counted.
@@ -43,7 +43,7 @@ pub struct DumpReport {
     /// The first damaged files, with the reasons.
     pub damaged_files: Vec<(String, String)>,
     /// Directories whose contents could not be read.
-    pub unreadable: Unreadable,
+    pub unreadable: UnreadableDirs,
 }
 
 impl DumpReport {
@@ -60,7 +60,7 @@ impl DumpReport {
         Self { schema: DUMP_SCHEMA, ..Self::default() }
     }
 
-    fn note_fault(&mut self, path: &[u8], entry: &Entry) {
+    fn record_incomplete(&mut self, path: &[u8], entry: &TreeEntry) {
         let Some(fault) = &entry.fault else { return };
         self.incomplete += 1;
         if self.incomplete_entries.len() < NAMED_MAX {
@@ -71,82 +71,83 @@ impl DumpReport {
 
 /// Writes `path` of `snapshot` to `out`: a file's contents, anything else as a tar archive.
 pub fn dump(
-    reading: &Reading<'_>,
+    context: &BrowseContext<'_>,
     snapshot: &Snapshot,
     path: &SnapPath,
     out: &mut dyn Write,
 ) -> Result<DumpReport, BrowseError> {
     let root = root_of(snapshot)?;
-    if let Some(mut entry) = look_up(reading, &root, path)?
+    if let Some(mut entry) = look_up(context, &root, path)?
         && entry.kind == EntryKind::File
     {
-        write_file(reading, &path.to_bytes(), &entry, out)?;
-        note_log(reading, &root, path, &mut entry)?;
+        write_file(context, &path.to_bytes(), &entry, out)?;
+        warn_of_sqlite_log(context, &root, path, &mut entry)?;
         let mut report = DumpReport { entries: 1, content_bytes: entry.size, ..DumpReport::new() };
-        report.note_fault(&path.to_bytes(), &entry);
+        report.record_incomplete(&path.to_bytes(), &entry);
         return Ok(report);
     }
-    dump_tar(reading, &root, path, out)
+    dump_tar(context, &root, path, out)
 }
 
 /// Writes everything at and below `path` of the tree `root` as a tar archive.
 fn dump_tar(
-    reading: &Reading<'_>,
+    context: &BrowseContext<'_>,
     root: &ChunkList,
     path: &SnapPath,
     out: &mut dyn Write,
 ) -> Result<DumpReport, BrowseError> {
-    let mut archive = Archive { out, reading: *reading, open: None, report: DumpReport::new() };
-    let mut unreadable = Unreadable::default();
-    let walk = |feeder: &mut Feeder<'_, Member>| feed(reading, root, path, feeder, &mut unreadable);
-    stream::run(reading, walk, |output| archive.take(output))?;
+    let mut archive = TarDumper { out, context: *context, open: None, report: DumpReport::new() };
+    let mut unreadable = UnreadableDirs::default();
+    let walk =
+        |feeder: &mut ChunkFeeder<'_, ArchiveMember>| feed(context, root, path, feeder, &mut unreadable);
+    stream::run(context, walk, |output| archive.consume(output))?;
     Ok(DumpReport { unreadable, ..archive.finish()? })
 }
 
 /// Walks the tree, and feeds a mark for each entry, followed by its chunks.
 fn feed(
-    reading: &Reading<'_>,
+    context: &BrowseContext<'_>,
     root: &ChunkList,
     start: &SnapPath,
-    feeder: &mut Feeder<'_, Member>,
-    unreadable: &mut Unreadable,
+    feeder: &mut ChunkFeeder<'_, ArchiveMember>,
+    unreadable: &mut UnreadableDirs,
 ) -> Result<(), BrowseError> {
-    let mut members = Members::new(reading, feeder, true);
-    let see = |path: &[u8], entry: &mut Entry| members.feed(path, entry);
-    walk(reading, root, start, &mut TolerantVisitor { see, unreadable })
+    let mut members = MemberFeeder::new(context, feeder, true);
+    let visit = |path: &[u8], entry: &mut TreeEntry| members.feed(path, entry);
+    walk(context, root, start, &mut TolerantVisitor { visit, unreadable })
 }
 
-struct Archive<'a, 'r> {
+struct TarDumper<'a, 'r> {
     out: &'a mut dyn Write,
-    reading: Reading<'r>,
-    open: Option<Open>,
+    context: BrowseContext<'r>,
+    open: Option<OpenMember>,
     report: DumpReport,
 }
 
 /// The file whose contents are being written.
-struct Open {
+struct OpenMember {
     path: Vec<u8>,
     size: u64,
-    body: Body,
+    body: ContentWriter,
     damage: Option<String>,
     /// True if the position of the next chunk is unknown, so that nothing more can be written.
     is_lost: bool,
 }
 
-impl Archive<'_, '_> {
-    fn take(&mut self, output: Output<Member>) -> Result<(), BrowseError> {
+impl TarDumper<'_, '_> {
+    fn consume(&mut self, output: StreamItem<ArchiveMember>) -> Result<(), BrowseError> {
         match output {
-            Output::Mark(member) => {
+            StreamItem::Mark(member) => {
                 self.close()?;
                 self.begin(member)
             }
-            Output::Chunk(bytes) => {
-                self.reading.monitor.event(Event::Advance { files: 0, bytes: bytes.len() as u64 });
+            StreamItem::Chunk(bytes) => {
+                self.context.monitor.event(MonitorEvent::Advance { files: 0, bytes: bytes.len() as u64 });
                 let Some(open) = self.open.as_mut().filter(|open| !open.is_lost) else { return Ok(()) };
                 let written = open.body.write(&bytes, self.out);
                 open.handle_write(written)
             }
-            Output::Lost(len, error) if error.kind() == ErrorKind::Damage => {
+            StreamItem::Lost(len, error) if error.kind() == ErrorKind::Damage => {
                 let Some(open) = &mut self.open else { return Ok(()) };
                 open.damage.get_or_insert_with(|| error.to_string());
                 match len {
@@ -161,29 +162,29 @@ impl Archive<'_, '_> {
                 }
             }
             // A permission error or an unreachable store is not damage to this file, so abort.
-            Output::Lost(_, source) => {
+            StreamItem::Lost(_, source) => {
                 let path = self.open.as_ref().map_or_else(String::new, |open| show(&open.path));
                 Err(BrowseError::Read { path, source })
             }
         }
     }
 
-    fn begin(&mut self, member: Member) -> Result<(), BrowseError> {
-        let Member { path, entry, link_to } = member;
-        self.reading.monitor.event(Event::Current(&show(&path)));
+    fn begin(&mut self, member: ArchiveMember) -> Result<(), BrowseError> {
+        let ArchiveMember { path, entry, link_to } = member;
+        self.context.monitor.event(MonitorEvent::Current(&show(&path)));
         let Some(header) = member_header(&path, &entry, link_to.as_deref()) else {
             let text = format!("{}: a socket, which a tar archive cannot hold, is left out", show(&path));
-            self.reading.monitor.event(Event::Warning(&text));
+            self.context.monitor.event(MonitorEvent::Warning(&text));
             self.report.sockets += 1;
             return Ok(());
         };
-        warn_of_fault(&self.reading, &path, &entry);
-        self.report.note_fault(&path, &entry);
+        warn_of_fault(&self.context, &path, &entry);
+        self.report.record_incomplete(&path, &entry);
         self.out.write_all(&header).map_err(BrowseError::Output)?;
         self.report.entries += 1;
         if entry.kind == EntryKind::File && link_to.is_none() {
-            let body = Body::new(&entry);
-            self.open = Some(Open { path, size: entry.size, body, damage: None, is_lost: false });
+            let body = ContentWriter::new(&entry);
+            self.open = Some(OpenMember { path, size: entry.size, body, damage: None, is_lost: false });
         }
         Ok(())
     }
@@ -197,10 +198,12 @@ impl Archive<'_, '_> {
         open.body.fill(self.out).map_err(BrowseError::Output)?;
         write_zeros(padding_len(open.size), self.out).map_err(BrowseError::Output)?;
         self.report.content_bytes = self.report.content_bytes.saturating_add(open.size);
-        self.reading.monitor.event(Event::Advance { files: 1, bytes: 0 });
+        self.context.monitor.event(MonitorEvent::Advance { files: 1, bytes: 0 });
         if let Some(why) = open.damage {
             let path = show(&open.path);
-            self.reading.monitor.event(Event::Warning(&format!("{path}: {why}; it is filled with zeros")));
+            self.context
+                .monitor
+                .event(MonitorEvent::Warning(&format!("{path}: {why}; it is filled with zeros")));
             self.report.damaged += 1;
             if self.report.damaged_files.len() < NAMED_MAX {
                 self.report.damaged_files.push((path, why));
@@ -217,13 +220,13 @@ impl Archive<'_, '_> {
     }
 }
 
-impl Open {
+impl OpenMember {
     /// Handles a write result: excess data marks the file as damaged; an output error aborts the dump.
-    fn handle_write(&mut self, written: Result<(), BodyError>) -> Result<(), BrowseError> {
+    fn handle_write(&mut self, written: Result<(), ContentWriteError>) -> Result<(), BrowseError> {
         match written {
             Ok(()) => Ok(()),
-            Err(BodyError::Output(error)) => Err(BrowseError::Output(error)),
-            Err(BodyError::TooLong) => {
+            Err(ContentWriteError::Output(error)) => Err(BrowseError::Output(error)),
+            Err(ContentWriteError::TooLong) => {
                 self.damage.get_or_insert_with(|| "its chunks are longer than the file".to_owned());
                 self.is_lost = true;
                 Ok(())

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::base::error_kind::ErrorKind;
 use crate::repo::read::ReadError;
 use crate::repo::snapshot::SnapshotError;
-use crate::repo::tree::lookup::instead;
+use crate::repo::tree::lookup::suggestion_text;
 use crate::store::error::StoreError;
 use crate::sys::error::SysError;
 
@@ -69,14 +69,14 @@ pub enum BrowseError {
 impl BrowseError {
     /// An error for a missing `path`, without hints.
     pub fn not_found(path: impl Into<String>) -> Self {
-        BrowseError::NotFound { path: path.into(), instead: instead(&[], None) }
+        BrowseError::NotFound { path: path.into(), instead: suggestion_text(&[], None) }
     }
 
     /// True if only this part of the snapshot is damaged, so that others can still be read.
     pub fn is_partial(&self) -> bool {
         match self {
             BrowseError::Read { source, .. } => match &**source {
-                ReadError::Fetch { source, .. } => source.is_of_one_object(),
+                ReadError::Fetch { source, .. } => source.affects_one_object(),
                 error => error.kind() == ErrorKind::Damage,
             },
             BrowseError::Length { .. } | BrowseError::TooDeep { .. } => true,

@@ -11,22 +11,22 @@ use std::path::Path;
 use globset::{GlobBuilder, GlobSet, GlobSetBuilder};
 use serde::Serialize;
 
-use crate::base::monitor::Event;
+use crate::base::monitor::MonitorEvent;
 use crate::base::time::Timestamp;
-use crate::browse::directory::Joint;
+use crate::browse::browse_context::{BrowseContext, root_of};
+use crate::browse::directory::PartId;
 use crate::browse::error::BrowseError;
-use crate::browse::near::SimilarPaths;
 use crate::browse::path::SnapPath;
-use crate::browse::reading::{Reading, root_of};
-use crate::browse::row::Row;
-use crate::browse::walk::{Step, Unreadable, Visitor, look_up, walk};
-use crate::filter::{look_alikes, printed_names};
+use crate::browse::row::EntryRow;
+use crate::browse::similar::SimilarPaths;
+use crate::browse::walk::{TreeVisitor, UnreadableDirs, WalkControl, look_up, walk};
+use crate::filter::{printed_names, unicode_variants};
 use crate::repo::snapshot::Snapshot;
-use crate::repo::tree::{Entry, EntryKind, Glance};
+use crate::repo::tree::{EntryKind, FilePeek, TreeEntry};
 
 const FIND_SCHEMA: &str = "lifeboat.find/1";
 /// Maximum number of trees remembered as having no matches (16 bytes each).
-const BARREN_MAX: usize = 2 << 20;
+const NO_MATCH_CACHE_MAX: usize = 2 << 20;
 
 /// Search criteria. An entry must meet every given condition, and match any one of the patterns.
 #[derive(Clone, Debug, Default)]
@@ -59,10 +59,10 @@ pub struct FindReport {
     /// If nothing was found, paths whose names resemble one of the literal patterns.
     pub near: Vec<String>,
     /// Directories that could not be searched.
-    pub unreadable: Unreadable,
+    pub unreadable: UnreadableDirs,
 }
 
-struct Matcher<'a> {
+struct FindMatcher<'a> {
     options: &'a FindOptions,
     names: GlobSet,
     paths: GlobSet,
@@ -73,7 +73,7 @@ struct Matcher<'a> {
     has_patterns: bool,
 }
 
-impl<'a> Matcher<'a> {
+impl<'a> FindMatcher<'a> {
     fn new(options: &'a FindOptions) -> Result<Self, BrowseError> {
         let (mut names, mut paths) = (GlobSetBuilder::new(), GlobSetBuilder::new());
         let (mut literals, mut invalid) = (Vec::new(), None);
@@ -117,7 +117,7 @@ impl<'a> Matcher<'a> {
         })
     }
 
-    fn fits(&self, path: &[u8], entry: &Entry) -> bool {
+    fn matches(&self, path: &[u8], entry: &TreeEntry) -> bool {
         let options = self.options;
         let as_path = |bytes| Path::new(OsStr::from_bytes(bytes));
         let is_file = entry.kind == EntryKind::File;
@@ -135,7 +135,7 @@ impl<'a> Matcher<'a> {
 
 /// The patterns for names that contain `typed`, in any case and with accents in either form. With `*` or `?`,
 /// the whole name must match.
-pub fn containing(typed: &str) -> Vec<String> {
+pub fn substring_patterns(typed: &str) -> Vec<String> {
     let piece = |c: char| match c {
         '*' | '?' => c.to_string(),
         '[' | ']' | '{' | '}' | '\\' => format!("\\{c}"),
@@ -147,33 +147,33 @@ pub fn containing(typed: &str) -> Vec<String> {
     };
     let any = if typed.contains(['*', '?']) { "" } else { "*" };
     let pattern = |form: String| format!("{any}{}{any}", form.chars().map(piece).collect::<String>());
-    look_alikes(typed).into_iter().chain([typed.to_owned()]).map(pattern).collect()
+    unicode_variants(typed).into_iter().chain([typed.to_owned()]).map(pattern).collect()
 }
 
 /// Calls the callback for every matching entry of `snapshots`.
 pub fn find(
-    reading: &Reading<'_>,
+    context: &BrowseContext<'_>,
     snapshots: &[Snapshot],
     options: &FindOptions,
-    see: &mut dyn FnMut(Row) -> Result<(), BrowseError>,
+    visit: &mut dyn FnMut(EntryRow) -> Result<(), BrowseError>,
 ) -> Result<FindReport, BrowseError> {
-    let matcher = Matcher::new(options)?;
-    let mut search = Search {
+    let matcher = FindMatcher::new(options)?;
+    let mut search = FindVisitor {
         matcher: &matcher,
-        see,
+        visit,
         snapshot: String::new(),
-        barren: HashSet::new(),
+        without_matches: HashSet::new(),
         parts: HashSet::new(),
         path_depends: options.patterns.iter().any(|pattern| pattern.contains('/')),
         open: Vec::new(),
-        near: SimilarPaths::new(&options.patterns),
+        similar: SimilarPaths::new(&options.patterns),
         report: FindReport { schema: FIND_SCHEMA, ..FindReport::default() },
     };
-    for snapshot in reading.with_roots_ahead(snapshots) {
-        reading.monitor.event(Event::Current(&snapshot.id.short()));
+    for snapshot in context.with_roots_ahead(snapshots) {
+        context.monitor.event(MonitorEvent::Current(&snapshot.id.short()));
         search.snapshot = snapshot.id.to_string();
         search.open.clear();
-        match walk(reading, &root_of(snapshot)?, &options.below, &mut search) {
+        match walk(context, &root_of(snapshot)?, &options.below, &mut search) {
             Ok(()) => {}
             Err(BrowseError::NotFound { .. } | BrowseError::NotDirectory { .. }) => {
                 search.report.without_path += 1;
@@ -187,60 +187,60 @@ pub fn find(
         && search.report.without_path == search.report.snapshots
     {
         // No snapshot has the path. Look it up again to get an error that suggests similar paths.
-        look_up(reading, &root_of(newest)?, &options.below)?;
+        look_up(context, &root_of(newest)?, &options.below)?;
     }
     if search.report.found == 0 {
         if let Some((pattern, source)) = matcher.invalid.clone() {
             return Err(BrowseError::Pattern { pattern, source });
         }
-        search.report.near = search.near.paths();
+        search.report.near = search.similar.paths();
     }
     Ok(search.report)
 }
 
-struct Search<'a> {
-    matcher: &'a Matcher<'a>,
-    see: &'a mut dyn FnMut(Row) -> Result<(), BrowseError>,
+struct FindVisitor<'a> {
+    matcher: &'a FindMatcher<'a>,
+    visit: &'a mut dyn FnMut(EntryRow) -> Result<(), BrowseError>,
     snapshot: String,
-    barren: HashSet<[u8; 16]>,
+    without_matches: HashSet<[u8; 16]>,
     /// The parts of directories that were searched, if repeats are skipped.
-    parts: HashSet<Joint>,
+    parts: HashSet<PartId>,
     path_depends: bool,
     /// For each open directory, the match count when it was entered.
     open: Vec<u64>,
-    near: SimilarPaths,
+    similar: SimilarPaths,
     report: FindReport,
 }
 
-impl Visitor for Search<'_> {
-    fn entry(&mut self, path: &[u8], entry: &mut Entry) -> Result<Step, BrowseError> {
+impl TreeVisitor for FindVisitor<'_> {
+    fn entry(&mut self, path: &[u8], entry: &mut TreeEntry) -> Result<WalkControl, BrowseError> {
         self.report.entries += 1;
-        if self.matcher.fits(path, entry) {
+        if self.matcher.matches(path, entry) {
             self.report.found += 1;
-            (self.see)(Row::new(Some(self.snapshot.clone()), path, entry))?;
+            (self.visit)(EntryRow::new(Some(self.snapshot.clone()), path, entry))?;
         } else if self.report.found == 0 {
-            self.near.see(path, &entry.name);
+            self.similar.consider(path, &entry.name);
         }
         if entry.kind != EntryKind::Dir {
-            return Ok(Step::Over);
+            return Ok(WalkControl::Skip);
         }
         self.report.unreadable.add_if_lost(Some(&self.snapshot), path, entry);
-        if self.barren.contains(&entry.chunks.key(if self.path_depends { path } else { b"" })) {
-            return Ok(Step::Over);
+        if self.without_matches.contains(&entry.chunks.key(if self.path_depends { path } else { b"" })) {
+            return Ok(WalkControl::Skip);
         }
         self.open.push(self.report.found);
-        Ok(Step::Into)
+        Ok(WalkControl::Descend)
     }
 
-    fn wants_part(&mut self, path: &[u8], joint: Joint) -> bool {
-        if self.parts.len() >= BARREN_MAX {
+    fn wants_part(&mut self, path: &[u8], part_id: PartId) -> bool {
+        if self.parts.len() >= NO_MATCH_CACHE_MAX {
             self.parts.clear();
         }
-        !self.matcher.options.skips_repeats || self.parts.insert(joint.at(path))
+        !self.matcher.options.skips_repeats || self.parts.insert(part_id.in_directory(path))
     }
 
-    fn wants_file(&mut self, file: Glance<'_>) -> bool {
-        let Matcher { options, names, has_patterns, .. } = self.matcher;
+    fn wants_file(&mut self, file: FilePeek<'_>) -> bool {
+        let FindMatcher { options, names, has_patterns, .. } = self.matcher;
         !options.skips_repeats
             || self.path_depends
             || !has_patterns
@@ -248,12 +248,12 @@ impl Visitor for Search<'_> {
             || self.matcher.has_literal(file.name)
     }
 
-    fn leave(&mut self, path: &[u8], directory: &Entry) {
+    fn leave(&mut self, path: &[u8], directory: &TreeEntry) {
         let before = self.open.pop();
         // A skipped part may have had matches.
         let is_known = !self.matcher.options.skips_repeats;
-        if is_known && before == Some(self.report.found) && self.barren.len() < BARREN_MAX {
-            self.barren.insert(directory.chunks.key(if self.path_depends { path } else { b"" }));
+        if is_known && before == Some(self.report.found) && self.without_matches.len() < NO_MATCH_CACHE_MAX {
+            self.without_matches.insert(directory.chunks.key(if self.path_depends { path } else { b"" }));
         }
     }
 
@@ -267,14 +267,17 @@ impl Visitor for Search<'_> {
 mod tests {
     use super::*;
 
-    fn entry(name: &str, kind: EntryKind, size: u64, seconds: i64) -> Entry {
-        Entry { size, ..Entry::bare(name.as_bytes(), kind, 0o644, (0, 0), Timestamp { seconds, nanos: 0 }) }
+    fn entry(name: &str, kind: EntryKind, size: u64, seconds: i64) -> TreeEntry {
+        TreeEntry {
+            size,
+            ..TreeEntry::minimal(name.as_bytes(), kind, 0o644, (0, 0), Timestamp { seconds, nanos: 0 })
+        }
     }
 
     fn fits(options: &FindOptions, path: &str) -> bool {
         let name = path.rsplit('/').next().unwrap();
         let entry = entry(name, EntryKind::File, 100, 50);
-        Matcher::new(options).unwrap().fits(path.as_bytes(), &entry)
+        FindMatcher::new(options).unwrap().matches(path.as_bytes(), &entry)
     }
 
     fn pattern(text: &str, ignore_case: bool) -> FindOptions {
@@ -291,7 +294,7 @@ mod tests {
         assert!(fits(&pattern("/etc/**", false), "/etc/ssh/a"));
         assert!(fits(&pattern("ssh/*", false), "/etc/ssh/a"));
         assert!(!fits(&pattern("ssh", false), "/etc/ssh/a"));
-        assert!(Matcher::new(&pattern("*[", false)).is_err());
+        assert!(FindMatcher::new(&pattern("*[", false)).is_err());
     }
 
     #[test]

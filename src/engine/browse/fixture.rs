@@ -8,7 +8,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::base::ids::{ChunkId, ChunkKind, ObjectHash, PackName};
-use crate::base::monitor::{Interrupt, Silent};
+use crate::base::monitor::{Interrupt, NullMonitor};
 use crate::base::role::Role;
 use crate::base::time::Timestamp;
 use crate::compress::Compressor;
@@ -21,11 +21,11 @@ use crate::repo::keys::keyring::Keyring;
 use crate::repo::keys::slots::NewSlot;
 use crate::repo::open::{LocalPaths, Repository};
 use crate::repo::read::IndexedRepository;
-use crate::repo::snapshot::session::Session;
+use crate::repo::snapshot::session::WriteSession;
 use crate::repo::snapshot::{RootChunks, Snapshot};
-use crate::repo::tree::{ChunkList, Entry, EntryKind, encode_entry};
+use crate::repo::tree::{ChunkList, EntryKind, TreeEntry, encode_entry};
 use crate::store::client::Client;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 use crate::store::memory::MemoryStore;
 
 /// Bytes of a chunk, chunks of a block, blocks of a pack: small, so that there are several of each.
@@ -33,7 +33,7 @@ const CHUNK_BYTES: usize = 10_000;
 const BLOCK_CHUNKS: usize = 3;
 const PACK_BLOCKS: usize = 2;
 
-pub static SILENT: Silent = Silent;
+pub static SILENT: NullMonitor = NullMonitor;
 
 pub struct Fixture {
     pub store: MemoryStore,
@@ -53,14 +53,14 @@ pub struct Spec(BTreeMap<Vec<u8>, Node>);
 
 #[derive(Clone)]
 enum Node {
-    Leaf(Entry, Vec<u8>),
-    Dir(Entry, Spec),
+    Leaf(TreeEntry, Vec<u8>),
+    Dir(TreeEntry, Spec),
 }
 
-pub fn entry(name: &[u8], kind: EntryKind) -> Entry {
+pub fn entry(name: &[u8], kind: EntryKind) -> TreeEntry {
     let mode = if kind == EntryKind::Dir { 0o755 } else { 0o644 };
     let mtime = Timestamp { seconds: 1_700_000_000, nanos: 123_456_789 };
-    Entry { user: Some("user".into()), ..Entry::bare(name, kind, mode, (1000, 1000), mtime) }
+    TreeEntry { user: Some("user".into()), ..TreeEntry::minimal(name, kind, mode, (1000, 1000), mtime) }
 }
 
 impl Spec {
@@ -74,7 +74,7 @@ impl Spec {
         path: &[u8],
         kind: EntryKind,
         content: &[u8],
-        change: impl FnOnce(&mut Entry),
+        change: impl FnOnce(&mut TreeEntry),
     ) -> Self {
         let names: Vec<&[u8]> = path.split(|byte| *byte == b'/').collect();
         let (name, parents) = names.split_last().unwrap();
@@ -144,7 +144,7 @@ impl Fixture {
     /// Backs up `spec` as `host`: data packs and their segment, then meta packs and theirs, then the commit.
     pub fn backup(&mut self, host: &str, spec: &Spec) -> Snapshot {
         let time = Timestamp { seconds: 1_700_000_000 + self.heads.len() as i64, nanos: 0 };
-        let session = Session::begin(&self.client, &self.keyring, host, time).unwrap();
+        let session = WriteSession::begin(&self.client, &self.keyring, host, time).unwrap();
         let mut data = Vec::new();
         let mut meta = Vec::new();
         let root = self.tree(spec, &mut data, &mut meta);
@@ -160,12 +160,12 @@ impl Fixture {
             sequence: head.map_or(1, |(sequence, _)| sequence + 1),
             previous: head.map(|(_, hash)| hash),
             sources: vec!["/".into()],
-            root: RootChunks::spell(&root),
+            root: RootChunks::encode(&root),
             segments: chain.names.len() as u32,
             last_segment: chain.last,
             epoch: session.epoch(),
             tool: "test".into(),
-            ..Snapshot::bare(session.id(), host, time)
+            ..Snapshot::empty(session.id(), host, time)
         };
         let hash = session.commit(&self.keyring, &snapshot).unwrap();
         self.heads.insert(host.into(), (snapshot.sequence, hash));
@@ -202,7 +202,9 @@ impl Fixture {
                     };
                     entry
                 }
-                Node::Dir(entry, below) => Entry { chunks: self.tree(below, data, meta), ..entry.clone() },
+                Node::Dir(entry, below) => {
+                    TreeEntry { chunks: self.tree(below, data, meta), ..entry.clone() }
+                }
             };
             entry.xattrs.sort();
             encode_entry(&entry, &mut bytes).unwrap();
@@ -236,26 +238,26 @@ impl Fixture {
             }
             let pack = writer.finish(self.keyring.pack_recipient(kind)).unwrap();
             let sealed_len = pack.body.len() as u64;
-            self.client.create(&Key::new(pack_key(&pack.name)).unwrap(), pack.body).unwrap();
+            self.client.create(&ObjectKey::new(pack_key(&pack.name)).unwrap(), pack.body).unwrap();
             self.written.push(pack.name);
             rows.add_pack(PackRow { name: pack.name, kind, sealed_len }, &pack.directory);
         }
         rows
     }
 
-    pub fn keys(&self, prefix: &str) -> Vec<Key> {
+    pub fn keys(&self, prefix: &str) -> Vec<ObjectKey> {
         self.client.list(prefix).unwrap().into_iter().map(|meta| meta.key).collect()
     }
 
-    pub fn get(&self, key: &Key) -> Bytes {
+    pub fn get(&self, key: &ObjectKey) -> Bytes {
         self.client.get(key).unwrap()
     }
 
     /// The packs of `kind`, in the order in which they were written. Their names are random.
-    pub fn packs_of(&self, kind: ChunkKind) -> Vec<Key> {
+    pub fn packs_of(&self, kind: ChunkKind) -> Vec<ObjectKey> {
         let mut packs = self.open().index().packs().to_vec();
         packs.sort_by_key(|pack| self.written.iter().position(|name| *name == pack.name));
-        packs.iter().filter(|p| p.kind == kind).map(|p| Key::new(pack_key(&p.name)).unwrap()).collect()
+        packs.iter().filter(|p| p.kind == kind).map(|p| ObjectKey::new(pack_key(&p.name)).unwrap()).collect()
     }
 }
 

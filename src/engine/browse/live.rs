@@ -12,15 +12,15 @@ use std::sync::Arc;
 
 use crate::base::ids::ChunkKind;
 use crate::base::limits;
-use crate::base::monitor::Event;
+use crate::base::monitor::MonitorEvent;
+use crate::browse::browse_context::{BrowseContext, read_error};
 use crate::browse::error::BrowseError;
-use crate::browse::reading::{Reading, at};
-use crate::repo::tree::{Entry, EntryKind};
-use crate::sources::folder::{Folder, OpenFolders};
-use crate::sources::saved::Saved;
-use crate::sources::scanned::{Found, Next, Ticket};
-use crate::sources::walk::Walk;
-use crate::sys::dir::{DirHandle, Listed, scan};
+use crate::repo::tree::{EntryKind, TreeEntry};
+use crate::sources::open_dirs::{OpenDirLimit, WalkDir};
+use crate::sources::scanned::{ListingTicket, WalkAction, WalkEntry};
+use crate::sources::unchanged::UnchangedFiles;
+use crate::sources::walk::SourceWalk;
+use crate::sys::dir::{DirHandle, StatEntry, scan};
 use crate::sys::error::{SysError, show_path};
 use crate::sys::file::absolute;
 use crate::sys::meta::sparse::next_data;
@@ -29,68 +29,68 @@ use crate::sys::stat::Stat;
 
 /// The live tree as a backup walks it.
 pub(super) struct LiveTree<'a> {
-    pub walk: &'a Walk<'a>,
+    pub walk: &'a SourceWalk<'a>,
     /// The files that need not be read; `None` to read all.
-    pub saved: Option<Saved>,
+    pub saved: Option<UnchangedFiles>,
 }
 
 /// Where an entry of the live tree is, and how the walk goes on there.
 pub(super) struct LiveEntry {
-    pub dir: Arc<Folder>,
+    pub dir: Arc<WalkDir>,
     pub stat: Stat,
-    pub next: Next,
+    pub next: WalkAction,
 }
 
 impl LiveEntry {
     /// The entry at `place`, if there is one. A directory is listed through `ticket`; with `follows`, also
     /// one behind a link.
     pub fn at(
-        reading: &Reading<'_>,
+        context: &BrowseContext<'_>,
         place: &Path,
         follows: bool,
-        ticket: impl FnOnce() -> Arc<Ticket>,
-    ) -> Option<(Entry, Self)> {
-        let look = || -> Result<(DirHandle, Listed), SysError> {
+        ticket: impl FnOnce() -> Arc<ListingTicket>,
+    ) -> Option<(TreeEntry, Self)> {
+        let open = || -> Result<(DirHandle, StatEntry), SysError> {
             let real = place.canonicalize().ok().filter(|real| follows && real.is_dir());
             let place = real.unwrap_or_else(|| absolute(place));
             let Some((parent, name)) = place.parent().zip(place.file_name()) else {
                 let dir = DirHandle::open_root(&place)?;
-                return Ok((dir.clone(), Listed { name: Vec::new(), stat: dir.stat()? }));
+                return Ok((dir.clone(), StatEntry { name: Vec::new(), stat: dir.stat()? }));
             };
-            let dir = DirHandle::open_way(parent)?;
+            let dir = DirHandle::open_ancestor(parent)?;
             let stat = dir.stat_child(name.as_bytes())?;
-            Ok((dir, Listed { name: name.as_bytes().to_vec(), stat }))
+            Ok((dir, StatEntry { name: name.as_bytes().to_vec(), stat }))
         };
-        let (dir, listed) = match look() {
+        let (dir, listed) = match open() {
             Ok(found) => found,
             Err(error) if error.is_not_found() => return None,
             Err(error) => {
-                warn(reading, &error);
+                warn(context, &error);
                 return None;
             }
         };
         let stat = listed.stat.clone();
-        let next = if stat.kind == EntryKind::Dir { Next::Enter(ticket()) } else { Next::Take };
+        let next = if stat.kind == EntryKind::Dir { WalkAction::Enter(ticket()) } else { WalkAction::BackUp };
         let entry =
-            if listed.name.is_empty() { Entry::new(b"", &stat) } else { entry_of(&dir, reading, listed) };
-        Some((entry, Self { dir: Arc::new(Folder::new(dir, &OpenFolders::within(0))), stat, next }))
+            if listed.name.is_empty() { TreeEntry::new(b"", &stat) } else { entry_of(&dir, context, listed) };
+        Some((entry, Self { dir: Arc::new(WalkDir::new(dir, &OpenDirLimit::for_fd_limit(0))), stat, next }))
     }
 }
 
 impl LiveTree<'_> {
     /// The entries that a backup would take from a directory, sorted by name and without chunks. What cannot
     /// be read is left out with a warning, as a backup does.
-    pub fn list(&self, reading: &Reading<'_>, ticket: &Ticket) -> Vec<(Entry, LiveEntry)> {
+    pub fn list(&self, context: &BrowseContext<'_>, ticket: &ListingTicket) -> Vec<(TreeEntry, LiveEntry)> {
         let listed = self.walk.take(ticket).and_then(|scanned| Ok((scanned.dir.open()?, scanned)));
-        let Ok((dir, scanned)) = listed.inspect_err(|error| warn(reading, error)) else { return Vec::new() };
+        let Ok((dir, scanned)) = listed.inspect_err(|error| warn(context, error)) else { return Vec::new() };
         for (name, why) in &scanned.faults {
-            let path = show_path(&dir.place().path_of(name));
-            reading.monitor.event(Event::Warning(&format!("{path}: {why}")));
+            let path = show_path(&dir.dir_path().path_of(name));
+            context.monitor.event(MonitorEvent::Warning(&format!("{path}: {why}")));
         }
-        scanned.dir.rest();
-        let entry = |Found { listed, next, .. }| {
+        scanned.dir.close_if_over_limit();
+        let entry = |WalkEntry { listed, action: next, .. }| {
             let live = LiveEntry { dir: Arc::clone(&scanned.dir), stat: listed.stat.clone(), next };
-            (entry_of(&dir, reading, listed), live)
+            (entry_of(&dir, context, listed), live)
         };
         scanned.entries.into_iter().map(entry).collect()
     }
@@ -98,17 +98,18 @@ impl LiveTree<'_> {
     /// True if the live file `name` differs from `old`, at `path` in the snapshot, or cannot be read.
     pub fn differs(
         &mut self,
-        reading: &Reading<'_>,
-        (path, old): (&[u8], &Entry),
+        context: &BrowseContext<'_>,
+        (path, old): (&[u8], &TreeEntry),
         (name, live): (&[u8], &LiveEntry),
     ) -> Result<bool, BrowseError> {
         let is_same = live.dir.open().map_err(BrowseError::System).and_then(|dir| {
-            let is_saved = self.saved.as_mut().is_some_and(|saved| saved.has(path, old, &dir, &live.stat));
-            Ok(is_saved || has_contents_of(&dir, reading, name, path, old)?)
+            let is_saved =
+                self.saved.as_mut().is_some_and(|saved| saved.matches(path, old, &dir, &live.stat));
+            Ok(is_saved || has_contents_of(&dir, context, name, path, old)?)
         });
         match is_same {
             Err(BrowseError::System(error)) => {
-                warn(reading, &error);
+                warn(context, &error);
                 Ok(true)
             }
             is_same => Ok(!is_same?),
@@ -118,28 +119,28 @@ impl LiveTree<'_> {
 
 /// A live directory's entries, sorted by name and without chunks. Unreadable entries are skipped with a
 /// warning.
-pub fn children(dir: &DirHandle, reading: &Reading<'_>) -> Vec<Entry> {
+pub fn children(dir: &DirHandle, context: &BrowseContext<'_>) -> Vec<TreeEntry> {
     let listing = match scan(dir) {
         Ok(listing) => listing,
         // The directory vanished or is unreadable: warn, and treat it as empty.
         Err(error) => {
-            warn(reading, &error);
+            warn(context, &error);
             return Vec::new();
         }
     };
     for unseen in listing.errors {
-        warn(reading, &dir.error("look at", &unseen.name, unseen.error));
+        warn(context, &dir.error("look at", &unseen.name, unseen.error));
     }
-    listing.entries.into_iter().map(|listed| entry_of(dir, reading, listed)).collect()
+    listing.entries.into_iter().map(|listed| entry_of(dir, context, listed)).collect()
 }
 
 /// True if the live file `name` in `dir` has the same contents as the snapshot entry `old` at `path`.
 pub fn has_contents_of(
     dir: &DirHandle,
-    reading: &Reading<'_>,
+    context: &BrowseContext<'_>,
     name: &[u8],
     path: &[u8],
-    old: &Entry,
+    old: &TreeEntry,
 ) -> Result<bool, BrowseError> {
     let (file, stat) = dir.open_regular_child(name)?;
     if stat.size != old.size {
@@ -150,12 +151,13 @@ pub fn has_contents_of(
     let mut is_same = true;
     let mut buffer = Vec::new();
     let fail = |source| BrowseError::System(dir.error("read", name, source));
-    let compared = reading.each_id(path, &old.chunks, |id| {
-        reading.check()?;
-        let place = reading.repository.locate(ChunkKind::Data, &id).map_err(|error| at(path, error))?;
+    let compared = context.each_id(path, &old.chunks, |id| {
+        context.check_interrupt()?;
+        let place =
+            context.repository.locate(ChunkKind::Data, &id).map_err(|error| read_error(path, error))?;
         buffer.resize((place.len as usize).min(limits::CHUNK_MAX_BYTES), 0);
         is_same = live.read_content(&mut buffer).map_err(fail)?
-            && reading.repository.verify(ChunkKind::Data, &id, &buffer);
+            && context.repository.verify(ChunkKind::Data, &id, &buffer);
         // Stop at the first difference; `Interrupted` only serves to break out of the loop.
         if is_same { Ok(()) } else { Err(BrowseError::Interrupted) }
     });
@@ -167,16 +169,16 @@ pub fn has_contents_of(
 }
 
 /// Reports a system error as a warning, so that the comparison can continue.
-pub fn warn(reading: &Reading<'_>, error: &SysError) {
-    reading.monitor.event(Event::Warning(&format!("{error}: {}", error.source)));
+pub fn warn(context: &BrowseContext<'_>, error: &SysError) {
+    context.monitor.event(MonitorEvent::Warning(&format!("{error}: {}", error.source)));
 }
 
-fn entry_of(dir: &DirHandle, reading: &Reading<'_>, Listed { name, stat }: Listed) -> Entry {
-    let mut entry = Entry::new(&name, &stat);
+fn entry_of(dir: &DirHandle, context: &BrowseContext<'_>, StatEntry { name, stat }: StatEntry) -> TreeEntry {
+    let mut entry = TreeEntry::new(&name, &stat);
     match stat.kind {
         EntryKind::File => entry.size = stat.size,
         EntryKind::Symlink => {
-            let target = dir.read_link_child(&name).inspect_err(|error| warn(reading, error));
+            let target = dir.read_link_child(&name).inspect_err(|error| warn(context, error));
             entry.target = Some(target.unwrap_or_default());
         }
         EntryKind::CharDev | EntryKind::BlockDev => entry.device = Some(stat.rdev),
@@ -184,7 +186,7 @@ fn entry_of(dir: &DirHandle, reading: &Reading<'_>, Listed { name, stat }: Liste
     }
     match xattrs::read_child(dir, &name) {
         Ok(found) => entry.xattrs = found.pairs,
-        Err(source) => warn(reading, &dir.error("read the attributes of", &name, source)),
+        Err(source) => warn(context, &dir.error("read the attributes of", &name, source)),
     }
     entry
 }

@@ -5,8 +5,8 @@
 //! results are returned as serialisable values or passed to callbacks.
 
 pub mod archive;
+pub mod browse_context;
 pub mod cat;
-pub mod choosing;
 pub mod content;
 pub mod diff;
 pub mod diff_live;
@@ -19,11 +19,11 @@ pub mod growth;
 pub mod history;
 pub mod live;
 pub mod ls;
-pub mod near;
 pub mod path;
 pub mod pipe;
-pub mod reading;
 pub mod row;
+pub mod select;
+pub mod similar;
 pub mod sizes;
 pub mod stats;
 pub mod stream;

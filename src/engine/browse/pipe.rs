@@ -8,10 +8,10 @@ use std::thread;
 
 use crossbeam_channel::{Receiver, Sender, bounded};
 
+use crate::browse::browse_context::BrowseContext;
 use crate::browse::cat::cat;
 use crate::browse::error::BrowseError;
 use crate::browse::path::SnapPath;
-use crate::browse::reading::Reading;
 use crate::repo::snapshot::Snapshot;
 
 /// Maximum number of pieces buffered for the reader.
@@ -19,23 +19,23 @@ const PIECES_AHEAD: usize = 8;
 
 /// Calls `body` with the contents of the file `path` of `snapshot`.
 pub fn with_contents<T>(
-    reading: &Reading<'_>,
+    context: &BrowseContext<'_>,
     snapshot: &Snapshot,
     path: &SnapPath,
-    body: impl FnOnce(&mut Contents) -> T,
+    body: impl FnOnce(&mut ContentReader) -> T,
 ) -> T {
     thread::scope(|scope| {
         let (sender, receiver) = bounded(PIECES_AHEAD);
         scope.spawn(move || {
-            let mut pieces = Pieces(sender);
-            match cat(reading, snapshot, path, &mut pieces) {
+            let mut pieces = ChannelWriter(sender);
+            match cat(context, snapshot, path, &mut pieces) {
                 // The reader has stopped reading.
                 Err(BrowseError::Output(_)) => {}
                 Err(error) => drop(pieces.0.send(Err(io::Error::other(error)))),
                 Ok(_) => drop(pieces.0.send(Ok(Vec::new()))),
             }
         });
-        let mut contents = Contents { receiver, piece: Vec::new(), at: 0, ended: false };
+        let mut contents = ContentReader { receiver, piece: Vec::new(), at: 0, ended: false };
         // `contents` is dropped before the thread is joined: closing the channel makes the thread exit.
         let answer = body(&mut contents);
         drop(contents);
@@ -43,9 +43,9 @@ pub fn with_contents<T>(
     })
 }
 
-struct Pieces(Sender<io::Result<Vec<u8>>>);
+struct ChannelWriter(Sender<io::Result<Vec<u8>>>);
 
-impl Write for Pieces {
+impl Write for ChannelWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         if !bytes.is_empty() {
             self.0.send(Ok(bytes.to_vec())).map_err(|_| io::ErrorKind::BrokenPipe)?;
@@ -60,14 +60,14 @@ impl Write for Pieces {
 
 /// The contents, verified before they are returned.
 #[derive(Debug)]
-pub struct Contents {
+pub struct ContentReader {
     receiver: Receiver<io::Result<Vec<u8>>>,
     piece: Vec<u8>,
     at: usize,
     ended: bool,
 }
 
-impl Read for Contents {
+impl Read for ContentReader {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
         if self.at == self.piece.len() && !self.ended {
             // An empty piece marks the end; if the thread disappears without one, that is an error.
@@ -89,8 +89,8 @@ mod tests {
     #[test]
     fn an_error_is_no_end_and_neither_is_silence() {
         let (sender, receiver) = bounded(8);
-        let mut contents = Contents { receiver, piece: Vec::new(), at: 0, ended: false };
-        Pieces(sender.clone()).write_all(b"half").unwrap();
+        let mut contents = ContentReader { receiver, piece: Vec::new(), at: 0, ended: false };
+        ChannelWriter(sender.clone()).write_all(b"half").unwrap();
         sender.send(Err(io::Error::other("a chunk is damaged"))).unwrap();
         let mut out = Vec::new();
         let error = contents.read_to_end(&mut out).unwrap_err();
@@ -102,8 +102,8 @@ mod tests {
     #[test]
     fn a_whole_file_ends() {
         let (sender, receiver) = bounded(8);
-        let mut contents = Contents { receiver, piece: Vec::new(), at: 0, ended: false };
-        Pieces(sender.clone()).write_all(b"whole").unwrap();
+        let mut contents = ContentReader { receiver, piece: Vec::new(), at: 0, ended: false };
+        ChannelWriter(sender.clone()).write_all(b"whole").unwrap();
         sender.send(Ok(Vec::new())).unwrap();
         assert_eq!(io::read_to_string(&mut contents).unwrap(), "whole");
     }

@@ -5,12 +5,12 @@ use base64::engine::general_purpose::STANDARD_NO_PAD as BASE64;
 use serde::Serialize;
 
 use crate::base::time::Timestamp;
-use crate::repo::tree::{Entry, EntryKind};
+use crate::repo::tree::{EntryKind, TreeEntry};
 
 const ROW_SCHEMA: &str = "lifeboat.entry/1";
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Row {
+pub struct EntryRow {
     pub schema: &'static str,
     /// The snapshot's id, if the output can cover several snapshots.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -43,8 +43,8 @@ pub struct Row {
     pub fault: Option<String>,
 }
 
-impl Row {
-    pub fn new(snapshot: Option<String>, path: &[u8], entry: &Entry) -> Self {
+impl EntryRow {
+    pub fn new(snapshot: Option<String>, path: &[u8], entry: &TreeEntry) -> Self {
         let (text, path_base64) = encode_path(path);
         Self {
             schema: ROW_SCHEMA,

@@ -3,26 +3,26 @@
 use std::sync::Mutex;
 
 use crate::base::lru::Lru;
+use crate::browse::browse_context::BrowseContext;
 use crate::browse::error::BrowseError;
-use crate::browse::reading::Reading;
-use crate::browse::walk::{Step, Visitor, walk_below};
-use crate::repo::tree::{Entry, EntryKind};
+use crate::browse::walk::{TreeVisitor, WalkControl, walk_below};
+use crate::repo::tree::{EntryKind, TreeEntry};
 use crate::sys::parallel::lock;
 
 /// Each takes about 100 bytes.
 const REMEMBERED_MAX: u64 = 100_000;
 
-pub struct Sizes(Mutex<Lru<[u8; 16], u64>>);
+pub struct DirectorySizes(Mutex<Lru<[u8; 16], u64>>);
 
-impl Default for Sizes {
+impl Default for DirectorySizes {
     fn default() -> Self {
         Self(Mutex::new(Lru::new(REMEMBERED_MAX)))
     }
 }
 
-impl Sizes {
+impl DirectorySizes {
     /// The length of a file, or of all files below a directory if that was counted.
-    pub fn known(&self, entry: &Entry) -> Option<u64> {
+    pub fn known(&self, entry: &TreeEntry) -> Option<u64> {
         if entry.kind == EntryKind::Dir {
             lock(&self.0).get(&entry.chunks.key(b""))
         } else {
@@ -31,19 +31,19 @@ impl Sizes {
     }
 
     /// Counts `directory`. If that is interrupted, the directories below it that were finished stay known.
-    pub fn count(&self, reading: &Reading<'_>, directory: &Entry) -> Result<(), BrowseError> {
-        let mut sums = Sums { sizes: self, open: vec![0] };
-        walk_below(reading, &mut Vec::new(), &directory.chunks, Some(directory.clone()), &mut sums)
+    pub fn count(&self, context: &BrowseContext<'_>, directory: &TreeEntry) -> Result<(), BrowseError> {
+        let mut sums = SizeVisitor { sizes: self, open: vec![0] };
+        walk_below(context, &mut Vec::new(), &directory.chunks, Some(directory.clone()), &mut sums)
     }
 }
 
-struct Sums<'a> {
-    sizes: &'a Sizes,
+struct SizeVisitor<'a> {
+    sizes: &'a DirectorySizes,
     /// The bytes so far of each directory on the way down.
     open: Vec<u64>,
 }
 
-impl Sums<'_> {
+impl SizeVisitor<'_> {
     fn add(&mut self, bytes: u64) {
         if let Some(sum) = self.open.last_mut() {
             *sum = sum.saturating_add(bytes);
@@ -51,17 +51,17 @@ impl Sums<'_> {
     }
 }
 
-impl Visitor for Sums<'_> {
-    fn entry(&mut self, _path: &[u8], entry: &mut Entry) -> Result<Step, BrowseError> {
+impl TreeVisitor for SizeVisitor<'_> {
+    fn entry(&mut self, _path: &[u8], entry: &mut TreeEntry) -> Result<WalkControl, BrowseError> {
         let Some(bytes) = self.sizes.known(entry) else {
             self.open.push(0);
-            return Ok(Step::Into);
+            return Ok(WalkControl::Descend);
         };
         self.add(bytes);
-        Ok(Step::Over)
+        Ok(WalkControl::Skip)
     }
 
-    fn leave(&mut self, _path: &[u8], directory: &Entry) {
+    fn leave(&mut self, _path: &[u8], directory: &TreeEntry) {
         let bytes = self.open.pop().unwrap_or(0);
         lock(&self.sizes.0).insert(directory.chunks.key(b""), bytes, 1);
         self.add(bytes);

@@ -7,14 +7,14 @@ use std::collections::HashMap;
 use serde::Serialize;
 
 use crate::base::ids::{ChunkId, ChunkKind};
-use crate::base::monitor::Event;
-use crate::browse::distinct::{Distinct, DistinctTotals};
+use crate::base::monitor::MonitorEvent;
+use crate::browse::browse_context::{BrowseContext, read_error, root_of};
+use crate::browse::distinct::{DistinctCounter, DistinctTotals};
 use crate::browse::error::BrowseError;
 use crate::browse::path::SnapPath;
-use crate::browse::reading::{Reading, at, root_of};
-use crate::browse::walk::{Step, Unreadable, Visitor, walk};
+use crate::browse::walk::{TreeVisitor, UnreadableDirs, WalkControl, walk};
 use crate::repo::snapshot::Snapshot;
-use crate::repo::tree::{Entry, EntryKind};
+use crate::repo::tree::{EntryKind, TreeEntry};
 use crate::store::kind::ObjectKind;
 
 const STATS_SCHEMA: &str = "lifeboat.stats/1";
@@ -22,7 +22,7 @@ const STATS_SCHEMA: &str = "lifeboat.stats/1";
 const TREES_MAX: usize = 1 << 20;
 
 #[derive(Clone, Debug, Serialize)]
-pub struct Stats {
+pub struct StatsReport {
     pub schema: &'static str,
     pub snapshots: u64,
     /// Regular files; each hard link counts separately.
@@ -49,7 +49,7 @@ pub struct Stats {
     /// Chunks that are not in the index; run `check` if there are any.
     pub missing_chunks: u64,
     /// Directories that could not be counted.
-    pub unreadable: Unreadable,
+    pub unreadable: UnreadableDirs,
     /// The objects of the whole repository.
     pub repository: RepositoryStats,
 }
@@ -76,7 +76,7 @@ pub struct RepositoryStats {
 }
 
 #[derive(Clone, Copy, Default)]
-struct Totals {
+struct TreeTotals {
     files: u64,
     dirs: u64,
     specials: u64,
@@ -84,8 +84,8 @@ struct Totals {
     content: u64,
 }
 
-impl Totals {
-    fn add(&mut self, other: &Totals) {
+impl TreeTotals {
+    fn add(&mut self, other: &TreeTotals) {
         self.files = self.files.saturating_add(other.files);
         self.dirs = self.dirs.saturating_add(other.dirs);
         self.specials = self.specials.saturating_add(other.specials);
@@ -95,20 +95,24 @@ impl Totals {
 }
 
 /// Counts the contents of `snapshots` at and below `path`, and the size of the repository.
-pub fn stats(reading: &Reading<'_>, snapshots: &[Snapshot], path: &SnapPath) -> Result<Stats, BrowseError> {
-    let mut count = Count {
-        reading,
-        distinct: Distinct::new(),
+pub fn stats(
+    context: &BrowseContext<'_>,
+    snapshots: &[Snapshot],
+    path: &SnapPath,
+) -> Result<StatsReport, BrowseError> {
+    let mut count = StatsVisitor {
+        context,
+        distinct: DistinctCounter::new(),
         trees: HashMap::new(),
-        open: vec![Totals::default()],
+        open: vec![TreeTotals::default()],
         missing: 0,
         snapshot: String::new(),
-        unreadable: Unreadable::default(),
+        unreadable: UnreadableDirs::default(),
     };
     for snapshot in snapshots {
-        reading.monitor.event(Event::Current(&snapshot.id.short()));
+        context.monitor.event(MonitorEvent::Current(&snapshot.id.short()));
         count.snapshot = snapshot.id.short();
-        match walk(reading, &root_of(snapshot)?, path, &mut count) {
+        match walk(context, &root_of(snapshot)?, path, &mut count) {
             // If there are many snapshots, some may not have the path.
             Err(BrowseError::NotFound { .. }) if snapshots.len() > 1 => {}
             Err(error) if error.is_partial() => count.unreadable.add(Some(&count.snapshot), &error),
@@ -123,7 +127,7 @@ pub fn stats(reading: &Reading<'_>, snapshots: &[Snapshot], path: &SnapPath) -> 
     let totals = count.open.first().copied().unwrap_or_default();
     let DistinctTotals { chunks, raw_bytes, stored_bytes, is_estimate } = count.distinct.totals();
     let ratio = |one: u64, two: u64| if two == 0 { 1.0 } else { one as f64 / two as f64 };
-    Ok(Stats {
+    Ok(StatsReport {
         schema: STATS_SCHEMA,
         snapshots: snapshots.len() as u64,
         files: totals.files,
@@ -139,16 +143,16 @@ pub fn stats(reading: &Reading<'_>, snapshots: &[Snapshot], path: &SnapPath) -> 
         is_estimate,
         missing_chunks: count.missing,
         unreadable: count.unreadable,
-        repository: repository_stats(reading)?,
+        repository: repository_stats(context)?,
     })
 }
 
 /// Counts the repository's objects from listings alone, which every role may do.
-fn repository_stats(reading: &Reading<'_>) -> Result<RepositoryStats, BrowseError> {
-    reading.repository.complete_index().map_err(|error| at(b"", error))?;
+fn repository_stats(context: &BrowseContext<'_>) -> Result<RepositoryStats, BrowseError> {
+    context.repository.complete_index().map_err(|error| read_error(b"", error))?;
     let mut stats =
-        RepositoryStats { chunks: reading.repository.index().chunk_count(), ..Default::default() };
-    for meta in reading.repository.repository().client().list("")? {
+        RepositoryStats { chunks: context.repository.index().chunk_count(), ..Default::default() };
+    for meta in context.repository.repository().client().list("")? {
         let (count, bytes) = match meta.key.kind() {
             ObjectKind::Pack => (&mut stats.packs, &mut stats.pack_bytes),
             ObjectKind::Segment => (&mut stats.segments, &mut stats.segment_bytes),
@@ -176,29 +180,29 @@ fn repository_stats(reading: &Reading<'_>) -> Result<RepositoryStats, BrowseErro
     Ok(stats)
 }
 
-struct Count<'a, 'r> {
-    reading: &'a Reading<'r>,
-    distinct: Distinct,
-    trees: HashMap<[u8; 16], Totals>,
+struct StatsVisitor<'a, 'r> {
+    context: &'a BrowseContext<'r>,
+    distinct: DistinctCounter,
+    trees: HashMap<[u8; 16], TreeTotals>,
     /// Totals of the open directories; the first is the overall total.
-    open: Vec<Totals>,
+    open: Vec<TreeTotals>,
     missing: u64,
     snapshot: String,
-    unreadable: Unreadable,
+    unreadable: UnreadableDirs,
 }
 
-impl Visitor for Count<'_, '_> {
-    fn entry(&mut self, path: &[u8], entry: &mut Entry) -> Result<Step, BrowseError> {
-        let mut one = Totals::default();
+impl TreeVisitor for StatsVisitor<'_, '_> {
+    fn entry(&mut self, path: &[u8], entry: &mut TreeEntry) -> Result<WalkControl, BrowseError> {
+        let mut one = TreeTotals::default();
         match entry.kind {
             EntryKind::Dir => one.dirs = 1,
             EntryKind::File => {
                 (one.files, one.logical, one.content) = (1, entry.size, entry.content_bytes());
                 let (distinct, missing) = (&mut self.distinct, &mut self.missing);
-                let repository = self.reading.repository;
-                let counted = self.reading.each_id(path, &entry.chunks, |id: ChunkId| {
+                let repository = self.context.repository;
+                let counted = self.context.each_id(path, &entry.chunks, |id: ChunkId| {
                     match repository.locate(ChunkKind::Data, &id) {
-                        Ok(place) => distinct.see(&id, &place),
+                        Ok(place) => distinct.add(&id, &place),
                         Err(_) => *missing += 1,
                     }
                     Ok(())
@@ -207,23 +211,23 @@ impl Visitor for Count<'_, '_> {
                     Err(error) if error.is_partial() => self.unreadable.add(Some(&self.snapshot), &error),
                     counted => counted?,
                 }
-                self.reading.monitor.event(Event::Advance { files: 1, bytes: entry.size });
+                self.context.monitor.event(MonitorEvent::Advance { files: 1, bytes: entry.size });
             }
             _ => one.specials = 1,
         }
         self.add(&one);
         if entry.kind != EntryKind::Dir {
-            return Ok(Step::Over);
+            return Ok(WalkControl::Skip);
         }
         if let Some(known) = self.trees.get(&entry.chunks.key(b"")).copied() {
             self.add(&known);
-            return Ok(Step::Over);
+            return Ok(WalkControl::Skip);
         }
-        self.open.push(Totals::default());
-        Ok(Step::Into)
+        self.open.push(TreeTotals::default());
+        Ok(WalkControl::Descend)
     }
 
-    fn leave(&mut self, _path: &[u8], directory: &Entry) {
+    fn leave(&mut self, _path: &[u8], directory: &TreeEntry) {
         let Some(totals) = self.open.pop() else { return };
         self.add(&totals);
         if self.trees.len() < TREES_MAX {
@@ -237,8 +241,8 @@ impl Visitor for Count<'_, '_> {
     }
 }
 
-impl Count<'_, '_> {
-    fn add(&mut self, totals: &Totals) {
+impl StatsVisitor<'_, '_> {
+    fn add(&mut self, totals: &TreeTotals) {
         if let Some(open) = self.open.last_mut() {
             open.add(totals);
         }

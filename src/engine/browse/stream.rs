@@ -14,10 +14,10 @@ use crossbeam_channel::{Receiver, Sender, bounded};
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::{ChunkId, ChunkKind, PackName};
+use crate::browse::browse_context::BrowseContext;
 use crate::browse::error::BrowseError;
-use crate::browse::reading::Reading;
 use crate::compress::Decompressor;
-use crate::index::rows::Location;
+use crate::index::rows::ChunkLocation;
 use crate::pack::reader::PackError;
 use crate::repo::read::{IndexedRepository, ReadError};
 
@@ -31,7 +31,7 @@ const WINDOW_BYTES: u64 = 32 << 20;
 const FETCH_MAX_BYTES: u64 = 8 << 20;
 
 /// An item of the output, in the order of the input.
-pub enum Output<T> {
+pub enum StreamItem<T> {
     /// A mark that the caller inserted.
     Mark(T),
     /// A chunk's plaintext, verified.
@@ -40,47 +40,47 @@ pub enum Output<T> {
     Lost(Option<u32>, Arc<ReadError>),
 }
 
-type BlockKey = (PackName, u32, u32, u32);
+type WindowKey = (PackName, u32, u32, u32);
 
 /// A block that is decoded once and shared.
-struct Cell {
-    place: Location,
+struct SharedBlock {
+    place: ChunkLocation,
     block: OnceLock<Result<Bytes, Arc<ReadError>>>,
 }
 
-enum Slot<T> {
+enum BatchItem<T> {
     Mark(T),
-    Chunk { id: ChunkId, place: Location, cell: Arc<Cell> },
+    Chunk { id: ChunkId, place: ChunkLocation, cell: Arc<SharedBlock> },
     Lost(Arc<ReadError>),
 }
 
-struct Batch<T> {
-    slots: Vec<Slot<T>>,
+struct ReadBatch<T> {
+    items: Vec<BatchItem<T>>,
     /// Cells that this batch was the first to need, and must fill.
-    owned: Vec<Arc<Cell>>,
+    owned: Vec<Arc<SharedBlock>>,
     bytes: u64,
 }
 
-struct Job<T> {
-    batch: Batch<T>,
-    reply: Sender<Vec<Output<T>>>,
+struct DecodeJob<T> {
+    batch: ReadBatch<T>,
+    reply: Sender<Vec<StreamItem<T>>>,
 }
 
 /// Receives marks and chunk ids in order.
-pub struct Feeder<'a, T> {
+pub struct ChunkFeeder<'a, T> {
     repository: &'a IndexedRepository,
-    batch: Batch<T>,
-    window: HashMap<BlockKey, Arc<Cell>>,
-    order: VecDeque<(BlockKey, u64)>,
+    batch: ReadBatch<T>,
+    window: HashMap<WindowKey, Arc<SharedBlock>>,
+    order: VecDeque<(WindowKey, u64)>,
     window_bytes: u64,
-    jobs: Sender<Job<T>>,
-    replies: Sender<Receiver<Vec<Output<T>>>>,
+    jobs: Sender<DecodeJob<T>>,
+    replies: Sender<Receiver<Vec<StreamItem<T>>>>,
 }
 
-impl<T> Feeder<'_, T> {
+impl<T> ChunkFeeder<'_, T> {
     /// Adds a mark; returns false if the receiver is gone.
     pub fn mark(&mut self, mark: T) -> bool {
-        self.batch.slots.push(Slot::Mark(mark));
+        self.batch.items.push(BatchItem::Mark(mark));
         self.flush_if_full()
     }
 
@@ -89,19 +89,19 @@ impl<T> Feeder<'_, T> {
         match self.repository.locate(ChunkKind::Data, &id) {
             Ok(place) => {
                 let cell = self.cell(&place);
-                self.batch.slots.push(Slot::Chunk { id, place, cell });
+                self.batch.items.push(BatchItem::Chunk { id, place, cell });
             }
-            Err(error) => self.batch.slots.push(Slot::Lost(Arc::new(error))),
+            Err(error) => self.batch.items.push(BatchItem::Lost(Arc::new(error))),
         }
         self.flush_if_full()
     }
 
-    fn cell(&mut self, place: &Location) -> Arc<Cell> {
+    fn cell(&mut self, place: &ChunkLocation) -> Arc<SharedBlock> {
         let key = (place.pack, place.block_offset, place.frame_len, place.raw_len);
         if let Some(cell) = self.window.get(&key) {
             return Arc::clone(cell);
         }
-        let cell = Arc::new(Cell { place: *place, block: OnceLock::new() });
+        let cell = Arc::new(SharedBlock { place: *place, block: OnceLock::new() });
         let bytes = u64::from(place.raw_len);
         self.window.insert(key, Arc::clone(&cell));
         self.order.push_back((key, bytes));
@@ -118,33 +118,33 @@ impl<T> Feeder<'_, T> {
     }
 
     fn flush_if_full(&mut self) -> bool {
-        if self.batch.bytes < BATCH_BYTES && self.batch.slots.len() < BATCH_ITEMS {
+        if self.batch.bytes < BATCH_BYTES && self.batch.items.len() < BATCH_ITEMS {
             return true;
         }
         self.flush()
     }
 
     fn flush(&mut self) -> bool {
-        let empty = Batch { slots: Vec::new(), owned: Vec::new(), bytes: 0 };
+        let empty = ReadBatch { items: Vec::new(), owned: Vec::new(), bytes: 0 };
         let batch = std::mem::replace(&mut self.batch, empty);
         let (reply, answer) = bounded(1);
         // Queue the reply before the job, because the bounded reply queue provides the back-pressure.
-        self.replies.send(answer).is_ok() && self.jobs.send(Job { batch, reply }).is_ok()
+        self.replies.send(answer).is_ok() && self.jobs.send(DecodeJob { batch, reply }).is_ok()
     }
 }
 
 /// Runs `feed` alongside the workers, and passes the output to `consume` in order. If both fail, the error
 /// from `consume` is returned.
 pub fn run<T: Send>(
-    reading: &Reading<'_>,
-    feed: impl FnOnce(&mut Feeder<'_, T>) -> Result<(), BrowseError> + Send,
-    mut consume: impl FnMut(Output<T>) -> Result<(), BrowseError>,
+    context: &BrowseContext<'_>,
+    feed: impl FnOnce(&mut ChunkFeeder<'_, T>) -> Result<(), BrowseError> + Send,
+    mut consume: impl FnMut(StreamItem<T>) -> Result<(), BrowseError>,
 ) -> Result<(), BrowseError> {
-    let threads = reading.threads.max(1);
-    let repository = reading.repository;
+    let threads = context.threads.max(1);
+    let repository = context.repository;
     let cancelled = AtomicBool::new(false);
     std::thread::scope(|scope| {
-        let (jobs, work) = bounded::<Job<T>>(threads);
+        let (jobs, work) = bounded::<DecodeJob<T>>(threads);
         let (replies, answers) = bounded(threads + 2);
         for _ in 0..threads {
             let (work, cancelled) = (work.clone(), &cancelled);
@@ -152,9 +152,9 @@ pub fn run<T: Send>(
         }
         drop(work);
         let feeder = scope.spawn(move || {
-            let mut feeder = Feeder {
+            let mut feeder = ChunkFeeder {
                 repository,
-                batch: Batch { slots: Vec::new(), owned: Vec::new(), bytes: 0 },
+                batch: ReadBatch { items: Vec::new(), owned: Vec::new(), bytes: 0 },
                 window: HashMap::new(),
                 order: VecDeque::new(),
                 window_bytes: 0,
@@ -165,7 +165,7 @@ pub fn run<T: Send>(
             feeder.flush();
             fed
         });
-        let consumed = drain(reading, answers, &mut consume);
+        let consumed = drain(context, answers, &mut consume);
         if consumed.is_err() {
             cancelled.store(true, Ordering::Release);
         }
@@ -178,12 +178,12 @@ pub fn run<T: Send>(
 }
 
 fn drain<T>(
-    reading: &Reading<'_>,
-    answers: Receiver<Receiver<Vec<Output<T>>>>,
-    consume: &mut impl FnMut(Output<T>) -> Result<(), BrowseError>,
+    context: &BrowseContext<'_>,
+    answers: Receiver<Receiver<Vec<StreamItem<T>>>>,
+    consume: &mut impl FnMut(StreamItem<T>) -> Result<(), BrowseError>,
 ) -> Result<(), BrowseError> {
     for answer in answers {
-        reading.check()?;
+        context.check_interrupt()?;
         // A panicking worker drops its sender; the panic is propagated when the scope ends.
         let Ok(outputs) = answer.recv() else { break };
         outputs.into_iter().try_for_each(&mut *consume)?;
@@ -191,7 +191,7 @@ fn drain<T>(
     Ok(())
 }
 
-fn decode_jobs<T>(repository: &IndexedRepository, work: &Receiver<Job<T>>, cancelled: &AtomicBool) {
+fn decode_jobs<T>(repository: &IndexedRepository, work: &Receiver<DecodeJob<T>>, cancelled: &AtomicBool) {
     let mut decompressor = None;
     for job in work {
         let _filled = FillOnDrop(&job.batch.owned);
@@ -199,14 +199,14 @@ fn decode_jobs<T>(repository: &IndexedRepository, work: &Receiver<Job<T>>, cance
             continue;
         }
         fill(repository, &job.batch.owned, &mut decompressor);
-        let outputs = job.batch.slots.into_iter().map(|slot| output(repository, slot)).collect();
+        let outputs = job.batch.items.into_iter().map(|slot| output(repository, slot)).collect();
         // After an error the receiver is gone, and the result is not needed.
         let _ = job.reply.send(outputs);
     }
 }
 
 /// Fills unset cells on drop, so that no thread waits for ever on a cancelled or panicked owner.
-struct FillOnDrop<'a>(&'a [Arc<Cell>]);
+struct FillOnDrop<'a>(&'a [Arc<SharedBlock>]);
 
 impl Drop for FillOnDrop<'_> {
     fn drop(&mut self) {
@@ -216,20 +216,20 @@ impl Drop for FillOnDrop<'_> {
     }
 }
 
-fn output<T>(repository: &IndexedRepository, slot: Slot<T>) -> Output<T> {
+fn output<T>(repository: &IndexedRepository, slot: BatchItem<T>) -> StreamItem<T> {
     let (id, place, cell) = match slot {
-        Slot::Mark(mark) => return Output::Mark(mark),
-        Slot::Lost(error) => return Output::Lost(None, error),
-        Slot::Chunk { id, place, cell } => (id, place, cell),
+        BatchItem::Mark(mark) => return StreamItem::Mark(mark),
+        BatchItem::Lost(error) => return StreamItem::Lost(None, error),
+        BatchItem::Chunk { id, place, cell } => (id, place, cell),
     };
     // The owner is this batch or an earlier one, which a worker has already taken, so there is no deadlock.
     let error = match cell.block.wait() {
         Ok(block) => {
             let start = place.offset as usize;
-            // `Location::join` has checked that the chunk lies within the block.
+            // `ChunkLocation::join` has checked that the chunk lies within the block.
             let chunk = block.slice(start..start + place.len as usize);
             if repository.verify(ChunkKind::Data, &id, &chunk) {
-                return Output::Chunk(chunk);
+                return StreamItem::Chunk(chunk);
             }
             Arc::new(ReadError::Mismatch { id, pack: place.pack })
         }
@@ -237,13 +237,13 @@ fn output<T>(repository: &IndexedRepository, slot: Slot<T>) -> Output<T> {
     };
     // Another pack may hold a copy of the chunk.
     match repository.read_chunk(ChunkKind::Data, &id) {
-        Ok(chunk) if error.kind() == ErrorKind::Damage => Output::Chunk(chunk),
-        _ => Output::Lost(Some(place.len), error),
+        Ok(chunk) if error.kind() == ErrorKind::Damage => StreamItem::Chunk(chunk),
+        _ => StreamItem::Lost(Some(place.len), error),
     }
 }
 
 /// Fills `cells`; neighbouring blocks are fetched with one request.
-fn fill(repository: &IndexedRepository, cells: &[Arc<Cell>], decompressor: &mut Option<Decompressor>) {
+fn fill(repository: &IndexedRepository, cells: &[Arc<SharedBlock>], decompressor: &mut Option<Decompressor>) {
     if decompressor.is_none() {
         match Decompressor::new() {
             Ok(made) => *decompressor = Some(made),
@@ -265,14 +265,14 @@ fn fill(repository: &IndexedRepository, cells: &[Arc<Cell>], decompressor: &mut 
     }
 }
 
-fn fill_alone(repository: &IndexedRepository, cell: &Arc<Cell>, decompressor: &mut Decompressor) {
+fn fill_alone(repository: &IndexedRepository, cell: &Arc<SharedBlock>, decompressor: &mut Decompressor) {
     if let Err(error) = fill_run(repository, std::slice::from_ref(cell), decompressor) {
         let _ = cell.block.set(Err(Arc::new(error)));
     }
 }
 
 /// How many of the first `cells` are adjacent in one pack and worth a single request.
-fn run_len(cells: &[Arc<Cell>]) -> usize {
+fn run_len(cells: &[Arc<SharedBlock>]) -> usize {
     let first = &cells[0].place;
     let mut end = first.frame().end;
     let mut count = 1;
@@ -293,7 +293,7 @@ fn run_len(cells: &[Arc<Cell>]) -> usize {
 
 fn fill_run(
     repository: &IndexedRepository,
-    run: &[Arc<Cell>],
+    run: &[Arc<SharedBlock>],
     decompressor: &mut Decompressor,
 ) -> Result<(), ReadError> {
     let (first, last) = (&run[0].place, &run[run.len() - 1].place);
@@ -312,7 +312,7 @@ fn fill_run(
     Ok(())
 }
 
-fn set_all(cells: &[Arc<Cell>], error: ReadError) {
+fn set_all(cells: &[Arc<SharedBlock>], error: ReadError) {
     let error = Arc::new(error);
     for cell in cells {
         let _ = cell.block.set(Err(Arc::clone(&error)));

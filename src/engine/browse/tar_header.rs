@@ -8,7 +8,7 @@
 use tar::{EntryType, Header};
 
 use crate::base::time::Timestamp;
-use crate::repo::tree::{Entry, EntryKind};
+use crate::repo::tree::{EntryKind, TreeEntry};
 use crate::sys::meta::acl::{self, ACCESS_ACL, DEFAULT_ACL, mode_without_acl};
 
 const TAR_BLOCK: usize = 512;
@@ -23,7 +23,7 @@ const LARGE_NUMBER: u64 = 0o77_777_777_777;
 
 /// The blocks before a member's contents. `name` has no leading `/`; `link_to` is the name of the member
 /// that this one is a hard link to. Returns `None` for sockets, which tar does not support.
-pub fn member_header(name: &[u8], entry: &Entry, link_to: Option<&[u8]>) -> Option<Vec<u8>> {
+pub fn member_header(name: &[u8], entry: &TreeEntry, link_to: Option<&[u8]>) -> Option<Vec<u8>> {
     let mut header = Header::new_ustar();
     let mut records = Vec::new();
     let kind = match (link_to, entry.kind) {
@@ -104,7 +104,7 @@ fn small(number: u64, key: &str, records: &mut Vec<u8>) -> u64 {
     number.min(SMALL_NUMBER)
 }
 
-fn set_times(header: &mut Header, entry: &Entry, records: &mut Vec<u8>) {
+fn set_times(header: &mut Header, entry: &TreeEntry, records: &mut Vec<u8>) {
     let mtime = entry.mtime;
     let seconds = u64::try_from(mtime.seconds).unwrap_or(0);
     header.set_mtime(seconds.min(LARGE_NUMBER));
@@ -137,7 +137,7 @@ fn xattr_record(name: &[u8], value: &[u8], records: &mut Vec<u8>) {
         DEFAULT_ACL => Some("SCHILY.acl.default"),
         _ => None,
     };
-    if let Some((key, text)) = acl.zip(acl::text(value)) {
+    if let Some((key, text)) = acl.zip(acl::to_text(value)) {
         return record(key, text.as_bytes(), records);
     }
     let mut key = b"SCHILY.xattr.".to_vec();

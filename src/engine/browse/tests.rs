@@ -5,27 +5,27 @@ use std::sync::Mutex;
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::ChunkKind;
-use crate::base::monitor::{Event, Monitor};
+use crate::base::monitor::{Monitor, MonitorEvent};
 use crate::base::role::Role;
 use crate::base::time::Timestamp;
+use crate::browse::browse_context::{BrowseContext, root_of};
 use crate::browse::cat::cat;
-use crate::browse::diff::{Change, ChangeKind, DiffOptions, diff_snapshots};
-use crate::browse::diff_live::{Live, diff_live};
+use crate::browse::diff::{DiffEntry, DiffKind, DiffOptions, diff_snapshots};
+use crate::browse::diff_live::{LiveScope, diff_live};
 use crate::browse::dump::dump;
 use crate::browse::error::BrowseError;
 use crate::browse::find::{FindOptions, find};
 use crate::browse::fixture::{Fixture, SILENT, Spec, noise};
 use crate::browse::ls::list;
 use crate::browse::path::SnapPath;
-use crate::browse::reading::{Reading, root_of};
 use crate::browse::stats::stats;
 use crate::browse::walk::look_up;
 use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::tree::EntryKind;
 
-fn reading<'a>(fixture: &'a Fixture, repository: &'a IndexedRepository) -> Reading<'a> {
-    Reading { repository, monitor: &SILENT, interrupt: &fixture.interrupt, threads: 3 }
+fn reading<'a>(fixture: &'a Fixture, repository: &'a IndexedRepository) -> BrowseContext<'a> {
+    BrowseContext { repository, monitor: &SILENT, interrupt: &fixture.interrupt, threads: 3 }
 }
 
 fn path(text: &str) -> SnapPath {
@@ -113,8 +113,8 @@ fn cat_gives_contents_back_with_holes_as_zeros() {
 fn what_was_not_backed_up_whole_is_named_and_no_success() {
     struct Heard(Mutex<Vec<String>>);
     impl Monitor for Heard {
-        fn event(&self, event: Event<'_>) {
-            if let Event::Warning(text) = event {
+        fn event(&self, event: MonitorEvent<'_>) {
+            if let MonitorEvent::Warning(text) = event {
                 self.0.lock().unwrap().push(text.to_owned());
             }
         }
@@ -126,7 +126,7 @@ fn what_was_not_backed_up_whole_is_named_and_no_success() {
     let snapshot = fixture.backup("a", &spec);
     let repository = fixture.open();
     let heard = Heard(Mutex::default());
-    let reading = Reading { monitor: &heard, ..reading(&fixture, &repository) };
+    let reading = BrowseContext { monitor: &heard, ..reading(&fixture, &repository) };
     let of_log = "srv/log: it is incomplete in the snapshot: it changed";
     assert!(cat(&reading, &snapshot, &path("srv/log"), &mut Vec::new()).unwrap().fault.is_some());
     for at in ["srv/log", "srv"] {
@@ -213,10 +213,10 @@ fn a_damaged_block_costs_its_files_and_no_others() {
     let snapshot = fixture.backup("a", &spec);
     // One pack each: 6 chunks of 10,000 bytes.
     let repository = fixture.open();
-    let id = repository.read_tree(&snapshot.root.read().unwrap()).unwrap()[0].clone();
+    let id = repository.read_tree(&snapshot.root.decode().unwrap()).unwrap()[0].clone();
     let ids = repository.resolve(&id.chunks).unwrap();
     let place = repository.locate(ChunkKind::Data, &ids[0]).unwrap();
-    let key = crate::store::key::Key::new(crate::pack::reader::pack_key(&place.pack)).unwrap();
+    let key = crate::store::key::ObjectKey::new(crate::pack::reader::pack_key(&place.pack)).unwrap();
     let mut body = fixture.get(&key).to_vec();
     body[300] ^= 1;
     fixture.store.overwrite(&key, body);
@@ -279,7 +279,7 @@ fn changes(
     one: &Snapshot,
     two: &Snapshot,
     at: &str,
-) -> (Vec<(ChangeKind, String)>, Vec<Change>) {
+) -> (Vec<(DiffKind, String)>, Vec<DiffEntry>) {
     let repository = fixture.open();
     let mut all = Vec::new();
     let options = DiffOptions::default();
@@ -303,13 +303,13 @@ fn differences_of_snapshots_are_told_by_their_sort() {
     let two = fixture.backup("a", &changed);
     let (found, all) = changes(&fixture, &one, &two, "/");
     let expected = [
-        (ChangeKind::Metadata, "/etc/empty"),
-        (ChangeKind::Modified, "/etc/hosts"),
-        (ChangeKind::Removed, "/gone"),
-        (ChangeKind::Removed, "/gone/x"),
-        (ChangeKind::Type, "/srv/big"),
-        (ChangeKind::Added, "/srv/new"),
-        (ChangeKind::Added, "/srv/new/deep"),
+        (DiffKind::Metadata, "/etc/empty"),
+        (DiffKind::Modified, "/etc/hosts"),
+        (DiffKind::Removed, "/gone"),
+        (DiffKind::Removed, "/gone/x"),
+        (DiffKind::Type, "/srv/big"),
+        (DiffKind::Added, "/srv/new"),
+        (DiffKind::Added, "/srv/new/deep"),
     ];
     assert_eq!(found, expected.map(|(kind, path)| (kind, path.to_owned())));
     assert_eq!(all[0].fields, ["mode"]);
@@ -333,7 +333,7 @@ fn the_live_tree_is_compared_by_contents_where_times_differ() {
     std::fs::write(live_dir.join("holed"), holed).unwrap();
     // Nobody would wait until a tebibyte of zeros is read.
     std::fs::File::create(live_dir.join("huge")).unwrap().set_len(1 << 40).unwrap();
-    let like = |name: &str, e: &mut crate::repo::tree::Entry| {
+    let like = |name: &str, e: &mut crate::repo::tree::TreeEntry| {
         let stat = std::fs::metadata(live_dir.join(name)).unwrap();
         (e.mode, e.uid, e.gid) = (stat.mode() & 0o7777, stat.uid(), stat.gid());
     };
@@ -359,7 +359,7 @@ fn the_live_tree_is_compared_by_contents_where_times_differ() {
         &reading(&fixture, &repository),
         &snapshot,
         (&path("live"), &live_dir),
-        Live::AsBackedUp { own: Vec::new() },
+        LiveScope::AsBackedUp { own: Vec::new() },
         DiffOptions::default(),
         &mut |change| {
             all.push((change.change, change.path, change.fields));
@@ -368,12 +368,12 @@ fn the_live_tree_is_compared_by_contents_where_times_differ() {
     )
     .unwrap();
     let expected = [
-        (ChangeKind::Removed, "/live/gone", vec![]),
-        (ChangeKind::Metadata, "/live/holed", vec!["mtime"]),
-        (ChangeKind::Metadata, "/live/huge", vec!["mtime"]),
-        (ChangeKind::Added, "/live/new", vec![]),
-        (ChangeKind::Modified, "/live/other", vec!["mtime"]),
-        (ChangeKind::Metadata, "/live/same", vec!["mtime"]),
+        (DiffKind::Removed, "/live/gone", vec![]),
+        (DiffKind::Metadata, "/live/holed", vec!["mtime"]),
+        (DiffKind::Metadata, "/live/huge", vec!["mtime"]),
+        (DiffKind::Added, "/live/new", vec![]),
+        (DiffKind::Modified, "/live/other", vec!["mtime"]),
+        (DiffKind::Metadata, "/live/same", vec!["mtime"]),
     ];
     assert_eq!(all, expected.map(|(kind, path, fields)| (kind, path.to_owned(), fields)));
     assert_eq!((summary.added, summary.removed, summary.modified, summary.metadata), (1, 1, 1, 3));

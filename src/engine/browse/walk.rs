@@ -4,40 +4,40 @@ use serde::Serialize;
 
 use crate::base::error_kind::chain;
 use crate::base::limits;
-use crate::browse::directory::{Directory, Entries, Joint};
+use crate::browse::browse_context::BrowseContext;
+use crate::browse::directory::{DirectoryCursor, DirectoryReader, PartId};
 use crate::browse::error::BrowseError;
 use crate::browse::path::{SnapPath, push};
-use crate::browse::reading::Reading;
-use crate::repo::tree::lookup::{self, LookupError, Missing, instead, show};
-use crate::repo::tree::{ChunkList, Entry, EntryKind, Glance};
+use crate::repo::tree::lookup::{self, LookupError, MissingPath, show, suggestion_text};
+use crate::repo::tree::{ChunkList, EntryKind, FilePeek, TreeEntry};
 
 /// How the walk continues after an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Step {
+pub enum WalkControl {
     /// Continue, descending if the entry is a directory.
-    Into,
+    Descend,
     /// Continue without descending.
-    Over,
+    Skip,
 }
 
 /// Receives the entries of a walk. Paths start with `/`.
-pub trait Visitor {
+pub trait TreeVisitor {
     /// Called for each entry, parents first. May move fields out of a file's entry, but must leave a
     /// directory's chunks in place.
-    fn entry(&mut self, path: &[u8], entry: &mut Entry) -> Result<Step, BrowseError>;
+    fn entry(&mut self, path: &[u8], entry: &mut TreeEntry) -> Result<WalkControl, BrowseError>;
 
     /// False to skip a part of the directory `path`, because a part with the same id was seen.
-    fn wants_part(&mut self, _path: &[u8], _joint: Joint) -> bool {
+    fn wants_part(&mut self, _path: &[u8], _part_id: PartId) -> bool {
         true
     }
 
     /// False if this file may be skipped. It is asked before any entry of its part is passed.
-    fn wants_file(&mut self, _file: Glance<'_>) -> bool {
+    fn wants_file(&mut self, _file: FilePeek<'_>) -> bool {
         true
     }
 
     /// Called after everything readable below `directory`.
-    fn leave(&mut self, _path: &[u8], _directory: &Entry) {}
+    fn leave(&mut self, _path: &[u8], _directory: &TreeEntry) {}
 
     /// Called for an unreadable directory. The walk continues, unless this returns an error.
     fn unreadable(&mut self, error: BrowseError) -> Result<(), BrowseError> {
@@ -45,8 +45,8 @@ pub trait Visitor {
     }
 }
 
-impl<F: FnMut(&[u8], &mut Entry) -> Result<Step, BrowseError>> Visitor for F {
-    fn entry(&mut self, path: &[u8], entry: &mut Entry) -> Result<Step, BrowseError> {
+impl<F: FnMut(&[u8], &mut TreeEntry) -> Result<WalkControl, BrowseError>> TreeVisitor for F {
+    fn entry(&mut self, path: &[u8], entry: &mut TreeEntry) -> Result<WalkControl, BrowseError> {
         self(path, entry)
     }
 }
@@ -54,14 +54,16 @@ impl<F: FnMut(&[u8], &mut Entry) -> Result<Step, BrowseError>> Visitor for F {
 /// A visitor that calls a closure, and records unreadable directories without stopping.
 pub struct TolerantVisitor<'a, F> {
     /// Called for each entry.
-    pub see: F,
-    pub unreadable: &'a mut Unreadable,
+    pub visit: F,
+    pub unreadable: &'a mut UnreadableDirs,
 }
 
-impl<F: FnMut(&[u8], &mut Entry) -> Result<Step, BrowseError>> Visitor for TolerantVisitor<'_, F> {
-    fn entry(&mut self, path: &[u8], entry: &mut Entry) -> Result<Step, BrowseError> {
-        let step = (self.see)(path, entry)?;
-        if step == Step::Into {
+impl<F: FnMut(&[u8], &mut TreeEntry) -> Result<WalkControl, BrowseError>> TreeVisitor
+    for TolerantVisitor<'_, F>
+{
+    fn entry(&mut self, path: &[u8], entry: &mut TreeEntry) -> Result<WalkControl, BrowseError> {
+        let step = (self.visit)(path, entry)?;
+        if step == WalkControl::Descend {
             self.unreadable.add_if_lost(None, path, entry);
         }
         Ok(step)
@@ -75,13 +77,13 @@ impl<F: FnMut(&[u8], &mut Entry) -> Result<Step, BrowseError>> Visitor for Toler
 
 /// Directories that were skipped because they cannot be read.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-pub struct Unreadable {
+pub struct UnreadableDirs {
     pub count: u64,
     /// The first errors.
     pub reasons: Vec<String>,
 }
 
-impl Unreadable {
+impl UnreadableDirs {
     const REASONS_MAX: usize = 20;
 
     /// Adds the directories that another walk skipped.
@@ -92,7 +94,7 @@ impl Unreadable {
     }
 
     /// Records `entry` if it is a directory that only looks empty, because its contents were lost.
-    pub fn add_if_lost(&mut self, snapshot: Option<&str>, path: &[u8], entry: &Entry) {
+    pub fn add_if_lost(&mut self, snapshot: Option<&str>, path: &[u8], entry: &TreeEntry) {
         if entry.is_lost_directory() {
             self.add(snapshot, &BrowseError::Lost { path: show(path) });
         }
@@ -108,29 +110,29 @@ impl Unreadable {
     }
 }
 
-struct Level<'r> {
+struct WalkFrame<'r> {
     /// `None` if the directory cannot be read.
-    entries: Option<Entries<'r>>,
+    entries: Option<DirectoryCursor<'r>>,
     path_len: usize,
-    directory: Option<Entry>,
+    directory: Option<TreeEntry>,
 }
 
 /// Finds the entry at `path` in the tree `root`, following links; `None` for the root, which has no entry.
 pub fn look_up(
-    reading: &Reading<'_>,
+    context: &BrowseContext<'_>,
     root: &ChunkList,
     path: &SnapPath,
-) -> Result<Option<Entry>, BrowseError> {
-    find(reading, root, &path.to_bytes())
+) -> Result<Option<TreeEntry>, BrowseError> {
+    find(context, root, &path.to_bytes())
 }
 
 /// Like [`look_up`], but follows no link at all, and a missing path is `None` too.
-pub fn look_up_exactly(
-    reading: &Reading<'_>,
+pub fn look_up_no_follow(
+    context: &BrowseContext<'_>,
     root: &ChunkList,
     path: &SnapPath,
-) -> Result<Option<Entry>, BrowseError> {
-    let (mut above, mut found) = (Vec::new(), None::<Entry>);
+) -> Result<Option<TreeEntry>, BrowseError> {
+    let (mut above, mut found) = (Vec::new(), None::<TreeEntry>);
     for name in path.names() {
         let tree = match &found {
             None if above.is_empty() => root,
@@ -138,31 +140,35 @@ pub fn look_up_exactly(
             Some(entry) if entry.kind == EntryKind::Dir => &entry.chunks,
             _ => return Ok(None),
         };
-        found = Directory::open(reading, &above, tree)?.find(name)?;
+        found = DirectoryReader::open(context, &above, tree)?.find(name)?;
         push(&mut above, name);
     }
     Ok(found)
 }
 
 /// Like [`look_up`], but also follows a link at the end of `path`.
-pub fn look_through(
-    reading: &Reading<'_>,
+pub fn look_up_following(
+    context: &BrowseContext<'_>,
     root: &ChunkList,
     path: &SnapPath,
-) -> Result<Option<Entry>, BrowseError> {
-    find(reading, root, &[&path.to_bytes()[..], b"/"].concat())
+) -> Result<Option<TreeEntry>, BrowseError> {
+    find(context, root, &[&path.to_bytes()[..], b"/"].concat())
 }
 
-fn find(reading: &Reading<'_>, root: &ChunkList, path: &[u8]) -> Result<Option<Entry>, BrowseError> {
-    let found = lookup::look_up_near(root, path, |above, list, name| {
-        Directory::open(reading, above, list)?.around(name)
+fn find(
+    context: &BrowseContext<'_>,
+    root: &ChunkList,
+    path: &[u8],
+) -> Result<Option<TreeEntry>, BrowseError> {
+    let found = lookup::look_up_with_name(root, path, |above, list, name| {
+        DirectoryReader::open(context, above, list)?.find_or_neighbours(name)
     });
     found.map(|found| found.entry).map_err(|error| match error {
         LookupError::Unreadable(error) => error,
-        LookupError::Missing(Missing::NotFound { path, near, link }) => {
-            BrowseError::NotFound { path: show(&path), instead: instead(&near, link.as_ref()) }
+        LookupError::Missing(MissingPath::NotFound { path, near, link }) => {
+            BrowseError::NotFound { path: show(&path), instead: suggestion_text(&near, link.as_ref()) }
         }
-        LookupError::Missing(Missing::NotADirectory { path } | Missing::Circle { path }) => {
+        LookupError::Missing(MissingPath::NotADirectory { path } | MissingPath::SymlinkLoop { path }) => {
             BrowseError::NotDirectory { path: show(&path) }
         }
     })
@@ -170,19 +176,19 @@ fn find(reading: &Reading<'_>, root: &ChunkList, path: &[u8]) -> Result<Option<E
 
 /// Calls `visitor` for the entry at `start` and everything below it; the root itself is not passed.
 pub fn walk(
-    reading: &Reading<'_>,
+    context: &BrowseContext<'_>,
     root: &ChunkList,
     start: &SnapPath,
-    visitor: &mut dyn Visitor,
+    visitor: &mut dyn TreeVisitor,
 ) -> Result<(), BrowseError> {
-    let Some(mut entry) = look_up(reading, root, start)? else {
-        return walk_below(reading, &mut Vec::new(), root, None, visitor);
+    let Some(mut entry) = look_up(context, root, start)? else {
+        return walk_below(context, &mut Vec::new(), root, None, visitor);
     };
     let mut path = start.to_bytes();
     match visitor.entry(&path, &mut entry)? {
-        Step::Into if entry.kind == EntryKind::Dir => {
+        WalkControl::Descend if entry.kind == EntryKind::Dir => {
             let list = entry.chunks.clone();
-            walk_below(reading, &mut path, &list, Some(entry), visitor)
+            walk_below(context, &mut path, &list, Some(entry), visitor)
         }
         _ => Ok(()),
     }
@@ -190,14 +196,14 @@ pub fn walk(
 
 /// Calls `visitor` for everything below the directory `path`, whose tree is `list`.
 pub fn walk_below(
-    reading: &Reading<'_>,
+    context: &BrowseContext<'_>,
     path: &mut Vec<u8>,
     list: &ChunkList,
-    directory: Option<Entry>,
-    visitor: &mut dyn Visitor,
+    directory: Option<TreeEntry>,
+    visitor: &mut dyn TreeVisitor,
 ) -> Result<(), BrowseError> {
-    let entries = Some(Directory::open(reading, path, list)?.entries());
-    let mut levels = vec![Level { entries, path_len: path.len(), directory }];
+    let entries = Some(DirectoryReader::open(context, path, list)?.entries());
+    let mut levels = vec![WalkFrame { entries, path_len: path.len(), directory }];
     while let Some((level, above)) = levels.split_last_mut() {
         path.truncate(level.path_len);
         let next = match level.entries.as_mut().map_or(Ok(None), |entries| next(entries, path, visitor)) {
@@ -213,14 +219,14 @@ pub fn walk_below(
             levels.pop();
             continue;
         };
-        reading.check()?;
+        context.check_interrupt()?;
         push(path, &entry.name);
         match visitor.entry(path, &mut entry)? {
-            Step::Into if entry.kind == EntryKind::Dir => {
+            WalkControl::Descend if entry.kind == EntryKind::Dir => {
                 let read = if levels.len() >= limits::TREE_DEPTH_MAX {
                     Err(BrowseError::TooDeep { path: show(path) })
                 } else {
-                    Directory::open(reading, path, &entry.chunks)
+                    DirectoryReader::open(context, path, &entry.chunks)
                 };
                 let entries = match read {
                     Err(error) if error.is_partial() => {
@@ -229,7 +235,7 @@ pub fn walk_below(
                     }
                     read => Some(read?.entries()),
                 };
-                levels.push(Level { entries, path_len: path.len(), directory: Some(entry) });
+                levels.push(WalkFrame { entries, path_len: path.len(), directory: Some(entry) });
             }
             _ => {}
         }
@@ -238,12 +244,12 @@ pub fn walk_below(
 }
 
 fn next(
-    entries: &mut Entries<'_>,
+    entries: &mut DirectoryCursor<'_>,
     path: &[u8],
-    visitor: &mut dyn Visitor,
-) -> Result<Option<Entry>, BrowseError> {
-    while let Some(joint) = entries.due() {
-        if visitor.wants_part(path, joint) {
+    visitor: &mut dyn TreeVisitor,
+) -> Result<Option<TreeEntry>, BrowseError> {
+    while let Some(part_id) = entries.next_part() {
+        if visitor.wants_part(path, part_id) {
             entries.read_part(&mut |file| visitor.wants_file(file))?;
         } else {
             entries.skip_part();

@@ -16,7 +16,7 @@ use std::io;
 use zstd::bulk;
 use zstd::zstd_safe::{self, CParameter, DParameter};
 
-use crate::base::budget::Budget;
+use crate::base::budget::MemoryBudget;
 use crate::base::limits;
 use crate::sys::process;
 
@@ -39,7 +39,7 @@ const SAMPLE_BYTES: usize = 4 << 10;
 /// Number of evenly spaced samples. Blocks under twice their total size are not sampled.
 const SAMPLES: usize = 6;
 /// A block is stored raw if its samples compress to at least this many 256ths of their size.
-const INCOMPRESSIBLE_SHARE: usize = 252;
+const INCOMPRESSIBLE_RATIO: usize = 252;
 
 /// A frame that cannot be created or read.
 #[derive(Debug, thiserror::Error)]
@@ -77,7 +77,7 @@ const NO_MATCHES_LEVEL: i32 = 1;
 /// The search counts as useless if the frame is at least this percentage of the entropy-coded size.
 const NO_MATCHES_PERCENT: f64 = 94.0;
 /// Maximum consecutive blocks without a search. The next is searched, to catch long-range repeats.
-const NO_MATCHES_RUN: u32 = 7;
+const SKIPPED_SEARCHES_MAX: u32 = 7;
 
 /// Compresses blocks; each thread has its own.
 pub struct Compressor {
@@ -86,15 +86,15 @@ pub struct Compressor {
     sample: Vec<u8>,
     scratch: Vec<u8>,
     takes_samples: bool,
-    gives_up: bool,
+    may_skip_search: bool,
     /// Searching gained nothing in the last block, so test samples before searching the next.
-    in_vain: bool,
+    last_search_useless: bool,
     /// Blocks in a row that were compressed without a search.
-    run: u32,
+    skipped_searches: u32,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Strategy {
+enum BlockStrategy {
     /// Use the requested level. Holds the estimated entropy-coded size, if known.
     Level(Option<f64>),
     /// Use [`NO_MATCHES_LEVEL`].
@@ -108,7 +108,7 @@ impl Compressor {
     pub fn new(level: i32) -> Result<Self, CompressError> {
         let level = if level == 0 { DEFAULT_LEVEL } else { level };
         // A higher level was requested deliberately, so it always searches.
-        let gives_up = level <= DEFAULT_LEVEL;
+        let may_skip_search = level <= DEFAULT_LEVEL;
         let context = |level| -> io::Result<_> {
             let mut context = bulk::Compressor::new(level)?;
             context.set_parameter(CParameter::ContentSizeFlag(true))?;
@@ -120,7 +120,8 @@ impl Compressor {
             if level == DEFAULT_LEVEL {
                 SMALL_TABLES.into_iter().try_for_each(|parameter| context.set_parameter(parameter))?;
             }
-            if level >= LARGE_TABLES_LEVEL && !Budget::of_process().has_room_for_large_tables(process::cpus())
+            if level >= LARGE_TABLES_LEVEL
+                && !MemoryBudget::current().has_room_for_large_tables(process::cpus())
             {
                 CAPPED_TABLES.into_iter().try_for_each(|parameter| context.set_parameter(parameter))?;
             }
@@ -132,9 +133,9 @@ impl Compressor {
             no_matches: context(NO_MATCHES_LEVEL.min(level)).map_err(CompressError::Compress)?,
             sample: Vec::new(),
             scratch: Vec::new(),
-            gives_up,
-            in_vain: false,
-            run: 0,
+            may_skip_search,
+            last_search_useless: false,
+            skipped_searches: 0,
         })
     }
 
@@ -146,40 +147,41 @@ impl Compressor {
     /// Appends `block` to `out` as one frame; returns the bytes appended.
     pub fn compress(&mut self, block: &[u8], out: &mut Vec<u8>) -> Result<usize, CompressError> {
         let start = out.len();
-        if !self.shrink(block, out)? {
+        if !self.try_compress(block, out)? {
             raw::parts(block, &mut self.scratch).iter().for_each(|part| out.extend_from_slice(part));
         }
         Ok(out.len() - start)
     }
 
     /// Like [`Self::compress`], but appends nothing and returns false if `block` looks incompressible.
-    pub fn shrink(&mut self, block: &[u8], out: &mut Vec<u8>) -> Result<bool, CompressError> {
-        let (start, way) = (out.len(), self.way(block)?);
-        let context = match way {
-            Strategy::Level(_) => &mut self.context,
-            Strategy::NoMatches => &mut self.no_matches,
-            Strategy::Store => return Ok(false),
+    pub fn try_compress(&mut self, block: &[u8], out: &mut Vec<u8>) -> Result<bool, CompressError> {
+        let (start, strategy) = (out.len(), self.choose_strategy(block)?);
+        let context = match strategy {
+            BlockStrategy::Level(_) => &mut self.context,
+            BlockStrategy::NoMatches => &mut self.no_matches,
+            BlockStrategy::Store => return Ok(false),
         };
         out.reserve(zstd_safe::compress_bound(block.len()));
         let mut end = io::Cursor::new(out);
         end.set_position(start as u64);
         let written = context.compress_to_buffer(block, &mut end).map_err(CompressError::Compress)?;
-        match way {
-            Strategy::Level(Some(entropy)) => {
+        match strategy {
+            BlockStrategy::Level(Some(entropy)) => {
                 // The estimate is meaningless at very low entropy, as with long runs of a few byte values.
                 let is_significant = entropy * 16.0 >= block.len() as f64;
-                self.in_vain = is_significant && written as f64 * 100.0 >= entropy * NO_MATCHES_PERCENT;
-                self.run = 0;
+                self.last_search_useless =
+                    is_significant && written as f64 * 100.0 >= entropy * NO_MATCHES_PERCENT;
+                self.skipped_searches = 0;
             }
-            Strategy::NoMatches => self.run += 1,
+            BlockStrategy::NoMatches => self.skipped_searches += 1,
             _ => {}
         }
         Ok(true)
     }
 
-    fn way(&mut self, block: &[u8]) -> Result<Strategy, CompressError> {
+    fn choose_strategy(&mut self, block: &[u8]) -> Result<BlockStrategy, CompressError> {
         if !self.takes_samples || block.len() < 2 * SAMPLES * SAMPLE_BYTES {
-            return Ok(Strategy::Level(None));
+            return Ok(BlockStrategy::Level(None));
         }
         let stride = (block.len() - SAMPLE_BYTES) / (SAMPLES - 1);
         self.sample.clear();
@@ -191,18 +193,18 @@ impl Compressor {
         if !entropy_is_low(&counts, self.sample.len()) {
             // Evenly distributed bytes may still repeat, so compress the samples to find out.
             let written = compressed_len(&mut self.context, &self.sample, &mut self.scratch)?;
-            let is_incompressible = written * 256 >= self.sample.len() * INCOMPRESSIBLE_SHARE;
-            return Ok(if is_incompressible { Strategy::Store } else { Strategy::Level(None) });
+            let is_incompressible = written * 256 >= self.sample.len() * INCOMPRESSIBLE_RATIO;
+            return Ok(if is_incompressible { BlockStrategy::Store } else { BlockStrategy::Level(None) });
         }
-        if self.gives_up && self.in_vain && self.run < NO_MATCHES_RUN {
+        if self.may_skip_search && self.last_search_useless && self.skipped_searches < SKIPPED_SEARCHES_MAX {
             let searched = compressed_len(&mut self.context, &self.sample, &mut self.scratch)?;
             let coded = compressed_len(&mut self.no_matches, &self.sample, &mut self.scratch)?;
             if coded <= searched {
-                return Ok(Strategy::NoMatches);
+                return Ok(BlockStrategy::NoMatches);
             }
         }
         let share = block.len() as f64 / self.sample.len() as f64;
-        Ok(Strategy::Level(Some(entropy_bytes(&counts, self.sample.len()) * share)))
+        Ok(BlockStrategy::Level(Some(entropy_bytes(&counts, self.sample.len()) * share)))
     }
 }
 
@@ -274,7 +276,7 @@ impl Decompressor {
     }
 
     /// Decompresses `frame` into `room`, and returns the part that it has filled.
-    pub fn decompress_over<'r>(
+    pub fn decompress_to_slice<'r>(
         &mut self,
         frame: &[u8],
         room: &'r mut [u8],
@@ -328,11 +330,11 @@ pub fn foreign_decoder(input: impl io::BufRead) -> io::Result<impl io::Read> {
 /// blocks.
 pub fn compress_record(plain: &[u8], level: i32) -> Result<Vec<u8>, CompressError> {
     let frame = bulk::compress(plain, level).map_err(CompressError::Compress)?;
-    if gives_back(&frame, plain).unwrap_or(false) { Ok(frame) } else { Err(CompressError::Altered) }
+    if round_trips(&frame, plain).unwrap_or(false) { Ok(frame) } else { Err(CompressError::Altered) }
 }
 
 /// Whether `frame` decompresses to `plain`. Compares incrementally, because an index segment can be large.
-fn gives_back(frame: &[u8], mut plain: &[u8]) -> io::Result<bool> {
+fn round_trips(frame: &[u8], mut plain: &[u8]) -> io::Result<bool> {
     let (mut decoder, mut piece) = (zstd::stream::read::Decoder::with_buffer(frame)?, [0; 32 << 10]);
     loop {
         let len = io::Read::read(&mut decoder, &mut piece)?;
@@ -382,12 +384,12 @@ mod tests {
     fn noise_is_stored_and_hidden_repetition_is_not() {
         let mut compressor = Compressor::new(3).unwrap();
         let block = noise(1 << 20);
-        assert_eq!(compressor.way(&block).unwrap(), Strategy::Store);
+        assert_eq!(compressor.choose_strategy(&block).unwrap(), BlockStrategy::Store);
         let mut frame = Vec::new();
         let written = compressor.compress(&block, &mut frame).unwrap();
         assert!(written < block.len() + 256);
         for block in [b"some text ".repeat(100_000), noise(512).repeat(2048)] {
-            assert!(matches!(compressor.way(&block).unwrap(), Strategy::Level(_)));
+            assert!(matches!(compressor.choose_strategy(&block).unwrap(), BlockStrategy::Level(_)));
         }
     }
 
@@ -402,7 +404,7 @@ mod tests {
             let back = Decompressor::new().unwrap().decompress(&frame, digits.len()).unwrap();
             assert_eq!(back, digits);
         }
-        assert_eq!(compressor.way(&digits).unwrap(), Strategy::NoMatches);
+        assert_eq!(compressor.choose_strategy(&digits).unwrap(), BlockStrategy::NoMatches);
         assert!(lengths[1] < lengths[0] && lengths[2] == lengths[1], "{lengths:?}");
         // What comes after it is no longer for that.
         let words: Vec<String> = noise(6000).chunks(6).map(crate::base::hex::encode).collect();
@@ -430,12 +432,12 @@ mod tests {
         assert!(lengths.all(|len| len == alone), "and stays found");
         let mut most = Compressor::new(9).unwrap();
         for _ in 0..3 {
-            assert!(matches!(most.way(&digits(1 << 19)).unwrap(), Strategy::Level(_)));
+            assert!(matches!(most.choose_strategy(&digits(1 << 19)).unwrap(), BlockStrategy::Level(_)));
             most.compress(&digits(1 << 19), &mut Vec::new()).unwrap();
         }
         let mut zeros = Compressor::new(3).unwrap();
         zeros.compress(&vec![0; 1 << 20], &mut Vec::new()).unwrap();
-        assert!(!zeros.in_vain, "zeros tell nothing");
+        assert!(!zeros.last_search_useless, "zeros tell nothing");
     }
 
     #[test]

@@ -10,7 +10,7 @@ pub enum CryptoError {
     Header,
     /// None of the identities opens a stanza of the header.
     #[error("encrypted for another key, or its header is damaged")]
-    NotForUs,
+    NoMatchingKey,
     /// There was no identity to try.
     #[error("no identity was given to open it with")]
     NoIdentity,
@@ -94,12 +94,12 @@ pub enum CryptoError {
 impl CryptoError {
     /// The kind of the failure.
     ///
-    /// `NotForUs` counts as damage: callers check beforehand that their role has the key, so an object that
+    /// `NoMatchingKey` counts as damage: callers check beforehand that their role has the key, so an object that
     /// does not open is damaged or was swapped.
     pub fn kind(&self) -> ErrorKind {
         match self {
             CryptoError::Header
-            | CryptoError::NotForUs
+            | CryptoError::NoMatchingKey
             | CryptoError::Piece { .. }
             | CryptoError::Length { .. }
             | CryptoError::Range { .. }
@@ -119,7 +119,7 @@ impl CryptoError {
 
 pub(crate) fn from_decrypt(error: age::DecryptError) -> CryptoError {
     match error {
-        age::DecryptError::NoMatchingKeys | age::DecryptError::DecryptionFailed => CryptoError::NotForUs,
+        age::DecryptError::NoMatchingKeys | age::DecryptError::DecryptionFailed => CryptoError::NoMatchingKey,
         age::DecryptError::Plugin(_) | age::DecryptError::PluginResolve(_) => {
             CryptoError::Plugin { message: one_line(&error.to_string()) }
         }

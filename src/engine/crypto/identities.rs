@@ -2,7 +2,7 @@
 //!
 //! A set is tried on many slots, and its members differ in cost: most need no interaction, ssh keys and
 //! tokens may prompt the user, and a passphrase takes a second of computation. So a caller with many slots
-//! makes one pass per `Effort`, cheapest first, which avoids unnecessary prompts.
+//! makes one pass per `UnlockCost`, cheapest first, which avoids unnecessary prompts.
 
 use std::io::Read as _;
 use std::sync::Arc;
@@ -12,12 +12,12 @@ use zeroize::Zeroizing;
 
 use crate::base::limits;
 use crate::base::limits::WORK_FACTOR_MAX;
-use crate::base::saved;
 use crate::base::secret::SecretText;
+use crate::base::text_decode;
 use crate::crypto::error::{CryptoError, from_decrypt};
 use crate::crypto::header;
-use crate::crypto::payload::Layout;
-use crate::crypto::prompts::{PromptAdapter, Prompts, secret_string};
+use crate::crypto::payload::PayloadLayout;
+use crate::crypto::prompts::{KeyPrompts, PromptAdapter, secret_string};
 use crate::crypto::ssh::SshIdentity;
 use crate::crypto::x25519::Identity;
 
@@ -30,31 +30,31 @@ const SLOT_HEADER_MAX: usize = 16 << 10;
 
 /// The cost of trying to open a slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Effort {
+pub enum UnlockCost {
     /// Negligible: X25519 and unencrypted ssh keys.
-    Silent,
+    Negligible,
     /// May prompt the user or start a program: encrypted ssh keys and plugins.
-    Asking,
+    Interactive,
     /// About a second of work: passphrases.
-    Costly,
+    Expensive,
 }
 
-impl Effort {
+impl UnlockCost {
     /// All levels, cheapest first.
-    pub const ALL: [Effort; 3] = [Effort::Silent, Effort::Asking, Effort::Costly];
+    pub const ALL: [UnlockCost; 3] = [UnlockCost::Negligible, UnlockCost::Interactive, UnlockCost::Expensive];
 }
 
-enum Member {
+enum Credential {
     X25519(Identity),
     Ssh(Box<SshIdentity>),
-    Plugin(age::plugin::Identity, Arc<dyn Prompts>),
+    Plugin(age::plugin::Identity, Arc<dyn KeyPrompts>),
     Passphrase(SecretText),
 }
 
 /// Identities and passphrases, to be tried on key slots.
 #[derive(Default)]
 pub struct IdentitySet {
-    members: Vec<Member>,
+    members: Vec<Credential>,
 }
 
 impl IdentitySet {
@@ -63,28 +63,29 @@ impl IdentitySet {
     ///
     /// `name` identifies the file in prompts and errors. An encrypted identity file is unlocked immediately;
     /// an encrypted ssh key is unlocked only when a matching slot is found.
-    pub fn parse(contents: &[u8], name: &str, prompts: &Arc<dyn Prompts>) -> Result<Self, CryptoError> {
+    pub fn parse(contents: &[u8], name: &str, prompts: &Arc<dyn KeyPrompts>) -> Result<Self, CryptoError> {
         let refuse = |reason: &str| CryptoError::Identity { name: name.into(), reason: reason.into() };
         if contents.len() as u64 > IDENTITY_FILE_MAX_BYTES {
             return Err(refuse("it is too large"));
         }
         let unlocked = unlock_file(contents, name, prompts)?;
         let contents = unlocked.as_ref().map_or(contents, |unlocked| unlocked.as_slice());
-        let text = Zeroizing::new(saved::text(contents).map_err(|why| refuse(&why.to_string()))?);
+        let text = Zeroizing::new(text_decode::text(contents).map_err(|why| refuse(&why.to_string()))?);
         if text.contains("-----BEGIN") {
-            let key = SshIdentity::parse(&Zeroizing::new(saved::flush_left(&text)), name, prompts)?;
-            return Ok(Self { members: vec![Member::Ssh(Box::new(key))] });
+            let key =
+                SshIdentity::parse(&Zeroizing::new(text_decode::strip_indentation(&text)), name, prompts)?;
+            return Ok(Self { members: vec![Credential::Ssh(Box::new(key))] });
         }
         Self::parse_lines(&text, name, prompts)
     }
 
-    fn parse_lines(text: &str, name: &str, prompts: &Arc<dyn Prompts>) -> Result<Self, CryptoError> {
+    fn parse_lines(text: &str, name: &str, prompts: &Arc<dyn KeyPrompts>) -> Result<Self, CryptoError> {
         let mut members = Vec::new();
-        for (number, line) in saved::entries(text) {
+        for (number, line) in text_decode::entries(text) {
             if let Ok(identity) = line.parse() {
-                members.push(Member::X25519(Identity(identity)));
+                members.push(Credential::X25519(Identity(identity)));
             } else if let Ok(identity) = line.parse::<age::plugin::Identity>() {
-                members.push(Member::Plugin(identity, Arc::clone(prompts)));
+                members.push(Credential::Plugin(identity, Arc::clone(prompts)));
             } else {
                 // Report only the line number, because the line may be a mistyped private key.
                 let reason = if line.starts_with("age1") || line.starts_with("ssh-") {
@@ -102,7 +103,7 @@ impl IdentitySet {
     }
 
     pub fn passphrase(passphrase: SecretText) -> Self {
-        Self { members: vec![Member::Passphrase(passphrase)] }
+        Self { members: vec![Credential::Passphrase(passphrase)] }
     }
 
     /// Adds the members of another set.
@@ -116,15 +117,15 @@ impl IdentitySet {
 
     /// How many members are passphrases, and how many are not.
     pub fn count(&self) -> (usize, usize) {
-        let passphrases = self.members.iter().filter(|member| matches!(member, Member::Passphrase(_)));
+        let passphrases = self.members.iter().filter(|member| matches!(member, Credential::Passphrase(_)));
         let passphrases = passphrases.count();
         (passphrases, self.members.len() - passphrases)
     }
 
     /// The contents of a slot, or `None` if no member opens it.
     pub fn open_slot(&self, sealed: &[u8]) -> Result<Option<Zeroizing<Vec<u8>>>, CryptoError> {
-        for effort in Effort::ALL {
-            if let Some(opened) = self.open_slot_at(effort, sealed)? {
+        for cost in UnlockCost::ALL {
+            if let Some(opened) = self.open_slot_at(cost, sealed)? {
                 return Ok(Some(opened));
             }
         }
@@ -137,15 +138,15 @@ impl IdentitySet {
     /// other member opens the slot.
     pub fn open_slot_at(
         &self,
-        effort: Effort,
+        cost: UnlockCost,
         sealed: &[u8],
     ) -> Result<Option<Zeroizing<Vec<u8>>>, CryptoError> {
         let stanzas = header::stanzas(&sealed[..sealed.len().min(SLOT_HEADER_MAX)]);
         let mut failure = None;
-        for member in self.members.iter().filter(|member| member.effort() == effort) {
+        for member in self.members.iter().filter(|member| member.cost() == cost) {
             match member.try_slot(&stanzas, sealed) {
                 Ok(opened) => return Ok(Some(opened)),
-                Err(CryptoError::NotForUs) => {}
+                Err(CryptoError::NoMatchingKey) => {}
                 Err(error) => failure = Some(error),
             }
         }
@@ -153,25 +154,25 @@ impl IdentitySet {
     }
 }
 
-impl Member {
-    fn effort(&self) -> Effort {
+impl Credential {
+    fn cost(&self) -> UnlockCost {
         match self {
-            Member::X25519(_) => Effort::Silent,
-            Member::Ssh(key) if key.is_encrypted() => Effort::Asking,
-            Member::Ssh(_) => Effort::Silent,
-            Member::Plugin(..) => Effort::Asking,
-            Member::Passphrase(_) => Effort::Costly,
+            Credential::X25519(_) => UnlockCost::Negligible,
+            Credential::Ssh(key) if key.is_encrypted() => UnlockCost::Interactive,
+            Credential::Ssh(_) => UnlockCost::Negligible,
+            Credential::Plugin(..) => UnlockCost::Interactive,
+            Credential::Passphrase(_) => UnlockCost::Expensive,
         }
     }
 
     fn try_slot(&self, stanzas: &[Vec<String>], sealed: &[u8]) -> Result<Zeroizing<Vec<u8>>, CryptoError> {
         match self {
-            Member::X25519(identity) => open_with(&identity.0, sealed),
-            Member::Ssh(key) if key.is_addressed(stanzas) => open_with(&key.unlock()?, sealed),
-            Member::Ssh(_) => Err(CryptoError::NotForUs),
+            Credential::X25519(identity) => open_with(&identity.0, sealed),
+            Credential::Ssh(key) if key.is_addressed(stanzas) => open_with(&key.unlock()?, sealed),
+            Credential::Ssh(_) => Err(CryptoError::NoMatchingKey),
             // No plugin is started for a slot that is encrypted with a passphrase.
-            Member::Plugin(..) if work_factor_of(stanzas).is_some() => Err(CryptoError::NotForUs),
-            Member::Plugin(identity, prompts) => {
+            Credential::Plugin(..) if work_factor_of(stanzas).is_some() => Err(CryptoError::NoMatchingKey),
+            Credential::Plugin(identity, prompts) => {
                 let plugin = age::plugin::IdentityPluginV1::new(
                     identity.plugin(),
                     std::slice::from_ref(identity),
@@ -180,15 +181,15 @@ impl Member {
                 .map_err(|source| from_decrypt(age::DecryptError::PluginResolve(source)))?;
                 open_with(&plugin, sealed)
             }
-            Member::Passphrase(_) if work_factor_of(stanzas).is_none() => Err(CryptoError::NotForUs),
-            Member::Passphrase(passphrase) => {
+            Credential::Passphrase(_) if work_factor_of(stanzas).is_none() => Err(CryptoError::NoMatchingKey),
+            Credential::Passphrase(passphrase) => {
                 let open = |passphrase: &SecretText| {
                     let mut identity = age::scrypt::Identity::new(secret_string(passphrase));
                     identity.set_max_work_factor(WORK_FACTOR_MAX);
                     open_with(&identity, sealed)
                 };
-                passphrase.other_readings().fold(open(passphrase), |opened, other| match opened {
-                    Err(CryptoError::NotForUs) => open(&other),
+                passphrase.alternatives().fold(open(passphrase), |opened, other| match opened {
+                    Err(CryptoError::NoMatchingKey) => open(&other),
                     opened => opened,
                 })
             }
@@ -234,7 +235,7 @@ fn open_with(identity: &dyn age::Identity, sealed: &[u8]) -> Result<Zeroizing<Ve
     let prefix = &sealed[..sealed.len().min(SLOT_HEADER_MAX)];
     let (header_len, payload_key) = header::read(std::iter::once(identity), prefix)?;
     let payload = &sealed[header_len..];
-    let layout = Layout::of_sealed(payload.len() as u64).ok_or(CryptoError::Length { sealed_len })?;
+    let layout = PayloadLayout::of_sealed(payload.len() as u64).ok_or(CryptoError::Length { sealed_len })?;
     payload_key.open(layout, 0..layout.plaintext_len, payload).map(Zeroizing::new)
 }
 
@@ -242,23 +243,23 @@ fn open_with(identity: &dyn age::Identity, sealed: &[u8]) -> Result<Zeroizing<Ve
 pub fn unlock_file(
     contents: &[u8],
     name: &str,
-    prompts: &Arc<dyn Prompts>,
+    prompts: &Arc<dyn KeyPrompts>,
 ) -> Result<Option<Zeroizing<Vec<u8>>>, CryptoError> {
     if contents.starts_with(b"age-encryption.org/") {
         return open_identity_file(contents, name, prompts).map(Some);
     }
-    let text = Zeroizing::new(saved::text(contents).unwrap_or_default());
-    let flush = Zeroizing::new(saved::flush_left(&text));
-    let flush = flush.trim_start();
-    let is_armored = flush.starts_with("-----BEGIN AGE ENCRYPTED FILE-----");
-    is_armored.then(|| open_identity_file(flush.as_bytes(), name, prompts)).transpose()
+    let text = Zeroizing::new(text_decode::text(contents).unwrap_or_default());
+    let unindented = Zeroizing::new(text_decode::strip_indentation(&text));
+    let unindented = unindented.trim_start();
+    let is_armored = unindented.starts_with("-----BEGIN AGE ENCRYPTED FILE-----");
+    is_armored.then(|| open_identity_file(unindented.as_bytes(), name, prompts)).transpose()
 }
 
 /// Decrypts an identity file that is encrypted with a passphrase.
 fn open_identity_file(
     contents: &[u8],
     name: &str,
-    prompts: &Arc<dyn Prompts>,
+    prompts: &Arc<dyn KeyPrompts>,
 ) -> Result<Zeroizing<Vec<u8>>, CryptoError> {
     let refuse = |reason: &str| CryptoError::Identity { name: name.into(), reason: reason.into() };
     let locked = |reason| CryptoError::Locked { name: name.into(), reason };
@@ -298,7 +299,7 @@ fn open_identity_file(
 #[cfg(test)]
 impl IdentitySet {
     pub fn identity(identity: Identity) -> Self {
-        Self { members: vec![Member::X25519(identity)] }
+        Self { members: vec![Credential::X25519(identity)] }
     }
 }
 
@@ -309,18 +310,18 @@ mod tests {
     use std::sync::Arc;
     use std::sync::atomic::{AtomicUsize, Ordering};
 
-    use super::{Effort, IdentitySet, passphrase_work_factor};
+    use super::{IdentitySet, UnlockCost, passphrase_work_factor};
     use crate::base::error_kind::ErrorKind;
     use crate::base::secret::SecretText;
     use crate::crypto::error::CryptoError;
-    use crate::crypto::prompts::{NoPrompts, Prompts};
+    use crate::crypto::prompts::{KeyPrompts, NoPrompts};
     use crate::crypto::recipients::SlotRecipient;
     use crate::crypto::x25519::Identity;
 
     /// Always gives the same passphrase, and counts how often it was asked.
     struct Answer(&'static str, AtomicUsize);
 
-    impl Prompts for Answer {
+    impl KeyPrompts for Answer {
         fn message(&self, _text: &str) {}
 
         fn confirm(&self, _text: &str, _yes: &str, _no: Option<&str>) -> Option<bool> {
@@ -337,12 +338,12 @@ mod tests {
         }
     }
 
-    fn answer(passphrase: &'static str) -> (Arc<Answer>, Arc<dyn Prompts>) {
+    fn answer(passphrase: &'static str) -> (Arc<Answer>, Arc<dyn KeyPrompts>) {
         let answer = Arc::new(Answer(passphrase, AtomicUsize::new(0)));
         (Arc::clone(&answer), answer)
     }
 
-    fn nobody() -> Arc<dyn Prompts> {
+    fn nobody() -> Arc<dyn KeyPrompts> {
         Arc::new(NoPrompts)
     }
 
@@ -389,7 +390,7 @@ mod tests {
         assert_eq!(passphrase_work_factor(&sealed), Some(10));
         let set = IdentitySet::passphrase(secret("correct horse"));
         assert_eq!(set.open_slot(&sealed).unwrap().unwrap().as_slice(), b"secrets");
-        assert!(set.open_slot_at(Effort::Silent, &sealed).unwrap().is_none());
+        assert!(set.open_slot_at(UnlockCost::Negligible, &sealed).unwrap().is_none());
         assert!(IdentitySet::passphrase(secret("wrong")).open_slot(&sealed).unwrap().is_none());
         assert!(SlotRecipient::passphrase(secret(""), 10).is_err());
         assert!(SlotRecipient::passphrase(secret("x"), 0).is_err());
@@ -438,7 +439,10 @@ mod tests {
             assert!(recipient.describe().starts_with("ssh-"));
             let sealed = recipient.seal_slot(b"secrets", &nobody()).unwrap();
             let set = IdentitySet::parse(private.as_bytes(), "id", &nobody()).unwrap();
-            assert_eq!(set.open_slot_at(Effort::Silent, &sealed).unwrap().unwrap().as_slice(), b"secrets");
+            assert_eq!(
+                set.open_slot_at(UnlockCost::Negligible, &sealed).unwrap().unwrap().as_slice(),
+                b"secrets"
+            );
         }
     }
 
@@ -540,7 +544,7 @@ mod tests {
         assert!(matches!(recipient, SlotRecipient::Plugin(_)));
         let sealed = recipient.seal_slot(b"secrets", &nobody()).unwrap();
         let set = IdentitySet::parse(text.as_bytes(), "token", &nobody()).unwrap();
-        assert!(set.open_slot_at(Effort::Silent, &sealed).unwrap().is_none());
+        assert!(set.open_slot_at(UnlockCost::Negligible, &sealed).unwrap().is_none());
         assert_eq!(set.open_slot(&sealed).unwrap().unwrap().as_slice(), b"secrets");
         let (others, _) = generate(&[]);
         let others = IdentitySet::parse(others.as_bytes(), "token", &nobody()).unwrap();

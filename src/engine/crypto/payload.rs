@@ -11,7 +11,7 @@ use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, Nonce, Tag, UnboundKey};
 use ring::hkdf;
 use zeroize::Zeroize;
 
-use crate::base::recycle;
+use crate::base::buffer_pool;
 use crate::base::secret::Secret32;
 use crate::crypto::error::CryptoError;
 
@@ -43,7 +43,7 @@ impl PayloadKey {
     /// Encrypts `object` in place, and prepends `header`.
     pub fn seal(&self, header: &[u8], object: &mut Vec<u8>) {
         let len = object.len();
-        object.resize(header.len() + Layout::sealed_len(len), 0);
+        object.resize(header.len() + PayloadLayout::sealed_len(len), 0);
         let pieces = len.div_ceil(PIECE_LEN).max(1);
         // Work backwards, so that moving a piece never overwrites one that is still unprocessed.
         for piece in (0..pieces).rev() {
@@ -66,14 +66,19 @@ impl PayloadKey {
     }
 
     /// Decrypts the plaintext `range`. `sealed` must hold exactly the pieces that cover it.
-    pub fn open(&self, layout: Layout, range: Range<u64>, sealed: &[u8]) -> Result<Vec<u8>, CryptoError> {
+    pub fn open(
+        &self,
+        layout: PayloadLayout,
+        range: Range<u64>,
+        sealed: &[u8],
+    ) -> Result<Vec<u8>, CryptoError> {
         self.decrypt(layout, range, copy_of(sealed), 0, true)
     }
 
     /// Like [`PayloadKey::open`], in the memory of `buffer`, which has the pieces from `start` on.
     pub fn open_in_place(
         &self,
-        layout: Layout,
+        layout: PayloadLayout,
         range: Range<u64>,
         buffer: Vec<u8>,
         start: usize,
@@ -85,7 +90,7 @@ impl PayloadKey {
     /// byte. The caller must verify the result by other means.
     pub fn open_damaged(
         &self,
-        layout: Layout,
+        layout: PayloadLayout,
         range: Range<u64>,
         sealed: &[u8],
     ) -> Result<Vec<u8>, CryptoError> {
@@ -94,7 +99,7 @@ impl PayloadKey {
 
     fn decrypt(
         &self,
-        layout: Layout,
+        layout: PayloadLayout,
         range: Range<u64>,
         mut buffer: Vec<u8>,
         start: usize,
@@ -142,30 +147,30 @@ impl PayloadKey {
 }
 
 fn copy_of(sealed: &[u8]) -> Vec<u8> {
-    let mut copy = recycle::take(sealed.len());
+    let mut copy = buffer_pool::take(sealed.len());
     copy.extend_from_slice(sealed);
     copy
 }
 
 /// The positions of a payload's pieces, derived from its length.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Layout {
+pub struct PayloadLayout {
     pieces: u64,
     /// Length of the plaintext in bytes.
     pub plaintext_len: u64,
 }
 
-impl Layout {
+impl PayloadLayout {
     /// The layout of a payload of this many bytes (without header and nonce); `None` if the length is
     /// impossible.
     pub fn of_sealed(payload_len: u64) -> Option<Self> {
         let pieces = payload_len.div_ceil(SEALED_PIECE_LEN as u64);
         let last_len = payload_len.checked_sub(pieces.checked_sub(1)? * SEALED_PIECE_LEN as u64)?;
-        let last_is_sound = match pieces {
+        let last_is_valid = match pieces {
             1 => last_len >= TAG_LEN as u64,
             _ => last_len > TAG_LEN as u64,
         };
-        last_is_sound.then(|| Self { pieces, plaintext_len: payload_len - pieces * TAG_LEN as u64 })
+        last_is_valid.then(|| Self { pieces, plaintext_len: payload_len - pieces * TAG_LEN as u64 })
     }
 
     /// Length of the payload for a plaintext of `plaintext_len` bytes, without header and nonce.

@@ -7,7 +7,7 @@ use age::secrecy::SecretString;
 use crate::base::secret::SecretText;
 
 /// Handles prompts from ssh keys, identity files and age plugins. `None` means no user is present.
-pub trait Prompts: Send + Sync {
+pub trait KeyPrompts: Send + Sync {
     /// Shows a message, such as "touch the token".
     fn message(&self, text: &str);
     /// Asks a question; `true` for `yes`.
@@ -20,7 +20,7 @@ pub trait Prompts: Send + Sync {
 
 /// Adapts our prompts to age's interface.
 #[derive(Clone)]
-pub(crate) struct PromptAdapter(pub(crate) Arc<dyn Prompts>);
+pub(crate) struct PromptAdapter(pub(crate) Arc<dyn KeyPrompts>);
 
 impl age::Callbacks for PromptAdapter {
     fn display_message(&self, message: &str) {
@@ -49,7 +49,7 @@ pub(crate) fn secret_string(text: &SecretText) -> SecretString {
 #[derive(Clone, Copy, Debug, Default)]
 pub struct NoPrompts;
 
-impl Prompts for NoPrompts {
+impl KeyPrompts for NoPrompts {
     fn message(&self, _text: &str) {}
 
     fn confirm(&self, _text: &str, _yes: &str, _no: Option<&str>) -> Option<bool> {

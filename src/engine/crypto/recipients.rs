@@ -9,8 +9,8 @@ use crate::base::limits::WORK_FACTOR_MAX;
 use crate::base::secret::SecretText;
 use crate::crypto::error::{CryptoError, from_encrypt};
 use crate::crypto::header;
-use crate::crypto::payload::Layout;
-use crate::crypto::prompts::{PromptAdapter, Prompts, secret_string};
+use crate::crypto::payload::PayloadLayout;
+use crate::crypto::prompts::{KeyPrompts, PromptAdapter, secret_string};
 use crate::crypto::x25519::Recipient;
 
 /// Base-2 logarithm of scrypt's N for new passphrase slots: about a quarter of a second and 64 MiB, as in
@@ -80,7 +80,7 @@ impl SlotRecipient {
     }
 
     /// Encrypts the contents of a slot; `prompts` answers a plugin's questions.
-    pub fn seal_slot(&self, plaintext: &[u8], prompts: &Arc<dyn Prompts>) -> Result<Vec<u8>, CryptoError> {
+    pub fn seal_slot(&self, plaintext: &[u8], prompts: &Arc<dyn KeyPrompts>) -> Result<Vec<u8>, CryptoError> {
         match self {
             Self::X25519(recipient) => seal_to(&recipient.0, plaintext),
             Self::Ssh(recipient) => seal_to(recipient.as_ref(), plaintext),
@@ -122,7 +122,7 @@ impl fmt::Debug for SlotRecipient {
 fn seal_to(recipient: &dyn age::Recipient, plaintext: &[u8]) -> Result<Vec<u8>, CryptoError> {
     let mut header = Vec::new();
     let payload_key = header::write_any(recipient, &mut header)?;
-    let mut sealed = Vec::with_capacity(header.len() + Layout::sealed_len(plaintext.len()));
+    let mut sealed = Vec::with_capacity(header.len() + PayloadLayout::sealed_len(plaintext.len()));
     sealed.extend_from_slice(plaintext);
     payload_key.seal(&header, &mut sealed);
     Ok(sealed)

@@ -7,10 +7,10 @@
 
 use std::ops::Range;
 
-use crate::base::recycle;
+use crate::base::buffer_pool;
 use crate::crypto::error::CryptoError;
 use crate::crypto::header;
-use crate::crypto::payload::{Layout, PayloadKey};
+use crate::crypto::payload::{PayloadKey, PayloadLayout};
 use crate::crypto::x25519::{Identity, Recipient};
 
 /// Length of header and nonce in every object from `seal`.
@@ -20,13 +20,13 @@ pub const SEALED_HEADER_MAX: usize = 512;
 
 /// Length of the object that `seal` creates from `plaintext_len` bytes.
 pub fn sealed_len(plaintext_len: usize) -> usize {
-    X25519_HEADER_LEN + Layout::sealed_len(plaintext_len)
+    X25519_HEADER_LEN + PayloadLayout::sealed_len(plaintext_len)
 }
 
 /// Encrypts `plaintext` for one recipient.
 pub fn seal(recipient: &Recipient, plaintext: &[u8]) -> Result<Vec<u8>, CryptoError> {
     // Allocated at full size, because growing would leave copies of the plaintext in memory.
-    let mut object = recycle::take(sealed_len(plaintext.len()));
+    let mut object = buffer_pool::take(sealed_len(plaintext.len()));
     object.extend_from_slice(plaintext);
     seal_in_place(recipient, object)
 }
@@ -100,7 +100,7 @@ impl SealedHeader {
 
     /// The bytes of the object that contain the pieces covering `plain`.
     pub fn sealed_range(&self, plain: Range<u64>, sealed_len: u64) -> Result<Range<u64>, CryptoError> {
-        range_behind(self.header_len, plain, sealed_len)
+        range_after_header(self.header_len, plain, sealed_len)
     }
 
     /// Decrypts the range `plain`. `pieces` must be exactly the bytes given by `sealed_range`.
@@ -136,15 +136,19 @@ impl SealedHeader {
     }
 }
 
-fn layout(header_len: usize, sealed_len: u64) -> Result<Layout, CryptoError> {
+fn layout(header_len: usize, sealed_len: u64) -> Result<PayloadLayout, CryptoError> {
     sealed_len
         .checked_sub(header_len as u64)
-        .and_then(Layout::of_sealed)
+        .and_then(PayloadLayout::of_sealed)
         .ok_or(CryptoError::Length { sealed_len })
 }
 
 /// The bytes that contain the pieces covering `plain`, in an object with a header of `header_len` bytes.
-fn range_behind(header_len: usize, plain: Range<u64>, sealed_len: u64) -> Result<Range<u64>, CryptoError> {
+fn range_after_header(
+    header_len: usize,
+    plain: Range<u64>,
+    sealed_len: u64,
+) -> Result<Range<u64>, CryptoError> {
     let payload = layout(header_len, sealed_len)?.sealed_range(plain)?;
     Ok(payload.start + header_len as u64..payload.end + header_len as u64)
 }
@@ -159,7 +163,7 @@ impl std::fmt::Debug for SealedHeader {
 ///
 /// The guess lets header and range be fetched together; `SealedHeader::sealed_range` is authoritative.
 pub fn expected_sealed_range(plain: Range<u64>, sealed_len: u64) -> Result<Range<u64>, CryptoError> {
-    range_behind(X25519_HEADER_LEN, plain, sealed_len)
+    range_after_header(X25519_HEADER_LEN, plain, sealed_len)
 }
 
 #[cfg(test)]
@@ -297,7 +301,7 @@ mod tests {
     #[test]
     fn another_identity_opens_nothing() {
         let sealed = seal(&Identity::generate().to_recipient(), b"x").unwrap();
-        assert!(matches!(open(&[Identity::generate()], &sealed), Err(CryptoError::NotForUs)));
+        assert!(matches!(open(&[Identity::generate()], &sealed), Err(CryptoError::NoMatchingKey)));
         assert!(matches!(open(&[], &sealed), Err(CryptoError::NoIdentity)));
     }
 
@@ -365,7 +369,7 @@ mod tests {
             if let Some(set) = slot {
                 return match set.open_slot(&self.file)? {
                     Some(plain) => Ok(plain.to_vec()),
-                    None => Err(CryptoError::NotForUs),
+                    None => Err(CryptoError::NoMatchingKey),
                 };
             }
             open(&identities, &self.file)
@@ -392,7 +396,7 @@ mod tests {
                         "{name}"
                     );
                 }
-                ("no match", Err(CryptoError::NotForUs | CryptoError::NoIdentity)) => {}
+                ("no match", Err(CryptoError::NoMatchingKey | CryptoError::NoIdentity)) => {}
                 ("payload failure", Err(CryptoError::Piece { .. } | CryptoError::Length { .. })) => {}
                 ("header failure" | "HMAC failure", Err(error)) => {
                     let payload = matches!(error, CryptoError::Piece { .. } | CryptoError::Length { .. });

@@ -14,7 +14,7 @@ use crate::crypto::derive::random_bytes;
 
 /// The Bech32 prefix of every share: `share1…`.
 const PREFIX: Hrp = Hrp::parse_unchecked("share");
-const CHECK_LEN: usize = 4;
+const CHECKSUM_LEN: usize = 4;
 const KEY_LEN: usize = 16;
 /// Maximum number of shares of one key.
 pub const SHARES_MAX: u8 = 20;
@@ -32,33 +32,33 @@ pub enum ShareError {
 }
 
 #[derive(Clone)]
-pub struct TypedShare {
+pub struct KeyShare {
     pub needed: u8,
-    check: [u8; CHECK_LEN],
+    checksum: [u8; CHECKSUM_LEN],
     share: Share,
 }
 
 /// Generates a 128-bit key, as a passphrase, and `total` shares, any `needed` of which recover it.
 pub fn generate_shares(needed: u8, total: u8) -> (SecretText, Vec<SecretText>) {
     let key = Zeroizing::new(random_bytes::<KEY_LEN>());
-    let check = check_of(&*key);
-    let spell = |share: Share| {
+    let check = checksum_of(&*key);
+    let encode = |share: Share| {
         let bytes = Zeroizing::new(Vec::from(&share));
         let bytes = Zeroizing::new([&[needed], &check[..], &bytes[..]].concat());
         // 22 bytes are far below the length limit.
         SecretText::new(bech32::encode::<Bech32m>(PREFIX, &bytes).unwrap_or_default())
     };
-    let shares = Sharks(needed).dealer(&*key).take(total.into()).map(spell).collect();
+    let shares = Sharks(needed).dealer(&*key).take(total.into()).map(encode).collect();
     (SecretText::new(hex::encode(&*key)), shares)
 }
 
 /// Recovers the key, as a passphrase, from `shares`.
-pub fn combine(shares: &[TypedShare]) -> Result<SecretText, ShareError> {
+pub fn combine(shares: &[KeyShare]) -> Result<SecretText, ShareError> {
     let first = shares.first().ok_or(ShareError::TooFew { needed: 2, given: 0 })?;
-    if shares.iter().any(|share| (share.needed, share.check) != (first.needed, first.check)) {
+    if shares.iter().any(|share| (share.needed, share.checksum) != (first.needed, first.checksum)) {
         return Err(ShareError::Mixed);
     }
-    let mut different: Vec<&TypedShare> = Vec::new();
+    let mut different: Vec<&KeyShare> = Vec::new();
     for share in shares {
         if !different.iter().any(|other| other.share.x == share.share.x) {
             different.push(share);
@@ -67,19 +67,19 @@ pub fn combine(shares: &[TypedShare]) -> Result<SecretText, ShareError> {
     let too_few = |_| ShareError::TooFew { needed: first.needed, given: different.len() };
     let key = Sharks(first.needed).recover(different.iter().map(|share| &share.share)).map_err(too_few)?;
     let key = Zeroizing::new(key);
-    if check_of(&key) == first.check {
+    if checksum_of(&key) == first.checksum {
         Ok(SecretText::new(hex::encode(&key)))
     } else {
         Err(ShareError::Wrong)
     }
 }
 
-fn check_of(key: &[u8]) -> [u8; CHECK_LEN] {
+fn checksum_of(key: &[u8]) -> [u8; CHECKSUM_LEN] {
     let hash = blake3::derive_key("lifeboat 2026 check of a shared key", key);
     [hash[0], hash[1], hash[2], hash[3]]
 }
 
-impl TypedShare {
+impl KeyShare {
     /// Spaces, dashes and upper case are accepted.
     pub fn parse(typed: &str) -> Result<Self, ShareError> {
         let text: Zeroizing<String> =
@@ -88,32 +88,32 @@ impl TypedShare {
         let checked = bech32::primitives::decode::CheckedHrpstring::new::<Bech32m>(&text);
         let checked = checked.map_err(|_| ShareError::Mistyped)?;
         let bytes = Zeroizing::new(checked.byte_iter().collect::<Vec<u8>>());
-        if checked.hrp() != PREFIX || bytes.len() != 1 + CHECK_LEN + 1 + KEY_LEN || bytes[0] < 2 {
+        if checked.hrp() != PREFIX || bytes.len() != 1 + CHECKSUM_LEN + 1 + KEY_LEN || bytes[0] < 2 {
             return Err(ShareError::Mistyped);
         }
-        let (head, share) = bytes.split_at(1 + CHECK_LEN);
+        let (head, share) = bytes.split_at(1 + CHECKSUM_LEN);
         let share = Share::try_from(share).map_err(|_| ShareError::Mistyped)?;
-        Ok(Self { needed: head[0], check: [head[1], head[2], head[3], head[4]], share })
+        Ok(Self { needed: head[0], checksum: [head[1], head[2], head[3], head[4]], share })
     }
 
     pub fn is_same(&self, other: &Self) -> bool {
-        self.share.x == other.share.x && self.check == other.check
+        self.share.x == other.share.x && self.checksum == other.checksum
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{ShareError, TypedShare, combine, generate_shares};
+    use super::{KeyShare, ShareError, combine, generate_shares};
     use crate::base::secret::SecretText;
 
-    fn typed(share: &SecretText) -> TypedShare {
-        TypedShare::parse(share.expose()).unwrap()
+    fn typed(share: &SecretText) -> KeyShare {
+        KeyShare::parse(share.expose()).unwrap()
     }
 
     #[test]
     fn any_m_shares_give_the_key_and_fewer_do_not() {
         let (key, shares) = generate_shares(3, 5);
-        let shares: Vec<TypedShare> = shares.iter().map(typed).collect();
+        let shares: Vec<KeyShare> = shares.iter().map(typed).collect();
         for left_out in 0..5 {
             let others = |n: usize| (1..=n).map(|step| shares[(left_out + step) % 5].clone()).collect();
             let (enough, few): (Vec<_>, Vec<_>) = (others(3), others(2));
@@ -130,12 +130,12 @@ mod tests {
         let (key, shares) = generate_shares(2, 2);
         let text = shares[0].expose();
         let (head, tail) = text.split_at(12);
-        let loose = TypedShare::parse(&format!(" {} {}\n", head.to_uppercase(), tail.to_uppercase()));
+        let loose = KeyShare::parse(&format!(" {} {}\n", head.to_uppercase(), tail.to_uppercase()));
         assert_eq!(combine(&[loose.unwrap(), typed(&shares[1])]).unwrap(), key);
         for at in 6..text.len() {
             let other = if &text[at..=at] == "q" { "p" } else { "q" };
             let wrong = format!("{}{other}{}", &text[..at], &text[at + 1..]);
-            assert!(TypedShare::parse(&wrong).is_err(), "{at}");
+            assert!(KeyShare::parse(&wrong).is_err(), "{at}");
         }
     }
 

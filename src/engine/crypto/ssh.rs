@@ -12,7 +12,7 @@ use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
 use ring::digest;
 
 use crate::crypto::error::CryptoError;
-use crate::crypto::prompts::{Prompts, secret_string};
+use crate::crypto::prompts::{KeyPrompts, secret_string};
 
 /// An ssh private key, possibly still encrypted.
 pub(crate) struct SshIdentity {
@@ -22,12 +22,12 @@ pub(crate) struct SshIdentity {
     /// The tag and first argument of stanzas addressed to this key.
     stanza: [String; 2],
     unlocked: Mutex<Option<ssh::Identity>>,
-    prompts: Arc<dyn Prompts>,
+    prompts: Arc<dyn KeyPrompts>,
 }
 
 impl SshIdentity {
     /// Parses the text of a private key file.
-    pub fn parse(text: &str, name: &str, prompts: &Arc<dyn Prompts>) -> Result<Self, CryptoError> {
+    pub fn parse(text: &str, name: &str, prompts: &Arc<dyn KeyPrompts>) -> Result<Self, CryptoError> {
         let refuse = |reason: &str| CryptoError::Identity { name: name.into(), reason: reason.into() };
         let begin = text.find("-----BEGIN").ok_or_else(|| refuse("it is not a private key"))?;
         let key = ssh::Identity::from_buffer(&text.as_bytes()[begin..], Some(name.into()))

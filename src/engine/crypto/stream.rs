@@ -1,6 +1,6 @@
 //! Seals an object while it is written, so that it is never whole in memory.
 //!
-//! Several threads may feed one object. Only taking a [`Portion`] needs the sealer: that assigns the numbers of its
+//! Several threads may feed one object. Only taking a [`PieceBatch`] needs the sealer: that assigns the numbers of its
 //! pieces, and so its offset. Batches can then be encrypted and written in any order.
 
 use std::collections::VecDeque;
@@ -15,7 +15,7 @@ use crate::crypto::x25519::Recipient;
 /// Encrypted bytes that are written at once: few enough to stay in the processor's cache.
 const WRITE_BYTES: usize = 4 * SEALED_PIECE_LEN;
 
-pub struct Sealer {
+pub struct StreamSealer {
     key: Arc<PayloadKey>,
     /// Written with the first non-empty batch.
     header: Vec<u8>,
@@ -26,7 +26,7 @@ pub struct Sealer {
 
 /// Whole pieces of an object, not yet encrypted.
 #[must_use = "an object is complete only once all its portions are written"]
-pub struct Portion<'a> {
+pub struct PieceBatch<'a> {
     key: Arc<PayloadKey>,
     header: Vec<u8>,
     numbers: std::ops::Range<u64>,
@@ -36,7 +36,7 @@ pub struct Portion<'a> {
     ends_object: bool,
 }
 
-impl Sealer {
+impl StreamSealer {
     pub fn create(recipient: &Recipient) -> Result<Self, CryptoError> {
         let mut header = Vec::new();
         let key = Arc::new(header::write_x25519(recipient, &mut header)?);
@@ -44,36 +44,36 @@ impl Sealer {
     }
 
     /// Appends `parts`, and returns the pieces that are complete now.
-    pub fn push<'a>(&mut self, parts: &[&'a [u8]]) -> Portion<'a> {
+    pub fn push<'a>(&mut self, parts: &[&'a [u8]]) -> PieceBatch<'a> {
         let len: usize = parts.iter().map(|part| part.len()).sum();
         let count = (self.rest.len() + len).saturating_sub(1) / PIECE_LEN;
         let mut room = (count * PIECE_LEN).saturating_sub(self.rest.len());
-        let mut portion = self.take(count, VecDeque::new(), false);
+        let mut batch = self.take(count, VecDeque::new(), false);
         for part in parts {
             let (now, later) = part.split_at(room.min(part.len()));
             room -= now.len();
-            portion.body.push_back(now);
+            batch.body.push_back(now);
             self.rest.extend_from_slice(later);
         }
-        portion
+        batch
     }
 
     /// Ends the object with `plain`.
-    pub fn finish(mut self, plain: &[u8]) -> Portion<'_> {
+    pub fn finish(mut self, plain: &[u8]) -> PieceBatch<'_> {
         let count = (self.rest.len() + plain.len()).div_ceil(PIECE_LEN).max(1);
         self.take(count, [plain].into(), true)
     }
 
-    fn take<'a>(&mut self, count: usize, body: VecDeque<&'a [u8]>, ends_object: bool) -> Portion<'a> {
+    fn take<'a>(&mut self, count: usize, body: VecDeque<&'a [u8]>, ends_object: bool) -> PieceBatch<'a> {
         let numbers = self.pieces..self.pieces + count as u64;
         self.pieces = numbers.end;
         let take = |bytes: &mut Vec<u8>| if count > 0 { std::mem::take(bytes) } else { Vec::new() };
         let (header, head) = (take(&mut self.header), take(&mut self.rest));
-        Portion { key: Arc::clone(&self.key), header, numbers, head, body, ends_object }
+        PieceBatch { key: Arc::clone(&self.key), header, numbers, head, body, ends_object }
     }
 }
 
-impl Portion<'_> {
+impl PieceBatch<'_> {
     /// Encrypts the pieces in `buffer`, and passes them to `write` with their offset in the object.
     pub fn write<E>(
         self,
@@ -132,18 +132,18 @@ mod tests {
         ) {
             let identity = Identity::generate();
             let plain: Vec<u8> = (0..lengths.iter().sum()).map(|at: usize| (at % 251) as u8).collect();
-            let (mut sealer, mut rest) = (Sealer::create(&identity.to_recipient()).unwrap(), &plain[..]);
+            let (mut sealer, mut rest) = (StreamSealer::create(&identity.to_recipient()).unwrap(), &plain[..]);
             let parts = |len: &usize| Vec::from_iter(rest.split_off(..*len).unwrap().chunks(lengths[0].max(1000)));
-            let mut portions: Vec<Portion<'_>> = lengths[1..].iter().map(parts).map(|parts| sealer.push(&parts)).collect();
+            let mut portions: Vec<PieceBatch<'_>> = lengths[1..].iter().map(parts).map(|parts| sealer.push(&parts)).collect();
             portions.push(sealer.finish(rest));
             let (mut object, mut written) = (vec![0; sealed_len(plain.len())], 0);
-            for portion in portions.into_iter().rev() {
+            for batch in portions.into_iter().rev() {
                 let put = |offset: u64, bytes: &[u8]| {
                     object[offset as usize..][..bytes.len()].copy_from_slice(bytes);
                     written += bytes.len();
                     Ok::<_, ()>(())
                 };
-                portion.write(&mut Vec::new(), put).unwrap();
+                batch.write(&mut Vec::new(), put).unwrap();
             }
             prop_assert_eq!(written, object.len());
             let (decryptor, mut opened) = (age::Decryptor::new(&object[..]).unwrap(), Vec::new());

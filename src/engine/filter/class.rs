@@ -12,12 +12,12 @@ use std::str::Chars;
 const WIDE_RANGE_MAX: u32 = 512;
 
 #[derive(Debug, Default)]
-struct Class {
+struct CharClass {
     negated: bool,
     /// One bit for each ASCII character.
     ascii: u128,
     /// Non-ASCII characters.
-    wide: Vec<char>,
+    non_ascii: Vec<char>,
 }
 
 /// Translates the class after a `[`. If there is no closing `]`, the `[` is a literal: returns `None` and
@@ -27,12 +27,12 @@ pub(super) fn translate(
     ignore_case: bool,
 ) -> Result<Option<String>, String> {
     let mut ahead = chars.clone();
-    let Some(class) = Class::parse(&mut ahead)? else { return Ok(None) };
+    let Some(class) = CharClass::parse(&mut ahead)? else { return Ok(None) };
     *chars = ahead;
-    class.spell(ignore_case).map(Some)
+    class.to_glob(ignore_case).map(Some)
 }
 
-impl Class {
+impl CharClass {
     fn parse(chars: &mut Peekable<Chars<'_>>) -> Result<Option<Self>, String> {
         let negated = chars.next_if(|c| matches!(c, '!' | '^')).is_some();
         let mut class = Self { negated, ..Self::default() };
@@ -64,7 +64,7 @@ impl Class {
     }
 
     fn add(&mut self, c: char) {
-        if c.is_ascii() { self.ascii |= 1 << (c as u32) } else { self.wide.push(c) }
+        if c.is_ascii() { self.ascii |= 1 << (c as u32) } else { self.non_ascii.push(c) }
     }
 
     fn add_range(&mut self, low: char, high: char) -> Result<(), String> {
@@ -103,13 +103,13 @@ impl Class {
     }
 
     /// Renders the class for globset, using `{a,b}` alternatives where a class cannot express it.
-    fn spell(mut self, ignore_case: bool) -> Result<String, String> {
+    fn to_glob(mut self, ignore_case: bool) -> Result<String, String> {
         if self.negated {
-            if !self.wide.is_empty() {
+            if !self.non_ascii.is_empty() {
                 return Err("a negated class can only name ASCII characters".to_owned());
             }
             self.ascii |= 1 << ('/' as u32);
-            return Ok(format!("[!{}]", self.spell_ascii()));
+            return Ok(format!("[!{}]", self.ascii_members()));
         }
         self.ascii &= !(1 << ('/' as u32));
         let mut choices = Vec::new();
@@ -117,9 +117,9 @@ impl Class {
             // Only special characters remain. Use alternatives, as a leading `!` or `^` would negate a class.
             choices.extend(['-', '!', '^'].into_iter().filter(|c| self.has(*c)).map(|c| format!("\\{c}")))
         } else {
-            choices.push(format!("[{}]", self.spell_ascii()))
+            choices.push(format!("[{}]", self.ascii_members()))
         }
-        for c in &self.wide {
+        for c in &self.non_ascii {
             each_case(*c, ignore_case, |c| choices.push(c.to_string()));
         }
         match choices.len() {
@@ -131,7 +131,7 @@ impl Class {
 
     /// The ASCII members, ordered so that globset takes them literally: `]` first, `-` last, `!` and `^` not
     /// first.
-    fn spell_ascii(&self) -> String {
+    fn ascii_members(&self) -> String {
         let mut spelled = String::new();
         if self.has(']') {
             spelled.push(']');

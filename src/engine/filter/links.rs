@@ -6,7 +6,7 @@
 use std::fs;
 
 /// Resolves symlinks in the pattern `text`; `None` if it is not absolute or contains no symlink.
-pub(super) fn through_links(text: &str) -> Option<String> {
+pub(super) fn resolve_symlinks(text: &str) -> Option<String> {
     let (mark, path) = match text.strip_prefix('!') {
         Some(path) => ("!", path),
         None => ("", text),
@@ -52,10 +52,10 @@ mod tests {
             ("/home", None),
             ("/var/x", None),
         ] {
-            let found = through_links(&format!("{base}{pattern}"));
+            let found = resolve_symlinks(&format!("{base}{pattern}"));
             assert_eq!(found, expected.map(|rest| format!("{home}{rest}")), "{pattern}");
         }
-        assert_eq!(through_links(&format!("!{base}/home/x")), Some(format!("!{home}/x")));
-        assert_eq!((through_links("home/x"), through_links("*.o")), (None, None));
+        assert_eq!(resolve_symlinks(&format!("!{base}/home/x")), Some(format!("!{home}/x")));
+        assert_eq!((resolve_symlinks("home/x"), resolve_symlinks("*.o")), (None, None));
     }
 }

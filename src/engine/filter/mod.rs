@@ -11,17 +11,17 @@
 //!
 //! Walking is done elsewhere.
 
+mod builtin;
 mod class;
-mod doubts;
-mod exceptions;
-mod kept;
 mod links;
-mod marks;
-mod never;
+mod lints;
+mod markers;
+mod negations;
 mod options;
 mod pattern;
 mod reason;
 mod rules;
+mod snapshot_rules;
 mod spellings;
 mod stored;
 
@@ -30,18 +30,18 @@ use std::sync::{Arc, OnceLock};
 
 use rustix::fs::StatxAttributes;
 
-pub use self::doubts::{Doubt, doubt};
-pub use self::kept::Rules;
-use self::marks::Mark;
-pub use self::marks::{IGNORE_FILE, IGNORE_FILE_MAX_BYTES};
-use self::never::{Kernel, Never};
+use self::builtin::{BuiltinExcludes, KernelFiles};
+pub use self::lints::{PatternLint, lint_pattern};
+use self::markers::MarkerFile;
+pub use self::markers::{IGNORE_FILE, IGNORE_FILE_MAX_BYTES};
 pub use self::options::{FilterOptions, check_pattern, read_exclude_file};
-use self::pattern::Rule;
-pub use self::reason::{FilterError, Reason};
-use self::rules::{Layer, RuleSet};
-pub use self::spellings::{at_home, look_alikes, printed_names};
-pub use self::stored::Patterns;
-use crate::sys::dir::{DirHandle, Listed, Listing};
+use self::pattern::FilterRule;
+pub use self::reason::{ExcludeReason, FilterError};
+use self::rules::{RuleLayer, RuleSet};
+pub use self::snapshot_rules::ExcludeRules;
+pub use self::spellings::{expand_home, printed_names, unicode_variants};
+pub use self::stored::EntryPatterns;
+use crate::sys::dir::{DirHandle, DirListing, StatEntry};
 use crate::sys::error::show_path;
 use crate::sys::meta::xattrs;
 use crate::sys::stat::{FileKind, Stat};
@@ -52,28 +52,28 @@ const LAYERS_MAX: usize = 64;
 /// The compiled rules of one backup.
 #[derive(Debug)]
 pub struct Filter {
-    wanted: Arc<Wanted>,
+    criteria: Arc<ExcludeCriteria>,
     rules: Arc<RuleSet>,
-    own: Vec<PathBuf>,
+    own_dirs: Vec<PathBuf>,
     /// Read for the first source.
-    kernel: OnceLock<Kernel>,
-    kept: Rules,
+    kernel: OnceLock<KernelFiles>,
+    snapshot_rules: ExcludeRules,
 }
 
 /// Rules other than patterns.
 #[derive(Debug)]
-struct Wanted {
+struct ExcludeCriteria {
     caches: bool,
-    marks: Vec<Mark>,
+    markers: Vec<MarkerFile>,
     larger_than: Option<u64>,
     nodump: bool,
-    xattrs: Vec<WantedXattr>,
+    xattrs: Vec<XattrRule>,
     one_file_system: bool,
     ignore_files: bool,
 }
 
 #[derive(Debug)]
-struct WantedXattr {
+struct XattrRule {
     text: String,
     name: Vec<u8>,
     value: Option<Vec<u8>>,
@@ -82,21 +82,21 @@ struct WantedXattr {
 /// The rules in force inside one directory. Clones share them.
 #[derive(Clone, Debug)]
 pub struct DirFilter {
-    wanted: Arc<Wanted>,
+    criteria: Arc<ExcludeCriteria>,
     /// The source's metadata; set only with `one_file_system`.
     source: Option<Arc<Stat>>,
-    never: Arc<Never>,
-    layers: Option<Arc<Layer>>,
+    builtin: Arc<BuiltinExcludes>,
+    layers: Option<Arc<RuleLayer>>,
     /// True if any entry could be left out here.
-    judges: bool,
+    can_exclude: bool,
 }
 
 /// Result of entering a directory.
 #[derive(Clone, Debug)]
 pub struct EnteredDir {
     pub filter: DirFilter,
-    /// If set, only the directory itself and the entry `Reason::tag` are kept.
-    pub contents: Option<Reason>,
+    /// If set, only the directory itself and the entry `ExcludeReason::tag` are kept.
+    pub contents: Option<ExcludeReason>,
     /// Human-readable warnings about rules and markers that could not be applied.
     pub warnings: Vec<String>,
 }
@@ -108,33 +108,33 @@ impl Filter {
         Self::compile(options, rules)
     }
 
-    fn compile(options: FilterOptions, rules: Vec<Rule>) -> Result<Self, FilterError> {
-        let kept = Rules::of(&options, &rules);
-        let wanted = Wanted {
+    fn compile(options: FilterOptions, rules: Vec<FilterRule>) -> Result<Self, FilterError> {
+        let snapshot_rules = ExcludeRules::of(&options, &rules);
+        let criteria = ExcludeCriteria {
             caches: options.exclude_caches,
-            marks: options
+            markers: options
                 .exclude_if_present
                 .iter()
-                .map(|text| Mark::parse(text))
+                .map(|text| MarkerFile::parse(text))
                 .collect::<Result<_, _>>()?,
             larger_than: options.larger_than,
             nodump: options.nodump,
-            xattrs: options.xattr_names.into_iter().map(WantedXattr::parse).collect::<Result<_, _>>()?,
+            xattrs: options.xattr_names.into_iter().map(XattrRule::parse).collect::<Result<_, _>>()?,
             one_file_system: options.one_file_system,
             ignore_files: options.ignore_files,
         };
         Ok(Self {
-            wanted: Arc::new(wanted),
+            criteria: Arc::new(criteria),
             rules: options::compile(rules)?,
-            own: options.own,
+            own_dirs: options.own,
             kernel: OnceLock::new(),
-            kept,
+            snapshot_rules,
         })
     }
 
     /// Excludes the directories `own`, regardless of other rules.
     pub fn excluding_own(mut self, own: impl IntoIterator<Item = PathBuf>) -> Self {
-        self.own.extend(own);
+        self.own_dirs.extend(own);
         self
     }
 
@@ -149,16 +149,20 @@ impl Filter {
         } else {
             self.rules.clone()
         };
-        let layers = (!rules.is_empty()).then(|| Layer::new(rules, b"/", None));
-        let source = self.wanted.one_file_system.then(|| Arc::new(source_stat.clone()));
-        let never = Never::new(&self.own, self.kernel.get_or_init(Kernel::of_system), source_stat);
-        DirFilter::new(self.wanted.clone(), source, Arc::new(never), layers)
+        let layers = (!rules.is_empty()).then(|| RuleLayer::new(rules, b"/", None));
+        let source = self.criteria.one_file_system.then(|| Arc::new(source_stat.clone()));
+        let builtin = BuiltinExcludes::new(
+            &self.own_dirs,
+            self.kernel.get_or_init(KernelFiles::of_system),
+            source_stat,
+        );
+        DirFilter::new(self.criteria.clone(), source, Arc::new(builtin), layers)
     }
 
     /// A filter for matching the patterns against entries already in a snapshot.
-    pub fn of_stored(&self) -> DirFilter {
-        let layers = (!self.rules.is_empty()).then(|| Layer::new(self.rules.clone(), b"/", None));
-        DirFilter::new(self.wanted.clone(), None, Arc::default(), layers)
+    pub fn for_snapshot(&self) -> DirFilter {
+        let layers = (!self.rules.is_empty()).then(|| RuleLayer::new(self.rules.clone(), b"/", None));
+        DirFilter::new(self.criteria.clone(), None, Arc::default(), layers)
     }
 
     /// Patterns of the job that have matched nothing so far, as the user wrote them.
@@ -168,67 +172,69 @@ impl Filter {
 
     /// Lints for lines with surrounding whitespace, and for patterns that have not matched and are unlikely to in
     /// `sources`. Patterns that may be intentional are reported only if the job `is_new`.
-    pub fn doubts(&self, sources: &[PathBuf], is_new: bool) -> Vec<Doubt> {
-        doubts::among(&self.rules, sources, is_new)
+    pub fn lints(&self, sources: &[PathBuf], is_new: bool) -> Vec<PatternLint> {
+        lints::lint_rules(&self.rules, sources, is_new)
     }
 }
 
 impl DirFilter {
     fn new(
-        wanted: Arc<Wanted>,
+        criteria: Arc<ExcludeCriteria>,
         source: Option<Arc<Stat>>,
-        never: Arc<Never>,
-        layers: Option<Arc<Layer>>,
+        builtin: Arc<BuiltinExcludes>,
+        layers: Option<Arc<RuleLayer>>,
     ) -> Self {
-        let asks = wanted.larger_than.is_some() || wanted.nodump || !wanted.xattrs.is_empty();
-        let judges = asks || source.is_some() || layers.is_some() || never.has_entries();
-        Self { wanted, source, never, layers, judges }
+        let checks_metadata =
+            criteria.larger_than.is_some() || criteria.nodump || !criteria.xattrs.is_empty();
+        let can_exclude = checks_metadata || source.is_some() || layers.is_some() || builtin.has_entries();
+        Self { criteria, source, builtin, layers, can_exclude }
     }
 
     /// Whether `one_file_system` is set and the directory `stat` is on a different file system from the
     /// source. Only directories are checked, so a mounted file, such as a container's `/etc/resolv.conf`, is
     /// kept. A bind mount of the same disk, as used by hardened services, counts as the same file system, and
     /// so does a btrfs subvolume that is not mounted separately.
-    fn is_elsewhere(&self, stat: &Stat) -> bool {
+    fn is_other_file_system(&self, stat: &Stat) -> bool {
         let Some(source) = self.source.as_deref() else { return false };
         !stat.is_same_mount(source) && stat.dev != source.dev
     }
 
     /// True if other file systems are left out.
-    pub fn stays_on_one(&self) -> bool {
+    pub fn is_one_file_system(&self) -> bool {
         self.source.is_some()
     }
 
-    /// Like `judge`, for an entry of which only the path, and perhaps the kind, is known.
-    pub fn judge_unseen(&self, path: &[u8], kind: Option<FileKind>) -> Option<Reason> {
+    /// Like `evaluate`, for an entry of which only the path, and perhaps the kind, is known.
+    pub fn evaluate_path(&self, path: &[u8], kind: Option<FileKind>) -> Option<ExcludeReason> {
         let is_dir = kind.is_none_or(|kind| kind == FileKind::Dir);
         let rule = self.layers.as_ref()?.decide(path, is_dir).filter(|rule| !rule.re_includes)?;
-        Some(Reason::of_rule(rule))
+        Some(ExcludeReason::of_rule(rule))
     }
 
     /// The reason, if any, to keep the directory `listed` without opening it: it is the mount point of
     /// another file system, which may be slow, endless or gone. `enter` would reach the same verdict, but
     /// only after opening it.
-    pub fn judge_unopened(&self, listed: &Listed) -> Option<Reason> {
+    pub fn evaluate_before_open(&self, listed: &StatEntry) -> Option<ExcludeReason> {
         // Opening an automount point would mount something.
         let is_trigger = listed.stat.attributes & StatxAttributes::AUTOMOUNT.bits() != 0;
-        let is_other = self.is_elsewhere(&listed.stat) || self.source.is_some() && is_trigger;
-        let is_of_kernel = || self.never.is_of_kernel(&listed.stat).then_some(Reason::Kernel);
-        is_other.then_some(Reason::OtherFileSystem).or_else(is_of_kernel)
+        let is_other = self.is_other_file_system(&listed.stat) || self.source.is_some() && is_trigger;
+        let is_of_kernel =
+            || self.builtin.is_on_pseudo_fs(&listed.stat).then_some(ExcludeReason::PseudoFileSystem);
+        is_other.then_some(ExcludeReason::OtherFileSystem).or_else(is_of_kernel)
     }
 
     /// The rules inside a directory that has just been opened and listed, and whether its contents are
     /// wanted at all. `path` is its full path, starting with the source's.
-    pub fn enter(&self, dir: &DirHandle, path: &[u8], listing: &Listing) -> EnteredDir {
+    pub fn enter(&self, dir: &DirHandle, path: &[u8], listing: &DirListing) -> EnteredDir {
         let mut entered = EnteredDir { filter: self.clone(), contents: None, warnings: Vec::new() };
-        entered.contents = self.judge_contents(dir, listing, &mut entered.warnings);
-        if entered.contents.is_some() || !self.wanted.ignore_files {
+        entered.contents = self.evaluate_contents(dir, listing, &mut entered.warnings);
+        if entered.contents.is_some() || !self.criteria.ignore_files {
             return entered;
         }
-        let Some(rules) = marks::ignore_rules(dir, path, listing, &mut entered.warnings) else {
+        let Some(rules) = markers::ignore_rules(dir, path, listing, &mut entered.warnings) else {
             return entered;
         };
-        entered.warnings.extend(doubts::among(&rules, &[], false).iter().map(Doubt::to_string));
+        entered.warnings.extend(lints::lint_rules(&rules, &[], false).iter().map(PatternLint::to_string));
         entered.filter = self.clone().with_layer(path, rules, &mut entered.warnings);
         entered
     }
@@ -242,63 +248,63 @@ impl DirFilter {
             ));
             return self;
         }
-        let layers = Layer::new(Arc::new(rules), path, self.layers);
-        Self::new(self.wanted, self.source, self.never, Some(layers))
+        let layers = RuleLayer::new(Arc::new(rules), path, self.layers);
+        Self::new(self.criteria, self.source, self.builtin, Some(layers))
     }
 
     /// The reason, if all the contents of `dir` are excluded.
-    pub fn judge_contents(
+    pub fn evaluate_contents(
         &self,
         dir: &DirHandle,
-        listing: &Listing,
+        listing: &DirListing,
         warnings: &mut Vec<String>,
-    ) -> Option<Reason> {
+    ) -> Option<ExcludeReason> {
         // A failed `stat` is ignored: the directory was on the right mount when it was listed.
-        if self.source.is_some() && dir.stat().is_ok_and(|stat| self.is_elsewhere(&stat)) {
-            return Some(Reason::OtherFileSystem);
+        if self.source.is_some() && dir.stat().is_ok_and(|stat| self.is_other_file_system(&stat)) {
+            return Some(ExcludeReason::OtherFileSystem);
         }
-        if self.wanted.caches && marks::is_cache(dir, listing, warnings) {
-            return Some(Reason::CacheDir);
+        if self.criteria.caches && markers::is_cache(dir, listing, warnings) {
+            return Some(ExcludeReason::CacheDir);
         }
-        let mark = self.wanted.marks.iter().find(|mark| mark.is_in(dir, listing, warnings))?;
-        Some(Reason::Present(mark.name.clone()))
+        let mark = self.criteria.markers.iter().find(|mark| mark.is_in(dir, listing, warnings))?;
+        Some(ExcludeReason::MarkerFile(mark.name.clone()))
     }
 
     /// Why the entry `listed` of `dir` is left out; `None` if it is included. `path` is its full path.
     #[inline]
-    pub fn judge(&self, dir: &DirHandle, path: &[u8], listed: &Listed) -> Option<Reason> {
-        if !self.judges {
+    pub fn evaluate(&self, dir: &DirHandle, path: &[u8], listed: &StatEntry) -> Option<ExcludeReason> {
+        if !self.can_exclude {
             return None;
         }
-        self.judge_closely(dir, path, listed)
+        self.evaluate_rules(dir, path, listed)
     }
 
-    fn judge_closely(&self, dir: &DirHandle, path: &[u8], listed: &Listed) -> Option<Reason> {
-        let (wanted, stat) = (&*self.wanted, &listed.stat);
+    fn evaluate_rules(&self, dir: &DirHandle, path: &[u8], listed: &StatEntry) -> Option<ExcludeReason> {
+        let (criteria, stat) = (&*self.criteria, &listed.stat);
         let is_dir = stat.kind == FileKind::Dir;
-        if let Some(reason) = self.never.judge(stat) {
+        if let Some(reason) = self.builtin.evaluate(stat) {
             return Some(reason);
         }
-        if wanted.nodump && stat.attributes & StatxAttributes::NODUMP.bits() != 0 {
-            return Some(Reason::NoDump);
+        if criteria.nodump && stat.attributes & StatxAttributes::NODUMP.bits() != 0 {
+            return Some(ExcludeReason::NoDump);
         }
-        if let Some(limit) = wanted.larger_than
+        if let Some(limit) = criteria.larger_than
             && stat.kind == FileKind::File
             && stat.size > limit
         {
-            return Some(Reason::LargerThan(limit));
+            return Some(ExcludeReason::LargerThan(limit));
         }
         if let Some(rule) = self.layers.as_ref().and_then(|layers| layers.decide(path, is_dir))
             && !rule.re_includes
         {
-            return Some(Reason::of_rule(rule));
+            return Some(ExcludeReason::of_rule(rule));
         }
-        let xattr = wanted.xattrs.iter().find(|xattr| xattr.is_on(dir, &listed.name))?;
-        Some(Reason::Xattr(xattr.text.clone()))
+        let xattr = criteria.xattrs.iter().find(|xattr| xattr.is_on(dir, &listed.name))?;
+        Some(ExcludeReason::Xattr(xattr.text.clone()))
     }
 }
 
-impl WantedXattr {
+impl XattrRule {
     fn parse(text: String) -> Result<Self, FilterError> {
         let (name, value) = match text.split_once('=') {
             Some((name, value)) => (name, Some(value.as_bytes().to_vec())),
@@ -313,7 +319,7 @@ impl WantedXattr {
 
     fn is_on(&self, dir: &DirHandle, name: &[u8]) -> bool {
         match xattrs::get_child(dir, name, &self.name) {
-            Ok(Some(found)) => self.value.as_ref().is_none_or(|wanted| *wanted == found),
+            Ok(Some(found)) => self.value.as_ref().is_none_or(|criteria| *criteria == found),
             Ok(None) | Err(_) => false,
         }
     }

@@ -4,14 +4,14 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::filter::links::through_links;
-use crate::filter::pattern::{self, Origin, Rule};
+use crate::filter::links::resolve_symlinks;
+use crate::filter::pattern::{self, FilterRule, PatternOrigin};
 use crate::filter::reason::FilterError;
 use crate::filter::rules::RuleSet;
-use crate::filter::spellings::{at_home, look_alikes, printed_names};
+use crate::filter::spellings::{expand_home, printed_names, unicode_variants};
 use crate::sys::error::{SysResult, show_path};
 use crate::sys::file::read_text;
-use crate::sys::home::Home;
+use crate::sys::home::HomeDir;
 
 const FILE_MAX_BYTES: u64 = 16 << 20;
 /// Maximum number of patterns in one backup; each takes a few KiB of memory.
@@ -45,7 +45,7 @@ pub struct FilterOptions {
     /// Lifeboat's own directories (repository, cache and state), which are never backed up.
     pub own: Vec<PathBuf>,
     /// What `~/` and `$HOME/` at the start of a pattern stand for.
-    pub home: Home,
+    pub home: HomeDir,
 }
 
 impl Default for FilterOptions {
@@ -62,7 +62,7 @@ impl Default for FilterOptions {
             one_file_system: false,
             ignore_files: true,
             own: Vec::new(),
-            home: Home::default(),
+            home: HomeDir::default(),
         }
     }
 }
@@ -74,24 +74,26 @@ pub fn read_exclude_file(path: &Path) -> SysResult<(PathBuf, String)> {
 
 /// Checks the syntax of one pattern.
 pub fn check_pattern(text: &str) -> Result<(), FilterError> {
-    let origin = Origin { place: "exclude".into(), line: None };
-    readings(text, &origin, false).map(drop).map_err(|problem| wrong(text, &origin, problem))
+    let origin = PatternOrigin { source: "exclude".into(), line: None };
+    parse_interpretations(text, &origin, false)
+        .map(drop)
+        .map_err(|problem| pattern_error(text, &origin, problem))
 }
 
-fn wrong(text: &str, origin: &Origin, problem: String) -> FilterError {
+fn pattern_error(text: &str, origin: &PatternOrigin, problem: String) -> FilterError {
     FilterError::Pattern { pattern: text.chars().take(200).collect(), origin: origin.to_string(), problem }
 }
 
 /// A pattern, where it was written, and whether it ignores case.
-type Written = (String, Origin, bool);
+type RawPattern = (String, PatternOrigin, bool);
 
 /// Parses the patterns of all options, in order of increasing precedence.
-pub(super) fn parse_rules(options: &FilterOptions) -> Result<Vec<Rule>, FilterError> {
-    let mut written: Vec<Written> = Vec::new();
+pub(super) fn parse_rules(options: &FilterOptions) -> Result<Vec<FilterRule>, FilterError> {
+    let mut written: Vec<RawPattern> = Vec::new();
     for (place, texts, ignore_case) in
         [("exclude", &options.exclude, false), ("iexclude", &options.iexclude, true)]
     {
-        let origin = Origin { place: place.into(), line: None };
+        let origin = PatternOrigin { source: place.into(), line: None };
         written.extend(texts.iter().map(|text| (text.clone(), origin.clone(), ignore_case)));
     }
     for (path, contents) in &options.exclude_files {
@@ -100,19 +102,19 @@ pub(super) fn parse_rules(options: &FilterOptions) -> Result<Vec<Rule>, FilterEr
         for (line, text) in pattern::lines(contents.as_bytes()).take(room) {
             // Nothing is lost here: valid UTF-8 is split between characters.
             let text = String::from_utf8_lossy(text).into_owned();
-            written.push((text, Origin { place: place.clone(), line: Some(line) }, false));
+            written.push((text, PatternOrigin { source: place.clone(), line: Some(line) }, false));
         }
     }
-    check_amount(&written)?;
+    check_limits(&written)?;
     let mut rules = Vec::with_capacity(written.len());
     for (text, origin, ignore_case) in written {
-        let spelled = spell(&text, origin.clone(), ignore_case, &options.home);
-        rules.extend(spelled.map_err(|problem| wrong(&text, &origin, problem))?);
+        let spelled = parse_with_variants(&text, origin.clone(), ignore_case, &options.home);
+        rules.extend(spelled.map_err(|problem| pattern_error(&text, &origin, problem))?);
     }
     Ok(rules)
 }
 
-fn check_amount(written: &[Written]) -> Result<(), FilterError> {
+fn check_limits(written: &[RawPattern]) -> Result<(), FilterError> {
     let costly =
         written.iter().filter(|(text, _, ignore_case)| *ignore_case || text.contains(['*', '?', '[']));
     let (count, bytes) = costly.fold((0, 0), |(count, bytes), (text, ..)| (count + 1, bytes + text.len()));
@@ -127,14 +129,18 @@ fn check_amount(written: &[Written]) -> Result<(), FilterError> {
 }
 
 /// The rules for `text` as a glob, and as a name that Lifeboat has printed, such as `scan [2].pdf`. There is at least one.
-fn readings(text: &str, origin: &Origin, ignore_case: bool) -> Result<Vec<Rule>, String> {
+fn parse_interpretations(
+    text: &str,
+    origin: &PatternOrigin,
+    ignore_case: bool,
+) -> Result<Vec<FilterRule>, String> {
     // Any other glob matches its own text.
     let is_ambiguous = text.contains(['[', '\\'])
         || text.strip_prefix('!').is_some_and(|rest| !rest.is_empty() && !rest.starts_with('/'));
     let names = if is_ambiguous { printed_names(text) } else { Vec::new() };
     let mut literals =
-        names.iter().filter_map(|name| Rule::literal(name, text, origin.clone(), ignore_case).ok());
-    let first = match Rule::parse(text, origin.clone(), ignore_case) {
+        names.iter().filter_map(|name| FilterRule::literal(name, text, origin.clone(), ignore_case).ok());
+    let first = match FilterRule::parse(text, origin.clone(), ignore_case) {
         Ok(glob) => glob,
         // A wildcard shows that a glob was meant.
         Err(problem) if text.contains(['*', '?']) => return Err(problem),
@@ -144,33 +150,38 @@ fn readings(text: &str, origin: &Origin, ignore_case: bool) -> Result<Vec<Rule>,
             name
         }
     };
-    let others: Vec<Rule> = literals.map(|literal| literal.beside(&first)).collect();
+    let others: Vec<FilterRule> = literals.map(|literal| literal.as_variant_of(&first)).collect();
     Ok([first].into_iter().chain(others).collect())
 }
 
 /// The rules for `text`, and a copy for each other spelling: trimmed, with `~` expanded, with symlinks resolved, and in
 /// the other Unicode normal form.
-fn spell(text: &str, origin: Origin, ignore_case: bool, home: &Home) -> Result<Vec<Rule>, String> {
-    let mut rules = readings(text, &origin, ignore_case)?;
+fn parse_with_variants(
+    text: &str,
+    origin: PatternOrigin,
+    ignore_case: bool,
+    home: &HomeDir,
+) -> Result<Vec<FilterRule>, String> {
+    let mut rules = parse_interpretations(text, &origin, ignore_case)?;
     if rules[0].is_literal {
         return Ok(rules);
     }
     let rule = rules[0].clone();
     let mut spellings: Vec<String> = Vec::new();
-    for text in [text].into_iter().chain(rule.unpadded()) {
-        let expanded = at_home(text, home);
-        let real = through_links(expanded.as_deref().unwrap_or(text));
+    for text in [text].into_iter().chain(rule.trimmed()) {
+        let expanded = expand_home(text, home);
+        let real = resolve_symlinks(expanded.as_deref().unwrap_or(text));
         spellings.extend([text.to_owned()].into_iter().chain(expanded).chain(real));
     }
-    let alike: Vec<String> = spellings.iter().map(String::as_str).flat_map(look_alikes).collect();
+    let alike: Vec<String> = spellings.iter().map(String::as_str).flat_map(unicode_variants).collect();
     for other in spellings.iter().skip(1).chain(&alike) {
-        rules.push(rule.also_as(other, ignore_case)?);
+        rules.push(rule.variant(other, ignore_case)?);
     }
     Ok(rules)
 }
 
 /// Compiles `rules`; the error names the offending pattern if there is a single one.
-pub(super) fn compile(rules: Vec<Rule>) -> Result<Arc<RuleSet>, FilterError> {
+pub(super) fn compile(rules: Vec<FilterRule>) -> Result<Arc<RuleSet>, FilterError> {
     match RuleSet::compile(rules) {
         Ok(rules) => Ok(Arc::new(rules)),
         Err((Some(rule), problem)) => {

@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use globset::{Candidate, Glob, GlobBuilder};
 
-use crate::base::saved::is_blank;
+use crate::base::text_decode::is_blank;
 use crate::filter::class;
 
 /// Longest line of a pattern file, in bytes: a pattern longer than any path matches nothing.
@@ -21,27 +21,27 @@ const LINE_MAX_BYTES: usize = 4096;
 
 /// Where a pattern was written.
 #[derive(Clone, Debug)]
-pub(super) struct Origin {
+pub(super) struct PatternOrigin {
     /// `exclude`, or the path of a file, ready for display.
-    pub place: Arc<str>,
+    pub source: Arc<str>,
     /// The 1-based line number, if the pattern came from a file.
     pub line: Option<usize>,
 }
 
-impl fmt::Display for Origin {
+impl fmt::Display for PatternOrigin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.line {
-            Some(line) => write!(f, "{}:{line}", self.place),
-            None => f.write_str(&self.place),
+            Some(line) => write!(f, "{}:{line}", self.source),
+            None => f.write_str(&self.source),
         }
     }
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct Rule {
+pub(super) struct FilterRule {
     /// The pattern as the user wrote it.
     pub text: Box<str>,
-    pub origin: Origin,
+    pub origin: PatternOrigin,
     /// `!`: re-includes entries that an earlier rule excludes.
     pub re_includes: bool,
     /// A trailing slash: matches directories only.
@@ -60,9 +60,9 @@ pub(super) struct Rule {
     pub syntax_error: Option<Box<str>>,
 }
 
-impl Rule {
+impl FilterRule {
     /// Parses `text`, or says what is wrong with it.
-    pub fn parse(text: &str, origin: Origin, ignore_case: bool) -> Result<Self, String> {
+    pub fn parse(text: &str, origin: PatternOrigin, ignore_case: bool) -> Result<Self, String> {
         if text.len() > LINE_MAX_BYTES {
             return Err(format!("it is longer than {LINE_MAX_BYTES} bytes"));
         }
@@ -113,7 +113,12 @@ impl Rule {
     }
 
     /// The rule for the plain `name` that was written as `text`.
-    pub fn literal(name: &[u8], text: &str, origin: Origin, ignore_case: bool) -> Result<Self, String> {
+    pub fn literal(
+        name: &[u8],
+        text: &str,
+        origin: PatternOrigin,
+        ignore_case: bool,
+    ) -> Result<Self, String> {
         let mut spelling = String::with_capacity(name.len() + 4);
         for chunk in name.utf8_chunks() {
             for c in chunk.valid().chars() {
@@ -133,26 +138,26 @@ impl Rule {
     }
 
     /// This rule as another spelling of `first`: a match of either counts for both.
-    pub fn beside(self, first: &Self) -> Self {
+    pub fn as_variant_of(self, first: &Self) -> Self {
         Self { matched: Arc::clone(&first.matched), ..self }
     }
 
     /// A copy of the rule for another spelling of its path.
-    pub fn also_as(&self, text: &str, ignore_case: bool) -> Result<Self, String> {
+    pub fn variant(&self, text: &str, ignore_case: bool) -> Result<Self, String> {
         let other = Self::parse(text, self.origin.clone(), ignore_case)?;
         Ok(Self { text: self.text.clone(), matched: Arc::clone(&self.matched), ..other })
     }
 
     /// For a line of a file with blanks around it, the pattern without them, which applies as well. An
     /// exception has none: it would put files into the backup that the line as it stands keeps out.
-    pub fn unpadded(&self) -> Option<&str> {
+    pub fn trimmed(&self) -> Option<&str> {
         let bare = trim(&self.text);
         let is_padded = self.origin.line.is_some() && bare.len() < self.text.len();
-        (is_padded && !is_remark(bare) && !bare.starts_with('!') && is_valid(bare)).then_some(bare)
+        (is_padded && !is_blank_or_comment(bare) && !bare.starts_with('!') && is_valid(bare)).then_some(bare)
     }
 
     /// Records that the rule has matched something.
-    pub fn note_match(&self) {
+    pub fn record_match(&self) {
         // Check before storing, because a write would invalidate the cache line for all matching threads.
         if !self.has_matched() {
             self.matched.store(true, Ordering::Relaxed);
@@ -210,13 +215,15 @@ fn push_literal(c: char, ignore_case: bool, glob: &mut String) {
 }
 
 /// Yields the patterns of a decoded file with line numbers, as git reads them: without comments, empty lines
-/// and trailing spaces. Other blanks may be part of a name; see [`Rule::unpadded`].
+/// and trailing spaces. Other blanks may be part of a name; see [`FilterRule::trimmed`].
 pub(super) fn lines(contents: &[u8]) -> impl Iterator<Item = (usize, &[u8])> {
     let lines = contents.strip_suffix(b"\r").unwrap_or(contents).split(|byte| *byte == b'\n').zip(1..);
     lines.filter_map(|(line, number)| {
         let line = match str::from_utf8(line).map(|line| trim_end(line, |c| c == ' ')) {
             // An indented comment is never reported as an invalid pattern.
-            Ok(line) if is_remark(line) && (line.starts_with('#') || !is_valid(line)) => return None,
+            Ok(line) if is_blank_or_comment(line) && (line.starts_with('#') || !is_valid(line)) => {
+                return None;
+            }
             Ok(line) => line.as_bytes(),
             Err(_) => line.trim_ascii(),
         };
@@ -225,11 +232,11 @@ pub(super) fn lines(contents: &[u8]) -> impl Iterator<Item = (usize, &[u8])> {
 }
 
 fn is_valid(text: &str) -> bool {
-    Rule::parse(text, Origin { place: "".into(), line: None }, false).is_ok()
+    FilterRule::parse(text, PatternOrigin { source: "".into(), line: None }, false).is_ok()
 }
 
 /// True if `line` looks empty, or like a comment.
-pub(super) fn is_remark(line: &str) -> bool {
+pub(super) fn is_blank_or_comment(line: &str) -> bool {
     trim(line).chars().next().is_none_or(|first| first == '#')
 }
 

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use crate::base::error_kind::ErrorKind;
-use crate::filter::pattern::Rule;
+use crate::filter::pattern::FilterRule;
 use crate::sys::error::show_path;
 
 /// The file that tags a cache directory.
@@ -11,7 +11,7 @@ pub(super) const CACHE_TAG: &[u8] = b"CACHEDIR.TAG";
 
 /// Why an entry, or a directory's contents, are left out.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Reason {
+pub enum ExcludeReason {
     /// A pattern matched, and no later pattern re-included the entry.
     Pattern {
         /// As the user wrote it.
@@ -22,7 +22,7 @@ pub enum Reason {
     /// The directory is tagged as a cache (<https://bford.info/cachedir/>).
     CacheDir,
     /// The directory contains an entry with this name.
-    Present(String),
+    MarkerFile(String),
     /// The file is longer than this many bytes.
     LargerThan(u64),
     /// The file has the flag that `chattr +d` sets.
@@ -31,50 +31,50 @@ pub enum Reason {
     /// The entry is on a different file system from the source.
     OtherFileSystem,
     /// The entry is the repository, or lifeboat's own local data.
-    Own,
+    OwnData,
     /// The entry is on a file system such as /proc.
-    Kernel,
+    PseudoFileSystem,
     /// The kernel swaps to the file.
     Swap,
 }
 
-impl Reason {
+impl ExcludeReason {
     /// The only entry to keep from a directory whose contents are skipped for this reason.
     pub fn tag(&self) -> Option<&[u8]> {
         match self {
-            Reason::CacheDir => Some(CACHE_TAG),
-            Reason::Present(name) => Some(name.as_bytes()),
+            ExcludeReason::CacheDir => Some(CACHE_TAG),
+            ExcludeReason::MarkerFile(name) => Some(name.as_bytes()),
             _ => None,
         }
     }
 }
 
-impl Reason {
-    pub(super) fn of_rule(rule: &Rule) -> Self {
-        Reason::Pattern { pattern: rule.text.to_string(), origin: rule.origin.to_string() }
+impl ExcludeReason {
+    pub(super) fn of_rule(rule: &FilterRule) -> Self {
+        ExcludeReason::Pattern { pattern: rule.text.to_string(), origin: rule.origin.to_string() }
     }
 
     /// True if the reason applies to everything in the same directory, as with the pattern `dir/*`.
-    pub fn is_about_all(&self) -> bool {
-        matches!(self, Reason::Pattern { pattern, .. } if pattern.ends_with("/*") || pattern.ends_with("/**"))
+    pub fn covers_siblings(&self) -> bool {
+        matches!(self, ExcludeReason::Pattern { pattern, .. } if pattern.ends_with("/*") || pattern.ends_with("/**"))
     }
 }
 
-impl fmt::Display for Reason {
+impl fmt::Display for ExcludeReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Reason::Pattern { pattern, origin } => {
+            ExcludeReason::Pattern { pattern, origin } => {
                 write!(f, "matches {} ({origin})", show_path(pattern.as_bytes()))
             }
-            Reason::CacheDir => f.write_str("a cache directory (CACHEDIR.TAG)"),
-            Reason::Present(name) => write!(f, "holds {}", show_path(name.as_bytes())),
-            Reason::LargerThan(bytes) => write!(f, "larger than {bytes} bytes"),
-            Reason::NoDump => f.write_str("flagged nodump"),
-            Reason::Xattr(name) => write!(f, "has the attribute {}", show_path(name.as_bytes())),
-            Reason::OtherFileSystem => f.write_str("on another file system"),
-            Reason::Kernel => f.write_str("a file system of the kernel"),
-            Reason::Swap => f.write_str("an active swap file"),
-            Reason::Own => {
+            ExcludeReason::CacheDir => f.write_str("a cache directory (CACHEDIR.TAG)"),
+            ExcludeReason::MarkerFile(name) => write!(f, "holds {}", show_path(name.as_bytes())),
+            ExcludeReason::LargerThan(bytes) => write!(f, "larger than {bytes} bytes"),
+            ExcludeReason::NoDump => f.write_str("flagged nodump"),
+            ExcludeReason::Xattr(name) => write!(f, "has the attribute {}", show_path(name.as_bytes())),
+            ExcludeReason::OtherFileSystem => f.write_str("on another file system"),
+            ExcludeReason::PseudoFileSystem => f.write_str("a file system of the kernel"),
+            ExcludeReason::Swap => f.write_str("an active swap file"),
+            ExcludeReason::OwnData => {
                 f.write_str("lifeboat's own data: the repository, a mount of it, its cache or its state")
             }
         }

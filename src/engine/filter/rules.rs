@@ -7,18 +7,18 @@ use std::sync::Arc;
 
 use globset::{Candidate, GlobSet};
 
-use crate::filter::pattern::Rule;
+use crate::filter::pattern::FilterRule;
 
 /// Patterns that apply together; the last match decides.
 #[derive(Debug, Default)]
 pub(super) struct RuleSet {
     set: GlobSet,
-    pub rules: Vec<Rule>,
+    pub rules: Vec<FilterRule>,
 }
 
 impl RuleSet {
     /// Compiles `rules`; the error contains the offending rule, or `None` if there are too many.
-    pub fn compile(rules: Vec<Rule>) -> Result<Self, (Option<Box<Rule>>, String)> {
+    pub fn compile(rules: Vec<FilterRule>) -> Result<Self, (Option<Box<FilterRule>>, String)> {
         let set = GlobSet::new(rules.iter().map(|rule| &rule.glob)).map_err(|error| {
             let culprit = rules.iter().find(|rule| GlobSet::new([&rule.glob]).is_err());
             (culprit.cloned().map(Box::new), error.kind().to_string())
@@ -27,7 +27,7 @@ impl RuleSet {
     }
 
     /// The last rule that matches `path`, which is relative to these patterns' base directory.
-    pub fn decide(&self, path: &[u8], is_dir: bool) -> Option<&Rule> {
+    pub fn decide(&self, path: &[u8], is_dir: bool) -> Option<&FilterRule> {
         self.last_match(path, is_dir).map(|index| &self.rules[index])
     }
 
@@ -37,7 +37,7 @@ impl RuleSet {
             return None;
         }
         let matches = self.matching(path, is_dir);
-        matches.iter().for_each(|index| self.rules[*index].note_match());
+        matches.iter().for_each(|index| self.rules[*index].record_match());
         matches.last().copied()
     }
 
@@ -55,7 +55,7 @@ impl RuleSet {
     }
 
     /// The `wanted` rules that have matched nothing so far, as the user wrote them.
-    pub fn unmatched(&self, wanted: impl Fn(&Rule) -> bool) -> Vec<String> {
+    pub fn unmatched(&self, wanted: impl Fn(&FilterRule) -> bool) -> Vec<String> {
         let unmatched = self.rules.iter().filter(|rule| !rule.has_matched() && wanted(rule));
         let mut texts: Vec<String> = unmatched.map(|rule| rule.text.to_string()).collect();
         texts.dedup();
@@ -69,25 +69,25 @@ impl RuleSet {
 
 /// Rules that apply at and below one directory, overriding those of its ancestors.
 #[derive(Debug)]
-pub(super) struct Layer {
+pub(super) struct RuleLayer {
     rules: Arc<RuleSet>,
     /// Leading bytes of a path that the rules ignore: the directory's path and a slash.
     strip_bytes: usize,
-    above: Option<Arc<Layer>>,
+    above: Option<Arc<RuleLayer>>,
     /// Number of layers, including this one.
     pub depth: usize,
 }
 
-impl Layer {
+impl RuleLayer {
     /// Adds `rules` for everything below the directory `dir`.
-    pub fn new(rules: Arc<RuleSet>, dir: &[u8], above: Option<Arc<Layer>>) -> Arc<Self> {
+    pub fn new(rules: Arc<RuleSet>, dir: &[u8], above: Option<Arc<RuleLayer>>) -> Arc<Self> {
         let slash = usize::from(!dir.is_empty() && !dir.ends_with(b"/"));
         let depth = above.as_ref().map_or(0, |above| above.depth) + 1;
         Arc::new(Self { rules, strip_bytes: dir.len() + slash, above, depth })
     }
 
     /// The deciding rule of the deepest layer that has a match for `path`.
-    pub fn decide(&self, path: &[u8], is_dir: bool) -> Option<&Rule> {
+    pub fn decide(&self, path: &[u8], is_dir: bool) -> Option<&FilterRule> {
         let mut layer = self;
         loop {
             let relative = path.get(layer.strip_bytes..).unwrap_or_default();

@@ -6,21 +6,21 @@
 use icu_normalizer::{ComposingNormalizerBorrowed, DecomposingNormalizerBorrowed};
 
 use crate::filter::links::escape;
-use crate::sys::error::is_harmless;
+use crate::sys::error::is_printable;
 use crate::sys::exact_path::{bytes_of, unescape};
-use crate::sys::home::Home;
+use crate::sys::home::HomeDir;
 
 /// `pattern` with a leading `~/` or `$HOME/` written out; `None` if it has neither.
 ///
 /// A name on its own is left alone: `~` is the pattern for files that were given this name by mistake.
-pub fn at_home(pattern: &str, home: &Home) -> Option<String> {
+pub fn expand_home(pattern: &str, home: &HomeDir) -> Option<String> {
     let (mark, path) = pattern.strip_prefix('!').map_or(("", pattern), |path| ("!", path));
     let (first, below) = path.split_once('/').filter(|(_, below)| !below.is_empty())?;
-    Some(format!("{mark}{}/{below}", escape(home.named(first)?.to_str()?)))
+    Some(format!("{mark}{}/{below}", escape(home.lookup(first)?.to_str()?)))
 }
 
 /// The other Unicode normal forms of `pattern`: macOS decomposes accents, and other systems compose them.
-pub fn look_alikes(pattern: &str) -> Vec<String> {
+pub fn unicode_variants(pattern: &str) -> Vec<String> {
     // In a class, a decomposed letter would be two choices.
     if pattern.is_ascii() || pattern.contains('[') {
         return Vec::new();
@@ -73,7 +73,7 @@ fn escape_in(text: &str) -> Option<(Vec<u8>, usize)> {
         }
         b'u' => {
             let (digits, _) = text.strip_prefix("u{")?.split_once('}')?;
-            let character = char::from_u32(number(digits)?).filter(|character| !is_harmless(*character))?;
+            let character = char::from_u32(number(digits)?).filter(|character| !is_printable(*character))?;
             Some((character.to_string().into_bytes(), digits.len() + 3))
         }
         _ => None,

@@ -6,18 +6,19 @@
 use std::sync::Arc;
 
 use crate::filter::options::{FilterOptions, compile, parse_rules};
-use crate::filter::pattern::Rule;
+use crate::filter::pattern::FilterRule;
 use crate::filter::reason::FilterError;
 use crate::filter::rules::RuleSet;
 use crate::sys::exact_path::{bytes_of, unescape};
 
 /// Compiled patterns; the last match wins.
 #[derive(Clone, Debug, Default)]
-pub struct Patterns(Arc<RuleSet>);
+pub struct EntryPatterns(Arc<RuleSet>);
 
-impl Patterns {
+impl EntryPatterns {
     pub fn new(texts: &[String]) -> Result<Self, FilterError> {
-        let rules: Vec<Vec<Rule>> = texts.iter().map(|text| rules_of(text)).collect::<Result<_, _>>()?;
+        let rules: Vec<Vec<FilterRule>> =
+            texts.iter().map(|text| rules_of(text)).collect::<Result<_, _>>()?;
         Ok(Self(compile(rules.concat())?))
     }
 
@@ -46,7 +47,7 @@ impl Patterns {
     }
 }
 
-fn rules_of(text: &str) -> Result<Vec<Rule>, FilterError> {
+fn rules_of(text: &str) -> Result<Vec<FilterRule>, FilterError> {
     let parse =
         |text: String| parse_rules(&FilterOptions { exclude: vec![text], ..FilterOptions::default() });
     let Some(path) = unescape(text).filter(|path| path.is_absolute()) else { return parse(text.to_owned()) };
@@ -62,7 +63,7 @@ fn rules_of(text: &str) -> Result<Vec<Rule>, FilterError> {
 
 #[cfg(test)]
 mod tests {
-    use super::Patterns;
+    use super::EntryPatterns;
 
     #[test]
     fn a_printed_name_matches_its_file_beside_what_the_glob_matches() {
@@ -83,7 +84,7 @@ mod tests {
             (r"a\x2db.mount", b"a-b.mount", false),
         ];
         for (pattern, name, expected) in cases {
-            let patterns = Patterns::new(&[pattern.to_owned()]).unwrap();
+            let patterns = EntryPatterns::new(&[pattern.to_owned()]).unwrap();
             assert_eq!(patterns.matches(&[b"/top/", name].concat(), 0, true), expected, "{pattern}");
         }
     }
@@ -99,7 +100,7 @@ mod tests {
             ("/app/uploads", "/srv/s24/www/app/uploads", false),
             ("uploads", "/srv/s24/www/app/uploads/new", false),
         ] {
-            let patterns = Patterns::new(&[pattern.to_owned()]).unwrap();
+            let patterns = EntryPatterns::new(&[pattern.to_owned()]).unwrap();
             assert_eq!(patterns.matches(path.as_bytes(), above, true), expected, "{pattern}");
             assert_eq!(patterns.unmatched().is_empty(), expected, "{pattern}");
             assert_eq!(
@@ -108,7 +109,7 @@ mod tests {
                 "{pattern}"
             );
         }
-        let patterns = Patterns::new(&["data/*".into(), "!/data/kept".into()]).unwrap();
+        let patterns = EntryPatterns::new(&["data/*".into(), "!/data/kept".into()]).unwrap();
         assert!(patterns.matches(b"/srv/s24/data/x", above, false));
         assert!(!patterns.matches(b"/srv/s24/data/kept", above, false));
     }

@@ -29,7 +29,7 @@ struct Scene {
     _dir: tempfile::TempDir,
     handle: DirHandle,
     path: Vec<u8>,
-    listing: Listing,
+    listing: DirListing,
 }
 
 impl Scene {
@@ -49,7 +49,7 @@ impl Scene {
         })
     }
 
-    fn listed(&self, name: &str) -> &Listed {
+    fn listed(&self, name: &str) -> &StatEntry {
         self.listing.entries.iter().find(|listed| listed.name == name.as_bytes()).unwrap()
     }
 
@@ -62,21 +62,21 @@ impl Scene {
     }
 
     /// Judges `path`, a directory if it ends in `/`, with rules that start at `source`.
-    fn judge_path(&self, filter: &Filter, source: &[u8], path: &[u8]) -> Option<Reason> {
+    fn judge_path(&self, filter: &Filter, source: &[u8], path: &[u8]) -> Option<ExcludeReason> {
         let (path, like) = match path.strip_suffix(b"/") {
             Some(path) => (path, "dir"),
             None => (path, "file"),
         };
         let name = path.rsplit(|byte| *byte == b'/').next().unwrap().to_vec();
-        let listed = Listed { name, stat: self.listed(like).stat.clone() };
-        filter.root(source, &self.stat()).judge(&self.handle, path, &listed)
+        let listed = StatEntry { name, stat: self.listed(like).stat.clone() };
+        filter.root(source, &self.stat()).evaluate(&self.handle, path, &listed)
     }
 
     /// The names that `entered` leaves out.
     fn left_out(&self, entered: &EnteredDir) -> Vec<String> {
         let judged = self.listing.entries.iter().filter(|listed| {
             let path = [&self.path[..], b"/", &listed.name].concat();
-            entered.filter.judge(&self.handle, &path, listed).is_some()
+            entered.filter.evaluate(&self.handle, &path, listed).is_some()
         });
         judged.map(|listed| String::from_utf8_lossy(&listed.name).into_owned()).collect()
     }
@@ -171,7 +171,7 @@ fn names_that_are_no_text_are_matched_byte_by_byte() {
 fn a_reason_names_the_pattern_as_written_and_where_it_stands() {
     let scene = Scene::plain();
     let contents =
-        crate::base::saved::text("\u{feff}*.a\r\n# comment\n\n*.tmp  \nkept\\ \n".as_bytes()).unwrap();
+        crate::base::text_decode::text("\u{feff}*.a\r\n# comment\n\n*.tmp  \nkept\\ \n".as_bytes()).unwrap();
     let filter = filter(|options| {
         options.exclude = vec!["{x}".to_owned()];
         options.iexclude = vec!["*.ISO".to_owned()];
@@ -272,14 +272,15 @@ fn an_ignore_file_is_tied_to_its_directory() {
     assert_eq!((scene.left_out(&entered), entered.warnings.len()), (vec!["top".into(), "x.o".into()], 0));
     let judge = |below: &str| {
         let path = [&scene.path[..], below.as_bytes()].concat();
-        entered.filter.judge(&scene.handle, &path, scene.listed("d")).is_some()
+        entered.filter.evaluate(&scene.handle, &path, scene.listed("d")).is_some()
     };
     assert!(judge("/sub/deep") && judge("/a/b/x.o"));
     assert!(judge("/a/sub/deep"), "only a leading slash ties a pattern, here as everywhere");
     assert!(!judge("/a/top") && !judge("/a/keep.o"));
-    let reason = entered.filter.judge(&scene.handle, &[&scene.path[..], b"/top"].concat(), scene.listed("d"));
+    let reason =
+        entered.filter.evaluate(&scene.handle, &[&scene.path[..], b"/top"].concat(), scene.listed("d"));
     let origin = format!("{}/.lifeboatignore:1", show_path(&scene.path));
-    assert_eq!(reason, Some(Reason::Pattern { pattern: "/top".into(), origin }));
+    assert_eq!(reason, Some(ExcludeReason::Pattern { pattern: "/top".into(), origin }));
     let off = scene.enter(&filter(|options| options.ignore_files = false));
     assert!(scene.left_out(&off).is_empty());
 }
@@ -379,10 +380,10 @@ fn a_cache_directory_needs_a_regular_tag_with_the_signature() {
     for (number, (fill, expected)) in fills.into_iter().enumerate() {
         let scene = Scene::of(|dir| fill(&dir.join("CACHEDIR.TAG")));
         let found = scene.enter(&filter(|options| options.exclude_caches = true)).contents;
-        assert_eq!(found, expected.then_some(Reason::CacheDir), "{number}");
+        assert_eq!(found, expected.then_some(ExcludeReason::CacheDir), "{number}");
         assert!(scene.enter(&filter(|_| {})).contents.is_none(), "{number}");
     }
-    assert_eq!(Reason::CacheDir.tag(), Some(&b"CACHEDIR.TAG"[..]));
+    assert_eq!(ExcludeReason::CacheDir.tag(), Some(&b"CACHEDIR.TAG"[..]));
 }
 
 #[test]
@@ -403,8 +404,8 @@ fn a_directory_with_a_mark_is_kept_without_its_contents() {
     ] {
         let filter = filter(|options| options.exclude_if_present = vec![".no".into(), mark.into()]);
         let entered = scene.enter(&filter);
-        assert_eq!(entered.contents, name.map(|name| Reason::Present(name.to_owned())), "{mark}");
-        assert_eq!(entered.contents.as_ref().and_then(Reason::tag), name.map(str::as_bytes));
+        assert_eq!(entered.contents, name.map(|name| ExcludeReason::MarkerFile(name.to_owned())), "{mark}");
+        assert_eq!(entered.contents.as_ref().and_then(ExcludeReason::tag), name.map(str::as_bytes));
         assert!(entered.warnings.is_empty());
     }
 }
@@ -427,10 +428,11 @@ fn nodump_is_heeded_where_asked() {
     let scene = Scene::plain();
     let mut listed = scene.listed("file").clone();
     listed.stat.attributes |= StatxAttributes::NODUMP.bits();
-    let judge =
-        |filter: &Filter, listed| filter.root(&scene.path, &scene.stat()).judge(&scene.handle, b"/x", listed);
+    let judge = |filter: &Filter, listed| {
+        filter.root(&scene.path, &scene.stat()).evaluate(&scene.handle, b"/x", listed)
+    };
     let asked = filter(|options| options.nodump = true);
-    assert_eq!(judge(&asked, &listed), Some(Reason::NoDump));
+    assert_eq!(judge(&asked, &listed), Some(ExcludeReason::NoDump));
     assert_eq!(judge(&asked, scene.listed("file")), None);
     assert_eq!(judge(&filter(|_| {}), &listed), None);
 }

@@ -10,16 +10,16 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use crate::base::ids::{ChunkId, ChunkKind, PackName, SegmentName};
-use crate::base::monitor::{Listener, Local};
+use crate::base::monitor::{LocalDir, SharedMonitor};
 use crate::index::error::{DamagedSegment, IndexError};
-use crate::index::fetch::{SegmentListing, Segments};
-use crate::index::places::Places;
-use crate::index::rows::{Location, PackRow};
-use crate::index::run::Run;
-use crate::index::run_writer::{Keep, Source, Unwritten, make_run, write_run};
+use crate::index::fetch::{SegmentListing, SegmentReader};
+use crate::index::locations::LocationTable;
+use crate::index::rows::{ChunkLocation, PackRow};
+use crate::index::run::IndexRun;
+use crate::index::run_writer::{KeepFilter, MergeSource, RunWriteError, make_run, write_run};
 use crate::index::segment::SegmentRows;
-use crate::index::state::{Found, State, cached_runs};
-use crate::index::trust::{Origin, Publisher, Trust};
+use crate::index::state::{BestLocation, IndexState, cached_runs};
+use crate::index::trust::{Publisher, PublisherTrust, SegmentOrigin};
 use crate::sys::error::SysError;
 
 /// Maximum number of runs before some are merged.
@@ -29,9 +29,9 @@ const RUNS_MAX: usize = 8;
 #[derive(Debug)]
 pub struct Index {
     directory: PathBuf,
-    segments: Segments,
-    listener: Listener,
-    state: RwLock<State>,
+    segments: SegmentReader,
+    listener: SharedMonitor,
+    state: RwLock<IndexState>,
     /// Held while runs are replaced.
     changing: Mutex<()>,
     /// Set if the cache directory cannot be used: new runs stay in memory.
@@ -45,24 +45,24 @@ impl Index {
     /// Opens the index, with its cache in `directory`. `trust` says whose packs can be relied on; `revoke`
     /// may narrow it later.
     pub fn open(
-        segments: Segments,
+        segments: SegmentReader,
         directory: &Path,
-        trust: Trust,
-        listener: Listener,
+        trust: PublisherTrust,
+        listener: SharedMonitor,
     ) -> Result<Self, IndexError> {
         let listed = segments.list()?;
-        let mut index = Self::of_cache(segments, &listed, directory, trust, listener);
+        let mut index = Self::open_cached(segments, &listed, directory, trust, listener);
         index.damaged = index.fetch(listed, &|_| true, None)?;
         Ok(index)
     }
 
     /// Like [`Self::open`], but has only those of the `listed` segments that are in the cache.
-    pub fn of_cache(
-        segments: Segments,
+    pub fn open_cached(
+        segments: SegmentReader,
         listed: &SegmentListing,
         directory: &Path,
-        trust: Trust,
-        listener: Listener,
+        trust: PublisherTrust,
+        listener: SharedMonitor,
     ) -> Self {
         let present: HashSet<SegmentName> = listed.keys().copied().collect();
         let runs = cached_runs(directory, &present);
@@ -70,7 +70,7 @@ impl Index {
             directory: directory.to_path_buf(),
             segments,
             listener,
-            state: RwLock::new(State { runs, present, trust, ..State::default() }),
+            state: RwLock::new(IndexState { runs, present, trust, ..IndexState::default() }),
             changing: Mutex::default(),
             in_memory: AtomicBool::new(false),
             was_broken: AtomicBool::new(false),
@@ -89,16 +89,16 @@ impl Index {
         self.fetch(listed.clone(), is_wanted, None).map(drop)
     }
 
-    pub(super) fn runs(&self) -> Vec<Arc<Run>> {
+    pub(super) fn runs(&self) -> Vec<Arc<IndexRun>> {
         self.state().runs.clone()
     }
 
-    fn state(&self) -> RwLockReadGuard<'_, State> {
+    fn state(&self) -> RwLockReadGuard<'_, IndexState> {
         // Every change is a single assignment or insertion, so the state is valid even after a panic.
         self.state.read().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn state_mut(&self) -> RwLockWriteGuard<'_, State> {
+    fn state_mut(&self) -> RwLockWriteGuard<'_, IndexState> {
         self.state.write().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -107,7 +107,7 @@ impl Index {
         &self,
         listed: SegmentListing,
         is_wanted: &dyn Fn(&SegmentName) -> bool,
-        broken: Option<&Arc<Run>>,
+        broken: Option<&Arc<IndexRun>>,
     ) -> Result<Vec<DamagedSegment>, IndexError> {
         let runs = self.state().runs.clone();
         let whole = runs.iter().filter(|run| !broken.is_some_and(|broken| Arc::ptr_eq(broken, run)));
@@ -121,9 +121,9 @@ impl Index {
             batch.rows.sort();
             if let Some(known) = &known {
                 let packs = batch.rows.packs.iter().map(|pack| pack.name);
-                self.doubt(packs.filter(|name| !known.contains(name)));
+                self.mark_suspect(packs.filter(|name| !known.contains(name)));
             }
-            self.add(&Source::Rows(&batch.origins, &batch.rows, &batch.sources));
+            self.add(&MergeSource::Rows(&batch.origins, &batch.rows, &batch.sources));
         })?;
         let mut state = self.state_mut();
         state.present = present;
@@ -146,26 +146,26 @@ impl Index {
     pub fn add_segment(&self, name: SegmentName, rows: &mut SegmentRows) {
         rows.sort();
         let publisher = self.state().trust.own();
-        self.add(&Source::Rows(&[Origin { name, publisher }], rows, &vec![0; rows.packs.len()]));
+        self.add(&MergeSource::Rows(&[SegmentOrigin { name, publisher }], rows, &vec![0; rows.packs.len()]));
     }
 
     /// Adds the rows of packs that no segment describes.
     pub fn add_undescribed(&self, rows: &mut SegmentRows) {
         rows.sort();
-        self.add(&Source::Rows(&[], rows, &[]));
+        self.add(&MergeSource::Rows(&[], rows, &[]));
         self.state_mut().find_undescribed();
     }
 
-    fn add(&self, source: &Source<'_>) {
+    fn add(&self, source: &MergeSource<'_>) {
         let names: HashSet<SegmentName> = source.origins().iter().map(|origin| origin.name).collect();
-        let keep = Keep { present: &names, needless: &HashSet::new() };
+        let keep = KeepFilter { present: &names, obsolete: &HashSet::new() };
         let sources = std::slice::from_ref(source);
         let mut written = None;
         if !names.is_empty() && !self.in_memory.load(Ordering::Relaxed) {
             match write_run(&self.directory, sources, &keep) {
                 Ok(run) => written = Some(run),
-                Err(Unwritten::Disk(error)) => self.give_up_disk(&error),
-                Err(Unwritten::Source(_)) => {}
+                Err(RunWriteError::Disk(error)) => self.fall_back_to_memory(&error),
+                Err(RunWriteError::Source(_)) => {}
             }
         }
         let Some(run) = written.or_else(|| make_run(sources, &keep).ok()) else { return };
@@ -176,9 +176,9 @@ impl Index {
         self.compact();
     }
 
-    fn give_up_disk(&self, error: &SysError) {
+    fn fall_back_to_memory(&self, error: &SysError) {
         if !self.in_memory.swap(true, Ordering::Relaxed) {
-            self.listener.unusable(Local::Cache, &format!("{error}: {}", error.source));
+            self.listener.unusable(LocalDir::Cache, &format!("{error}: {}", error.source));
         }
     }
 
@@ -207,22 +207,22 @@ impl Index {
         let (present, mut needless) = (state.present.clone(), state.described());
         needless.extend(&state.excluded);
         drop(state);
-        let keep = Keep { present: &present, needless: &needless };
-        let sources: Vec<Source<'_>> = runs.iter().map(|run| Source::Run(run)).collect();
+        let keep = KeepFilter { present: &present, obsolete: &needless };
+        let sources: Vec<MergeSource<'_>> = runs.iter().map(|run| MergeSource::Run(run)).collect();
         let written =
             if in_memory { make_run(&sources, &keep) } else { write_run(&self.directory, &sources, &keep) };
         match written {
             Ok(run) => self.replace(&runs, Some(run)),
-            Err(Unwritten::Source(number)) => {
+            Err(RunWriteError::Source(number)) => {
                 drop(changing);
                 // If the store fails now, the next look-up tries again.
-                let _ = self.renew(&runs[number]);
+                let _ = self.rebuild_run(&runs[number]);
             }
-            Err(Unwritten::Disk(error)) => self.give_up_disk(&error),
+            Err(RunWriteError::Disk(error)) => self.fall_back_to_memory(&error),
         }
     }
 
-    fn replace(&self, old: &[Arc<Run>], new: Option<Run>) {
+    fn replace(&self, old: &[Arc<IndexRun>], new: Option<IndexRun>) {
         let mut state = self.state_mut();
         state.runs.retain(|run| !old.iter().any(|gone| Arc::ptr_eq(gone, run)));
         state.runs.extend(new.map(Arc::new));
@@ -233,7 +233,7 @@ impl Index {
         }
     }
 
-    fn renew(&self, broken: &Arc<Run>) -> Result<(), IndexError> {
+    fn rebuild_run(&self, broken: &Arc<IndexRun>) -> Result<(), IndexError> {
         let _changing = self.changing.lock().unwrap_or_else(PoisonError::into_inner);
         if !self.state().runs.iter().any(|run| Arc::ptr_eq(run, broken)) {
             return Ok(());
@@ -243,7 +243,7 @@ impl Index {
         let source = std::io::Error::new(std::io::ErrorKind::InvalidData, "it was damaged");
         let error = SysError::at("read the index in", path, source);
         if self.was_broken.swap(true, Ordering::Relaxed) {
-            self.give_up_disk(&error);
+            self.fall_back_to_memory(&error);
         } else {
             self.listener.warn(&format!("{error}: {}; it is read again from the repository", error.source));
         }
@@ -253,48 +253,48 @@ impl Index {
     }
 
     /// Runs a query, rebuilding any broken run that it hits and retrying.
-    fn look<T>(&self, look: impl Fn(&State) -> Result<T, Arc<Run>>) -> Result<T, IndexError> {
+    fn query<T>(&self, query: impl Fn(&IndexState) -> Result<T, Arc<IndexRun>>) -> Result<T, IndexError> {
         loop {
-            let looked = look(&self.state());
-            match looked {
+            let result = query(&self.state());
+            match result {
                 Ok(found) => return Ok(found),
-                Err(broken) => self.renew(&broken)?,
+                Err(broken) => self.rebuild_run(&broken)?,
             }
         }
     }
 
     /// The best location of a chunk, preferring an intact pack to a suspect one.
-    pub fn find(&self, kind: ChunkKind, id: &ChunkId) -> Result<Option<Found>, IndexError> {
-        self.look(|state| state.find(kind, id))
+    pub fn find(&self, kind: ChunkKind, id: &ChunkId) -> Result<Option<BestLocation>, IndexError> {
+        self.query(|state| state.find(kind, id))
     }
 
     /// The length of `id`, even if the packs that contained it are gone.
     pub fn len_of(&self, id: &ChunkId) -> Option<u32> {
         let runs = self.state().runs.clone();
-        let place = runs.iter().find_map(|run| run.find(id, &mut |_| true).ok().flatten());
-        place.map(|place| place.len)
+        let location = runs.iter().find_map(|run| run.find(id, &mut |_| true).ok().flatten());
+        location.map(|location| location.len)
     }
 
-    pub fn places(&self, id: &ChunkId) -> Result<Vec<Location>, IndexError> {
-        self.look(|state| {
-            let mut places = Vec::new();
-            state.look_up(id, &mut |_, place| {
-                places.push(*place);
+    pub fn locations(&self, id: &ChunkId) -> Result<Vec<ChunkLocation>, IndexError> {
+        self.query(|state| {
+            let mut locations = Vec::new();
+            state.look_up(id, &mut |_, location| {
+                locations.push(*location);
                 false
             })?;
-            Ok(places)
+            Ok(locations)
         })
     }
 
     /// True if a trusted publisher has stored `id` where every host can find it. Returns false if in doubt,
     /// so that the chunk is stored again.
     pub fn contains(&self, id: &ChunkId) -> bool {
-        self.holder(id).is_some()
+        self.trusted_pack_of(id).is_some()
     }
 
     /// The pack for which [`Self::contains`] is true.
-    pub fn holder(&self, id: &ChunkId) -> Option<PackName> {
-        self.look(|state| state.holder(id)).ok()?
+    pub fn trusted_pack_of(&self, id: &ChunkId) -> Option<PackName> {
+        self.query(|state| state.trusted_pack_of(id)).ok()?
     }
 
     /// Stops trusting everything that `keys` published.
@@ -308,10 +308,11 @@ impl Index {
 
     /// Ignores the rows in the sorted `packs` that do not match a `stored` pack and its length. Returns the packs that
     /// have no row left.
-    pub fn keep_stored(&self, packs: &[PackRow], stored: &HashMap<PackName, u64>) -> Vec<PackName> {
-        let is_misfit = |pack: &&PackRow| stored.get(&pack.name).is_some_and(|len| *len != pack.sealed_len);
-        self.state_mut().misfits.extend(packs.iter().filter(is_misfit));
-        let gone = gone_packs(packs, stored);
+    pub fn exclude_missing(&self, packs: &[PackRow], stored: &HashMap<PackName, u64>) -> Vec<PackName> {
+        let is_mismatched =
+            |pack: &&PackRow| stored.get(&pack.name).is_some_and(|len| *len != pack.sealed_len);
+        self.state_mut().mismatched.extend(packs.iter().filter(is_mismatched));
+        let gone = missing_packs(packs, stored);
         self.exclude(&gone);
         gone
     }
@@ -320,8 +321,8 @@ impl Index {
     pub fn readmit(&self, names: &HashSet<PackName>) {
         let mut state = self.state_mut();
         state.excluded.retain(|name| !names.contains(name));
-        state.misfits.retain(|row| !names.contains(&row.name));
-        state.doubted.extend(names);
+        state.mismatched.retain(|row| !names.contains(&row.name));
+        state.suspect.extend(names);
     }
 
     /// True if `pack` is known to be damaged, or no segment describes it.
@@ -330,8 +331,8 @@ impl Index {
     }
 
     /// Treats the packs `names` as damaged from now on.
-    pub fn doubt(&self, names: impl IntoIterator<Item = PackName>) {
-        self.state_mut().doubted.extend(names);
+    pub fn mark_suspect(&self, names: impl IntoIterator<Item = PackName>) {
+        self.state_mut().suspect.extend(names);
     }
 
     /// Every pack in the index, including excluded ones, sorted by name.
@@ -345,9 +346,9 @@ impl Index {
     }
 
     /// All locations of all chunks in the current index. Verifies every row first.
-    pub fn all_places(&self) -> Result<Places, IndexError> {
+    pub fn all_locations(&self) -> Result<LocationTable, IndexError> {
         self.verify()?;
-        Ok(Places::new(self.state().runs.clone()))
+        Ok(LocationTable::new(self.state().runs.clone()))
     }
 
     /// Packs that a segment in the repository describes.
@@ -361,41 +362,41 @@ impl Index {
     }
 
     /// Packs described by a publisher that this key trusts.
-    pub fn relied_on(&self) -> HashSet<PackName> {
+    pub fn trusted_packs(&self) -> HashSet<PackName> {
         let state = self.state();
-        state.described_by(|one| state.trust.covers(&one.publisher))
+        state.described_by(|one| state.trust.trusts(&one.publisher))
     }
 
     /// Packs described both by a universally trusted publisher and by one that is not.
-    pub fn vouched(&self) -> HashSet<PackName> {
+    pub fn endorsed_packs(&self) -> HashSet<PackName> {
         let state = self.state();
-        let others = state.described_by(|one| !state.trust.is_common(&one.publisher));
+        let others = state.described_by(|one| !state.trust.is_trusted_by_all(&one.publisher));
         if others.is_empty() {
             return others;
         }
-        let common = state.described_by(|one| state.trust.is_common(&one.publisher));
+        let common = state.described_by(|one| state.trust.is_trusted_by_all(&one.publisher));
         others.into_iter().filter(|pack| common.contains(pack)).collect()
     }
 
     /// Packs that no universally trusted publisher describes. Empty if all publishers trust each other and
     /// none is revoked.
-    pub fn unshared(&self) -> HashSet<PackName> {
+    pub fn unshared_packs(&self) -> HashSet<PackName> {
         let state = self.state();
         let mut publishers: HashSet<Publisher> = HashSet::new();
         for origin in state.runs.iter().flat_map(|run| &run.sources) {
             publishers.extend(state.present.contains(&origin.name).then_some(origin.publisher));
         }
-        let covers = |one: &Publisher| publishers.iter().all(|other| Trust::of(*other).covers(one));
+        let covers = |one: &Publisher| publishers.iter().all(|other| PublisherTrust::of(*other).trusts(one));
         if publishers.iter().all(|one| covers(one) && !state.trust.has_revoked(one)) {
             return HashSet::new();
         }
-        let common = state.described_by(|one| state.trust.is_common(&one.publisher));
+        let common = state.described_by(|one| state.trust.is_trusted_by_all(&one.publisher));
         state.described().difference(&common).copied().collect()
     }
 
     /// Packs that are known to be damaged.
-    pub fn doubted(&self) -> HashSet<PackName> {
-        self.state().doubted.clone()
+    pub fn suspect_packs(&self) -> HashSet<PackName> {
+        self.state().suspect.clone()
     }
 
     /// Packs that no segment in the repository describes.
@@ -425,18 +426,18 @@ impl Index {
 
     /// Reads all rows and rebuilds broken runs. Call before [`Index::for_each`], which skips unreadable rows.
     pub fn verify(&self) -> Result<(), IndexError> {
-        self.look(|state| {
-            let is_broken = |run: &&Arc<Run>| run.rows().any(|row| row.is_err());
+        self.query(|state| {
+            let is_broken = |run: &&Arc<IndexRun>| run.rows().any(|row| row.is_err());
             state.runs.iter().find(is_broken).map_or(Ok(()), |run| Err(Arc::clone(run)))
         })
     }
 
-    pub fn for_each(&self, mut see: impl FnMut(&ChunkId, &Location)) {
+    pub fn for_each(&self, mut visit: impl FnMut(&ChunkId, &ChunkLocation)) {
         let runs = self.state().runs.clone();
         for run in runs {
             for row in run.rows().flatten() {
                 if let Some(location) = run.location(&row) {
-                    see(&row.id, &location);
+                    visit(&row.id, &location);
                 }
             }
         }
@@ -449,7 +450,7 @@ impl Index {
 }
 
 /// Indexed packs that are missing from the store, or whose stored length matches no segment.
-pub fn gone_packs(packs: &[PackRow], stored: &HashMap<PackName, u64>) -> Vec<PackName> {
+pub fn missing_packs(packs: &[PackRow], stored: &HashMap<PackName, u64>) -> Vec<PackName> {
     let same = packs.chunk_by(|one, next| one.name == next.name);
     let is_gone = |rows: &&[PackRow]| !rows.iter().any(|row| stored.get(&row.name) == Some(&row.sealed_len));
     same.filter(is_gone).map(|rows| rows[0].name).collect()

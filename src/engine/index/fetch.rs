@@ -4,25 +4,25 @@ use std::collections::{HashMap, HashSet};
 
 use bytes::Bytes;
 
-use crate::base::budget::Budget;
+use crate::base::budget::MemoryBudget;
 use crate::base::ids::SegmentName;
 use crate::base::limits;
 use crate::base::time::Timestamp;
 use crate::crypto::x25519::Identity;
 use crate::index::error::{DamagedSegment, IndexError};
 use crate::index::segment::{Segment, SegmentError, SegmentRows, decode_segment, segment_key, segment_name};
-use crate::index::trust::{Origin, Publisher};
+use crate::index::trust::{Publisher, SegmentOrigin};
 use crate::store::client::Client;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 use crate::store::kind::ObjectKind;
-use crate::store::refetch::{Unread, get_verified};
+use crate::store::refetch::{VerifiedReadError, get_verified};
 use crate::sys::{memory, parallel};
 
 /// Maximum number of segments fetched concurrently.
-const AT_ONCE: usize = 32;
+const CONCURRENCY_MAX: usize = 32;
 /// Maximum number of times to list the segments, if some keep vanishing while they are read.
-const LISTINGS: usize = 5;
+const LISTINGS_MAX: usize = 5;
 
 /// The overhead of one concurrent request, as the number of bytes that could be fetched in the same time.
 const REQUEST_BYTES: u64 = 32 << 10;
@@ -60,7 +60,7 @@ pub fn is_large(listed: &SegmentListing) -> bool {
 pub type VerifySegment = Box<dyn Fn(&Segment) -> Result<Publisher, String> + Send + Sync>;
 
 /// The segments of a repository, with the keys to read them.
-pub struct Segments {
+pub struct SegmentReader {
     client: Client,
     identities: Vec<Identity>,
     verify: VerifySegment,
@@ -68,8 +68,8 @@ pub struct Segments {
 
 /// Rows of several segments that will become one run.
 #[derive(Default)]
-pub struct Batch {
-    pub origins: Vec<Origin>,
+pub struct SegmentBatch {
+    pub origins: Vec<SegmentOrigin>,
     /// For each pack, the index in `origins` of the segment that describes it.
     pub sources: Vec<u32>,
     /// The rows, not sorted yet.
@@ -77,9 +77,9 @@ pub struct Batch {
 }
 
 /// The result of reading one segment: `Ok(None)` if it has vanished, `Ok(Some(Err(_)))` if damaged.
-type Fetched = Result<Option<Result<(SegmentRows, Publisher), SegmentError>>, StoreError>;
+type SegmentFetchResult = Result<Option<Result<(SegmentRows, Publisher), SegmentError>>, StoreError>;
 
-impl Segments {
+impl SegmentReader {
     /// The segments in `client`, which one of `identities` can open.
     pub fn new(client: Client, identities: Vec<Identity>, verify: VerifySegment) -> Self {
         Self { client, identities, verify }
@@ -105,11 +105,11 @@ impl Segments {
         &self,
         mut listed: SegmentListing,
         mut covered: HashSet<SegmentName>,
-        take: &mut dyn FnMut(Batch),
+        take: &mut dyn FnMut(SegmentBatch),
     ) -> Result<(HashSet<SegmentName>, Vec<DamagedSegment>), IndexError> {
         let mut damaged = Vec::new();
-        let mut batch = Batch::default();
-        for left in (0..LISTINGS).rev() {
+        let mut batch = SegmentBatch::default();
+        for left in (0..LISTINGS_MAX).rev() {
             let mut vanished = Vec::new();
             let mut missing: Vec<_> = listed
                 .iter()
@@ -120,22 +120,24 @@ impl Segments {
             if missing.iter().fold(0u64, |sum, (_, bytes)| sum.saturating_add(**bytes)) > HUGE_BYTES {
                 memory::return_large_buffers();
             }
-            for (name, segment) in portions(&missing).flat_map(|names| {
-                parallel::map(self.client.at_once(names.len()).max(parallel::workers(0)), &names, |name| {
-                    (*name, self.fetch(name))
-                })
+            for (name, segment) in fetch_groups(&missing).flat_map(|names| {
+                parallel::map(
+                    self.client.concurrency(names.len()).max(parallel::workers(0)),
+                    &names,
+                    |name| (*name, self.fetch(name)),
+                )
             }) {
                 match segment.map_err(IndexError::Store)? {
                     None => vanished.push(name),
                     Some(found) => {
                         covered.insert(name);
                         match found {
-                            Ok((rows, publisher)) => batch.push(Origin { name, publisher }, rows),
+                            Ok((rows, publisher)) => batch.push(SegmentOrigin { name, publisher }, rows),
                             Err(error) => damaged.push(DamagedSegment { name, error }),
                         }
                     }
                 }
-                if size_of_val(&batch.rows.chunks[..]) >= Budget::of_process().index_bytes() {
+                if size_of_val(&batch.rows.chunks[..]) >= MemoryBudget::current().index_bytes() {
                     take(std::mem::take(&mut batch));
                 }
             }
@@ -156,8 +158,8 @@ impl Segments {
         Ok((listed.into_keys().collect(), damaged))
     }
 
-    fn fetch(&self, name: &SegmentName) -> Fetched {
-        let key = Key::new(segment_key(name))?;
+    fn fetch(&self, name: &SegmentName) -> SegmentFetchResult {
+        let key = ObjectKey::new(segment_key(name))?;
         let decode = |object: &Bytes| {
             let segment = decode_segment(&self.identities, object)?;
             let publisher = (self.verify)(&segment).map_err(SegmentError::Signature)?;
@@ -165,22 +167,22 @@ impl Segments {
         };
         match get_verified(&self.client, &key, limits::SEGMENT_MAX_BYTES, decode) {
             Ok(read) => Ok(Some(Ok(read))),
-            Err(Unread::Damaged(error)) => Ok(Some(Err(error))),
-            Err(Unread::Store(StoreError::NotFound { .. })) => Ok(None),
-            Err(Unread::Store(error)) => Err(error),
+            Err(VerifiedReadError::Damaged(error)) => Ok(Some(Err(error))),
+            Err(VerifiedReadError::Store(StoreError::NotFound { .. })) => Ok(None),
+            Err(VerifiedReadError::Store(error)) => Err(error),
         }
     }
 }
 
 /// Groups segments that are fetched together.
-fn portions(missing: &[(&SegmentName, &u64)]) -> impl Iterator<Item = Vec<SegmentName>> {
+fn fetch_groups(missing: &[(&SegmentName, &u64)]) -> impl Iterator<Item = Vec<SegmentName>> {
     // A segment takes up to three times its size in memory.
-    let max_bytes = Budget::of_process().index_bytes() as u64 / 3 * 2;
+    let max_bytes = MemoryBudget::current().index_bytes() as u64 / 3 * 2;
     let mut rest = missing.iter().peekable();
     std::iter::from_fn(move || {
         let mut bytes = 0u64;
         let mut names = Vec::new();
-        while names.len() < AT_ONCE
+        while names.len() < CONCURRENCY_MAX
             && let Some((name, size)) =
                 rest.next_if(|(_, size)| names.is_empty() || bytes.saturating_add(**size) <= max_bytes)
         {
@@ -191,15 +193,15 @@ fn portions(missing: &[(&SegmentName, &u64)]) -> impl Iterator<Item = Vec<Segmen
     })
 }
 
-impl Batch {
-    fn push(&mut self, origin: Origin, rows: SegmentRows) {
+impl SegmentBatch {
+    fn push(&mut self, origin: SegmentOrigin, rows: SegmentRows) {
         self.sources.resize(self.rows.packs.len() + rows.packs.len(), self.origins.len() as u32);
         self.origins.push(origin);
         self.rows.append(rows);
     }
 }
 
-impl std::fmt::Debug for Segments {
+impl std::fmt::Debug for SegmentReader {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "Segments({})", self.client.location())
     }

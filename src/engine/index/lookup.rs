@@ -18,7 +18,7 @@ use crate::crypto::x25519::Identity;
 use crate::index::rows::{PACK_ROW_BYTES, PackRow, filter_key};
 use crate::store::ObjectMeta;
 use crate::store::client::Client;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 use crate::store::kind::ObjectKind;
 
 const SCHEMA: &str = "lifeboat.lookup/1";
@@ -32,13 +32,13 @@ const PAGE_PACKS: usize = PAGE_BYTES / PACK_BYTES;
 /// A chunk's entry has 64 bits: the beginning of its id, and then these for the number of its pack.
 const PACK_BITS: u32 = 24;
 /// Maximum number of packs listed for one chunk. Each host may have its own copy of it.
-const PLACES_MAX: usize = 4;
+const LOCATIONS_MAX: usize = 4;
 /// Maximum number of tables tried: concurrent prunes each leave one.
 const HEADS_MAX: usize = 3;
-const KEPT_PAGES: usize = 32;
+const CACHED_PAGES_MAX: usize = 32;
 
 #[derive(Debug, Serialize, Deserialize)]
-struct Head {
+struct LookupHead {
     schema: String,
     /// The segments that the table was made from.
     segments: HashSet<SegmentName>,
@@ -47,7 +47,7 @@ struct Head {
     firsts: Vec<u64>,
 }
 
-impl Head {
+impl LookupHead {
     fn pack_pages(&self) -> usize {
         (self.packs as usize).div_ceil(PAGE_PACKS)
     }
@@ -57,8 +57,8 @@ fn prefix_of(id: &ChunkId) -> u64 {
     filter_key(&id.0) >> PACK_BITS
 }
 
-fn part_key(stem: &str, part: usize) -> String {
-    format!("{stem}-{part}")
+fn part_key(key_prefix: &str, part: usize) -> String {
+    format!("{key_prefix}-{part}")
 }
 
 /// A stored table.
@@ -67,35 +67,35 @@ pub struct LookupTable {
     client: Client,
     identities: Vec<Identity>,
     /// The common prefix of its object keys.
-    stem: String,
-    head: Head,
+    key_prefix: String,
+    head: LookupHead,
     pages: HashMap<usize, Vec<u8>>,
 }
 
 impl LookupTable {
     /// The newest complete table in the store, if one can be read.
     pub fn find(client: &Client, identities: &[Identity]) -> Option<Self> {
-        Self::among(client, identities, &client.list(ObjectKind::Lookup.prefix()).ok()?)
+        Self::find_in(client, identities, &client.list(ObjectKind::Lookup.prefix()).ok()?)
     }
 
     /// Like [`Self::find`], for objects that are `listed` already.
-    pub fn among(client: &Client, identities: &[Identity], listed: &[ObjectMeta]) -> Option<Self> {
+    pub fn find_in(client: &Client, identities: &[Identity], listed: &[ObjectMeta]) -> Option<Self> {
         let mut heads: Vec<_> =
             listed.iter().filter(|meta| meta.key.as_str().ends_with(HEAD_SUFFIX)).collect();
         heads.sort_by_key(|meta| Reverse(meta.modified));
         let sizes: HashMap<&str, u64> = listed.iter().map(|meta| (meta.key.as_str(), meta.size)).collect();
         heads.into_iter().take(HEADS_MAX).find_map(|meta| {
             let object = client.get_bounded(&meta.key, limits::RECORD_MAX_BYTES).ok()?;
-            let head: Head = serde_json::from_slice(&sealed::open(identities, &object).ok()?).ok()?;
-            let stem = meta.key.as_str().strip_suffix(HEAD_SUFFIX)?.to_owned();
+            let head: LookupHead = serde_json::from_slice(&sealed::open(identities, &object).ok()?).ok()?;
+            let key_prefix = meta.key.as_str().strip_suffix(HEAD_SUFFIX)?.to_owned();
             let pages = head.pack_pages() + head.firsts.len();
             let is_stored = |part: usize| {
                 let bytes = PART_PAGES.min(pages - part * PART_PAGES) * sealed::sealed_len(PAGE_BYTES);
-                sizes.get(part_key(&stem, part).as_str()) == Some(&(bytes as u64))
+                sizes.get(part_key(&key_prefix, part).as_str()) == Some(&(bytes as u64))
             };
             let is_usable = head.schema == SCHEMA && (0..pages.div_ceil(PART_PAGES)).all(is_stored);
             let (client, identities) = (client.clone(), identities.to_vec());
-            is_usable.then(|| Self { client, identities, stem, head, pages: HashMap::new() })
+            is_usable.then(|| Self { client, identities, key_prefix, head, pages: HashMap::new() })
         })
     }
 
@@ -105,8 +105,8 @@ impl LookupTable {
     }
 
     /// Whether `key` is one of the table's objects.
-    pub fn owns(&self, key: &Key) -> bool {
-        key.as_str().starts_with(&self.stem)
+    pub fn owns(&self, key: &ObjectKey) -> bool {
+        key.as_str().starts_with(&self.key_prefix)
     }
 
     /// The numbers of the packs that probably hold the chunk `id`.
@@ -119,7 +119,7 @@ impl LookupTable {
         for page in start..end {
             let page = self.page(self.head.pack_pages() + page).unwrap_or_default();
             let entries = page.as_chunks().0.iter().map(|entry| u64::from_le_bytes(*entry));
-            let own = entries.filter(|entry| entry >> PACK_BITS == prefix).take(2 * PLACES_MAX);
+            let own = entries.filter(|entry| entry >> PACK_BITS == prefix).take(2 * LOCATIONS_MAX);
             numbers.extend(own.map(|entry| (entry % (1 << PACK_BITS)) as u32));
         }
         numbers.retain(|number| *number < self.head.packs);
@@ -136,12 +136,12 @@ impl LookupTable {
 
     fn page(&mut self, number: usize) -> Option<&[u8]> {
         if !self.pages.contains_key(&number) {
-            let key = Key::new(part_key(&self.stem, number / PART_PAGES)).ok()?;
+            let key = ObjectKey::new(part_key(&self.key_prefix, number / PART_PAGES)).ok()?;
             let bytes = sealed::sealed_len(PAGE_BYTES) as u64;
             let start = (number % PART_PAGES) as u64 * bytes;
             let page =
                 sealed::open(&self.identities, &self.client.get_range(&key, start..start + bytes).ok()?);
-            if self.pages.len() >= KEPT_PAGES {
+            if self.pages.len() >= CACHED_PAGES_MAX {
                 self.pages.clear();
             }
             self.pages.insert(number, page.ok()?);

@@ -7,8 +7,8 @@
 pub mod cache;
 pub mod error;
 pub mod fetch;
+pub mod locations;
 pub mod lookup;
-pub mod places;
 pub mod rows;
 pub mod run;
 pub mod run_writer;

@@ -42,7 +42,7 @@ pub const ROW_BYTES: usize = 56;
 
 /// A chunk together with its block, as runs store it: one read is enough to locate the chunk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Row {
+pub struct IndexRow {
     pub id: ChunkId,
     pub pack: u32,
     /// Offset of the block's frame in the pack's plaintext.
@@ -55,7 +55,7 @@ pub struct Row {
     pub len: u32,
 }
 
-impl Row {
+impl IndexRow {
     /// Combines a segment's block row and chunk row.
     pub fn join(block: &BlockRow, chunk: &ChunkRow) -> Self {
         Self {
@@ -70,10 +70,14 @@ impl Row {
     }
 
     /// The chunk's location in `pack`; `None` if the offsets and lengths are inconsistent.
-    pub fn location(&self, pack: &PackRow) -> Option<Location> {
+    pub fn location(&self, pack: &PackRow) -> Option<ChunkLocation> {
         let (offset, frame_len, raw_len) = (self.block_offset, self.frame_len, self.raw_len);
         let block = BlockRow { pack: self.pack, offset, frame_len, raw_len };
-        Location::join(pack, &block, &ChunkRow { id: self.id, block: 0, offset: self.offset, len: self.len })
+        ChunkLocation::join(
+            pack,
+            &block,
+            &ChunkRow { id: self.id, block: 0, offset: self.offset, len: self.len },
+        )
     }
 
     pub fn encode(&self) -> [u8; ROW_BYTES] {
@@ -105,7 +109,7 @@ impl Row {
 
 /// The location of a chunk, with everything needed to read it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Location {
+pub struct ChunkLocation {
     pub pack: PackName,
     pub kind: ChunkKind,
     pub pack_len: u64,
@@ -173,7 +177,7 @@ impl ChunkRow {
     }
 }
 
-impl Location {
+impl ChunkLocation {
     /// Where the compressed frame of the chunk's block lies in the plaintext of its pack.
     pub fn frame(&self) -> Range<u64> {
         let start = u64::from(self.block_offset);

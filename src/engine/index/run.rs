@@ -3,7 +3,7 @@
 //! A run holds the rows of one or more segments, sorted by chunk id. Memory holds only the filters and the
 //! first id of each group of [`GROUP_ROWS`] rows, about 11 bits per chunk. A look-up that passes the filter
 //! reads one group and verifies its checksum, so rows corrupted on disk are never used. Files are read, not
-//! mapped, so that truncating a file in use causes an error instead of a crash. A run is a cache: [`Broken`]
+//! mapped, so that truncating a file in use causes an error instead of a crash. A run is a cache: [`BrokenRun`]
 //! means that it must be rebuilt from its segments.
 
 use std::fs::File;
@@ -15,12 +15,12 @@ use crc_fast::{CrcAlgorithm, checksum};
 use xorf::{BinaryFuse8Ref, Filter, FilterRef};
 
 use crate::base::ids::{ChunkId, SegmentName};
-use crate::index::rows::{Location, PACK_ROW_BYTES, PackRow, ROW_BYTES, Row, filter_key};
-use crate::index::trust::{Origin, PUBLISHER_BYTES, Publisher};
+use crate::index::rows::{ChunkLocation, IndexRow, PACK_ROW_BYTES, PackRow, ROW_BYTES, filter_key};
+use crate::index::trust::{PUBLISHER_BYTES, Publisher, SegmentOrigin};
 use crate::sys::file::open_own;
 
 /// First bytes of a run; the last byte is the version.
-pub const MARK: &[u8; 8] = b"LBRUN\0\0\x03";
+pub const MAGIC: &[u8; 8] = b"LBRUN\0\0\x03";
 /// Bytes of the header: magic, four counts (sources, packs, chunks, bytes of filters), checksum.
 pub const HEADER_BYTES: usize = 8 + 4 * 8 + 32;
 /// Bytes of a source: the segment's name, and who published its packs.
@@ -42,50 +42,50 @@ pub const NO_SOURCE: u32 = u32::MAX;
 
 /// The file of a run was changed or truncated, or cannot be read any more.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Broken;
+pub struct BrokenRun;
 
 /// Where a run is stored.
-pub enum Storage {
+pub enum IndexRunStorage {
     File(File, PathBuf),
     /// In memory, if the cache directory cannot be used.
     Memory(Vec<u8>),
 }
 
 /// One run, for look-ups from any thread.
-pub struct Run {
-    storage: Storage,
+pub struct IndexRun {
+    storage: IndexRunStorage,
     /// The segments that the run was built from.
-    pub sources: Vec<Origin>,
+    pub sources: Vec<SegmentOrigin>,
     /// The run's packs, each with its index in `sources`, or [`NO_SOURCE`].
     pub packs: Vec<(PackRow, u32)>,
     groups: Vec<(u64, u64)>,
-    parts: Vec<Part>,
+    parts: Vec<FilterPartition>,
     filters: Vec<u8>,
     rows_at: u64,
     pub chunk_count: usize,
 }
 
-struct Part {
+struct FilterPartition {
     /// First eight bytes of the part's first id.
     first: u64,
     filter: Range<usize>,
     descriptor: [u8; DESCRIPTOR_BYTES],
 }
 
-impl Storage {
+impl IndexRunStorage {
     fn len(&self) -> Option<u64> {
         match self {
-            Storage::File(file, _) => Some(file.metadata().ok()?.len()),
-            Storage::Memory(bytes) => Some(bytes.len() as u64),
+            IndexRunStorage::File(file, _) => Some(file.metadata().ok()?.len()),
+            IndexRunStorage::Memory(bytes) => Some(bytes.len() as u64),
         }
     }
 
-    fn read(&self, at: u64, buffer: &mut [u8]) -> Result<(), Broken> {
+    fn read(&self, at: u64, buffer: &mut [u8]) -> Result<(), BrokenRun> {
         match self {
-            Storage::File(file, _) => file.read_exact_at(buffer, at).map_err(|_| Broken),
-            Storage::Memory(bytes) => {
-                let at = usize::try_from(at).map_err(|_| Broken)?;
-                let found = bytes.get(at..).and_then(|rest| rest.get(..buffer.len())).ok_or(Broken)?;
+            IndexRunStorage::File(file, _) => file.read_exact_at(buffer, at).map_err(|_| BrokenRun),
+            IndexRunStorage::Memory(bytes) => {
+                let at = usize::try_from(at).map_err(|_| BrokenRun)?;
+                let found = bytes.get(at..).and_then(|rest| rest.get(..buffer.len())).ok_or(BrokenRun)?;
                 buffer.copy_from_slice(found);
                 Ok(())
             }
@@ -93,18 +93,18 @@ impl Storage {
     }
 }
 
-impl Run {
+impl IndexRun {
     /// Opens the run at `path`; `None` if it is missing or damaged, and must be rebuilt.
     pub fn open(path: &Path) -> Option<Self> {
-        Self::load(Storage::File(open_own(path).ok()?, path.to_path_buf()))
+        Self::load(IndexRunStorage::File(open_own(path).ok()?, path.to_path_buf()))
     }
 
     /// Reads and verifies everything but the rows.
-    pub fn load(storage: Storage) -> Option<Self> {
+    pub fn load(storage: IndexRunStorage) -> Option<Self> {
         let mut head = [0; HEADER_BYTES];
         storage.read(0, &mut head).ok()?;
         let (counts, sum) = head.split_at(HEADER_BYTES - 32);
-        let mut numbers = counts.strip_prefix(MARK)?.as_chunks::<8>().0.iter();
+        let mut numbers = counts.strip_prefix(MAGIC)?.as_chunks::<8>().0.iter();
         let mut count = || usize::try_from(u64::from_le_bytes(*numbers.next()?)).ok();
         let (source_count, pack_count, chunk_count, filter_bytes) = (count()?, count()?, count()?, count()?);
         let packs_len = pack_count.checked_mul(PACK_BYTES)?;
@@ -150,8 +150,8 @@ impl Run {
     /// The run's file, if it has one.
     pub fn path(&self) -> Option<&Path> {
         match &self.storage {
-            Storage::File(_, path) => Some(path),
-            Storage::Memory(_) => None,
+            IndexRunStorage::File(_, path) => Some(path),
+            IndexRunStorage::Memory(_) => None,
         }
     }
 
@@ -161,12 +161,12 @@ impl Run {
         self.sources.get(source as usize).map(|origin| &origin.publisher)
     }
 
-    pub fn rows(&self) -> Rows<'_> {
-        Rows { run: self, group: 0, read: Vec::new(), at: 0 }
+    pub fn rows(&self) -> IndexRowIter<'_> {
+        IndexRowIter { run: self, group: 0, read: Vec::new(), at: 0 }
     }
 
     /// The chunk's location; `None` if the row is inconsistent.
-    pub fn location(&self, row: &Row) -> Option<Location> {
+    pub fn location(&self, row: &IndexRow) -> Option<ChunkLocation> {
         row.location(&self.packs.get(row.pack as usize)?.0)
     }
 
@@ -174,17 +174,17 @@ impl Run {
     pub fn find(
         &self,
         id: &ChunkId,
-        accept: &mut dyn FnMut(&Location) -> bool,
-    ) -> Result<Option<Location>, Broken> {
-        self.find_row(id, &mut |_, _, place| accept(place))
+        accept: &mut dyn FnMut(&ChunkLocation) -> bool,
+    ) -> Result<Option<ChunkLocation>, BrokenRun> {
+        self.find_row(id, &mut |_, _, location| accept(location))
     }
 
-    /// Like [`Run::find`], but also passes the row number and the pack's publisher to `accept`.
+    /// Like [`IndexRun::find`], but also passes the row number and the pack's publisher to `accept`.
     pub fn find_row(
         &self,
         id: &ChunkId,
-        accept: &mut dyn FnMut(usize, Option<&Publisher>, &Location) -> bool,
-    ) -> Result<Option<Location>, Broken> {
+        accept: &mut dyn FnMut(usize, Option<&Publisher>, &ChunkLocation) -> bool,
+    ) -> Result<Option<ChunkLocation>, BrokenRun> {
         let key = filter_key(&id.0);
         // Fast path: nearly always only one part could hold the id, and its filter rules the id out.
         let parts = self.parts.partition_point(|part| part.first <= key);
@@ -202,11 +202,11 @@ impl Run {
                 if bytes[..32] != id.0 {
                     continue;
                 }
-                let row = Row::decode(bytes);
-                if let Some(place) = self.location(&row)
-                    && accept(group * GROUP_ROWS + at, self.publisher_of(row.pack), &place)
+                let row = IndexRow::decode(bytes);
+                if let Some(location) = self.location(&row)
+                    && accept(group * GROUP_ROWS + at, self.publisher_of(row.pack), &location)
                 {
-                    return Ok(Some(place));
+                    return Ok(Some(location));
                 }
             }
         }
@@ -223,7 +223,7 @@ impl Run {
         if near.start < found && found < near.end { found } else { self.groups.partition_point(is_before) }
     }
 
-    fn filter_rules_out(&self, part: &Part, key: u64) -> bool {
+    fn filter_rules_out(&self, part: &FilterPartition, key: u64) -> bool {
         if part.filter.is_empty() {
             return false;
         }
@@ -231,22 +231,22 @@ impl Run {
         !filter.contains(&key)
     }
 
-    fn read_group<'b>(&self, group: usize, buffer: &'b mut [u8]) -> Result<&'b [u8], Broken> {
+    fn read_group<'b>(&self, group: usize, buffer: &'b mut [u8]) -> Result<&'b [u8], BrokenRun> {
         let first = group * GROUP_ROWS;
         let rows = GROUP_ROWS.min(self.chunk_count - first);
         let bytes = &mut buffer[..rows * ROW_BYTES];
         self.storage.read(self.rows_at + (first * ROW_BYTES) as u64, bytes)?;
-        if group_sum(bytes) == self.groups[group].1 { Ok(bytes) } else { Err(Broken) }
+        if group_checksum(bytes) == self.groups[group].1 { Ok(bytes) } else { Err(BrokenRun) }
     }
 }
 
-pub fn group_sum(rows: &[u8]) -> u64 {
+pub fn group_checksum(rows: &[u8]) -> u64 {
     checksum(CrcAlgorithm::Crc64Nvme, rows)
 }
 
-fn decode_source(entry: &[u8]) -> Option<Origin> {
+fn decode_source(entry: &[u8]) -> Option<SegmentOrigin> {
     let (name, publisher) = entry.split_first_chunk::<16>()?;
-    Some(Origin { name: SegmentName(*name), publisher: Publisher::decode(publisher)? })
+    Some(SegmentOrigin { name: SegmentName(*name), publisher: Publisher::decode(publisher)? })
 }
 
 fn decode_pack(entry: &[u8]) -> Option<(PackRow, u32)> {
@@ -254,23 +254,23 @@ fn decode_pack(entry: &[u8]) -> Option<(PackRow, u32)> {
     Some((PackRow::decode(row)?, u32::from_le_bytes(*source)))
 }
 
-fn decode_part(entry: &[u8], first: u64, filter_bytes: usize) -> Option<Part> {
+fn decode_part(entry: &[u8], first: u64, filter_bytes: usize) -> Option<FilterPartition> {
     let number =
         |at: usize| usize::try_from(u64::from_le_bytes(entry.get(at..at + 8)?.try_into().ok()?)).ok();
     let start = number(0)?;
     let end = start.checked_add(number(8)?).filter(|end| *end <= filter_bytes)?;
-    Some(Part { first, filter: start..end, descriptor: entry[16..].try_into().ok()? })
+    Some(FilterPartition { first, filter: start..end, descriptor: entry[16..].try_into().ok()? })
 }
 
-pub struct Rows<'r> {
-    run: &'r Run,
+pub struct IndexRowIter<'r> {
+    run: &'r IndexRun,
     group: usize,
     read: Vec<u8>,
     at: usize,
 }
 
-impl Iterator for Rows<'_> {
-    type Item = Result<Row, Broken>;
+impl Iterator for IndexRowIter<'_> {
+    type Item = Result<IndexRow, BrokenRun>;
 
     fn next(&mut self) -> Option<Self::Item> {
         if self.at == self.read.len() {
@@ -291,11 +291,11 @@ impl Iterator for Rows<'_> {
         }
         let row = self.read[self.at..].first_chunk::<ROW_BYTES>()?;
         self.at += ROW_BYTES;
-        Some(Ok(Row::decode(row)))
+        Some(Ok(IndexRow::decode(row)))
     }
 }
 
-impl std::fmt::Debug for Run {
+impl std::fmt::Debug for IndexRun {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "Run({} chunks of {} segments)", self.chunk_count, self.sources.len())
     }

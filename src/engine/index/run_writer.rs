@@ -10,105 +10,111 @@ use xorf::{BinaryFuse8, DmaSerializable};
 use crate::base::hex;
 use crate::base::ids::{ChunkId, PackName, SegmentName};
 use crate::crypto::derive::random_bytes;
-use crate::index::rows::{PackRow, ROW_BYTES, Row, filter_key};
+use crate::index::rows::{IndexRow, PackRow, ROW_BYTES, filter_key};
 use crate::index::run::{
-    Broken, DESCRIPTOR_BYTES, GROUP_ROWS, HEADER_BYTES, MARK, NO_SOURCE, PART_CHUNKS, Run, SOURCE_BYTES,
-    Storage, group_sum,
+    BrokenRun, DESCRIPTOR_BYTES, GROUP_ROWS, HEADER_BYTES, IndexRun, IndexRunStorage, MAGIC, NO_SOURCE,
+    PART_CHUNKS, SOURCE_BYTES, group_checksum,
 };
 use crate::index::segment::SegmentRows;
-use crate::index::trust::Origin;
+use crate::index::trust::SegmentOrigin;
 use crate::sys::error::SysError;
 use crate::sys::file::{atomic_replace, create_private_dir};
 
 /// A source of rows for a run.
-pub enum Source<'a> {
+pub enum MergeSource<'a> {
     /// Freshly fetched segments: their origins, their rows, and each pack's index into the origins. A pack
     /// without a valid index was read from its own directory, not from a segment.
-    Rows(&'a [Origin], &'a SegmentRows, &'a [u32]),
+    Rows(&'a [SegmentOrigin], &'a SegmentRows, &'a [u32]),
     /// An existing run, to be merged.
-    Run(&'a Run),
+    Run(&'a IndexRun),
 }
 
 #[derive(Debug)]
-pub enum Unwritten {
+pub enum RunWriteError {
     Disk(SysError),
     /// The source at this index is a broken run.
     Source(usize),
 }
 
 /// Which packs of deleted segments are still worth keeping.
-pub struct Keep<'a> {
+pub struct KeepFilter<'a> {
     /// The segments in the repository.
     pub present: &'a HashSet<SegmentName>,
     /// Packs that are described elsewhere or have been deleted.
-    pub needless: &'a HashSet<PackName>,
+    pub obsolete: &'a HashSet<PackName>,
 }
 
-impl Source<'_> {
+impl MergeSource<'_> {
     /// The segments that this source was built from.
-    pub fn origins(&self) -> &[Origin] {
+    pub fn origins(&self) -> &[SegmentOrigin] {
         match self {
-            Source::Rows(origins, ..) => origins,
-            Source::Run(run) => &run.sources,
+            MergeSource::Rows(origins, ..) => origins,
+            MergeSource::Run(run) => &run.sources,
         }
     }
 
     fn packs(&self) -> Vec<(PackRow, u32)> {
         match self {
-            Source::Rows(_, rows, of) => {
+            MergeSource::Rows(_, rows, of) => {
                 let source = |pack: usize| of.get(pack).copied().unwrap_or(NO_SOURCE);
                 rows.packs.iter().enumerate().map(|(at, pack)| (*pack, source(at))).collect()
             }
-            Source::Run(run) => run.packs.clone(),
+            MergeSource::Run(run) => run.packs.clone(),
         }
     }
 
-    fn rows(&self) -> Box<dyn Iterator<Item = Result<Row, Broken>> + '_> {
+    fn rows(&self) -> Box<dyn Iterator<Item = Result<IndexRow, BrokenRun>> + '_> {
         match self {
             // `decode_segment` and `SegmentRows::add_pack` ensure that the block exists.
-            Source::Rows(_, rows, _) => Box::new(
-                rows.chunks.iter().map(|chunk| Ok(Row::join(&rows.blocks[chunk.block as usize], chunk))),
+            MergeSource::Rows(_, rows, _) => Box::new(
+                rows.chunks.iter().map(|chunk| Ok(IndexRow::join(&rows.blocks[chunk.block as usize], chunk))),
             ),
-            Source::Run(run) => Box::new(run.rows()),
+            MergeSource::Run(run) => Box::new(run.rows()),
         }
     }
 }
 
 /// Merges `sources` into one run in `directory`, and opens it.
-pub fn write_run(directory: &Path, sources: &[Source<'_>], keep: &Keep<'_>) -> Result<Run, Unwritten> {
-    create_private_dir(directory).map_err(Unwritten::Disk)?;
+pub fn write_run(
+    directory: &Path,
+    sources: &[MergeSource<'_>],
+    keep: &KeepFilter<'_>,
+) -> Result<IndexRun, RunWriteError> {
+    create_private_dir(directory).map_err(RunWriteError::Disk)?;
     let path = directory.join(format!("{}.run", hex::encode(&random_bytes::<16>())));
     let mut broken = None;
     // No fsync is needed: after a power cut, the checksums reveal missing data and the run is rebuilt.
     let written = atomic_replace(&path, |file| {
         let mut out = BufWriter::with_capacity(1 << 20, file);
         match write_to(&mut out, sources, keep) {
-            Err(Failed::Source(source)) => {
+            Err(MergeError::Source(source)) => {
                 broken = Some(source);
                 Err(io::ErrorKind::InvalidData.into())
             }
-            Err(Failed::Io(error)) => Err(error),
+            Err(MergeError::Io(error)) => Err(error),
             Ok(()) => out.flush(),
         }
     });
     match (written, broken) {
-        (_, Some(source)) => Err(Unwritten::Source(source)),
-        (Err(error), _) => Err(Unwritten::Disk(error)),
-        (Ok(()), _) => Run::open(&path).ok_or_else(|| {
+        (_, Some(source)) => Err(RunWriteError::Source(source)),
+        (Err(error), _) => Err(RunWriteError::Disk(error)),
+        (Ok(()), _) => IndexRun::open(&path).ok_or_else(|| {
             let text = "it was damaged while it was written";
-            Unwritten::Disk(SysError::at("read", &path, io::Error::new(io::ErrorKind::InvalidData, text)))
+            RunWriteError::Disk(SysError::at("read", &path, io::Error::new(io::ErrorKind::InvalidData, text)))
         }),
     }
 }
 
 /// Merges `sources` into a run in memory.
-pub fn make_run(sources: &[Source<'_>], keep: &Keep<'_>) -> Result<Run, Unwritten> {
+pub fn make_run(sources: &[MergeSource<'_>], keep: &KeepFilter<'_>) -> Result<IndexRun, RunWriteError> {
     let mut out = Cursor::new(Vec::new());
     match write_to(&mut out, sources, keep) {
-        Err(Failed::Source(source)) => Err(Unwritten::Source(source)),
-        Err(Failed::Io(error)) => Err(Unwritten::Disk(SysError::new("make", "a run of the index", error))),
-        Ok(()) => Run::load(Storage::Memory(out.into_inner())).ok_or_else(|| {
-            Unwritten::Disk(SysError::new(
+        Err(MergeError::Source(source)) => Err(RunWriteError::Source(source)),
+        Err(MergeError::Io(error)) => {
+            Err(RunWriteError::Disk(SysError::new("make", "a run of the index", error)))
+        }
+        Ok(()) => IndexRun::load(IndexRunStorage::Memory(out.into_inner())).ok_or_else(|| {
+            RunWriteError::Disk(SysError::new(
                 "make",
                 "a run of the index",
                 io::Error::from(io::ErrorKind::InvalidData),
@@ -117,7 +123,7 @@ pub fn make_run(sources: &[Source<'_>], keep: &Keep<'_>) -> Result<Run, Unwritte
     }
 }
 
-enum Failed {
+enum MergeError {
     Io(io::Error),
     Source(usize),
 }
@@ -125,29 +131,29 @@ enum Failed {
 /// The source at this index is a broken run.
 pub(super) struct BrokenSource(usize);
 
-impl From<BrokenSource> for Failed {
+impl From<BrokenSource> for MergeError {
     fn from(BrokenSource(source): BrokenSource) -> Self {
-        Failed::Source(source)
+        MergeError::Source(source)
     }
 }
 
-impl From<io::Error> for Failed {
+impl From<io::Error> for MergeError {
     fn from(error: io::Error) -> Self {
-        Failed::Io(error)
+        MergeError::Io(error)
     }
 }
 
 /// The packs and segments of a new run, with a map from each source's pack numbers to the new ones.
 #[derive(Default)]
-struct Head {
-    sources: Vec<Origin>,
+struct MergedTables {
+    sources: Vec<SegmentOrigin>,
     packs: Vec<u8>,
     pack_count: u32,
     numbers: Vec<Vec<Option<u32>>>,
 }
 
-impl Head {
-    fn take(&mut self, source: &Source<'_>, keep: &Keep<'_>) {
+impl MergedTables {
+    fn add(&mut self, source: &MergeSource<'_>, keep: &KeepFilter<'_>) {
         // Packs of a segment that is left out count as undescribed.
         let mut renamed = Vec::new();
         for origin in source.origins() {
@@ -158,7 +164,7 @@ impl Head {
         let mut numbers = Vec::new();
         for (pack, of) in source.packs() {
             let of = renamed.get(of as usize).copied().unwrap_or(NO_SOURCE);
-            let is_kept = of != NO_SOURCE || !keep.needless.contains(&pack.name);
+            let is_kept = of != NO_SOURCE || !keep.obsolete.contains(&pack.name);
             numbers.push(is_kept.then_some(self.pack_count));
             if is_kept {
                 pack.encode(&mut self.packs);
@@ -170,9 +176,13 @@ impl Head {
     }
 }
 
-fn write_to(out: &mut (impl Write + Seek), sources: &[Source<'_>], keep: &Keep<'_>) -> Result<(), Failed> {
-    let mut head = Head::default();
-    sources.iter().for_each(|source| head.take(source, keep));
+fn write_to(
+    out: &mut (impl Write + Seek),
+    sources: &[MergeSource<'_>],
+    keep: &KeepFilter<'_>,
+) -> Result<(), MergeError> {
+    let mut head = MergedTables::default();
+    sources.iter().for_each(|source| head.add(source, keep));
     let mut first: Vec<u8> = Vec::with_capacity(head.sources.len() * SOURCE_BYTES + head.packs.len());
     for origin in &head.sources {
         first.extend_from_slice(&origin.name.0);
@@ -181,7 +191,7 @@ fn write_to(out: &mut (impl Write + Seek), sources: &[Source<'_>], keep: &Keep<'
     first.append(&mut head.packs);
     out.write_all(&[0; HEADER_BYTES])?;
     out.write_all(&first)?;
-    let mut parts = Parts::default();
+    let mut parts = PartitionBuilder::default();
     let mut group = Vec::with_capacity(GROUP_ROWS * ROW_BYTES);
     merge(sources, |source, mut row| {
         let Some(Some(pack)) = head.numbers[source].get(row.pack as usize) else { return Ok(()) };
@@ -194,13 +204,13 @@ fn write_to(out: &mut (impl Write + Seek), sources: &[Source<'_>], keep: &Keep<'
         if group.len() == GROUP_ROWS * ROW_BYTES {
             parts.end_group(&mut group, out)?;
         }
-        Ok::<_, Failed>(())
+        Ok::<_, MergeError>(())
     })?;
     if !group.is_empty() {
         parts.end_group(&mut group, out)?;
     }
     parts.close();
-    let mut header = MARK.to_vec();
+    let mut header = MAGIC.to_vec();
     let counts =
         [head.sources.len() as u64, u64::from(head.pack_count), parts.seen, parts.filters.len() as u64];
     counts.iter().for_each(|count| header.extend_from_slice(&count.to_le_bytes()));
@@ -218,19 +228,19 @@ fn write_to(out: &mut (impl Write + Seek), sources: &[Source<'_>], keep: &Keep<'
 
 /// Passes all rows to `take` in id order, each with the index of its source.
 pub(super) fn merge<E: From<BrokenSource>>(
-    sources: &[Source<'_>],
-    mut take: impl FnMut(usize, Row) -> Result<(), E>,
+    sources: &[MergeSource<'_>],
+    mut take: impl FnMut(usize, IndexRow) -> Result<(), E>,
 ) -> Result<(), E> {
-    let mut rows: Vec<_> = sources.iter().map(Source::rows).collect();
-    let mut heads: Vec<Option<Row>> = vec![None; sources.len()];
+    let mut rows: Vec<_> = sources.iter().map(MergeSource::rows).collect();
+    let mut heads: Vec<Option<IndexRow>> = vec![None; sources.len()];
     let mut heap = BinaryHeap::with_capacity(sources.len());
-    let mut next = |source: usize, heads: &mut [Option<Row>]| match rows[source].next() {
+    let mut next = |source: usize, heads: &mut [Option<IndexRow>]| match rows[source].next() {
         None => Ok(None),
         Some(Ok(row)) => {
             heads[source] = Some(row);
             Ok(Some(Reverse((row.id, source))))
         }
-        Some(Err(Broken)) => Err(BrokenSource(source)),
+        Some(Err(BrokenRun)) => Err(BrokenSource(source)),
     };
     for source in 0..sources.len() {
         heap.extend(next(source, &mut heads)?);
@@ -246,7 +256,7 @@ pub(super) fn merge<E: From<BrokenSource>>(
 
 /// Builds the filters and the tables of groups and parts while chunks are written.
 #[derive(Default)]
-struct Parts {
+struct PartitionBuilder {
     keys: Vec<u64>,
     seen: u64,
     groups: Vec<u8>,
@@ -254,7 +264,7 @@ struct Parts {
     rows: Vec<u8>,
 }
 
-impl Parts {
+impl PartitionBuilder {
     fn push(&mut self, id: &ChunkId) {
         self.keys.push(filter_key(&id.0));
         self.seen += 1;
@@ -264,7 +274,7 @@ impl Parts {
     }
 
     fn end_group(&mut self, group: &mut Vec<u8>, out: &mut impl Write) -> io::Result<()> {
-        self.groups.extend_from_slice(&group_sum(group).to_le_bytes());
+        self.groups.extend_from_slice(&group_checksum(group).to_le_bytes());
         out.write_all(group)?;
         group.clear();
         Ok(())

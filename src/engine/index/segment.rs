@@ -11,14 +11,14 @@ use crate::crypto::error::CryptoError;
 use crate::crypto::sealed;
 use crate::crypto::x25519::{Identity, Recipient};
 use crate::index::rows::{
-    BLOCK_ROW_BYTES, BlockRow, CHUNK_ROW_BYTES, ChunkRow, Location, PACK_ROW_BYTES, PackRow,
+    BLOCK_ROW_BYTES, BlockRow, CHUNK_ROW_BYTES, ChunkLocation, ChunkRow, PACK_ROW_BYTES, PackRow,
 };
-use crate::pack::directory::Directory;
+use crate::pack::directory::PackDirectory;
 use crate::pack::padding::pad_with_trailer;
 use crate::store::kind::ObjectKind;
 
 /// First bytes of a segment's body; the last byte is the version.
-const MARK: &[u8; 8] = b"LBSEG\0\0\x01";
+const MAGIC: &[u8; 8] = b"LBSEG\0\0\x01";
 /// Bytes of the Ed25519 signature that ends the body.
 const SIGNATURE_BYTES: usize = 64;
 /// The zstd level for segments. Ids are incompressible, and the rest compresses well at any level.
@@ -45,7 +45,7 @@ pub struct SegmentHeader<C = serde_json::Value> {
     /// The number of the epoch record that the session uses; `None` if merged, or from an earlier release.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub epoch: Option<u64>,
-    /// True if the session commits its snapshot next; see `repo::census::witness`.
+    /// True if the session commits its snapshot next; see `repo::status::commit_markers`.
     #[serde(default, rename = "last", skip_serializing_if = "std::ops::Not::not")]
     pub is_last: bool,
 }
@@ -105,7 +105,7 @@ impl<C> SegmentHeader<C> {
 
 impl SegmentRows {
     /// Adds everything that a pack's directory contains.
-    pub fn add_pack(&mut self, pack: PackRow, directory: &Directory) {
+    pub fn add_pack(&mut self, pack: PackRow, directory: &PackDirectory) {
         let pack_row = self.packs.len() as u32;
         self.packs.push(pack);
         for block in &directory.blocks {
@@ -133,10 +133,10 @@ impl SegmentRows {
     }
 
     /// The location of the chunk `id`, once the chunks are sorted.
-    pub fn find(&self, id: &ChunkId) -> Option<Location> {
+    pub fn find(&self, id: &ChunkId) -> Option<ChunkLocation> {
         let chunk = &self.chunks[self.chunks.binary_search_by_key(id, |chunk| chunk.id).ok()?];
         let block = self.blocks.get(chunk.block as usize)?;
-        Location::join(self.packs.get(block.pack as usize)?, block, chunk)
+        ChunkLocation::join(self.packs.get(block.pack as usize)?, block, chunk)
     }
 
     /// Sorts the chunks; call it before encoding.
@@ -159,7 +159,7 @@ pub fn encode_segment(
             + rows.blocks.len() * BLOCK_ROW_BYTES
             + rows.chunks.len() * CHUNK_ROW_BYTES,
     );
-    body.extend_from_slice(MARK);
+    body.extend_from_slice(MAGIC);
     for count in [text.len(), rows.packs.len(), rows.blocks.len(), rows.chunks.len()] {
         body.extend_from_slice(&(count as u32).to_le_bytes());
     }
@@ -184,7 +184,7 @@ pub fn decode_segment(identities: &[Identity], object: &[u8]) -> Result<Segment,
     let cut = SegmentError::Rows("it is truncated");
     let Some((signed, signature)) = body.split_last_chunk::<SIGNATURE_BYTES>() else { return Err(cut) };
     let Some((head, rest)) = signed.split_first_chunk::<24>() else { return Err(cut) };
-    if &head[..8] != MARK {
+    if &head[..8] != MAGIC {
         return Err(SegmentError::Rows("its magic number or version is unknown"));
     }
     let count = |at: usize| u32::from_le_bytes([head[at], head[at + 1], head[at + 2], head[at + 3]]) as usize;

@@ -5,73 +5,75 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::base::ids::{ChunkId, ChunkKind, PackName, SegmentName};
-use crate::index::rows::{Location, PackRow};
-use crate::index::run::{Broken, Run};
-use crate::index::trust::{Origin, Publisher, Trust};
+use crate::index::rows::{ChunkLocation, PackRow};
+use crate::index::run::{BrokenRun, IndexRun};
+use crate::index::trust::{Publisher, PublisherTrust, SegmentOrigin};
 
 /// The runs, and the state of their packs.
 #[derive(Debug, Default)]
-pub struct State {
+pub struct IndexState {
     /// The runs; the newest come last.
-    pub runs: Vec<Arc<Run>>,
+    pub runs: Vec<Arc<IndexRun>>,
     /// The segments in the repository.
     pub present: HashSet<SegmentName>,
     /// Packs that look-ups ignore.
     pub excluded: HashSet<PackName>,
     /// Rows that differ from the stored packs. Another segment may still describe the same packs correctly.
-    pub misfits: HashSet<PackRow>,
+    pub mismatched: HashSet<PackRow>,
     /// Packs that are known to be damaged.
-    pub doubted: HashSet<PackName>,
+    pub suspect: HashSet<PackName>,
     /// Packs that no segment in the repository describes, so that other hosts cannot find their chunks.
     pub undescribed: HashSet<PackName>,
     /// The publishers whose packs are trusted for deduplication.
-    pub trust: Trust,
+    pub trust: PublisherTrust,
 }
 
 /// The best location of a chunk.
 #[derive(Clone, Copy, Debug)]
-pub struct Found {
-    pub place: Location,
+pub struct BestLocation {
+    pub location: ChunkLocation,
     /// True if segments disagree about the length of the chunk: only reading it shows which is right.
     pub is_disputed: bool,
 }
 
-impl State {
+impl IndexState {
     /// Offers each usable location of `id` to `accept` until it returns true; fails on a broken run.
     pub fn look_up(
         &self,
         id: &ChunkId,
-        accept: &mut dyn FnMut(Option<&Publisher>, &Location) -> bool,
-    ) -> Result<bool, Arc<Run>> {
+        accept: &mut dyn FnMut(Option<&Publisher>, &ChunkLocation) -> bool,
+    ) -> Result<bool, Arc<IndexRun>> {
         for run in self.runs.iter().rev() {
-            let found = run
-                .find_row(id, &mut |_, publisher, place| self.is_usable(place) && accept(publisher, place));
-            if found.map_err(|Broken| Arc::clone(run))?.is_some() {
+            let found = run.find_row(id, &mut |_, publisher, location| {
+                self.is_usable(location) && accept(publisher, location)
+            });
+            if found.map_err(|BrokenRun| Arc::clone(run))?.is_some() {
                 return Ok(true);
             }
         }
         Ok(false)
     }
 
-    fn is_usable(&self, place: &Location) -> bool {
-        let row = || PackRow { name: place.pack, kind: place.kind, sealed_len: place.pack_len };
-        !self.excluded.contains(&place.pack) && (self.misfits.is_empty() || !self.misfits.contains(&row()))
+    fn is_usable(&self, location: &ChunkLocation) -> bool {
+        let row = || PackRow { name: location.pack, kind: location.kind, sealed_len: location.pack_len };
+        !self.excluded.contains(&location.pack)
+            && (self.mismatched.is_empty() || !self.mismatched.contains(&row()))
     }
 
     /// The best location of chunk `id` of this kind, preferring intact packs to suspect ones.
-    pub fn find(&self, kind: ChunkKind, id: &ChunkId) -> Result<Option<Found>, Arc<Run>> {
-        let mut best: Option<(bool, Found)> = None;
-        self.look_up(id, &mut |_, place| {
-            if place.kind != kind {
+    pub fn find(&self, kind: ChunkKind, id: &ChunkId) -> Result<Option<BestLocation>, Arc<IndexRun>> {
+        let mut best: Option<(bool, BestLocation)> = None;
+        self.look_up(id, &mut |_, location| {
+            if location.kind != kind {
                 return false;
             }
-            let is_good = self.is_good(&place.pack);
+            let is_good = self.is_good(&location.pack);
             match &mut best {
-                Some((_, found)) if found.place.len != place.len => found.is_disputed = true,
+                Some((_, found)) if found.location.len != location.len => found.is_disputed = true,
                 Some((true, _)) => {}
-                Some((was_good, found)) if is_good => (*was_good, found.place) = (true, *place),
+                Some((was_good, found)) if is_good => (*was_good, found.location) = (true, *location),
                 Some(_) => {}
-                None => best = Some((is_good, Found { place: *place, is_disputed: false })),
+                None => best = Some((is_good, BestLocation { location: *location, is_disputed: false })),
             }
             false
         })?;
@@ -79,17 +81,17 @@ impl State {
     }
 
     /// An intact pack that every host can find, and in which a trusted publisher lists `id`.
-    pub fn holder(&self, id: &ChunkId) -> Result<Option<PackName>, Arc<Run>> {
+    pub fn trusted_pack_of(&self, id: &ChunkId) -> Result<Option<PackName>, Arc<IndexRun>> {
         let mut last = None;
-        let is_found = self.look_up(id, &mut |publisher, place| {
-            last = Some(place.pack);
-            self.is_good(&place.pack) && publisher.is_some_and(|one| self.trust.covers(one))
+        let is_found = self.look_up(id, &mut |publisher, location| {
+            last = Some(location.pack);
+            self.is_good(&location.pack) && publisher.is_some_and(|one| self.trust.trusts(one))
         })?;
         Ok(last.filter(|_| is_found))
     }
 
     pub fn is_good(&self, pack: &PackName) -> bool {
-        !self.doubted.contains(pack) && !self.undescribed.contains(pack)
+        !self.suspect.contains(pack) && !self.undescribed.contains(pack)
     }
 
     /// Packs that a segment in the repository describes.
@@ -98,7 +100,7 @@ impl State {
     }
 
     /// Packs described by a segment that is in the repository and satisfies `fits`.
-    pub fn described_by(&self, fits: impl Fn(&Origin) -> bool) -> HashSet<PackName> {
+    pub fn described_by(&self, fits: impl Fn(&SegmentOrigin) -> bool) -> HashSet<PackName> {
         let mut described = HashSet::new();
         for run in &self.runs {
             let sources = run.sources.iter();
@@ -119,11 +121,11 @@ impl State {
 }
 
 /// Opens the usable runs of the cache, and removes the others.
-pub fn cached_runs(directory: &Path, present: &HashSet<SegmentName>) -> Vec<Arc<Run>> {
-    let mut found: Vec<(usize, Run)> = Vec::new();
+pub fn cached_runs(directory: &Path, present: &HashSet<SegmentName>) -> Vec<Arc<IndexRun>> {
+    let mut found: Vec<(usize, IndexRun)> = Vec::new();
     let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
     for path in entries.map(|entry| entry.path()).filter(|path| path.extension() == Some("run".as_ref())) {
-        match Run::open(&path) {
+        match IndexRun::open(&path) {
             Some(run) => {
                 found.push((run.sources.iter().filter(|one| present.contains(&one.name)).count(), run))
             }

@@ -6,18 +6,18 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::base::ids::{ChunkId, ChunkKind, PackName, SegmentName, SnapshotId};
-use crate::base::monitor::Listener;
+use crate::base::monitor::SharedMonitor;
 use crate::crypto::x25519::Identity;
 use crate::index::cache::Index;
-use crate::index::fetch::Segments;
-use crate::index::rows::{Location, PackRow};
-use crate::index::run::Run;
-use crate::index::run_writer::{Keep, Source, make_run, write_run};
+use crate::index::fetch::SegmentReader;
+use crate::index::rows::{ChunkLocation, PackRow};
+use crate::index::run::IndexRun;
+use crate::index::run_writer::{KeepFilter, MergeSource, make_run, write_run};
 use crate::index::segment::{SegmentHeader, SegmentRows, encode_segment, segment_key};
-use crate::index::trust::{Circle, Origin, Publisher, Trust};
-use crate::pack::directory::{Block, Directory};
+use crate::index::trust::{Publisher, PublisherTrust, SegmentOrigin, TrustGroup};
+use crate::pack::directory::{PackBlock, PackDirectory};
 use crate::store::client::Client;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 use crate::store::memory::MemoryStore;
 
 const CHUNKS: u32 = 3000;
@@ -28,13 +28,13 @@ fn id(number: u32) -> ChunkId {
 
 /// One pack with the chunks `first..first + CHUNKS`, ten in each block.
 fn rows(first: u32, pack: u8) -> SegmentRows {
-    let block = |at: u32| Block {
+    let block = |at: u32| PackBlock {
         offset: at * 50,
         frame_len: 50,
         raw_len: 1000,
         chunks: (0..10).map(|n| (id(first + at * 10 + n), 100)).collect(),
     };
-    let directory = Directory { kind: ChunkKind::Data, blocks: (0..CHUNKS / 10).map(block).collect() };
+    let directory = PackDirectory { kind: ChunkKind::Data, blocks: (0..CHUNKS / 10).map(block).collect() };
     let mut rows = SegmentRows::default();
     let row = PackRow { name: PackName([pack; 16]), kind: ChunkKind::Data, sealed_len: 1 << 20 };
     rows.add_pack(row, &directory);
@@ -42,9 +42,9 @@ fn rows(first: u32, pack: u8) -> SegmentRows {
     rows
 }
 
-fn expected(number: u32, first: u32, pack: u8) -> Location {
+fn expected(number: u32, first: u32, pack: u8) -> ChunkLocation {
     let at = number - first;
-    Location {
+    ChunkLocation {
         pack: PackName([pack; 16]),
         kind: ChunkKind::Data,
         pack_len: 1 << 20,
@@ -56,11 +56,11 @@ fn expected(number: u32, first: u32, pack: u8) -> Location {
     }
 }
 
-fn two_runs(directory: &Path) -> (Run, Run) {
+fn two_runs(directory: &Path) -> (IndexRun, IndexRun) {
     let run = |first, pack| {
-        let origin = Origin { name: SegmentName([pack; 16]), publisher: Publisher::default() };
-        let keep = Keep { present: &[origin.name].into(), needless: &HashSet::new() };
-        write_run(directory, &[Source::Rows(&[origin], &rows(first, pack), &[0])], &keep).unwrap()
+        let origin = SegmentOrigin { name: SegmentName([pack; 16]), publisher: Publisher::default() };
+        let keep = KeepFilter { present: &[origin.name].into(), obsolete: &HashSet::new() };
+        write_run(directory, &[MergeSource::Rows(&[origin], &rows(first, pack), &[0])], &keep).unwrap()
     };
     (run(0, 1), run(CHUNKS, 2))
 }
@@ -70,10 +70,10 @@ fn merged_runs_know_every_chunk_and_leave_out_packs_that_nobody_needs() {
     let dir = tempfile::tempdir().unwrap();
     let (one, two) = two_runs(dir.path());
     let present = HashSet::from([SegmentName([1; 16])]);
-    let sources = [Source::Run(&one), Source::Run(&two)];
-    let all = make_run(&sources, &Keep { present: &present, needless: &HashSet::new() }).unwrap();
+    let sources = [MergeSource::Run(&one), MergeSource::Run(&two)];
+    let all = make_run(&sources, &KeepFilter { present: &present, obsolete: &HashSet::new() }).unwrap();
     let none = HashSet::from([PackName([1; 16]), PackName([2; 16])]);
-    let some = make_run(&sources, &Keep { present: &present, needless: &none }).unwrap();
+    let some = make_run(&sources, &KeepFilter { present: &present, obsolete: &none }).unwrap();
     assert_eq!((all.chunk_count, some.chunk_count), (6000, 3000));
     assert_eq!((all.sources.len(), all.sources[0].name), (1, SegmentName([1; 16])));
     assert_eq!(all.packs[1].1, u32::MAX);
@@ -98,7 +98,7 @@ fn a_run_that_was_changed_anywhere_is_broken_and_never_wrong() {
         let mut bytes = whole.clone();
         bytes[at] ^= 1;
         std::fs::write(path, &bytes).unwrap();
-        let Some(changed) = Run::open(path) else { continue };
+        let Some(changed) = IndexRun::open(path) else { continue };
         let mut broken = 0;
         for number in 0..CHUNKS {
             match changed.find(&id(number), &mut |_| true) {
@@ -110,7 +110,7 @@ fn a_run_that_was_changed_anywhere_is_broken_and_never_wrong() {
     }
     // If the file is truncated while open, look-ups return an error and the process survives.
     std::fs::write(path, &whole).unwrap();
-    let open = Run::open(path).unwrap();
+    let open = IndexRun::open(path).unwrap();
     std::fs::write(path, "").unwrap();
     assert!(open.find(&id(1), &mut |_| true).is_err());
     assert!(open.rows().any(|row| row.is_err()));
@@ -120,8 +120,9 @@ fn a_run_that_was_changed_anywhere_is_broken_and_never_wrong() {
 fn runs_are_merged_while_a_session_goes_on() {
     let dir = tempfile::tempdir().unwrap();
     let client = Client::new(Arc::new(MemoryStore::new())).unwrap();
-    let segments = Segments::new(client, Vec::new(), Box::new(|_| Ok(Publisher::default())));
-    let index = Index::open(segments, dir.path(), Trust::default(), Listener::default()).unwrap();
+    let segments = SegmentReader::new(client, Vec::new(), Box::new(|_| Ok(Publisher::default())));
+    let index =
+        Index::open(segments, dir.path(), PublisherTrust::default(), SharedMonitor::default()).unwrap();
     for number in 0..30u8 {
         index.add_segment(SegmentName([number; 16]), &mut rows(u32::from(number) * CHUNKS, number));
         assert!(std::fs::read_dir(dir.path()).unwrap().count() <= 9);
@@ -136,7 +137,7 @@ fn a_segment_that_is_merged_into_another_while_it_is_read_is_no_damage() {
     let client = Client::new(Arc::new(MemoryStore::new())).unwrap();
     let identity = Identity::generate();
     let recipient = identity.to_recipient();
-    let key = |name: u8| Key::new(segment_key(&SegmentName([name; 16]))).unwrap();
+    let key = |name: u8| ObjectKey::new(segment_key(&SegmentName([name; 16]))).unwrap();
     let put = move |client: &Client, name: u8, rows: &SegmentRows| {
         let header = SegmentHeader::first(SnapshotId([0; 16]), "host", ());
         client.create(&key(name), encode_segment(&header, rows, &recipient, |_| [0; 64]).unwrap()).unwrap();
@@ -152,8 +153,9 @@ fn a_segment_that_is_merged_into_another_while_it_is_read_is_no_damage() {
         }
         Ok(Publisher::default())
     };
-    let segments = Segments::new(client, vec![identity], Box::new(merge));
-    let index = Index::open(segments, dir.path(), Trust::default(), Listener::default()).unwrap();
+    let segments = SegmentReader::new(client, vec![identity], Box::new(merge));
+    let index =
+        Index::open(segments, dir.path(), PublisherTrust::default(), SharedMonitor::default()).unwrap();
     assert_eq!(index.damaged().len(), 0);
     assert!((0..20 * CHUNKS).step_by(7).all(|number| index.contains(&id(number))));
     assert!(index.segments().contains(&SegmentName([20; 16])));
@@ -162,26 +164,27 @@ fn a_segment_that_is_merged_into_another_while_it_is_read_is_no_damage() {
 #[test]
 fn only_what_a_trusted_key_published_counts_as_stored_and_all_of_it_is_found() {
     let dir = tempfile::tempdir().unwrap();
-    let publisher = |number: u8, circle| Publisher { key: [number; 32], circle };
-    let (own, other) = (publisher(1, Circle::ALONE), publisher(2, Circle::ALONE));
-    let restorer = publisher(3, Circle::ALL);
+    let publisher = |number: u8, circle| Publisher { key: [number; 32], trust_group: circle };
+    let (own, other) = (publisher(1, TrustGroup::ALONE), publisher(2, TrustGroup::ALONE));
+    let restorer = publisher(3, TrustGroup::ALL);
     for (number, publisher) in [other, own, restorer].into_iter().enumerate() {
         let (first, name) = (number as u32 * CHUNKS, SegmentName([number as u8; 16]));
-        let keep = Keep { present: &[name].into(), needless: &HashSet::new() };
+        let keep = KeepFilter { present: &[name].into(), obsolete: &HashSet::new() };
         let rows = rows(first, number as u8);
-        write_run(dir.path(), &[Source::Rows(&[Origin { name, publisher }], &rows, &[0])], &keep).unwrap();
+        write_run(dir.path(), &[MergeSource::Rows(&[SegmentOrigin { name, publisher }], &rows, &[0])], &keep)
+            .unwrap();
     }
     let store = MemoryStore::new();
     for number in 0..3u8 {
-        store.overwrite(&Key::new(segment_key(&SegmentName([number; 16]))).unwrap(), vec![0]);
+        store.overwrite(&ObjectKey::new(segment_key(&SegmentName([number; 16]))).unwrap(), vec![0]);
     }
     let client = Client::new(Arc::new(store)).unwrap();
-    let segments = Segments::new(client, Vec::new(), Box::new(|_| Err("it was read".into())));
-    let index = Index::open(segments, dir.path(), Trust::of(own), Listener::default()).unwrap();
+    let segments = SegmentReader::new(client, Vec::new(), Box::new(|_| Err("it was read".into())));
+    let index = Index::open(segments, dir.path(), PublisherTrust::of(own), SharedMonitor::default()).unwrap();
     let stored = || [0, 1, 2].map(|number| index.contains(&id(number * CHUNKS)));
     assert_eq!(stored(), [false, true, true]);
     assert!((0..3).all(|number| index.find(ChunkKind::Data, &id(number * CHUNKS)).unwrap().is_some()));
-    assert_eq!(index.unshared(), HashSet::from([PackName([0; 16]), PackName([1; 16])]));
+    assert_eq!(index.unshared_packs(), HashSet::from([PackName([0; 16]), PackName([1; 16])]));
     index.revoke([restorer.key]);
     assert_eq!(stored(), [false, true, false]);
 }

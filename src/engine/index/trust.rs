@@ -14,57 +14,57 @@ pub const PUBLISHER_BYTES: usize = 48;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Publisher {
     pub key: [u8; 32],
-    pub circle: Circle,
+    pub trust_group: TrustGroup,
 }
 
 /// Keys that rely on each other's packs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub struct Circle([u8; 16]);
+pub struct TrustGroup([u8; 16]);
 
-impl Circle {
+impl TrustGroup {
     /// The group of a key that no other key relies on.
-    pub const ALONE: Circle = Circle([0; 16]);
+    pub const ALONE: TrustGroup = TrustGroup([0; 16]);
     /// The group of restorer keys, which every key relies on.
-    pub const ALL: Circle = Circle([0xff; 16]);
+    pub const ALL: TrustGroup = TrustGroup([0xff; 16]);
 
     pub fn of_group(name: &str) -> Self {
-        let mut circle = [0; 16];
-        circle.copy_from_slice(&blake3::hash(name.as_bytes()).as_bytes()[..16]);
-        Self(circle)
+        let mut group = [0; 16];
+        group.copy_from_slice(&blake3::hash(name.as_bytes()).as_bytes()[..16]);
+        Self(group)
     }
 }
 
 impl Publisher {
     pub fn encode(&self) -> [u8; PUBLISHER_BYTES] {
         let mut bytes = [0; PUBLISHER_BYTES];
-        let (key, circle) = bytes.split_at_mut(32);
+        let (key, group) = bytes.split_at_mut(32);
         key.copy_from_slice(&self.key);
-        circle.copy_from_slice(&self.circle.0);
+        group.copy_from_slice(&self.trust_group.0);
         bytes
     }
 
     /// Decodes the output of [`Publisher::encode`]; `None` if the length is wrong.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
-        let (key, circle) = bytes.split_first_chunk::<32>()?;
-        Some(Self { key: *key, circle: Circle(circle.try_into().ok()?) })
+        let (key, group) = bytes.split_first_chunk::<32>()?;
+        Some(Self { key: *key, trust_group: TrustGroup(group.try_into().ok()?) })
     }
 }
 
 /// A segment, and the publisher of the packs that it describes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Origin {
+pub struct SegmentOrigin {
     pub name: SegmentName,
     pub publisher: Publisher,
 }
 
 /// The publishers that one key relies on.
 #[derive(Clone, Debug, Default)]
-pub struct Trust {
+pub struct PublisherTrust {
     own: Publisher,
     revoked: HashSet<[u8; 32]>,
 }
 
-impl Trust {
+impl PublisherTrust {
     /// The initial trust settings for the key `own`, with nothing revoked.
     pub fn of(own: Publisher) -> Self {
         Self { own, revoked: HashSet::new() }
@@ -80,11 +80,11 @@ impl Trust {
     }
 
     /// True if `publisher` is trusted when it claims that a chunk is stored.
-    pub fn covers(&self, publisher: &Publisher) -> bool {
-        let is_close = publisher.key == self.own.key
-            || publisher.circle == Circle::ALL
-            || (publisher.circle == self.own.circle && publisher.circle != Circle::ALONE);
-        is_close && !self.has_revoked(publisher)
+    pub fn trusts(&self, publisher: &Publisher) -> bool {
+        let is_trusted = publisher.key == self.own.key
+            || publisher.trust_group == TrustGroup::ALL
+            || (publisher.trust_group == self.own.trust_group && publisher.trust_group != TrustGroup::ALONE);
+        is_trusted && !self.has_revoked(publisher)
     }
 
     pub fn has_revoked(&self, publisher: &Publisher) -> bool {
@@ -92,27 +92,27 @@ impl Trust {
     }
 
     /// True if everybody can rely on `publisher`.
-    pub fn is_common(&self, publisher: &Publisher) -> bool {
-        publisher.circle == Circle::ALL && !self.has_revoked(publisher)
+    pub fn is_trusted_by_all(&self, publisher: &Publisher) -> bool {
+        publisher.trust_group == TrustGroup::ALL && !self.has_revoked(publisher)
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{Circle, Publisher, Trust};
+    use super::{Publisher, PublisherTrust, TrustGroup};
 
     #[test]
     fn a_key_relies_on_itself_its_group_and_restorers_until_they_are_revoked() {
-        let key = |number: u8, circle| Publisher { key: [number; 32], circle };
-        let group = Circle::of_group("web");
-        let restorer = key(9, Circle::ALL);
-        let lone = Trust::of(key(1, Circle::ALONE));
-        assert!(lone.covers(&key(1, Circle::ALONE)) && lone.covers(&restorer));
-        assert!(!lone.covers(&key(2, Circle::ALONE)), "two keys without a group are no group");
-        let mut member = Trust::of(key(3, group));
-        assert!(member.covers(&key(4, group)) && !member.covers(&key(5, Circle::of_group("db"))));
+        let key = |number: u8, circle| Publisher { key: [number; 32], trust_group: circle };
+        let group = TrustGroup::of_group("web");
+        let restorer = key(9, TrustGroup::ALL);
+        let lone = PublisherTrust::of(key(1, TrustGroup::ALONE));
+        assert!(lone.trusts(&key(1, TrustGroup::ALONE)) && lone.trusts(&restorer));
+        assert!(!lone.trusts(&key(2, TrustGroup::ALONE)), "two keys without a group are no group");
+        let mut member = PublisherTrust::of(key(3, group));
+        assert!(member.trusts(&key(4, group)) && !member.trusts(&key(5, TrustGroup::of_group("db"))));
         member.revoke([[4; 32], [9; 32]]);
-        assert!(!member.covers(&key(4, group)) && !member.covers(&restorer) && member.covers(&key(3, group)));
+        assert!(!member.trusts(&key(4, group)) && !member.trusts(&restorer) && member.trusts(&key(3, group)));
         assert_eq!(Publisher::decode(&restorer.encode()), Some(restorer));
     }
 }

@@ -3,24 +3,24 @@
 use std::sync::{Condvar, Mutex, PoisonError};
 
 /// A shared pool of bytes. A request larger than the pool waits for the whole pool.
-pub struct Budget {
-    left: Mutex<u64>,
+pub struct MemoryPool {
+    free_bytes: Mutex<u64>,
     freed: Condvar,
-    all: u64,
+    total_bytes: u64,
 }
 
 /// A reservation, released when dropped.
-pub struct Reservation<'a>(&'a Budget, u64);
+pub struct Reservation<'a>(&'a MemoryPool, u64);
 
-impl Budget {
+impl MemoryPool {
     pub fn new(all: u64) -> Self {
-        Self { left: Mutex::new(all), freed: Condvar::new(), all }
+        Self { free_bytes: Mutex::new(all), freed: Condvar::new(), total_bytes: all }
     }
 
     /// Waits until `bytes` are free, and reserves them.
-    pub fn take(&self, bytes: u64) -> Reservation<'_> {
-        let bytes = bytes.min(self.all);
-        let mut left = self.left.lock().unwrap_or_else(PoisonError::into_inner);
+    pub fn reserve(&self, bytes: u64) -> Reservation<'_> {
+        let bytes = bytes.min(self.total_bytes);
+        let mut left = self.free_bytes.lock().unwrap_or_else(PoisonError::into_inner);
         while *left < bytes {
             left = self.freed.wait(left).unwrap_or_else(PoisonError::into_inner);
         }
@@ -31,7 +31,7 @@ impl Budget {
 
 impl Drop for Reservation<'_> {
     fn drop(&mut self) {
-        *self.0.left.lock().unwrap_or_else(PoisonError::into_inner) += self.1;
+        *self.0.free_bytes.lock().unwrap_or_else(PoisonError::into_inner) += self.1;
         self.0.freed.notify_all();
     }
 }

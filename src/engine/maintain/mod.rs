@@ -14,4 +14,4 @@ pub mod repair;
 pub mod replicas;
 pub mod restart;
 pub mod retention;
-pub mod sides;
+pub mod sidecars;

@@ -7,70 +7,72 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::{PackName, SegmentName, SnapshotId};
-use crate::base::monitor::{Interrupt, Silent};
+use crate::base::monitor::{Interrupt, NullMonitor};
 use crate::base::time::Clock as _;
 use crate::index::segment::{segment_key, segment_name};
 use crate::maintain::collect::error::CollectError;
-use crate::maintain::collect::mark::{Choice, mark};
+use crate::maintain::collect::mark::{MarkOptions, mark};
 use crate::pack::reader::{pack_key, pack_name};
-use crate::repo::census::clearance::Clearance;
-use crate::repo::census::kept::{Kept, Need};
-use crate::repo::census::take;
 use crate::repo::config::Config;
-use crate::repo::hosts::members::Notes;
+use crate::repo::hosts::info::HostNotes;
 use crate::repo::keys::slots::removal;
 use crate::repo::keys::{rotate, slots};
 use crate::repo::objects::spare;
 use crate::repo::open::Repository;
 use crate::repo::read::verified;
 use crate::repo::snapshot::Snapshot;
+use crate::repo::status::compute;
+use crate::repo::status::permit::PrunePermit;
+use crate::repo::status::retained::{ObjectNeed, RetainedSet};
+use crate::repo::validity::decisions::{self, Decision, DecisionKind};
 use crate::repo::validity::epoch::{self, Epoch};
 use crate::repo::validity::epoch_store;
-use crate::repo::validity::forget::{self, Decision, DecisionKind};
-use crate::repo::wal::log::Log;
-use crate::repo::wal::name::Stored;
+use crate::repo::wal::archive::WalArchive;
+use crate::repo::wal::name::WalObject;
 use crate::store::client::Client;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 use crate::store::kind::ObjectKind;
-use crate::store::side;
+use crate::store::sidecar;
 use crate::sys::clock::SystemClock;
 
 /// Whether each of a set of objects is needed.
 #[derive(Clone, Debug, Default)]
-pub struct Needs {
-    by_key: BTreeMap<String, Need>,
+pub struct ObjectNeeds {
+    by_key: BTreeMap<String, ObjectNeed>,
     /// Required to delete the garbage; `None` while a snapshot is lost or unreadable.
-    pub clearance: Option<Clearance>,
+    pub permit: Option<PrunePermit>,
 }
 
-impl Needs {
+impl ObjectNeeds {
     /// Classifies by object name alone, which needs no repository key.
     pub fn without_key(keys: &BTreeSet<String>) -> Self {
-        Self { by_key: keys.iter().map(|key| (key.clone(), by_name(key))).collect(), clearance: None }
+        Self { by_key: keys.iter().map(|key| (key.clone(), by_name(key))).collect(), permit: None }
     }
 
-    pub fn of(&self, key: &str) -> Need {
-        self.by_key.get(key).copied().unwrap_or(Need::Unknown)
+    pub fn of(&self, key: &str) -> ObjectNeed {
+        self.by_key.get(key).copied().unwrap_or(ObjectNeed::Unknown)
     }
 
     /// The keys with this verdict.
-    pub fn with(&self, wanted: Need) -> BTreeSet<String> {
+    pub fn with(&self, wanted: ObjectNeed) -> BTreeSet<String> {
         self.by_key.iter().filter(|(_, need)| **need == wanted).map(|(key, _)| key.clone()).collect()
     }
 }
 
 /// Classifies an object by its name alone.
-fn by_name(key: &str) -> Need {
+fn by_name(key: &str) -> ObjectNeed {
     match ObjectKind::of(key) {
-        ObjectKind::Evidence if verified::is_list(key) => Need::Optional,
+        ObjectKind::Evidence if verified::is_list(key) => ObjectNeed::Optional,
         // Lifeboat deletes none of these.
         ObjectKind::Config
         | ObjectKind::Generation
         | ObjectKind::Evidence
         | ObjectKind::Runbook
-        | ObjectKind::Barrier => Need::Needed,
-        ObjectKind::Session | ObjectKind::Probe | ObjectKind::EarlyClaim => Need::Garbage,
-        ObjectKind::Aside | ObjectKind::Parity | ObjectKind::Lookup | ObjectKind::Foreign => Need::Optional,
+        | ObjectKind::Barrier => ObjectNeed::Needed,
+        ObjectKind::Session | ObjectKind::Probe | ObjectKind::EarlyClaim => ObjectNeed::Garbage,
+        ObjectKind::Aside | ObjectKind::Parity | ObjectKind::Lookup | ObjectKind::Foreign => {
+            ObjectNeed::Optional
+        }
         ObjectKind::Slot
         | ObjectKind::Pack
         | ObjectKind::Segment
@@ -78,17 +80,17 @@ fn by_name(key: &str) -> Need {
         | ObjectKind::Epoch
         | ObjectKind::Decision
         | ObjectKind::HostNote
-        | ObjectKind::Log => Need::Unknown,
+        | ObjectKind::Log => ObjectNeed::Unknown,
     }
 }
 
 /// False if no state of the repository can make the object `key` needed.
-pub fn may_matter(key: &str) -> bool {
-    matches!(by_name(key), Need::Needed | Need::Unknown)
+pub fn may_be_needed(key: &str) -> bool {
+    matches!(by_name(key), ObjectNeed::Needed | ObjectNeed::Unknown)
 }
 
 /// Whether the garbage `key` can be deleted without a collection.
-pub fn goes_at_once(key: &str) -> bool {
+pub fn is_directly_deletable(key: &str) -> bool {
     match ObjectKind::of(key) {
         ObjectKind::Snapshot | ObjectKind::Decision | ObjectKind::HostNote | ObjectKind::Log => true,
         // A command that is running may be storing or removing them right now.
@@ -113,18 +115,28 @@ pub fn goes_at_once(key: &str) -> bool {
 }
 
 /// Classifies `keys` against the current state of the repository. Needs a maintainer's key.
-pub fn judge_now(
+pub fn classify_now(
     repository: &Repository,
     keys: &BTreeSet<String>,
     interrupt: &Interrupt,
-) -> Result<Needs, CollectError> {
-    judge(repository, &Kept::of(&take::now(repository)?, SystemClock.now()), keys, None, interrupt)
+) -> Result<ObjectNeeds, CollectError> {
+    classify(
+        repository,
+        &RetainedSet::of(&compute::current(repository)?, SystemClock.now()),
+        keys,
+        None,
+        interrupt,
+    )
 }
 
-/// Like [`Needs::without_key`], and also classifies the key slots among `keys`, which must be readable through
+/// Like [`ObjectNeeds::without_key`], and also classifies the key slots among `keys`, which must be readable through
 /// `client`.
-pub fn judge_slots(client: &Client, config: &Config, keys: &BTreeSet<String>) -> Result<Needs, CollectError> {
-    let mut needs = Needs::without_key(keys);
+pub fn classify_slots(
+    client: &Client,
+    config: &Config,
+    keys: &BTreeSet<String>,
+) -> Result<ObjectNeeds, CollectError> {
+    let mut needs = ObjectNeeds::without_key(keys);
     let own: Vec<&str> =
         keys.iter().map(String::as_str).filter(|key| ObjectKind::of(key) == ObjectKind::Slot).collect();
     let verdicts = of_slots(client, config, keys, &own)?;
@@ -134,26 +146,26 @@ pub fn judge_slots(client: &Client, config: &Config, keys: &BTreeSet<String>) ->
 
 /// Classifies `keys`, which must be readable through `repository`. If it is a view of all versions in a bucket,
 /// `merged` has the segments that others have replaced. Reads every tree if there are packs or segments among the keys.
-pub fn judge(
+pub fn classify(
     repository: &Repository,
-    kept: &Kept,
+    kept: &RetainedSet,
     keys: &BTreeSet<String>,
     merged: Option<&HashSet<SegmentName>>,
     interrupt: &Interrupt,
-) -> Result<Needs, CollectError> {
-    let mut needs = Needs { clearance: kept.clearance.clone(), ..Needs::without_key(keys) };
+) -> Result<ObjectNeeds, CollectError> {
+    let mut needs = ObjectNeeds { permit: kept.prune_permit.clone(), ..ObjectNeeds::without_key(keys) };
     let mut kinds: BTreeMap<ObjectKind, Vec<&str>> = BTreeMap::new();
     keys.iter().for_each(|key| kinds.entry(ObjectKind::of(key)).or_default().push(key));
     let mut contents = None;
     for (kind, own) in kinds {
-        let verdicts: Vec<Need> = match kind {
-            ObjectKind::Snapshot => own.iter().map(|key| kept.of_record(key)).collect(),
+        let verdicts: Vec<ObjectNeed> = match kind {
+            ObjectKind::Snapshot => own.iter().map(|key| kept.need_of_record(key)).collect(),
             ObjectKind::Pack | ObjectKind::Segment => {
                 let contents = match &contents {
                     Some(contents) => contents,
                     None => contents.insert(of_contents(repository, kept, keys, merged, interrupt)?),
                 };
-                own.iter().map(|key| contents.get(*key).copied().unwrap_or(Need::Optional)).collect()
+                own.iter().map(|key| contents.get(*key).copied().unwrap_or(ObjectNeed::Optional)).collect()
             }
             ObjectKind::Log => of_log(repository, kept, &own)?,
             ObjectKind::Epoch => own.iter().map(|key| of_epoch(key, &kept.visibility.epoch)).collect(),
@@ -179,80 +191,89 @@ pub fn judge(
     // An under-replicated sidecar is needed if its object is. One behind a delete marker can be regenerated.
     if merged.is_none() && keys.iter().any(|key| ObjectKind::of(key) == ObjectKind::Parity) {
         for meta in repository.client().list("")? {
-            let need = needs.by_key.get(meta.key.as_str()).copied().unwrap_or(Need::Needed);
-            let own = side::key_of(&meta.key).and_then(|side| needs.by_key.get_mut(side.as_str()));
-            own.into_iter().filter(|_| need != Need::Unknown).for_each(|own| *own = need);
+            let need = needs.by_key.get(meta.key.as_str()).copied().unwrap_or(ObjectNeed::Needed);
+            let own = sidecar::key_of(&meta.key).and_then(|side| needs.by_key.get_mut(side.as_str()));
+            own.into_iter().filter(|_| need != ObjectNeed::Unknown).for_each(|own| *own = need);
         }
     }
     if epoch_store::is_undecided(repository.client(), &kept.visibility.epoch) {
         let garbage =
-            needs.by_key.iter_mut().filter(|(key, need)| **need == Need::Garbage && may_matter(key));
-        garbage.for_each(|(_, need)| *need = Need::Unknown);
+            needs.by_key.iter_mut().filter(|(key, need)| **need == ObjectNeed::Garbage && may_be_needed(key));
+        garbage.for_each(|(_, need)| *need = ObjectNeed::Unknown);
     }
     Ok(needs)
 }
 
-fn needed_or_garbage(is_needed: bool) -> Need {
-    if is_needed { Need::Needed } else { Need::Garbage }
+fn needed_or_garbage(is_needed: bool) -> ObjectNeed {
+    if is_needed { ObjectNeed::Needed } else { ObjectNeed::Garbage }
 }
 
-fn of_log(repository: &Repository, kept: &Kept, keys: &[&str]) -> Result<Vec<Need>, CollectError> {
-    let expired = kept.expired_log(Log::all(repository)?);
+fn of_log(
+    repository: &Repository,
+    kept: &RetainedSet,
+    keys: &[&str],
+) -> Result<Vec<ObjectNeed>, CollectError> {
+    let expired = kept.expired_wal(WalArchive::all(repository)?);
     let expired: HashSet<&str> = expired.iter().map(|meta| meta.key.as_str()).collect();
-    let is_file = |key: &str| Key::new(key).is_ok_and(|key| Stored::parse(&key).is_some());
-    let need =
-        |key: &&str| if is_file(key) { needed_or_garbage(!expired.contains(key)) } else { Need::Optional };
+    let is_file = |key: &str| ObjectKey::new(key).is_ok_and(|key| WalObject::parse(&key).is_some());
+    let need = |key: &&str| {
+        if is_file(key) { needed_or_garbage(!expired.contains(key)) } else { ObjectNeed::Optional }
+    };
     Ok(keys.iter().map(need).collect())
 }
 
-fn of_epoch(key: &str, newest: &Epoch) -> Need {
+fn of_epoch(key: &str, newest: &Epoch) -> ObjectNeed {
     let key = spare::original_of(key).unwrap_or(key);
     let is_record = epoch::parse_record_key(key).is_some_and(|number| number <= newest.number);
-    if epoch_store::is_spent(key, newest) {
-        Need::Garbage
+    if epoch_store::is_obsolete(key, newest) {
+        ObjectNeed::Garbage
     } else if is_record || newest.lists().any(|list| list.key() == key) {
-        Need::Needed
+        ObjectNeed::Needed
     } else {
         // A collector may be writing it.
-        Need::Optional
+        ObjectNeed::Optional
     }
 }
 
-fn of_decisions(kept: &Kept, keys: &[&str]) -> Vec<Need> {
-    let spent: HashSet<SnapshotId> = kept.spent_decisions().iter().map(|one| one.name).collect();
+fn of_decisions(kept: &RetainedSet, keys: &[&str]) -> Vec<ObjectNeed> {
+    let obsolete: HashSet<SnapshotId> = kept.obsolete_decisions().iter().map(|one| one.name).collect();
     let all = kept.visibility.decisions.all.iter();
-    let by_key: HashMap<String, &Decision> = all.map(|one| (forget::name_of(&one.name), one)).collect();
+    let by_key: HashMap<String, &Decision> = all.map(|one| (decisions::name_of(&one.name), one)).collect();
     let need = |key: &&str| match by_key.get(spare::original_of(key).unwrap_or(key)) {
         // An unreachable replica may have a protected snapshot, or a decision that an undo must still cancel.
-        Some(one) if spent.contains(&one.name) && one.kind == DecisionKind::Forget => Need::Garbage,
+        Some(one) if obsolete.contains(&one.name) && one.kind == DecisionKind::Forget => ObjectNeed::Garbage,
         // Readers apply a decision that any replica has, so all replicas need it.
-        Some(_) => Need::Needed,
-        None => Need::Optional,
+        Some(_) => ObjectNeed::Needed,
+        None => ObjectNeed::Optional,
     };
     keys.iter().map(need).collect()
 }
 
 /// Readers do not see a decision behind a marker, so it is needed only if its return changes anything.
-fn of_deleted_decisions(kept: &Kept, keys: &[&str]) -> Vec<Need> {
+fn of_deleted_decisions(kept: &RetainedSet, keys: &[&str]) -> Vec<ObjectNeed> {
     let original = |key: &str| spare::original_of(key).unwrap_or(key).to_owned();
     let hidden: HashSet<&str> = keys.iter().copied().collect();
-    let spent: HashSet<SnapshotId> = kept.spent_decisions().iter().map(|one| one.name).collect();
+    let obsolete: HashSet<SnapshotId> = kept.obsolete_decisions().iter().map(|one| one.name).collect();
     let all = &kept.visibility.decisions.all;
     let stays = |one: &&Decision| {
-        !hidden.contains(forget::name_of(&one.name).as_str())
-            || one.kind != DecisionKind::Undo && !spent.contains(&one.name)
+        !hidden.contains(decisions::name_of(&one.name).as_str())
+            || one.kind != DecisionKind::Undo && !obsolete.contains(&one.name)
     };
     let staying: Vec<&Decision> = all.iter().filter(stays).collect();
     let undoing = all.iter().filter(|undo| staying.iter().any(|other| undo.cancels(other).next().is_some()));
     let needed: HashSet<String> =
-        undoing.chain(staying.iter().copied()).map(|one| forget::name_of(&one.name)).collect();
+        undoing.chain(staying.iter().copied()).map(|one| decisions::name_of(&one.name)).collect();
     keys.iter().map(|key| needed_or_garbage(needed.contains(&original(key)))).collect()
 }
 
-fn of_notes(repository: &Repository, kept: &Kept, keys: &[&str]) -> Result<Vec<Need>, CollectError> {
-    let spent = Notes::read(repository)?.spent(&kept.visibility.epoch.revoked);
-    let spent: HashSet<&str> = spent.iter().map(Key::as_str).collect();
-    Ok(keys.iter().map(|key| needed_or_garbage(!spent.contains(key))).collect())
+fn of_notes(
+    repository: &Repository,
+    kept: &RetainedSet,
+    keys: &[&str],
+) -> Result<Vec<ObjectNeed>, CollectError> {
+    let obsolete = HostNotes::read(repository)?.obsolete(&kept.visibility.epoch.revoked);
+    let obsolete: HashSet<&str> = obsolete.iter().map(ObjectKey::as_str).collect();
+    Ok(keys.iter().map(|key| needed_or_garbage(!obsolete.contains(key))).collect())
 }
 
 /// A missing slot without a removal record may have been deleted by hand to revoke it.
@@ -261,15 +282,16 @@ fn of_slots(
     config: &Config,
     hidden: &BTreeSet<String>,
     keys: &[&str],
-) -> Result<Vec<Need>, CollectError> {
+) -> Result<Vec<ObjectNeed>, CollectError> {
     let listed = client.list(ObjectKind::Slot.prefix())?;
     let all = || listed.iter().map(|meta| meta.key.as_str());
-    let removed: BTreeSet<String> = removal::remains(client, all()).into_values().flatten().collect();
-    let in_sight: HashSet<&str> = all().filter(|key| !hidden.contains(*key)).collect();
+    let removed: BTreeSet<String> =
+        removal::leftover_objects(client, all()).into_values().flatten().collect();
+    let visible: HashSet<&str> = all().filter(|key| !hidden.contains(*key)).collect();
     let need = |key: &&str| match spare::original_of(key).unwrap_or(key) {
-        key if removed.contains(key) || rotate::is_outdated(key, config.current()) => Need::Garbage,
-        key if key.ends_with(removal::SUFFIX) || !slots::is_removed(key, &in_sight) => Need::Needed,
-        _ => Need::Unknown,
+        key if removed.contains(key) || rotate::is_outdated(key, config.current()) => ObjectNeed::Garbage,
+        key if key.ends_with(removal::SUFFIX) || !slots::is_removed(key, &visible) => ObjectNeed::Needed,
+        _ => ObjectNeed::Unknown,
     };
     Ok(keys.iter().map(need).collect())
 }
@@ -277,36 +299,37 @@ fn of_slots(
 /// The verdicts on the packs and segments among `keys`.
 fn of_contents(
     repository: &Repository,
-    kept: &Kept,
+    kept: &RetainedSet,
     keys: &BTreeSet<String>,
     merged: Option<&HashSet<SegmentName>>,
     interrupt: &Interrupt,
-) -> Result<BTreeMap<String, Need>, CollectError> {
-    let survey = repository.clone().survey_all()?;
+) -> Result<BTreeMap<String, ObjectNeed>, CollectError> {
+    let survey = repository.clone().load_with_all_packs()?;
     let packs: HashSet<PackName> = keys.iter().filter_map(|key| pack_name(key)).collect();
     let revoked = kept.visibility.epoch.revoked.iter().map(|key| key.0).collect();
     // Prefer the copies of a chunk that are in visible packs.
-    let choice = Choice { condemned: &packs, doomed: &HashSet::new(), revoked, earlier: None, newest: None };
+    let choice =
+        MarkOptions { condemned: &packs, doomed: &HashSet::new(), revoked, earlier: None, newest: None };
     let snapshots: Vec<Snapshot> = kept.snapshots().cloned().collect();
-    let (needed, rest): (HashSet<PackName>, _) = match mark(&survey, &snapshots, &choice, &Silent, interrupt)
-    {
-        Ok(marked) if kept.is_complete() => (marked.needed.into_keys().collect(), Need::Garbage),
-        Ok(marked) => (marked.needed.into_keys().collect(), Need::Unknown),
-        Err(error) if error.kind() == ErrorKind::Damage => (HashSet::new(), Need::Unknown),
-        Err(error) => return Err(error),
-    };
-    let need = |is_needed: bool| if is_needed { Need::Needed } else { rest };
-    let mut found: BTreeMap<String, Need> =
+    let (needed, rest): (HashSet<PackName>, _) =
+        match mark(&survey, &snapshots, &choice, &NullMonitor, interrupt) {
+            Ok(marked) if kept.is_complete() => (marked.needed.into_keys().collect(), ObjectNeed::Garbage),
+            Ok(marked) => (marked.needed.into_keys().collect(), ObjectNeed::Unknown),
+            Err(error) if error.kind() == ErrorKind::Damage => (HashSet::new(), ObjectNeed::Unknown),
+            Err(error) => return Err(error),
+        };
+    let need = |is_needed: bool| if is_needed { ObjectNeed::Needed } else { rest };
+    let mut found: BTreeMap<String, ObjectNeed> =
         packs.iter().map(|pack| (pack_key(pack), need(needed.contains(pack)))).collect();
 
     let index = survey.indexed.index();
     let hidden: HashSet<SegmentName> = keys.iter().filter_map(|key| segment_name(key)).collect();
-    let in_sight = &index.segments() - &hidden;
-    let undescribed = &needed - &index.described_in(&in_sight);
+    let visible = &index.segments() - &hidden;
+    let undescribed = &needed - &index.described_in(&visible);
     // Visible segments may be false. A segment that was never merged is garbage only if a restorer has attested its
     // needed packs.
-    let (unvouched, unmerged) = match merged {
-        Some(merged) => (&needed - &index.vouched(), &hidden - merged),
+    let (unattested, unmerged) = match merged {
+        Some(merged) => (&needed - &index.endorsed_packs(), &hidden - merged),
         None => (HashSet::new(), hidden.clone()),
     };
     let left = &undescribed - &index.described_in(&unmerged);
@@ -316,7 +339,7 @@ fn of_contents(
             // Until the first collection, each snapshot requires all segments of its session.
             kept.visibility.epoch.settled == 0
                 || !own.is_disjoint(&undescribed)
-                || !own.is_disjoint(&unvouched)
+                || !own.is_disjoint(&unattested)
         } else {
             !own.is_disjoint(&left)
         };

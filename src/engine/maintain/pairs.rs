@@ -11,13 +11,13 @@ use crate::repo::keys::slots::companions;
 use crate::repo::layout::{CONFIG_KEY, DECISIONS_PREFIX};
 use crate::repo::objects::copies::compare_spare;
 use crate::repo::objects::leftovers::leftovers;
-use crate::repo::objects::spare::{self, Pair, spare_key};
+use crate::repo::objects::spare::{self, SparePairState, spare_key};
 use crate::repo::open::Repository;
-use crate::repo::validity::forget::DecisionError;
+use crate::repo::validity::decisions::DecisionError;
 use crate::repo::validity::{epoch, epoch_store};
 use crate::store::ObjectMeta;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 use crate::sys::parallel;
 
 /// Number of concurrent comparisons: on a remote store each object costs a round trip.
@@ -25,24 +25,24 @@ const READERS: usize = 16;
 
 /// The state of an object and its spare copy.
 #[derive(Debug)]
-pub enum State {
-    Sound,
+pub enum PairState {
+    Intact,
     /// One of the two is intact, and the other can be written from it.
-    Mendable(Pair),
+    Repairable(SparePairState),
     /// The object was deleted on purpose, and its spare copy is left.
     Leftover,
     /// This key slot is gone, and no record says that it was removed. If somebody deleted it by hand, it must
     /// not come back; if it was lost, its spare copy is the last one.
     SlotGone(String),
     /// Neither copy is intact.
-    Lost(Loss),
+    Lost(PairLoss),
     /// The store refuses to return it, which says nothing about its state.
-    Unread(StoreError),
+    Unreadable(StoreError),
 }
 
 /// The consequence of losing both copies of an object.
 #[derive(Debug, PartialEq, Eq)]
-pub enum Loss {
+pub enum PairLoss {
     /// The config, which can be rebuilt from an unlocked key.
     Config,
     /// A decision, which may have undone a `forget`.
@@ -58,50 +58,53 @@ pub enum Loss {
 }
 
 /// The state of every object among `listed`, a listing of the whole repository, that should have a copy.
-pub fn judge(repository: &Repository, listed: &[ObjectMeta]) -> Result<Vec<(Key, State)>, DecisionError> {
+pub fn inspect(
+    repository: &Repository,
+    listed: &[ObjectMeta],
+) -> Result<Vec<(ObjectKey, PairState)>, DecisionError> {
     let (client, keyring) = (repository.client(), repository.keyring());
     let stored: HashSet<&str> = listed.iter().map(|meta| meta.key.as_str()).collect();
-    let mut names = spare::doubled(stored.iter().copied());
+    let mut names = spare::logical_keys(stored.iter().copied());
     // Every repository must have a config, listed or not.
     names.insert(CONFIG_KEY);
-    let keys: Vec<Key> =
-        names.into_iter().map(Key::new).collect::<Result<_, _>>().map_err(DecisionError::Store)?;
+    let keys: Vec<ObjectKey> =
+        names.into_iter().map(ObjectKey::new).collect::<Result<_, _>>().map_err(DecisionError::Store)?;
     let compared = parallel::map(READERS, &keys, |key| compare_spare(client, keyring, key));
-    let has_missing = compared.iter().any(|pair| matches!(pair, Ok(Pair::Missing(_))));
+    let has_missing = compared.iter().any(|pair| matches!(pair, Ok(SparePairState::Missing(_))));
     let needless = if has_missing { leftovers(repository, listed)? } else { BTreeSet::new() };
-    let state = |key: &Key, pair: Pair| {
+    let state = |key: &ObjectKey, pair: SparePairState| {
         let name = key.as_str();
         let slot = slots::slot_name(name).filter(|_| slots::is_removed(name, &stored));
         Ok(match (pair, slot) {
-            (Pair::Sound, _) => State::Sound,
-            (Pair::Missing(_), _) if needless.contains(name) => State::Leftover,
-            (Pair::Missing(_), Some(slot)) => State::SlotGone(slot.into()),
-            (Pair::Missing(_), _) if is_unused_list(repository, name) => State::Sound,
-            (Pair::Lost, _) if is_deleted(repository, key)? => State::Sound,
-            (Pair::Lost, _) => State::Lost(loss_of(repository, name, &stored)),
-            (pair, _) => State::Mendable(pair),
+            (SparePairState::Intact, _) => PairState::Intact,
+            (SparePairState::Missing(_), _) if needless.contains(name) => PairState::Leftover,
+            (SparePairState::Missing(_), Some(slot)) => PairState::SlotGone(slot.into()),
+            (SparePairState::Missing(_), _) if is_unused_list(repository, name) => PairState::Intact,
+            (SparePairState::Lost, _) if is_deleted(repository, key)? => PairState::Intact,
+            (SparePairState::Lost, _) => PairState::Lost(loss_of(repository, name, &stored)),
+            (pair, _) => PairState::Repairable(pair),
         })
     };
-    let judged = keys.into_iter().zip(compared).map(|(key, pair)| {
-        let state = pair.and_then(|pair| state(&key, pair)).unwrap_or_else(State::Unread);
+    let states = keys.into_iter().zip(compared).map(|(key, pair)| {
+        let state = pair.and_then(|pair| state(&key, pair)).unwrap_or_else(PairState::Unreadable);
         (key, state)
     });
-    Ok(judged.collect())
+    Ok(states.collect())
 }
 
-fn loss_of(repository: &Repository, name: &str, stored: &HashSet<&str>) -> Loss {
+fn loss_of(repository: &Repository, name: &str, stored: &HashSet<&str>) -> PairLoss {
     let known = repository.config().public.generations.len();
     let generation = name.strip_prefix(generations::PREFIX).and_then(|number| number.parse::<usize>().ok());
     let is_stored = |slot: &&str| stored.iter().any(|key| slots::slot_name(key) == Some(*slot));
     match companions::needed_by(name, repository.config().current()).filter(is_stored) {
-        Some(slot) => Loss::Slot(slot.into()),
-        None if name == CONFIG_KEY => Loss::Config,
-        None if name.starts_with(DECISIONS_PREFIX) => Loss::Decision,
+        Some(slot) => PairLoss::Slot(slot.into()),
+        None if name == CONFIG_KEY => PairLoss::Config,
+        None if name.starts_with(DECISIONS_PREFIX) => PairLoss::Decision,
         None if name.starts_with(epoch::PREFIX) && !matches!(restart::damage(repository), Ok(None)) => {
-            Loss::Epoch
+            PairLoss::Epoch
         }
-        None if generation.is_some_and(|number| number > known) => Loss::Generations,
-        None => Loss::Harmless,
+        None if generation.is_some_and(|number| number > known) => PairLoss::Generations,
+        None => PairLoss::Harmless,
     }
 }
 
@@ -113,8 +116,8 @@ fn is_unused_list(repository: &Repository, key: &str) -> bool {
 }
 
 /// True if the object and its copy were deleted since the listing. The config must always exist.
-fn is_deleted(repository: &Repository, key: &Key) -> Result<bool, StoreError> {
-    let is_there = |key: &Key| match repository.client().stat(key) {
+fn is_deleted(repository: &Repository, key: &ObjectKey) -> Result<bool, StoreError> {
+    let is_there = |key: &ObjectKey| match repository.client().stat(key) {
         Ok(_) => Ok(true),
         Err(error) if error.is_not_found() => Ok(false),
         Err(error) => Err(error),

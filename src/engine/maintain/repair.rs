@@ -4,7 +4,7 @@
 //! The writer of a segment attests to its contents, so each pack is read completely and every chunk compared with its
 //! id before the pack is added. That needs a restorer's key.
 //!
-//! A repair destroys nothing: what it replaces is quarantined (`repo::objects::aside`).
+//! A repair destroys nothing: what it replaces is quarantined (`repo::objects::quarantine`).
 
 pub mod small;
 
@@ -13,26 +13,26 @@ use std::collections::{BTreeSet, HashSet};
 use crate::base::error_kind::{ErrorKind, chain};
 use crate::base::ids::{ChunkId, ChunkKind, PackName};
 use crate::base::limits;
-use crate::base::monitor::{Event, Interrupt, Monitor};
+use crate::base::monitor::{Interrupt, Monitor, MonitorEvent};
 use crate::base::role::Role;
 use crate::base::time::Timestamp;
-use crate::index::cache::gone_packs;
-use crate::index::rows::{Location, PackRow};
+use crate::index::cache::missing_packs;
+use crate::index::rows::{ChunkLocation, PackRow};
 use crate::index::segment::{SegmentRows, segment_key, segment_name};
 use crate::maintain::check::report::CheckReport;
 use crate::maintain::collect::copier;
 use crate::maintain::collect::error::CollectError;
-use crate::maintain::collect::segments::{self, Sound};
-use crate::pack::directory::Directory;
+use crate::maintain::collect::segments::{self, SegmentScan};
+use crate::pack::directory::PackDirectory;
 use crate::pack::reader::pack_key;
-use crate::repo::census::clearance::KeptAside;
-use crate::repo::open::survey::Survey;
+use crate::repo::open::load_index::IndexAndPacks;
 use crate::repo::open::{OpenError, Repository};
 use crate::repo::read::damage::BadPack;
 use crate::repo::read::{IndexedRepository, ReadError, pack_error};
+use crate::repo::status::permit::QuarantinePermit;
 use crate::repo::validity::epoch_store;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 
 /// The result of a repair, or of its dry run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize)]
@@ -66,16 +66,18 @@ pub struct RepairReport {
 
 /// Moves the damaged objects that `found` says nothing needs to `aside/`. Segments are left to
 /// [`repair_index`], which first indexes their packs again.
-pub fn set_aside(
+pub fn quarantine_unneeded(
     repository: &Repository,
     found: &CheckReport,
     report: &mut RepairReport,
     is_dry_run: bool,
 ) -> Result<(), CollectError> {
     for finding in found.findings.iter().filter(|one| one.is_useless && segment_name(&one.object).is_none()) {
-        let key = Key::new(&finding.object)?;
+        let key = ObjectKey::new(&finding.object)?;
         if !is_dry_run {
-            match KeptAside::keep(repository, &[&key], &mut report.kept_aside)?.delete(repository.client()) {
+            match QuarantinePermit::quarantine(repository, &[&key], &mut report.kept_aside)?
+                .delete(repository.client())
+            {
                 // The finding stays, and can be accepted.
                 Err(StoreError::Denied { .. }) => continue,
                 deleted => deleted?,
@@ -94,25 +96,28 @@ pub fn repair_index(
     is_dry_run: bool,
     now: Timestamp,
 ) -> Result<RepairReport, CollectError> {
-    repository.keyring().need(Role::Restorer, "reading packs")?;
+    repository.keyring().require_role(Role::Restorer, "reading packs")?;
     let mut report = RepairReport::default();
     small::repair_small(repository, &mut report, is_dry_run, now)?;
     // To an older key, everything encrypted since the last rotation would look damaged.
-    repository.keyring().need_newest()?;
-    let standing = epoch_store::standing(repository.client(), repository.keyring())?;
-    let Survey { indexed, stored } = repository.clone().survey(&standing.excluded)?;
-    let Sound { packs: named, damaged } = segments::sound(repository)?;
-    let is_stray = |(name, _): &(&PackName, &u64)| !named.contains(name) && !standing.excluded.contains(name);
-    let mut strays: Vec<(PackName, u64)> =
-        stored.iter().filter(is_stray).map(|(name, len)| (*name, *len)).collect();
-    strays.sort_unstable();
+    repository.keyring().require_newest_keys()?;
+    let standing = epoch_store::read_state(repository.client(), repository.keyring())?;
+    let IndexAndPacks { indexed, stored } = repository.clone().load_for_prune(&standing.excluded)?;
+    let SegmentScan { packs: named, damaged } = segments::scan(repository)?;
+    let is_unindexed =
+        |(name, _): &(&PackName, &u64)| !named.contains(name) && !standing.excluded.contains(name);
+    let mut unindexed: Vec<(PackName, u64)> =
+        stored.iter().filter(is_unindexed).map(|(name, len)| (*name, *len)).collect();
+    unindexed.sort_unstable();
     report.segments_replaced = damaged.len() as u64;
     let publisher = repository.keyring().certificate();
-    monitor.event(Event::Stage("reading packs"));
-    monitor
-        .event(Event::Total { files: strays.len() as u64, bytes: strays.iter().map(|(_, len)| len).sum() });
+    monitor.event(MonitorEvent::Stage("reading packs"));
+    monitor.event(MonitorEvent::Total {
+        files: unindexed.len() as u64,
+        bytes: unindexed.iter().map(|(_, len)| len).sum(),
+    });
     let mut rows = SegmentRows::default();
-    for (name, len) in strays {
+    for (name, len) in unindexed {
         if interrupt.is_set() {
             return Err(CollectError::Interrupted);
         }
@@ -129,37 +134,38 @@ pub fn repair_index(
         if rows.chunks.len() >= limits::SEGMENT_TARGET_CHUNKS && !is_dry_run {
             segments::write(repository, &mut std::mem::take(&mut rows), publisher, damaged.clone())?;
         }
-        monitor.event(Event::Advance { files: 1, bytes: len });
+        monitor.event(MonitorEvent::Advance { files: 1, bytes: len });
     }
     if !rows.packs.is_empty() && !is_dry_run {
         segments::write(repository, &mut rows, publisher, damaged.clone())?;
     }
     let mut lost =
-        rescue_chunks(repository, &standing.excluded, &mut report, (monitor, interrupt), is_dry_run)?;
+        salvage_chunks(repository, &standing.excluded, &mut report, (monitor, interrupt), is_dry_run)?;
     // A dry run has not copied the chunks of a damaged pack, but has read them.
-    let is_rescued = |name: &PackName| is_dry_run && stored.contains_key(name);
-    lost.extend(lost_packs(repository)?.into_iter().filter(|name| !is_rescued(name)));
+    let is_salvaged = |name: &PackName| is_dry_run && stored.contains_key(name);
+    lost.extend(lost_packs(repository)?.into_iter().filter(|name| !is_salvaged(name)));
     report.packs_lost = lost.into_iter().collect();
     // Delete the damaged segments last, once their packs have been re-indexed.
     for name in damaged.iter().filter(|_| !is_dry_run) {
-        let key = Key::new(segment_key(name))?;
-        KeptAside::keep(repository, &[&key], &mut report.kept_aside)?.delete(repository.client())?;
+        let key = ObjectKey::new(segment_key(name))?;
+        QuarantinePermit::quarantine(repository, &[&key], &mut report.kept_aside)?
+            .delete(repository.client())?;
     }
     Ok(report)
 }
 
 /// Copies the intact chunks of packs that are known to be damaged or have the wrong length, and of the
 /// unusable ones in `report`. Returns the packs with a chunk that cannot be read anywhere.
-fn rescue_chunks(
+fn salvage_chunks(
     repository: &Repository,
     excluded: &HashSet<PackName>,
     report: &mut RepairReport,
     (monitor, interrupt): (&dyn Monitor, &Interrupt),
     is_dry_run: bool,
 ) -> Result<BTreeSet<PackName>, CollectError> {
-    let survey = repository.clone().survey_all()?;
+    let survey = repository.clone().load_with_all_packs()?;
     let (indexed, index) = (&survey.indexed, survey.indexed.index());
-    let mut broken: HashSet<PackName> = gone_packs(&index.packs(), &survey.stored).into_iter().collect();
+    let mut broken: HashSet<PackName> = missing_packs(&index.packs(), &survey.stored).into_iter().collect();
     broken.extend(indexed.damage().packs.keys());
     broken.extend(report.packs_unusable.iter().map(|(name, _)| *name));
     broken.retain(|name| survey.stored.contains_key(name) && !excluded.contains(name));
@@ -175,14 +181,16 @@ fn rescue_chunks(
         if interrupt.is_set() {
             return Err(CollectError::Interrupted);
         }
-        let places = index.places(&id).map_err(OpenError::Index)?;
+        let places = index.locations(&id).map_err(OpenError::Index)?;
         if places.iter().any(|other| !index.is_suspect(&other.pack)) || !seen.insert(id) {
             continue;
         }
         match indexed.read_chunk(place.kind, &id) {
             Ok(_) => intact.push((id, place)),
             Err(error) if error.kind() == ErrorKind::Damage => drop(lost.insert(place.pack)),
-            Err(ReadError::Fetch { source, .. }) if source.is_withheld() => drop(lost.insert(place.pack)),
+            Err(ReadError::Fetch { source, .. }) if source.is_denied_or_cold() => {
+                drop(lost.insert(place.pack))
+            }
             Err(error) => return Err(CollectError::Repack(error)),
         }
     }
@@ -196,14 +204,14 @@ fn rescue_chunks(
 /// Missing or damaged packs whose contents exist in no other pack, excluding accepted losses. A pack is
 /// present if any replica has it.
 pub fn lost_packs(repository: &Repository) -> Result<Vec<PackName>, CollectError> {
-    let deleted = epoch_store::standing(repository.client(), repository.keyring())?.excluded;
-    let Survey { indexed, stored } = repository.clone().survey_all()?;
+    let deleted = epoch_store::read_state(repository.client(), repository.keyring())?.excluded;
+    let IndexAndPacks { indexed, stored } = repository.clone().load_with_all_packs()?;
     let (index, damage) = (indexed.index(), indexed.damage());
-    let relied_on = index.relied_on();
-    let mut gone: HashSet<PackName> = gone_packs(&index.packs(), &stored).into_iter().collect();
+    let relied_on = index.trusted_packs();
+    let mut gone: HashSet<PackName> = missing_packs(&index.packs(), &stored).into_iter().collect();
     gone.retain(|name| relied_on.contains(name));
     let is_accepted = |name: &PackName| damage.accepted.keys().any(|known| known.ends_with(&pack_key(name)));
-    let is_bad = |id: &ChunkId, place: &Location| {
+    let is_bad = |id: &ChunkId, place: &ChunkLocation| {
         let is_damaged = |bad: &BadPack| {
             bad.is_lost || bad.blocks.contains(&place.block_offset) || bad.chunks.contains(id)
         };
@@ -216,7 +224,7 @@ pub fn lost_packs(repository: &Repository) -> Result<Vec<PackName>, CollectError
     index.for_each(|id, place| {
         if is_bad(id, place) && !lost.contains(&place.pack) && !deleted.contains(&place.pack) {
             let is_elsewhere =
-                index.places(id).is_ok_and(|places| !places.iter().all(|place| is_bad(id, place)));
+                index.locations(id).is_ok_and(|places| !places.iter().all(|place| is_bad(id, place)));
             if !is_elsewhere && !is_accepted(&place.pack) {
                 lost.insert(place.pack);
             }
@@ -226,7 +234,7 @@ pub fn lost_packs(repository: &Repository) -> Result<Vec<PackName>, CollectError
 }
 
 /// Reads a pack of unknown kind and compares every chunk with its id.
-fn read_whole(indexed: &IndexedRepository, name: PackName, len: u64) -> Result<Directory, ReadError> {
+fn read_whole(indexed: &IndexedRepository, name: PackName, len: u64) -> Result<PackDirectory, ReadError> {
     let reader = match indexed.pack_reader(&name, ChunkKind::Meta, len) {
         Err(ReadError::Pack { .. }) => indexed.pack_reader(&name, ChunkKind::Data, len)?,
         reader => reader?,

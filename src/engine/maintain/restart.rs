@@ -13,17 +13,17 @@ use crate::maintain::collect::error::CollectError;
 use crate::repo::open::Repository;
 use crate::repo::snapshot;
 use crate::repo::validity::epoch::{self, Epoch, record_key};
-use crate::repo::validity::epoch_store::{self, EpochError, Newest};
+use crate::repo::validity::epoch_store::{self, EpochError, NewestEpoch};
 use crate::repo::validity::visible::Visibility;
 use crate::store::kind::ObjectKind;
 
 /// A damaged record this far above every known one is junk, and following it would use up the numbers.
-const LEAP_MAX: u64 = 1_000_000;
+const EPOCH_JUMP_MAX: u64 = 1_000_000;
 
 /// The damage to the newest epoch record or its lists, if no spare copy makes up for it.
 pub fn damage(repository: &Repository) -> Result<Option<EpochError>, CollectError> {
     let (client, keyring) = (repository.client(), repository.keyring());
-    match Visibility::read_collected(client, keyring).and_then(|_| epoch_store::standing(client, keyring)) {
+    match Visibility::read_gc_state(client, keyring).and_then(|_| epoch_store::read_state(client, keyring)) {
         Err(error) if error.is_loss() => {
             // A spare copy that merely cannot be read right now is not lost.
             for meta in client.list(epoch::PREFIX)? {
@@ -41,17 +41,18 @@ pub fn damage(repository: &Repository) -> Result<Option<EpochError>, CollectErro
 /// Writes the new records. Call only if there is [`damage`].
 pub fn restart(repository: &Repository, machine: &str, now: Timestamp) -> Result<(), CollectError> {
     let (client, keyring) = (repository.client(), repository.keyring());
-    let (highest, known) = (epoch_store::highest(client)?, epoch_store::seen(&repository.history_dir()));
+    let (highest, known) =
+        (epoch_store::highest(client)?, epoch_store::highest_seen(&repository.history_dir()));
     let before = epoch_store::newest_intact(client, keyring)?;
     if highest < known {
         return Err(EpochError::RolledBack { known, found: highest }.into());
     }
-    if highest > before.number.max(known) + LEAP_MAX {
-        return Err(CollectError::Junk { key: record_key(highest) });
+    if highest > before.number.max(known) + EPOCH_JUMP_MAX {
+        return Err(CollectError::ForeignObject { key: record_key(highest) });
     }
     let write = |epoch: Epoch| match epoch_store::advance(client, keyring, &epoch)? {
         Some(newest) => Ok(newest),
-        None => Err(EpochError::Restless),
+        None => Err(EpochError::Contended),
     };
     let mut condemned = Vec::new();
     for list in [before.condemned, before.doomed].into_iter().flatten() {
@@ -60,9 +61,9 @@ pub fn restart(repository: &Repository, machine: &str, now: Timestamp) -> Result
     }
     let has_ledger =
         before.ledger.is_some() && unless_lost(epoch_store::read_ledger(client, &before))?.is_some();
-    let next = epoch_store::successor(&Newest { epoch: before, next: highest + 1 }, machine, now);
+    let next = epoch_store::successor(&NewestEpoch { epoch: before, next: highest + 1 }, machine, now);
     let condemned = epoch_store::write_list(client, next.number, condemned)?;
-    let raised = write(Epoch { doomed: None, ..next.condemn(condemned).raise() })?;
+    let raised = write(Epoch { doomed: None, ..next.condemn(condemned).raise_floor() })?;
     if !has_ledger {
         let listed = client.list(ObjectKind::Snapshot.prefix())?;
         let ids = listed.iter().filter_map(|meta| snapshot::parse_key(meta.key.as_str())).map(|(_, id)| id.0);

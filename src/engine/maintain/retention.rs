@@ -20,8 +20,8 @@ use chrono::{Datelike as _, NaiveDateTime, Timelike as _};
 
 use crate::base::ids::SnapshotId;
 use crate::base::time::Timestamp;
-use crate::maintain::retention::interval::{Interval, Keep};
-use crate::maintain::retention::order::{Numbered, Place, newest_first, places};
+use crate::maintain::retention::interval::{CalendarInterval, KeepRule};
+use crate::maintain::retention::order::{CreationOrder, SequenceNumber, creation_order, newest_first};
 use crate::text::zone::Zone;
 
 /// Number of newest snapshots that are always kept when the policy uses intervals.
@@ -39,7 +39,7 @@ const HELD_BACK_FIRST: usize = 3;
 
 /// The periods that a rule can use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Period {
+pub enum RetentionPeriod {
     Hour,
     Day,
     /// An ISO week, which starts on Monday.
@@ -50,49 +50,49 @@ pub enum Period {
     Year,
 }
 
-impl Period {
+impl RetentionPeriod {
     pub fn as_str(self) -> &'static str {
         match self {
-            Period::Hour => "hour",
-            Period::Day => "day",
-            Period::Week => "week",
-            Period::Month => "month",
-            Period::Quarter => "quarter",
-            Period::Year => "year",
+            RetentionPeriod::Hour => "hour",
+            RetentionPeriod::Day => "day",
+            RetentionPeriod::Week => "week",
+            RetentionPeriod::Month => "month",
+            RetentionPeriod::Quarter => "quarter",
+            RetentionPeriod::Year => "year",
         }
     }
 
     /// A key that identifies the period containing `time`.
     fn of(self, time: Timestamp, zone: Zone) -> [i64; 4] {
-        let clock: NaiveDateTime = zone.clock(time.seconds).unwrap_or_default();
+        let clock: NaiveDateTime = zone.to_local(time.seconds).unwrap_or_default();
         let (year, month, day) = (i64::from(clock.year()), i64::from(clock.month()), i64::from(clock.day()));
         match self {
             // The hour that is repeated when summer time ends counts as two.
-            Period::Hour => {
+            RetentionPeriod::Hour => {
                 let offset = clock.and_utc().timestamp() - time.seconds;
                 [year, i64::from(clock.ordinal()), i64::from(clock.hour()), offset]
             }
-            Period::Day => [year, month, day, 0],
-            Period::Week => {
+            RetentionPeriod::Day => [year, month, day, 0],
+            RetentionPeriod::Week => {
                 let week = clock.iso_week();
                 [i64::from(week.year()), i64::from(week.week()), 0, 0]
             }
-            Period::Month => [year, month, 0, 0],
-            Period::Quarter => [year, (month - 1) / 3, 0, 0],
-            Period::Year => [year, 0, 0, 0],
+            RetentionPeriod::Month => [year, month, 0, 0],
+            RetentionPeriod::Quarter => [year, (month - 1) / 3, 0, 0],
+            RetentionPeriod::Year => [year, 0, 0, 0],
         }
     }
 }
 
 /// The policy: how many snapshots to keep for which periods.
 #[derive(Clone, Debug, Default)]
-pub struct Policy {
+pub struct RetentionPolicy {
     /// Keep this many of the newest snapshots.
     pub last: Option<u32>,
     /// Keep all snapshots younger than this.
-    pub within: Option<Interval>,
+    pub within: Option<CalendarInterval>,
     /// Keep one snapshot per period.
-    pub periods: BTreeMap<Period, Keep>,
+    pub periods: BTreeMap<RetentionPeriod, KeepRule>,
     /// Keep all snapshots with any of these tags.
     pub tags: Vec<String>,
     /// The time zone for period boundaries; defaults to this machine's.
@@ -100,28 +100,28 @@ pub struct Policy {
     /// The highest percentage of snapshots that may be forgotten at once.
     pub max_forget_percent: Option<f64>,
     /// Do not protect the last snapshot before a loss of data.
-    pub heeds_no_loss: bool,
+    pub ignores_data_loss: bool,
     /// Apply to imported snapshots too.
-    pub takes_imported: bool,
+    pub includes_imported: bool,
 }
 
-impl Policy {
+impl RetentionPolicy {
     /// True if the policy has no keep rules. Such a policy must not forget anything.
     pub fn is_empty(&self) -> bool {
         self.last.unwrap_or(0) == 0
             && self.within.is_none()
-            && self.periods.values().all(Keep::is_none)
+            && self.periods.values().all(KeepRule::is_none)
             && self.tags.is_empty()
     }
 
     pub fn has_intervals(&self) -> bool {
-        self.within.is_some() || self.periods.values().any(|keep| matches!(keep, Keep::Within(_)))
+        self.within.is_some() || self.periods.values().any(|keep| matches!(keep, KeepRule::Within(_)))
     }
 }
 
 /// The properties of a snapshot that matter to a policy.
 #[derive(Clone, Debug)]
-pub struct Candidate {
+pub struct RetentionCandidate {
     pub id: SnapshotId,
     pub time: Timestamp,
     pub tags: Vec<String>,
@@ -130,21 +130,21 @@ pub struct Candidate {
     /// True if a garbage collection may still declare the snapshot invalid (void).
     pub is_undecided: bool,
     /// True if the backup had no missing sources and no read errors.
-    pub is_whole: bool,
+    pub is_complete: bool,
     /// The snapshot's sequence number, if its machine backed up directly to this repository.
-    pub numbered: Option<Numbered>,
+    pub sequence: Option<SequenceNumber>,
 }
 
-impl Candidate {
+impl RetentionCandidate {
     /// A complete and decided snapshot, without tags or a number.
-    fn whole(id: SnapshotId, time: Timestamp, bytes: u64) -> Self {
-        Self { id, time, tags: Vec::new(), bytes, is_undecided: false, is_whole: true, numbered: None }
+    fn complete(id: SnapshotId, time: Timestamp, bytes: u64) -> Self {
+        Self { id, time, tags: Vec::new(), bytes, is_undecided: false, is_complete: true, sequence: None }
     }
 }
 
 /// The decision about a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Verdict {
+pub struct RetentionDecision {
     pub id: SnapshotId,
     pub is_forgotten: bool,
     /// Why the snapshot is kept, or which snapshot supersedes it.
@@ -153,58 +153,58 @@ pub struct Verdict {
 
 /// Applies `policy` to the snapshots of one job on one host, given oldest first; the result is in the same
 /// order. An empty policy forgets nothing.
-pub fn judge(
-    policy: &Policy,
-    snapshots: &[Candidate],
+pub fn evaluate(
+    policy: &RetentionPolicy,
+    snapshots: &[RetentionCandidate],
     protected: &HashSet<SnapshotId>,
     now: Timestamp,
-) -> Vec<Verdict> {
-    let mut judging = Evaluation::by_rules(policy, snapshots, protected, now);
-    judging.limit(protected);
-    judging.verdicts()
+) -> Vec<RetentionDecision> {
+    let mut evaluation = PolicyEvaluation::by_rules(policy, snapshots, protected, now);
+    evaluation.limit(protected);
+    evaluation.verdicts()
 }
 
-struct Evaluation<'a> {
-    policy: &'a Policy,
-    snapshots: &'a [Candidate],
+struct PolicyEvaluation<'a> {
+    policy: &'a RetentionPolicy,
+    snapshots: &'a [RetentionCandidate],
     /// Snapshot indices, newest first, excluding future-dated and undecided snapshots.
     order: Vec<usize>,
-    places: Vec<Place>,
+    positions: Vec<CreationOrder>,
     now: Timestamp,
     zone: Zone,
     /// Why each snapshot stays.
     reasons: Vec<Vec<String>>,
     /// For each superseded snapshot: the period, and the index of the snapshot kept instead.
-    stands_for: Vec<Option<(Period, usize)>>,
+    superseded_by: Vec<Option<(RetentionPeriod, usize)>>,
 }
 
-impl<'a> Evaluation<'a> {
+impl<'a> PolicyEvaluation<'a> {
     /// Applies every rule except the limit on one run.
     fn by_rules(
-        policy: &'a Policy,
-        snapshots: &'a [Candidate],
+        policy: &'a RetentionPolicy,
+        snapshots: &'a [RetentionCandidate],
         protected: &HashSet<SnapshotId>,
         now: Timestamp,
     ) -> Self {
-        let stands = |at: &usize| !snapshots[*at].is_undecided && snapshots[*at].time <= now;
-        let standing: Vec<usize> = (0..snapshots.len()).filter(stands).collect();
-        let places = places(snapshots, &standing);
-        let mut judging = Evaluation {
+        let is_eligible = |at: &usize| !snapshots[*at].is_undecided && snapshots[*at].time <= now;
+        let eligible: Vec<usize> = (0..snapshots.len()).filter(is_eligible).collect();
+        let places = creation_order(snapshots, &eligible);
+        let mut evaluation = PolicyEvaluation {
             policy,
             snapshots,
-            order: newest_first(&places, standing),
-            places,
+            order: newest_first(&places, eligible),
+            positions: places,
             now,
             zone: policy.zone.unwrap_or_default(),
             reasons: vec![Vec::new(); snapshots.len()],
-            stands_for: vec![None; snapshots.len()],
+            superseded_by: vec![None; snapshots.len()],
         };
-        judging.by_snapshot(protected);
+        evaluation.by_snapshot(protected);
         for (period, keep) in &policy.periods {
-            judging.by_period(*period, *keep);
+            evaluation.by_period(*period, *keep);
         }
-        judging.keep_for_safety();
-        judging
+        evaluation.keep_for_safety();
+        evaluation
     }
 
     fn newest_first(&self) -> impl Iterator<Item = usize> + use<> {
@@ -217,7 +217,8 @@ impl<'a> Evaluation<'a> {
         for at in self.newest_first().take(last) {
             self.reasons[at].push(format!("one of the last {last}"));
         }
-        for ((snapshot, place), reasons) in self.snapshots.iter().zip(&self.places).zip(&mut self.reasons) {
+        for ((snapshot, place), reasons) in self.snapshots.iter().zip(&self.positions).zip(&mut self.reasons)
+        {
             if snapshot.time > self.now {
                 reasons.push(
                     "dated in the future: its host's clock was wrong, or this machine's is; forget it by \
@@ -230,7 +231,7 @@ impl<'a> Evaluation<'a> {
                 reasons.push("stays until the running `lifeboat prune` has ended".into());
             }
             if let Some(within) = &self.policy.within
-                && place.made.seconds >= within.before(self.now, self.zone)
+                && place.created.seconds >= within.before(self.now, self.zone)
             {
                 reasons.push(format!("within {within}"));
             }
@@ -244,28 +245,29 @@ impl<'a> Evaluation<'a> {
     }
 
     /// Keeps the newest snapshot of each period, preferring snapshots that were not backdated.
-    fn by_period(&mut self, period: Period, keep: Keep) {
+    fn by_period(&mut self, period: RetentionPeriod, keep: KeepRule) {
         let (begin, count) = match keep {
-            Keep::Count(count) => (i64::MIN, count as usize),
-            Keep::Within(interval) => (interval.before(self.now, self.zone), usize::MAX),
+            KeepRule::Count(count) => (i64::MIN, count as usize),
+            KeepRule::Within(interval) => (interval.before(self.now, self.zone), usize::MAX),
         };
         let key = |at: &usize| period.of(self.snapshots[*at].time, self.zone);
-        let order = self.newest_first().take_while(|at| self.places[*at].made.seconds >= begin);
+        let order = self.newest_first().take_while(|at| self.positions[*at].created.seconds >= begin);
         let order: Vec<usize> = order.collect();
         for one_period in order.chunk_by(|one, next| key(one) == key(next)).take(count) {
-            let Some(kept) = one_period.iter().copied().min_by_key(|at| self.places[*at].rank) else {
+            let Some(kept) = one_period.iter().copied().min_by_key(|at| self.positions[*at].rank) else {
                 continue;
             };
             self.reasons[kept].push(format!("newest of its {}", period.as_str()));
             // An incomplete snapshot may lack the very files that this period is kept for.
-            let whole = one_period.iter().copied().filter(|at| self.snapshots[*at].is_whole);
-            if let Some(at) =
-                whole.min_by_key(|at| self.places[*at].rank).filter(|_| !self.snapshots[kept].is_whole)
+            let complete = one_period.iter().copied().filter(|at| self.snapshots[*at].is_complete);
+            if let Some(at) = complete
+                .min_by_key(|at| self.positions[*at].rank)
+                .filter(|_| !self.snapshots[kept].is_complete)
             {
                 self.reasons[at].push(format!("newest complete one of its {}", period.as_str()));
             }
             for at in one_period.iter().filter(|at| **at != kept) {
-                self.stands_for[*at].get_or_insert((period, kept));
+                self.superseded_by[*at].get_or_insert((period, kept));
             }
         }
     }
@@ -290,8 +292,8 @@ impl<'a> Evaluation<'a> {
         }
         self.keep_last_before_loss();
         // Keep the newest complete snapshot: it may hold the only copy of a file that is now unreadable.
-        let whole = self.newest_first().find(|at| self.snapshots[*at].is_whole);
-        if let Some(at) = whole.filter(|at| self.reasons[*at].is_empty()) {
+        let complete = self.newest_first().find(|at| self.snapshots[*at].is_complete);
+        if let Some(at) = complete.filter(|at| self.reasons[*at].is_empty()) {
             self.reasons[at].push("the newest complete one".into());
         }
     }
@@ -305,7 +307,7 @@ impl<'a> Evaluation<'a> {
             return;
         }
         let then = Timestamp { seconds: self.now.seconds.saturating_sub(HELD_BACK_SECONDS), nanos: 0 };
-        let reasons_then = Evaluation::by_rules(self.policy, self.snapshots, protected, then).reasons;
+        let reasons_then = PolicyEvaluation::by_rules(self.policy, self.snapshots, protected, then).reasons;
         let held_back = surplus.iter().rev().filter(|at| reasons_then[**at].is_empty());
         let first: Vec<usize> = held_back.copied().take(HELD_BACK_FIRST).collect();
         surplus.sort_by_key(|at| !first.contains(at));
@@ -321,10 +323,10 @@ impl<'a> Evaluation<'a> {
     fn keep_last_before_loss(&mut self) {
         let (mut newer, mut incomplete) = (None, None);
         for at in self.newest_first() {
-            let Candidate { bytes, is_whole, .. } = self.snapshots[at];
+            let RetentionCandidate { bytes, is_complete, .. } = self.snapshots[at];
             let is_half = newer.is_some_and(|newer| bytes / 2 > newer);
             let witness = incomplete.filter(|_| newer.is_some_and(|newer| bytes - bytes / 10 > newer));
-            if (is_half || witness.is_some()) && !self.policy.heeds_no_loss {
+            if (is_half || witness.is_some()) && !self.policy.ignores_data_loss {
                 let how = if is_half { "half" } else { "nine tenths" };
                 self.reasons[at].push(format!("the last before the source shrank to less than {how}"));
                 if let Some(witness) = witness.filter(|at: &usize| !is_half && self.reasons[*at].is_empty()) {
@@ -332,14 +334,14 @@ impl<'a> Evaluation<'a> {
                 }
             }
             newer = newer.max(Some(bytes));
-            incomplete = if is_whole { incomplete } else { Some(at) };
+            incomplete = if is_complete { incomplete } else { Some(at) };
         }
     }
 
-    fn verdicts(self) -> Vec<Verdict> {
+    fn verdicts(self) -> Vec<RetentionDecision> {
         let verdict = |at: usize| {
             let is_forgotten = self.reasons[at].is_empty();
-            let why = match self.stands_for[at] {
+            let why = match self.superseded_by[at] {
                 _ if !is_forgotten => self.reasons[at].join(", "),
                 Some((period, newest)) => {
                     format!(
@@ -350,14 +352,14 @@ impl<'a> Evaluation<'a> {
                 }
                 None => "no rule keeps it".into(),
             };
-            Verdict { id: self.snapshots[at].id, is_forgotten, why }
+            RetentionDecision { id: self.snapshots[at].id, is_forgotten, why }
         };
         (0..self.snapshots.len()).map(verdict).collect()
     }
 }
 
 /// The typical time between two of `snapshots` in seconds, at least a minute; `None` for fewer than two.
-pub fn usual_gap(snapshots: &[Candidate]) -> Option<i64> {
+pub fn median_interval(snapshots: &[RetentionCandidate]) -> Option<i64> {
     let mut gaps: Vec<i64> =
         snapshots.windows(2).map(|pair| pair[1].time.seconds - pair[0].time.seconds).collect();
     gaps.sort_unstable();
@@ -367,31 +369,34 @@ pub fn usual_gap(snapshots: &[Candidate]) -> Option<i64> {
 /// Predicts the times of a job's snapshots, oldest first, right after the last of `forgets`. `backups` and
 /// `forgets` are the times of these commands in ascending order, in seconds since 1970.
 pub fn simulate(
-    policy: &Policy,
-    snapshots: &[Candidate],
+    policy: &RetentionPolicy,
+    snapshots: &[RetentionCandidate],
     protected: &HashSet<SnapshotId>,
     backups: impl Iterator<Item = i64>,
     forgets: impl Iterator<Item = i64>,
 ) -> Vec<Timestamp> {
-    let mut there = snapshots.to_vec();
+    let mut remaining = snapshots.to_vec();
     let bytes = snapshots.last().map_or(0, |newest| newest.bytes);
     let mut backups = backups.zip(0u128..).peekable();
     for now in forgets {
         while let Some((seconds, number)) = backups.next_if(|(seconds, _)| *seconds <= now) {
             let id = SnapshotId(number.to_le_bytes());
-            there.push(Candidate::whole(id, Timestamp { seconds, nanos: 0 }, bytes));
+            remaining.push(RetentionCandidate::complete(id, Timestamp { seconds, nanos: 0 }, bytes));
         }
-        let mut verdicts = judge(policy, &there, protected, Timestamp { seconds: now, nanos: 0 }).into_iter();
-        there.retain(|_| verdicts.next().is_some_and(|verdict| !verdict.is_forgotten));
+        let mut verdicts =
+            evaluate(policy, &remaining, protected, Timestamp { seconds: now, nanos: 0 }).into_iter();
+        remaining.retain(|_| verdicts.next().is_some_and(|verdict| !verdict.is_forgotten));
     }
-    there.into_iter().map(|snapshot| snapshot.time).collect()
+    remaining.into_iter().map(|snapshot| snapshot.time).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use std::collections::HashSet;
 
-    use super::{Candidate, Interval, Keep, Period, Policy, judge, simulate};
+    use super::{
+        CalendarInterval, KeepRule, RetentionCandidate, RetentionPeriod, RetentionPolicy, evaluate, simulate,
+    };
     use crate::base::ids::SnapshotId;
     use crate::base::time::Timestamp;
     use crate::text::zone::Zone;
@@ -400,11 +405,11 @@ mod tests {
     const BEGIN: i64 = 1_767_225_600;
     const DAY: i64 = 86_400;
 
-    fn every(gap: i64, count: u8) -> Vec<Candidate> {
+    fn every(gap: i64, count: u8) -> Vec<RetentionCandidate> {
         let time = |at: u8| Timestamp { seconds: BEGIN + i64::from(at) * gap, nanos: 0 };
-        let of = |at: u8| Candidate {
+        let of = |at: u8| RetentionCandidate {
             tags: if at == 0 { vec!["first".into()] } else { vec![] },
-            ..Candidate::whole(SnapshotId([at; 16]), time(at), 100)
+            ..RetentionCandidate::complete(SnapshotId([at; 16]), time(at), 100)
         };
         (0..count).map(of).collect()
     }
@@ -412,27 +417,33 @@ mod tests {
     #[test]
     fn what_became_unreadable_or_was_not_mounted_keeps_its_last_good_snapshot() {
         let mut snapshots = every(DAY, 5);
-        let last = Policy { last: Some(1), ..policy(&[]) };
+        let last = RetentionPolicy { last: Some(1), ..policy(&[]) };
         assert_eq!(kept(&last, &snapshots, BEGIN + 9 * DAY), [4]);
-        (3..5).for_each(|at| snapshots[at].is_whole = false);
+        (3..5).for_each(|at| snapshots[at].is_complete = false);
         assert_eq!(kept(&last, &snapshots, BEGIN + 9 * DAY), [2, 4]);
         // Only the first backup without the disk knows that something is missing.
         (3..5).for_each(|at| snapshots[at].bytes = 80);
-        snapshots[4].is_whole = true;
+        snapshots[4].is_complete = true;
         assert_eq!(kept(&last, &snapshots, BEGIN + 9 * DAY), [2, 3, 4], "the next run needs it too");
-        snapshots[3].is_whole = true;
+        snapshots[3].is_complete = true;
         assert_eq!(kept(&last, &snapshots, BEGIN + 9 * DAY), [4]);
     }
 
-    fn policy(periods: &[(Period, &str)]) -> Policy {
-        let periods = periods.iter().map(|(period, keep)| (*period, Keep::parse(keep).unwrap())).collect();
+    fn policy(periods: &[(RetentionPeriod, &str)]) -> RetentionPolicy {
+        let periods =
+            periods.iter().map(|(period, keep)| (*period, KeepRule::parse(keep).unwrap())).collect();
         let max_forget_percent = Some(100.0);
-        Policy { periods, zone: Zone::parse("UTC"), max_forget_percent, ..Policy::default() }
+        RetentionPolicy {
+            periods,
+            zone: Zone::parse("UTC"),
+            max_forget_percent,
+            ..RetentionPolicy::default()
+        }
     }
 
     /// The numbers of those that stay.
-    fn kept(policy: &Policy, snapshots: &[Candidate], now: i64) -> Vec<usize> {
-        let verdicts = judge(policy, snapshots, &HashSet::new(), Timestamp { seconds: now, nanos: 0 });
+    fn kept(policy: &RetentionPolicy, snapshots: &[RetentionCandidate], now: i64) -> Vec<usize> {
+        let verdicts = evaluate(policy, snapshots, &HashSet::new(), Timestamp { seconds: now, nanos: 0 });
         (0..verdicts.len()).filter(|at| !verdicts[*at].is_forgotten).collect()
     }
 
@@ -440,11 +451,18 @@ mod tests {
     fn the_newest_of_each_period_stands_for_it() {
         let twice_a_day = every(DAY / 2, 60);
         let now = BEGIN + 30 * DAY;
-        assert_eq!(kept(&policy(&[(Period::Day, "3")]), &twice_a_day, now), [55, 57, 59]);
-        assert_eq!(kept(&policy(&[(Period::Week, "2")]), &twice_a_day, now), [49, 59]);
-        assert_eq!(kept(&policy(&[(Period::Year, "5"), (Period::Month, "5")]), &twice_a_day, now), [59]);
-        let verdicts =
-            judge(&policy(&[(Period::Day, "3")]), &twice_a_day, &HashSet::new(), twice_a_day[59].time);
+        assert_eq!(kept(&policy(&[(RetentionPeriod::Day, "3")]), &twice_a_day, now), [55, 57, 59]);
+        assert_eq!(kept(&policy(&[(RetentionPeriod::Week, "2")]), &twice_a_day, now), [49, 59]);
+        assert_eq!(
+            kept(&policy(&[(RetentionPeriod::Year, "5"), (RetentionPeriod::Month, "5")]), &twice_a_day, now),
+            [59]
+        );
+        let verdicts = evaluate(
+            &policy(&[(RetentionPeriod::Day, "3")]),
+            &twice_a_day,
+            &HashSet::new(),
+            twice_a_day[59].time,
+        );
         assert_eq!(verdicts[58].why, format!("{} is the one kept for its day", twice_a_day[59].id.short()));
     }
 
@@ -452,16 +470,19 @@ mod tests {
     fn periods_without_a_snapshot_do_not_count_and_intervals_do() {
         let weekly = every(7 * DAY, 10);
         let now = weekly[9].time.seconds;
-        assert_eq!(kept(&policy(&[(Period::Day, "4")]), &weekly, now), [6, 7, 8, 9]);
-        assert_eq!(kept(&policy(&[(Period::Day, "30d")]), &weekly, now), [5, 6, 7, 8, 9]);
+        assert_eq!(kept(&policy(&[(RetentionPeriod::Day, "4")]), &weekly, now), [6, 7, 8, 9]);
+        assert_eq!(kept(&policy(&[(RetentionPeriod::Day, "30d")]), &weekly, now), [5, 6, 7, 8, 9]);
         // A job that has stopped keeps its newest.
-        assert_eq!(kept(&policy(&[(Period::Day, "30d")]), &weekly, now + 900 * DAY), [7, 8, 9]);
+        assert_eq!(kept(&policy(&[(RetentionPeriod::Day, "30d")]), &weekly, now + 900 * DAY), [7, 8, 9]);
     }
 
     #[test]
     fn nothing_is_forgotten_by_an_empty_policy() {
         let daily = every(DAY, 30);
-        for empty in [Policy::default(), Policy { last: Some(0), ..policy(&[(Period::Day, "0")]) }] {
+        for empty in [
+            RetentionPolicy::default(),
+            RetentionPolicy { last: Some(0), ..policy(&[(RetentionPeriod::Day, "0")]) },
+        ] {
             assert!(empty.is_empty());
             assert_eq!(kept(&empty, &daily, BEGIN + 90 * DAY).len(), 30);
         }
@@ -470,9 +491,9 @@ mod tests {
     #[test]
     fn tags_and_protection_keep_what_no_period_does() {
         let daily = every(DAY, 9);
-        let policy = Policy { last: Some(1), tags: vec!["first".into()], ..policy(&[]) };
+        let policy = RetentionPolicy { last: Some(1), tags: vec!["first".into()], ..policy(&[]) };
         assert_eq!(kept(&policy, &daily, BEGIN + 9 * DAY), [0, 8]);
-        let verdicts = judge(&policy, &daily, &HashSet::from([daily[3].id]), daily[8].time);
+        let verdicts = evaluate(&policy, &daily, &HashSet::from([daily[3].id]), daily[8].time);
         assert!(!verdicts[3].is_forgotten && verdicts[3].why == "protected");
     }
 
@@ -484,7 +505,7 @@ mod tests {
             one
         });
         snapshots.extend(flood);
-        let policy = Policy { last: Some(20), max_forget_percent: None, ..policy(&[]) };
+        let policy = RetentionPolicy { last: Some(20), max_forget_percent: None, ..policy(&[]) };
         let kept = kept(&policy, &snapshots, BEGIN + 21 * DAY);
         assert!((0..20).all(|old| kept.contains(&old)), "{kept:?}");
         assert_eq!(kept.len(), 220 - 55);
@@ -494,7 +515,7 @@ mod tests {
     fn what_a_wrong_clock_has_dated_in_the_future_pushes_out_nothing() {
         let daily = every(DAY, 20);
         let now = daily[9].time.seconds;
-        let kept = kept(&policy(&[(Period::Day, "3")]), &daily, now);
+        let kept = kept(&policy(&[(RetentionPeriod::Day, "3")]), &daily, now);
         assert_eq!(kept, [&[7, 8, 9][..], &(10..20).collect::<Vec<_>>()].concat());
     }
 
@@ -503,33 +524,36 @@ mod tests {
         let mut daily = every(DAY, 20);
         daily[12..].iter_mut().for_each(|small| small.bytes = 0);
         let now = daily[19].time.seconds;
-        let mut policy = policy(&[(Period::Day, "3")]);
+        let mut policy = policy(&[(RetentionPeriod::Day, "3")]);
         assert_eq!(kept(&policy, &daily, now), [11, 17, 18, 19]);
-        policy.heeds_no_loss = true;
+        policy.ignores_data_loss = true;
         assert_eq!(kept(&policy, &daily, now), [17, 18, 19]);
     }
 
     #[test]
     fn a_policy_that_would_keep_nothing_does_nothing() {
         let daily = every(DAY, 9);
-        let misspelt = Policy { tags: vec!["frist".into()], ..policy(&[]) };
+        let misspelt = RetentionPolicy { tags: vec!["frist".into()], ..policy(&[]) };
         assert_eq!(kept(&misspelt, &daily, daily[8].time.seconds).len(), 9);
         // Neither does it where something else keeps one of them.
-        let shrunk: Vec<_> =
-            daily.iter().enumerate().map(|(at, one)| Candidate { bytes: 100 >> at, ..one.clone() }).collect();
+        let shrunk: Vec<_> = daily
+            .iter()
+            .enumerate()
+            .map(|(at, one)| RetentionCandidate { bytes: 100 >> at, ..one.clone() })
+            .collect();
         assert_eq!(kept(&misspelt, &shrunk, daily[8].time.seconds).len(), 9);
-        let verdicts = judge(&misspelt, &daily, &HashSet::from([daily[3].id]), daily[8].time);
+        let verdicts = evaluate(&misspelt, &daily, &HashSet::from([daily[3].id]), daily[8].time);
         assert!(verdicts.iter().all(|verdict| !verdict.is_forgotten));
     }
 
     #[test]
     fn a_bare_m_is_refused_and_intervals_follow_the_calendar() {
-        assert!(Interval::parse("3m").unwrap_err().contains("`mo`"));
+        assert!(CalendarInterval::parse("3m").unwrap_err().contains("`mo`"));
         for (text, shown) in [("14d", "14d"), ("1y6mo", "1y6mo"), ("2w", "14d"), ("90min", "1h30min")] {
-            assert_eq!(Interval::parse(text).unwrap().to_string(), shown);
+            assert_eq!(CalendarInterval::parse(text).unwrap().to_string(), shown);
         }
         for wrong in ["", "d", "1", "1x", "-1d", "99999999999y", "2000y"] {
-            assert!(Interval::parse(wrong).is_err(), "{wrong}");
+            assert!(CalendarInterval::parse(wrong).is_err(), "{wrong}");
         }
     }
 
@@ -537,9 +561,13 @@ mod tests {
     fn a_year_of_hourly_backups_comes_down_to_what_the_policy_says() {
         let hourly = every(3600, 10);
         let hourly_end = hourly[9].time.seconds;
-        let policy = Policy {
+        let policy = RetentionPolicy {
             max_forget_percent: None,
-            ..policy(&[(Period::Day, "7"), (Period::Week, "5"), (Period::Month, "12")])
+            ..policy(&[
+                (RetentionPeriod::Day, "7"),
+                (RetentionPeriod::Week, "5"),
+                (RetentionPeriod::Month, "12"),
+            ])
         };
         let after = |gap: i64| (1..=400 * DAY / gap).map(move |count| hourly_end + count * gap);
         let left = simulate(&policy, &hourly, &HashSet::new(), after(3600), after(DAY));
@@ -557,28 +585,28 @@ mod tests {
             one.time.seconds = if number < 20 { now - 31 * DAY } else { now } - 500 + number;
             snapshots.push(one);
         }
-        let policy = Policy { last: Some(20), max_forget_percent: None, ..policy(&[]) };
+        let policy = RetentionPolicy { last: Some(20), max_forget_percent: None, ..policy(&[]) };
         assert_eq!(kept(&policy, &snapshots, now)[..17], (3..20).collect::<Vec<_>>());
     }
 
     #[test]
     fn a_period_whose_newest_snapshot_is_incomplete_keeps_a_complete_one_too() {
         let mut snapshots = every(DAY / 3, 6);
-        snapshots[2].is_whole = false;
-        assert_eq!(kept(&policy(&[(Period::Day, "5")]), &snapshots, BEGIN + 2 * DAY), [1, 2, 5]);
+        snapshots[2].is_complete = false;
+        assert_eq!(kept(&policy(&[(RetentionPeriod::Day, "5")]), &snapshots, BEGIN + 2 * DAY), [1, 2, 5]);
     }
 
     #[test]
     fn hours_quarters_and_intervals_keep_what_they_say() {
         let half_hourly = every(1800, 10);
         let now = half_hourly[9].time.seconds;
-        assert_eq!(kept(&policy(&[(Period::Hour, "3")]), &half_hourly, now), [5, 7, 9]);
-        let within = Policy { within: Interval::parse("2h").ok(), ..policy(&[]) };
+        assert_eq!(kept(&policy(&[(RetentionPeriod::Hour, "3")]), &half_hourly, now), [5, 7, 9]);
+        let within = RetentionPolicy { within: CalendarInterval::parse("2h").ok(), ..policy(&[]) };
         assert_eq!(kept(&within, &half_hourly, now), [5, 6, 7, 8, 9]);
         assert_eq!(kept(&within, &half_hourly, now + DAY), [7, 8, 9], "the newest three always stay");
         // Days 80, 180 and 260 are the last ones in their quarters.
         assert_eq!(
-            kept(&policy(&[(Period::Quarter, "9")]), &every(20 * DAY, 15), now + 999 * DAY),
+            kept(&policy(&[(RetentionPeriod::Quarter, "9")]), &every(20 * DAY, 15), now + 999 * DAY),
             [4, 9, 13, 14]
         );
     }
@@ -589,9 +617,14 @@ mod tests {
         let mut hourly = every(3600, 30);
         hourly.iter_mut().for_each(|one| one.time.seconds += 296 * DAY + 20 * 3600 + 1800);
         let now = hourly[29].time.seconds;
-        let berlin = |period| Policy { zone: Zone::parse("Europe/Berlin"), ..policy(&[(period, "99")]) };
-        assert_eq!(kept(&policy(&[(Period::Day, "99")]), &hourly, now), [3, 27, 29]);
-        assert_eq!(kept(&berlin(Period::Day), &hourly, now), [1, 26, 29]);
-        assert_eq!(kept(&berlin(Period::Hour), &hourly, now).len(), 30, "the repeated hour counts twice");
+        let berlin =
+            |period| RetentionPolicy { zone: Zone::parse("Europe/Berlin"), ..policy(&[(period, "99")]) };
+        assert_eq!(kept(&policy(&[(RetentionPeriod::Day, "99")]), &hourly, now), [3, 27, 29]);
+        assert_eq!(kept(&berlin(RetentionPeriod::Day), &hourly, now), [1, 26, 29]);
+        assert_eq!(
+            kept(&berlin(RetentionPeriod::Hour), &hourly, now).len(),
+            30,
+            "the repeated hour counts twice"
+        );
     }
 }

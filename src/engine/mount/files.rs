@@ -6,18 +6,18 @@ use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 
+use crate::base::buffer_pool;
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::ChunkKind;
 use crate::base::lru::Lru;
-use crate::base::recycle;
-use crate::mount::blocks::ahead::{Ahead, Cursor};
-use crate::mount::blocks::{Blocks, Span, fetch};
-use crate::mount::inodes::Key;
-use crate::mount::trees::{Dir, Trees};
-use crate::repo::following::{Source, Unread};
+use crate::mount::blocks::read_ahead::{ReadAheadCursor, ReadAheadPool};
+use crate::mount::blocks::{ClaimedSpan, MountBlockCache, fetch};
+use crate::mount::inodes::InodeKey;
+use crate::mount::trees::{MountTreeCache, MountedDir};
 use crate::repo::read::IndexedRepository;
-use crate::repo::read::extents::{Extents, MISFIT};
-use crate::repo::tree::Entry;
+use crate::repo::read::extents::{Extents, LENGTH_MISMATCH};
+use crate::repo::reloading::{ReadFailure, ReloadingRepository};
+use crate::repo::tree::TreeEntry;
 use crate::sys::parallel;
 use crate::sys::parallel::lock;
 
@@ -28,8 +28,8 @@ const KEPT_MIN_BYTES: u64 = 16 << 10;
 /// several at once, in any order.
 const NEAR_BYTES: u64 = 4 << 20;
 
-pub struct File {
-    pub entry: Entry,
+pub struct MountedFile {
+    pub entry: TreeEntry,
     extents: Extents,
     /// The generation of the index that `extents` are from.
     generation: u64,
@@ -37,31 +37,36 @@ pub struct File {
     read_to: AtomicU64,
 }
 
-pub struct Files {
-    source: Arc<Source>,
-    trees: Arc<Trees>,
-    blocks: Arc<Blocks>,
-    ahead: Ahead,
-    cache: Mutex<Lru<Key, Arc<File>>>,
+pub struct MountFileReader {
+    source: Arc<ReloadingRepository>,
+    trees: Arc<MountTreeCache>,
+    blocks: Arc<MountBlockCache>,
+    read_ahead: ReadAheadPool,
+    cache: Mutex<Lru<InodeKey, Arc<MountedFile>>>,
     /// Held while a long list of chunks is read, so that it is in memory only once.
     opening_large: Mutex<()>,
 }
 
-impl Files {
-    pub fn new(source: Arc<Source>, trees: Arc<Trees>) -> Self {
-        let blocks = Arc::new(Blocks::new(Arc::clone(&source)));
-        let (ahead, cache) = (Ahead::start(&blocks, &trees), Mutex::new(Lru::new(CACHE_BYTES)));
-        Self { source, trees, blocks, ahead, cache, opening_large: Mutex::default() }
+impl MountFileReader {
+    pub fn new(source: Arc<ReloadingRepository>, trees: Arc<MountTreeCache>) -> Self {
+        let blocks = Arc::new(MountBlockCache::new(Arc::clone(&source)));
+        let (ahead, cache) = (ReadAheadPool::start(&blocks, &trees), Mutex::new(Lru::new(CACHE_BYTES)));
+        Self { source, trees, blocks, read_ahead: ahead, cache, opening_large: Mutex::default() }
     }
 
     /// The file at `index` in `dir`.
-    pub fn open(&self, dir: &Dir, index: u32) -> Result<Arc<File>, Unread> {
+    pub fn open(&self, dir: &MountedDir, index: u32) -> Result<Arc<MountedFile>, ReadFailure> {
         self.source.read(|repository| self.open_in(repository, dir, index))
     }
 
-    fn open_in(&self, repository: &IndexedRepository, dir: &Dir, index: u32) -> Result<Arc<File>, Unread> {
+    fn open_in(
+        &self,
+        repository: &IndexedRepository,
+        dir: &MountedDir,
+        index: u32,
+    ) -> Result<Arc<MountedFile>, ReadFailure> {
         let (key, generation) = (dir.key_of(index), self.source.generation());
-        let is_valid = |file: &Arc<File>| !file.extents.has_gap() || file.generation == generation;
+        let is_valid = |file: &Arc<MountedFile>| !file.extents.has_gap() || file.generation == generation;
         let cached = || lock(&self.cache).get(&key).filter(is_valid);
         if let Some(file) = cached() {
             return Ok(file);
@@ -76,7 +81,7 @@ impl Files {
         let attributes: usize = entry.xattrs.iter().map(|(name, value)| name.len() + value.len()).sum();
         let bytes =
             40 * (extents.ids().len() + entry.chunks.ids.len() + entry.holes.len()) + attributes + 1024;
-        let file = Arc::new(File { entry, extents, generation, read_to: AtomicU64::new(0) });
+        let file = Arc::new(MountedFile { entry, extents, generation, read_to: AtomicU64::new(0) });
         if file.entry.size >= KEPT_MIN_BYTES {
             lock(&self.cache).insert(key, Arc::clone(&file), bytes as u64);
         }
@@ -84,19 +89,24 @@ impl Files {
     }
 
     /// The bytes in `range` of the file at `index` in `dir`; fewer only at its end.
-    pub fn read(&self, dir: &Arc<Dir>, index: u32, range: Range<u64>) -> Result<(Arc<File>, Bytes), Unread> {
+    pub fn read(
+        &self,
+        dir: &Arc<MountedDir>,
+        index: u32,
+        range: Range<u64>,
+    ) -> Result<(Arc<MountedFile>, Bytes), ReadFailure> {
         self.source.read(|repository| {
             let file = self.open_in(repository, dir, index)?;
             let range = range.start.min(file.entry.size)..range.end.min(file.entry.size);
             let contents = file.extents.contents_of(&range);
             if file.entry.has_lost_contents() && contents.end - contents.start < range.end - range.start {
-                return Err(Unread::new(
+                return Err(ReadFailure::new(
                     ErrorKind::Damage,
                     "a part was lost before the snapshot was repaired",
                 ));
             }
             let pieces = self.pieces(repository, (dir, index), &file, &contents)?;
-            let bytes = assemble(&range, file.extents.places_of(contents), pieces);
+            let bytes = assemble(&range, file.extents.file_ranges_of(contents), pieces);
             Ok((file, bytes))
         })
     }
@@ -105,31 +115,31 @@ impl Files {
     fn pieces(
         &self,
         repository: &IndexedRepository,
-        (dir, index): (&Arc<Dir>, u32),
-        file: &File,
+        (dir, index): (&Arc<MountedDir>, u32),
+        file: &MountedFile,
         contents: &Range<u64>,
-    ) -> Result<Vec<Bytes>, Unread> {
+    ) -> Result<Vec<Bytes>, ReadFailure> {
         let (numbers, ids) = (file.extents.chunks_of(contents), file.extents.ids());
         let places = ids[numbers.clone()].iter().map(|id| repository.locate(ChunkKind::Data, id));
         let places = places.collect::<Result<Vec<_>, _>>()?;
-        let mut missed = Span::new();
+        let mut missed = ClaimedSpan::new();
         let blocks: Vec<_> = places.iter().map(|place| self.blocks.claim(place, &mut missed)).collect();
-        blocks.iter().for_each(|block| self.ahead.pass(block));
+        blocks.iter().for_each(|block| self.read_ahead.record_read(block));
         let read_to = file.read_to.swap(contents.end, Ordering::Relaxed);
         if !missed.is_empty() {
             if contents.start == 0 || contents.start.abs_diff(read_to) <= NEAR_BYTES {
-                self.ahead.begin(Cursor::new(dir, index, ids, numbers.end));
+                self.read_ahead.begin(ReadAheadCursor::new(dir, index, ids, numbers.end));
             }
             let spans = repository.spans(missed);
-            let at_once = repository.repository().client().at_once(spans.len());
-            parallel::map(at_once, &spans, |span| fetch(repository, span));
+            let concurrency = repository.repository().client().concurrency(spans.len());
+            parallel::map(concurrency, &spans, |span| fetch(repository, span));
         }
         let mut pieces = Vec::with_capacity(places.len());
         for ((number, place), block) in numbers.zip(&places).zip(&blocks) {
             let chunk = self.blocks.chunk(repository, block, (&ids[number], place))?;
             let own = file.extents.chunk(number);
             if chunk.len() as u64 != own.end - own.start {
-                return Err(MISFIT.into());
+                return Err(LENGTH_MISMATCH.into());
             }
             let (from, to) = (contents.start.max(own.start), contents.end.min(own.end));
             pieces.push(chunk.slice((from - own.start) as usize..(to - own.start) as usize));
@@ -144,7 +154,7 @@ fn assemble(range: &Range<u64>, places: impl Iterator<Item = Range<u64>>, mut pi
     if pieces.first().is_some_and(|piece| piece.len() == len) {
         return pieces.swap_remove(0);
     }
-    let (mut bytes, mut pieces) = (recycle::take(len), pieces.into_iter());
+    let (mut bytes, mut pieces) = (buffer_pool::take(len), pieces.into_iter());
     let mut piece = Bytes::new();
     for place in places {
         bytes.resize((place.start - range.start) as usize, 0);
@@ -159,5 +169,5 @@ fn assemble(range: &Range<u64>, places: impl Iterator<Item = Range<u64>>, mut pi
         }
     }
     bytes.resize(len, 0);
-    recycle::into_bytes(bytes)
+    buffer_pool::into_bytes(bytes)
 }

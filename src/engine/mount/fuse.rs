@@ -21,33 +21,33 @@ use fuser::{
 
 use crate::base::monitor::Interrupt;
 use crate::base::time::Timestamp;
-use crate::mount::view::{Facts, Refusal, View, holes_of};
+use crate::mount::view::{InodeInfo, MountView, ViewError, holes_of};
 use crate::mount::waiting::WaitingReplies;
 use crate::repo::tree::EntryKind;
 use crate::sys::error::{SysError, SysResult};
-use crate::sys::mounts::{Mounts, OWN_SOURCE};
+use crate::sys::mounts::{MountTable, OWN_SOURCE};
 
 /// Threads that answer. The kernel's own read-ahead may keep all but a few waiting for the store.
 const THREADS: usize = 16;
 const BACKGROUND_MAX: u16 = 12;
 /// How long the kernel caches immutable and mutable entries.
-const LASTING: Duration = Duration::from_secs(24 * 60 * 60);
-const PASSING: Duration = Duration::from_secs(1);
+const IMMUTABLE_TTL: Duration = Duration::from_secs(24 * 60 * 60);
+const MUTABLE_TTL: Duration = Duration::from_secs(1);
 /// The preferred I/O size reported to programs, and the kernel's read-ahead where we may set it.
 const BLOCK_BYTES: u32 = 128 << 10;
 const READ_AHEAD_KIB: &str = "1024";
 /// The positions in a directory that `.` and `..` take.
-const DOTS: u64 = 2;
-const LOOK: Duration = Duration::from_millis(50);
+const DOT_ENTRIES: u64 = 2;
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-pub struct Connection {
+pub struct FuseSession {
     point: PathBuf,
     unmounter: SessionUnmounter,
     ended: Receiver<io::Result<()>>,
 }
 
-impl Connection {
-    pub fn open(view: Arc<View>, point: &Path, allows_others: bool) -> SysResult<Self> {
+impl FuseSession {
+    pub fn open(view: Arc<MountView>, point: &Path, allows_others: bool) -> SysResult<Self> {
         // The message may be a line of fusermount3's.
         let failed =
             |error: io::Error| SysError::at("mount at", point, io::Error::other(error.to_string().trim()));
@@ -66,8 +66,8 @@ impl Connection {
             config.acl = SessionACL::All;
         }
         let (lookups, listings) = (WaitingReplies::new(), WaitingReplies::new());
-        let answers = Answers { view, allows_others, needs_open: true, lookups, listings };
-        let mut session = Session::new(answers, point, &config).map_err(failed)?;
+        let handler = FuseHandler { view, allows_others, needs_open: true, lookups, listings };
+        let mut session = Session::new(handler, point, &config).map_err(failed)?;
         let (unmounter, (end, ended)) = (session.unmount_callable(), bounded(1));
         thread::Builder::new().spawn(move || end.send(session.run()).is_ok()).map_err(failed)?;
         widen_read_ahead(point);
@@ -76,7 +76,7 @@ impl Connection {
 
     pub fn serve(&mut self, interrupt: &Interrupt) -> SysResult<()> {
         while !interrupt.is_set() {
-            let ended = match self.ended.recv_timeout(LOOK) {
+            let ended = match self.ended.recv_timeout(POLL_INTERVAL) {
                 Err(RecvTimeoutError::Timeout) => continue,
                 ended => ended.unwrap_or_else(|error| Err(io::Error::other(error))),
             };
@@ -84,13 +84,13 @@ impl Connection {
         }
         match self.unmounter.unmount() {
             // Somebody else was faster.
-            Err(_) if !Mounts::of_system()?.of_snapshots().any(|point| point == self.point) => Ok(()),
+            Err(_) if !MountTable::read()?.snapshot_mount_points().any(|point| point == self.point) => Ok(()),
             unmounted => unmounted.map_err(|error| SysError::at("unmount", &self.point, error)),
         }
     }
 }
 
-impl Drop for Connection {
+impl Drop for FuseSession {
     fn drop(&mut self) {
         // `serve` reports a failure. Here the mount is dropped because of another error.
         let _ = self.unmounter.unmount();
@@ -106,8 +106,8 @@ fn widen_read_ahead(point: &Path) {
     }
 }
 
-struct Answers {
-    view: Arc<View>,
+struct FuseHandler {
+    view: Arc<MountView>,
     allows_others: bool,
     /// True if the kernel cannot do without opening files.
     needs_open: bool,
@@ -116,7 +116,7 @@ struct Answers {
     listings: WaitingReplies<ReplyDirectoryPlus>,
 }
 
-impl Filesystem for Answers {
+impl Filesystem for FuseHandler {
     fn init(&mut self, _: &Request, config: &mut KernelConfig) -> io::Result<()> {
         let mut wanted = InitFlags::FUSE_DO_READDIRPLUS
             | InitFlags::FUSE_PARALLEL_DIROPS
@@ -141,12 +141,13 @@ impl Filesystem for Answers {
     }
 
     fn lookup(&self, request: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEntry) {
-        match self.lookups.during(origin(request), reply, || self.view.look_up(parent.0, name.as_bytes())) {
-            (Some(reply), Ok(facts)) => {
-                reply.entry(&time_to_live(&facts), &attributes(&facts), Generation(0))
-            }
-            (Some(reply), Err(refusal)) => reply.error(errno(refusal)),
-            (None, Ok(facts)) => self.view.forget(facts.number, 1),
+        match self
+            .lookups
+            .hold_during(origin(request), reply, || self.view.look_up(parent.0, name.as_bytes()))
+        {
+            (Some(reply), Ok(info)) => reply.entry(&time_to_live(&info), &attributes(&info), Generation(0)),
+            (Some(reply), Err(error)) => reply.error(errno(error)),
+            (None, Ok(info)) => self.view.forget(info.number, 1),
             (None, Err(_)) => {}
         }
     }
@@ -156,16 +157,16 @@ impl Filesystem for Answers {
     }
 
     fn getattr(&self, _: &Request, inode: INodeNo, _: Option<FileHandle>, reply: ReplyAttr) {
-        match self.view.facts(inode.0) {
-            Ok(facts) => reply.attr(&time_to_live(&facts), &attributes(&facts)),
-            Err(refusal) => reply.error(errno(refusal)),
+        match self.view.info(inode.0) {
+            Ok(info) => reply.attr(&time_to_live(&info), &attributes(&info)),
+            Err(error) => reply.error(errno(error)),
         }
     }
 
     fn readlink(&self, _: &Request, inode: INodeNo, reply: ReplyData) {
-        match self.view.entry(inode.0).and_then(|entry| entry.target.ok_or(Refusal::Invalid)) {
+        match self.view.entry(inode.0).and_then(|entry| entry.target.ok_or(ViewError::Invalid)) {
             Ok(target) => reply.data(&target),
-            Err(refusal) => reply.error(errno(refusal)),
+            Err(error) => reply.error(errno(error)),
         }
     }
 
@@ -191,7 +192,7 @@ impl Filesystem for Answers {
     ) {
         match self.view.read(inode.0, offset..offset.saturating_add(size.into())) {
             Ok(bytes) => reply.data(&bytes),
-            Err(refusal) => reply.error(errno(refusal)),
+            Err(error) => reply.error(errno(error)),
         }
     }
 
@@ -199,7 +200,7 @@ impl Filesystem for Answers {
         match self.view.seek(inode.0, u64::try_from(offset).unwrap_or(u64::MAX), whence == libc::SEEK_HOLE) {
             Ok(Some(offset)) => reply.offset(i64::try_from(offset).unwrap_or(i64::MAX)),
             Ok(None) => reply.error(Errno::ENXIO),
-            Err(refusal) => reply.error(errno(refusal)),
+            Err(error) => reply.error(errno(error)),
         }
     }
 
@@ -211,28 +212,28 @@ impl Filesystem for Answers {
         offset: u64,
         reply: ReplyDirectoryPlus,
     ) {
-        let mut reply = match self.listings.during(origin(request), reply, || self.view.load(inode.0)) {
+        let mut reply = match self.listings.hold_during(origin(request), reply, || self.view.load(inode.0)) {
             (Some(reply), Ok(())) => reply,
-            (Some(reply), Err(refusal)) => return reply.error(errno(refusal)),
+            (Some(reply), Err(error)) => return reply.error(errno(error)),
             (None, _) => return,
         };
-        if offset < DOTS {
-            let own = match self.view.facts(inode.0) {
-                Ok(facts) => attributes(&facts),
-                Err(refusal) => return reply.error(errno(refusal)),
+        if offset < DOT_ENTRIES {
+            let own = match self.view.info(inode.0) {
+                Ok(info) => attributes(&info),
+                Err(error) => return reply.error(errno(error)),
             };
             // The kernel uses only the names of these two, and they always fit.
             for (position, name) in [(1, "."), (2, "..")].into_iter().skip(offset as usize) {
-                let _ = reply.add(inode, position, name, &PASSING, &own, Generation(0));
+                let _ = reply.add(inode, position, name, &MUTABLE_TTL, &own, Generation(0));
             }
         }
-        let listed = self.view.list(inode.0, offset.saturating_sub(DOTS), &mut |position, facts| {
-            let (name, known) = (OsStr::from_bytes(&facts.entry.name), attributes(facts));
-            !reply.add(known.ino, position + DOTS, name, &time_to_live(facts), &known, Generation(0))
+        let listed = self.view.list(inode.0, offset.saturating_sub(DOT_ENTRIES), &mut |position, info| {
+            let (name, known) = (OsStr::from_bytes(&info.entry.name), attributes(info));
+            !reply.add(known.ino, position + DOT_ENTRIES, name, &time_to_live(info), &known, Generation(0))
         });
         match listed {
             Ok(()) => reply.ok(),
-            Err(refusal) => reply.error(errno(refusal)),
+            Err(error) => reply.error(errno(error)),
         }
     }
 
@@ -265,25 +266,25 @@ fn send_sized(value: Result<Vec<u8>, Errno>, room: u32, reply: ReplyXattr) {
     }
 }
 
-fn errno(refusal: Refusal) -> Errno {
-    match refusal {
-        Refusal::NotFound => Errno::ENOENT,
-        Refusal::Invalid => Errno::EINVAL,
-        Refusal::Unread => Errno::EIO,
+fn errno(error: ViewError) -> Errno {
+    match error {
+        ViewError::NotFound => Errno::ENOENT,
+        ViewError::Invalid => Errno::EINVAL,
+        ViewError::Unreadable => Errno::EIO,
     }
 }
 
-fn time_to_live(facts: &Facts) -> Duration {
-    if facts.is_lasting { LASTING } else { PASSING }
+fn time_to_live(info: &InodeInfo) -> Duration {
+    if info.is_immutable { IMMUTABLE_TTL } else { MUTABLE_TTL }
 }
 
-fn attributes(facts: &Facts) -> FileAttr {
-    let entry = &facts.entry;
+fn attributes(info: &InodeInfo) -> FileAttr {
+    let entry = &info.entry;
     let (major, minor) = entry.device.filter(|_| entry.kind != EntryKind::File).unwrap_or_default();
     let hole_bytes: u64 = holes_of(entry).iter().map(|(_, len)| len).sum();
     let mtime = system_time(entry.mtime);
     FileAttr {
-        ino: INodeNo(facts.number),
+        ino: INodeNo(info.number),
         size: entry.target.as_ref().map_or(entry.size, |target| target.len() as u64),
         blocks: (entry.size - hole_bytes).div_ceil(512),
         atime: entry.atime.map_or(mtime, system_time),
@@ -300,7 +301,7 @@ fn attributes(facts: &Facts) -> FileAttr {
             EntryKind::BlockDev => FileType::BlockDevice,
         },
         perm: entry.mode as u16,
-        nlink: facts.links,
+        nlink: info.links,
         uid: entry.uid,
         gid: entry.gid,
         // The kernel's `new_encode_dev`.

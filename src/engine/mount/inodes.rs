@@ -12,17 +12,17 @@ pub const ROOT: u64 = 1;
 
 /// Uniquely identifies an inode.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Key {
+pub struct InodeKey {
     /// The number that it gets unless that is taken.
     pub number: u64,
     check: u64,
 }
 
-impl Key {
+impl InodeKey {
     pub const ROOT: Self = Self { number: ROOT, check: 0 };
 
     /// The key of the child `name`.
-    pub fn named(self, name: &[u8]) -> Self {
+    pub fn child(self, name: &[u8]) -> Self {
         let mut hasher = blake3::Hasher::new();
         hasher.update(&self.number.to_le_bytes()).update(&self.check.to_le_bytes()).update(name);
         let hash = hasher.finalize();
@@ -37,18 +37,18 @@ impl Key {
     }
 }
 
-pub struct Inodes<N>(HashMap<u64, Slot<N>>);
+pub struct InodeTable<N>(HashMap<u64, InodeSlot<N>>);
 
-struct Slot<N> {
+struct InodeSlot<N> {
     node: N,
     check: u64,
     /// How often the kernel was given the number.
     lookups: u64,
 }
 
-impl<N: Clone> Inodes<N> {
+impl<N: Clone> InodeTable<N> {
     pub fn new(root: N) -> Self {
-        Self(HashMap::from([(ROOT, Slot { node: root, check: 0, lookups: 1 })]))
+        Self(HashMap::from([(ROOT, InodeSlot { node: root, check: 0, lookups: 1 })]))
     }
 
     pub fn get(&self, number: u64) -> Option<N> {
@@ -56,12 +56,12 @@ impl<N: Clone> Inodes<N> {
     }
 
     /// The number for `key`, which the kernel is about to be given. `node` is kept if the key is new.
-    pub fn hold(&mut self, key: Key, node: N) -> u64 {
+    pub fn acquire(&mut self, key: InodeKey, node: N) -> u64 {
         let mut number = key.number;
         while self.0.get(&number).is_some_and(|slot| slot.check != key.check) {
             number += 1;
         }
-        self.0.entry(number).or_insert(Slot { node, check: key.check, lookups: 0 }).lookups += 1;
+        self.0.entry(number).or_insert(InodeSlot { node, check: key.check, lookups: 0 }).lookups += 1;
         number
     }
 
@@ -79,13 +79,14 @@ impl<N: Clone> Inodes<N> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Inodes, Key};
+    use super::{InodeKey, InodeTable};
 
     #[test]
     fn keys_that_ask_for_one_number_get_two_and_are_dropped_when_forgotten() {
-        let mut inodes = Inodes::new("root");
-        let (one, other) = (Key { number: 20, check: 1 }, Key { number: 20, check: 2 });
-        let numbers = [inodes.hold(one, "one"), inodes.hold(other, "other"), inodes.hold(one, "again")];
+        let mut inodes = InodeTable::new("root");
+        let (one, other) = (InodeKey { number: 20, check: 1 }, InodeKey { number: 20, check: 2 });
+        let numbers =
+            [inodes.acquire(one, "one"), inodes.acquire(other, "other"), inodes.acquire(one, "again")];
         assert_eq!(numbers, [20, 21, 20]);
         inodes.forget(20, 1);
         assert_eq!((inodes.get(20), inodes.get(21)), (Some("one"), Some("other")));

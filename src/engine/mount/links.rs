@@ -8,46 +8,46 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::mount::trees::Top;
-use crate::repo::following::Source;
+use crate::mount::trees::MountRoot;
+use crate::repo::reloading::ReloadingRepository;
 use crate::repo::tree::links::{FileIdentity, identity};
-use crate::repo::tree::{ChunkList, Entry, EntryKind, decode_entry, entry_lines};
-use crate::sys::errand::Errand;
+use crate::repo::tree::{ChunkList, EntryKind, TreeEntry, decode_entry, entry_lines};
+use crate::sys::background::BackgroundTask;
 
 /// How long the first listing waits for the count.
-const PATIENCE: Duration = Duration::from_millis(500);
+const COUNT_TIMEOUT: Duration = Duration::from_millis(500);
 /// The count is given up beyond this many hard-linked files, which take about 80 MB.
 const FILES_MAX: usize = 3 << 20;
 /// And beyond this many directories: a few forged trees that share each other can hold any number.
 const DIRECTORIES_MAX: usize = 1 << 24;
 /// The link count reported for a hard-linked file until the real one is known.
-pub const SEVERAL: u32 = 2;
+pub const UNKNOWN_LINK_COUNT: u32 = 2;
 
-pub struct Links {
-    source: Arc<Source>,
-    counting: Errand,
+pub struct LinkCounter {
+    source: Arc<ReloadingRepository>,
+    counting: BackgroundTask,
 }
 
-impl Links {
-    pub fn new(source: Arc<Source>) -> Self {
-        Self { source, counting: Errand::default() }
+impl LinkCounter {
+    pub fn new(source: Arc<ReloadingRepository>) -> Self {
+        Self { source, counting: BackgroundTask::default() }
     }
 
     /// How many names `entry` has below `top`; `None` while they are not counted yet.
-    pub fn of(&self, top: &Arc<Top>, entry: &Entry) -> Option<u32> {
+    pub fn of(&self, top: &Arc<MountRoot>, entry: &TreeEntry) -> Option<u32> {
         let Some(identity) = identity(entry) else { return Some(1) };
         if top.links.get().is_none() {
             let (source, top) = (Arc::clone(&self.source), Arc::clone(top));
-            self.counting.run(Duration::ZERO, PATIENCE, move || {
+            self.counting.run(Duration::ZERO, COUNT_TIMEOUT, move || {
                 top.links.get_or_init(|| count(&source, &top.entry.chunks));
             });
         }
         let counts = top.links.get()?.as_ref();
-        Some(counts.map_or(SEVERAL, |counts| counts.get(&identity).copied().unwrap_or(1)))
+        Some(counts.map_or(UNKNOWN_LINK_COUNT, |counts| counts.get(&identity).copied().unwrap_or(1)))
     }
 }
 
-fn count(source: &Source, root: &ChunkList) -> Option<HashMap<FileIdentity, u32>> {
+fn count(source: &ReloadingRepository, root: &ChunkList) -> Option<HashMap<FileIdentity, u32>> {
     let (mut counts, mut open) = (HashMap::new(), vec![root.clone()]);
     for _ in 0..DIRECTORIES_MAX {
         let Some(list) = open.pop() else { return Some(counts) };

@@ -10,11 +10,13 @@ use crate::base::error_kind::ErrorKind;
 use crate::base::ids::SnapshotId;
 use crate::base::lru::Lru;
 use crate::base::time::Timestamp;
-use crate::mount::inodes::Key;
-use crate::repo::following::{Source, Unread};
+use crate::mount::inodes::InodeKey;
 use crate::repo::read::ReadError;
+use crate::repo::reloading::{ReadFailure, ReloadingRepository};
 use crate::repo::tree::links::FileIdentity;
-use crate::repo::tree::{ChunkList, Entry, EntryKind, TreeError, decode_entry, encode_entry, entry_lines};
+use crate::repo::tree::{
+    ChunkList, EntryKind, TreeEntry, TreeError, decode_entry, encode_entry, entry_lines,
+};
 use crate::sys::parallel::lock;
 use crate::sys::process;
 
@@ -25,12 +27,12 @@ const OVERHEAD_BYTES: usize = 256;
 const SMALL_CHUNKS_MAX: usize = 16;
 
 /// The entries of one directory.
-pub struct Tree {
+pub struct CachedTree {
     text: Vec<u8>,
     lines: Vec<Range<usize>>,
 }
 
-impl Tree {
+impl CachedTree {
     fn parse(mut text: Vec<u8>) -> Result<Self, TreeError> {
         text.shrink_to_fit();
         let (mut lines, mut last) = (Vec::new(), Vec::new());
@@ -46,75 +48,79 @@ impl Tree {
         Ok(Self { text, lines })
     }
 
-    pub fn get(&self, index: u32) -> Option<Entry> {
+    pub fn get(&self, index: u32) -> Option<TreeEntry> {
         self.decode(self.lines.get(index as usize)?)
     }
 
-    pub fn find(&self, name: &[u8]) -> Option<(u32, Entry)> {
+    pub fn find(&self, name: &[u8]) -> Option<(u32, TreeEntry)> {
         let is_before = |line: &Range<usize>| self.decode(line).is_some_and(|entry| *entry.name < *name);
         let index = u32::try_from(self.lines.partition_point(is_before)).ok()?;
         self.get(index).filter(|entry| entry.name == name).map(|entry| (index, entry))
     }
 
     /// Never `None`, for every line was decoded before.
-    fn decode(&self, line: &Range<usize>) -> Option<Entry> {
+    fn decode(&self, line: &Range<usize>) -> Option<TreeEntry> {
         decode_entry(&self.text[line.clone()], 0).ok()
     }
 }
 
 /// What is mounted of one snapshot.
-pub struct Top {
+pub struct MountRoot {
     pub snapshot: SnapshotId,
     /// The directory that everything else is in.
-    pub entry: Entry,
+    pub entry: TreeEntry,
     /// How many names each hard-linked file has below it, once counted; `None` if that failed.
     pub links: OnceLock<Option<HashMap<FileIdentity, u32>>>,
 }
 
-enum Listing {
+enum DirContents {
     /// The tree's chunks, and its key in the cache.
     Stored(ChunkList, [u8; 16]),
-    Made(Arc<Tree>),
+    Synthetic(Arc<CachedTree>),
     Lost,
 }
 
-pub struct Dir {
-    pub top: Arc<Top>,
+pub struct MountedDir {
+    pub top: Arc<MountRoot>,
     /// The directory that this one is in, and its index there.
-    pub parent: Option<(Arc<Dir>, u32)>,
+    pub parent: Option<(Arc<MountedDir>, u32)>,
     /// The key of the first entry.
-    first: Key,
+    first: InodeKey,
     name: Vec<u8>,
-    listing: Listing,
+    contents: DirContents,
 }
 
-impl Dir {
+impl MountedDir {
     /// The top of a mounted snapshot, which is the directory `entry`.
-    pub fn top(snapshot: SnapshotId, key: Key, entry: Entry) -> Arc<Self> {
-        let listing = listing_of(&entry);
-        let top = Arc::new(Top { snapshot, entry, links: OnceLock::new() });
-        Arc::new(Self { top, parent: None, first: key.named(b"/"), name: Vec::new(), listing })
+    pub fn top(snapshot: SnapshotId, key: InodeKey, entry: TreeEntry) -> Arc<Self> {
+        let contents = contents_of(&entry);
+        let top = Arc::new(MountRoot { snapshot, entry, links: OnceLock::new() });
+        Arc::new(Self { top, parent: None, first: key.child(b"/"), name: Vec::new(), contents })
     }
 
     /// A synthetic top directory that contains only `entry`.
-    pub fn around(snapshot: SnapshotId, key: Key, entry: &Entry) -> Result<Arc<Self>, Unread> {
+    pub fn with_single_entry(
+        snapshot: SnapshotId,
+        key: InodeKey,
+        entry: &TreeEntry,
+    ) -> Result<Arc<Self>, ReadFailure> {
         let mut text = Vec::new();
         let tree =
-            encode_entry(entry, &mut text).and_then(|()| Tree::parse(text)).map_err(ReadError::Tree)?;
+            encode_entry(entry, &mut text).and_then(|()| CachedTree::parse(text)).map_err(ReadError::Tree)?;
         let links = OnceLock::from(Some(HashMap::new()));
-        let top = Arc::new(Top { snapshot, entry: made_up(entry.mtime), links });
-        let listing = Listing::Made(Arc::new(tree));
-        Ok(Arc::new(Self { top, parent: None, first: key.named(b"/"), name: Vec::new(), listing }))
+        let top = Arc::new(MountRoot { snapshot, entry: synthetic_dir(entry.mtime), links });
+        let contents = DirContents::Synthetic(Arc::new(tree));
+        Ok(Arc::new(Self { top, parent: None, first: key.child(b"/"), name: Vec::new(), contents }))
     }
 
     /// The directory `entry`, which is at `index` in this one.
-    pub fn child(self: &Arc<Self>, index: u32, entry: &Entry) -> Arc<Self> {
+    pub fn child(self: &Arc<Self>, index: u32, entry: &TreeEntry) -> Arc<Self> {
         let (top, parent, key) = (Arc::clone(&self.top), Some((Arc::clone(self), index)), self.key_of(index));
-        let (name, listing) = (entry.name.clone(), listing_of(entry));
-        Arc::new(Self { top, parent, first: key.named(b"/"), name, listing })
+        let (name, contents) = (entry.name.clone(), contents_of(entry));
+        Arc::new(Self { top, parent, first: key.child(b"/"), name, contents })
     }
 
-    pub fn key_of(&self, index: u32) -> Key {
+    pub fn key_of(&self, index: u32) -> InodeKey {
         self.first.plus(index)
     }
 
@@ -127,34 +133,36 @@ impl Dir {
     }
 }
 
-fn listing_of(entry: &Entry) -> Listing {
+fn contents_of(entry: &TreeEntry) -> DirContents {
     if entry.is_lost_directory() {
-        return Listing::Lost;
+        return DirContents::Lost;
     }
-    Listing::Stored(entry.chunks.clone(), entry.chunks.key(b""))
+    DirContents::Stored(entry.chunks.clone(), entry.chunks.key(b""))
 }
 
 /// The entry of a directory that no snapshot describes. It belongs to the user who mounted.
-pub fn made_up(mtime: Timestamp) -> Entry {
-    Entry::bare(b"", EntryKind::Dir, 0o755, process::own_ids(), mtime)
+pub fn synthetic_dir(mtime: Timestamp) -> TreeEntry {
+    TreeEntry::minimal(b"", EntryKind::Dir, 0o755, process::own_ids(), mtime)
 }
 
-pub struct Trees {
-    source: Arc<Source>,
-    cache: Mutex<Lru<[u8; 16], Arc<Tree>>>,
+pub struct MountTreeCache {
+    source: Arc<ReloadingRepository>,
+    cache: Mutex<Lru<[u8; 16], Arc<CachedTree>>>,
     reading_large: Mutex<()>,
 }
 
-impl Trees {
-    pub fn new(source: Arc<Source>) -> Self {
+impl MountTreeCache {
+    pub fn new(source: Arc<ReloadingRepository>) -> Self {
         Self { source, cache: Mutex::new(Lru::new(CACHE_BYTES)), reading_large: Mutex::default() }
     }
 
-    pub fn of(&self, dir: &Dir) -> Result<Arc<Tree>, Unread> {
-        let (list, key) = match &dir.listing {
-            Listing::Stored(list, key) => (list, key),
-            Listing::Made(tree) => return Ok(Arc::clone(tree)),
-            Listing::Lost => return Err(Unread::new(ErrorKind::Damage, "everything in it was lost")),
+    pub fn of(&self, dir: &MountedDir) -> Result<Arc<CachedTree>, ReadFailure> {
+        let (list, key) = match &dir.contents {
+            DirContents::Stored(list, key) => (list, key),
+            DirContents::Synthetic(tree) => return Ok(Arc::clone(tree)),
+            DirContents::Lost => {
+                return Err(ReadFailure::new(ErrorKind::Damage, "everything in it was lost"));
+            }
         };
         let cached = || lock(&self.cache).get(key);
         if let Some(tree) = cached() {
@@ -168,15 +176,15 @@ impl Trees {
             repository.expect_snapshot(dir.top.snapshot);
             Ok(repository.read_tree_bytes(list)?)
         })?;
-        let tree = Arc::new(Tree::parse(text).map_err(ReadError::Tree)?);
+        let tree = Arc::new(CachedTree::parse(text).map_err(ReadError::Tree)?);
         let bytes = tree.text.len() + size_of_val(&tree.lines[..]) + OVERHEAD_BYTES;
         lock(&self.cache).insert(*key, Arc::clone(&tree), bytes as u64);
         Ok(tree)
     }
 
     /// The entry at `index` in `dir`.
-    pub fn entry(&self, dir: &Dir, index: u32) -> Result<Entry, Unread> {
+    pub fn entry(&self, dir: &MountedDir, index: u32) -> Result<TreeEntry, ReadFailure> {
         let entry = self.of(dir)?.get(index);
-        entry.ok_or_else(|| Unread::new(ErrorKind::Failed, "its directory has no such entry"))
+        entry.ok_or_else(|| ReadFailure::new(ErrorKind::Failed, "its directory has no such entry"))
     }
 }

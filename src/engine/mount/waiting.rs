@@ -18,7 +18,7 @@ impl<R> WaitingReplies<R> {
     }
 
     /// Keeps `reply` during `work`, and returns it unless it was cancelled.
-    pub fn during<T>(
+    pub fn hold_during<T>(
         &self,
         (request, reader): (u64, u32),
         reply: R,

@@ -13,22 +13,26 @@ use crate::compress::{CompressError, Compressor, Decompressor, raw};
 
 /// A chunk's id, length and checksum, kept until its block is verified.
 #[derive(Clone, Copy, Debug)]
-pub struct Summed {
+pub struct ChecksummedChunk {
     pub id: ChunkId,
     pub len: u32,
-    sum: u64,
+    checksum: u64,
 }
 
-impl Summed {
+impl ChecksummedChunk {
     pub fn of(plain: &[u8], id_of: impl FnOnce(&[u8]) -> ChunkId) -> Self {
         let sum = XxHash3_64::oneshot(plain);
         let id = id_of(plain);
         let words = id.0.as_chunks().0.iter().map(|word| u64::from_le_bytes(*word));
-        Self { id, len: plain.len() as u32, sum: words.fold(sum, |sum, word| sum.rotate_left(13) ^ word) }
+        Self {
+            id,
+            len: plain.len() as u32,
+            checksum: words.fold(sum, |sum, word| sum.rotate_left(13) ^ word),
+        }
     }
 
     /// Fails unless the chunk still has the `id` that it had when it was read.
-    pub fn known_as(self, id: &ChunkId) -> Result<Self, CompressError> {
+    pub fn expect_id(self, id: &ChunkId) -> Result<Self, CompressError> {
         if self.id == *id { Ok(self) } else { Err(CompressError::Altered) }
     }
 }
@@ -54,55 +58,60 @@ impl BlockCompressor {
     pub fn compress(
         &mut self,
         plain: &mut [u8],
-        chunks: &[Summed],
+        chunks: &[ChecksummedChunk],
         out: &mut Vec<u8>,
     ) -> Result<Vec<(ChunkId, u32)>, CompressError> {
         let start = out.len();
         self.compressor.compress(plain, out)?;
-        self.prove(&out[start..], plain, chunks).ok_or(CompressError::Altered)
+        self.verify(&out[start..], plain, chunks).ok_or(CompressError::Altered)
     }
 
     /// Like [`Self::compress`], but does not copy an incompressible block. The scratch buffer may be overwritten.
     pub fn frame<'a>(
         &mut self,
         plain: &'a mut [u8],
-        chunks: &[Summed],
-        room: &'a mut Vec<u8>,
-    ) -> Result<Frame<'a>, CompressError> {
-        room.clear();
-        let (rows, parts) = if self.compressor.shrink(plain, room)? {
-            (self.prove(room, plain, chunks), vec![&room[..]])
+        chunks: &[ChecksummedChunk],
+        buffer: &'a mut Vec<u8>,
+    ) -> Result<BlockFrame<'a>, CompressError> {
+        buffer.clear();
+        let (rows, parts) = if self.compressor.try_compress(plain, buffer)? {
+            (self.verify(buffer, plain, chunks), vec![&buffer[..]])
         } else {
-            (rows_of(plain, chunks), raw::parts(plain, room))
+            (rows_of(plain, chunks), raw::parts(plain, buffer))
         };
-        Ok(Frame { parts, rows: rows.ok_or(CompressError::Altered)? })
+        Ok(BlockFrame { parts, rows: rows.ok_or(CompressError::Altered)? })
     }
 
-    fn prove(&mut self, frame: &[u8], room: &mut [u8], chunks: &[Summed]) -> Option<Vec<(ChunkId, u32)>> {
-        rows_of(self.decompressor.decompress_over(frame, room).ok()?, chunks)
+    fn verify(
+        &mut self,
+        frame: &[u8],
+        buffer: &mut [u8],
+        chunks: &[ChecksummedChunk],
+    ) -> Option<Vec<(ChunkId, u32)>> {
+        rows_of(self.decompressor.decompress_to_slice(frame, buffer).ok()?, chunks)
     }
 }
 
 /// A block, ready to be sealed.
-pub struct Frame<'a> {
+pub struct BlockFrame<'a> {
     /// The frame is the concatenation of these slices.
     pub parts: Vec<&'a [u8]>,
     /// Its chunks, in order.
     pub rows: Vec<(ChunkId, u32)>,
 }
 
-impl Frame<'_> {
+impl BlockFrame<'_> {
     pub fn bytes(&self) -> usize {
         self.parts.iter().map(|part| part.len()).sum()
     }
 }
 
 /// `None` unless `block` consists of `chunks`.
-fn rows_of(mut block: &[u8], chunks: &[Summed]) -> Option<Vec<(ChunkId, u32)>> {
+fn rows_of(mut block: &[u8], chunks: &[ChecksummedChunk]) -> Option<Vec<(ChunkId, u32)>> {
     let mut rows = Vec::with_capacity(chunks.len());
     for chunk in chunks {
-        let found = Summed::of(block.split_off(..chunk.len as usize)?, |_| chunk.id);
-        rows.push((found.sum == chunk.sum).then_some((found.id, found.len))?);
+        let found = ChecksummedChunk::of(block.split_off(..chunk.len as usize)?, |_| chunk.id);
+        rows.push((found.checksum == chunk.checksum).then_some((found.id, found.len))?);
     }
     block.is_empty().then_some(rows)
 }
@@ -111,18 +120,18 @@ fn rows_of(mut block: &[u8], chunks: &[Summed]) -> Option<Vec<(ChunkId, u32)>> {
 mod tests {
     use super::*;
 
-    fn block() -> (Vec<u8>, Vec<Summed>) {
+    fn block() -> (Vec<u8>, Vec<ChecksummedChunk>) {
         let plain: Vec<u8> =
             (0..400).flat_map(|line: u32| format!("line {}\n", line * line).into_bytes()).collect();
         let id_of = |chunk: &[u8]| ChunkId(*blake3::hash(chunk).as_bytes());
-        let chunks = plain.chunks(1000).map(|chunk| Summed::of(chunk, id_of)).collect();
+        let chunks = plain.chunks(1000).map(|chunk| ChecksummedChunk::of(chunk, id_of)).collect();
         (plain, chunks)
     }
 
     #[test]
     fn a_bit_that_flips_in_a_waiting_chunk_or_in_its_row_stops_the_block() {
         let mut compressor = BlockCompressor::new(3).unwrap();
-        let mut is_refused = |harm: &dyn Fn(&mut [u8], &mut Summed)| {
+        let mut is_refused = |harm: &dyn Fn(&mut [u8], &mut ChecksummedChunk)| {
             let (mut plain, mut chunks) = block();
             harm(&mut plain, &mut chunks[2]);
             matches!(compressor.compress(&mut plain, &chunks, &mut Vec::new()), Err(CompressError::Altered))
@@ -135,17 +144,17 @@ mod tests {
 
     #[test]
     fn a_block_that_does_not_shrink_is_checked_and_not_copied() {
-        let (mut plain, mut room) = (vec![0; 300_000], Vec::new());
+        let (mut plain, mut buffer) = (vec![0; 300_000], Vec::new());
         blake3::Hasher::new().finalize_xof().fill(&mut plain);
-        let chunks: Vec<Summed> =
-            plain.chunks(70_000).map(|chunk| Summed::of(chunk, |_| ChunkId([1; 32]))).collect();
+        let chunks: Vec<ChecksummedChunk> =
+            plain.chunks(70_000).map(|chunk| ChecksummedChunk::of(chunk, |_| ChunkId([1; 32]))).collect();
         let mut compressor = BlockCompressor::new(3).unwrap();
-        let frame = compressor.frame(&mut plain, &chunks, &mut room).unwrap().parts.concat();
-        assert!(zstd::bulk::decompress(&frame, plain.len()).unwrap() == plain && room.len() < 100);
+        let frame = compressor.frame(&mut plain, &chunks, &mut buffer).unwrap().parts.concat();
+        assert!(zstd::bulk::decompress(&frame, plain.len()).unwrap() == plain && buffer.len() < 100);
         for at in (0..plain.len()).step_by(9_999) {
             plain[at] ^= 1;
             assert!(
-                matches!(compressor.frame(&mut plain, &chunks, &mut room), Err(CompressError::Altered)),
+                matches!(compressor.frame(&mut plain, &chunks, &mut buffer), Err(CompressError::Altered)),
                 "{at}"
             );
             plain[at] ^= 1;
@@ -162,7 +171,7 @@ mod tests {
             faulty[bit / 8] ^= 1 << (bit % 8);
             let is_right = zstd::bulk::decompress(&faulty, plain.len()).is_ok_and(|read| read == plain);
             assert_eq!(
-                compressor.prove(&faulty, &mut plain.clone(), &chunks).is_some(),
+                compressor.verify(&faulty, &mut plain.clone(), &chunks).is_some(),
                 is_right,
                 "bit {bit}"
             );

@@ -8,9 +8,9 @@ use crate::base::limits;
 /// Magic number of the skippable frame that holds the directory.
 const DIRECTORY_MAGIC: u32 = 0x184D_2A5C;
 /// First bytes of the directory.
-const MARK: &[u8; 4] = b"LBPD";
+const MAGIC: &[u8; 4] = b"LBPD";
 /// First bytes of the trailer.
-const TRAILER_MARK: &[u8; 4] = b"LBPT";
+const TRAILER_MAGIC: &[u8; 4] = b"LBPT";
 const VERSION: u8 = 1;
 /// Size of a skippable frame's header.
 const FRAME_HEADER_BYTES: usize = 8;
@@ -30,7 +30,7 @@ pub struct DirectoryError(pub &'static str);
 
 /// One block: the position of its frame, and its chunks.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Block {
+pub struct PackBlock {
     /// Offset of the zstd frame in the pack's plaintext.
     pub offset: u32,
     /// Compressed size in bytes.
@@ -42,13 +42,13 @@ pub struct Block {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Directory {
+pub struct PackDirectory {
     pub kind: ChunkKind,
     /// The blocks, in order, without gaps, from offset 0.
-    pub blocks: Vec<Block>,
+    pub blocks: Vec<PackBlock>,
 }
 
-impl Directory {
+impl PackDirectory {
     /// The length of a directory's frame, including its header.
     pub fn encoded_len(blocks: usize, chunks: usize) -> usize {
         FRAME_HEADER_BYTES + HEADER_BYTES + blocks * BLOCK_BYTES + chunks * CHUNK_BYTES
@@ -61,7 +61,7 @@ impl Directory {
         let content = Self::encoded_len(self.blocks.len(), chunks) - FRAME_HEADER_BYTES;
         out.extend_from_slice(&DIRECTORY_MAGIC.to_le_bytes());
         out.extend_from_slice(&(content as u32).to_le_bytes());
-        out.extend_from_slice(MARK);
+        out.extend_from_slice(MAGIC);
         out.extend_from_slice(&[VERSION, self.kind.number(), 0, 0]);
         out.extend_from_slice(&(self.blocks.len() as u32).to_le_bytes());
         out.extend_from_slice(&(chunks as u32).to_le_bytes());
@@ -87,7 +87,7 @@ impl Directory {
         }
         let (mark, after) = rest.split_at(8);
         rest = after;
-        if &mark[..4] != MARK || mark[4] != VERSION {
+        if &mark[..4] != MAGIC || mark[4] != VERSION {
             return Err(DirectoryError("its magic number or version is unknown"));
         }
         let kind = ChunkKind::from_number(mark[5]).ok_or(DirectoryError("its kind is unknown"))?;
@@ -114,7 +114,7 @@ impl Directory {
     }
 }
 
-fn decode_block(offset: u64, blocks: &mut &[u8], chunks: &mut &[u8]) -> Result<Block, DirectoryError> {
+fn decode_block(offset: u64, blocks: &mut &[u8], chunks: &mut &[u8]) -> Result<PackBlock, DirectoryError> {
     let offset = u32::try_from(offset).map_err(|_| DirectoryError("a block is out of range"))?;
     let (frame_len, raw_len, count) = (take_u32(blocks)?, take_u32(blocks)?, take_u32(blocks)? as usize);
     if raw_len as usize > limits::BLOCK_MAX_BYTES {
@@ -135,22 +135,22 @@ fn decode_block(offset: u64, blocks: &mut &[u8], chunks: &mut &[u8]) -> Result<B
     if total != u64::from(raw_len) {
         return Err(DirectoryError("a block's chunks do not fill it"));
     }
-    Ok(Block { offset, frame_len, raw_len, chunks: list })
+    Ok(PackBlock { offset, frame_len, raw_len, chunks: list })
 }
 
 /// The last bytes of a pack's plaintext, which locate its directory frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Trailer {
+pub struct PackTrailer {
     /// Offset of the directory's frame in the pack's plaintext.
     pub directory_offset: u64,
     /// Length of the directory's frame, including its header.
     pub directory_len: u32,
 }
 
-impl Trailer {
+impl PackTrailer {
     pub fn encode(&self) -> [u8; TRAILER_BYTES] {
         let mut bytes = [0; TRAILER_BYTES];
-        bytes[..4].copy_from_slice(TRAILER_MARK);
+        bytes[..4].copy_from_slice(TRAILER_MAGIC);
         bytes[4] = VERSION;
         bytes[8..16].copy_from_slice(&self.directory_offset.to_le_bytes());
         bytes[16..20].copy_from_slice(&self.directory_len.to_le_bytes());
@@ -159,7 +159,7 @@ impl Trailer {
 
     /// Decodes the trailer from the end of a plaintext of `plain_len` bytes.
     pub fn decode(bytes: &[u8; TRAILER_BYTES], plain_len: u64) -> Result<Self, DirectoryError> {
-        if &bytes[..4] != TRAILER_MARK || bytes[4] != VERSION {
+        if &bytes[..4] != TRAILER_MAGIC || bytes[4] != VERSION {
             return Err(DirectoryError("the trailer's magic number or version is unknown"));
         }
         let mut rest = &bytes[8..];
@@ -189,13 +189,13 @@ fn take_u32(bytes: &mut &[u8]) -> Result<u32, DirectoryError> {
 mod tests {
     use super::*;
 
-    fn directory() -> Directory {
+    fn directory() -> PackDirectory {
         let chunks = vec![(ChunkId([1; 32]), 10), (ChunkId([2; 32]), 20)];
-        Directory {
+        PackDirectory {
             kind: ChunkKind::Data,
             blocks: vec![
-                Block { offset: 0, frame_len: 15, raw_len: 30, chunks },
-                Block { offset: 15, frame_len: 5, raw_len: 7, chunks: vec![(ChunkId([3; 32]), 7)] },
+                PackBlock { offset: 0, frame_len: 15, raw_len: 30, chunks },
+                PackBlock { offset: 15, frame_len: 5, raw_len: 7, chunks: vec![(ChunkId([3; 32]), 7)] },
             ],
         }
     }
@@ -205,7 +205,7 @@ mod tests {
         let mut frame = Vec::new();
         let len = directory().encode(&mut frame);
         assert_eq!(len as usize, frame.len());
-        assert_eq!(Directory::decode(&frame, 20).unwrap(), directory());
+        assert_eq!(PackDirectory::decode(&frame, 20).unwrap(), directory());
     }
 
     #[test]
@@ -213,13 +213,13 @@ mod tests {
         let mut frame = Vec::new();
         directory().encode(&mut frame);
         for len in 0..frame.len() {
-            assert!(Directory::decode(&frame[..len], 20).is_err());
+            assert!(PackDirectory::decode(&frame[..len], 20).is_err());
         }
         for at in 0..8 + HEADER_BYTES + 2 * BLOCK_BYTES {
             for bit in 0..8 {
                 let mut damaged = frame.clone();
                 damaged[at] ^= 1 << bit;
-                if let Ok(read) = Directory::decode(&damaged, 20) {
+                if let Ok(read) = PackDirectory::decode(&damaged, 20) {
                     assert!((14..16).contains(&at) || at == 13, "byte {at} bit {bit}: {read:?}");
                 }
             }
@@ -228,10 +228,10 @@ mod tests {
 
     #[test]
     fn a_trailer_that_points_outside_is_refused() {
-        let trailer = Trailer { directory_offset: 90, directory_len: 10 };
-        assert_eq!(Trailer::decode(&trailer.encode(), 100), Ok(trailer));
-        assert!(Trailer::decode(&trailer.encode(), 99).is_err());
-        let far = Trailer { directory_offset: u64::MAX, directory_len: 10 };
-        assert!(Trailer::decode(&far.encode(), 100).is_err());
+        let trailer = PackTrailer { directory_offset: 90, directory_len: 10 };
+        assert_eq!(PackTrailer::decode(&trailer.encode(), 100), Ok(trailer));
+        assert!(PackTrailer::decode(&trailer.encode(), 99).is_err());
+        let far = PackTrailer { directory_offset: u64::MAX, directory_len: 10 };
+        assert!(PackTrailer::decode(&far.encode(), 100).is_err());
     }
 }

@@ -6,7 +6,7 @@ use crate::base::ids::PackName;
 
 /// The order is that in which copies of a chunk are preferred.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Grouping {
+pub enum PackGrouping {
     /// Its groups of versions are large enough.
     Closed,
     /// Later versions may be added to its groups.
@@ -15,8 +15,8 @@ pub enum Grouping {
     Plain,
 }
 
-impl Grouping {
-    fn ending(self) -> &'static [u8] {
+impl PackGrouping {
+    fn suffix(self) -> &'static [u8] {
         match self {
             Self::Closed => &[0xfa, 0x31, 0x1e, 0x02],
             Self::Open => &[0xfa, 0x31, 0x1e, 0x01],
@@ -27,13 +27,13 @@ impl Grouping {
     pub fn of(name: &PackName) -> Self {
         [Self::Closed, Self::Open]
             .into_iter()
-            .find(|one| name.0.ends_with(one.ending()))
+            .find(|one| name.0.ends_with(one.suffix()))
             .unwrap_or(Self::Plain)
     }
 
     /// Encodes this grouping in the random `name`.
     pub fn mark(self, mut name: PackName) -> PackName {
-        name.0[16 - self.ending().len()..].copy_from_slice(self.ending());
+        name.0[16 - self.suffix().len()..].copy_from_slice(self.suffix());
         name
     }
 }

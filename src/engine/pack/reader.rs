@@ -11,7 +11,7 @@ use crate::compress::{CompressError, Decompressor};
 use crate::crypto::error::CryptoError;
 use crate::crypto::sealed::{self, SealedHeader};
 use crate::crypto::x25519::Identity;
-use crate::pack::directory::{Directory, DirectoryError, TRAILER_BYTES, Trailer};
+use crate::pack::directory::{DirectoryError, PackDirectory, PackTrailer, TRAILER_BYTES};
 use crate::store::kind::ObjectKind;
 
 /// A pack that cannot be read. The caller adds the pack's name.
@@ -91,17 +91,17 @@ impl PackReader {
     pub fn read_directory<E: std::error::Error>(
         &self,
         fetch: &mut impl FnMut(Range<u64>) -> Result<bytes::Bytes, E>,
-    ) -> Result<Directory, PackError<E>> {
+    ) -> Result<PackDirectory, PackError<E>> {
         let Some(at) = self.plain_len.checked_sub(TRAILER_BYTES as u64) else {
             return Err(PackError::Length(self.sealed_len));
         };
         let bytes = self.read_range(at..self.plain_len, fetch)?;
         let bytes: &[u8; TRAILER_BYTES] =
             bytes.as_slice().try_into().map_err(|_| PackError::Length(self.sealed_len))?;
-        let trailer = Trailer::decode(bytes, at).map_err(PackError::Directory)?;
+        let trailer = PackTrailer::decode(bytes, at).map_err(PackError::Directory)?;
         let start = trailer.directory_offset;
         let frame = self.read_range(start..start + u64::from(trailer.directory_len), fetch)?;
-        Directory::decode(&frame, start).map_err(PackError::Directory)
+        PackDirectory::decode(&frame, start).map_err(PackError::Directory)
     }
 
     /// Fetches one block and decompresses it.
@@ -134,8 +134,8 @@ impl PackReader {
     pub fn read_whole<E: std::error::Error>(
         &self,
         fetch: &mut impl FnMut(Range<u64>) -> Result<bytes::Bytes, E>,
-        is_right: impl Fn(ChunkKind, &ChunkId, &[u8]) -> bool,
-    ) -> Result<Directory, PackError<E>> {
+        matches_id: impl Fn(ChunkKind, &ChunkId, &[u8]) -> bool,
+    ) -> Result<PackDirectory, PackError<E>> {
         let directory = self.read_directory(fetch)?;
         // The padding may fill whole pieces, which nothing else decrypts.
         let frames_end = directory.blocks.iter().map(|block| u64::from(block.frame_len)).sum();
@@ -148,7 +148,7 @@ impl PackReader {
             for (id, len) in &block.chunks {
                 // `Directory::decode` has checked that the lengths add up.
                 let (chunk, after) = rest.split_at(*len as usize);
-                if !is_right(directory.kind, id, chunk) {
+                if !matches_id(directory.kind, id, chunk) {
                     return Err(PackError::Chunk(*id));
                 }
                 rest = after;

@@ -2,15 +2,15 @@
 
 use bytes::Bytes;
 
-use crate::base::budget::Budget;
+use crate::base::budget::MemoryBudget;
+use crate::base::buffer_pool;
 use crate::base::ids::{ChunkId, ChunkKind, PackName};
 use crate::base::limits;
-use crate::base::recycle;
 use crate::crypto::derive::random_bytes;
 use crate::crypto::error::CryptoError;
 use crate::crypto::sealed;
 use crate::crypto::x25519::Recipient;
-use crate::pack::directory::{Block, Directory, TRAILER_BYTES, Trailer};
+use crate::pack::directory::{PackBlock, PackDirectory, PackTrailer, TRAILER_BYTES};
 use crate::pack::padding::{pad_after, padding_bytes};
 use crate::pack::reader::is_meta_name;
 
@@ -19,15 +19,15 @@ const PADDING_PARTS: u64 = 256;
 
 /// What is in a pack so far, without the frames themselves.
 #[derive(Debug)]
-pub struct Contents {
-    directory: Directory,
+pub struct PackLayout {
+    directory: PackDirectory,
     frame_bytes: usize,
     chunk_count: usize,
 }
 
-impl Contents {
+impl PackLayout {
     pub fn new(kind: ChunkKind) -> Self {
-        Self { directory: Directory { kind, blocks: Vec::new() }, frame_bytes: 0, chunk_count: 0 }
+        Self { directory: PackDirectory { kind, blocks: Vec::new() }, frame_bytes: 0, chunk_count: 0 }
     }
 
     /// Adds a block: the length of its zstd frame, and its chunks in order.
@@ -37,19 +37,20 @@ impl Contents {
         let (offset, frame_len) = (self.frame_bytes as u32, frame_len as u32);
         self.frame_bytes += frame_len as usize;
         self.chunk_count += chunks.len();
-        self.directory.blocks.push(Block { offset, frame_len, raw_len, chunks });
+        self.directory.blocks.push(PackBlock { offset, frame_len, raw_len, chunks });
     }
 
     /// Whether a pack that aims for `target_bytes` should end here. Once it reaches three quarters of that size, or
     /// half the maximum number of chunks, it ends as soon as little padding is needed.
     pub fn is_full(&self, target_bytes: usize) -> bool {
-        let directory_bytes = Directory::encoded_len(self.directory.blocks.len(), self.chunk_count);
+        let directory_bytes = PackDirectory::encoded_len(self.directory.blocks.len(), self.chunk_count);
         let bytes = self.frame_bytes + directory_bytes;
-        let is_snug = || padding_bytes(bytes as u64, TRAILER_BYTES) <= bytes as u64 / PADDING_PARTS;
-        let chunks_max = Budget::of_process().backup_segment_chunks();
+        let needs_little_padding =
+            || padding_bytes(bytes as u64, TRAILER_BYTES) <= bytes as u64 / PADDING_PARTS;
+        let chunks_max = MemoryBudget::current().backup_segment_chunks();
         bytes >= target_bytes
             || self.chunk_count >= chunks_max
-            || (bytes >= target_bytes / 4 * 3 || self.chunk_count >= chunks_max / 2) && is_snug()
+            || (bytes >= target_bytes / 4 * 3 || self.chunk_count >= chunks_max / 2) && needs_little_padding()
     }
 
     /// Total size of the frames added so far.
@@ -58,10 +59,10 @@ impl Contents {
     }
 
     /// Appends what follows the frames to `out`: the directory, the padding and the trailer.
-    pub fn finish(self, out: &mut Vec<u8>) -> Directory {
+    pub fn finish(self, out: &mut Vec<u8>) -> PackDirectory {
         let directory_offset = self.frame_bytes as u64;
         let directory_len = self.directory.encode(out);
-        let trailer = Trailer { directory_offset, directory_len };
+        let trailer = PackTrailer { directory_offset, directory_len };
         pad_after(directory_offset + u64::from(directory_len), out, &trailer.encode());
         self.directory
     }
@@ -71,7 +72,7 @@ impl Contents {
 #[derive(Debug)]
 pub struct PackWriter {
     plain: Vec<u8>,
-    contents: Contents,
+    contents: PackLayout,
 }
 
 /// An encrypted pack with its name, ready to be stored.
@@ -81,12 +82,12 @@ pub struct SealedPack {
     pub name: PackName,
     /// The object's bytes: an age file.
     pub body: Bytes,
-    pub directory: Directory,
+    pub directory: PackDirectory,
 }
 
 impl PackWriter {
     pub fn create(kind: ChunkKind) -> Self {
-        Self { plain: Vec::new(), contents: Contents::new(kind) }
+        Self { plain: Vec::new(), contents: PackLayout::new(kind) }
     }
 
     /// Adds a block: its zstd frame, its length before compression, and its chunks in order.
@@ -95,13 +96,13 @@ impl PackWriter {
         if self.plain.capacity() == 0 {
             // Allocate the full size up front: untouched memory costs nothing, and the pack is encrypted in
             // place.
-            self.plain = recycle::take(room_for(Budget::of_process().pack_bytes()));
+            self.plain = buffer_pool::take(capacity_for(MemoryBudget::current().pack_bytes()));
         }
         self.plain.extend_from_slice(frame);
         self.contents.push(frame.len(), chunks);
     }
 
-    /// See [`Contents::is_full`].
+    /// See [`PackLayout::is_full`].
     pub fn is_full(&self, target_bytes: usize) -> bool {
         self.contents.is_full(target_bytes)
     }
@@ -113,13 +114,13 @@ impl PackWriter {
     /// Adds the directory and padding, and encrypts the pack for `recipient`.
     pub fn finish(mut self, recipient: &Recipient) -> Result<SealedPack, CryptoError> {
         let directory = self.contents.finish(&mut self.plain);
-        let body = recycle::into_bytes(sealed::seal_in_place(recipient, self.plain)?);
+        let body = buffer_pool::into_bytes(sealed::seal_in_place(recipient, self.plain)?);
         Ok(SealedPack { name: new_name(directory.kind), body, directory })
     }
 }
 
 /// Room for a pack that aims for `target_bytes`, with its last block and its padding.
-pub fn room_for(target_bytes: usize) -> usize {
+pub fn capacity_for(target_bytes: usize) -> usize {
     target_bytes + target_bytes / 16 + 2 * limits::BLOCK_TARGET_BYTES
 }
 

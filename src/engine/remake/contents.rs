@@ -8,16 +8,16 @@ use bytes::Bytes;
 
 use crate::base::ids::{ChunkId, ChunkKind};
 use crate::base::limits;
-use crate::remake::sink::Sink;
-use crate::repo::tree::{Entry, LOST_CONTENTS};
+use crate::remake::sink::ChunkSink;
+use crate::repo::tree::{LOST_CONTENTS, TreeEntry};
 use crate::text::format;
 
 /// Bytes to buffer before chunking.
 const CUT_BYTES: usize = 4 << 20;
 
 /// A file that is being transferred.
-pub struct Contents {
-    entry: Entry,
+pub struct FileTransfer {
+    entry: TreeEntry,
     is_rechunked: bool,
     ids: Vec<ChunkId>,
     /// Data that has not been chunked yet.
@@ -29,10 +29,10 @@ pub struct Contents {
 }
 
 /// Why no part of a file can be kept.
-pub struct Unusable(pub String);
+pub struct UnusableFile(pub String);
 
-impl Contents {
-    pub fn new(entry: Entry, is_rechunked: bool) -> Self {
+impl FileTransfer {
+    pub fn new(entry: TreeEntry, is_rechunked: bool) -> Self {
         Self { entry, is_rechunked, ids: Vec::new(), buffer: Vec::new(), position: 0, lost: Vec::new() }
     }
 
@@ -46,7 +46,7 @@ impl Contents {
     }
 
     /// Adds the next chunk.
-    pub fn push(&mut self, chunk: Bytes, sink: &mut Sink<'_>) {
+    pub fn push(&mut self, chunk: Bytes, sink: &mut ChunkSink<'_>) {
         self.position += chunk.len() as u64;
         if !self.is_rechunked {
             self.ids.push(sink.put(ChunkKind::Data, chunk));
@@ -65,17 +65,20 @@ impl Contents {
     }
 
     /// Records that the next `len` bytes are lost.
-    pub fn lose(&mut self, len: u32) {
+    pub fn push_lost(&mut self, len: u32) {
         self.lost.push((self.position, u64::from(len)));
         self.position += u64::from(len);
     }
 
     /// The entry for the new tree.
-    pub fn finish(mut self, sink: &mut Sink<'_>) -> Result<Entry, Unusable> {
+    pub fn finish(mut self, sink: &mut ChunkSink<'_>) -> Result<TreeEntry, UnusableFile> {
         self.ids.extend(sink.cut(ChunkKind::Data, &mut self.buffer, true));
         let expected = self.entry.content_bytes();
         if self.position != expected {
-            return Err(Unusable(format!("its chunks hold {} bytes instead of {expected}", self.position)));
+            return Err(UnusableFile(format!(
+                "its chunks hold {} bytes instead of {expected}",
+                self.position
+            )));
         }
         self.entry.chunks = sink.list(self.ids);
         if self.lost.is_empty() {
@@ -84,7 +87,7 @@ impl Contents {
         let bytes = self.lost.iter().map(|(_, len)| len).sum();
         self.entry.holes = with_lost(self.entry.size, &self.entry.holes, &self.lost);
         if self.entry.holes.len() > limits::HOLES_MAX {
-            return Err(Unusable("too many parts of it are lost".into()));
+            return Err(UnusableFile("too many parts of it are lost".into()));
         }
         let new = format!("{LOST_CONTENTS} {} of lost data", format::size(bytes));
         self.entry.fault = Some(match self.entry.fault {

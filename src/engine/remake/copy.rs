@@ -18,22 +18,22 @@ use serde::Serialize;
 use crate::base::ids::{ChunkKind, SnapshotId};
 use crate::base::role::Role;
 use crate::base::time::Timestamp;
+use crate::browse::browse_context::{BrowseContext, root_of};
 use crate::browse::error::BrowseError;
-use crate::browse::reading::{Reading, root_of};
 use crate::browse::stream;
-use crate::remake::Context;
+use crate::remake::RemakeContext;
 use crate::remake::error::RemakeError;
-use crate::remake::rebuild::{Losses, Rebuild};
+use crate::remake::rebuild::{LostEntries, TreeRebuilder};
 use crate::remake::sink::with_sink;
-use crate::remake::source::{Reference, Reuse, Walk};
-use crate::remake::target::Target;
-use crate::repo::census::protections::{self, Protections};
+use crate::remake::source::{CopyReference, CopyWalker, Reuse};
+use crate::remake::target::RemakeTarget;
 use crate::repo::keys::author::is_known;
 use crate::repo::open::Repository;
 use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::attachment::Attachment;
 use crate::repo::snapshot::choose::series;
-use crate::repo::snapshot::{Origin, RootChunks, Snapshot, listing};
+use crate::repo::snapshot::{RootChunks, Snapshot, SnapshotOrigin, listing};
+use crate::repo::status::protections::{self, Protections};
 use crate::repo::tree::ChunkList;
 use crate::repo::validity::visible::Visibility;
 
@@ -46,14 +46,14 @@ pub enum CopyResult {
         copy: SnapshotId,
         stored_bytes: u64,
         /// Entries that could not be read, and are incomplete in the copy.
-        lost: Losses,
+        lost: LostEntries,
     },
     /// Dry run: the snapshot would be copied.
     Planned,
     /// The target already has a copy.
     Present { copy: SnapshotId },
     /// The target's copy lacks data that is damaged in the source, and this run could not improve it.
-    Incomplete { copy: SnapshotId, lost: Losses },
+    Incomplete { copy: SnapshotId, lost: LostEntries },
     /// The target has another version of this rewritten snapshot, and keeps that.
     Earlier { copy: SnapshotId },
     /// The target had a copy, but it was forgotten there.
@@ -65,24 +65,24 @@ pub enum CopyResult {
 }
 
 /// Identifies a backup by what `rewrite`, `repair` and `copy` never change: host, job, sources and times.
-type Backup = (String, Option<String>, Vec<String>, [Timestamp; 2]);
+type BackupIdentity = (String, Option<String>, Vec<String>, [Timestamp; 2]);
 
-fn backup_of(one: &Snapshot) -> Backup {
+fn backup_of(one: &Snapshot) -> BackupIdentity {
     (one.host.clone(), one.job.clone(), one.sources.clone(), [one.time, one.finished])
 }
 
 /// A snapshot in the target repository.
 #[derive(Clone, Debug)]
-struct Copy {
+struct ExistingCopy {
     snapshot: Snapshot,
     is_forgotten: bool,
 }
 
-impl Copy {
+impl ExistingCopy {
     /// True if this copy of `original` lacks data that could not be read. False for a rewritten copy, because
     /// copying again would bring back what was deliberately removed.
-    fn lacks(&self, original: &Snapshot) -> bool {
-        let Copy { snapshot, is_forgotten } = self;
+    fn lacks_data_of(&self, original: &Snapshot) -> bool {
+        let ExistingCopy { snapshot, is_forgotten } = self;
         !is_forgotten
             && snapshot.origin.is_some()
             && snapshot.replaces.is_none()
@@ -96,15 +96,15 @@ impl Copy {
 }
 
 /// Copies snapshots of one repository into another.
-pub struct Copier<'a> {
-    reading: &'a Reading<'a>,
-    context: &'a Context<'a>,
+pub struct SnapshotCopier<'a> {
+    reading: &'a BrowseContext<'a>,
+    context: &'a RemakeContext<'a>,
     /// All snapshots of the source.
     snapshots: &'a [Snapshot],
-    target: Target<'a>,
-    copies: HashMap<Origin, Copy>,
+    target: RemakeTarget<'a>,
+    copies: HashMap<SnapshotOrigin, ExistingCopy>,
     /// The target's visible version of each backup, with its faults; of several, the one with the fewest.
-    versions: HashMap<Backup, (u64, SnapshotId)>,
+    versions: HashMap<BackupIdentity, (u64, SnapshotId)>,
     /// Incomplete copies superseded by a better copy in the target.
     superseded: Vec<SnapshotId>,
     /// Protected snapshots of both repositories.
@@ -114,46 +114,52 @@ pub struct Copier<'a> {
     reuse: Reuse<'static>,
 }
 
-impl<'a> Copier<'a> {
+impl<'a> SnapshotCopier<'a> {
     /// Compares `snapshots` with those in `target`. Pass all visible snapshots of the source.
     pub fn new(
-        reading: &'a Reading<'a>,
+        reading: &'a BrowseContext<'a>,
         snapshots: &'a [Snapshot],
         target: Repository,
-        context: &'a Context<'a>,
+        context: &'a RemakeContext<'a>,
     ) -> Result<Self, RemakeError> {
         let (client, keyring) = (target.client(), target.keyring());
         let visibility = Visibility::read(client, keyring)?;
         let source = reading.repository.repository();
-        let wanted: HashSet<Origin> = snapshots.iter().map(|one| one.original(source.id())).collect();
+        let wanted: HashSet<SnapshotOrigin> = snapshots.iter().map(|one| one.original(source.id())).collect();
         let listed = listing::list_all(client, keyring)?;
         let mut stored: Vec<Snapshot> = listed.into_iter().filter_map(|entry| entry.snapshot.ok()).collect();
         stored.retain(|one| !visibility.is_void(&one.id, one.epoch));
         let is_wanted = |one: &&Snapshot| one.origin.is_some_and(|origin| wanted.contains(&origin));
-        let is_believed = |one: &&Snapshot| one.signer.as_ref().is_some_and(|by| by.role >= Role::Maintainer);
-        let believed: HashSet<SnapshotId> =
-            stored.iter().filter(is_wanted).filter(is_believed).map(|one| one.id).collect();
-        let origins: HashSet<Origin> = snapshots.iter().filter_map(Snapshot::believed_origin).collect();
+        let is_trusted = |one: &&Snapshot| one.signer.as_ref().is_some_and(|by| by.role >= Role::Maintainer);
+        let trusted: HashSet<SnapshotId> =
+            stored.iter().filter(is_wanted).filter(is_trusted).map(|one| one.id).collect();
+        let origins: HashSet<SnapshotOrigin> =
+            snapshots.iter().filter_map(Snapshot::trusted_origin).collect();
         let mut versions = HashMap::new();
-        for one in stored.iter().filter(|one| visibility.shows(one)) {
-            if is_believed(&one) || origins.contains(&Origin { repository: target.id(), snapshot: one.id }) {
+        for one in stored.iter().filter(|one| visibility.is_visible(one)) {
+            if is_trusted(&one)
+                || origins.contains(&SnapshotOrigin { repository: target.id(), snapshot: one.id })
+            {
                 let best = versions.entry(backup_of(one)).or_insert((one.faults, one.id));
                 *best = (one.faults, one.id).min(*best);
             }
         }
-        let (mut copies, mut superseded): (HashMap<Origin, Copy>, _) = (HashMap::new(), Vec::new());
+        let (mut copies, mut superseded): (HashMap<SnapshotOrigin, ExistingCopy>, _) =
+            (HashMap::new(), Vec::new());
         for snapshot in stored {
             let is_forgotten = visibility.decisions.is_forgotten(&snapshot.id);
-            let origin = snapshot.origin.filter(|_| believed.contains(&snapshot.id));
-            let own = Origin { repository: target.id(), snapshot: snapshot.id };
+            let origin = snapshot.origin.filter(|_| trusted.contains(&snapshot.id));
+            let own = SnapshotOrigin { repository: target.id(), snapshot: snapshot.id };
             for name in [Some(own), origin].into_iter().flatten().filter(|name| wanted.contains(name)) {
-                let copy = Copy { snapshot: snapshot.clone(), is_forgotten };
+                let copy = ExistingCopy { snapshot: snapshot.clone(), is_forgotten };
                 let (better, worse) = match copies.remove(&name) {
                     Some(known) if known.rank() < copy.rank() => (known, Some(copy)),
                     known => (copy, known),
                 };
                 // An interrupted run may have left both copies; the worse one is to be forgotten.
-                superseded.extend(worse.filter(|one| one.lacks(&better.snapshot)).map(|one| one.snapshot.id));
+                superseded.extend(
+                    worse.filter(|one| one.lacks_data_of(&better.snapshot)).map(|one| one.snapshot.id),
+                );
                 copies.insert(name, better);
             }
         }
@@ -162,7 +168,7 @@ impl<'a> Copier<'a> {
         let mut protected = protections::in_force(&target, &visibility, context.clock.now());
         protected.extend(protections::read(source, context.clock.now())?);
         let recorded = visibility.decisions.protected(context.clock.now());
-        let target = Target::new(target, context);
+        let target = RemakeTarget::new(target, context);
         Ok(Self {
             reading,
             context,
@@ -188,15 +194,17 @@ impl<'a> Copier<'a> {
             None => self
                 .earlier_version(snapshot)
                 .map_or(CopyResult::Planned, |copy| CopyResult::Earlier { copy }),
-            Some(copy) if copy.lacks(snapshot) => CopyResult::Planned,
-            Some(Copy { snapshot, is_forgotten: true }) => CopyResult::Forgotten { copy: snapshot.id },
+            Some(copy) if copy.lacks_data_of(snapshot) => CopyResult::Planned,
+            Some(ExistingCopy { snapshot, is_forgotten: true }) => {
+                CopyResult::Forgotten { copy: snapshot.id }
+            }
             // A rewritten copy is not replaced, because that would bring back what was removed from it.
-            Some(Copy { snapshot: copy, .. }) if copy.faults > snapshot.faults => {
-                let mut lost = Losses::default();
+            Some(ExistingCopy { snapshot: copy, .. }) if copy.faults > snapshot.faults => {
+                let mut lost = LostEntries::default();
                 lost.count = copy.faults - snapshot.faults;
                 CopyResult::Incomplete { copy: copy.id, lost }
             }
-            Some(Copy { snapshot, .. }) => CopyResult::Present { copy: snapshot.id },
+            Some(ExistingCopy { snapshot, .. }) => CopyResult::Present { copy: snapshot.id },
         }
     }
 
@@ -224,19 +232,19 @@ impl<'a> Copier<'a> {
         (is_derived && *faults <= snapshot.faults).then_some(*id)
     }
 
-    fn copy_of(&self, snapshot: &Snapshot) -> Option<&Copy> {
+    fn copy_of(&self, snapshot: &Snapshot) -> Option<&ExistingCopy> {
         self.copies.get(&snapshot.original(self.reading.repository.repository().id()))
     }
 
     /// The unmodified copy of the same job and host that is nearest in time.
-    fn reference(&self, snapshot: &Snapshot) -> Option<(Reference, SnapshotId)> {
+    fn reference(&self, snapshot: &Snapshot) -> Option<(CopyReference, SnapshotId)> {
         let own = series(snapshot);
         let mut near: Vec<&Snapshot> = self.snapshots.iter().filter(|one| series(one) == own).collect();
         near.sort_by_key(|one| one.time.seconds.abs_diff(snapshot.time.seconds));
         near.into_iter().find_map(|one| {
-            let Copy { snapshot: copy, is_forgotten } = self.copy_of(one)?;
+            let ExistingCopy { snapshot: copy, is_forgotten } = self.copy_of(one)?;
             let is_exact = !is_forgotten && copy.replaces.is_none() && copy.faults == one.faults;
-            let reference = Reference { source: one.root.read()?, copy: copy.root.read()? };
+            let reference = CopyReference { source: one.root.decode()?, copy: copy.root.decode()? };
             is_exact.then_some((reference, copy.id))
         })
     }
@@ -245,24 +253,24 @@ impl<'a> Copier<'a> {
     pub fn copy(&mut self, snapshot: &Snapshot) -> Result<CopyResult, RemakeError> {
         match self.plan(snapshot) {
             CopyResult::Planned => {}
-            fate => return Ok(fate),
+            result => return Ok(result),
         }
         let source = self.reading.repository.repository();
         let origin = snapshot.original(source.id());
         let is_untrusted = !is_known(source.client(), source.keyring(), snapshot);
         let (reference, parent) = self.reference(snapshot).unzip();
         let (reading, context, reuse) = (self.reading, self.context, self.reuse);
-        let mut lost = Losses::default();
+        let mut lost = LostEntries::default();
         let before = self.copy_of(snapshot).map(|copy| (copy.snapshot.id, copy.snapshot.faults));
         let tags = self.copy_of(snapshot).map_or(&snapshot.tags, |copy| &copy.snapshot.tags).clone();
         let dating = self.target.dating(source, snapshot)?;
         let is_pruned = || {
-            Visibility::read_collected(source.client(), source.keyring())
+            Visibility::read_gc_state(source.client(), source.keyring())
                 .is_ok_and(|now| now.is_void(&snapshot.id, snapshot.epoch))
         };
-        let made = self.target.commit(&snapshot.host, |place| {
-            let reference = reference.as_ref().filter(|_| place.is_whole);
-            let walk = Walk { reading, place, reuse };
+        let made = self.target.commit(&snapshot.host, |session| {
+            let reference = reference.as_ref().filter(|_| session.has_all_packs);
+            let walk = CopyWalker { reading, session, reuse };
             let (root, losses) = transfer(&walk, context, snapshot, reference)?;
             let faults = snapshot.faults + losses.count;
             lost = losses;
@@ -270,7 +278,7 @@ impl<'a> Copier<'a> {
                 return Ok(None);
             }
             Ok(Some(Snapshot {
-                root: RootChunks::spell(&root),
+                root: RootChunks::encode(&root),
                 parent,
                 faults,
                 attachments: with_losses(&snapshot.attachments, &lost),
@@ -283,8 +291,10 @@ impl<'a> Copier<'a> {
             }))
         });
         let copy = match (made, before) {
-            (Err(error), None) if error.is_of_one_snapshot() && is_pruned() => return Ok(CopyResult::Pruned),
-            (Err(error), _) if error.is_of_one_snapshot() => {
+            (Err(error), None) if error.affects_one_snapshot() && is_pruned() => {
+                return Ok(CopyResult::Pruned);
+            }
+            (Err(error), _) if error.affects_one_snapshot() => {
                 return Ok(CopyResult::Unreadable { why: error.to_string() });
             }
             (Err(error), _) => return Err(error),
@@ -293,14 +303,14 @@ impl<'a> Copier<'a> {
             (Ok(Some(copy)), _) => copy,
         };
         self.superseded.extend(before.map(|(copy, _)| copy));
-        let fate = CopyResult::Copied { copy: copy.id, stored_bytes: copy.statistics.stored_bytes, lost };
-        self.copies.insert(origin, Copy { snapshot: copy, is_forgotten: false });
-        Ok(fate)
+        let result = CopyResult::Copied { copy: copy.id, stored_bytes: copy.statistics.stored_bytes, lost };
+        self.copies.insert(origin, ExistingCopy { snapshot: copy, is_forgotten: false });
+        Ok(result)
     }
 
     /// Protects the complete copy of `snapshot` if the original is protected and the copy is not.
     pub fn protect(&self, snapshot: &Snapshot) -> Result<(), RemakeError> {
-        let copy = self.copy_of(snapshot).filter(|copy| !copy.is_forgotten && !copy.lacks(snapshot));
+        let copy = self.copy_of(snapshot).filter(|copy| !copy.is_forgotten && !copy.lacks_data_of(snapshot));
         let copy = copy.map(|copy| copy.snapshot.id).or_else(|| self.earlier_version(snapshot));
         let bare = copy.filter(|id| !self.recorded.contains_key(id));
         bare.zip(self.protected.get(&snapshot.id))
@@ -310,7 +320,7 @@ impl<'a> Copier<'a> {
     /// Whether `target` has every copy's root tree: the only way to notice packs lost along with their index.
     pub fn has_roots(&self, target: &IndexedRepository) -> bool {
         let shown = self.copies.values().filter(|copy| !copy.is_forgotten);
-        let mut ids = shown.filter_map(|copy| copy.snapshot.root.read()).flat_map(|root| root.ids);
+        let mut ids = shown.filter_map(|copy| copy.snapshot.root.decode()).flat_map(|root| root.ids);
         ids.all(|id| target.locate(ChunkKind::Meta, &id).is_ok())
     }
 
@@ -320,10 +330,10 @@ impl<'a> Copier<'a> {
             return Ok(());
         }
         let (reading, context, reuse) = (self.reading, self.context, self.reuse);
-        let stored = self.target.commit(&snapshot.host, |place| {
-            transfer(&Walk { reading, place, reuse }, context, snapshot, None).map(|_| None)
+        let stored = self.target.commit(&snapshot.host, |session| {
+            transfer(&CopyWalker { reading, session, reuse }, context, snapshot, None).map(|_| None)
         });
-        stored.map(drop).or_else(|error| if error.is_of_one_snapshot() { Ok(()) } else { Err(error) })
+        stored.map(drop).or_else(|error| if error.affects_one_snapshot() { Ok(()) } else { Err(error) })
     }
 
     /// Forgets incomplete copies that better ones have replaced. Call it even if the run has failed.
@@ -335,22 +345,22 @@ impl<'a> Copier<'a> {
 
 /// Copies the trees and contents of `snapshot`; returns its new root, and the losses.
 pub(super) fn transfer(
-    walk: &Walk<'_>,
-    context: &Context<'_>,
+    walk: &CopyWalker<'_>,
+    context: &RemakeContext<'_>,
     snapshot: &Snapshot,
-    reference: Option<&Reference>,
-) -> Result<(ChunkList, Losses), RemakeError> {
+    reference: Option<&CopyReference>,
+) -> Result<(ChunkList, LostEntries), RemakeError> {
     let root = root_of(snapshot)?;
     let reading = walk.reading;
-    with_sink(walk.place, context.threads, |sink| {
+    with_sink(walk.session, context.threads, |sink| {
         let is_rechunked = matches!(walk.reuse, Reuse::Nothing);
-        let mut rebuild = Rebuild::new(reading.repository, sink, context.monitor, is_rechunked);
+        let mut rebuild = TreeRebuilder::new(reading.repository, sink, context.monitor, is_rechunked);
         let mut failure = None;
         let read = stream::run(
             reading,
             |feeder| walk.run(feeder, &root, reference),
             |output| {
-                rebuild.take(output).map_err(|error| {
+                rebuild.apply(output).map_err(|error| {
                     failure = Some(error);
                     BrowseError::Interrupted
                 })
@@ -365,7 +375,7 @@ pub(super) fn transfer(
 }
 
 /// Returns `attachments`, with a fault set on each that has lost data.
-pub(super) fn with_losses(attachments: &[Attachment], lost: &Losses) -> Vec<Attachment> {
+pub(super) fn with_losses(attachments: &[Attachment], lost: &LostEntries) -> Vec<Attachment> {
     let mut attachments = attachments.to_vec();
     for attachment in &mut attachments {
         if let Some(loss) = lost.of_attachment(&attachment.path) {

@@ -9,8 +9,8 @@ use crate::repo::open::OpenError;
 use crate::repo::snapshot::SnapshotError;
 use crate::repo::snapshot::chain::ChainError;
 use crate::repo::snapshot::session::SessionError;
+use crate::repo::validity::decisions::DecisionError;
 use crate::repo::validity::epoch_store::EpochError;
-use crate::repo::validity::forget::DecisionError;
 
 /// No new snapshot was created. The old ones are unchanged.
 #[derive(Debug, thiserror::Error)]
@@ -33,19 +33,19 @@ pub enum RemakeError {
     #[error("nothing would be left of snapshot {id}; `lifeboat forget {id}` removes all of it")]
     Empty { id: String },
     #[error("no data is given up while replica {away} is out of reach: it may have what the others lack")]
-    Away { away: String },
+    ReplicaUnreachable { away: String },
     #[error("interrupted; what was stored is kept, and the same command continues from there")]
     Interrupted,
 }
 
 impl RemakeError {
     /// True if a garbage collection has invalidated the new snapshot, which must then be created again.
-    pub fn is_overtaken(&self) -> bool {
+    pub fn is_invalidated(&self) -> bool {
         matches!(self, RemakeError::Write(error) if error.is_overtaken())
     }
 
     /// True if only this snapshot is unreadable, and others can still be read.
-    pub fn is_of_one_snapshot(&self) -> bool {
+    pub fn affects_one_snapshot(&self) -> bool {
         matches!(self, RemakeError::Read(error) if error.is_partial())
     }
 
@@ -59,7 +59,7 @@ impl RemakeError {
             RemakeError::Chain(ChainError::Store(error)) => error.kind(),
             RemakeError::Filter(_) | RemakeError::Empty { .. } => ErrorKind::Usage,
             RemakeError::Chain(ChainError::Local(_)) => ErrorKind::Failed,
-            RemakeError::Away { .. } => ErrorKind::NotNow,
+            RemakeError::ReplicaUnreachable { .. } => ErrorKind::Deferred,
             RemakeError::Interrupted => ErrorKind::Interrupted,
         }
     }

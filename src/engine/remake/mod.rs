@@ -17,18 +17,18 @@ mod target;
 
 use crate::base::monitor::Monitor;
 use crate::base::time::Clock;
-use crate::browse::reading::Reading;
+use crate::browse::browse_context::BrowseContext;
 
 #[derive(Clone)]
-pub struct Context<'a> {
+pub struct RemakeContext<'a> {
     pub monitor: &'a dyn Monitor,
     pub clock: &'a dyn Clock,
     /// Number of threads for each of reading and writing; at least 1.
     pub threads: usize,
 }
 
-impl<'a> Context<'a> {
-    pub fn of(reading: &Reading<'a>, clock: &'a dyn Clock) -> Self {
+impl<'a> RemakeContext<'a> {
+    pub fn of(reading: &BrowseContext<'a>, clock: &'a dyn Clock) -> Self {
         Self { monitor: reading.monitor, clock, threads: reading.threads }
     }
 }

@@ -4,24 +4,24 @@ use std::path::{Path, PathBuf};
 
 use crate::backup::error::BackupError;
 use crate::base::error_kind::ErrorKind;
-use crate::base::monitor::{Event, Monitor};
+use crate::base::monitor::{Monitor, MonitorEvent};
 use crate::browse::error::BrowseError;
-use crate::browse::stream::Output;
-use crate::remake::contents::{Contents, Unusable};
+use crate::browse::stream::StreamItem;
+use crate::remake::contents::{FileTransfer, UnusableFile};
 use crate::remake::error::RemakeError;
-use crate::remake::sink::Sink;
-use crate::remake::source::Mark;
+use crate::remake::sink::ChunkSink;
+use crate::remake::source::CopyEvent;
 use crate::repo::read::{IndexedRepository, ReadError};
 use crate::repo::snapshot::attachment;
 use crate::repo::tree::lookup::show;
-use crate::repo::tree::{ChunkList, Entry, LOST_DIRECTORY, LeftOut, TreeError, encode_entry};
+use crate::repo::tree::{ChunkList, LOST_DIRECTORY, OmittedEntries, TreeEntry, TreeError, encode_entry};
 
 /// Maximum losses listed by name; the rest are only counted.
 const NAMED_MAX: usize = 1000;
 
 /// Data of the snapshot that the copy lacks.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
-pub struct Loss {
+pub struct LostEntry {
     /// The path, for display.
     pub path: String,
     pub why: String,
@@ -29,16 +29,16 @@ pub struct Loss {
 
 /// The first `NAMED_MAX` losses and the total count.
 #[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize)]
-pub struct Losses {
-    pub named: Vec<Loss>,
+pub struct LostEntries {
+    pub named: Vec<LostEntry>,
     pub count: u64,
     /// All losses in the attachments' directory.
     #[serde(skip)]
-    attached: Vec<Loss>,
+    attached: Vec<LostEntry>,
 }
 
-impl Losses {
-    pub(super) fn add(&mut self, loss: Loss) {
+impl LostEntries {
+    pub(super) fn add(&mut self, loss: LostEntry) {
         self.count += 1;
         if loss.path.split('/').nth(1) == Some(attachment::DIRECTORY) {
             self.attached.push(loss.clone());
@@ -49,7 +49,7 @@ impl Losses {
     }
 
     /// The first loss at, below or above the attachment's directory `path`.
-    pub fn of_attachment(&self, path: &str) -> Option<&Loss> {
+    pub fn of_attachment(&self, path: &str) -> Option<&LostEntry> {
         let path = PathBuf::from(show(path.as_bytes()));
         self.attached
             .iter()
@@ -58,29 +58,29 @@ impl Losses {
 }
 
 /// A directory that is being rebuilt.
-struct Dir {
-    entry: Option<Entry>,
-    left_out: LeftOut,
+struct RebuildFrame {
+    entry: Option<TreeEntry>,
+    left_out: OmittedEntries,
     lines: Vec<u8>,
     path_len: usize,
 }
 
-pub(super) struct Rebuild<'b, 's> {
+pub(super) struct TreeRebuilder<'b, 's> {
     source: &'b IndexedRepository,
-    sink: &'b mut Sink<'s>,
+    sink: &'b mut ChunkSink<'s>,
     monitor: &'b dyn Monitor,
     is_rechunked: bool,
-    dirs: Vec<Dir>,
+    dirs: Vec<RebuildFrame>,
     path: Vec<u8>,
-    file: Option<Contents>,
+    file: Option<FileTransfer>,
     root: Option<ChunkList>,
-    losses: Losses,
+    losses: LostEntries,
 }
 
-impl<'b, 's> Rebuild<'b, 's> {
+impl<'b, 's> TreeRebuilder<'b, 's> {
     pub fn new(
         source: &'b IndexedRepository,
-        sink: &'b mut Sink<'s>,
+        sink: &'b mut ChunkSink<'s>,
         monitor: &'b dyn Monitor,
         is_rechunked: bool,
     ) -> Self {
@@ -89,66 +89,66 @@ impl<'b, 's> Rebuild<'b, 's> {
     }
 
     /// The root's tree, and the losses; `None` if the walk did not reach its end.
-    pub fn finish(self) -> Option<(ChunkList, Losses)> {
+    pub fn finish(self) -> Option<(ChunkList, LostEntries)> {
         Some((self.root?, self.losses))
     }
 
-    pub fn take(&mut self, output: Output<Mark>) -> Result<(), RemakeError> {
+    pub fn apply(&mut self, output: StreamItem<CopyEvent>) -> Result<(), RemakeError> {
         match output {
-            Output::Mark(mark) => self.mark(mark)?,
-            Output::Chunk(chunk) => {
-                self.monitor.event(Event::Advance { files: 0, bytes: chunk.len() as u64 });
+            StreamItem::Mark(mark) => self.mark(mark)?,
+            StreamItem::Chunk(chunk) => {
+                self.monitor.event(MonitorEvent::Advance { files: 0, bytes: chunk.len() as u64 });
                 if let Some(file) = &mut self.file {
                     file.push(chunk, self.sink);
                 }
             }
-            Output::Lost(_, error) if error.kind() != ErrorKind::Damage => {
+            StreamItem::Lost(_, error) if error.kind() != ErrorKind::Damage => {
                 return Err(BrowseError::Read { path: show(&self.path), source: error }.into());
             }
-            Output::Lost(len, error) => {
+            StreamItem::Lost(len, error) => {
                 let missing = match &*error {
                     ReadError::Missing { id } => self.source.index().len_of(id),
                     _ => None,
                 };
                 if let Some(file) = &mut self.file {
-                    // An unknown length is taken as 0; `Contents::finish` then reports the size mismatch.
-                    file.lose(len.or(missing).unwrap_or(0));
+                    // An unknown length is taken as 0; `FileTransfer::finish` then reports the size mismatch.
+                    file.push_lost(len.or(missing).unwrap_or(0));
                 }
             }
         }
         Ok(())
     }
 
-    fn mark(&mut self, mark: Mark) -> Result<(), RemakeError> {
+    fn mark(&mut self, mark: CopyEvent) -> Result<(), RemakeError> {
         match mark {
-            Mark::Enter(entry, left_out) => {
+            CopyEvent::Enter(entry, left_out) => {
                 let path_len = self.path.len();
                 if let Some(entry) = &entry {
                     self.path.push(b'/');
                     self.path.extend_from_slice(&entry.name);
                 }
-                self.dirs.push(Dir { entry, left_out, lines: Vec::new(), path_len });
+                self.dirs.push(RebuildFrame { entry, left_out, lines: Vec::new(), path_len });
             }
-            Mark::Ready(entry) => self.add(&entry)?,
-            Mark::File(entry) => self.file = Some(Contents::new(entry, self.is_rechunked)),
-            Mark::Known(id, len) => {
+            CopyEvent::Ready(entry) => self.add(&entry)?,
+            CopyEvent::File(entry) => self.file = Some(FileTransfer::new(entry, self.is_rechunked)),
+            CopyEvent::Known(id, len) => {
                 if let Some(file) = &mut self.file {
                     file.push_known(id, len);
                 }
             }
-            Mark::EndFile(unlisted) => self.end_file(unlisted)?,
-            Mark::Unreadable(mut entry) => {
-                entry.chunks = self.store(LeftOut::everything(), Vec::new())?;
+            CopyEvent::EndFile(unlisted) => self.end_file(unlisted)?,
+            CopyEvent::Unreadable(mut entry) => {
+                entry.chunks = self.store(OmittedEntries::everything(), Vec::new())?;
                 entry.fault = Some(LOST_DIRECTORY.into());
-                self.lose(&entry.name, LOST_DIRECTORY.into());
+                self.record_loss(&entry.name, LOST_DIRECTORY.into());
                 self.add(&entry)?;
             }
-            Mark::Leave => {
+            CopyEvent::Leave => {
                 let Some(dir) = self.dirs.pop() else { return Ok(()) };
                 let chunks = self.store(dir.left_out, dir.lines)?;
                 self.path.truncate(dir.path_len);
                 match dir.entry {
-                    Some(entry) => self.add(&Entry { chunks, ..entry })?,
+                    Some(entry) => self.add(&TreeEntry { chunks, ..entry })?,
                     None => self.root = Some(chunks),
                 }
             }
@@ -158,22 +158,22 @@ impl<'b, 's> Rebuild<'b, 's> {
 
     fn end_file(&mut self, unlisted: Option<String>) -> Result<(), RemakeError> {
         let Some(file) = self.file.take() else { return Ok(()) };
-        self.monitor.event(Event::Advance { files: 1, bytes: 0 });
+        self.monitor.event(MonitorEvent::Advance { files: 1, bytes: 0 });
         let name = file.name().to_vec();
         let has_lost = file.is_incomplete();
         let finished = match unlisted {
             None => file.finish(self.sink),
-            Some(why) => Err(Unusable(why)),
+            Some(why) => Err(UnusableFile(why)),
         };
         match finished {
             Ok(entry) => {
                 if let Some(fault) = entry.fault.as_ref().filter(|_| has_lost) {
-                    self.lose(&name, fault.clone());
+                    self.record_loss(&name, fault.clone());
                 }
                 self.add(&entry)
             }
-            Err(Unusable(why)) => {
-                self.lose(&name, why);
+            Err(UnusableFile(why)) => {
+                self.record_loss(&name, why);
                 if let Some(dir) = self.dirs.last_mut() {
                     dir.left_out.unread.push(name);
                     if let Some(entry) = &mut dir.entry {
@@ -186,13 +186,13 @@ impl<'b, 's> Rebuild<'b, 's> {
     }
 
     /// Adds an entry to the current directory.
-    fn add(&mut self, entry: &Entry) -> Result<(), RemakeError> {
+    fn add(&mut self, entry: &TreeEntry) -> Result<(), RemakeError> {
         let Some(dir) = self.dirs.last_mut() else { return Ok(()) };
         encode_entry(entry, &mut dir.lines).map_err(|error| self.unencodable(error))
     }
 
     /// Stores the tree of a directory.
-    fn store(&mut self, mut left_out: LeftOut, lines: Vec<u8>) -> Result<ChunkList, RemakeError> {
+    fn store(&mut self, mut left_out: OmittedEntries, lines: Vec<u8>) -> Result<ChunkList, RemakeError> {
         let mut tree = Vec::new();
         left_out.encode(&mut tree).map_err(|error| self.unencodable(error))?;
         tree.extend_from_slice(&lines);
@@ -203,22 +203,22 @@ impl<'b, 's> Rebuild<'b, 's> {
         BackupError::Tree { path: show(&self.path), source }.into()
     }
 
-    fn lose(&mut self, name: &[u8], why: String) {
+    fn record_loss(&mut self, name: &[u8], why: String) {
         let path = show(&[&self.path, &b"/"[..], name].concat());
-        self.losses.add(Loss { path, why });
+        self.losses.add(LostEntry { path, why });
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{Loss, Losses, NAMED_MAX};
+    use super::{LostEntries, LostEntry, NAMED_MAX};
 
     #[test]
     fn a_loss_at_above_or_below_an_attachment_is_found_after_any_number_of_others() {
         for (end, is_hit) in [("", true), ("/db/main", true), ("/db/main/dump", true), ("/db/main2", false)] {
-            let mut losses = Losses::default();
-            (0..NAMED_MAX).for_each(|_| losses.add(Loss { path: "/.a".into(), why: String::new() }));
-            losses.add(Loss { path: format!("/.lifeboat{end}"), why: String::new() });
+            let mut losses = LostEntries::default();
+            (0..NAMED_MAX).for_each(|_| losses.add(LostEntry { path: "/.a".into(), why: String::new() }));
+            losses.add(LostEntry { path: format!("/.lifeboat{end}"), why: String::new() });
             assert_eq!(losses.of_attachment("/.lifeboat/db/main").is_some(), is_hit, "{end}");
         }
     }

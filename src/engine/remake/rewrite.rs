@@ -10,24 +10,24 @@ use std::vec::IntoIter;
 use crate::backup::error::BackupError;
 use crate::base::ids::SnapshotId;
 use crate::base::limits;
+use crate::browse::browse_context::{BrowseContext, read_error, root_of};
 use crate::browse::error::BrowseError;
-use crate::browse::reading::{Reading, at, root_of};
 use crate::filter::{DirFilter, Filter, FilterOptions};
-use crate::remake::Context;
+use crate::remake::RemakeContext;
 use crate::remake::error::RemakeError;
 use crate::remake::sink::with_sink;
-use crate::remake::target::Target;
+use crate::remake::target::RemakeTarget;
 use crate::repo::keys::author::is_known;
 use crate::repo::snapshot::attachment::{Attachment, DIRECTORY};
-use crate::repo::snapshot::{RootChunks, Snapshot, Statistics};
+use crate::repo::snapshot::{RootChunks, Snapshot, SnapshotStats};
 use crate::repo::tree::lookup::show;
-use crate::repo::tree::{ChunkList, Entry, EntryKind, LeftOut, encode_entry};
+use crate::repo::tree::{ChunkList, EntryKind, OmittedEntries, TreeEntry, encode_entry};
 
 /// Maximum paths listed per snapshot; the rest are only counted.
 const NAMED_MAX: usize = 1000;
 
 #[derive(Clone, Debug, Default)]
-pub struct Changes {
+pub struct RewriteOptions {
     /// Patterns, with the same syntax as for a backup.
     pub exclude: Vec<String>,
     pub tag: Vec<String>,
@@ -36,7 +36,7 @@ pub struct Changes {
 
 /// The paths that were removed from a snapshot, with everything below them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize)]
-pub struct Removed {
+pub struct RemovedPaths {
     /// The first thousand, for display.
     pub paths: Vec<String>,
     pub count: u64,
@@ -45,7 +45,7 @@ pub struct Removed {
     pub bytes: u64,
 }
 
-impl Removed {
+impl RemovedPaths {
     fn add(&mut self, path: &[u8]) {
         self.count += 1;
         if self.paths.len() < NAMED_MAX {
@@ -53,7 +53,7 @@ impl Removed {
         }
     }
 
-    fn extend(&mut self, other: &Removed) {
+    fn extend(&mut self, other: &RemovedPaths) {
         self.count += other.count;
         self.files += other.files;
         self.bytes += other.bytes;
@@ -63,7 +63,7 @@ impl Removed {
 }
 
 /// Subtracts the `removed` files from a snapshot's statistics.
-fn reduced(mut counts: Statistics, removed: &Removed) -> Statistics {
+fn reduced(mut counts: SnapshotStats, removed: &RemovedPaths) -> SnapshotStats {
     counts.total_bytes = counts.total_bytes.saturating_sub(removed.bytes);
     let mut files = removed.files;
     for count in [&mut counts.files_unmodified, &mut counts.files_changed, &mut counts.files_new] {
@@ -75,16 +75,16 @@ fn reduced(mut counts: Statistics, removed: &Removed) -> Statistics {
 }
 
 /// Identifies a hard-linked file by its inode and contents; `None` for empty files and other entries.
-fn link_key(entry: &Entry) -> Option<[u8; 16]> {
+fn link_key(entry: &TreeEntry) -> Option<[u8; 16]> {
     entry.hardlink.filter(|_| entry.size > 0).map(|(_, inode)| entry.chunks.key(&inode.to_le_bytes()))
 }
 
 /// The result for a snapshot.
 #[derive(Clone, Debug)]
-pub struct Rewritten {
+pub struct RewriteResult {
     /// The new snapshot; `None` if nothing changes, or for a preview.
     pub new: Option<SnapshotId>,
-    pub removed: Removed,
+    pub removed: RemovedPaths,
     pub tags: Vec<String>,
 }
 
@@ -92,21 +92,21 @@ type StoreTree<'s> = dyn FnMut(Vec<u8>) -> ChunkList + 's;
 
 /// A directory that the patterns change; all others are kept as they are.
 #[derive(Clone)]
-struct Changed {
+struct ChangedTree {
     list: ChunkList,
-    removed: Removed,
+    removed: RemovedPaths,
 }
 
 pub struct Rewriter<'a> {
-    reading: &'a Reading<'a>,
-    context: &'a Context<'a>,
+    reading: &'a BrowseContext<'a>,
+    context: &'a RemakeContext<'a>,
     snapshots: &'a [Snapshot],
-    target: Target<'a>,
-    changes: Changes,
+    target: RemakeTarget<'a>,
+    changes: RewriteOptions,
     filter: Filter,
     rules: DirFilter,
     /// Results for processed directories, keyed by path and chunks. Snapshots share most directories.
-    seen: HashMap<[u8; 16], Option<Box<Changed>>>,
+    seen: HashMap<[u8; 16], Option<Box<ChangedTree>>>,
     replaced: Vec<SnapshotId>,
     /// The [`link_key`] of every removed file that has one.
     removed_links: HashSet<[u8; 16]>,
@@ -115,16 +115,16 @@ pub struct Rewriter<'a> {
 impl<'a> Rewriter<'a> {
     /// Prepares to apply `changes`. `snapshots` must list every visible snapshot.
     pub fn new(
-        reading: &'a Reading<'a>,
+        reading: &'a BrowseContext<'a>,
         snapshots: &'a [Snapshot],
-        changes: Changes,
-        context: &'a Context<'a>,
+        changes: RewriteOptions,
+        context: &'a RemakeContext<'a>,
     ) -> Result<Self, RemakeError> {
         let options =
             FilterOptions { exclude: changes.exclude.clone(), ignore_files: false, ..Default::default() };
         let filter = Filter::new(options)?;
-        let (rules, seen, replaced) = (filter.of_stored(), HashMap::new(), Vec::new());
-        let target = Target::new(reading.repository.repository().clone(), context);
+        let (rules, seen, replaced) = (filter.for_snapshot(), HashMap::new(), Vec::new());
+        let target = RemakeTarget::new(reading.repository.repository().clone(), context);
         let removed_links = HashSet::new();
         Ok(Self {
             reading,
@@ -154,10 +154,10 @@ impl<'a> Rewriter<'a> {
         // The rewrite itself has reported unreadable trees.
         let mut open: Vec<_> = snapshots.iter().flat_map(root_of).map(|root| (Vec::new(), root)).collect();
         while let Some((dir, list)) = open.pop() {
-            self.reading.check()?;
+            self.reading.check_interrupt()?;
             for entry in self.reading.repository.read_tree(&list).unwrap_or_default() {
                 let path = [&dir[..], b"/", &entry.name].concat();
-                if self.rules.judge_unseen(&path, Some(entry.kind)).is_some() {
+                if self.rules.evaluate_path(&path, Some(entry.kind)).is_some() {
                     continue;
                 }
                 if entry.kind == EntryKind::Dir && seen.insert(entry.chunks.key(&path)) {
@@ -171,34 +171,36 @@ impl<'a> Rewriter<'a> {
     }
 
     /// Applies the changes to `old`, but writes nothing.
-    pub fn preview(&mut self, old: &Snapshot) -> Result<Rewritten, RemakeError> {
-        let (_, removed) = self.prune(old, &mut |_| ChunkList::default())?;
-        Ok(Rewritten { new: None, removed, tags: self.tags_of(old) })
+    pub fn preview(&mut self, old: &Snapshot) -> Result<RewriteResult, RemakeError> {
+        let (_, removed) = self.filter_tree(old, &mut |_| ChunkList::default())?;
+        Ok(RewriteResult { new: None, removed, tags: self.tags_of(old) })
     }
 
     /// Stores the new snapshot, unless nothing changes. [`Rewriter::finish`] forgets the old one.
-    pub fn rewrite(&mut self, old: &Snapshot) -> Result<Rewritten, RemakeError> {
+    pub fn rewrite(&mut self, old: &Snapshot) -> Result<RewriteResult, RemakeError> {
         let repository = self.reading.repository.repository();
         let is_untrusted = !is_known(repository.client(), repository.keyring(), old);
         let tags = self.tags_of(old);
-        let mut removed = Removed::default();
-        let (mut twin, mut is_second) = (None, false);
+        let mut removed = RemovedPaths::default();
+        let (mut existing, mut is_retry) = (None, false);
         let dating = self.target.dating(repository, old)?;
-        let mut target = std::mem::replace(&mut self.target, Target::new(repository.clone(), self.context));
-        let made = target.commit(&old.host, |place| {
+        let mut target =
+            std::mem::replace(&mut self.target, RemakeTarget::new(repository.clone(), self.context));
+        let made = target.commit(&old.host, |session| {
             // Chunks that a failed attempt stored may have been deleted.
-            if std::mem::replace(&mut is_second, true) {
+            if std::mem::replace(&mut is_retry, true) {
                 self.seen.clear();
             }
-            let (root, taken) =
-                with_sink(place, self.context.threads, |sink| self.prune(old, &mut |tree| sink.tree(tree)))?;
+            let (root, taken) = with_sink(session, self.context.threads, |sink| {
+                self.filter_tree(old, &mut |tree| sink.tree(tree))
+            })?;
             removed = taken;
             if removed.count == 0 && tags == old.tags {
                 return Ok(None);
             }
             let (origin, replaces) = old.lineage(repository.id(), removed.count == 0);
             let new = Snapshot {
-                root: RootChunks::spell(&root),
+                root: RootChunks::encode(&root),
                 sources: self.sources_of(old)?,
                 attachments: self.attachments_of(old),
                 tags: tags.clone(),
@@ -209,22 +211,22 @@ impl<'a> Rewriter<'a> {
                 dating,
                 ..old.clone()
             };
-            let is_twin = |one: &&Snapshot| {
+            let is_identical = |one: &&Snapshot| {
                 (one.replaces, one.origin, &one.root, &one.tags)
                     == (new.replaces, new.origin, &new.root, &new.tags)
             };
-            twin = self.snapshots.iter().find(is_twin).map(|one| one.id);
-            Ok(Some(new).filter(|_| twin.is_none()))
+            existing = self.snapshots.iter().find(is_identical).map(|one| one.id);
+            Ok(Some(new).filter(|_| existing.is_none()))
         });
         self.target = target;
         if made.is_err() {
             self.seen.clear();
         }
-        let new = made?.map(|new| new.id).or(twin);
+        let new = made?.map(|new| new.id).or(existing);
         if new.is_some() {
             self.replaced.push(old.id);
         }
-        Ok(Rewritten { new, removed, tags })
+        Ok(RewriteResult { new, removed, tags })
     }
 
     /// Forgets the old versions of rewritten snapshots. Call it even if the run has failed.
@@ -241,7 +243,8 @@ impl<'a> Rewriter<'a> {
     }
 
     fn sources_of(&self, old: &Snapshot) -> Result<Vec<String>, RemakeError> {
-        let is_left = |source: &&String| !self.is_out(&format!("/{}", source.trim_start_matches('/')), None);
+        let is_left =
+            |source: &&String| !self.is_removed(&format!("/{}", source.trim_start_matches('/')), None);
         let sources: Vec<String> = old.sources.iter().filter(is_left).cloned().collect();
         if sources.is_empty() && !old.sources.is_empty() {
             return Err(RemakeError::Empty { id: old.id.short() });
@@ -252,53 +255,54 @@ impl<'a> Rewriter<'a> {
     /// The remaining attachments, with their remaining files.
     fn attachments_of(&self, old: &Snapshot) -> Vec<Attachment> {
         let mut attachments = old.attachments.clone();
-        if self.spares_attachments() {
+        if self.keeps_attachments() {
             return attachments;
         }
-        attachments.retain(|one| !self.is_out(&one.path, None));
+        attachments.retain(|one| !self.is_removed(&one.path, None));
         for one in &mut attachments {
             let path = one.path.clone();
-            one.files.retain(|file| !self.is_out(&format!("{path}/{}", file.path), Some(EntryKind::File)));
+            one.files
+                .retain(|file| !self.is_removed(&format!("{path}/{}", file.path), Some(EntryKind::File)));
         }
         attachments
     }
 
     /// True if the entry at `path`, or a directory above it, is removed.
-    fn is_out(&self, path: &str, kind: Option<EntryKind>) -> bool {
+    fn is_removed(&self, path: &str, kind: Option<EntryKind>) -> bool {
         let mut above = path.match_indices('/').skip(1).map(|(at, _)| &path[..at]);
-        above.any(|dir| self.rules.judge_unseen(dir.as_bytes(), None).is_some())
-            || self.rules.judge_unseen(path.as_bytes(), kind).is_some()
+        above.any(|dir| self.rules.evaluate_path(dir.as_bytes(), None).is_some())
+            || self.rules.evaluate_path(path.as_bytes(), kind).is_some()
     }
 
     /// True if no pattern starts with `/.lifeboat`. As in a backup, dumps are then left alone.
-    fn spares_attachments(&self) -> bool {
+    fn keeps_attachments(&self) -> bool {
         let own = format!("/{DIRECTORY}");
         !self.changes.exclude.iter().any(|pattern| pattern.starts_with(&own))
     }
 
     /// Removes everything that the patterns match from the trees of `old`, and returns the new root.
-    fn prune(
+    fn filter_tree(
         &mut self,
         old: &Snapshot,
         store: &mut StoreTree<'_>,
-    ) -> Result<(ChunkList, Removed), RemakeError> {
+    ) -> Result<(ChunkList, RemovedPaths), RemakeError> {
         let root = root_of(old)?;
         if self.changes.exclude.is_empty() {
-            return Ok((root, Removed::default()));
+            return Ok((root, RemovedPaths::default()));
         }
-        let spared = !old.attachments.is_empty() && self.spares_attachments();
-        let mut pruning = vec![self.open(b"", &root, None)?];
+        let spared = !old.attachments.is_empty() && self.keeps_attachments();
+        let mut stack = vec![self.open(b"", &root, None)?];
         loop {
-            self.reading.check()?;
+            self.reading.check_interrupt()?;
             // The stack is never empty here: closing the root returns from the function.
-            let Some(dir) = pruning.last_mut() else { return Err(RemakeError::Interrupted) };
+            let Some(dir) = stack.last_mut() else { return Err(RemakeError::Interrupted) };
             let Some(entry) = dir.entries.next() else {
-                let Some(done) = pruning.pop() else { continue };
+                let Some(done) = stack.pop() else { continue };
                 let (entry, path, changed) = done.close(store)?;
                 let changed = changed.map(Box::new);
-                let Some((parent, entry)) = pruning.last_mut().zip(entry) else {
+                let Some((parent, entry)) = stack.last_mut().zip(entry) else {
                     let changed = changed.map(|changed| (changed.list, changed.removed));
-                    return Ok(changed.unwrap_or((root, Removed::default())));
+                    return Ok(changed.unwrap_or((root, RemovedPaths::default())));
                 };
                 self.seen.insert(entry.chunks.key(&path), changed.clone());
                 parent.keep(entry, changed.as_deref());
@@ -306,8 +310,8 @@ impl<'a> Rewriter<'a> {
             };
             let path = [&dir.path[..], b"/", &entry.name].concat();
             let is_spared = spared && dir.path.is_empty() && entry.name == DIRECTORY.as_bytes();
-            if !is_spared && self.rules.judge_unseen(&path, Some(entry.kind)).is_some() {
-                let (files, bytes) = self.tally(&entry)?;
+            if !is_spared && self.rules.evaluate_path(&path, Some(entry.kind)).is_some() {
+                let (files, bytes) = self.count_removed(&entry)?;
                 dir.remove(&path);
                 dir.removed.files += files;
                 dir.removed.bytes += bytes;
@@ -316,21 +320,21 @@ impl<'a> Rewriter<'a> {
             } else if let Some(seen) = self.seen.get(&entry.chunks.key(&path)) {
                 dir.keep(entry, seen.as_deref());
             } else {
-                if pruning.len() > limits::TREE_DEPTH_MAX {
+                if stack.len() > limits::TREE_DEPTH_MAX {
                     return Err(BrowseError::TooDeep { path: show(&path) }.into());
                 }
                 let chunks = entry.chunks.clone();
-                pruning.push(self.open(&path, &chunks, Some(entry))?);
+                stack.push(self.open(&path, &chunks, Some(entry))?);
             }
         }
     }
 
     /// Counts the files and bytes in `entry`, skipping unreadable directories, and notes hard links.
-    fn tally(&mut self, entry: &Entry) -> Result<(u64, u64), RemakeError> {
+    fn count_removed(&mut self, entry: &TreeEntry) -> Result<(u64, u64), RemakeError> {
         let (mut files, mut bytes) = (0, 0);
         let mut open = vec![entry.clone()];
         while let Some(entry) = open.pop() {
-            self.reading.check()?;
+            self.reading.check_interrupt()?;
             self.removed_links.extend(link_key(&entry));
             match entry.kind {
                 EntryKind::File => (files, bytes) = (files + 1, bytes + entry.size),
@@ -343,40 +347,45 @@ impl<'a> Rewriter<'a> {
         Ok((files, bytes))
     }
 
-    fn open(&self, path: &[u8], list: &ChunkList, entry: Option<Entry>) -> Result<Pruning, RemakeError> {
+    fn open(
+        &self,
+        path: &[u8],
+        list: &ChunkList,
+        entry: Option<TreeEntry>,
+    ) -> Result<RewriteFrame, RemakeError> {
         let read = self.reading.repository.read_directory(list);
-        let (entries, left_out) = read.map_err(|source| at(path, source))?;
+        let (entries, left_out) = read.map_err(|source| read_error(path, source))?;
         let (entries, path) = (entries.into_iter(), path.to_vec());
         let (kept, removed) = Default::default();
-        Ok(Pruning { path, entry, entries, left_out, kept, removed, is_changed: false })
+        Ok(RewriteFrame { path, entry, entries, left_out, kept, removed, is_changed: false })
     }
 }
 
 /// A finished directory: its entry, its path, and its new tree if it has changed.
-type Closed = (Option<Entry>, Vec<u8>, Option<Changed>);
+type FinishedDir = (Option<TreeEntry>, Vec<u8>, Option<ChangedTree>);
 
 /// A directory that is being processed.
-struct Pruning {
+struct RewriteFrame {
     path: Vec<u8>,
-    entry: Option<Entry>,
-    entries: IntoIter<Entry>,
-    left_out: LeftOut,
-    kept: Vec<Entry>,
-    removed: Removed,
+    entry: Option<TreeEntry>,
+    entries: IntoIter<TreeEntry>,
+    left_out: OmittedEntries,
+    kept: Vec<TreeEntry>,
+    removed: RemovedPaths,
     is_changed: bool,
 }
 
-impl Pruning {
+impl RewriteFrame {
     /// Removes an entry and its name, which may itself be the secret. A hash of the name is kept, so that a
     /// restore with `--delete` does not delete the file on disk.
     fn remove(&mut self, path: &[u8]) {
         self.is_changed = true;
-        self.left_out.take_out(path.rsplit(|byte| *byte == b'/').next().unwrap_or_default());
+        self.left_out.record_removed(path.rsplit(|byte| *byte == b'/').next().unwrap_or_default());
         self.removed.add(path);
     }
 
     /// Keeps `entry`, pointing it at the `changed` tree if there is one.
-    fn keep(&mut self, mut entry: Entry, changed: Option<&Changed>) {
+    fn keep(&mut self, mut entry: TreeEntry, changed: Option<&ChangedTree>) {
         if let Some(changed) = changed {
             self.is_changed = true;
             self.removed.extend(&changed.removed);
@@ -386,7 +395,7 @@ impl Pruning {
     }
 
     /// Stores the directory if it has changed.
-    fn close(mut self, store: &mut StoreTree<'_>) -> Result<Closed, RemakeError> {
+    fn close(mut self, store: &mut StoreTree<'_>) -> Result<FinishedDir, RemakeError> {
         if !self.is_changed {
             return Ok((self.entry, self.path, None));
         }
@@ -394,7 +403,7 @@ impl Pruning {
         let mut tree = Vec::new();
         self.left_out.encode(&mut tree).map_err(failed)?;
         self.kept.iter().try_for_each(|entry| encode_entry(entry, &mut tree)).map_err(failed)?;
-        let changed = Changed { list: store(tree), removed: self.removed };
+        let changed = ChangedTree { list: store(tree), removed: self.removed };
         Ok((self.entry, self.path, Some(changed)))
     }
 }
@@ -406,13 +415,13 @@ mod tests {
 
     #[test]
     fn what_is_taken_out_leaves_no_name_and_is_still_spared_by_a_restore_that_deletes() {
-        let mut dir = Pruning {
+        let mut dir = RewriteFrame {
             path: Vec::new(),
             entry: None,
             entries: Vec::new().into_iter(),
-            left_out: LeftOut::default(),
+            left_out: OmittedEntries::default(),
             kept: Vec::new(),
-            removed: Removed::default(),
+            removed: RemovedPaths::default(),
             is_changed: false,
         };
         dir.remove(b"/secret");

@@ -11,33 +11,33 @@ use std::collections::HashSet;
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::SnapshotId;
+use crate::browse::browse_context::{BrowseContext, read_error, root_of};
 use crate::browse::error::BrowseError;
-use crate::browse::reading::{Reading, at, root_of};
-use crate::remake::Context;
+use crate::remake::RemakeContext;
 use crate::remake::copy::{transfer, with_losses};
 use crate::remake::error::RemakeError;
-use crate::remake::rebuild::{Loss, Losses};
-use crate::remake::source::{Reuse, Walk, readable_len};
-use crate::remake::target::Target;
+use crate::remake::rebuild::{LostEntries, LostEntry};
+use crate::remake::source::{CopyWalker, Reuse, readable_len};
+use crate::remake::target::RemakeTarget;
 use crate::repo::keys::author::is_known;
 use crate::repo::snapshot::{RootChunks, Snapshot};
 use crate::repo::tree::lookup::show;
 use crate::repo::tree::{ChunkList, EntryKind, LOST_DIRECTORY};
-use crate::repo::validity::forget::{DecisionKind, Decisions, decide};
-use crate::repo::validity::visible::{Return, Visibility};
+use crate::repo::validity::decisions::{DecisionKind, Decisions, decide};
+use crate::repo::validity::visible::{UndeleteOutcome, Visibility};
 
 pub struct Salvager<'a> {
-    reading: &'a Reading<'a>,
-    context: &'a Context<'a>,
+    reading: &'a BrowseContext<'a>,
+    context: &'a RemakeContext<'a>,
     /// All visible snapshots; for [`Salvager::better_version`], forgotten ones too.
     snapshots: &'a [Snapshot],
-    target: Target<'a>,
+    target: RemakeTarget<'a>,
     /// Keys of the trees that have nothing lost below them. Snapshots share most of their trees.
     intact: HashSet<[u8; 16]>,
 }
 
 /// One step of the search for losses.
-enum Step {
+enum LossSearchStep {
     Read {
         path: Vec<u8>,
         tree: ChunkList,
@@ -50,28 +50,32 @@ enum Step {
 }
 
 impl<'a> Salvager<'a> {
-    pub fn new(reading: &'a Reading<'a>, snapshots: &'a [Snapshot], context: &'a Context<'a>) -> Self {
-        let target = Target::new(reading.repository.repository().clone(), context);
+    pub fn new(
+        reading: &'a BrowseContext<'a>,
+        snapshots: &'a [Snapshot],
+        context: &'a RemakeContext<'a>,
+    ) -> Self {
+        let target = RemakeTarget::new(reading.repository.repository().clone(), context);
         Self { reading, context, snapshots, target, intact: HashSet::new() }
     }
 
     /// The files and directories of `snapshot` that have lost data. Writes nothing.
-    pub fn losses(&mut self, snapshot: &Snapshot) -> Result<Losses, RemakeError> {
-        let mut losses = Losses::default();
-        let mut steps = vec![Step::Read { path: Vec::new(), tree: root_of(snapshot)? }];
+    pub fn losses(&mut self, snapshot: &Snapshot) -> Result<LostEntries, RemakeError> {
+        let mut losses = LostEntries::default();
+        let mut steps = vec![LossSearchStep::Read { path: Vec::new(), tree: root_of(snapshot)? }];
         while let Some(step) = steps.pop() {
             let (path, tree) = match step {
-                Step::Read { tree, .. } if self.intact.contains(&tree.key(b"")) => continue,
-                Step::Read { path, tree } => (path, tree),
-                Step::Finish { key, losses_before } => {
+                LossSearchStep::Read { tree, .. } if self.intact.contains(&tree.key(b"")) => continue,
+                LossSearchStep::Read { path, tree } => (path, tree),
+                LossSearchStep::Finish { key, losses_before } => {
                     self.intact.extend((losses.count == losses_before).then_some(key));
                     continue;
                 }
             };
-            steps.push(Step::Finish { key: tree.key(b""), losses_before: losses.count });
+            steps.push(LossSearchStep::Finish { key: tree.key(b""), losses_before: losses.count });
             let entries = match self.reading.tree(&path, &tree) {
                 Err(error) if is_loss(&error) && !path.is_empty() => {
-                    losses.add(Loss { path: show(&path), why: LOST_DIRECTORY.into() });
+                    losses.add(LostEntry { path: show(&path), why: LOST_DIRECTORY.into() });
                     continue;
                 }
                 entries => entries?,
@@ -79,9 +83,9 @@ impl<'a> Salvager<'a> {
             for entry in entries {
                 let path = [&path[..], b"/", &entry.name].concat();
                 if entry.kind == EntryKind::Dir {
-                    steps.push(Step::Read { path, tree: entry.chunks });
+                    steps.push(LossSearchStep::Read { path, tree: entry.chunks });
                 } else if let Some(why) = self.loss_in(&path, &entry.chunks)? {
-                    losses.add(Loss { path: show(&path), why: why.into() });
+                    losses.add(LostEntry { path: show(&path), why: why.into() });
                 }
             }
         }
@@ -92,7 +96,7 @@ impl<'a> Salvager<'a> {
     fn loss_in(&self, path: &[u8], chunks: &ChunkList) -> Result<Option<&'static str>, BrowseError> {
         let (mut all, mut lost) = (0u64, 0u64);
         let listed = self.reading.each_id(path, chunks, |id| {
-            let len = readable_len(self.reading.repository, &id).map_err(|error| at(path, error))?;
+            let len = readable_len(self.reading.repository, &id).map_err(|error| read_error(path, error))?;
             (all, lost) = (all + 1, lost + u64::from(len.is_none()));
             Ok(())
         });
@@ -106,25 +110,25 @@ impl<'a> Salvager<'a> {
 
     /// Stores what is left of `old`, then forgets `old`. Returns the new snapshot and its losses; `None` if
     /// everything could be read after all.
-    pub fn replace(&mut self, old: &Snapshot) -> Result<Option<(SnapshotId, Losses)>, RemakeError> {
+    pub fn replace(&mut self, old: &Snapshot) -> Result<Option<(SnapshotId, LostEntries)>, RemakeError> {
         let Self { reading, context, snapshots, target, intact } = self;
         let repository = reading.repository.repository();
         let is_untrusted = !is_known(repository.client(), repository.keyring(), old);
         let (origin, replaces) = old.lineage(repository.id(), true);
-        let (mut lost, mut earlier, dating) = (Losses::default(), None, target.dating(repository, old)?);
-        let made = target.commit(&old.host, |place| {
-            let walk = Walk { reading, place, reuse: Reuse::Intact(intact) };
+        let (mut lost, mut earlier, dating) = (LostEntries::default(), None, target.dating(repository, old)?);
+        let made = target.commit(&old.host, |session| {
+            let walk = CopyWalker { reading, session, reuse: Reuse::Intact(intact) };
             let (root, losses) = transfer(&walk, context, old, None)?;
             lost = losses;
-            let away = repository.client().away();
+            let away = repository.client().unreachable_replicas();
             if !away.is_empty() {
-                return Err(RemakeError::Away { away: away.join(", ") });
+                return Err(RemakeError::ReplicaUnreachable { away: away.join(", ") });
             }
-            let root = RootChunks::spell(&root);
+            let root = RootChunks::encode(&root);
             // An interrupted run may have stored the replacement already.
             let is_same = |one: &&Snapshot| {
                 one.id != old.id
-                    && (one.believed_origin(), one.replaces, &one.root) == (origin, replaces, &root)
+                    && (one.trusted_origin(), one.replaces, &one.root) == (origin, replaces, &root)
             };
             earlier = snapshots.iter().find(is_same).map(|one| one.id);
             let (faults, attachments) = (old.faults + lost.count, with_losses(&old.attachments, &lost));
@@ -145,14 +149,14 @@ impl<'a> Salvager<'a> {
         visibility: &Visibility,
     ) -> Result<Option<(&'a Snapshot, bool)>, RemakeError> {
         let repository = self.reading.repository.repository().id();
-        let is_twin = |one: &Snapshot| {
-            let is_same = (one.believed_origin(), one.replaces, &one.root, &one.tags)
+        let is_identical = |one: &Snapshot| {
+            let is_same = (one.trusted_origin(), one.replaces, &one.root, &one.tags)
                 == (worse.origin, worse.replaces, &worse.root, &worse.tags);
-            is_same && one.id < worse.id && visibility.shows(one) && visibility.is_decided(one)
+            is_same && one.id < worse.id && visibility.is_visible(one) && visibility.is_decided(one)
         };
         let mut better = Vec::new();
         for one in
-            self.snapshots.iter().filter(|one| worse.has_lost_more_than(one, repository) || is_twin(one))
+            self.snapshots.iter().filter(|one| worse.has_lost_more_than(one, repository) || is_identical(one))
         {
             let lost = match self.losses(one) {
                 Err(error) if error.kind() == ErrorKind::Damage => continue,
@@ -162,17 +166,17 @@ impl<'a> Salvager<'a> {
         }
         let best = better
             .into_iter()
-            .min_by_key(|(lost, one)| (one.faults + lost, *lost, !visibility.shows(one), one.id));
+            .min_by_key(|(lost, one)| (one.faults + lost, *lost, !visibility.is_visible(one), one.id));
         Ok(best.map(|(lost, one)| (one, lost == 0)))
     }
 
     /// Brings `snapshot` back if it is forgotten. Returns false if a running collection may still delete it.
-    pub fn bring_back(&self, snapshot: &Snapshot) -> Result<bool, RemakeError> {
+    pub fn undelete(&self, snapshot: &Snapshot) -> Result<bool, RemakeError> {
         let repository = self.reading.repository.repository();
         let (client, keyring) = (repository.client(), repository.keyring());
         let undo = Decisions::read(client, keyring)?.undo(DecisionKind::Forget, &[snapshot.id]);
         decide(client, keyring, undo, self.context.clock.now())?;
-        Ok(Visibility::read(client, keyring)?.judge_return(snapshot) == Return::Back)
+        Ok(Visibility::read(client, keyring)?.undelete_outcome(snapshot) == UndeleteOutcome::Restored)
     }
 
     pub fn forget(&self, snapshot: &Snapshot) -> Result<(), RemakeError> {

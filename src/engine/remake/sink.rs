@@ -11,25 +11,25 @@ use crate::backup::error::BackupError;
 use crate::base::ids::{ChunkId, ChunkKind};
 use crate::base::limits;
 use crate::remake::error::RemakeError;
-use crate::remake::target::Place;
+use crate::remake::target::RemakeSession;
 use crate::repo::tree::ChunkList;
 
 /// Chunks that one thread stores together, so that they are next to each other in a pack.
-type Batch = Vec<(ChunkKind, ChunkId, Bytes)>;
+type ChunkBatch = Vec<(ChunkKind, ChunkId, Bytes)>;
 
 /// Receives the chunks of one snapshot.
-pub struct Sink<'s> {
-    place: &'s Place<'s>,
-    batch: Batch,
+pub struct ChunkSink<'s> {
+    session: &'s RemakeSession<'s>,
+    batch: ChunkBatch,
     batch_bytes: usize,
-    batches: Sender<Batch>,
+    batches: Sender<ChunkBatch>,
 }
 
 /// Runs `body` with a sink backed by `threads` workers. Everything is stored when this returns.
 pub fn with_sink<T>(
-    place: &Place<'_>,
+    session: &RemakeSession<'_>,
     threads: usize,
-    body: impl FnOnce(&mut Sink<'_>) -> Result<T, RemakeError>,
+    body: impl FnOnce(&mut ChunkSink<'_>) -> Result<T, RemakeError>,
 ) -> Result<T, RemakeError> {
     let (batches, queue) = bounded(threads);
     let failure = Mutex::new(None);
@@ -37,7 +37,7 @@ pub fn with_sink<T>(
         for _ in 0..threads {
             let (queue, failure) = (queue.clone(), &failure);
             scope.spawn(move || {
-                if let Err(error) = store(place, &queue) {
+                if let Err(error) = store(session, &queue) {
                     failure.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert(error);
                     // Keeps emptying the queue, so that senders do not block.
                     queue.iter().for_each(drop);
@@ -45,9 +45,9 @@ pub fn with_sink<T>(
             });
         }
         drop(queue);
-        let mut sink = Sink { place, batch: Batch::new(), batch_bytes: 0, batches };
+        let mut sink = ChunkSink { session, batch: ChunkBatch::new(), batch_bytes: 0, batches };
         let result = body(&mut sink);
-        sink.pass_on();
+        sink.send_batch();
         result
     });
     match failure.into_inner().unwrap_or_else(PoisonError::into_inner) {
@@ -56,8 +56,8 @@ pub fn with_sink<T>(
     }
 }
 
-fn store(place: &Place<'_>, queue: &Receiver<Batch>) -> Result<(), BackupError> {
-    let mut writer = BlockWriter::new(place.storer)?;
+fn store(session: &RemakeSession<'_>, queue: &Receiver<ChunkBatch>) -> Result<(), BackupError> {
+    let mut writer = BlockWriter::new(session.storer)?;
     for batch in queue {
         for (kind, id, plain) in batch {
             writer.put_as(kind, id, &plain)?;
@@ -66,21 +66,21 @@ fn store(place: &Place<'_>, queue: &Receiver<Batch>) -> Result<(), BackupError> 
     writer.flush()
 }
 
-impl Sink<'_> {
+impl ChunkSink<'_> {
     /// Stores `plain` unless the repository has it; returns its id.
     pub fn put(&mut self, kind: ChunkKind, plain: Bytes) -> ChunkId {
-        let id = self.place.indexed.id_of(kind, &plain);
-        if !self.place.storer.has(&id) {
+        let id = self.session.indexed.id_of(kind, &plain);
+        if !self.session.storer.has(&id) {
             self.batch_bytes += plain.len();
             self.batch.push((kind, id, plain));
-            if self.batch_bytes >= self.place.storer.block_bytes() {
-                self.pass_on();
+            if self.batch_bytes >= self.session.storer.block_bytes() {
+                self.send_batch();
             }
         }
         id
     }
 
-    fn pass_on(&mut self) {
+    fn send_batch(&mut self) {
         self.batch_bytes = 0;
         // Sending cannot fail: the workers keep receiving, even after an error.
         let _ = self.batches.send(std::mem::take(&mut self.batch));
@@ -90,7 +90,7 @@ impl Sink<'_> {
     /// too.
     pub fn cut(&mut self, kind: ChunkKind, data: &mut Vec<u8>, ended: bool) -> Vec<ChunkId> {
         let (mut ids, mut start) = (Vec::new(), 0);
-        while let Some(len) = self.place.storer.chunker().first_len(&data[start..], ended) {
+        while let Some(len) = self.session.storer.chunker().first_len(&data[start..], ended) {
             ids.push(self.put(kind, Bytes::copy_from_slice(&data[start..start + len])));
             start += len;
         }

@@ -9,41 +9,41 @@ use std::vec::IntoIter;
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::{ChunkId, ChunkKind};
 use crate::base::limits;
+use crate::browse::browse_context::{BrowseContext, read_error};
 use crate::browse::error::BrowseError;
-use crate::browse::reading::{Reading, at};
-use crate::browse::stream::Feeder;
-use crate::remake::target::Place;
+use crate::browse::stream::ChunkFeeder;
+use crate::remake::target::RemakeSession;
 use crate::repo::read::{IndexedRepository, ReadError};
 use crate::repo::tree::lookup::show;
-use crate::repo::tree::{ChunkList, Entry, EntryKind, LeftOut};
+use crate::repo::tree::{ChunkList, EntryKind, OmittedEntries, TreeEntry};
 
 /// One step of the walk. The chunks of a file follow its `File` event.
-pub enum Mark {
+pub enum CopyEvent {
     /// A directory begins; the root has no entry.
-    Enter(Option<Entry>, LeftOut),
+    Enter(Option<TreeEntry>, OmittedEntries),
     /// An entry that has no contents, or whose contents the target already has.
-    Ready(Entry),
-    File(Entry),
+    Ready(TreeEntry),
+    File(TreeEntry),
     /// A chunk of the current file that the target already has under the same id.
     Known(ChunkId, u32),
     /// The current file ends. Holds the reason if its chunks could not be listed.
     EndFile(Option<String>),
     /// An unreadable directory.
-    Unreadable(Entry),
+    Unreadable(TreeEntry),
     /// The current directory ends.
     Leave,
 }
 
 /// The trees of a snapshot and of its copy.
 #[derive(Clone, Debug)]
-pub struct Reference {
+pub struct CopyReference {
     pub source: ChunkList,
     pub copy: ChunkList,
 }
 
-pub struct Walk<'w> {
-    pub reading: &'w Reading<'w>,
-    pub place: &'w Place<'w>,
+pub struct CopyWalker<'w> {
+    pub reading: &'w BrowseContext<'w>,
+    pub session: &'w RemakeSession<'w>,
     pub reuse: Reuse<'w>,
 }
 
@@ -59,42 +59,42 @@ pub enum Reuse<'w> {
 }
 
 /// A directory being walked.
-struct Frame {
-    entries: IntoIter<Entry>,
+struct CopyFrame {
+    entries: IntoIter<TreeEntry>,
     /// This directory's entries in the reference snapshot and in its copy.
-    known: (Vec<Entry>, Vec<Entry>),
+    known: (Vec<TreeEntry>, Vec<TreeEntry>),
     path_len: usize,
 }
 
-impl Frame {
+impl CopyFrame {
     /// The chunks of the corresponding entry in the reference, and those in its copy.
-    fn known(&self, entry: &Entry) -> Option<Reference> {
-        let chunks = |entries: &[Entry]| {
+    fn known(&self, entry: &TreeEntry) -> Option<CopyReference> {
+        let chunks = |entries: &[TreeEntry]| {
             let at = entries.binary_search_by(|one| one.name.cmp(&entry.name)).ok()?;
             Some(&entries[at]).filter(|one| one.kind == entry.kind).map(|one| one.chunks.clone())
         };
-        Some(Reference { source: chunks(&self.known.0)?, copy: chunks(&self.known.1)? })
+        Some(CopyReference { source: chunks(&self.known.0)?, copy: chunks(&self.known.1)? })
     }
 }
 
-impl Walk<'_> {
+impl CopyWalker<'_> {
     /// Passes everything below `root` to `feeder`.
     pub fn run(
         &self,
-        feeder: &mut Feeder<'_, Mark>,
+        feeder: &mut ChunkFeeder<'_, CopyEvent>,
         root: &ChunkList,
-        reference: Option<&Reference>,
+        reference: Option<&CopyReference>,
     ) -> Result<(), BrowseError> {
         let mut path = Vec::new();
         let (frame, left_out) = self.open(b"/", root, reference, 0)?;
         let mut frames = vec![frame];
-        feeder.mark(Mark::Enter(None, left_out));
+        feeder.mark(CopyEvent::Enter(None, left_out));
         while let Some(frame) = frames.last_mut() {
-            self.reading.check()?;
+            self.reading.check_interrupt()?;
             path.truncate(frame.path_len);
             let Some(mut entry) = frame.entries.next() else {
                 frames.pop();
-                if !feeder.mark(Mark::Leave) {
+                if !feeder.mark(CopyEvent::Leave) {
                     break;
                 }
                 continue;
@@ -104,9 +104,9 @@ impl Walk<'_> {
             let known = frame.known(&entry);
             if let Some(known) = known.as_ref().filter(|known| known.source == entry.chunks) {
                 entry.chunks = known.copy.clone();
-                feeder.mark(Mark::Ready(entry));
+                feeder.mark(CopyEvent::Ready(entry));
             } else if entry.kind == EntryKind::Dir && self.is_intact(&entry.chunks) {
-                feeder.mark(Mark::Ready(entry));
+                feeder.mark(CopyEvent::Ready(entry));
             } else if entry.kind == EntryKind::Dir {
                 if frames.len() > limits::TREE_DEPTH_MAX {
                     return Err(BrowseError::TooDeep { path: show(&path) });
@@ -114,15 +114,15 @@ impl Walk<'_> {
                 match self.open(&path, &entry.chunks, known.as_ref(), path.len()) {
                     Ok((frame, left_out)) => {
                         frames.push(frame);
-                        feeder.mark(Mark::Enter(Some(entry), left_out));
+                        feeder.mark(CopyEvent::Enter(Some(entry), left_out));
                     }
                     Err(error) if error.is_partial() => {
-                        feeder.mark(Mark::Unreadable(entry));
+                        feeder.mark(CopyEvent::Unreadable(entry));
                     }
                     Err(error) => return Err(error),
                 }
             } else if entry.chunks.ids.is_empty() {
-                feeder.mark(Mark::Ready(entry));
+                feeder.mark(CopyEvent::Ready(entry));
             } else {
                 self.file(feeder, entry, &path)?;
             }
@@ -139,50 +139,55 @@ impl Walk<'_> {
         &self,
         path: &[u8],
         list: &ChunkList,
-        reference: Option<&Reference>,
+        reference: Option<&CopyReference>,
         path_len: usize,
-    ) -> Result<(Frame, LeftOut), BrowseError> {
+    ) -> Result<(CopyFrame, OmittedEntries), BrowseError> {
         let read = self.reading.repository.read_directory(list);
-        let (entries, left_out) = read.map_err(|source| at(path, source))?;
+        let (entries, left_out) = read.map_err(|source| read_error(path, source))?;
         let known = reference.and_then(|reference| {
             let source = self.reading.repository.read_tree(&reference.source).ok()?;
-            Some((source, self.place.indexed.read_tree(&reference.copy).ok()?))
+            Some((source, self.session.indexed.read_tree(&reference.copy).ok()?))
         });
         // An unreadable reference only costs time: everything is read instead.
-        Ok((Frame { entries: entries.into_iter(), known: known.unwrap_or_default(), path_len }, left_out))
+        Ok((CopyFrame { entries: entries.into_iter(), known: known.unwrap_or_default(), path_len }, left_out))
     }
 
-    fn file(&self, feeder: &mut Feeder<'_, Mark>, entry: Entry, path: &[u8]) -> Result<(), BrowseError> {
+    fn file(
+        &self,
+        feeder: &mut ChunkFeeder<'_, CopyEvent>,
+        entry: TreeEntry,
+        path: &[u8],
+    ) -> Result<(), BrowseError> {
         let list = entry.chunks.clone();
-        feeder.mark(Mark::File(entry));
+        feeder.mark(CopyEvent::File(entry));
         let listed = self.reading.each_id(path, &list, |id| {
             let known = match self.reuse {
                 Reuse::Nothing => None,
                 Reuse::Chunks => self.known_len(&id),
                 Reuse::Intact(_) => {
-                    readable_len(self.reading.repository, &id).map_err(|error| at(path, error))?
+                    readable_len(self.reading.repository, &id).map_err(|error| read_error(path, error))?
                 }
             };
-            let is_heard = match known {
-                Some(len) => feeder.mark(Mark::Known(id, len)),
+            let is_sent = match known {
+                Some(len) => feeder.mark(CopyEvent::Known(id, len)),
                 None => feeder.chunk(id),
             };
-            if is_heard { Ok(()) } else { Err(BrowseError::Interrupted) }
+            if is_sent { Ok(()) } else { Err(BrowseError::Interrupted) }
         });
         match listed {
             Err(error) if !error.is_partial() => return Err(error),
-            listed => feeder.mark(Mark::EndFile(listed.err().map(|error| error.to_string()))),
+            listed => feeder.mark(CopyEvent::EndFile(listed.err().map(|error| error.to_string()))),
         };
         Ok(())
     }
 
     /// The length of chunk `id`, if the target has it or is about to.
     fn known_len(&self, id: &ChunkId) -> Option<u32> {
-        if !self.place.storer.has(id) {
+        if !self.session.storer.has(id) {
             return None;
         }
         let in_source = self.reading.repository.index().len_of(id);
-        in_source.or_else(|| self.place.indexed.index().len_of(id))
+        in_source.or_else(|| self.session.indexed.index().len_of(id))
     }
 }
 

@@ -3,34 +3,34 @@
 use std::sync::atomic::Ordering;
 
 use crate::backup::error::BackupError;
-use crate::backup::storer::Storer;
 use crate::backup::unpublished;
+use crate::backup::uploader::PackUploader;
 use crate::base::ids::{PackName, SnapshotId};
-use crate::base::monitor::Event;
+use crate::base::monitor::MonitorEvent;
 use crate::base::time::Timestamp;
 use crate::index::segment::SegmentRows;
-use crate::remake::Context;
+use crate::remake::RemakeContext;
 use crate::remake::error::RemakeError;
-use crate::repo::census::protections;
 use crate::repo::open::Repository;
 use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::Snapshot;
-use crate::repo::snapshot::chain::Chain;
+use crate::repo::snapshot::chain::ChainLock;
 use crate::repo::snapshot::choose::SnapshotList;
-use crate::repo::snapshot::made::{Dates, Dating};
-use crate::repo::snapshot::session::{Session, until_valid};
-use crate::repo::validity::forget::{Decisions, decide};
+use crate::repo::snapshot::dates::{DateClaims, DateEvidence};
+use crate::repo::snapshot::session::{WriteSession, retry_until_valid};
+use crate::repo::status::protections;
+use crate::repo::validity::decisions::{Decisions, decide};
 
-pub struct Target<'a> {
+pub struct RemakeTarget<'a> {
     repository: Repository,
-    context: &'a Context<'a>,
-    opened: Option<Opened>,
+    context: &'a RemakeContext<'a>,
+    opened: Option<EpochIndex>,
     /// The evidence for the dates of the originals.
-    dates: Option<Dates>,
+    dates: Option<DateEvidence>,
 }
 
 /// A loaded index, with the epoch in which it was loaded.
-struct Opened {
+struct EpochIndex {
     epoch: u64,
     indexed: IndexedRepository,
     /// Packs that are missing or damaged.
@@ -38,22 +38,22 @@ struct Opened {
 }
 
 /// The index and the writer for a new snapshot.
-pub struct Place<'t> {
+pub struct RemakeSession<'t> {
     pub indexed: &'t IndexedRepository,
-    pub storer: &'t Storer<'t>,
+    pub storer: &'t PackUploader<'t>,
     /// True if no pack is missing, so that everything that snapshots refer to exists.
-    pub is_whole: bool,
+    pub has_all_packs: bool,
     /// As long as this stays the same, whatever `storer` had for an earlier snapshot is still there.
     pub epoch: u64,
 }
 
-impl<'a> Target<'a> {
-    pub fn new(repository: Repository, context: &'a Context<'a>) -> Self {
+impl<'a> RemakeTarget<'a> {
+    pub fn new(repository: Repository, context: &'a RemakeContext<'a>) -> Self {
         Self { repository, context, opened: None, dates: None }
     }
 
     /// The `dating` of a snapshot made from `original` in `source`. Its new record will have a new date.
-    pub fn dating(&mut self, source: &Repository, original: &Snapshot) -> Result<Dating, RemakeError> {
+    pub fn dating(&mut self, source: &Repository, original: &Snapshot) -> Result<DateClaims, RemakeError> {
         let dates = match &mut self.dates {
             Some(dates) => dates,
             none => {
@@ -62,7 +62,7 @@ impl<'a> Target<'a> {
                 none.insert(snapshot_list.dates)
             }
         };
-        Ok(dates.carried(original))
+        Ok(dates.dating_for_derived(original))
     }
 
     /// Commits the snapshot that `make` returns, if there is one, and returns it as it was stored. Its
@@ -70,7 +70,7 @@ impl<'a> Target<'a> {
     pub fn commit(
         &mut self,
         host: &str,
-        mut make: impl FnMut(&Place<'_>) -> Result<Option<Snapshot>, RemakeError>,
+        mut make: impl FnMut(&RemakeSession<'_>) -> Result<Option<Snapshot>, RemakeError>,
     ) -> Result<Option<Snapshot>, RemakeError> {
         let attempt = |is_restart| {
             if is_restart {
@@ -78,13 +78,13 @@ impl<'a> Target<'a> {
             }
             self.try_commit(host, &mut make)
         };
-        until_valid(attempt, RemakeError::is_overtaken)
+        retry_until_valid(attempt, RemakeError::is_invalidated)
     }
 
     fn try_commit(
         &mut self,
         host: &str,
-        make: &mut impl FnMut(&Place<'_>) -> Result<Option<Snapshot>, RemakeError>,
+        make: &mut impl FnMut(&RemakeSession<'_>) -> Result<Option<Snapshot>, RemakeError>,
     ) -> Result<Option<Snapshot>, RemakeError> {
         let (session, opened) = self.begin(host)?;
         let made = self.write(&session, &opened, make);
@@ -93,7 +93,7 @@ impl<'a> Target<'a> {
         let held = made.and_then(|made| {
             let Some(snapshot) = made else { return Ok(None) };
             session.publish_last(keyring, &mut SegmentRows::default())?;
-            let chain = Chain::hold(&self.repository, host, &session.standing().epoch)?;
+            let chain = ChainLock::acquire(&self.repository, host, &session.epoch_state().epoch)?;
             Ok(Some((snapshot, chain)))
         });
         let (mut snapshot, chain) = match held {
@@ -112,7 +112,7 @@ impl<'a> Target<'a> {
         // The snapshot is already committed. If the chain cannot be updated, `check` merely reports it.
         if let Err(error) = chain.extend(snapshot.id, hash, snapshot.epoch, self.context.clock.now()) {
             let text = format!("cannot record this snapshot as the host's newest: {error}");
-            self.context.monitor.event(Event::Detail(&text));
+            self.context.monitor.event(MonitorEvent::Detail(&text));
         }
         Ok(Some(snapshot))
     }
@@ -135,10 +135,11 @@ impl<'a> Target<'a> {
 
     /// Begins a session. The index is reused until the epoch changes, because garbage collection cannot
     /// delete any pack that the index relies on before then.
-    fn begin(&mut self, host: &str) -> Result<(Session, Opened), RemakeError> {
+    fn begin(&mut self, host: &str) -> Result<(WriteSession, EpochIndex), RemakeError> {
         let now = self.context.clock.now();
         if let Some(opened) = self.opened.take() {
-            let session = Session::begin(self.repository.client(), self.repository.keyring(), host, now)?;
+            let session =
+                WriteSession::begin(self.repository.client(), self.repository.keyring(), host, now)?;
             if session.epoch() == opened.epoch {
                 return Ok((session, opened));
             }
@@ -147,19 +148,24 @@ impl<'a> Target<'a> {
         unpublished::publish(&self.repository, host, now);
         let (session, indexed, gone) = self.repository.clone().begin_session(host, now)?;
         let epoch = session.epoch();
-        Ok((session, Opened { epoch, indexed, gone }))
+        Ok((session, EpochIndex { epoch, indexed, gone }))
     }
 
     fn write(
         &self,
-        session: &Session,
-        opened: &Opened,
-        make: &mut impl FnMut(&Place<'_>) -> Result<Option<Snapshot>, RemakeError>,
+        session: &WriteSession,
+        opened: &EpochIndex,
+        make: &mut impl FnMut(&RemakeSession<'_>) -> Result<Option<Snapshot>, RemakeError>,
     ) -> Result<Option<Snapshot>, RemakeError> {
         let chunker = self.repository.chunker().map_err(BackupError::from)?;
-        let storer = Storer::new(&opened.indexed, session, self.context.clock, chunker, 0);
-        let is_whole = opened.gone.is_empty();
-        let made = make(&Place { indexed: &opened.indexed, storer: &storer, is_whole, epoch: opened.epoch });
+        let storer = PackUploader::new(&opened.indexed, session, self.context.clock, chunker, 0);
+        let has_all_packs = opened.gone.is_empty();
+        let made = make(&RemakeSession {
+            indexed: &opened.indexed,
+            storer: &storer,
+            has_all_packs,
+            epoch: opened.epoch,
+        });
         // Published even after a failure, so that the next run need not store the same chunks again.
         let finished = match &made {
             Err(RemakeError::Write(BackupError::Pack { .. } | BackupError::Session(_))) => Ok(()),

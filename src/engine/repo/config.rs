@@ -5,11 +5,11 @@
 //! malicious store can write a whole config of its own. It is trusted because every key slot contains the same public
 //! keys, which must match, and because the `Fingerprint` over them is pinned.
 
+pub mod detect;
 pub mod disk;
 mod error;
 pub mod fingerprint;
 pub mod generations;
-pub mod site;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -22,14 +22,14 @@ use crate::base::limits;
 use crate::base::time::Timestamp;
 use crate::crypto::sign::{PublicKey, SigningKey, signature_from_text, signature_to_text};
 use crate::crypto::x25519::Recipient;
+use crate::repo::config::detect::{StoreContents, detect_contents};
 pub use crate::repo::config::error::ConfigError;
 pub use crate::repo::config::fingerprint::Fingerprint;
-use crate::repo::config::site::{Site, recognise};
 use crate::repo::layout::{CONFIG_KEY, KEYS_PREFIX};
 use crate::repo::objects::spare;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 use crate::store::refetch::with_refetch;
 use crate::store::vault::{LockMode, LockPolicy};
 use crate::text::format;
@@ -41,8 +41,8 @@ const SIGN_CONTEXT: &str = "config";
 
 /// 32 public bytes, written in JSON as 64 hexadecimal digits.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub struct Commitment(pub [u8; 32]);
-hex_id!(Commitment, 32, "no commitment (64 hexadecimal digits)");
+pub struct DedupCommitment(pub [u8; 32]);
+hex_id!(DedupCommitment, 32, "no commitment (64 hexadecimal digits)");
 
 /// The random id of a repository: 16 bytes, written in JSON as 32 hexadecimal digits.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -60,7 +60,7 @@ pub struct ChunkerSpec {
 
 /// The public keys of one generation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Generation {
+pub struct KeyGeneration {
     /// 1 for the first; each rotation adds the next.
     pub number: u32,
     /// For packs of file contents.
@@ -72,20 +72,20 @@ pub struct Generation {
 
 /// Public data on which `config` and every key slot must agree.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PublicHalves {
+pub struct PublicParams {
     pub id: RepositoryId,
     /// The public root key.
     pub signer: PublicKey,
     /// Commitment to the dedup secret (`crypto::derive::dedup_commitment`).
-    pub commitment: Commitment,
+    pub commitment: DedupCommitment,
     pub chunker: ChunkerSpec,
     /// All generations, numbered from 1 without gaps; the last is the current one.
-    pub generations: Vec<Generation>,
+    pub generations: Vec<KeyGeneration>,
 }
 
-impl PublicHalves {
+impl PublicParams {
     /// The first difference between config and key slot. Only the config may have later generations.
-    pub fn disagreement(&self, slot: &PublicHalves) -> Option<&'static str> {
+    pub fn first_mismatch(&self, slot: &PublicParams) -> Option<&'static str> {
         let known = self.generations.get(..slot.generations.len());
         match () {
             () if self.id != slot.id => Some("repository id"),
@@ -98,7 +98,7 @@ impl PublicHalves {
     }
 
     /// True if there is at least one generation and the numbers are 1, 2, 3, …
-    fn is_sound(&self) -> bool {
+    fn is_valid(&self) -> bool {
         let numbers = self.generations.iter().map(|generation| generation.number);
         !self.generations.is_empty()
             && self.generations.len() <= GENERATIONS_MAX
@@ -127,18 +127,18 @@ pub struct Config {
     /// When the repository was created, by its creator's clock.
     pub created: Timestamp,
     /// The data on which key slots must agree.
-    pub public: PublicHalves,
+    pub public: PublicParams,
     /// The store's capabilities and usage settings; unknown entries are preserved.
     pub capabilities: serde_json::Map<String, serde_json::Value>,
 }
 
 /// The first line as JSON. The order of the fields is part of the format.
 #[derive(Serialize, Deserialize)]
-struct Body {
+struct ConfigJson {
     format: u32,
     created: Timestamp,
     #[serde(flatten)]
-    public: PublicHalves,
+    public: PublicParams,
     #[serde(default)]
     capabilities: serde_json::Map<String, serde_json::Value>,
 }
@@ -149,13 +149,13 @@ const EXCLUSIVE_CREATE: &str = "exclusive_create";
 const LOCK: &str = "lock";
 
 #[derive(Deserialize)]
-struct Lock {
+struct LockCapability {
     mode: String,
     seconds: u64,
 }
 
 #[derive(Deserialize)]
-struct Version1OrLater {
+struct FormatVersionOnly {
     format: u32,
 }
 
@@ -167,7 +167,7 @@ struct SignatureLine {
 impl Config {
     /// The object's bytes, signed by the root key.
     pub fn encode(&self, root: &SigningKey) -> Vec<u8> {
-        let body = Body {
+        let body = ConfigJson {
             format: FORMAT_VERSION,
             created: self.created,
             public: self.public.clone(),
@@ -185,14 +185,14 @@ impl Config {
         let end = bytes.iter().position(|byte| *byte == b'\n').ok_or_else(|| damaged("it is cut short"))?;
         let (line, rest) = bytes.split_at(end + 1);
         // Checked first, because a later format may change everything that follows.
-        let Version1OrLater { format } =
+        let FormatVersionOnly { format } =
             serde_json::from_slice(line).map_err(|_| damaged("its first line is not JSON with a format"))?;
         if format > FORMAT_VERSION {
             return Err(ConfigError::Newer { location: location.into(), format });
         }
-        let body: Body = serde_json::from_slice(line)
+        let body: ConfigJson = serde_json::from_slice(line)
             .map_err(|source| ConfigError::Syntax { location: location.into(), source })?;
-        if format != FORMAT_VERSION || !body.public.is_sound() {
+        if format != FORMAT_VERSION || !body.public.is_valid() {
             return Err(damaged("its values are invalid"));
         }
         let signature = rest
@@ -215,7 +215,7 @@ impl Config {
 
     /// True if the first release made the repository: see `early`. Every later `init` records this
     /// capability.
-    pub fn is_early(&self) -> bool {
+    pub fn is_legacy(&self) -> bool {
         !self.capabilities.contains_key(EXCLUSIVE_CREATE)
     }
 
@@ -226,7 +226,7 @@ impl Config {
 
     /// The Object Lock policy, if any, that every host must apply to objects needed for a restore.
     pub fn lock_policy(&self) -> Option<LockPolicy> {
-        let lock: Lock = serde_json::from_value(self.capabilities.get(LOCK)?.clone()).ok()?;
+        let lock: LockCapability = serde_json::from_value(self.capabilities.get(LOCK)?.clone()).ok()?;
         LockPolicy::new(LockMode::parse(&lock.mode)?, Duration::from_secs(lock.seconds)).ok()
     }
 
@@ -238,7 +238,7 @@ impl Config {
     /// Reads and verifies the config and any rotated keys, and applies the lock policy to `client`.
     pub fn load(client: &Client) -> Result<Self, ConfigError> {
         // The config comes first, because its errors tell what is wrong with the address or the credentials.
-        let mut config = Self::load_first(client)?;
+        let mut config = Self::load_original(client)?;
         if let Some(number) = generations::newest(client)? {
             generations::extend(client, number, &mut config.public)?;
         }
@@ -246,7 +246,7 @@ impl Config {
     }
 
     /// Reads the config as `init` wrote it.
-    fn load_first(client: &Client) -> Result<Self, ConfigError> {
+    fn load_original(client: &Client) -> Result<Self, ConfigError> {
         let location = client.location();
         let is_damage = |error: &ConfigError| {
             // A newer format may also be damage, because the version number has not been verified.
@@ -261,50 +261,58 @@ impl Config {
                 Err(error) => Ok(Err(error)),
             });
         let is_lost = match &read {
-            Ok(Err(error)) => error.is_of_one_object(),
+            Ok(Err(error)) => error.affects_one_object(),
             Ok(Ok(_)) => false,
             Err(error) => is_damage(error),
         };
-        let site = is_lost.then(|| recognise(client, &**client.store())).transpose()?;
+        let site = is_lost.then(|| detect_contents(client, &**client.store())).transpose()?;
         let read = match site {
-            Some(Site::Repository(_)) => {
+            Some(StoreContents::Repository(_)) => {
                 let spare = spare::read(client, &config_key(), limits::CONFIG_MAX_BYTES);
                 spare
                     .and_then(|body| Self::decode(&body, &location).ok())
-                    .inspect(|_| client.watch().note_mended(&config_key()))
+                    .inspect(|_| client.repair_tracker().record_repaired(&config_key()))
                     .map_or(read, |config| Ok(Ok(config)))
             }
-            Some(site @ (Site::Foreign(_) | Site::Occupied)) => return Err(Self::explain(client, site)),
+            Some(site @ (StoreContents::Foreign(_) | StoreContents::Occupied)) => {
+                return Err(Self::missing_config_error(client, site));
+            }
             _ => read,
         };
         match read? {
             Ok(config) => {
                 if let Some(policy) = config.lock_policy() {
-                    client.lock_as_recorded(policy);
+                    client.set_recorded_lock(policy);
                 }
                 if !config.has_exclusive_create() {
-                    client.look_first();
+                    client.check_before_create();
                 }
                 Ok(config)
             }
-            Err(error) if error.is_not_found() => Err(Self::explain(client, site.unwrap_or(Site::Vacant))),
+            Err(error) if error.is_not_found() => {
+                Err(Self::missing_config_error(client, site.unwrap_or(StoreContents::Empty)))
+            }
             Err(source) => Err(ConfigError::from(source)),
         }
     }
 
     /// Why `site` has no config to load: there never was one, it was deleted or lost, or it is not ours.
-    pub fn explain(client: &Client, site: Site) -> ConfigError {
+    pub fn missing_config_error(client: &Client, site: StoreContents) -> ConfigError {
         let location = client.location();
         match (site, client.deleted_at(&config_key())) {
-            (Site::Foreign(program), _) => ConfigError::Foreign { location, program },
-            (Site::Occupied, _) => ConfigError::Occupied { location },
+            (StoreContents::Foreign(program), _) => ConfigError::Foreign { location, program },
+            (StoreContents::Occupied, _) => ConfigError::Occupied { location },
             (_, Some(time)) => ConfigError::Deleted { location, time: format::rfc3339(time) },
-            (Site::Remains { folder, objects }, None) => ConfigError::Missing { location, folder, objects },
-            (Site::Unfinished { objects }, None) => {
+            (StoreContents::MissingConfig { folder, objects }, None) => {
+                ConfigError::Missing { location, folder, objects }
+            }
+            (StoreContents::InterruptedInit { objects }, None) => {
                 ConfigError::Missing { location, folder: KEYS_PREFIX, objects }
             }
-            (Site::Repository(_), None) => ConfigError::Damaged { location, what: "it cannot be read" },
-            (Site::Vacant, None) => ConfigError::NoRepository { location },
+            (StoreContents::Repository(_), None) => {
+                ConfigError::Damaged { location, what: "it cannot be read" }
+            }
+            (StoreContents::Empty, None) => ConfigError::NoRepository { location },
         }
     }
 
@@ -318,8 +326,8 @@ impl Config {
     }
 
     /// The current generation, for everything encrypted from now on.
-    pub fn current(&self) -> &Generation {
-        // Never empty: decoding checks `is_sound`, and `Keyring::create` makes the first generation.
+    pub fn current(&self) -> &KeyGeneration {
+        // Never empty: decoding checks `is_valid`, and `Keyring::create` makes the first generation.
         self.public.generations.last().expect("a config has a generation")
     }
 
@@ -328,9 +336,9 @@ impl Config {
     }
 }
 
-pub fn config_key() -> Key {
+pub fn config_key() -> ObjectKey {
     // The constant is a valid key.
-    Key::new(CONFIG_KEY).expect("a valid key")
+    ObjectKey::new(CONFIG_KEY).expect("a valid key")
 }
 
 fn json_line(value: &impl Serialize) -> Vec<u8> {
@@ -355,7 +363,7 @@ mod tests {
     use crate::repo::keys::keyring::Keyring;
     use crate::repo::layout::CONFIG_KEY;
     use crate::store::client::Client;
-    use crate::store::key::Key;
+    use crate::store::key::ObjectKey;
     use crate::store::memory::MemoryStore;
     use crate::store::vault::{LockMode, LockPolicy};
 
@@ -473,13 +481,13 @@ mod tests {
         let store = MemoryStore::new();
         let client = Client::new(Arc::new(store.clone())).unwrap();
         assert_eq!(Config::load(&client).unwrap_err().kind(), ErrorKind::NoRepository);
-        store.overwrite(&Key::new("keys/restorer-a-00000000.age").unwrap(), Bytes::from_static(b"x"));
+        store.overwrite(&ObjectKey::new("keys/restorer-a-00000000.age").unwrap(), Bytes::from_static(b"x"));
         assert_eq!(Config::load(&client).unwrap_err().kind(), ErrorKind::Damage);
         let (config, root) = made();
         config.create(&client, &root).unwrap();
         assert_eq!(Config::load(&client).unwrap(), config);
         assert!(matches!(config.create(&client, &root), Err(ConfigError::Exists { .. })));
-        store.overwrite(&Key::new(CONFIG_KEY).unwrap(), vec![b'x'; 2 << 20]);
+        store.overwrite(&ObjectKey::new(CONFIG_KEY).unwrap(), vec![b'x'; 2 << 20]);
         assert_eq!(Config::load(&client).unwrap(), config, "its spare copy is intact");
         client.delete(&crate::repo::objects::spare::spare_key(&super::config_key()).unwrap()).unwrap();
         assert_eq!(Config::load(&client).unwrap_err().kind(), ErrorKind::Damage);

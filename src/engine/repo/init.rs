@@ -9,19 +9,19 @@ use crate::base::limits;
 use crate::base::role::Role;
 use crate::base::time::Timestamp;
 use crate::chunker::ChunkerParams;
-use crate::crypto::prompts::Prompts;
+use crate::crypto::prompts::KeyPrompts;
 use crate::crypto::recipients::SlotRecipient;
-use crate::repo::config::site::{Site, recognise};
+use crate::repo::config::detect::{StoreContents, detect_contents};
 use crate::repo::config::{ChunkerSpec, Config, ConfigError, config_key};
-use crate::repo::early;
 use crate::repo::keys::certificate::ANY_HOST;
 use crate::repo::keys::keyring::Keyring;
 use crate::repo::keys::slots::{NewSlot, SlotInfo, create_slot, list_slots, slot_key};
+use crate::repo::legacy;
 use crate::repo::objects::spare;
 use crate::repo::open::{OpenError, Repository};
 use crate::store::client::Client;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 use crate::store::kind::ObjectKind;
 
 /// Creates a repository in `client`, with a slot for each of `recipients`. If `model` is another repository's
@@ -35,16 +35,16 @@ pub fn create(
     recipients: &[SlotRecipient],
     label: &str,
     now: Timestamp,
-    prompts: &Arc<dyn Prompts>,
+    prompts: &Arc<dyn KeyPrompts>,
 ) -> Result<(Config, Keyring), OpenError> {
-    refuse_used(client)?;
+    ensure_unused(client)?;
     let params = ChunkerParams::default();
     let chunker = ChunkerSpec {
         algorithm: params.algorithm,
         parameters: [("min_bytes".into(), params.min_bytes), ("max_bytes".into(), params.max_bytes)].into(),
     };
     let (mut config, keyring) = match model {
-        Some(model) => model.create_alike(label, now),
+        Some(model) => model.create_with_same_chunking(label, now),
         None => Keyring::create(chunker, label, now),
     };
     let new = NewSlot { role: Role::Restorer, label, host: ANY_HOST, group: None, created: now };
@@ -54,9 +54,9 @@ pub fn create(
     }
     if let Some(slot) = slots.first() {
         let key = slot_key(&slot.to_string())?;
-        config.set_exclusive_create(try_store(client, &key).map_err(OpenError::Store)?);
+        config.set_exclusive_create(probe_store(client, &key).map_err(OpenError::Store)?);
     }
-    if let Some(policy) = client.common_lock() {
+    if let Some(policy) = client.weakest_lock_policy() {
         config.set_lock_policy(policy);
     }
     let root = keyring.root("making a repository").map_err(|error| OpenError::Slot(error.into()))?;
@@ -74,45 +74,47 @@ pub fn rebuild_config(repository: &Repository) -> Result<(), OpenError> {
     let slots = list_slots(client)?;
     // Slots without a certificate are of the first release, whose repositories are recognised by the absence of this
     // capability.
-    let is_early = |slot: &SlotInfo| matches!(early::certificate(client, &config, &slot.name), Ok(None));
+    let is_early = |slot: &SlotInfo| matches!(legacy::certificate(client, &config, &slot.name), Ok(None));
     if let Some(slot) = slots.first().filter(|_| !slots.iter().any(is_early)) {
-        config.set_exclusive_create(try_store(client, &slot_key(&slot.name)?).map_err(OpenError::Store)?);
+        config.set_exclusive_create(probe_store(client, &slot_key(&slot.name)?).map_err(OpenError::Store)?);
     }
-    if let Some(policy) = client.common_lock() {
+    if let Some(policy) = client.weakest_lock_policy() {
         config.set_lock_policy(policy);
     }
     spare::replace(client, &config_key(), config.encode(root).into()).map_err(OpenError::Store)
 }
 
 /// Refuses a location that has or had a repository, of any program: a new config would make it unreadable.
-pub fn refuse_used(client: &Client) -> Result<(), ConfigError> {
-    let site = recognise(client, &**client.store())?;
+pub fn ensure_unused(client: &Client) -> Result<(), ConfigError> {
+    let site = detect_contents(client, &**client.store())?;
     let has_config = || client.stat(&config_key()).is_ok();
-    match (site, Config::explain(client, site)) {
+    match (site, Config::missing_config_error(client, site)) {
         (_, deleted @ ConfigError::Deleted { .. }) => Err(deleted),
-        (Site::Vacant | Site::Unfinished { .. }, _) => Ok(()),
-        (Site::Repository(_), _) => Err(ConfigError::Exists { location: client.location() }),
-        (Site::Remains { .. }, _) if has_config() => Err(ConfigError::Exists { location: client.location() }),
+        (StoreContents::Empty | StoreContents::InterruptedInit { .. }, _) => Ok(()),
+        (StoreContents::Repository(_), _) => Err(ConfigError::Exists { location: client.location() }),
+        (StoreContents::MissingConfig { .. }, _) if has_config() => {
+            Err(ConfigError::Exists { location: client.location() })
+        }
         (_, error) => Err(error),
     }
 }
 
 /// Tests the store with a newly written slot; returns whether it supports exclusive create.
-pub(super) fn try_store(client: &Client, slot: &Key) -> Result<bool, StoreError> {
-    let unsound = |why: &str| StoreError::Unsupported { location: client.location(), why: why.into() };
+pub(super) fn probe_store(client: &Client, slot: &ObjectKey) -> Result<bool, StoreError> {
+    let unsupported = |why: &str| StoreError::Unsupported { location: client.location(), why: why.into() };
     let body = client.get_bounded(slot, limits::SLOT_MAX_BYTES)?;
     if !client
         .list(ObjectKind::Slot.prefix())?
         .iter()
         .any(|meta| meta.key == *slot && meta.size == body.len() as u64)
     {
-        return Err(unsound("its listings lag behind writes, so no repository is safe there"));
+        return Err(unsupported("its listings lag behind writes, so no repository is safe there"));
     }
-    if client.forgets_lock(slot)? {
-        return Err(unsound(
+    if client.is_lock_missing(slot)? {
+        return Err(unsupported(
             "it accepts objects to be locked and does not lock them; enable Object Lock for the bucket, or \
             leave out `lock`",
         ));
     }
-    client.keeps_first(slot, &body)
+    client.has_exclusive_create(slot, &body)
 }

@@ -1,19 +1,19 @@
-//! Opens a repository in two stages: first its config, key slot and fingerprint, then its index (`survey`).
+//! Opens a repository in two stages: first its config, key slot and fingerprint, then its index (`load_index`).
 //!
 //! Each stage is its own type, so a call that needs the index does not compile without one.
 
 pub mod cache;
+pub mod load_index;
 pub mod pin;
 pub mod prefetch;
 pub mod stores;
-pub mod survey;
 
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 
 use crate::base::error_kind::{ErrorKind, chain};
 use crate::base::ids::PackName;
-use crate::base::monitor::{Listener, Local};
+use crate::base::monitor::{LocalDir, SharedMonitor};
 use crate::base::role::Role;
 use crate::base::time::Timestamp;
 use crate::chunker::{Chunker, ChunkerError, ChunkerParams};
@@ -24,17 +24,17 @@ use crate::repo::config::generations;
 use crate::repo::config::{Config, ConfigError, RepositoryId};
 use crate::repo::keys::keyring::Keyring;
 use crate::repo::keys::slots::SlotError;
-use crate::repo::keys::slots::open::renewed;
+use crate::repo::keys::slots::open::with_rotated_keys;
 use crate::repo::keys::slots::open::{SlotPreference, open_any};
-use crate::repo::open::pin::{Known, PinError};
+use crate::repo::open::pin::{LocationPin, PinError};
 use crate::repo::snapshot::session::SessionError;
-use crate::repo::snapshot::{Machine, twins};
+use crate::repo::snapshot::{SnapshotMachine, machines};
 use crate::repo::validity::epoch::Epoch;
 use crate::repo::validity::epoch_store::{self, EpochError};
 use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::kind::ObjectKind;
-use crate::store::side;
+use crate::store::sidecar;
 use crate::sys::file::create_private_dir;
 
 /// This machine's directories for data about repositories.
@@ -45,7 +45,7 @@ pub struct LocalPaths {
     /// For data that should last: fingerprints, files caches, chain heads, journals, locks.
     pub state: PathBuf,
     /// Notified if either directory cannot be used, which only costs time.
-    pub listener: Listener,
+    pub listener: SharedMonitor,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -99,7 +99,7 @@ impl Repository {
     ) -> Result<Self, OpenError> {
         // Checked first, so that the identities are not even tried on a substituted repository.
         check_fingerprint(&client, &config, pinned, &paths)?;
-        let known = Known::of(&paths.state, &client.location());
+        let known = LocationPin::of(&paths.state, &client.location());
         let hint = known.likely_slot(role);
         let keyring =
             open_any(&client, &config, identities, &SlotPreference { role, slot: hint.as_deref() })?;
@@ -118,10 +118,10 @@ impl Repository {
         paths: LocalPaths,
     ) -> Result<Self, OpenError> {
         if !check_fingerprint(&client, &config, pinned, &paths)? {
-            let pinned = Known::of(&paths.state, &client.location()).pin(&config.fingerprint());
-            pinned.unwrap_or_else(|error| warn_of_state(&paths, &error));
+            let pinned = LocationPin::of(&paths.state, &client.location()).pin(&config.fingerprint());
+            pinned.unwrap_or_else(|error| warn_state_unusable(&paths, &error));
         } else {
-            adopt_early_history(&history_dir(&paths.state, &config, &client.location()));
+            migrate_legacy_history(&history_dir(&paths.state, &config, &client.location()));
         }
         Ok(Self { client, config, keyring, paths })
     }
@@ -130,14 +130,14 @@ impl Repository {
         &self.client
     }
 
-    /// A clone that caches small objects; see [`Client::remembering`].
-    pub fn remembering(&self) -> Self {
-        self.caching_with(self.client.remembering())
+    /// A clone that caches small objects; see [`Client::with_cache`].
+    pub fn with_cache(&self) -> Self {
+        self.caching_with(self.client.with_cache())
     }
 
     /// A clone for a run that looks up its snapshots again at each step: the ledger is fetched only once.
-    pub fn remembering_snapshots(&self) -> Self {
-        self.caching_with(self.client.remembering_only(&[ObjectKind::Snapshot, ObjectKind::Epoch]))
+    pub fn with_snapshot_cache(&self) -> Self {
+        self.caching_with(self.client.with_cache_for(&[ObjectKind::Snapshot, ObjectKind::Epoch]))
     }
 
     fn caching_with(&self, client: Client) -> Self {
@@ -155,11 +155,11 @@ impl Repository {
             return Ok(self.clone());
         }
         let config = Config::load(&self.client)?;
-        Ok(Self { keyring: renewed(&self.client, &config, &self.keyring)?, config, ..self.clone() })
+        Ok(Self { keyring: with_rotated_keys(&self.client, &config, &self.keyring)?, config, ..self.clone() })
     }
 
     /// The same repository, accessed through another `client`.
-    pub fn over(&self, client: Client) -> Self {
+    pub fn with_client(&self, client: Client) -> Self {
         Self { client, ..self.clone() }
     }
 
@@ -188,13 +188,13 @@ impl Repository {
     }
 
     /// Receives non-fatal local problems.
-    pub fn listener(&self) -> &Listener {
+    pub fn listener(&self) -> &SharedMonitor {
         &self.paths.listener
     }
 
     pub fn cache_dir(&self) -> PathBuf {
-        let place = Known::of(&self.paths.state, &self.client.location());
-        self.paths.cache.join(format!("{}-{}{}", self.id(), place.short(), self.config.disk().suffix()))
+        let place = LocationPin::of(&self.paths.state, &self.client.location());
+        self.paths.cache.join(format!("{}-{}{}", self.id(), place.short_hash(), self.config.disk().suffix()))
     }
 
     /// Where this machine records the latest repository state it has seen, to detect rollbacks.
@@ -203,8 +203,9 @@ impl Repository {
     }
 
     /// The [`Self::history_dir`] of each other disk that has been at this address.
-    pub fn other_histories(&self) -> Vec<PathBuf> {
-        let start = format!("history-{}", Known::of(&self.paths.state, &self.client.location()).short());
+    pub fn other_history_dirs(&self) -> Vec<PathBuf> {
+        let start =
+            format!("history-{}", LocationPin::of(&self.paths.state, &self.client.location()).short_hash());
         let entries = std::fs::read_dir(self.state_dir()).into_iter().flatten().flatten();
         let here = entries.filter(|entry| entry.file_name().as_encoded_bytes().starts_with(start.as_bytes()));
         here.map(|entry| entry.path()).filter(|dir| *dir != self.history_dir()).collect()
@@ -212,7 +213,7 @@ impl Repository {
 
     /// Fails if this machine has seen newer keys at this address: an attacker with the old ones could read new data.
     pub fn check_generation(&self) -> Result<(), PinError> {
-        let known = Known::of(&self.paths.state, &self.client.location());
+        let known = LocationPin::of(&self.paths.state, &self.client.location());
         let found = self.config.public.generations.len() as u32;
         // The keys may have been rotated since the config was read.
         known.check_generation(self.id(), found).or_else(|error| match generations::newest(&self.client) {
@@ -221,14 +222,14 @@ impl Repository {
         })
     }
 
-    /// This machine's [`Machine::identity`].
+    /// This machine's [`SnapshotMachine::identity`].
     pub fn machine_id(&self) -> Option<String> {
-        twins::own_identity(&self.paths.state)
+        machines::own_identity(&self.paths.state)
     }
 
     /// This machine's identity, to be recorded in a snapshot taken at `now`.
-    pub fn machine(&self, now: Timestamp) -> Option<Machine> {
-        twins::own(&self.paths.state, &self.state_dir(), now)
+    pub fn machine(&self, now: Timestamp) -> Option<SnapshotMachine> {
+        machines::this_machine(&self.paths.state, &self.state_dir(), now)
     }
 
     pub fn state_dir(&self) -> PathBuf {
@@ -236,12 +237,12 @@ impl Repository {
     }
 
     /// Fails if the repository was rolled back to before epoch `known`, which this machine has seen.
-    pub fn check_seen(&self, known: u64, found: &Epoch) -> Result<(), EpochError> {
+    pub fn check_rollback(&self, known: u64, found: &Epoch) -> Result<(), EpochError> {
         // An undecided record is invisible while its replica is offline, which must not look like a rollback.
         if found.number >= known && epoch_store::is_undecided(&self.client, found) {
             return Ok(());
         }
-        match epoch_store::check_seen(&self.history_dir(), known, found) {
+        match epoch_store::check_rollback(&self.history_dir(), known, found) {
             // Only warn: without the local file everything works except rollback detection.
             Err(EpochError::Local(error)) => {
                 self.paths.listener.warn(&format!("{error}: {}", error.source));
@@ -252,12 +253,14 @@ impl Repository {
     }
 
     /// The lengths of the packs' sidecars; none if they cannot be listed.
-    pub fn pack_sides(&self) -> HashMap<PackName, u64> {
-        let listed =
-            self.client.list(&format!("{}{}", side::PREFIX, ObjectKind::Pack.prefix())).unwrap_or_default();
+    pub fn pack_sidecar_sizes(&self) -> HashMap<PackName, u64> {
+        let listed = self
+            .client
+            .list(&format!("{}{}", sidecar::PREFIX, ObjectKind::Pack.prefix()))
+            .unwrap_or_default();
         listed
             .iter()
-            .filter_map(|meta| Some((pack_name(side::object_of(&meta.key)?.as_str())?, meta.size)))
+            .filter_map(|meta| Some((pack_name(sidecar::object_of(&meta.key)?.as_str())?, meta.size)))
             .collect()
     }
 
@@ -279,17 +282,17 @@ impl Repository {
 /// Like [`Repository::history_dir`]. History is kept per location and disk, because an older copy of the repository
 /// elsewhere has the same id and must not be mistaken for a rollback attack.
 pub fn history_dir(state: &Path, config: &Config, location: &str) -> PathBuf {
-    let place = Known::of(state, location);
+    let place = LocationPin::of(state, location);
     state.join(config.public.id.to_string()).join(format!(
         "history-{}{}",
-        place.short(),
+        place.short_hash(),
         config.disk().suffix()
     ))
 }
 
 /// The first release kept the hosts' newest snapshots one directory higher, for all locations alike. They are moved to
 /// the first already pinned location that is opened.
-fn adopt_early_history(history: &Path) {
+fn migrate_legacy_history(history: &Path) {
     let (early, present) = (history.with_file_name("chain"), history.join("chain"));
     if early.is_dir() && !present.exists() && create_private_dir(history).is_ok() {
         // Otherwise the chains continue from the store, as after the loss of the state directory.
@@ -297,8 +300,8 @@ fn adopt_early_history(history: &Path) {
     }
 }
 
-fn warn_of_state(paths: &LocalPaths, error: &PinError) {
-    paths.listener.unusable(Local::State, &chain(error));
+fn warn_state_unusable(paths: &LocalPaths, error: &PinError) {
+    paths.listener.unusable(LocalDir::State, &chain(error));
 }
 
 /// Checks the fingerprint against `pinned`, or failing that against this machine's pin. Returns false if
@@ -315,10 +318,10 @@ pub fn check_fingerprint(
             found.check_pinned(pinned, "the configuration")?;
             Ok(true)
         }
-        None => match Known::of(&paths.state, &client.location()).check(&found) {
+        None => match LocationPin::of(&paths.state, &client.location()).check(&found) {
             // Safe to continue: an attacker with write access to the repository cannot cause a local error.
             Err(error @ PinError::Local { .. }) => {
-                warn_of_state(paths, &error);
+                warn_state_unusable(paths, &error);
                 Ok(true)
             }
             checked => Ok(checked?),

@@ -2,20 +2,20 @@
 //!
 //! Recent blocks are kept in memory, because chunks of the same block are usually needed together.
 
-mod ahead;
 mod cache;
 pub mod cold;
 pub mod damage;
 pub mod extents;
 mod headers;
-mod mended;
 mod partial;
 pub mod presence;
+mod read_ahead;
+mod reconstruct;
+pub mod repair_log;
 mod salvage;
 mod search;
 mod spans;
 pub mod verified;
-pub mod wear;
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -27,24 +27,24 @@ use crate::base::error_kind::ErrorKind;
 use crate::base::ids::{ChunkId, ChunkKind, PackName};
 use crate::base::secret::Secret32;
 use crate::base::time::Timestamp;
-use crate::base::{limits, recycle};
+use crate::base::{buffer_pool, limits};
 use crate::compress::{CompressError, Decompressor};
 use crate::crypto::x25519::Identity;
 use crate::index::cache::Index;
 use crate::index::error::IndexError;
-use crate::index::rows::{Location, PackRow};
-use crate::pack::directory::Directory;
+use crate::index::rows::{ChunkLocation, PackRow};
+use crate::pack::directory::PackDirectory;
 use crate::pack::reader::{PackError, PackReader, chunk_id, pack_key};
 use crate::repo::keys::keyring::KeyError;
 use crate::repo::open::Repository;
-use crate::repo::read::ahead::ReadAhead;
 use crate::repo::read::cache::BlockCache;
 use crate::repo::read::damage::KnownDamage;
 use crate::repo::read::headers::HeaderCache;
-use crate::repo::read::mended::Mendings;
-use crate::repo::tree::{self, ChunkList, Entry, LeftOut, TreeError};
+use crate::repo::read::read_ahead::ReadAhead;
+use crate::repo::read::reconstruct::ReconstructionCache;
+use crate::repo::tree::{self, ChunkList, OmittedEntries, TreeEntry, TreeError};
 use crate::store::error::StoreError;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 use crate::store::refetch::with_refetch;
 
 /// A chunk or tree that cannot be read.
@@ -97,25 +97,25 @@ pub struct IndexedRepository {
     index: Index,
     damage: KnownDamage,
     /// Blocks that this run could not read, as (pack, offset).
-    met: Mutex<BTreeSet<(PackName, u32)>>,
+    damaged_blocks: Mutex<BTreeSet<(PackName, u32)>>,
     data_key: Secret32,
     meta_key: Secret32,
     headers: HeaderCache<PackReader>,
     blocks: Mutex<BlockCache>,
     ahead: ReadAhead,
     /// The last pack that was damaged in one replica and intact in another.
-    rescued: Mutex<Option<(PackName, Bytes)>>,
-    mendings: Mendings,
+    repaired_pack: Mutex<Option<(PackName, Bytes)>>,
+    reconstructions: ReconstructionCache,
     /// The most recently salvaged block.
     salvaged: Mutex<Option<((PackName, u32), Bytes)>>,
     /// Held while replicas are compared or a pack is reconstructed, so that other threads wait and reuse the result.
-    rescuing: Mutex<()>,
+    repair_lock: Mutex<()>,
     /// True after searching all packs for chunks that are not in the index.
     searched: Mutex<bool>,
     /// `None` if the index is fully loaded.
     partial: Mutex<Option<partial::PartialIndex>>,
     /// `None` if a backup has listed all packs, or this is no backup.
-    presence: Option<RwLock<presence::Presence>>,
+    presence: Option<RwLock<presence::PackPresence>>,
 }
 
 impl IndexedRepository {
@@ -124,24 +124,24 @@ impl IndexedRepository {
         let key = |kind| repository.keyring().chunk_key(kind);
         let (data_key, meta_key) = (key(ChunkKind::Data), key(ChunkKind::Meta));
         let (headers, blocks) = (HeaderCache::new(), Mutex::default());
-        let (rescued, rescuing, salvaged) = (Mutex::default(), Mutex::default(), Mutex::default());
+        let (repaired_pack, repair_lock, salvaged) = (Mutex::default(), Mutex::default(), Mutex::default());
         let (ahead, searched) = (ReadAhead::default(), Mutex::default());
         Self {
             repository,
             index,
             damage,
-            met: Mutex::default(),
+            damaged_blocks: Mutex::default(),
             partial: Mutex::default(),
             presence: None,
-            mendings: Mendings::default(),
+            reconstructions: ReconstructionCache::default(),
             data_key,
             meta_key,
             headers,
             blocks,
             ahead,
-            rescued,
+            repaired_pack,
             salvaged,
-            rescuing,
+            repair_lock,
             searched,
         }
     }
@@ -160,19 +160,19 @@ impl IndexedRepository {
 
     /// Records that the block at `offset` of `pack` is damaged in all copies.
     pub fn record_damage(&self, pack: PackName, offset: u32) {
-        self.met.lock().unwrap_or_else(PoisonError::into_inner).insert((pack, offset));
+        self.damaged_blocks.lock().unwrap_or_else(PoisonError::into_inner).insert((pack, offset));
     }
 
     /// The updated damage record, or `None` if this run found no new damage.
-    pub fn newly_known(&self, now: Timestamp) -> Option<KnownDamage> {
+    pub fn updated_damage(&self, now: Timestamp) -> Option<KnownDamage> {
         let mut known = self.damage.clone();
         self.repository
             .client()
-            .watch()
-            .mended()
+            .repair_tracker()
+            .repaired()
             .iter()
-            .for_each(|key| known.mended.found(key.as_str(), now));
-        for (pack, offset) in &*self.met.lock().unwrap_or_else(PoisonError::into_inner) {
+            .for_each(|key| known.mended.record_damaged(key.as_str(), now));
+        for (pack, offset) in &*self.damaged_blocks.lock().unwrap_or_else(PoisonError::into_inner) {
             known.packs.entry(*pack).or_default().blocks.insert(*offset);
         }
         (known != self.damage).then_some(known)
@@ -186,8 +186,8 @@ impl IndexedRepository {
     }
 
     /// The location of a chunk. Searches unindexed packs before reporting the chunk as missing.
-    pub fn locate(&self, kind: ChunkKind, id: &ChunkId) -> Result<Location, ReadError> {
-        if let Some(place) = self.find_in_part(kind, id)? {
+    pub fn locate(&self, kind: ChunkKind, id: &ChunkId) -> Result<ChunkLocation, ReadError> {
+        if let Some(place) = self.find_in_partial_index(kind, id)? {
             return Ok(place);
         }
         self.complete_index()?;
@@ -199,14 +199,14 @@ impl IndexedRepository {
     }
 
     /// The best location of a chunk, verified first if segments disagree about its length.
-    fn find(&self, kind: ChunkKind, id: &ChunkId) -> Result<Option<Location>, ReadError> {
+    fn find(&self, kind: ChunkKind, id: &ChunkId) -> Result<Option<ChunkLocation>, ReadError> {
         let Some(found) = self.index.find(kind, id)? else { return Ok(None) };
         if !found.is_disputed {
-            return Ok(Some(found.place));
+            return Ok(Some(found.location));
         }
-        let places = self.index.places(id)?.into_iter().filter(|place| place.kind == kind);
-        let right = places.into_iter().find(|place| self.read_at(id, place).is_ok());
-        Ok(Some(right.unwrap_or(found.place)))
+        let places = self.index.locations(id)?.into_iter().filter(|place| place.kind == kind);
+        let valid = places.into_iter().find(|place| self.read_at(id, place).is_ok());
+        Ok(Some(valid.unwrap_or(found.location)))
     }
 
     pub fn id_of(&self, kind: ChunkKind, plain: &[u8]) -> ChunkId {
@@ -238,14 +238,14 @@ impl IndexedRepository {
     }
 
     /// The directory stored in `pack` itself.
-    pub fn pack_directory(&self, pack: &PackRow) -> Result<Directory, ReadError> {
+    pub fn pack_directory(&self, pack: &PackRow) -> Result<PackDirectory, ReadError> {
         let reader = self.pack_reader(&pack.name, pack.kind, pack.sealed_len)?;
         let directory = reader.read_directory(&mut |range| self.fetch(&pack.name, range));
         directory.map_err(|error| pack_error(pack.name, error))
     }
 
     /// Runs `read` with a larger header cache, for reads that revisit many packs.
-    pub fn keeping_headers(&self, read: impl FnOnce()) {
+    pub fn with_large_header_cache(&self, read: impl FnOnce()) {
         self.headers.enlarged(read);
     }
 
@@ -261,15 +261,15 @@ impl IndexedRepository {
     }
 
     /// Reads and verifies the copy of a chunk at `location`, without trying other packs.
-    pub fn read_at(&self, id: &ChunkId, location: &Location) -> Result<Bytes, ReadError> {
+    pub fn read_at(&self, id: &ChunkId, location: &ChunkLocation) -> Result<Bytes, ReadError> {
         let start = location.offset as usize;
         let of = |block: Bytes| Some(block.slice(start..start + location.len as usize));
-        let right = |chunk: &Bytes| self.verify(location.kind, id, chunk);
-        if let Some(chunk) = self.salvaged(location).and_then(of).filter(&right) {
+        let valid = |chunk: &Bytes| self.verify(location.kind, id, chunk);
+        if let Some(chunk) = self.salvaged(location).and_then(of).filter(&valid) {
             return Ok(chunk);
         }
         let error = match self.read_block(location).map(of) {
-            Ok(Some(chunk)) if right(&chunk) => return Ok(chunk),
+            Ok(Some(chunk)) if valid(&chunk) => return Ok(chunk),
             Ok(_) => ReadError::Mismatch { id: *id, pack: location.pack },
             Err(error) if error.kind() == ErrorKind::Damage => error,
             Err(error) => return Err(error),
@@ -278,18 +278,18 @@ impl IndexedRepository {
         let key = (location.pack, location.block_offset);
         let copied = self.from_copies(&pack_row(location), |reader, fetch| {
             let block = Bytes::from(block_of(reader, location, &mut |range| fetch(range)).ok()?);
-            of(block.clone()).filter(&right).map(|chunk| (block, chunk))
+            of(block.clone()).filter(&valid).map(|chunk| (block, chunk))
         });
         match copied {
             Some((block, chunk)) => {
-                self.keep(key, &block);
+                self.cache_block(key, &block);
                 Ok(chunk)
             }
             None => {
-                if self.is_placed_there(id, location) {
+                if self.is_at_location(id, location) {
                     self.record_damage(location.pack, location.block_offset);
                 }
-                let intact = |block: Bytes| of(block).filter(&right);
+                let intact = |block: Bytes| of(block).filter(&valid);
                 self.salvage(location)
                     .and_then(intact)
                     .or_else(|| self.salvage_copies(location, intact))
@@ -315,7 +315,9 @@ impl IndexedRepository {
             let read = self.read_once(&row, plain.clone());
             if read.as_ref().is_err_and(is_damage) {
                 was_damaged = true;
-                Key::new(pack_key(pack)).iter().for_each(|key| self.repository.client().doubt(key));
+                ObjectKey::new(pack_key(pack))
+                    .iter()
+                    .for_each(|key| self.repository.client().mark_suspect(key));
             }
             read
         });
@@ -335,13 +337,13 @@ impl IndexedRepository {
     }
 
     fn read_once(&self, pack: &PackRow, plain: Range<u64>) -> Result<Vec<u8>, ReadError> {
-        if let Some(read) = self.read_first(pack, plain.clone()) {
+        if let Some(read) = self.read_with_header(pack, plain.clone()) {
             return read;
         }
         let reader = self.pack_reader(&pack.name, pack.kind, pack.sealed_len)?;
         reader
             .read_range(plain, &mut |range| self.fetch_ahead(pack, range))
-            .map_err(|error| self.distrust(pack, error))
+            .map_err(|error| self.evict_on_error(pack, error))
     }
 
     /// Reads the range from each copy, until `is_right` accepts one.
@@ -358,19 +360,19 @@ impl IndexedRepository {
     }
 
     /// The pack last fetched from another replica, if it is `pack`.
-    pub fn rescued_pack(&self, pack: &PackName) -> Option<Bytes> {
-        let rescued = self.rescued.lock().unwrap_or_else(PoisonError::into_inner);
-        rescued.as_ref().filter(|(name, _)| name == pack).map(|(_, body)| body.clone())
+    pub fn cached_repaired_pack(&self, pack: &PackName) -> Option<Bytes> {
+        let repaired_pack = self.repaired_pack.lock().unwrap_or_else(PoisonError::into_inner);
+        repaired_pack.as_ref().filter(|(name, _)| name == pack).map(|(_, body)| body.clone())
     }
 
     /// Keeps a pack from another replica, and discards cached data of the damaged copy.
-    pub fn keep_rescued(&self, pack: PackName, body: Bytes) {
-        *self.rescued.lock().unwrap_or_else(PoisonError::into_inner) = Some((pack, body));
+    pub fn cache_repaired_pack(&self, pack: PackName, body: Bytes) {
+        *self.repaired_pack.lock().unwrap_or_else(PoisonError::into_inner) = Some((pack, body));
         self.headers.remove(&pack);
     }
 
     /// The block at `location`; its chunks are not verified yet.
-    pub fn read_block(&self, location: &Location) -> Result<Bytes, ReadError> {
+    pub fn read_block(&self, location: &ChunkLocation) -> Result<Bytes, ReadError> {
         let key = (location.pack, location.block_offset);
         if let Some(block) = self.blocks.lock().unwrap_or_else(PoisonError::into_inner).get(&key)
             && block.len() == location.raw_len as usize
@@ -382,9 +384,9 @@ impl IndexedRepository {
         let block = decompressor
             .decompress(&frame, location.raw_len as usize)
             .map_err(|error| pack_error(location.pack, PackError::Block(error)))?;
-        recycle::give(frame);
+        buffer_pool::release(frame);
         let block = Bytes::from(block);
-        self.keep(key, &block);
+        self.cache_block(key, &block);
         Ok(block)
     }
 
@@ -393,7 +395,7 @@ impl IndexedRepository {
         *self.blocks.lock().unwrap_or_else(PoisonError::into_inner) = BlockCache::default();
     }
 
-    fn keep(&self, key: (PackName, u32), block: &Bytes) {
+    fn cache_block(&self, key: (PackName, u32), block: &Bytes) {
         self.blocks.lock().unwrap_or_else(PoisonError::into_inner).insert(key, block.clone());
     }
 
@@ -446,24 +448,24 @@ impl IndexedRepository {
     }
 
     /// The entries of a directory, sorted by name, and the record of what the backup left out.
-    pub fn read_directory(&self, list: &ChunkList) -> Result<(Vec<Entry>, LeftOut), ReadError> {
+    pub fn read_directory(&self, list: &ChunkList) -> Result<(Vec<TreeEntry>, OmittedEntries), ReadError> {
         tree::decode_directory(&self.read_tree_bytes(list)?).map_err(ReadError::Tree)
     }
 
     /// The entries of a directory, sorted by name.
-    pub fn read_tree(&self, list: &ChunkList) -> Result<Vec<Entry>, ReadError> {
+    pub fn read_tree(&self, list: &ChunkList) -> Result<Vec<TreeEntry>, ReadError> {
         tree::decode_tree(&self.read_tree_bytes(list)?).map_err(ReadError::Tree)
     }
 }
 
-pub fn pack_row(location: &Location) -> PackRow {
+pub fn pack_row(location: &ChunkLocation) -> PackRow {
     PackRow { name: location.pack, kind: location.kind, sealed_len: location.pack_len }
 }
 
 /// The block at `location`, read by `fetch`.
 fn block_of(
     reader: &PackReader,
-    location: &Location,
+    location: &ChunkLocation,
     fetch: &mut impl FnMut(Range<u64>) -> Result<Bytes, StoreError>,
 ) -> Result<Vec<u8>, ReadError> {
     let mut decompressor = Decompressor::new().map_err(ReadError::Setup)?;

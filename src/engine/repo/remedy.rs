@@ -17,7 +17,7 @@ const BACKUP_ALL: &str = "lifeboat backup --all";
 
 /// The variants are in the order in which to apply them: whatever can still save data comes first.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[serde(into = "Step")]
+#[serde(into = "RemedyCommand")]
 pub enum Remedy {
     /// Copy what replicas lack; `replica` is one that is offline or empty, and may have what seems to be lost.
     Sync {
@@ -66,32 +66,36 @@ pub enum Remedy {
 
 /// A remedy in the form used in JSON output and run records.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Step {
+pub struct RemedyCommand {
     pub action: String,
     /// The program and its arguments, without the choice of a repository; empty if there is nothing to do.
     pub command: Vec<String>,
     pub needs_decision: bool,
 }
 
-impl Step {
+impl RemedyCommand {
     /// The command for a shell, for the repository `repo` if one is given.
-    pub fn line(&self, repo: Option<&str>) -> String {
+    pub fn command_line(&self, repo: Option<&str>) -> String {
         let choice = repo.into_iter().flat_map(|repo| ["--repo", repo]);
         self.command.iter().map(String::as_str).chain(choice).map(shell).collect::<Vec<_>>().join(" ")
     }
 
     /// The command to show where there is no room for an explanation. A command that needs a decision must not be run
     /// blindly, so this returns `lifeboat repair` instead, which prints and explains that command.
-    pub fn harmless_line(&self, repo: Option<&str>) -> String {
+    pub fn safe_command_line(&self, repo: Option<&str>) -> String {
         if *self == Remedy::Backup.into() {
-            return format!("{BACKUP_ALL}; {}", Step::from(Remedy::Repair).line(repo));
+            return format!("{BACKUP_ALL}; {}", RemedyCommand::from(Remedy::Repair).command_line(repo));
         }
         let is_harmless = !self.needs_decision && !self.command.is_empty();
-        if is_harmless { self.line(repo) } else { Step::from(Remedy::Repair).line(repo) }
+        if is_harmless {
+            self.command_line(repo)
+        } else {
+            RemedyCommand::from(Remedy::Repair).command_line(repo)
+        }
     }
 }
 
-impl From<Remedy> for Step {
+impl From<Remedy> for RemedyCommand {
     fn from(remedy: Remedy) -> Self {
         let needs_decision = remedy.needs_decision();
         let (action, words, names): (&str, &[&str], Vec<String>) = match remedy {
@@ -158,7 +162,7 @@ impl Remedy {
 
     /// One sentence with the command, for the repository `repo` if one is given. Empty for `None`.
     pub fn advice(&self, repo: Option<&str>) -> String {
-        let command = format!("`{}`", Step::from(self.clone()).line(repo));
+        let command = format!("`{}`", RemedyCommand::from(self.clone()).command_line(repo));
         match self {
             Remedy::Sync { replica: None } => format!("run {command}, which copies what replicas lack"),
             Remedy::Sync { replica: Some(name) } => format!(
@@ -184,7 +188,8 @@ impl Remedy {
             Remedy::RestoreSlot { slot } => format!(
                 "if the slot was lost, {command} brings it back; if it was deleted on purpose, or `lifeboat \
                  key add` has replaced it, say so with `{}`",
-                Step::from(Remedy::accept(format!("{}{slot}.age", ObjectKind::Slot.prefix()))).line(repo)
+                RemedyCommand::from(Remedy::accept(format!("{}{slot}.age", ObjectKind::Slot.prefix())))
+                    .command_line(repo)
             ),
             Remedy::AddKey => format!("with the exported key as --identity, {command} makes a new key slot"),
             Remedy::ReplaceKey { .. } => format!(
@@ -215,7 +220,7 @@ impl Remedy {
 
 #[cfg(test)]
 mod tests {
-    use super::{Remedy, Step};
+    use super::{Remedy, RemedyCommand};
     use crate::base::ids::SnapshotId;
 
     #[test]
@@ -233,8 +238,8 @@ mod tests {
     fn like_remedies_become_one_command_that_a_shell_takes() {
         let one = Remedy::first(["b c", "a", "a"].map(Remedy::accept));
         assert!(one.needs_decision());
-        assert_eq!(Step::from(one.clone()).harmless_line(None), "lifeboat repair");
-        let line = Step::from(one).line(Some("my disk"));
+        assert_eq!(RemedyCommand::from(one.clone()).safe_command_line(None), "lifeboat repair");
+        let line = RemedyCommand::from(one).command_line(Some("my disk"));
         assert_eq!(line, "lifeboat check --accept a --accept 'b c' --repo 'my disk'");
     }
 }

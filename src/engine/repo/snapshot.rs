@@ -4,15 +4,15 @@ pub mod attachment;
 pub mod chain;
 pub mod choose;
 pub mod clock;
+pub mod dates;
 pub mod engine;
 pub mod listing;
-pub mod made;
+pub mod local_heads;
+pub mod machines;
 pub mod mass_change;
 pub mod newest;
-pub mod remembered;
 pub mod session;
 pub mod spares;
-pub mod twins;
 
 use std::cell::Cell;
 use std::collections::{HashMap, HashSet};
@@ -34,17 +34,17 @@ use crate::repo::keys::keyring::{KeyError, Keyring};
 use crate::repo::layout::host_for_key;
 use crate::repo::objects::record::{self, RecordError};
 use crate::repo::snapshot::attachment::Attachment;
-use crate::repo::snapshot::made::Dating;
-use crate::repo::snapshot::twins::Tally;
+use crate::repo::snapshot::dates::DateClaims;
+use crate::repo::snapshot::machines::BackupCounter;
 use crate::repo::tree::{ChunkList, encode_id, is_zero, parse_id};
-use crate::repo::validity::forget::DecisionError;
+use crate::repo::validity::decisions::DecisionError;
 use crate::store::ObjectMeta;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 use crate::store::kind::ObjectKind;
-use crate::store::refetch::{Unread, get_verified};
-use crate::sys::exact_path::from_shown;
+use crate::store::refetch::{VerifiedReadError, get_verified};
+use crate::sys::exact_path::parse_escaped;
 use crate::sys::parallel;
 
 /// Minimum number of concurrent snapshot reads: each costs a round trip to the store.
@@ -67,8 +67,8 @@ pub struct Snapshot {
     pub time: Timestamp,
     /// When the snapshot was committed.
     pub finished: Timestamp,
-    #[serde(default, skip_serializing_if = "Dating::is_empty")]
-    pub dating: Dating,
+    #[serde(default, skip_serializing_if = "DateClaims::is_empty")]
+    pub dating: DateClaims,
     /// The configured job's name, if there is one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub job: Option<String>,
@@ -95,14 +95,14 @@ pub struct Snapshot {
     pub epoch: u64,
     /// Number of sources that could not be read completely.
     pub faults: u64,
-    pub statistics: Statistics,
+    pub statistics: SnapshotStats,
     /// Databases and other data stored beside the files.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub attachments: Vec<Attachment>,
     pub tool: String,
     /// For a copy: the original snapshot.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub origin: Option<Origin>,
+    pub origin: Option<SnapshotOrigin>,
     /// For a rewritten snapshot: the one that it replaces.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replaces: Option<SnapshotId>,
@@ -113,10 +113,10 @@ pub struct Snapshot {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub follows_loss: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub machine: Option<Machine>,
+    pub machine: Option<SnapshotMachine>,
     /// For a snapshot that another program made.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub imported: Option<Imported>,
+    pub imported: Option<ImportSource>,
     /// The machine's short name, if several machines share its host name. Not part of the record.
     #[serde(skip)]
     pub twin: Option<String>,
@@ -130,7 +130,7 @@ pub struct Snapshot {
 
 impl Snapshot {
     /// A record without contents, number or marks, which began and finished at `time`.
-    pub fn bare(id: SnapshotId, host: &str, time: Timestamp) -> Self {
+    pub fn empty(id: SnapshotId, host: &str, time: Timestamp) -> Self {
         Self {
             schema: SCHEMA.into(),
             id,
@@ -139,7 +139,7 @@ impl Snapshot {
             previous: None,
             time,
             finished: time,
-            dating: Dating::default(),
+            dating: DateClaims::default(),
             job: None,
             sources: Vec::new(),
             missing: Vec::new(),
@@ -151,7 +151,7 @@ impl Snapshot {
             last_segment: None,
             epoch: 0,
             faults: 0,
-            statistics: Statistics::default(),
+            statistics: SnapshotStats::default(),
             attachments: Vec::new(),
             tool: String::new(),
             origin: None,
@@ -173,17 +173,17 @@ impl Snapshot {
 
     /// The paths of `sources`, which the record holds in escaped form.
     pub fn source_paths(&self) -> Vec<PathBuf> {
-        self.sources.iter().map(|shown| from_shown(shown)).collect()
+        self.sources.iter().map(|shown| parse_escaped(shown)).collect()
     }
 
     /// False for an import, which does not know what was excluded and so marks every directory as partially saved.
-    pub fn knows_left_out(&self) -> bool {
+    pub fn records_exclusions(&self) -> bool {
         self.imported.is_none()
     }
 
     /// The paths of `missing`, which the record holds in escaped form.
     pub fn missing_paths(&self) -> Vec<PathBuf> {
-        self.missing.iter().map(|shown| from_shown(shown)).collect()
+        self.missing.iter().map(|shown| parse_escaped(shown)).collect()
     }
 
     /// Returns `(since, number)`: when the machine started numbering, in Unix seconds, and this snapshot's
@@ -197,32 +197,32 @@ impl Snapshot {
 
     /// The original of this snapshot, which is stored in `repository`. A snapshot is its own original if it
     /// is not a copy, or if its contents were rewritten.
-    pub fn original(&self, repository: RepositoryId) -> Origin {
-        let own = Origin { repository, snapshot: self.id };
-        self.believed_origin().filter(|_| self.replaces.is_none()).unwrap_or(own)
+    pub fn original(&self, repository: RepositoryId) -> SnapshotOrigin {
+        let own = SnapshotOrigin { repository, snapshot: self.id };
+        self.trusted_origin().filter(|_| self.replaces.is_none()).unwrap_or(own)
     }
 
     /// The `origin`, unless a writer has signed it: a stolen key could pass anything off as a version of
     /// another host's snapshot.
-    pub fn believed_origin(&self) -> Option<Origin> {
+    pub fn trusted_origin(&self) -> Option<SnapshotOrigin> {
         self.origin.filter(|_| self.signer.as_ref().is_none_or(|signer| signer.role >= Role::Maintainer))
     }
 
     /// The import metadata, unless a writer signed it. Otherwise an attacker with a stolen key could block the import
     /// of the real snapshot, and keep forged snapshots from being forgotten.
-    pub fn believed_import(&self) -> Option<&Imported> {
+    pub fn trusted_import(&self) -> Option<&ImportSource> {
         self.imported.as_ref().filter(|_| self.signer.as_ref().is_none_or(|by| by.role >= Role::Maintainer))
     }
 
     /// True if a maintainer has made this snapshot from another one.
-    pub fn is_remade(&self) -> bool {
-        let is_believed = self.signer.as_ref().is_none_or(|signer| signer.role >= Role::Maintainer);
-        is_believed && (self.origin.is_some() || self.replaces.is_some())
+    pub fn is_derived(&self) -> bool {
+        let is_trusted = self.signer.as_ref().is_none_or(|signer| signer.role >= Role::Maintainer);
+        is_trusted && (self.origin.is_some() || self.replaces.is_some())
     }
 
     /// True if this snapshot has faults and was made from another, which may have fewer.
     pub fn is_incomplete_version(&self) -> bool {
-        self.faults > 0 && self.believed_origin().is_some()
+        self.faults > 0 && self.trusted_origin().is_some()
     }
 
     /// True if this is a version of `other` in `repository` that lacks data which `other` refers to.
@@ -240,18 +240,18 @@ impl Snapshot {
         &self,
         repository: RepositoryId,
         removes_nothing: bool,
-    ) -> (Option<Origin>, Option<SnapshotId>) {
-        if removes_nothing && !(self.believed_origin().is_some() && self.replaces.is_some()) {
+    ) -> (Option<SnapshotOrigin>, Option<SnapshotId>) {
+        if removes_nothing && !(self.trusted_origin().is_some() && self.replaces.is_some()) {
             (Some(self.original(repository)), None)
         } else {
-            (self.believed_origin(), Some(self.id))
+            (self.trusted_origin(), Some(self.id))
         }
     }
 }
 
 /// The machine that made a snapshot.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Machine {
+pub struct SnapshotMachine {
     pub id: String,
     /// When the machine made its first snapshot.
     pub since: Timestamp,
@@ -262,12 +262,12 @@ pub struct Machine {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub tally: Option<Tally>,
+    pub tally: Option<BackupCounter>,
 }
 
 /// Where an imported snapshot came from.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Imported {
+pub struct ImportSource {
     /// `restic` or `tar`.
     pub from: String,
     /// The snapshot's id there, or the archive's name.
@@ -278,7 +278,7 @@ pub struct Imported {
 
 /// Identifies a snapshot of any repository.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Origin {
+pub struct SnapshotOrigin {
     pub repository: RepositoryId,
     pub snapshot: SnapshotId,
 }
@@ -295,14 +295,14 @@ pub struct RootChunks {
 }
 
 impl RootChunks {
-    pub fn spell(list: &ChunkList) -> Self {
+    pub fn encode(list: &ChunkList) -> Self {
         let ids = Some(list.ids.iter().map(encode_id).collect());
         let (chunks, chunk_list) = if list.indirect { (None, ids) } else { (ids, None) };
         Self { chunks, chunk_list }
     }
 
     /// Decodes the list; `None` if it is invalid.
-    pub fn read(&self) -> Option<ChunkList> {
+    pub fn decode(&self) -> Option<ChunkList> {
         let (ids, indirect) = match (&self.chunks, &self.chunk_list) {
             (Some(ids), None) => (ids, false),
             (None, Some(ids)) => (ids, true),
@@ -314,7 +314,7 @@ impl RootChunks {
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Statistics {
+pub struct SnapshotStats {
     /// Files that the previous backup did not have.
     pub files_new: u64,
     pub files_changed: u64,
@@ -366,7 +366,7 @@ pub enum Suspicion {
 }
 
 #[derive(Debug)]
-pub struct Listed {
+pub struct StoredSnapshot {
     /// Taken from the object's key.
     pub id: SnapshotId,
     /// Taken from the object's key.
@@ -411,7 +411,7 @@ pub enum SnapshotError {
 impl SnapshotError {
     /// Whether the store refuses to return the record, which may still be intact.
     pub fn is_withheld(&self) -> bool {
-        matches!(self, SnapshotError::Store(error) if error.is_withheld())
+        matches!(self, SnapshotError::Store(error) if error.is_denied_or_cold())
     }
 
     /// Why one snapshot cannot be read, for a message that already names the snapshot.
@@ -457,7 +457,7 @@ pub fn id_of(host: &str, random: [u8; 12]) -> SnapshotId {
 }
 
 /// Whether `id` was made for `host`.
-pub fn belongs(host: &str, id: &SnapshotId) -> bool {
+pub fn id_belongs_to(host: &str, id: &SnapshotId) -> bool {
     id.0[12..] == id_of(host, [0; 12]).0[12..]
 }
 
@@ -473,24 +473,25 @@ pub fn parse_key(key: &str) -> Option<(&str, SnapshotId)> {
 
 /// Picks the snapshots out of `metas`. If an id appears under several hosts, keeps only the host whose hash
 /// the id contains. Older ids are fully random and belong to no host.
-fn keep_records(metas: &mut Vec<ObjectMeta>) {
+fn retain_snapshot_objects(metas: &mut Vec<ObjectMeta>) {
     let named = || metas.iter().filter_map(|meta| parse_key(meta.key.as_str()));
     let mut disputed: HashSet<SnapshotId> =
-        named().filter(|(host, id)| !belongs(host, id)).map(|(_, id)| id).collect();
+        named().filter(|(host, id)| !id_belongs_to(host, id)).map(|(_, id)| id).collect();
     if !disputed.is_empty() {
         disputed = named()
-            .filter(|(host, id)| disputed.contains(id) && belongs(host, id))
+            .filter(|(host, id)| disputed.contains(id) && id_belongs_to(host, id))
             .map(|(_, id)| id)
             .collect();
     }
     metas.retain(|meta| {
-        parse_key(meta.key.as_str()).is_some_and(|(host, id)| !disputed.contains(&id) || belongs(host, &id))
+        parse_key(meta.key.as_str())
+            .is_some_and(|(host, id)| !disputed.contains(&id) || id_belongs_to(host, &id))
     });
 }
 
 /// The key, host and id of each snapshot among `metas`.
-pub(super) fn objects(mut metas: Vec<ObjectMeta>) -> Vec<(Key, String, SnapshotId)> {
-    keep_records(&mut metas);
+pub(super) fn objects(mut metas: Vec<ObjectMeta>) -> Vec<(ObjectKey, String, SnapshotId)> {
+    retain_snapshot_objects(&mut metas);
     let named = |meta: ObjectMeta| {
         let (host, id) = parse_key(meta.key.as_str()).map(|(host, id)| (host.to_owned(), id))?;
         Some((meta.key, host, id))
@@ -514,8 +515,8 @@ pub fn decode(
     let identities = keyring.meta_identities("reading snapshots")?;
     let (mut snapshot, certificate): (Snapshot, _) =
         record::unseal(keyring, SIGN_CONTEXT, object, identities, limits::SNAPSHOT_MAX_BYTES).map_err(
-            |error| match (error, keyring.need_newest()) {
-                (RecordError::Crypto(CryptoError::NotForUs), Err(outdated)) => {
+            |error| match (error, keyring.require_newest_keys()) {
+                (RecordError::Crypto(CryptoError::NoMatchingKey), Err(outdated)) => {
                     SnapshotError::Unchecked { id: id.to_string(), what: outdated.to_string() }
                 }
                 (error, _) => damaged(error.to_string()),
@@ -529,7 +530,7 @@ pub fn decode(
     if snapshot.id != *id || !is_in_place || !certificate.allows_host(&snapshot.host) {
         return Err(damaged("it is stored under another name, or was signed by another host".into()));
     }
-    if snapshot.root.read().is_none() {
+    if snapshot.root.decode().is_none() {
         return Err(damaged("it has no root tree".into()));
     }
     snapshot.signer = Some(certificate);
@@ -540,7 +541,7 @@ pub fn decode(
 pub(super) fn read_object(
     client: &Client,
     keyring: &Keyring,
-    key: &Key,
+    key: &ObjectKey,
     host: &str,
     id: &SnapshotId,
 ) -> ReadObject {
@@ -555,8 +556,8 @@ pub(super) fn read_object(
     };
     let read = match get_verified(client, key, limits::SNAPSHOT_MAX_BYTES, decode) {
         Ok(decoded) => decoded,
-        Err(Unread::Damaged(error)) => Err(error),
-        Err(Unread::Store(error)) => Err(SnapshotError::Store(error)),
+        Err(VerifiedReadError::Damaged(error)) => Err(error),
+        Err(VerifiedReadError::Store(error)) => Err(SnapshotError::Store(error)),
     };
     (hash.get(), read)
 }
@@ -569,29 +570,29 @@ pub(super) fn read_listed(
     client: &Client,
     keyring: &Keyring,
     metas: Vec<ObjectMeta>,
-    earlier: Vec<Listed>,
-) -> Result<Vec<Listed>, SnapshotError> {
+    earlier: Vec<StoredSnapshot>,
+) -> Result<Vec<StoredSnapshot>, SnapshotError> {
     // Records are large and many, so they stay in one vector.
     let (mut listed, mut objects) = (earlier, objects(metas));
-    let mut unread: HashMap<(SnapshotId, String), Key> =
+    let mut unread: HashMap<(SnapshotId, String), ObjectKey> =
         objects.drain(..).map(|(key, host, id)| ((id, host), key)).collect();
     listed.retain(|entry| entry.snapshot.is_ok() && unread.remove(&(entry.id, entry.host.clone())).is_some());
     objects.extend(unread.into_iter().map(|((id, host), key)| (key, host, id)));
     objects.sort_unstable();
     listed.reserve_exact(objects.len());
     for batch in objects.chunks(BATCH_RECORDS) {
-        let read = parallel::map(client.at_once(batch.len()).max(READERS), batch, |(key, host, id)| {
+        let read = parallel::map(client.concurrency(batch.len()).max(READERS), batch, |(key, host, id)| {
             read_object(client, keyring, key, host, id)
         });
         for ((_, host, id), (hash, read)) in batch.iter().zip(read) {
             let snapshot = match read {
                 Err(SnapshotError::Store(StoreError::NotFound { .. })) => continue,
-                Err(SnapshotError::Store(error)) if !error.is_of_one_object() => {
+                Err(SnapshotError::Store(error)) if !error.affects_one_object() => {
                     return Err(SnapshotError::Store(error));
                 }
                 snapshot => snapshot,
             };
-            listed.push(Listed { id: *id, host: host.clone(), hash, snapshot });
+            listed.push(StoredSnapshot { id: *id, host: host.clone(), hash, snapshot });
         }
     }
     sort(&mut listed);
@@ -599,13 +600,13 @@ pub(super) fn read_listed(
 }
 
 /// Oldest first; unreadable ones at the end.
-fn sort(listed: &mut [Listed]) {
+fn sort(listed: &mut [StoredSnapshot]) {
     listed.sort_by_cached_key(|entry| match &entry.snapshot {
         Ok(snapshot) => (0, snapshot.time, snapshot.sequence, entry.id),
         Err(_) => (1, Timestamp::default(), 0, entry.id),
     });
 }
 
-pub fn object_key(host: &str, id: &SnapshotId) -> Result<Key, StoreError> {
-    Key::new(snapshot_key(&host_for_key(host), id))
+pub fn object_key(host: &str, id: &SnapshotId) -> Result<ObjectKey, StoreError> {
+    ObjectKey::new(snapshot_key(&host_for_key(host), id))
 }

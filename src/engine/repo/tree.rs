@@ -24,8 +24,8 @@ use serde::{Deserialize, Serialize};
 use crate::base::ids::ChunkId;
 use crate::base::limits;
 use crate::base::time::Timestamp;
-pub use crate::repo::tree::decoder::Decoder;
-pub use crate::repo::tree::left_out::LeftOut;
+pub use crate::repo::tree::decoder::TreeDecoder;
+pub use crate::repo::tree::left_out::OmittedEntries;
 use crate::sys::stat::{FileKind, Stat};
 
 pub type EntryKind = FileKind;
@@ -54,7 +54,7 @@ impl ChunkList {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Entry {
+pub struct TreeEntry {
     /// The name's bytes: no `/`, no NUL, neither `.` nor `..`, 1 to `NAME_MAX_BYTES`.
     pub name: Vec<u8>,
     pub kind: EntryKind,
@@ -93,7 +93,7 @@ pub struct Entry {
 
 /// A tree's line in JSON. The order of the fields is part of the format.
 #[derive(Serialize, Deserialize)]
-struct Line<'a> {
+struct EntryJson<'a> {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     name: Option<std::borrow::Cow<'a, str>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -198,7 +198,7 @@ pub enum TreeError {
     Encode(#[source] serde_json::Error),
 }
 
-pub fn encode_entry(entry: &Entry, tree: &mut Vec<u8>) -> Result<(), TreeError> {
+pub fn encode_entry(entry: &TreeEntry, tree: &mut Vec<u8>) -> Result<(), TreeError> {
     let (name, name64) = text_or_base64(&entry.name);
     let (target, target64) = match &entry.target {
         Some(target) => text_or_base64(target),
@@ -206,7 +206,7 @@ pub fn encode_entry(entry: &Entry, tree: &mut Vec<u8>) -> Result<(), TreeError> 
     };
     let ids = || Some(entry.chunks.ids.iter().map(|id| Id64(*id)).collect::<Vec<_>>());
     let has_chunks = matches!(entry.kind, EntryKind::File | EntryKind::Dir);
-    let line = Line {
+    let line = EntryJson {
         name,
         name64,
         kind: entry.kind,
@@ -237,13 +237,13 @@ pub fn encode_entry(entry: &Entry, tree: &mut Vec<u8>) -> Result<(), TreeError> 
 }
 
 /// Decodes the entries of a whole tree, sorted and checked.
-pub fn decode_tree(tree: &[u8]) -> Result<Vec<Entry>, TreeError> {
+pub fn decode_tree(tree: &[u8]) -> Result<Vec<TreeEntry>, TreeError> {
     decode_directory(tree).map(|(entries, _)| entries)
 }
 
 /// Decodes the entries of a whole tree, sorted and checked, and the names that were left out.
-pub fn decode_directory(tree: &[u8]) -> Result<(Vec<Entry>, LeftOut), TreeError> {
-    let mut decoder = Decoder::default();
+pub fn decode_directory(tree: &[u8]) -> Result<(Vec<TreeEntry>, OmittedEntries), TreeError> {
+    let mut decoder = TreeDecoder::default();
     Ok((decoder.push(tree)?, decoder.finish()?))
 }
 
@@ -255,19 +255,19 @@ pub fn entry_lines(tree: &[u8]) -> impl Iterator<Item = (usize, &[u8])> {
         let line = rest;
         rest.skip_until(b'\n').ok().filter(|len| *len > 0).map(|len| &line[..len])
     });
-    (1..).zip(lines).skip(usize::from(tree.starts_with(left_out::MARK)))
+    (1..).zip(lines).skip(usize::from(tree.starts_with(left_out::LINE_PREFIX)))
 }
 
 /// The fields of a regular file's line that can be read without decoding the JSON.
 #[derive(Clone, Copy)]
-pub struct Glance<'a> {
+pub struct FilePeek<'a> {
     pub name: &'a [u8],
     rest: &'a [u8],
 }
 
-impl<'a> Glance<'a> {
+impl<'a> FilePeek<'a> {
     /// `None` for other kinds of entry, and for names with escapes.
-    pub fn at(line: &'a [u8]) -> Option<Self> {
+    pub fn of_line(line: &'a [u8]) -> Option<Self> {
         let rest = line.strip_prefix(br#"{"name":""#)?;
         let (name, rest) = rest.split_at(rest.iter().position(|byte| matches!(byte, b'"' | b'\\'))?);
         rest.starts_with(br#"","type":"file""#).then_some(Self { name, rest })
@@ -281,11 +281,11 @@ impl<'a> Glance<'a> {
 }
 
 /// What the tree that begins with `start` lacks.
-pub fn decode_left_out(start: &[u8]) -> Result<LeftOut, TreeError> {
-    if !start.starts_with(left_out::MARK) {
-        return Ok(LeftOut::default());
+pub fn decode_left_out(start: &[u8]) -> Result<OmittedEntries, TreeError> {
+    if !start.starts_with(left_out::LINE_PREFIX) {
+        return Ok(OmittedEntries::default());
     }
-    LeftOut::decode(start.split(|byte| *byte == b'\n').next().unwrap_or_default())
+    OmittedEntries::decode(start.split(|byte| *byte == b'\n').next().unwrap_or_default())
 }
 
 /// True if `line` is in this hard link group. A file name cannot match, because its quotes are escaped.
@@ -295,7 +295,7 @@ pub fn is_in_group(line: &[u8], (system, inode): (u64, u64)) -> bool {
 }
 
 /// Decodes one line; `number` is for errors.
-pub fn decode_entry(text: &[u8], number: usize) -> Result<Entry, TreeError> {
+pub fn decode_entry(text: &[u8], number: usize) -> Result<TreeEntry, TreeError> {
     let fail = |what| TreeError::Value { line: number, what };
     let Some((b'\n', text)) = text.split_last() else {
         return Err(fail("it does not end with a line feed"));
@@ -305,7 +305,7 @@ pub fn decode_entry(text: &[u8], number: usize) -> Result<Entry, TreeError> {
     }
     // Given bytes, the parser would validate the UTF-8 of each key and value separately.
     let text = std::str::from_utf8(text).map_err(|_| fail("it is not UTF-8"))?;
-    let line: Line<'_> =
+    let line: EntryJson<'_> =
         serde_json::from_str(text).map_err(|source| TreeError::Syntax { line: number, source })?;
     let name = bytes_of(line.name, line.name64).ok_or(fail("it has no name"))?;
     let target = match (line.target, line.target64) {
@@ -324,7 +324,7 @@ pub fn decode_entry(text: &[u8], number: usize) -> Result<Entry, TreeError> {
         (None, None) => (Vec::new(), false),
         _ => return Err(fail("it has both chunks and a chunk list")),
     };
-    let entry = Entry {
+    let entry = TreeEntry {
         name,
         kind: line.kind,
         mode: line.mode,
@@ -349,7 +349,7 @@ pub fn decode_entry(text: &[u8], number: usize) -> Result<Entry, TreeError> {
     Ok(entry)
 }
 
-pub fn check_entry(entry: &Entry) -> Result<(), &'static str> {
+pub fn check_entry(entry: &TreeEntry) -> Result<(), &'static str> {
     let name = entry.name.as_slice();
     if name.is_empty() || name == b"." || name == b".." || name.len() > limits::NAME_MAX_BYTES {
         return Err("its name is empty, `.`, `..` or too long");
@@ -386,7 +386,7 @@ pub const LOST_DIRECTORY: &str = "everything in it is lost";
 /// The `fault` of a file in which holes stand for lost data has a clause that begins with this.
 pub const LOST_CONTENTS: &str = "zeros replace";
 
-impl Entry {
+impl TreeEntry {
     /// True for a file that holds the contents of a block device.
     pub fn is_disk(&self) -> bool {
         self.kind == EntryKind::File && self.device.is_some()
@@ -403,11 +403,17 @@ impl Entry {
 
     /// An entry with the basic metadata of `stat`.
     pub fn new(name: &[u8], stat: &Stat) -> Self {
-        Self::bare(name, stat.kind, stat.mode12, (stat.uid, stat.gid), stat.mtime)
+        Self::minimal(name, stat.kind, stat.mode12, (stat.uid, stat.gid), stat.mtime)
     }
 
     /// An entry with only the mandatory fields.
-    pub fn bare(name: &[u8], kind: EntryKind, mode: u32, (uid, gid): (u32, u32), mtime: Timestamp) -> Self {
+    pub fn minimal(
+        name: &[u8],
+        kind: EntryKind,
+        mode: u32,
+        (uid, gid): (u32, u32),
+        mtime: Timestamp,
+    ) -> Self {
         Self {
             name: name.to_vec(),
             kind,
@@ -471,9 +477,9 @@ fn parse_bytes(text: &str) -> Option<Vec<u8>> {
 mod tests {
     use super::*;
 
-    fn entry(name: &[u8]) -> Entry {
+    fn entry(name: &[u8]) -> TreeEntry {
         let mtime = Timestamp { seconds: -1, nanos: 999_999_999 };
-        Entry {
+        TreeEntry {
             user: Some("daemon".into()),
             size: 8192,
             hardlink: Some((5, 6)),
@@ -481,7 +487,7 @@ mod tests {
             flags: 0x10,
             holes: vec![(0, 4096)],
             chunks: ChunkList { ids: vec![ChunkId([7; 32])], indirect: false },
-            ..Entry::bare(name, EntryKind::File, 0o644, (1, 2), mtime)
+            ..TreeEntry::minimal(name, EntryKind::File, 0o644, (1, 2), mtime)
         }
     }
 
@@ -489,7 +495,7 @@ mod tests {
     fn entries_survive_encoding_exactly_whatever_their_names() {
         let mut tree = Vec::new();
         let names: [&[u8]; 4] = [b"a\nb", b"plain", &[0x80, 0xfe], &[0xc3, 0x28]];
-        let entries: Vec<Entry> = names.iter().map(|name| entry(name)).collect();
+        let entries: Vec<TreeEntry> = names.iter().map(|name| entry(name)).collect();
         for entry in &entries {
             encode_entry(entry, &mut tree).unwrap();
         }
@@ -501,7 +507,7 @@ mod tests {
         let names = vec![b"z".to_vec(), vec![0xff], b"base64:".to_vec(), b"a".to_vec()];
         let mut tree = Vec::new();
         let unread = vec![b"closed".to_vec(), b"bad".to_vec()];
-        LeftOut { names, unread, ..LeftOut::default() }.encode(&mut tree).unwrap();
+        OmittedEntries { names, unread, ..OmittedEntries::default() }.encode(&mut tree).unwrap();
         encode_entry(&entry(b"b"), &mut tree).unwrap();
         let (entries, left_out) = decode_directory(&tree).unwrap();
         assert_eq!(entries, [entry(b"b")]);
@@ -509,10 +515,11 @@ mod tests {
         assert!(!left_out.covers(b"b") && !left_out.covers(b"new"));
         assert!(left_out.covers(b"closed") && left_out.unread == [b"bad".to_vec(), b"closed".to_vec()]);
         let mut tree = Vec::new();
-        LeftOut::default().encode(&mut tree).unwrap();
+        OmittedEntries::default().encode(&mut tree).unwrap();
         assert!(tree.is_empty(), "a directory that was taken whole has no such line");
-        let names = vec![b"x".to_vec(); limits::LEFT_OUT_NAMES_MAX + 1];
-        let mut many = LeftOut { names, unread: vec![b"closed".to_vec()], ..LeftOut::default() };
+        let names = vec![b"x".to_vec(); limits::OMITTED_NAMES_MAX + 1];
+        let mut many =
+            OmittedEntries { names, unread: vec![b"closed".to_vec()], ..OmittedEntries::default() };
         many.encode(&mut tree).unwrap();
         let many = decode_directory(&tree).unwrap().1;
         assert!(many.covers(b"anything"), "too many to name are all");
@@ -540,7 +547,7 @@ mod tests {
     fn holes_outside_the_file_or_out_of_order_are_refused() {
         for holes in [vec![(4096, 8192)], vec![(u64::MAX, 2)], vec![(4096, 1), (0, 1)], vec![(1, 0)]] {
             let mut tree = Vec::new();
-            encode_entry(&Entry { holes, ..entry(b"x") }, &mut tree).unwrap();
+            encode_entry(&TreeEntry { holes, ..entry(b"x") }, &mut tree).unwrap();
             assert!(decode_tree(&tree).is_err());
         }
     }

@@ -7,8 +7,8 @@ use std::time::Duration;
 use serde::Serialize;
 
 use crate::base::ids::PackName;
-use crate::restore::source::{PackRef, Source, SourceError};
-use crate::store::archive::{ArchiveClass, WarmUpSpeed, Warmth};
+use crate::restore::source::{PackRef, RestoreSource, SourceError};
+use crate::store::archive::{ArchiveClass, ArchiveStatus, WarmUpSpeed};
 
 /// A pack that a plan needs and that cannot be read yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -64,10 +64,10 @@ impl ColdCounts {
 }
 
 /// Finds which of `packs` cannot be read yet.
-pub fn find(source: &dyn Source, packs: &[PackRef]) -> Result<Vec<ColdPack>, SourceError> {
+pub fn find(source: &dyn RestoreSource, packs: &[PackRef]) -> Result<Vec<ColdPack>, SourceError> {
     let warmth = source.warmth(packs)?;
     let cold = packs.iter().zip(warmth).filter_map(|(pack, warmth)| {
-        let is_warming = matches!(warmth, Warmth::Warming(_));
+        let is_warming = matches!(warmth, ArchiveStatus::Warming(_));
         Some(ColdPack { pack: pack.name, bytes: pack.sealed_len, class: warmth.class()?, is_warming })
     });
     Ok(cold.collect())

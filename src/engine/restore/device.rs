@@ -1,12 +1,12 @@
 //! Restores one file of a snapshot, usually a saved disk, onto a block device.
 //!
-//! [`Target::open`] is the only way to a device, and like `plan` it requires the guards. From then on the
-//! device is held exclusively. [`Target::compare`] reads it and changes nothing; [`Target::write`] fetches
+//! [`DeviceTarget::open`] is the only way to a device, and like `plan` it requires the guards. From then on the
+//! device is held exclusively. [`DeviceTarget::compare`] reads it and changes nothing; [`DeviceTarget::write`] fetches
 //! and writes what differs, verified. There is no journal: after an interruption, the comparison finds what
 //! is left to do.
 
-mod admit;
-mod fit;
+mod compatibility;
+mod safety;
 mod transfer;
 
 use std::ops::Range;
@@ -17,10 +17,10 @@ use crate::base::ids::ChunkKind;
 use crate::base::monitor::{Interrupt, Monitor};
 use crate::repo::read::extents::Extents;
 use crate::repo::read::{IndexedRepository, ReadError};
-use crate::repo::tree::Entry;
-use crate::restore::guard::{Guards, Refusal};
-use crate::sys::block::{Device, is_block_device};
-use crate::sys::disk::Disk;
+use crate::repo::tree::TreeEntry;
+use crate::restore::guard::{RestoreGuards, RestoreRefusal};
+use crate::sys::block::{BlockDevice, is_block_device};
+use crate::sys::disk::DiskInfo;
 use crate::sys::error::SysError;
 use crate::text::escape;
 
@@ -31,7 +31,7 @@ pub enum DeviceError {
     #[error("refusing to overwrite {}: {why}", escape::path(device))]
     Refused { device: PathBuf, why: String },
     #[error(transparent)]
-    Protected(#[from] Refusal),
+    Protected(#[from] RestoreRefusal),
     #[error(
         "the repository no longer has the key that signed this snapshot, and a disk can hold programs of any \
          privilege; --trusted restores it"
@@ -59,22 +59,22 @@ impl DeviceError {
 
 /// Progress reporting and cancellation.
 #[derive(Clone, Copy)]
-pub struct Watch<'a> {
+pub struct DeviceProgress<'a> {
     pub monitor: &'a dyn Monitor,
     pub interrupt: &'a Interrupt,
 }
 
 /// A device that may be overwritten with one file.
-pub struct Target<'a> {
+pub struct DeviceTarget<'a> {
     repository: &'a IndexedRepository,
-    entry: &'a Entry,
+    entry: &'a TreeEntry,
     extents: Extents,
-    device: Device,
+    device: BlockDevice,
 }
 
 /// The parts of a device that differ from the snapshot.
 #[derive(Clone, Debug, Default)]
-pub struct Differences {
+pub struct DeviceDiff {
     /// The numbers of the chunks, ascending.
     chunks: Vec<usize>,
     /// The ranges of the device that should be zeros.
@@ -83,7 +83,7 @@ pub struct Differences {
     pub zero_bytes: u64,
 }
 
-impl Differences {
+impl DeviceDiff {
     pub fn bytes(&self) -> u64 {
         self.data_bytes + self.zero_bytes
     }
@@ -91,42 +91,42 @@ impl Differences {
 
 /// Ranges of the device that keep their old contents, because the repository has lost the right ones.
 #[derive(Clone, Debug, Default)]
-pub struct Lost {
+pub struct LostRanges {
     pub ranges: Vec<Range<u64>>,
     /// Why the first of them cannot be read.
     pub why: Option<String>,
 }
 
-impl Lost {
+impl LostRanges {
     pub fn bytes(&self) -> u64 {
         self.ranges.iter().map(|range| range.end - range.start).sum()
     }
 }
 
-impl<'a> Target<'a> {
+impl<'a> DeviceTarget<'a> {
     /// Opens the device at `path` for the file `entry`, unless it is protected, in use, too small, or incompatible with
     /// the image.
     pub fn open(
         repository: &'a IndexedRepository,
-        entry: &'a Entry,
+        entry: &'a TreeEntry,
         path: &Path,
-        guards: Guards<'_>,
+        guards: RestoreGuards<'_>,
     ) -> Result<Self, DeviceError> {
-        let device = admit::open(path, entry.size, guards)?;
+        let device = safety::open(path, entry.size, guards)?;
         let target = Self { repository, entry, extents: Extents::of(repository, entry)?, device };
-        target.expect_fit().map(|()| target)
+        target.check_compatible().map(|()| target)
     }
 
     /// Passes if the file's beginning cannot be read: it may be lost, or in cold storage until the writing begins.
-    fn expect_fit(&self) -> Result<(), DeviceError> {
-        match self.head().and_then(|head| fit::objection(self.entry, &head, &self.device)) {
+    fn check_compatible(&self) -> Result<(), DeviceError> {
+        match self.head().and_then(|head| compatibility::incompatibility(self.entry, &head, &self.device)) {
             Some(why) => Err(DeviceError::Refused { device: self.device.disk.path.clone().into(), why }),
             None => Ok(()),
         }
     }
 
-    fn head(&self) -> Option<[u8; fit::HEAD_BYTES]> {
-        let mut head = [0; fit::HEAD_BYTES];
+    fn head(&self) -> Option<[u8; compatibility::HEAD_BYTES]> {
+        let mut head = [0; compatibility::HEAD_BYTES];
         let wanted = self.extents.contents_of(&(0..self.entry.size.min(head.len() as u64)));
         let mut contents = Vec::new();
         for number in self.extents.chunks_of(&wanted) {
@@ -134,7 +134,7 @@ impl<'a> Target<'a> {
                 .extend(self.repository.read_chunk(ChunkKind::Data, self.extents.ids().get(number)?).ok()?);
         }
         let mut rest = &contents[..];
-        for place in self.extents.places_of(wanted) {
+        for place in self.extents.file_ranges_of(wanted) {
             let (now, later) = rest.split_at_checked((place.end - place.start) as usize)?;
             head.get_mut(place.start as usize..place.end as usize)?.copy_from_slice(now);
             rest = later;
@@ -142,7 +142,7 @@ impl<'a> Target<'a> {
         Some(head)
     }
 
-    pub fn disk(&self) -> &Disk {
+    pub fn disk(&self) -> &DiskInfo {
         &self.device.disk
     }
 
@@ -154,7 +154,7 @@ impl<'a> Target<'a> {
 
 /// Why a restore of files leaves out `entry`, which would go to `path`: a saved disk must not take the place
 /// of its device, nor fill the memory that /dev lives in.
-pub(super) fn refusal(entry: &Entry, path: impl FnOnce() -> PathBuf) -> Option<String> {
+pub(super) fn refusal(entry: &TreeEntry, path: impl FnOnce() -> PathBuf) -> Option<String> {
     let path = entry.is_disk().then(path)?;
     let is_among_devices = path.starts_with("/dev") && !path.starts_with("/dev/shm");
     let why =

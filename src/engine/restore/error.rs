@@ -4,15 +4,15 @@ use std::path::PathBuf;
 
 use crate::base::error_kind::ErrorKind;
 use crate::filter::FilterError;
-use crate::repo::tree::lookup::Missing;
+use crate::repo::tree::lookup::MissingPath;
 use crate::restore::cold::ColdCounts;
-use crate::restore::guard::Refusal;
+use crate::restore::guard::RestoreRefusal;
 use crate::restore::source::SourceError;
 use crate::sys::error::SysError;
 
 /// A database that a program is using.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct InUse {
+pub struct DatabaseInUse {
     /// The database's path below the target, starting with `/`; empty if the target is inside the database.
     pub below: PathBuf,
     /// The paths that must be left alone: `below` and its companion files.
@@ -20,7 +20,7 @@ pub struct InUse {
     /// A human-readable description of the program, its process and the database.
     pub what: String,
     /// The action that the user must take before the file can be restored.
-    pub next: String,
+    pub hint: String,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -28,7 +28,7 @@ pub enum RestoreError {
     #[error("the snapshot cannot be restored")]
     Source(#[from] SourceError),
     #[error(transparent)]
-    Refused(#[from] Refusal),
+    Refused(#[from] RestoreRefusal),
     #[error("the target cannot be used")]
     Target(#[source] SysError),
     #[error("cannot write the restore's journal")]
@@ -40,9 +40,9 @@ pub enum RestoreError {
     Full(#[source] SysError),
     /// The snapshot does not have a requested path.
     #[error(transparent)]
-    Missing(#[from] Missing),
+    Missing(#[from] MissingPath),
     #[error("nothing was restored: {}", no_match(patterns, excludes))]
-    Nothing {
+    NothingSelected {
         /// The patterns that matched nothing.
         patterns: Vec<String>,
         /// The exclude patterns that matched something.
@@ -54,14 +54,14 @@ pub enum RestoreError {
     UnknownOwner { what: &'static str, name: String },
     /// The snapshot has more entries or chunks than one restore can handle.
     #[error("the snapshot has more than {limit} {what}; restore it in parts")]
-    TooMuch {
+    TooLarge {
         /// The kind of item that exceeds the limit.
         what: &'static str,
         limit: u64,
     },
     /// The plan was made with other options or for another target.
     #[error("the plan was made with other options")]
-    OtherPlan,
+    PlanMismatch,
     #[error(
         "{} of the packs that it needs ({} bytes) are in cold storage and must be warmed up first; \
          nothing was written",
@@ -71,11 +71,11 @@ pub enum RestoreError {
     #[error(
         "{}; then repeat this, or load a dump into a running server with `lifeboat database restore`; \
          nothing was written",
-        used.iter().map(|one| format!("{}: {}", one.what, one.next)).collect::<Vec<_>>().join(", ")
+        used.iter().map(|one| format!("{}: {}", one.what, one.hint)).collect::<Vec<_>>().join(", ")
     )]
     InUse {
         /// Databases whose files would be replaced or deleted.
-        used: Vec<InUse>,
+        used: Vec<DatabaseInUse>,
     },
     /// The user or the system interrupted the restore.
     #[error("interrupted; run the same command again to continue")]
@@ -89,7 +89,7 @@ impl RestoreError {
             RestoreError::Target(error) => error.kind(),
             RestoreError::Missing(_)
             | RestoreError::Refused(_)
-            | RestoreError::Nothing { .. }
+            | RestoreError::NothingSelected { .. }
             | RestoreError::Pattern(_)
             | RestoreError::UnknownOwner { .. } => ErrorKind::Usage,
             RestoreError::Cold { .. } => ErrorKind::Waiting,

@@ -20,61 +20,61 @@ pub(super) mod verify;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 
-use crate::base::monitor::{Event, Interrupt, Monitor};
+use crate::base::monitor::{Interrupt, Monitor, MonitorEvent};
 use crate::restore::databases::in_use;
 use crate::restore::error::RestoreError;
-use crate::restore::execute::run::Run;
+use crate::restore::execute::run::RestoreRun;
 use crate::restore::options::RestoreOptions;
 use crate::restore::plan::RestorePlan;
-use crate::restore::plan::schedule::Schedule;
-use crate::restore::source::Source;
+use crate::restore::plan::schedule::FetchSchedule;
+use crate::restore::source::RestoreSource;
 use crate::restore::summary::RestoreSummary;
-use crate::sys::habits::times::Moment;
+use crate::sys::capabilities::times::KernelTime;
 
 /// Executes `plan`, with the options that it was made with.
 pub fn execute(
-    source: &dyn Source,
+    source: &dyn RestoreSource,
     plan: &RestorePlan,
     options: &RestoreOptions,
     monitor: &dyn Monitor,
     interrupt: &Interrupt,
 ) -> Result<RestoreSummary, RestoreError> {
     if plan.target != options.target {
-        return Err(RestoreError::OtherPlan);
+        return Err(RestoreError::PlanMismatch);
     }
-    plan.need_warm()?;
+    plan.require_warm()?;
     let used = in_use::databases(plan);
     if !used.is_empty() {
         return Err(RestoreError::InUse { used });
     }
     let started = Instant::now();
-    let run = Run::begin(source, plan, options, monitor, interrupt)?;
+    let run = RestoreRun::begin(source, plan, options, monitor, interrupt)?;
     let verified = match run.steps() {
         Ok(verified) => verified,
         Err(error) => {
-            run.give_up_all();
-            run.close_again();
+            run.abandon_all();
+            run.restore_ancestor_modes();
             run.journal.flush();
             return Err(error);
         }
     };
-    let ended = Moment::now();
+    let ended = KernelTime::now();
     if options.sync {
-        monitor.event(Event::Stage("synchronising"));
+        monitor.event(MonitorEvent::Stage("synchronising"));
         run.sync_file_systems().map_err(RestoreError::Target)?;
     }
-    run.leave_receipt(ended);
+    run.write_receipt(ended);
     Ok(run.finish(verified, started))
 }
 
-impl Run<'_> {
+impl RestoreRun<'_> {
     fn steps(&self) -> Result<Option<u64>, RestoreError> {
         let counts = self.plan.counts();
-        self.monitor.event(Event::Stage("restoring"));
-        self.monitor.event(Event::Total { files: counts.files, bytes: counts.restore_bytes });
-        self.open_up();
+        self.monitor.event(MonitorEvent::Stage("restoring"));
+        self.monitor.event(MonitorEvent::Total { files: counts.files, bytes: counts.restore_bytes });
+        self.make_writable();
         self.delete();
-        self.respell();
+        self.apply_case_renames();
         self.check_stopped()?;
         self.make_dirs();
         self.check_stopped()?;
@@ -94,7 +94,7 @@ impl Run<'_> {
                 }
                 let (blocks, options) = (&self.plan.blocks, self.options);
                 let (gap, most) = (options.gap_bytes, options.span_max_bytes);
-                let schedule = Schedule::new(blocks, items.placements(), is_wanted, gap, most);
+                let schedule = FetchSchedule::new(blocks, items.placements(), is_wanted, gap, most);
                 fetch::write_all(self, &schedule)?;
             }
         }
@@ -102,13 +102,13 @@ impl Run<'_> {
         self.make_links();
         self.check_stopped()?;
         let verified = self.options.verify.then(|| {
-            self.monitor.event(Event::Stage("verifying"));
+            self.monitor.event(MonitorEvent::Stage("verifying"));
             self.verify()
         });
         self.check_stopped()?;
-        self.lock_files();
+        self.set_immutable_flags();
         self.finish_dirs();
-        self.close_again();
+        self.restore_ancestor_modes();
         self.check_stopped()?;
         self.check_times();
         Ok(verified)

@@ -4,8 +4,8 @@
 //! a mistake. Whatever passes still harms nothing that is protected, because the planner skips protected entries one by
 //! one.
 
-pub(super) mod marks;
-pub(super) mod spared;
+pub(super) mod inodes;
+pub(super) mod skip;
 pub mod trust;
 
 use std::ffi::OsStr;
@@ -13,18 +13,18 @@ use std::fs;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Component, Path, PathBuf};
 
-use crate::restore::guard::trust::Trust;
+use crate::restore::guard::trust::AuthorTrust;
 use crate::restore::options::RestoreOptions;
-use crate::restore::source::Origin;
+use crate::restore::source::SnapshotToRestore;
 use crate::sys::file::absolute;
-use crate::sys::holders::identity;
-use crate::sys::mounts::Mounts;
+use crate::sys::mounts::MountTable;
+use crate::sys::open_files::identity;
 use crate::text::escape;
 
 #[derive(Clone, Copy)]
-pub struct Guards<'a> {
-    pub protected: &'a Protected,
-    pub trust: Trust<'a>,
+pub struct RestoreGuards<'a> {
+    pub protected: &'a ProtectedPaths,
+    pub trust: AuthorTrust<'a>,
     /// The exclude patterns that a person wrote. One that matches nothing may be mistyped, and then does not
     /// protect its files from deletion.
     pub typed_excludes: &'a [String],
@@ -33,7 +33,7 @@ pub struct Guards<'a> {
 /// The local files that backups and recoveries depend on. They are recognised by device and inode, so links and bind
 /// mounts do not matter, even bind mounts of a subdirectory. No restore deletes any of them.
 #[derive(Clone, Debug)]
-pub struct Protected {
+pub struct ProtectedPaths {
     /// The directories of the repository in use and of its replicas. Nothing is written there.
     pub stores: Vec<PathBuf>,
     /// The directories of other repositories. Nothing is written there.
@@ -48,7 +48,7 @@ pub struct Protected {
 
 /// For tests whose targets hold nothing of Lifeboat's.
 #[cfg(test)]
-pub static UNPROTECTED: Protected = Protected {
+pub static UNPROTECTED: ProtectedPaths = ProtectedPaths {
     stores: Vec::new(),
     other_stores: Vec::new(),
     local: Vec::new(),
@@ -58,7 +58,7 @@ pub static UNPROTECTED: Protected = Protected {
 
 /// Why nothing is written.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Refusal {
+pub enum RestoreRefusal {
     #[error("{} is inside the repository itself", escape::path(.0))]
     InRepository(PathBuf),
     #[error("the repository is inside {}, and --delete could delete it with all backups", escape::path(.0))]
@@ -72,24 +72,24 @@ pub enum Refusal {
         escape::path(place),
         escape::path(target)
     )]
-    Neighbours { place: PathBuf, target: PathBuf },
-    #[error("{}; nothing was changed", idle_excludes(.0))]
-    IdleExcludes(Vec<String>),
+    DeletesSiblings { place: PathBuf, target: PathBuf },
+    #[error("{}; nothing was changed", describe_unmatched_excludes(.0))]
+    UnmatchedExcludes(Vec<String>),
 }
 
-impl Refusal {
+impl RestoreRefusal {
     /// What to do instead.
     pub fn remedy(&self) -> String {
         match self {
-            Refusal::InRepository(_) | Refusal::Key(_) => "restore to another place".into(),
-            Refusal::AroundRepository(_) | Refusal::OwnDirectory(_) => {
+            RestoreRefusal::InRepository(_) | RestoreRefusal::Key(_) => "restore to another place".into(),
+            RestoreRefusal::AroundRepository(_) | RestoreRefusal::OwnDirectory(_) => {
                 "restore into another directory, or leave out --delete (in a plan or runbook, `delete`)"
                     .into()
             }
-            Refusal::Neighbours { place, .. } => {
+            RestoreRefusal::DeletesSiblings { place, .. } => {
                 format!("write --target {} (in a plan, `to`), or leave out --delete", escape::path(place))
             }
-            Refusal::IdleExcludes(_) => {
+            RestoreRefusal::UnmatchedExcludes(_) => {
                 "correct the pattern or leave it out: a name matches at any depth, /PATH from the top".into()
             }
         }
@@ -97,35 +97,39 @@ impl Refusal {
 }
 
 /// Says that `patterns` match nothing.
-pub fn idle_excludes(patterns: &[String]) -> String {
+pub fn describe_unmatched_excludes(patterns: &[String]) -> String {
     let shown: Vec<_> = patterns.iter().map(|pattern| escape::text(pattern)).collect();
     format!("nothing in the snapshot or at the target matches --exclude {}", shown.join(" or "))
 }
 
-impl Protected {
+impl ProtectedPaths {
     /// Refuses a restore whose destination is a mistake. `plan` calls this; a caller that changes anything
     /// before it plans calls it earlier too.
-    pub fn admit(&self, origin: &Origin, options: &RestoreOptions) -> Result<(), Refusal> {
-        spare_neighbours(options)?;
-        for place in places(origin, options) {
-            self.admit_place(&place)?;
+    pub fn check_restore(
+        &self,
+        origin: &SnapshotToRestore,
+        options: &RestoreOptions,
+    ) -> Result<(), RestoreRefusal> {
+        check_siblings(options)?;
+        for place in destinations(origin, options) {
+            self.check_path(&place)?;
             if !options.delete {
                 continue;
             }
             if self.stores.iter().any(|store| store.exists() && is_inside(store, &place)) {
-                return Err(Refusal::AroundRepository(place));
+                return Err(RestoreRefusal::AroundRepository(place));
             }
-            if with_parts(&self.local).iter().any(|own| is_same(own, &place)) {
-                return Err(Refusal::OwnDirectory(place));
+            if with_bind_mounts(&self.local).iter().any(|own| is_same(own, &place)) {
+                return Err(RestoreRefusal::OwnDirectory(place));
             }
         }
         Ok(())
     }
 
     /// Refuses to write at or below `place`, which need not exist, if it is in a repository.
-    pub fn admit_place(&self, place: &Path) -> Result<(), Refusal> {
+    pub fn check_path(&self, place: &Path) -> Result<(), RestoreRefusal> {
         if self.all_stores().iter().any(|store| is_inside(place, store)) {
-            return Err(Refusal::InRepository(absolute(place)));
+            return Err(RestoreRefusal::InRepository(absolute(place)));
         }
         Ok(())
     }
@@ -137,15 +141,15 @@ impl Protected {
 
     /// The directories of all repositories, and the parts of them that are mounted elsewhere.
     pub(super) fn all_stores(&self) -> Vec<PathBuf> {
-        with_parts(&[&self.stores[..], &self.other_stores[..]].concat())
+        with_bind_mounts(&[&self.stores[..], &self.other_stores[..]].concat())
     }
 
     /// Refuses to write the single file `path` if it is in a repository, or is a key in use.
-    pub fn admit_file(&self, path: &Path) -> Result<(), Refusal> {
+    pub fn check_file(&self, path: &Path) -> Result<(), RestoreRefusal> {
         if self.keys.iter().any(|key| is_same(key, path)) {
-            return Err(Refusal::Key(absolute(path)));
+            return Err(RestoreRefusal::Key(absolute(path)));
         }
-        self.admit_place(path)
+        self.check_path(path)
     }
 
     /// The directories that a running restore reads and writes for itself.
@@ -160,20 +164,20 @@ impl Protected {
         let real = paths.iter().filter_map(|path| fs::canonicalize(path).ok());
         let real: Vec<PathBuf> = real.filter(|path| !paths.contains(path)).collect();
         paths.extend(real);
-        with_parts(&paths)
+        with_bind_mounts(&paths)
     }
 }
 
 /// `directories`, followed by the paths at which mounts show parts of them.
-pub(super) fn with_parts(directories: &[PathBuf]) -> Vec<PathBuf> {
+pub(super) fn with_bind_mounts(directories: &[PathBuf]) -> Vec<PathBuf> {
     // Without /proc, only whole directories are recognised.
-    let mounts = Mounts::of_system().unwrap_or_default();
-    let parts = directories.iter().flat_map(|directory| mounts.parts_of(directory));
+    let mounts = MountTable::read().unwrap_or_default();
+    let parts = directories.iter().flat_map(|directory| mounts.outside_aliases(directory));
     directories.iter().cloned().chain(parts).collect()
 }
 
 /// The directories or files at the target that the restore is asked to write.
-fn places(origin: &Origin, options: &RestoreOptions) -> Vec<PathBuf> {
+fn destinations(origin: &SnapshotToRestore, options: &RestoreOptions) -> Vec<PathBuf> {
     let (target, selection) = (absolute(&options.target), &options.selection);
     let below = |path: &[u8]| {
         let path = Path::new(OsStr::from_bytes(path));
@@ -190,11 +194,11 @@ fn places(origin: &Origin, options: &RestoreOptions) -> Vec<PathBuf> {
 
 /// Refuses to delete in a target above the restored path's own place, which would delete everything else in
 /// the target. Usually the user forgot to append the directory's name to the target.
-fn spare_neighbours(options: &RestoreOptions) -> Result<(), Refusal> {
+fn check_siblings(options: &RestoreOptions) -> Result<(), RestoreRefusal> {
     let Some(path) = options.selection.subpath.as_deref().filter(|_| options.delete) else { return Ok(()) };
     let place = Path::new("/").join(OsStr::from_bytes(path));
     if place.parent().is_some_and(|above| is_inside(above, &options.target)) {
-        return Err(Refusal::Neighbours { place, target: options.target.clone() });
+        return Err(RestoreRefusal::DeletesSiblings { place, target: options.target.clone() });
     }
     Ok(())
 }

@@ -6,7 +6,7 @@
 //!
 //! Nothing is ever written outside the target, whatever the repository contains: all writing goes through
 //! `sys::target`, one name in one open directory at a time. Links are followed above the requested paths and
-//! nowhere else (`sys::way` has the rule).
+//! nowhere else (`sys::symlinks` has the rule).
 //!
 //! `plan` is the only way to write files at a target, and requires its guards: what must be protected
 //! (`guard`), and how far the snapshot's author is trusted (`trust`). `device` requires the same for a disk.
@@ -16,12 +16,12 @@
 pub mod cold;
 pub mod databases;
 pub mod device;
-pub mod earlier;
 pub mod error;
 pub mod execute;
 pub mod guard;
 pub mod options;
 pub mod plan;
+pub mod previous;
 pub mod repository;
 pub mod source;
 pub mod summary;

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use crate::base::budget::Budget;
+use crate::base::budget::MemoryBudget;
 use crate::sys::exact_path;
 use crate::sys::parallel;
 use crate::text::escape;
@@ -29,7 +29,7 @@ const REMOTE_FETCHERS: (usize, usize) = (4, 8);
 const REMOTE_WORKERS_MAX: usize = 8;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Overwrite {
+pub enum OverwriteMode {
     /// Keep existing files.
     Never,
     /// Keep files that are known to be the ones that were saved or restored. Compare the others and write the
@@ -65,7 +65,7 @@ pub struct OwnerPolicy {
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Selection {
+pub struct RestoreSelection {
     /// The path in the snapshot that becomes the target's contents; without it, everything is restored at
     /// its absolute path below the target.
     pub subpath: Option<Vec<u8>>,
@@ -77,23 +77,23 @@ pub struct Selection {
     /// Skip entries that match one of these patterns in gitignore syntax.
     pub exclude: Vec<String>,
     /// Restore only this sample of the regular files; all if `None`.
-    pub sample: Option<Sample>,
+    pub sample: Option<FileSample>,
 }
 
 /// A sample of files. Each file is selected by a hash of the seed and its path, so a later comparison needs
 /// no file list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Sample {
+pub struct FileSample {
     /// Files per million.
     pub per_million: u32,
     /// Each seed selects different files.
     pub seed: u64,
 }
 
-impl Sample {
+impl FileSample {
     /// True if the file at `path`, relative to the target and starting with `/`, belongs to the sample.
-    pub fn takes(self, path: &[u8]) -> bool {
+    pub fn includes(self, path: &[u8]) -> bool {
         let hash = blake3::Hasher::new().update(&self.seed.to_le_bytes()).update(path).finalize();
         let (number, _) = hash.as_bytes().split_at(8);
         let number = number.iter().fold(0u64, |number, byte| number << 8 | u64::from(*byte));
@@ -115,8 +115,8 @@ pub struct RestoreOptions {
     pub target: PathBuf,
     /// The directory for the journal of an interrupted restore.
     pub state_dir: PathBuf,
-    pub selection: Selection,
-    pub overwrite: Overwrite,
+    pub selection: RestoreSelection,
+    pub overwrite: OverwriteMode,
     /// Remove entries from restored directories that the snapshot does not have.
     pub delete: bool,
     /// Read back and compare every restored file.
@@ -148,8 +148,8 @@ impl RestoreOptions {
         Self {
             target: target.into(),
             state_dir: state_dir.into(),
-            selection: Selection::default(),
-            overwrite: Overwrite::default(),
+            selection: RestoreSelection::default(),
+            overwrite: OverwriteMode::default(),
             delete: false,
             verify: false,
             owners: OwnerPolicy::default(),
@@ -166,7 +166,7 @@ impl RestoreOptions {
     }
 
     /// Adapts these options to a remote store: a few large, concurrent requests.
-    pub fn from_afar(self, budget: Budget) -> Self {
+    pub fn for_remote_store(self, budget: MemoryBudget) -> Self {
         let workers = parallel::workers(self.workers).min(REMOTE_WORKERS_MAX);
         let fetchers = (budget.fetch_bytes() / (REMOTE_SPAN_MAX_BYTES / 2) as usize)
             .clamp(REMOTE_FETCHERS.0, REMOTE_FETCHERS.1);
@@ -177,12 +177,12 @@ impl RestoreOptions {
 
 #[cfg(test)]
 mod tests {
-    use super::{Budget, REMOTE_SPAN_MAX_BYTES, RestoreOptions};
+    use super::{MemoryBudget, REMOTE_SPAN_MAX_BYTES, RestoreOptions};
 
     #[test]
     fn all_requests_together_stay_within_the_budget() {
-        for budget in [0, 100 << 20, 128 << 20, 200 << 20, 1 << 30].map(Budget::new) {
-            let options = RestoreOptions::new("/", "/").from_afar(budget);
+        for budget in [0, 100 << 20, 128 << 20, 200 << 20, 1 << 30].map(MemoryBudget::new) {
+            let options = RestoreOptions::new("/", "/").for_remote_store(budget);
             assert!(options.fetchers as u64 * options.span_max_bytes <= budget.fetch_bytes() as u64);
             assert_eq!(options.span_max_bytes == REMOTE_SPAN_MAX_BYTES, budget.limit_bytes() == 1 << 30);
         }

@@ -1,47 +1,47 @@
 //! The plan: what a restore will do, as data. Planning changes nothing, anywhere.
 
-pub(super) mod branch;
+pub(super) mod case_folding;
+pub(super) mod directories;
+pub(super) mod extraneous;
 pub(super) mod hard_links;
 pub mod incomplete;
 pub mod items;
 pub(super) mod leaf;
 pub(super) mod listing;
 pub mod owners;
+pub(super) mod prefetch;
 pub(super) mod report;
 pub(super) mod rules;
 pub(super) mod schedule;
 pub(super) mod scope;
-pub(super) mod scouts;
 pub(super) mod selection;
-pub(super) mod spellings;
-pub(super) mod strays;
 pub(super) mod walk;
 
 use std::path::PathBuf;
 
 use crate::base::ids::{PackName, SnapshotId};
-use crate::base::monitor::{Event, Interrupt, Monitor};
+use crate::base::monitor::{Interrupt, Monitor, MonitorEvent};
 use crate::base::time::Timestamp;
-use crate::repo::tree::{Entry, EntryKind};
+use crate::repo::tree::{EntryKind, TreeEntry};
 use crate::restore::cold::{self, ColdCounts, ColdPack};
-use crate::restore::earlier::journal::{self, Past};
-use crate::restore::earlier::receipt::Mark;
 use crate::restore::error::RestoreError;
-use crate::restore::guard::marks::Marks;
-use crate::restore::guard::trust::{Trust, Withheld};
-use crate::restore::guard::{Guards, Refusal};
-use crate::restore::options::{RestoreOptions, Selection};
-use crate::restore::plan::items::{Action, Deletion, Item, Items, Respelling};
-use crate::restore::plan::listing::Listing;
-use crate::restore::plan::owners::Resolver;
-use crate::restore::plan::schedule::{BlockRef, Schedule};
-use crate::restore::plan::scouts::Scouts;
-use crate::restore::plan::walk::{Found, Walk};
-use crate::restore::source::{Origin, PackRef, Source};
-use crate::restore::summary::{Incomplete, at_target};
+use crate::restore::guard::inodes::ProtectedInodes;
+use crate::restore::guard::trust::{AuthorTrust, WithheldFeatures};
+use crate::restore::guard::{RestoreGuards, RestoreRefusal};
+use crate::restore::options::{RestoreOptions, RestoreSelection};
+use crate::restore::plan::items::{CaseRename, Deletion, EntryAction, PlanItem, PlanItems};
+use crate::restore::plan::listing::DirEntryQueue;
+use crate::restore::plan::owners::OwnerResolver;
+use crate::restore::plan::prefetch::TreePrefetcher;
+use crate::restore::plan::schedule::{BlockRef, FetchSchedule};
+use crate::restore::plan::walk::{RestoreDraft, RestorePlanner};
+use crate::restore::previous::journal::{self, JournalState};
+use crate::restore::previous::receipt::ReceiptHash;
+use crate::restore::source::{PackRef, RestoreSource, SnapshotToRestore};
+use crate::restore::summary::{IncompleteEntries, at_target};
 use crate::sys::dir::DirHandle;
 use crate::sys::exact_path::path_of;
-use crate::sys::table::Table;
+use crate::sys::spill_vec::SpillVec;
 
 /// The JSON schema's name.
 pub const SCHEMA: &str = "lifeboat.restore-plan/1";
@@ -51,31 +51,31 @@ pub const SCHEMA: &str = "lifeboat.restore-plan/1";
 pub struct RestorePlan {
     pub(in crate::restore) snapshot: SnapshotId,
     pub(in crate::restore) target: PathBuf,
-    pub(in crate::restore) items: Items,
+    pub(in crate::restore) items: PlanItems,
     pub(in crate::restore) packs: Vec<PackRef>,
     pub(in crate::restore) blocks: Vec<BlockRef>,
-    pub(in crate::restore) schedule: Schedule,
+    pub(in crate::restore) schedule: FetchSchedule,
     pub(in crate::restore) deletions: Vec<Deletion>,
-    pub(in crate::restore) respellings: Vec<Respelling>,
+    pub(in crate::restore) respellings: Vec<CaseRename>,
     /// The files for the receipt, by item number.
-    pub(in crate::restore) for_receipt: Table<(u32, Mark)>,
+    pub(in crate::restore) for_receipt: SpillVec<(u32, ReceiptHash)>,
     /// Item numbers of (log, database) for each database being updated.
     pub(in crate::restore) logs: Vec<(u32, u32)>,
     /// The snapshot directory that becomes the target, if the restore creates the target. An existing target
     /// keeps its mode and owner, because it may be shared, like /tmp.
-    pub(in crate::restore) root: Option<Entry>,
+    pub(in crate::restore) root: Option<TreeEntry>,
     /// True if the restore creates the target.
     pub(in crate::restore) makes_target: bool,
     pub(in crate::restore) inherits_group: bool,
-    pub(in crate::restore) withheld: Withheld,
+    pub(in crate::restore) withheld: WithheldFeatures,
     pub(in crate::restore) journal: PathBuf,
     pub(in crate::restore) resumes: bool,
     pub(in crate::restore) cold: Vec<ColdPack>,
     pub(in crate::restore) unmatched: Vec<String>,
-    pub(in crate::restore) idle_excludes: Vec<String>,
-    pub(in crate::restore) incomplete: Incomplete,
+    pub(in crate::restore) unmatched_excludes: Vec<String>,
+    pub(in crate::restore) incomplete: IncompleteEntries,
     warnings: Vec<String>,
-    counts: Counts,
+    counts: PlanCounts,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -87,7 +87,7 @@ pub struct PackReads {
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize)]
-pub struct Counts {
+pub struct PlanCounts {
     /// Regular files; hard links count once.
     pub files: u64,
     pub dirs: u64,
@@ -119,7 +119,7 @@ pub struct Counts {
 }
 
 /// Starts prefetching the trees, unless `selection` is narrow. [`plan`] does so itself; call it to read trees earlier.
-pub fn announce_trees(source: &dyn Source, selection: &Selection) {
+pub fn prefetch_trees(source: &dyn RestoreSource, selection: &RestoreSelection) {
     if selection.subpath.is_none() && selection.include.is_empty() {
         source.expect_all_trees();
     }
@@ -127,43 +127,44 @@ pub fn announce_trees(source: &dyn Source, selection: &Selection) {
 
 /// Plans the restore of `origin` from `source`, or refuses it.
 pub fn plan(
-    source: &dyn Source,
-    origin: &Origin,
+    source: &dyn RestoreSource,
+    origin: &SnapshotToRestore,
     options: &RestoreOptions,
-    guards: Guards<'_>,
+    guards: RestoreGuards<'_>,
     monitor: &dyn Monitor,
     interrupt: &Interrupt,
 ) -> Result<RestorePlan, RestoreError> {
-    Resolver::new(&options.owners).check()?;
-    guards.protected.admit(origin, options)?;
-    monitor.event(Event::Stage("planning"));
-    announce_trees(source, &options.selection);
+    OwnerResolver::new(&options.owners).check()?;
+    guards.protected.check_restore(origin, options)?;
+    monitor.event(MonitorEvent::Stage("planning"));
+    prefetch_trees(source, &options.selection);
     let journal = journal::path_of(options, &source.repository_id(), origin.snapshot);
-    let past = if options.resume { Past::read(&journal) } else { None };
+    let previous = if options.resume { JournalState::read(&journal) } else { None };
     let root = match DirHandle::open_root(&options.target) {
         Ok(root) => Some(root),
         Err(error) if error.is_not_found() => None,
         Err(error) => return Err(RestoreError::Target(error)),
     };
-    let made_before = past.as_ref().is_some_and(|past| past.made_target);
+    let made_before = previous.as_ref().is_some_and(|previous| previous.made_target);
     let makes_target = root.is_none() || made_before;
     let inherits = match &root {
         Some(root) => root.stat().map_err(RestoreError::Target)?.mode12 & 0o2000 != 0,
         None => false,
     };
-    let marks = Marks::of(guards.protected);
+    let protected_inodes = ProtectedInodes::of(guards.protected);
     let (mut found, withheld) = walk_as_trusted(guards.trust, |withheld| {
-        let (guarded, watch) = ((&marks, withheld), (monitor, interrupt));
-        let walk = Walk::new(source, origin, options, guarded, past.as_ref(), root.clone(), watch)?;
-        let read = |list: &_| Listing::scout(source, list);
-        Scouts::beside(read, options.workers, source.is_distant(), |scouts| walk.run(&scouts))
+        let (guarded, watch) = ((&protected_inodes, withheld), (monitor, interrupt));
+        let walk =
+            RestorePlanner::new(source, origin, options, guarded, previous.as_ref(), root.clone(), watch)?;
+        let read = |list: &_| DirEntryQueue::prefetch(source, list);
+        TreePrefetcher::scoped(read, options.workers, source.is_remote(), |scouts| walk.run(&scouts))
     })?;
     source.release_trees();
-    found.idle_excludes.retain(|pattern| guards.typed_excludes.contains(pattern));
-    let Found { items, packs, blocks, deletions, incomplete, warnings, root, .. } = found;
+    found.unmatched_excludes.retain(|pattern| guards.typed_excludes.contains(pattern));
+    let RestoreDraft { items, packs, blocks, deletions, incomplete, warnings, root, .. } = found;
     let is_wanted = |at: usize| items.get(items.placements()[at].item).changes_contents();
     let schedule =
-        Schedule::new(&blocks, items.placements(), is_wanted, options.gap_bytes, options.span_max_bytes);
+        FetchSchedule::new(&blocks, items.placements(), is_wanted, options.gap_bytes, options.span_max_bytes);
     let mut plan = RestorePlan {
         snapshot: origin.snapshot,
         target: options.target.clone(),
@@ -180,27 +181,27 @@ pub fn plan(
         inherits_group: inherits || found.inherits_group,
         withheld,
         journal,
-        resumes: past.is_some(),
+        resumes: previous.is_some(),
         cold: Vec::new(),
         unmatched: found.unmatched,
-        idle_excludes: found.idle_excludes,
+        unmatched_excludes: found.unmatched_excludes,
         incomplete,
         warnings,
-        counts: Counts::default(),
+        counts: PlanCounts::default(),
     };
-    plan.expect_excluded(options)?;
+    plan.check_excludes(options)?;
     plan.counts = plan.count();
     plan.cold = cold::find(source, &plan.packs_read())?;
-    monitor.event(Event::Total { files: plan.counts.files, bytes: plan.counts.restore_bytes });
+    monitor.event(MonitorEvent::Total { files: plan.counts.files, bytes: plan.counts.restore_bytes });
     Ok(plan)
 }
 
 /// Walks the snapshot. Only if it has something that could grant privileges is its key looked up; if that is
 /// not trusted, the walk is repeated without those things.
 fn walk_as_trusted(
-    trust: Trust<'_>,
-    walk: impl Fn(Withheld) -> Result<Found, RestoreError>,
-) -> Result<(Found, Withheld), RestoreError> {
+    trust: AuthorTrust<'_>,
+    walk: impl Fn(WithheldFeatures) -> Result<RestoreDraft, RestoreError>,
+) -> Result<(RestoreDraft, WithheldFeatures), RestoreError> {
     let declined = trust.declined();
     let found = walk(declined)?;
     let withheld = if found.grants_privileges { trust.withheld() } else { declined };
@@ -212,7 +213,7 @@ fn walk_as_trusted(
 }
 
 impl RestorePlan {
-    pub fn counts(&self) -> &Counts {
+    pub fn counts(&self) -> &PlanCounts {
         &self.counts
     }
 
@@ -222,7 +223,7 @@ impl RestorePlan {
     }
 
     /// What is left out because it could grant privileges to the snapshot's author.
-    pub fn withheld(&self) -> Withheld {
+    pub fn withheld(&self) -> WithheldFeatures {
         self.withheld
     }
 
@@ -232,12 +233,12 @@ impl RestorePlan {
     }
 
     /// Typed exclude patterns that match nothing, in the snapshot or at the target.
-    pub fn idle_excludes(&self) -> &[String] {
-        &self.idle_excludes
+    pub fn unmatched_excludes(&self) -> &[String] {
+        &self.unmatched_excludes
     }
 
     /// Requested entries that the backup could not read.
-    pub fn incomplete(&self) -> &Incomplete {
+    pub fn incomplete(&self) -> &IncompleteEntries {
         &self.incomplete
     }
 
@@ -275,33 +276,33 @@ impl RestorePlan {
     fn replaced(&self) -> impl Iterator<Item = u32> + '_ {
         let is_lost = |number: &u32| {
             let item = self.items.get(*number);
-            let differs = item.action == Action::Update && item.kind != EntryKind::Dir;
-            differs || item.replaces && item.action == Action::Create
+            let differs = item.action == EntryAction::Update && item.kind != EntryKind::Dir;
+            differs || item.replaces && item.action == EntryAction::Create
         };
         (0..self.items.len()).filter(is_lost)
     }
 
     /// Paths below the target of new entries other than directories.
     pub(in crate::restore) fn added(&self) -> impl Iterator<Item = Vec<u8>> + '_ {
-        let is_new = |item: &Item| item.action == Action::Create && item.kind != EntryKind::Dir;
+        let is_new = |item: &PlanItem| item.action == EntryAction::Create && item.kind != EntryKind::Dir;
         let numbers = 0..self.items.len();
         numbers.filter(move |number| is_new(self.items.get(*number))).map(|number| self.items.path(number))
     }
 
     /// Refuses to delete anything if a pattern that a person wrote has matched nothing.
-    fn expect_excluded(&self, options: &RestoreOptions) -> Result<(), Refusal> {
+    fn check_excludes(&self, options: &RestoreOptions) -> Result<(), RestoreRefusal> {
         let removes = || !self.deletions.is_empty() || self.items.list().iter().any(|item| item.replaces);
-        if options.delete && !self.idle_excludes.is_empty() && removes() {
-            return Err(Refusal::IdleExcludes(self.idle_excludes.clone()));
+        if options.delete && !self.unmatched_excludes.is_empty() && removes() {
+            return Err(RestoreRefusal::UnmatchedExcludes(self.unmatched_excludes.clone()));
         }
         Ok(())
     }
 
-    fn count(&self) -> Counts {
-        let mut counts = Counts { delete: self.deletions.len() as u64, ..Counts::default() };
+    fn count(&self) -> PlanCounts {
+        let mut counts = PlanCounts { delete: self.deletions.len() as u64, ..PlanCounts::default() };
         for number in 0..self.items.len() {
             let item = self.items.get(number);
-            if item.is_way && item.action == Action::Unchanged {
+            if item.is_ancestor && item.action == EntryAction::Unchanged {
                 continue;
             }
             let is_link = self.items.extra(number).is_some_and(|extra| extra.link_to.is_some());
@@ -309,7 +310,7 @@ impl RestorePlan {
                 EntryKind::File if !is_link => {
                     counts.files += 1;
                     counts.total_bytes = counts.total_bytes.saturating_add(item.size);
-                    if matches!(item.action, Action::Create | Action::Update) {
+                    if matches!(item.action, EntryAction::Create | EntryAction::Update) {
                         let bytes = self.items.content_bytes(number);
                         counts.restore_bytes = counts.restore_bytes.saturating_add(bytes);
                     }
@@ -318,14 +319,14 @@ impl RestorePlan {
                 _ => counts.others += 1,
             }
             let counted = match item.action {
-                Action::Create => &mut counts.create,
-                Action::Update => &mut counts.update,
-                Action::Metadata => &mut counts.metadata,
-                Action::Unchanged => &mut counts.unchanged,
-                Action::Kept => &mut counts.kept,
-                Action::Delete => &mut counts.delete,
-                Action::Refuse => &mut counts.refuse,
-                Action::Lost => &mut counts.lost,
+                EntryAction::Create => &mut counts.create,
+                EntryAction::Update => &mut counts.update,
+                EntryAction::Metadata => &mut counts.metadata,
+                EntryAction::Unchanged => &mut counts.unchanged,
+                EntryAction::Kept => &mut counts.kept,
+                EntryAction::Delete => &mut counts.delete,
+                EntryAction::Refuse => &mut counts.refuse,
+                EntryAction::Lost => &mut counts.lost,
             };
             *counted += 1;
         }
@@ -343,7 +344,7 @@ impl RestorePlan {
     }
 
     /// Fails if any pack is still cold. Called before anything is written.
-    pub(in crate::restore) fn need_warm(&self) -> Result<(), RestoreError> {
+    pub(in crate::restore) fn require_warm(&self) -> Result<(), RestoreError> {
         if self.cold.is_empty() {
             return Ok(());
         }

@@ -9,13 +9,15 @@ use crate::base::error_kind::ErrorKind;
 use crate::base::ids::{ChunkId, ChunkKind, PackName};
 use crate::base::secret::Secret32;
 use crate::chunker::Chunker;
-use crate::index::rows::{Location, PackRow};
+use crate::index::rows::{ChunkLocation, PackRow};
 use crate::pack::reader::chunk_id;
 use crate::repo::read::{IndexedRepository, ReadError};
 use crate::repo::snapshot::Snapshot;
-use crate::repo::tree::{ChunkList, Decoder, Entry, LeftOut};
-use crate::restore::source::{Origin, PackRef, Parts, Source, SourceError, TakeEntry};
-use crate::store::archive::{WarmUp, Warmth};
+use crate::repo::tree::{ChunkList, OmittedEntries, TreeDecoder, TreeEntry};
+use crate::restore::source::{
+    ChunkIdBatches, EntryCallback, PackRef, RestoreSource, SnapshotToRestore, SourceError,
+};
+use crate::store::archive::{ArchiveStatus, WarmUpRequest};
 use crate::store::error::StoreError;
 
 impl From<ReadError> for SourceError {
@@ -44,21 +46,25 @@ impl<'a> RepositorySource<'a> {
     }
 }
 
-impl Source for RepositorySource<'_> {
+impl RestoreSource for RepositorySource<'_> {
     fn repository_id(&self) -> String {
         self.repository.repository().id().to_string()
     }
 
-    fn is_distant(&self) -> bool {
-        self.repository.is_distant()
+    fn is_remote(&self) -> bool {
+        self.repository.is_remote()
     }
 
-    fn tree(&self, list: &ChunkList) -> Result<Vec<Entry>, SourceError> {
+    fn tree(&self, list: &ChunkList) -> Result<Vec<TreeEntry>, SourceError> {
         Ok(self.repository.read_tree(list)?)
     }
 
-    fn each_entry(&self, list: &ChunkList, take: &mut TakeEntry<'_>) -> Result<LeftOut, SourceError> {
-        let mut decoder = Decoder::default();
+    fn each_entry(
+        &self,
+        list: &ChunkList,
+        take: &mut EntryCallback<'_>,
+    ) -> Result<OmittedEntries, SourceError> {
+        let mut decoder = TreeDecoder::default();
         for id in self.repository.resolve(list)? {
             let chunk = self.repository.read_chunk(ChunkKind::Meta, &id)?;
             let entries = decoder.push(&chunk).map_err(ReadError::Tree)?;
@@ -80,11 +86,11 @@ impl Source for RepositorySource<'_> {
         Ok(self.repository.resolve(list)?)
     }
 
-    fn resolve_parts<'s>(&'s self, list: &'s ChunkList) -> Parts<'s> {
+    fn resolve_parts<'s>(&'s self, list: &'s ChunkList) -> ChunkIdBatches<'s> {
         Box::new(self.repository.id_parts(list).map(|ids| Ok(ids?)))
     }
 
-    fn locate(&self, id: &ChunkId) -> Result<Location, SourceError> {
+    fn locate(&self, id: &ChunkId) -> Result<ChunkLocation, SourceError> {
         Ok(self.repository.locate(ChunkKind::Data, id)?)
     }
 
@@ -96,7 +102,7 @@ impl Source for RepositorySource<'_> {
         Ok(self.repository.read_plain(&pack.name, ChunkKind::Data, pack.sealed_len, plain)?)
     }
 
-    fn another_copy(
+    fn read_other_copy(
         &self,
         pack: &PackRef,
         plain: Range<u64>,
@@ -118,11 +124,11 @@ impl Source for RepositorySource<'_> {
         self.repository.reports_warmth()
     }
 
-    fn warmth(&self, packs: &[PackRef]) -> Result<Vec<Warmth>, SourceError> {
+    fn warmth(&self, packs: &[PackRef]) -> Result<Vec<ArchiveStatus>, SourceError> {
         self.repository.warmth(&names(packs)).map_err(|error| cold_error("looked at", error))
     }
 
-    fn warm_up(&self, packs: &[PackRef], how: WarmUp) -> Result<(), SourceError> {
+    fn warm_up(&self, packs: &[PackRef], how: WarmUpRequest) -> Result<(), SourceError> {
         self.repository.warm_up(&names(packs), how).map_err(|error| cold_error("warmed up", error))
     }
 
@@ -156,12 +162,12 @@ fn cold_error(done: &str, error: StoreError) -> SourceError {
 }
 
 /// The parts of a snapshot's record that a restore needs.
-pub fn origin_of(snapshot: &Snapshot) -> Result<Origin, SourceError> {
+pub fn origin_of(snapshot: &Snapshot) -> Result<SnapshotToRestore, SourceError> {
     let root = snapshot
         .root
-        .read()
+        .decode()
         .ok_or_else(|| SourceError::damage(format!("snapshot {} has no root tree", snapshot.id)))?;
-    Ok(Origin {
+    Ok(SnapshotToRestore {
         snapshot: snapshot.id,
         root,
         sources: snapshot.sources.clone(),

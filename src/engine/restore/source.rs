@@ -8,9 +8,9 @@ use bytes::Bytes;
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::{ChunkId, PackName, SnapshotId};
 use crate::chunker::Chunker;
-use crate::index::rows::Location;
-use crate::repo::tree::{ChunkList, Entry, LeftOut};
-use crate::store::archive::{WarmUp, Warmth};
+use crate::index::rows::ChunkLocation;
+use crate::repo::tree::{ChunkList, OmittedEntries, TreeEntry};
+use crate::store::archive::{ArchiveStatus, WarmUpRequest};
 
 /// A part of the repository cannot be read.
 #[derive(Debug, thiserror::Error)]
@@ -37,33 +37,37 @@ pub struct PackRef {
     pub sealed_len: u64,
 }
 
-pub type TakeEntry<'a> = dyn FnMut(Entry) -> Result<(), SourceError> + 'a;
-pub type Parts<'a> = Box<dyn Iterator<Item = Result<Vec<ChunkId>, SourceError>> + 'a>;
+pub type EntryCallback<'a> = dyn FnMut(TreeEntry) -> Result<(), SourceError> + 'a;
+pub type ChunkIdBatches<'a> = Box<dyn Iterator<Item = Result<Vec<ChunkId>, SourceError>> + 'a>;
 
-pub trait Source: Sync {
+pub trait RestoreSource: Sync {
     fn repository_id(&self) -> String;
     /// The repository's state directory on this machine, where backups record what they have saved.
     fn state_dir(&self) -> Option<PathBuf> {
         None
     }
     /// True if each request costs a round trip.
-    fn is_distant(&self) -> bool;
+    fn is_remote(&self) -> bool;
     /// The entries of the tree in `list`, sorted by name and checked.
-    fn tree(&self, list: &ChunkList) -> Result<Vec<Entry>, SourceError>;
+    fn tree(&self, list: &ChunkList) -> Result<Vec<TreeEntry>, SourceError>;
     /// Passes the entries of a directory to `take`, and returns the names that the backup left out.
-    fn each_entry(&self, list: &ChunkList, take: &mut TakeEntry<'_>) -> Result<LeftOut, SourceError>;
+    fn each_entry(
+        &self,
+        list: &ChunkList,
+        take: &mut EntryCallback<'_>,
+    ) -> Result<OmittedEntries, SourceError>;
     /// Announces that most trees of a snapshot will be read.
     fn expect_all_trees(&self) {}
     /// Frees what was kept for reading trees.
     fn release_trees(&self) {}
     /// The chunk ids of `list`, with any indirection resolved.
     fn resolve(&self, list: &ChunkList) -> Result<Vec<ChunkId>, SourceError>;
-    /// Like [`Source::resolve`], for a part of the list at a time: that of a large disk fills hundreds of megabytes.
-    fn resolve_parts<'s>(&'s self, list: &'s ChunkList) -> Parts<'s> {
+    /// Like [`RestoreSource::resolve`], for a part of the list at a time: that of a large disk fills hundreds of megabytes.
+    fn resolve_parts<'s>(&'s self, list: &'s ChunkList) -> ChunkIdBatches<'s> {
         Box::new(std::iter::once(self.resolve(list)))
     }
-    fn locate(&self, id: &ChunkId) -> Result<Location, SourceError>;
-    /// Makes [`Source::locate`] use the full index from here on.
+    fn locate(&self, id: &ChunkId) -> Result<ChunkLocation, SourceError>;
+    /// Makes [`RestoreSource::locate`] use the full index from here on.
     fn complete_index(&self) -> Result<(), SourceError> {
         Ok(())
     }
@@ -71,7 +75,7 @@ pub trait Source: Sync {
     /// Fetches and decrypts one range of a data pack's plaintext.
     fn read_plain(&self, pack: &PackRef, plain: Range<u64>) -> Result<Vec<u8>, SourceError>;
     /// Reads the range from another copy of the pack, if there is one for which `is_right` returns true.
-    fn another_copy(
+    fn read_other_copy(
         &self,
         _pack: &PackRef,
         _plain: Range<u64>,
@@ -88,16 +92,16 @@ pub trait Source: Sync {
         false
     }
     /// Reports for each of `packs` whether it can be read now.
-    fn warmth(&self, packs: &[PackRef]) -> Result<Vec<Warmth>, SourceError>;
+    fn warmth(&self, packs: &[PackRef]) -> Result<Vec<ArchiveStatus>, SourceError>;
     /// Asks the store to make `packs` readable.
-    fn warm_up(&self, packs: &[PackRef], how: WarmUp) -> Result<(), SourceError>;
+    fn warm_up(&self, packs: &[PackRef], how: WarmUpRequest) -> Result<(), SourceError>;
     /// The id of a data chunk with these contents.
     fn chunk_id(&self, plain: &[u8]) -> ChunkId;
     fn chunker(&self) -> Result<Chunker, SourceError>;
 }
 
 #[derive(Clone, Debug)]
-pub struct Origin {
+pub struct SnapshotToRestore {
     pub snapshot: SnapshotId,
     /// The tree of `/`.
     pub root: ChunkList,

@@ -14,7 +14,7 @@ pub const SCHEMA: &str = "lifeboat.restore/1";
 
 /// A file or directory that was not restored.
 #[derive(Clone, Debug, Serialize)]
-pub struct Failure {
+pub struct EntryFailure {
     /// The path below the target, starting with `/` and escaped for display.
     pub path: String,
     pub why: String,
@@ -22,9 +22,9 @@ pub struct Failure {
     pub damage: bool,
 }
 
-impl Failure {
+impl EntryFailure {
     /// The whole path, for messages.
-    pub fn place(&self, target: impl AsRef<Path>) -> String {
+    pub fn full_path(&self, target: impl AsRef<Path>) -> String {
         let target = show_path(target.as_ref().as_os_str().as_bytes());
         if self.path == "/" { target } else { format!("{}{}", target.trim_end_matches('/'), self.path) }
     }
@@ -55,12 +55,12 @@ pub struct RestoreSummary {
     pub deleted: u64,
     /// Number of entries not restored for reasons that the user can fix; `refusals` lists them.
     pub refused: u64,
-    pub refusals: Vec<Failure>,
+    pub refusals: Vec<EntryFailure>,
     /// Everything that could not be restored.
-    pub failed: Vec<Failure>,
+    pub failed: Vec<EntryFailure>,
     /// The first thousand entries that were not restored exactly, because the target rejected their metadata
     /// or the backup could not read them completely.
-    pub incomplete: Vec<Failure>,
+    pub incomplete: Vec<EntryFailure>,
     /// Total number of incomplete entries.
     pub incomplete_count: u64,
     /// Include patterns that match nothing in the snapshot.
@@ -103,12 +103,12 @@ pub(super) const NAMED_MAX: usize = 1000;
 
 /// Incomplete entries: the total count, and the first thousand by name.
 #[derive(Clone, Debug, Default)]
-pub struct Incomplete {
-    pub named: Vec<Failure>,
+pub struct IncompleteEntries {
+    pub named: Vec<EntryFailure>,
     pub count: u64,
 }
 
-impl Incomplete {
+impl IncompleteEntries {
     /// Adds the entry at `path`, which is relative to the target and empty for the target itself.
     pub fn add(&mut self, path: &[u8], why: String) {
         self.push(shown(path), why);
@@ -117,7 +117,7 @@ impl Incomplete {
     pub(super) fn push(&mut self, path: String, why: String) {
         self.count += 1;
         if self.named.len() < NAMED_MAX {
-            self.named.push(Failure { path, why, damage: false });
+            self.named.push(EntryFailure { path, why, damage: false });
         }
     }
 }

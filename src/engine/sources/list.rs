@@ -9,26 +9,28 @@ use std::sync::Arc;
 
 use crate::base::limits;
 use crate::base::time::Clock as _;
-use crate::filter::{DirFilter, Reason};
+use crate::filter::{DirFilter, ExcludeReason};
 use crate::repo::snapshot::attachment::DIRECTORY;
-use crate::sources::folder::{Folder, reopen};
+use crate::sources::open_dirs::{WalkDir, reopen};
 use crate::sources::root::RootNode;
-use crate::sources::scanned::{DirKind, Found, Named, Next, Request, SLACK_MAX, Scanned, Ticket};
-use crate::sources::walk::Walk;
+use crate::sources::scanned::{
+    ListingRequest, ListingTicket, NestedSources, SLACK_MAX, SourceDir, WalkAction, WalkDirKind, WalkEntry,
+};
+use crate::sources::walk::SourceWalk;
 use crate::sys::clock::SystemClock;
-use crate::sys::dir::{DirHandle, Listed, Listing, StatFailure, scan};
+use crate::sys::dir::{DirHandle, DirListing, StatEntry, StatFailure, scan};
 use crate::sys::error::{SysError, SysResult};
+use crate::sys::fd_retry::with_fd_retry;
 use crate::sys::meta::{flags, xattrs};
-use crate::sys::mounts::Mounts;
-use crate::sys::path::Place;
-use crate::sys::patience::patiently;
+use crate::sys::mounts::MountTable;
+use crate::sys::path::SharedPath;
 use crate::sys::stat::{FileKind, Stat};
 
 /// Names and values of extended attributes.
-type Xattrs = Vec<(Vec<u8>, Vec<u8>)>;
+type XattrValues = Vec<(Vec<u8>, Vec<u8>)>;
 
 /// The extended attributes that could be read, and a fault if there are others.
-pub fn xattrs_and_fault(read: io::Result<xattrs::Xattrs>) -> (Xattrs, Option<String>) {
+pub fn xattrs_and_fault(read: io::Result<xattrs::Xattrs>) -> (XattrValues, Option<String>) {
     match read {
         Ok(found) => {
             let fault = found.unreadable.first().map(|(name, error)| unreadable_attribute(name, error));
@@ -38,67 +40,67 @@ pub fn xattrs_and_fault(read: io::Result<xattrs::Xattrs>) -> (Xattrs, Option<Str
     }
 }
 
-impl Scanned {
-    fn open(walk: &Walk<'_>, dir: DirHandle) -> SysResult<Self> {
+impl SourceDir {
+    fn open(walk: &SourceWalk<'_>, dir: DirHandle) -> SysResult<Self> {
         let seen = SystemClock.now();
         let stat = dir.stat()?;
         let (xattrs, own_fault) = xattrs_and_fault(xattrs::read(&dir));
         Ok(Self {
             stat,
-            seen,
+            stat_time: seen,
             filter: None,
             xattrs,
             flags: flags::get(&dir).unwrap_or(0),
-            dir: Arc::new(Folder::new(dir, &walk.folders)),
+            dir: Arc::new(WalkDir::new(dir, &walk.open_dirs)),
             entries: VecDeque::new(),
             excluded: Vec::new(),
             faults: Vec::new(),
             vanished: Vec::new(),
-            lost: Vec::new(),
-            contents: None,
+            unreachable: Vec::new(),
+            contents_excluded: None,
             own_fault,
             warnings: Vec::new(),
-            is_between: false,
-            doubt: None,
+            is_ancestor_only: false,
+            incomplete_reason: None,
         })
     }
 
     /// Records that none of the sources at and below `path` can be reached.
-    fn lose(&mut self, path: &[u8], node: &RootNode, error: &SysError) {
+    fn mark_unreachable(&mut self, path: &[u8], node: &RootNode, error: &SysError) {
         let again = |path: &[u8]| {
             let source = io::Error::new(error.io_kind(), error.source.to_string());
             SysError::new(error.op, path, source)
         };
         if node.is_source {
-            self.lost.push((path.to_vec(), again(path)));
+            self.unreachable.push((path.to_vec(), again(path)));
         }
         for (name, child) in &node.children {
-            self.lose(&join(path, name), child, error);
+            self.mark_unreachable(&join(path, name), child, error);
         }
     }
 }
 
-impl Walk<'_> {
-    pub(super) fn list(&self, request: Request) -> SysResult<Scanned> {
-        let Request { what, path } = request;
+impl SourceWalk<'_> {
+    pub(super) fn list(&self, request: ListingRequest) -> SysResult<SourceDir> {
+        let ListingRequest { kind: what, path } = request;
         match what {
-            DirKind::Inside { parent, name, filter, named } => {
+            WalkDirKind::Inside { parent, name, filter, named } => {
                 let parent = parent.open()?;
-                let dir = patiently(|| parent.open_child(&name))?;
+                let dir = with_fd_retry(|| parent.open_child(&name))?;
                 self.list_inside(dir, &path, &filter, named)
             }
-            DirKind::Root(node) if node.is_source => {
-                let dir = patiently(|| DirHandle::open_root(&self.redirect(&path)))?;
+            WalkDirKind::Root(node) if node.is_source => {
+                let dir = with_fd_retry(|| DirHandle::open_root(&self.redirect(&path)))?;
                 let filter = Arc::new(self.filter().root(&path, &dir.stat()?));
                 self.list_inside(dir, &path, &filter, node.children)
             }
-            DirKind::Root(node) => self.list_between(&path, node.children),
+            WalkDirKind::Root(node) => self.list_ancestor(&path, node.children),
         }
     }
 
     /// Lists a directory again, by the same rules.
-    pub fn list_again(&self, place: &Place, filter: &Arc<DirFilter>) -> SysResult<Scanned> {
-        self.list_inside(reopen(place)?, &place.path(), filter, Named::new())
+    pub fn list_again(&self, dir_path: &SharedPath, filter: &Arc<DirFilter>) -> SysResult<SourceDir> {
+        self.list_inside(reopen(dir_path)?, &dir_path.path(), filter, NestedSources::new())
     }
 
     fn list_inside(
@@ -106,19 +108,19 @@ impl Walk<'_> {
         dir: DirHandle,
         path: &[u8],
         filter: &Arc<DirFilter>,
-        mut named: Named,
-    ) -> SysResult<Scanned> {
-        let mut scanned = Scanned::open(self, dir.clone())?;
+        mut named: NestedSources,
+    ) -> SysResult<SourceDir> {
+        let mut scanned = SourceDir::open(self, dir.clone())?;
         scanned.filter = Some(Arc::clone(filter));
-        let Listing { entries, errors } = self.scan(&dir, path, &mut scanned)?;
-        let listing = Listing { entries, errors: Vec::new() };
+        let DirListing { entries, errors } = self.scan(&dir, path, &mut scanned)?;
+        let listing = DirListing { entries, errors: Vec::new() };
         let entered = filter.enter(&dir, path, &listing);
         scanned.warnings = entered.warnings;
         let inside = Arc::new(entered.filter);
         let mut found = Vec::with_capacity(listing.entries.len());
         let mut below = join(path, b"");
         let own_len = below.len();
-        for listed in consumed(listing.entries) {
+        for listed in drain_shrinking(listing.entries) {
             below.truncate(own_len);
             below.extend_from_slice(&listed.name);
             let named = named.remove(&listed.name).unwrap_or_default();
@@ -127,7 +129,7 @@ impl Walk<'_> {
                 continue;
             }
             let is_skipped = entered.contents.as_ref().is_some_and(|why| why.tag() != Some(&listed.name));
-            let reason = if is_skipped { None } else { inside.judge(&dir, &below, &listed) };
+            let reason = if is_skipped { None } else { inside.evaluate(&dir, &below, &listed) };
             if is_skipped || reason.is_some() {
                 scanned.excluded.extend(reason.map(|reason| (listed.name.clone(), reason)));
                 if !named.children.is_empty() {
@@ -135,8 +137,10 @@ impl Walk<'_> {
                 }
                 continue;
             }
-            let next = match (listed.stat.kind, inside.judge_unopened(&listed)) {
-                (FileKind::Dir, Some(reason)) if named.children.is_empty() => Next::Keep(reason.into()),
+            let next = match (listed.stat.kind, inside.evaluate_before_open(&listed)) {
+                (FileKind::Dir, Some(reason)) if named.children.is_empty() => {
+                    WalkAction::SkipContents(reason.into())
+                }
                 (FileKind::Dir, Some(_)) => {
                     found.push(self.root(below.clone(), listed, named));
                     continue;
@@ -144,30 +148,33 @@ impl Walk<'_> {
                 (FileKind::Dir, None) => {
                     let (parent, name) = (Arc::clone(&scanned.dir), listed.name.clone());
                     let (filter, named) = (Arc::clone(&inside), named.children);
-                    Next::Enter(Ticket::new(DirKind::Inside { parent, name, filter, named }, below.clone()))
+                    WalkAction::Enter(ListingTicket::new(
+                        WalkDirKind::Inside { parent, name, filter, named },
+                        below.clone(),
+                    ))
                 }
-                _ => Next::Take,
+                _ => WalkAction::BackUp,
             };
-            found.push(Found { listed, next, is_source: false });
+            found.push(WalkEntry { listed, action: next, is_source: false });
         }
-        for unseen in errors {
-            self.take_unseen(&mut scanned, &mut found, path, &inside, unseen);
+        for failure in errors {
+            self.handle_stat_failure(&mut scanned, &mut found, path, &inside, failure);
         }
         for (name, node) in &named {
             let below = join(path, name);
             let error = SysError::new("find", &below[..], io::Error::from(io::ErrorKind::NotFound));
-            scanned.lose(&below, node, &error);
+            scanned.mark_unreachable(&below, node, &error);
         }
         found.sort_unstable_by(|one, other| one.listed.name.cmp(&other.listed.name));
         scanned.entries = found.into();
-        scanned.contents = entered.contents;
+        scanned.contents_excluded = entered.contents;
         Ok(scanned)
     }
 
     /// Reads the directory, and leaves out entries that no snapshot can hold.
-    fn scan(&self, dir: &DirHandle, path: &[u8], scanned: &mut Scanned) -> SysResult<Listing> {
+    fn scan(&self, dir: &DirHandle, path: &[u8], scanned: &mut SourceDir) -> SysResult<DirListing> {
         let mut listing = scan(dir)?;
-        if self.reserves && path == b"/" {
+        if self.reserves_attachment_dir && path == b"/" {
             let at = listing.entries.iter().position(|listed| listed.name == DIRECTORY.as_bytes());
             if let Some(listed) = at.map(|at| listing.entries.remove(at)) {
                 let why = "left out, because the snapshot keeps its attachments there; rename or exclude \
@@ -189,58 +196,58 @@ impl Walk<'_> {
     }
 
     /// Handles an entry for which `stat` fails, such as a dead mount point.
-    fn take_unseen(
+    fn handle_stat_failure(
         &self,
-        scanned: &mut Scanned,
-        found: &mut Vec<Found>,
+        scanned: &mut SourceDir,
+        found: &mut Vec<WalkEntry>,
         path: &[u8],
         filter: &DirFilter,
-        unseen: StatFailure,
+        failure: StatFailure,
     ) {
-        let StatFailure { name, kind, ino, error } = unseen;
+        let StatFailure { name, kind, ino, error } = failure;
         let below = join(path, &name);
         if error.kind() == io::ErrorKind::NotFound {
             return scanned.vanished.push((name, ino));
         }
-        if let Some(reason) = filter.judge_unseen(&below, kind) {
+        if let Some(reason) = filter.evaluate_path(&below, kind) {
             return scanned.excluded.push((name, reason));
         }
         if kind != Some(FileKind::Dir) {
             return scanned.faults.push((name, error.to_string()));
         }
         let real = scanned.dir.path_of(&name);
-        let is_mount = || Mounts::of_system().is_ok_and(|mounts| mounts.has(&real));
-        let next = if filter.stays_on_one() && is_mount() {
-            Next::Keep(Reason::OtherFileSystem.into())
+        let is_mount = || MountTable::read().is_ok_and(|mounts| mounts.is_mount_point(&real));
+        let next = if filter.is_one_file_system() && is_mount() {
+            WalkAction::SkipContents(ExcludeReason::OtherFileSystem.into())
         } else {
-            Next::Closed(SysError::new("look at", &below[..], error).into())
+            WalkAction::Unreadable(SysError::new("look at", &below[..], error).into())
         };
         // The owner is unknown, so use the parent directory's metadata.
         let stat = Stat { ino: 0, ..scanned.stat.clone() };
-        found.push(Found { listed: Listed { name, stat }, next, is_source: false });
+        found.push(WalkEntry { listed: StatEntry { name, stat }, action: next, is_source: false });
     }
 
     /// A source, or a directory or link that leads to one.
-    fn root(&self, path: Vec<u8>, listed: Listed, node: RootNode) -> Found {
+    fn root(&self, path: Vec<u8>, listed: StatEntry, node: RootNode) -> WalkEntry {
         let is_source = node.is_source;
         let next = match listed.stat.kind {
-            FileKind::Dir => Next::Enter(Ticket::new(DirKind::Root(node), path)),
-            _ => Next::Take,
+            FileKind::Dir => WalkAction::Enter(ListingTicket::new(WalkDirKind::Root(node), path)),
+            _ => WalkAction::BackUp,
         };
-        Found { listed, next, is_source }
+        WalkEntry { listed, action: next, is_source }
     }
 
-    fn list_between(&self, path: &[u8], named: Named) -> SysResult<Scanned> {
-        let dir = patiently(|| DirHandle::open_way(&self.redirect(path)))?;
-        let mut scanned = Scanned::open(self, dir.clone())?;
-        scanned.is_between = true;
+    fn list_ancestor(&self, path: &[u8], named: NestedSources) -> SysResult<SourceDir> {
+        let dir = with_fd_retry(|| DirHandle::open_ancestor(&self.redirect(path)))?;
+        let mut scanned = SourceDir::open(self, dir.clone())?;
+        scanned.is_ancestor_only = true;
         // The directory is not itself a source, so its unreadable attributes are not a fault.
         scanned.own_fault = None;
         for (name, node) in named {
             let below = join(path, &name);
             match dir.stat_child(&name) {
-                Ok(stat) => scanned.entries.push_back(self.root(below, Listed { name, stat }, node)),
-                Err(error) => scanned.lose(&below, &node, &error),
+                Ok(stat) => scanned.entries.push_back(self.root(below, StatEntry { name, stat }, node)),
+                Err(error) => scanned.mark_unreachable(&below, &node, &error),
             }
         }
         Ok(scanned)
@@ -248,7 +255,7 @@ impl Walk<'_> {
 }
 
 /// The entries in order. A long listing is shrunk as it is consumed.
-fn consumed(mut entries: Vec<Listed>) -> impl Iterator<Item = Listed> {
+fn drain_shrinking(mut entries: Vec<StatEntry>) -> impl Iterator<Item = StatEntry> {
     entries.reverse();
     std::iter::from_fn(move || {
         if entries.capacity() - entries.len() > SLACK_MAX {

@@ -3,12 +3,12 @@
 //! The walk decides which entries belong to a backup, and the files cache records which file was saved with which
 //! contents. `diff` and `restore` use the same code, so they agree with the backup.
 
-pub mod catalogue;
-pub mod folder;
+pub mod content_class;
+pub mod files_cache;
 pub mod list;
-pub mod named;
+pub mod open_dirs;
+pub mod path_list;
 pub mod root;
-pub mod saved;
 pub mod scanned;
-pub mod texture;
+pub mod unchanged;
 pub mod walk;

@@ -11,9 +11,9 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
 
 use crate::filter::Filter;
-use crate::sources::folder::OpenFolders;
+use crate::sources::open_dirs::OpenDirLimit;
 use crate::sources::root::RootNode;
-use crate::sources::scanned::{DirKind, Next, Scanned, Ticket};
+use crate::sources::scanned::{ListingTicket, SourceDir, WalkAction, WalkDirKind};
 use crate::sys::block::is_block_device;
 use crate::sys::error::SysResult;
 use crate::sys::stat::FileKind;
@@ -24,24 +24,24 @@ const DIRS_AHEAD_MAX: usize = 256;
 const ENTRIES_AHEAD_MAX: usize = 1 << 13;
 
 /// The walk's state, shared by its threads.
-pub struct Walk<'a> {
+pub struct SourceWalk<'a> {
     filter: &'a Filter,
-    stack: Mutex<Vec<Arc<Ticket>>>,
+    stack: Mutex<Vec<Arc<ListingTicket>>>,
     wake: Condvar,
     /// Helpers that wait for `wake`. Changed only while `stack` is locked.
     sleepers: AtomicUsize,
     dirs_ahead: AtomicUsize,
     entries_ahead: AtomicUsize,
     stopped: AtomicBool,
-    pub(super) reserves: bool,
+    pub(super) reserves_attachment_dir: bool,
     redirects: &'a [(PathBuf, PathBuf)],
-    pub(super) folders: Arc<OpenFolders>,
+    pub(super) open_dirs: Arc<OpenDirLimit>,
 }
 
 /// `(from, to)` pairs of directories: files are read from `to` but recorded under `from`.
 pub type Redirects = Vec<(PathBuf, PathBuf)>;
 
-impl<'a> Walk<'a> {
+impl<'a> SourceWalk<'a> {
     /// Creates a walk with the rules of `filter`, for a process that may have `descriptors` files open.
     pub fn new(filter: &'a Filter, descriptors: u64) -> Self {
         Self {
@@ -52,9 +52,9 @@ impl<'a> Walk<'a> {
             dirs_ahead: AtomicUsize::new(0),
             entries_ahead: AtomicUsize::new(0),
             stopped: AtomicBool::new(false),
-            reserves: false,
+            reserves_attachment_dir: false,
             redirects: &[],
-            folders: OpenFolders::within(descriptors),
+            open_dirs: OpenDirLimit::for_fd_limit(descriptors),
         }
     }
 
@@ -93,22 +93,22 @@ impl<'a> Walk<'a> {
     }
 
     /// With `reserves`, leaves out a real `/.lifeboat`, because attachments are stored there.
-    pub fn reserving(self, reserves: bool) -> Self {
-        Self { reserves, ..self }
+    pub fn reserving_attachment_dir(self, reserves: bool) -> Self {
+        Self { reserves_attachment_dir: reserves, ..self }
     }
 
     /// The ticket of `/`, with the sources below it.
-    pub fn start(&self, root: RootNode) -> Arc<Ticket> {
+    pub fn start(&self, root: RootNode) -> Arc<ListingTicket> {
         self.start_at(b"/", root)
     }
 
     /// The ticket of the directory `path`, for a walk that begins there.
-    pub fn start_at(&self, path: &[u8], root: RootNode) -> Arc<Ticket> {
-        Ticket::new(DirKind::Root(root), path.to_vec())
+    pub fn start_at(&self, path: &[u8], root: RootNode) -> Arc<ListingTicket> {
+        ListingTicket::new(WalkDirKind::Root(root), path.to_vec())
     }
 
     /// Lists directories ahead until the walk is stopped; run by each helper thread.
-    pub fn help(&self) {
+    pub fn run_helper(&self) {
         while let Some(ticket) = self.next_ticket() {
             if let Some(request) = ticket.begin() {
                 let result = self.list(*request);
@@ -129,7 +129,7 @@ impl<'a> Walk<'a> {
         self.wake.notify_all();
     }
 
-    fn next_ticket(&self) -> Option<Arc<Ticket>> {
+    fn next_ticket(&self) -> Option<Arc<ListingTicket>> {
         let mut stack = self.stack.lock().unwrap_or_else(PoisonError::into_inner);
         loop {
             if self.stopped.load(Ordering::Acquire) {
@@ -148,12 +148,12 @@ impl<'a> Walk<'a> {
 
     /// True if less than 1/`parts` of the budget is in use.
     fn has_room(&self, parts: usize) -> bool {
-        self.dirs_ahead.load(Ordering::Relaxed) * parts < DIRS_AHEAD_MAX.min(self.folders.max() / 2)
+        self.dirs_ahead.load(Ordering::Relaxed) * parts < DIRS_AHEAD_MAX.min(self.open_dirs.max() / 2)
             && self.entries_ahead.load(Ordering::Relaxed) * parts < ENTRIES_AHEAD_MAX
     }
 
     /// Wakes the helpers if they have much to do. Waking them for each directory costs as much as listing it.
-    fn wake_for(&self, stack: &[Arc<Ticket>], is_urgent: bool) {
+    fn wake_helpers(&self, stack: &[Arc<ListingTicket>], is_urgent: bool) {
         if self.sleepers.load(Ordering::Relaxed) > 0
             && !stack.is_empty()
             && self.has_room(if is_urgent { 1 } else { 2 })
@@ -163,7 +163,7 @@ impl<'a> Walk<'a> {
     }
 
     /// Returns the listing for `ticket`, producing it on this thread if no helper has started on it.
-    pub fn take(&self, ticket: &Ticket) -> SysResult<Scanned> {
+    pub fn take(&self, ticket: &ListingTicket) -> SysResult<SourceDir> {
         if let Some(request) = ticket.begin() {
             let result = self.list(*request);
             ticket.close();
@@ -176,20 +176,20 @@ impl<'a> Walk<'a> {
         if let Ok(scanned) = &result {
             self.dirs_ahead.fetch_sub(1, Ordering::Relaxed);
             self.entries_ahead.fetch_sub(scanned.entries.len(), Ordering::Relaxed);
-            self.wake_for(&self.stack.lock().unwrap_or_else(PoisonError::into_inner), false);
+            self.wake_helpers(&self.stack.lock().unwrap_or_else(PoisonError::into_inner), false);
         }
         result
     }
 
-    fn push_children(&self, scanned: &Scanned) {
-        let tickets = scanned.entries.iter().rev().filter_map(|found| match &found.next {
-            Next::Enter(ticket) => Some(Arc::clone(ticket)),
+    fn push_children(&self, scanned: &SourceDir) {
+        let tickets = scanned.entries.iter().rev().filter_map(|found| match &found.action {
+            WalkAction::Enter(ticket) => Some(Arc::clone(ticket)),
             _ => None,
         });
         let mut stack = self.stack.lock().unwrap_or_else(PoisonError::into_inner);
         // Tickets that the consumer listed itself are on top of the stack, because it uses the same order.
         while stack.pop_if(|ticket| !ticket.is_waiting()).is_some() {}
         stack.extend(tickets);
-        self.wake_for(&stack, true);
+        self.wake_helpers(&stack, true);
     }
 }

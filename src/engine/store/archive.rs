@@ -14,11 +14,11 @@ use tokio::task::JoinSet;
 
 use crate::base::time::Timestamp;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 use crate::store::{Store, StoreFuture};
 
 /// Maximum concurrent requests; the store's own limit may be lower.
-const AT_ONCE: usize = 32;
+const CONCURRENCY_MAX: usize = 32;
 
 /// The storage class of an object that cannot be read immediately.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize)]
@@ -64,7 +64,7 @@ impl ArchiveClass {
     }
 
     /// True if a copy expires after the requested days. Intelligent-Tiering moves objects automatically.
-    pub fn has_days(self) -> bool {
+    pub fn has_expiry(self) -> bool {
         matches!(self, ArchiveClass::Glacier | ArchiveClass::DeepArchive)
     }
 }
@@ -93,14 +93,14 @@ impl WarmUpSpeed {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct WarmUp {
+pub struct WarmUpRequest {
     pub speed: WarmUpSpeed,
     /// Days until the copy expires.
     pub days: u32,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Warmth {
+pub enum ArchiveStatus {
     Warm,
     /// A readable copy was requested but is not ready yet.
     Warming(ArchiveClass),
@@ -108,34 +108,34 @@ pub enum Warmth {
     Cold(ArchiveClass),
 }
 
-impl Warmth {
+impl ArchiveStatus {
     /// The object's storage class, if it cannot be read now.
     pub fn class(self) -> Option<ArchiveClass> {
         match self {
-            Warmth::Warm => None,
-            Warmth::Warming(class) | Warmth::Cold(class) => Some(class),
+            ArchiveStatus::Warm => None,
+            ArchiveStatus::Warming(class) | ArchiveStatus::Cold(class) => Some(class),
         }
     }
 }
 
 /// The cold-storage operations of a store with archive classes. See [`Store::archive`].
-pub trait Archive: Send + Sync + fmt::Debug {
+pub trait ColdStorage: Send + Sync + fmt::Debug {
     /// Whether an object may need warming up: `false` if a listing showed it readable. Sends no request.
-    fn may_be_cold(&self, key: &Key) -> bool;
+    fn may_be_cold(&self, key: &ObjectKey) -> bool;
 
     /// A pack's minimum storage duration and retrieval fees, according to its last listing. Sends no request.
-    fn bill(&self, _key: &Key) -> Option<Bill> {
+    fn billing_terms(&self, _key: &ObjectKey) -> Option<BillingTerms> {
         None
     }
 
-    fn warmth<'a>(&'a self, key: &'a Key) -> StoreFuture<'a, Warmth>;
+    fn archive_status<'a>(&'a self, key: &'a ObjectKey) -> StoreFuture<'a, ArchiveStatus>;
 
     /// Requests a readable copy. Also `Ok` if one was requested earlier or exists.
-    fn warm_up<'a>(&'a self, key: &'a Key, how: WarmUp) -> StoreFuture<'a, ()>;
+    fn warm_up<'a>(&'a self, key: &'a ObjectKey, how: WarmUpRequest) -> StoreFuture<'a, ()>;
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Bill {
+pub struct BillingTerms {
     /// The object is billed until then, even if it is deleted.
     pub until: Timestamp,
     pub charges_reads: bool,
@@ -143,49 +143,56 @@ pub struct Bill {
 
 /// Whether each of `keys` can be read now. Sends no request for objects known to be readable. A missing
 /// object counts as warm: it cannot be warmed up, and the reader will report it.
-pub async fn warmth_of(store: Arc<dyn Store>, keys: Vec<Key>) -> Result<Vec<Warmth>, StoreError> {
+pub async fn archive_statuses(
+    store: Arc<dyn Store>,
+    keys: Vec<ObjectKey>,
+) -> Result<Vec<ArchiveStatus>, StoreError> {
     if store.archive().is_none() {
-        return Ok(vec![Warmth::Warm; keys.len()]);
+        return Ok(vec![ArchiveStatus::Warm; keys.len()]);
     }
-    let ask = |store: Arc<dyn Store>, key: Key| async move {
+    let ask = |store: Arc<dyn Store>, key: ObjectKey| async move {
         match store.archive().filter(|archive| archive.may_be_cold(&key)) {
-            Some(archive) => match archive.warmth(&key).await {
-                Err(error) if error.is_not_found() => Ok(Warmth::Warm),
+            Some(archive) => match archive.archive_status(&key).await {
+                Err(error) if error.is_not_found() => Ok(ArchiveStatus::Warm),
                 answer => answer,
             },
-            None => Ok(Warmth::Warm),
+            None => Ok(ArchiveStatus::Warm),
         }
     };
-    each(&store, keys, ask).await
+    run_concurrently(&store, keys, ask).await
 }
 
-pub async fn warm_up_all(store: Arc<dyn Store>, keys: Vec<Key>, how: WarmUp) -> Result<(), StoreError> {
-    let ask = move |store: Arc<dyn Store>, key: Key| async move {
+pub async fn warm_up_all(
+    store: Arc<dyn Store>,
+    keys: Vec<ObjectKey>,
+    how: WarmUpRequest,
+) -> Result<(), StoreError> {
+    let ask = move |store: Arc<dyn Store>, key: ObjectKey| async move {
         match store.archive() {
             Some(archive) => archive.warm_up(&key, how).await,
             None => Ok(()),
         }
     };
-    each(&store, keys, ask).await.map(drop)
+    run_concurrently(&store, keys, ask).await.map(drop)
 }
 
 /// Runs `ask` on all `keys`, several at a time, and stops at the first failure.
-async fn each<T: Send + 'static, F: Future<Output = Result<T, StoreError>> + Send + 'static>(
+async fn run_concurrently<T: Send + 'static, F: Future<Output = Result<T, StoreError>> + Send + 'static>(
     store: &Arc<dyn Store>,
-    keys: Vec<Key>,
-    ask: impl Fn(Arc<dyn Store>, Key) -> F,
+    keys: Vec<ObjectKey>,
+    ask: impl Fn(Arc<dyn Store>, ObjectKey) -> F,
 ) -> Result<Vec<T>, StoreError> {
     let mut left = keys.into_iter().enumerate();
-    let mut under_way = JoinSet::new();
+    let mut in_flight = JoinSet::new();
     let mut results = Vec::new();
     loop {
-        while under_way.len() < AT_ONCE
+        while in_flight.len() < CONCURRENCY_MAX
             && let Some((at, key)) = left.next()
         {
             let asked = ask(Arc::clone(store), key);
-            under_way.spawn(async move { (at, asked.await) });
+            in_flight.spawn(async move { (at, asked.await) });
         }
-        match under_way.join_next().await {
+        match in_flight.join_next().await {
             None => break,
             Some(Ok((at, result))) => results.push((at, result?)),
             // Tasks are cancelled only with the whole set, so this is a panic, which means a bug.

@@ -6,7 +6,7 @@
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use crate::store::clock::Clock;
+use crate::store::clock::AsyncClock;
 
 /// Maximum idle time that can be saved up for a burst.
 const BURST: Duration = Duration::from_secs(1);
@@ -14,13 +14,13 @@ const BURST: Duration = Duration::from_secs(1);
 /// A token bucket that may be overdrawn by one body. Its rate may change from one body to the next.
 #[derive(Debug)]
 pub struct Bandwidth {
-    clock: Arc<dyn Clock>,
+    clock: Arc<dyn AsyncClock>,
     /// When the bucket will no longer be overdrawn.
     paid_at: Mutex<Duration>,
 }
 
 impl Bandwidth {
-    pub fn new(clock: Arc<dyn Clock>) -> Self {
+    pub fn new(clock: Arc<dyn AsyncClock>) -> Self {
         let paid_at = Mutex::new(clock.now());
         Self { clock, paid_at }
     }

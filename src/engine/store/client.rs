@@ -22,26 +22,26 @@ use tokio::runtime::{Builder, Runtime};
 
 use crate::base::monitor::Interrupt;
 use crate::base::time::Timestamp;
-use crate::store::archive::Bill;
+use crate::store::archive::BillingTerms;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
-use crate::store::prefetch::{Answer, Prefetch, Read};
-use crate::store::recall::Recall;
-use crate::store::replicas::Set;
+use crate::store::key::ObjectKey;
+use crate::store::object_cache::ObjectCache;
+use crate::store::prefetch::{Prefetch, PrefetchRequest, PrefetchResponse};
+use crate::store::replicas::ReplicaSet;
 use crate::store::reserve;
-use crate::store::side::file;
-use crate::store::side::share::Share;
-use crate::store::side::watch::{Observer, Watch};
-use crate::store::ssh::ServerFacts;
+use crate::store::sidecar::file;
+use crate::store::sidecar::ratio::ParityRatio;
+use crate::store::sidecar::tracker::{RepairObserver, RepairTracker};
+use crate::store::ssh::ServerCapabilities;
 use crate::store::vault::LockPolicy;
 use crate::store::{ObjectMeta, Store, StoreFuture};
 
 /// How long a store may take to answer once the run is interrupted.
-const PATIENCE: Duration = Duration::from_secs(1);
+const INTERRUPT_GRACE: Duration = Duration::from_secs(1);
 /// Assumed upload rate, used to extend the grace period for an upload in progress.
 const UPLOAD_BYTES_PER_SECOND: usize = 4 << 20;
 /// The longest time between two checks of the interrupt.
-const LOOK: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A store for callers that may block. Cheap to clone, and shared between threads.
 ///
@@ -51,14 +51,14 @@ pub struct Client {
     store: Arc<dyn Store>,
     /// `None` for a blocking store.
     executor: Option<Arc<Executor>>,
-    patience: GracePeriod,
-    /// See [`Client::look_first`].
-    looks_first: Arc<AtomicBool>,
-    pub(super) recall: Option<Recall>,
+    grace_period: GracePeriod,
+    /// See [`Client::check_before_create`].
+    checks_before_create: Arc<AtomicBool>,
+    pub(super) cache: Option<ObjectCache>,
     pub(super) prefetch: Prefetch,
     /// `None` for a client that writes no sidecars.
-    pub(super) share: Option<Share>,
-    watch: Watch,
+    pub(super) parity_ratio: Option<ParityRatio>,
+    repair_tracker: RepairTracker,
 }
 
 /// Decides when to stop waiting for an unresponsive store, which happens only after an interrupt.
@@ -71,12 +71,12 @@ struct GracePeriod {
 
 impl GracePeriod {
     /// Whether to abandon an operation with `bytes` to send; `since` is when the interrupt was seen.
-    fn ends(&self, since: &mut Option<Instant>, bytes: usize) -> bool {
+    fn has_expired(&self, since: &mut Option<Instant>, bytes: usize) -> bool {
         if !self.interrupt.is_set() {
             return false;
         }
         let extra = Duration::from_secs((bytes / UPLOAD_BYTES_PER_SECOND) as u64);
-        let ends = since.get_or_insert_with(Instant::now).elapsed() >= PATIENCE + extra;
+        let ends = since.get_or_insert_with(Instant::now).elapsed() >= INTERRUPT_GRACE + extra;
         self.is_over.fetch_or(ends, Ordering::Relaxed) || ends
     }
 }
@@ -91,23 +91,32 @@ impl Client {
             Some(_) => None,
             None => Some(Executor::shared(&*store)?),
         };
-        let (patience, looks_first, recall, prefetch, share, watch) = Default::default();
-        Ok(Client { store, executor, patience, looks_first, recall, prefetch, share, watch })
+        let (grace_period, checks_before_create, recall, prefetch, share, watch) = Default::default();
+        Ok(Client {
+            store,
+            executor,
+            grace_period,
+            checks_before_create,
+            cache: recall,
+            prefetch,
+            parity_ratio: share,
+            repair_tracker: watch,
+        })
     }
 
     /// Makes the client stop waiting for an unresponsive store shortly after `interrupt` is set.
     pub fn with_interrupt(mut self, interrupt: &Interrupt) -> Client {
-        self.patience = GracePeriod { interrupt: interrupt.clone(), is_over: Arc::default() };
+        self.grace_period = GracePeriod { interrupt: interrupt.clone(), is_over: Arc::default() };
         self
     }
 
     /// Makes the client write sidecars, with the given parity ratio.
-    pub fn with_sides(self, share: Share, observer: Option<Observer>) -> Client {
-        Client { share: Some(share), watch: Watch::new(observer), ..self }
+    pub fn with_sidecars(self, share: ParityRatio, observer: Option<RepairObserver>) -> Client {
+        Client { parity_ratio: Some(share), repair_tracker: RepairTracker::new(observer), ..self }
     }
 
-    pub fn watch(&self) -> &Watch {
-        &self.watch
+    pub fn repair_tracker(&self) -> &RepairTracker {
+        &self.repair_tracker
     }
 
     pub fn store(&self) -> &Arc<dyn Store> {
@@ -119,33 +128,33 @@ impl Client {
     }
 
     /// Makes `create` check whether a contested key exists first, for stores that may overwrite it.
-    pub fn look_first(&self) {
-        self.looks_first.store(true, Ordering::Relaxed);
+    pub fn check_before_create(&self) {
+        self.checks_before_create.store(true, Ordering::Relaxed);
     }
 
     /// Creates an object, and then its sidecar.
-    pub fn create(&self, key: &Key, body: Bytes) -> Result<(), StoreError> {
-        self.create_alone(key, body.clone()).map(|()| self.add_side(key, &body))
+    pub fn create(&self, key: &ObjectKey, body: Bytes) -> Result<(), StoreError> {
+        self.create_without_sidecar(key, body.clone()).map(|()| self.add_sidecar(key, &body))
     }
 
     /// Creates an object only; the caller writes its sidecar.
-    pub fn create_alone(&self, key: &Key, body: Bytes) -> Result<(), StoreError> {
-        if self.looks_first.load(Ordering::Relaxed) && key.is_contested() && self.stat(key).is_ok() {
+    pub fn create_without_sidecar(&self, key: &ObjectKey, body: Bytes) -> Result<(), StoreError> {
+        if self.checks_before_create.load(Ordering::Relaxed) && key.is_contested() && self.stat(key).is_ok() {
             return Err(StoreError::AlreadyExists { location: self.location(), key: key.to_string() });
         }
-        self.prefetch.outdate(key);
-        self.finish(self.store.create(key, body))
+        self.prefetch.invalidate(key);
+        self.block_on(self.store.create(key, body))
     }
 
     /// Tests whether the store refuses to create `key` again, so that racing creates have one winner.
-    pub fn keeps_first(&self, key: &Key, body: &Bytes) -> Result<bool, StoreError> {
-        let is_lax = || self.parts().iter().any(|part| part.is_lax());
+    pub fn has_exclusive_create(&self, key: &ObjectKey, body: &Bytes) -> Result<bool, StoreError> {
+        let is_lax = || self.backends().iter().any(|backend| backend.lacks_exclusive_create());
         if is_lax() {
             return Ok(false);
         }
         // Try twice: one success may be due to a lost refusal, or to a replica that lacked the object.
         for _ in 0..2 {
-            match self.finish(self.store.create(key, body.clone())) {
+            match self.block_on(self.store.create(key, body.clone())) {
                 Ok(()) => {}
                 // Some stores discover that they lack exclusive create only when a key already exists.
                 Err(StoreError::AlreadyExists { .. }) => return Ok(!is_lax()),
@@ -155,63 +164,66 @@ impl Client {
         Ok(false)
     }
 
-    pub fn put(&self, key: &Key, body: Bytes) -> Result<(), StoreError> {
-        self.prefetch.outdate(key);
-        self.finish(self.store.put(key, body))
+    pub fn put(&self, key: &ObjectKey, body: Bytes) -> Result<(), StoreError> {
+        self.prefetch.invalidate(key);
+        self.block_on(self.store.put(key, body))
     }
 
     /// Starts `read` now, if the store is a bucket: over SSH, another connection costs more than it saves.
-    pub fn prefetch(&self, read: Read) {
+    pub fn prefetch(&self, read: PrefetchRequest) {
         if self.store.vault().is_some() {
             self.start(read);
         }
     }
 
-    pub(super) fn start(&self, read: Read) {
+    pub(super) fn start(&self, read: PrefetchRequest) {
         if let Some(executor) = &self.executor {
             self.prefetch.start(executor.runtime(), Arc::clone(&self.store), read);
         }
     }
 
     /// The outcome of `read`, if it was started early.
-    fn prefetched(&self, read: impl FnOnce() -> Read) -> Option<Result<Answer, StoreError>> {
+    fn prefetched(
+        &self,
+        read: impl FnOnce() -> PrefetchRequest,
+    ) -> Option<Result<PrefetchResponse, StoreError>> {
         self.executor.as_ref()?;
         let started = self.prefetch.take(&read())?;
-        Some(self.finish(Box::pin(async {
+        Some(self.block_on(Box::pin(async {
             // The task is cancelled only with the runtime, which this client keeps, so an error is a panic.
             started.task.await.unwrap_or_else(|error| panic::resume_unwind(error.into_panic()))
         })))
     }
 
     /// The whole object; prefer [`Client::get_bounded`], because the store may return any size.
-    pub fn get(&self, key: &Key) -> Result<Bytes, StoreError> {
+    pub fn get(&self, key: &ObjectKey) -> Result<Bytes, StoreError> {
         self.get_bounded(key, u64::MAX)
     }
 
-    pub fn get_bounded(&self, key: &Key, max_bytes: u64) -> Result<Bytes, StoreError> {
-        match self.prefetched(|| Read::Get(key.clone(), max_bytes)).transpose()? {
-            Some(Answer::Body(body)) => Ok(body),
-            _ => self.finish(self.store.get_bounded(key, max_bytes)),
+    pub fn get_bounded(&self, key: &ObjectKey, max_bytes: u64) -> Result<Bytes, StoreError> {
+        match self.prefetched(|| PrefetchRequest::Get(key.clone(), max_bytes)).transpose()? {
+            Some(PrefetchResponse::Body(body)) => Ok(body),
+            _ => self.block_on(self.store.get_bounded(key, max_bytes)),
         }
     }
 
-    pub fn get_range(&self, key: &Key, range: Range<u64>) -> Result<Bytes, StoreError> {
-        let got = self.finish(self.store.get_range(key, range.clone()))?;
+    pub fn get_range(&self, key: &ObjectKey, range: Range<u64>) -> Result<Bytes, StoreError> {
+        let got = self.block_on(self.store.get_range(key, range.clone()))?;
         // Every backend is checked here again, because a server may return any number of bytes.
-        exactly(got, &*self.store, key, range)
+        check_length(got, &*self.store, key, range)
     }
 
-    pub fn stat(&self, key: &Key) -> Result<ObjectMeta, StoreError> {
-        match self.prefetched(|| Read::Stat(key.clone())).transpose()? {
-            Some(Answer::Meta(meta)) => Ok(meta),
-            _ => self.finish(self.store.stat(key)),
+    pub fn stat(&self, key: &ObjectKey) -> Result<ObjectMeta, StoreError> {
+        match self.prefetched(|| PrefetchRequest::Stat(key.clone())).transpose()? {
+            Some(PrefetchResponse::Meta(meta)) => Ok(meta),
+            _ => self.block_on(self.store.stat(key)),
         }
     }
 
     pub fn list(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError> {
-        match self.prefetched(|| Read::List(prefix.into())).transpose()? {
-            Some(Answer::Listing(listed)) => Ok(listed),
-            _ => self.finish(self.store.list(prefix)),
+        match self.prefetched(|| PrefetchRequest::List(prefix.into())).transpose()? {
+            Some(PrefetchResponse::Listing(listed)) => Ok(listed),
+            _ => self.block_on(self.store.list(prefix)),
         }
     }
 
@@ -224,8 +236,12 @@ impl Client {
     }
 
     /// Deletes `keys` in any order; `repo::objects::delete` holds the permit.
-    pub(crate) fn delete_permitted(&self, _: impl DeletePermit, keys: &[Key]) -> Result<(), StoreError> {
-        keys.iter().for_each(|key| self.prefetch.outdate(key));
+    pub(crate) fn delete_permitted(
+        &self,
+        _: impl DeletePermit,
+        keys: &[ObjectKey],
+    ) -> Result<(), StoreError> {
+        keys.iter().for_each(|key| self.prefetch.invalidate(key));
         match keys {
             [only] => self.delete(only),
             keys => self.delete_all(keys),
@@ -233,56 +249,56 @@ impl Client {
     }
 
     #[cfg(not(test))]
-    pub(super) fn delete(&self, key: &Key) -> Result<(), StoreError> {
-        self.finish(self.store.delete(key))
+    pub(super) fn delete(&self, key: &ObjectKey) -> Result<(), StoreError> {
+        self.block_on(self.store.delete(key))
     }
 
     /// Tests lose objects on purpose, and need no permit.
     #[cfg(test)]
-    pub(crate) fn delete(&self, key: &Key) -> Result<(), StoreError> {
-        self.prefetch.outdate(key);
-        self.finish(self.store.delete(key))
+    pub(crate) fn delete(&self, key: &ObjectKey) -> Result<(), StoreError> {
+        self.prefetch.invalidate(key);
+        self.block_on(self.store.delete(key))
     }
 
     /// Runs an operation on the individual replicas, if the store has several.
     pub fn with_replicas<'a, T, F: Future<Output = T> + 'a>(
         &'a self,
-        work: impl FnOnce(&'a Arc<Set>) -> F,
+        work: impl FnOnce(&'a Arc<ReplicaSet>) -> F,
     ) -> Option<T> {
         let set = self.store.replicas()?.set();
         self.executor.as_ref().map(|executor| executor.runtime().block_on(work(set)))
     }
 
     /// Like `with_replicas`, but returns `None` after an interrupt, for work that does not check for it.
-    pub fn ask_replicas<'a, T, F: Future<Output = T> + 'a>(
+    pub fn with_replicas_interruptible<'a, T, F: Future<Output = T> + 'a>(
         &'a self,
-        work: impl FnOnce(&'a Arc<Set>) -> F,
+        work: impl FnOnce(&'a Arc<ReplicaSet>) -> F,
     ) -> Option<T> {
         let set = self.store.replicas()?.set();
-        self.executor.as_ref().and_then(|executor| self.patiently(executor, work(set)))
+        self.executor.as_ref().and_then(|executor| self.block_on_interruptible(executor, work(set)))
     }
 
     /// Names of the unreachable replicas, which may hold objects that the others lack.
-    pub fn away(&self) -> Vec<String> {
+    pub fn unreachable_replicas(&self) -> Vec<String> {
         let state = self.store.replicas().map(|replicas| replicas.set().state());
         let away = state.into_iter().flat_map(|state| state.replicas).filter(|one| !one.is_reachable);
         away.map(|one| one.name).collect()
     }
 
     /// True if the replicas had not chosen a body for the contested `key` when it was last read.
-    pub fn is_undecided(&self, key: &Key) -> bool {
+    pub fn is_undecided(&self, key: &ObjectKey) -> bool {
         self.store.replicas().is_some_and(|replicas| replicas.set().is_undecided(key))
     }
 
     /// Notes that a copy of `key` does not verify, so that another replica is asked next time.
-    pub fn doubt(&self, key: &Key) {
+    pub fn mark_suspect(&self, key: &ObjectKey) {
         if let Some(replicas) = self.store.replicas() {
-            replicas.set().doubt(key);
+            replicas.set().mark_suspect(key);
         }
     }
 
     /// The underlying stores: the replicas in use, or the one store.
-    fn parts(&self) -> Vec<Arc<dyn Store>> {
+    fn backends(&self) -> Vec<Arc<dyn Store>> {
         match self.store.replicas() {
             Some(replicas) => replicas.set().members().iter().filter_map(|member| member.store()).collect(),
             None => vec![Arc::clone(&self.store)],
@@ -290,34 +306,34 @@ impl Client {
     }
 
     /// The location of each underlying store, and what is known about its server if it is reached over SSH.
-    pub fn servers(&self) -> Vec<(String, Option<ServerFacts>)> {
-        let of = |part: &Arc<dyn Store>| (part.location(), part.server());
+    pub fn servers(&self) -> Vec<(String, Option<ServerCapabilities>)> {
+        let of = |backend: &Arc<dyn Store>| (backend.location(), backend.server());
         let Some(replicas) = self.store.replicas() else { return vec![of(&self.store)] };
         let members = replicas.set().members().iter();
         members.map(|member| member.store().as_ref().map_or((member.spec.url.clone(), None), of)).collect()
     }
 
     /// Locks new objects as the repository's config says, wherever objects can be locked.
-    pub fn lock_as_recorded(&self, policy: LockPolicy) {
-        for part in self.parts() {
-            if let Some(vault) = part.vault() {
-                vault.lock_as_recorded(policy);
+    pub fn set_recorded_lock(&self, policy: LockPolicy) {
+        for backend in self.backends() {
+            if let Some(vault) = backend.vault() {
+                vault.set_recorded_lock(policy);
             }
         }
     }
 
     /// The weakest policy by which the underlying stores lock objects; `None` if one of them locks nothing.
-    pub fn common_lock(&self) -> Option<LockPolicy> {
+    pub fn weakest_lock_policy(&self) -> Option<LockPolicy> {
         let policies: Option<Vec<LockPolicy>> =
-            self.parts().iter().map(|part| part.vault()?.policy()).collect();
+            self.backends().iter().map(|backend| backend.vault()?.policy()).collect();
         policies?.into_iter().min_by_key(|policy| (policy.mode, policy.duration))
     }
 
     /// Whether any underlying store has a lock policy but left the object `key` unlocked.
-    pub fn forgets_lock(&self, key: &Key) -> Result<bool, StoreError> {
-        for part in self.parts() {
-            if let Some(vault) = part.vault().filter(|vault| vault.policy().is_some())
-                && self.finish(vault.retention(key, None))?.is_none()
+    pub fn is_lock_missing(&self, key: &ObjectKey) -> Result<bool, StoreError> {
+        for backend in self.backends() {
+            if let Some(vault) = backend.vault().filter(|vault| vault.policy().is_some())
+                && self.block_on(vault.retention(key, None))?.is_none()
             {
                 return Ok(true);
             }
@@ -327,75 +343,77 @@ impl Client {
 
     /// Whether any underlying store has a lock policy or, according to its last listing, may have `key` in an archive
     /// class. Sends no request.
-    pub fn is_archived_or_renewed(&self, key: &Key) -> bool {
-        self.parts().iter().any(|part| {
-            part.archive().is_some_and(|archive| archive.may_be_cold(key))
-                || part.vault().is_some_and(|vault| vault.policy().is_some())
+    pub fn is_archived_or_renewed(&self, key: &ObjectKey) -> bool {
+        self.backends().iter().any(|backend| {
+            backend.archive().is_some_and(|archive| archive.may_be_cold(key))
+                || backend.vault().is_some_and(|vault| vault.policy().is_some())
         })
     }
 
     /// Whether any underlying store has billing terms for the pack `key` that satisfy `matters`. Sends no request.
-    pub fn has_bill(&self, key: &Key, matters: impl Fn(Bill) -> bool) -> bool {
-        self.parts().iter().filter_map(|part| part.archive()?.bill(key)).any(matters)
+    pub fn has_billing_terms(&self, key: &ObjectKey, matters: impl Fn(BillingTerms) -> bool) -> bool {
+        self.backends().iter().filter_map(|backend| backend.archive()?.billing_terms(key)).any(matters)
     }
 
     /// An underlying directory that `bytes` more would fill, if there is one.
     pub fn too_full_for(&self, bytes: u64) -> Option<String> {
-        self.parts()
+        self.backends()
             .iter()
-            .map(|part| part.location())
+            .map(|backend| backend.location())
             .find(|location| !reserve::leaves_room(Path::new(location), bytes))
     }
 
     /// Whether any underlying store says that `key` is locked at `now`.
-    pub fn is_locked(&self, key: &Key, now: Timestamp) -> bool {
-        let retention = |part: &Arc<dyn Store>| self.finish(part.vault()?.retention(key, None)).ok()?;
-        self.parts().iter().filter_map(retention).any(|retention| retention.until > now)
+    pub fn is_locked(&self, key: &ObjectKey, now: Timestamp) -> bool {
+        let retention =
+            |backend: &Arc<dyn Store>| self.block_on(backend.vault()?.retention(key, None)).ok()?;
+        self.backends().iter().filter_map(retention).any(|retention| retention.until > now)
     }
 
     /// When `key` was deleted, if a versioned bucket still holds it; `None` otherwise or if unknown.
-    pub fn deleted_at(&self, key: &Key) -> Option<Timestamp> {
-        self.parts().iter().find_map(|part| {
-            let versions = self.finish(part.vault()?.versions(key.as_str())).ok()?;
+    pub fn deleted_at(&self, key: &ObjectKey) -> Option<Timestamp> {
+        self.backends().iter().find_map(|backend| {
+            let versions = self.block_on(backend.vault()?.versions(key.as_str())).ok()?;
             let newest = versions.first().filter(|newest| newest.is_marker)?;
             versions.iter().any(|one| !one.is_marker).then_some(newest.modified)
         })
     }
 
     /// Starts creating an object. The caller must limit concurrency: each call costs memory or a thread.
-    pub fn create_in_background(&self, key: Key, body: Bytes) -> Pending {
+    pub fn create_in_background(&self, key: ObjectKey, body: Bytes) -> PendingCreate {
         let (name, bytes, client) = (key.clone(), body.len(), self.clone());
         let Some(executor) = &self.executor else {
-            return self.on_a_thread(&name, bytes, move || client.create(&key, body));
+            return self.spawn_create(&name, bytes, move || client.create(&key, body));
         };
-        self.prefetch.outdate(&key);
-        let ((tell, outcome), store, contents) = (mpsc::channel(), Arc::clone(&self.store), body.clone());
+        self.prefetch.invalidate(&key);
+        let ((sender, outcome), store, contents) = (mpsc::channel(), Arc::clone(&self.store), body.clone());
         // The receiver is gone if the run was interrupted.
-        executor.runtime().spawn(async move { drop(tell.send(store.create(&key, body).await)) });
-        let object = Pending { outcome, done: None, client: self.clone(), key: name.to_string(), bytes };
-        let Some(layout) = self.layout_of(&name, bytes as u64) else { return object };
-        self.on_a_thread(&name.clone(), bytes, move || {
+        executor.runtime().spawn(async move { drop(sender.send(store.create(&key, body).await)) });
+        let object =
+            PendingCreate { outcome, done: None, client: self.clone(), key: name.to_string(), bytes };
+        let Some(layout) = self.sidecar_layout_of(&name, bytes as u64) else { return object };
+        self.spawn_create(&name.clone(), bytes, move || {
             let side = file::encode(layout, &contents);
             drop(contents);
-            object.wait().map(|()| client.excuse(client.store_side(&name, side)))
+            object.wait().map(|()| client.warn_if_unprotected(client.store_sidecar(&name, side)))
         })
     }
 
     /// Runs `create` on a new thread. `key` and `bytes` are the object's name and size.
-    pub(super) fn on_a_thread(
+    pub(super) fn spawn_create(
         &self,
-        key: &Key,
+        key: &ObjectKey,
         bytes: usize,
         create: impl FnOnce() -> Result<(), StoreError> + Send + 'static,
-    ) -> Pending {
-        let (tell, outcome) = mpsc::channel();
+    ) -> PendingCreate {
+        let (sender, outcome) = mpsc::channel();
         // If the thread cannot start, the sender is dropped and the receiver reports the failure.
-        let _ = thread::Builder::new().name("store-create".into()).spawn(move || drop(tell.send(create())));
-        Pending { outcome, done: None, client: self.clone(), key: key.to_string(), bytes }
+        let _ = thread::Builder::new().name("store-create".into()).spawn(move || drop(sender.send(create())));
+        PendingCreate { outcome, done: None, client: self.clone(), key: key.to_string(), bytes }
     }
 
     /// Blocks until `operation` completes or is abandoned after an interrupt.
-    pub fn finish<T>(&self, mut operation: StoreFuture<'_, T>) -> Result<T, StoreError> {
+    pub fn block_on<T>(&self, mut operation: StoreFuture<'_, T>) -> Result<T, StoreError> {
         let executor = match &self.executor {
             Some(executor) => Arc::clone(executor),
             None => {
@@ -406,19 +424,19 @@ impl Client {
                 Executor::shared(&*self.store)?
             }
         };
-        self.patiently(&executor, operation)
+        self.block_on_interruptible(&executor, operation)
             .unwrap_or_else(|| Err(StoreError::Interrupted { location: self.location() }))
             .inspect_err(|_| self.prefetch.clear())
     }
 
     /// Blocks until `work` completes; `None` if it is abandoned after an interrupt.
-    fn patiently<T>(&self, executor: &Executor, work: impl Future<Output = T>) -> Option<T> {
+    fn block_on_interruptible<T>(&self, executor: &Executor, work: impl Future<Output = T>) -> Option<T> {
         executor.runtime().block_on(async {
             let (mut work, mut since) = (pin!(work), None);
             loop {
-                match tokio::time::timeout(LOOK, &mut work).await {
+                match tokio::time::timeout(POLL_INTERVAL, &mut work).await {
                     Ok(done) => return Some(done),
-                    Err(_) if self.patience.ends(&mut since, 0) => return None,
+                    Err(_) if self.grace_period.has_expired(&mut since, 0) => return None,
                     Err(_) => {}
                 }
             }
@@ -427,10 +445,10 @@ impl Client {
 }
 
 /// Returns `got` if its length matches `range`, otherwise `ShortRead`.
-pub(super) fn exactly(
+pub(super) fn check_length(
     got: Bytes,
     store: &dyn Store,
-    key: &Key,
+    key: &ObjectKey,
     range: Range<u64>,
 ) -> Result<Bytes, StoreError> {
     let got_bytes = got.len() as u64;
@@ -471,7 +489,7 @@ impl Executor {
 }
 
 impl Drop for Executor {
-    /// Does not wait for operations: each `Pending` holds a client, and so keeps the runtime alive.
+    /// Does not wait for operations: each `PendingCreate` holds a client, and so keeps the runtime alive.
     fn drop(&mut self) {
         if let Some(runtime) = self.0.take() {
             runtime.shutdown_background();
@@ -482,7 +500,7 @@ impl Drop for Executor {
 /// An object being created. Dropping it ends the wait, but the object may still appear.
 #[derive(Debug)]
 #[must_use = "an object is durable only once its Pending was waited for"]
-pub struct Pending {
+pub struct PendingCreate {
     outcome: Receiver<Result<(), StoreError>>,
     done: Option<Result<(), StoreError>>,
     client: Client,
@@ -490,27 +508,27 @@ pub struct Pending {
     bytes: usize,
 }
 
-impl Pending {
+impl PendingCreate {
     /// Blocks until the object is durable, or the write fails or is abandoned after an interrupt.
     pub fn wait(mut self) -> Result<(), StoreError> {
         let mut since = None;
         loop {
-            if let Some(result) = self.look(LOOK) {
+            if let Some(result) = self.poll_outcome(POLL_INTERVAL) {
                 return result;
             }
-            if self.client.patience.ends(&mut since, self.bytes) {
+            if self.client.grace_period.has_expired(&mut since, self.bytes) {
                 return Err(StoreError::Interrupted { location: self.client.location() });
             }
         }
     }
 
     pub fn is_done(&mut self) -> bool {
-        self.done = self.look(Duration::ZERO);
+        self.done = self.poll_outcome(Duration::ZERO);
         self.done.is_some()
     }
 
     /// The outcome, if it is known within `limit`.
-    fn look(&mut self, limit: Duration) -> Option<Result<(), StoreError>> {
+    fn poll_outcome(&mut self, limit: Duration) -> Option<Result<(), StoreError>> {
         if self.done.is_some() {
             return self.done.take();
         }
@@ -542,13 +560,13 @@ mod tests {
     use crate::base::monitor::Interrupt;
     use crate::store::error::StoreError;
     use crate::store::faulty::{Fault, FaultPlan, FaultyStore};
-    use crate::store::key::Key;
+    use crate::store::key::ObjectKey;
     use crate::store::memory::MemoryStore;
     use crate::store::recording::RecordingStore;
     use crate::store::{BlockingStore, ObjectMeta};
 
-    fn key() -> Key {
-        Key::new("packs/00/a").unwrap()
+    fn key() -> ObjectKey {
+        ObjectKey::new("packs/00/a").unwrap()
     }
 
     #[test]
@@ -595,28 +613,28 @@ mod tests {
     struct Panicking;
 
     impl BlockingStore for Panicking {
-        fn location_now(&self) -> String {
+        fn blocking_location(&self) -> String {
             "nowhere".into()
         }
-        fn create_now(&self, _: &Key, _: &Bytes) -> Result<(), StoreError> {
+        fn blocking_create(&self, _: &ObjectKey, _: &Bytes) -> Result<(), StoreError> {
             panic!("as the test wants it")
         }
-        fn put_now(&self, _: &Key, _: &Bytes) -> Result<(), StoreError> {
+        fn blocking_put(&self, _: &ObjectKey, _: &Bytes) -> Result<(), StoreError> {
             unreachable!()
         }
-        fn get_now(&self, _: &Key, _: u64) -> Result<Bytes, StoreError> {
+        fn blocking_get(&self, _: &ObjectKey, _: u64) -> Result<Bytes, StoreError> {
             unreachable!()
         }
-        fn get_range_now(&self, _: &Key, _: Range<u64>) -> Result<Bytes, StoreError> {
+        fn blocking_get_range(&self, _: &ObjectKey, _: Range<u64>) -> Result<Bytes, StoreError> {
             unreachable!()
         }
-        fn stat_now(&self, _: &Key) -> Result<ObjectMeta, StoreError> {
+        fn blocking_stat(&self, _: &ObjectKey) -> Result<ObjectMeta, StoreError> {
             unreachable!()
         }
-        fn list_now(&self, _: &str) -> Result<Vec<ObjectMeta>, StoreError> {
+        fn blocking_list(&self, _: &str) -> Result<Vec<ObjectMeta>, StoreError> {
             unreachable!()
         }
-        fn delete_now(&self, _: &Key) -> Result<(), StoreError> {
+        fn blocking_delete(&self, _: &ObjectKey) -> Result<(), StoreError> {
             unreachable!()
         }
     }

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 pub type Sleep = Pin<Box<dyn Future<Output = ()> + Send>>;
 
-pub trait Clock: Send + Sync + fmt::Debug {
+pub trait AsyncClock: Send + Sync + fmt::Debug {
     /// The time since a fixed moment.
     fn now(&self) -> Duration;
 
@@ -19,7 +19,7 @@ pub trait Clock: Send + Sync + fmt::Debug {
 #[derive(Debug)]
 pub struct RealClock(pub Instant);
 
-impl Clock for RealClock {
+impl AsyncClock for RealClock {
     fn now(&self) -> Duration {
         self.0.elapsed()
     }
@@ -30,7 +30,11 @@ impl Clock for RealClock {
 }
 
 /// The result of `work`, or `None` if it takes longer than `limit`; it is then dropped.
-pub async fn within<T>(clock: &dyn Clock, limit: Duration, work: impl Future<Output = T>) -> Option<T> {
+pub async fn with_timeout<T>(
+    clock: &dyn AsyncClock,
+    limit: Duration,
+    work: impl Future<Output = T>,
+) -> Option<T> {
     let mut work = pin!(work);
     let mut sleep = clock.sleep(limit);
     poll_fn(|context| match work.as_mut().poll(context) {
@@ -48,7 +52,7 @@ mod virtual_clock {
     use std::sync::{Arc, Mutex, PoisonError};
     use std::time::Duration;
 
-    use super::{Clock, Sleep};
+    use super::{AsyncClock, Sleep};
 
     /// A test clock: a sleep returns immediately and advances the time to its deadline. A timeout therefore
     /// fires as soon as no other work is ready. Clones share the same time.
@@ -62,7 +66,7 @@ mod virtual_clock {
         }
     }
 
-    impl Clock for VirtualClock {
+    impl AsyncClock for VirtualClock {
         fn now(&self) -> Duration {
             *self.0.lock().unwrap_or_else(PoisonError::into_inner)
         }

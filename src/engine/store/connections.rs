@@ -10,31 +10,31 @@ use std::time::Duration;
 
 use tokio::sync::Notify;
 
-use crate::store::clock::Clock;
-use crate::store::counters::Counters;
+use crate::store::clock::AsyncClock;
+use crate::store::counters::StoreCounters;
 use crate::store::error::StoreError;
 
-const INITIAL: usize = 4;
+const INITIAL_LIMIT: usize = 4;
 /// Maximum pause that a store can request, so that a hostile store cannot stall the run forever.
 const HOLD_MAX: Duration = Duration::from_secs(120);
 
 #[derive(Debug)]
-pub struct Connections {
+pub struct ConcurrencyLimiter {
     max: usize,
-    clock: Arc<dyn Clock>,
-    counters: Arc<Counters>,
+    clock: Arc<dyn AsyncClock>,
+    counters: Arc<StoreCounters>,
     freed: Notify,
-    state: Mutex<State>,
+    state: Mutex<LimiterState>,
 }
 
 #[derive(Debug)]
-struct State {
+struct LimiterState {
     limit: usize,
-    under_way: usize,
+    in_flight: usize,
     /// Successes since the limit last changed.
     successes: usize,
     /// The limit was halved, so it grows slowly.
-    is_careful: bool,
+    grows_slowly: bool,
     /// When the limit was last halved. Operations begun earlier say nothing about the new limit.
     halved_at: Duration,
     hold_until: Duration,
@@ -42,20 +42,20 @@ struct State {
 
 /// One concurrency slot, released on drop.
 #[derive(Debug)]
-pub struct Connection<'a> {
-    connections: &'a Connections,
+pub struct ConnectionPermit<'a> {
+    connections: &'a ConcurrencyLimiter,
     began: Duration,
 }
 
-impl Connections {
-    pub fn new(max: usize, clock: Arc<dyn Clock>, counters: Arc<Counters>) -> Self {
+impl ConcurrencyLimiter {
+    pub fn new(max: usize, clock: Arc<dyn AsyncClock>, counters: Arc<StoreCounters>) -> Self {
         let max = max.max(1);
-        let limit = INITIAL.min(max);
-        let state = State {
+        let limit = INITIAL_LIMIT.min(max);
+        let state = LimiterState {
             limit,
-            under_way: 0,
+            in_flight: 0,
             successes: 0,
-            is_careful: false,
+            grows_slowly: false,
             halved_at: Duration::ZERO,
             hold_until: Duration::ZERO,
         };
@@ -63,7 +63,7 @@ impl Connections {
     }
 
     /// Waits for a free slot and for the end of any pause that the store requested.
-    pub async fn enter(&self) -> Connection<'_> {
+    pub async fn acquire(&self) -> ConnectionPermit<'_> {
         loop {
             let mut freed = pin!(self.freed.notified());
             // Registers before checking, so that no release is missed in between.
@@ -72,12 +72,12 @@ impl Connections {
             let hold = {
                 let mut state = self.state();
                 let hold = state.hold_until.saturating_sub(began);
-                if hold.is_zero() && state.under_way < state.limit {
-                    state.under_way += 1;
-                    let under_way = state.under_way as u64;
+                if hold.is_zero() && state.in_flight < state.limit {
+                    state.in_flight += 1;
+                    let in_flight = state.in_flight as u64;
                     self.counters
-                        .note(|counts| counts.connections_peak = counts.connections_peak.max(under_way));
-                    return Connection { connections: self, began };
+                        .update(|counts| counts.connections_peak = counts.connections_peak.max(in_flight));
+                    return ConnectionPermit { connections: self, began };
                 }
                 hold
             };
@@ -89,16 +89,16 @@ impl Connections {
         }
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, LimiterState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn halve(&self, began: Duration) {
         let mut state = self.state();
         if began >= state.halved_at {
-            (state.halved_at, state.is_careful) = (self.clock.now(), true);
+            (state.halved_at, state.grows_slowly) = (self.clock.now(), true);
             (state.limit, state.successes) = ((state.limit / 2).max(1), 0);
-            self.counters.note(|counts| counts.back_offs += 1);
+            self.counters.update(|counts| counts.back_offs += 1);
         }
     }
 
@@ -108,18 +108,18 @@ impl Connections {
             return;
         }
         state.successes += 1;
-        if !state.is_careful || state.successes >= state.limit {
+        if !state.grows_slowly || state.successes >= state.limit {
             (state.limit, state.successes) = (state.limit + 1, 0);
             self.freed.notify_one();
         }
     }
 }
 
-impl Connection<'_> {
+impl ConnectionPermit<'_> {
     /// Releases the slot and adjusts the limit according to `result`.
-    pub fn leave<T>(self, result: &Result<T, StoreError>) {
+    pub fn release<T>(self, result: &Result<T, StoreError>) {
         match result {
-            Err(StoreError::Throttled { after, .. }) => {
+            Err(StoreError::Throttled { with_partial_body: after, .. }) => {
                 let hold = after.unwrap_or_default().min(HOLD_MAX);
                 let until = self.connections.clock.now().saturating_add(hold);
                 let mut state = self.connections.state();
@@ -137,9 +137,9 @@ impl Connection<'_> {
     }
 }
 
-impl Drop for Connection<'_> {
+impl Drop for ConnectionPermit<'_> {
     fn drop(&mut self) {
-        self.connections.state().under_way -= 1;
+        self.connections.state().in_flight -= 1;
         self.connections.freed.notify_one();
     }
 }
@@ -152,41 +152,46 @@ mod tests {
     use std::task::{Context, Poll, Waker};
     use std::time::Duration;
 
-    use super::{Connection, Connections};
-    use crate::store::clock::{Clock as _, VirtualClock};
-    use crate::store::counters::Counters;
+    use super::{ConcurrencyLimiter, ConnectionPermit};
+    use crate::store::clock::{AsyncClock as _, VirtualClock};
+    use crate::store::counters::StoreCounters;
     use crate::store::error::StoreError;
 
     struct World {
         clock: VirtualClock,
-        counters: Arc<Counters>,
-        connections: Connections,
+        counters: Arc<StoreCounters>,
+        connections: ConcurrencyLimiter,
     }
 
     fn world(max: usize) -> World {
-        let (clock, counters) = (VirtualClock::default(), Arc::<Counters>::default());
-        let connections = Connections::new(max, Arc::new(clock.clone()), Arc::clone(&counters));
+        let (clock, counters) = (VirtualClock::default(), Arc::<StoreCounters>::default());
+        let connections = ConcurrencyLimiter::new(max, Arc::new(clock.clone()), Arc::clone(&counters));
         World { clock, counters, connections }
     }
 
-    fn enter(connections: &Connections) -> Option<Connection<'_>> {
-        match pin!(connections.enter()).poll(&mut Context::from_waker(Waker::noop())) {
+    fn enter(connections: &ConcurrencyLimiter) -> Option<ConnectionPermit<'_>> {
+        match pin!(connections.acquire()).poll(&mut Context::from_waker(Waker::noop())) {
             Poll::Ready(connection) => Some(connection),
             Poll::Pending => None,
         }
     }
 
     fn throttled(after: Option<Duration>) -> Result<(), StoreError> {
-        Err(StoreError::Throttled { location: "s".into(), key: "k".into(), action: "read", after })
+        Err(StoreError::Throttled {
+            location: "s".into(),
+            key: "k".into(),
+            action: "read",
+            with_partial_body: after,
+        })
     }
 
     impl World {
         /// Fills every place, lets all operations end with `result`, and returns how many there were.
         fn round(&self, result: &Result<(), StoreError>) -> usize {
-            let under_way: Vec<_> = std::iter::from_fn(|| enter(&self.connections)).collect();
+            let in_flight: Vec<_> = std::iter::from_fn(|| enter(&self.connections)).collect();
             self.clock.advance(Duration::from_millis(100));
-            let count = under_way.len();
-            under_way.into_iter().for_each(|connection| connection.leave(result));
+            let count = in_flight.len();
+            in_flight.into_iter().for_each(|connection| connection.release(result));
             count
         }
     }

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use crate::store::Store;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 
 const RACERS: usize = 8;
 const ROUNDS: usize = 12;
@@ -19,36 +19,36 @@ const ROUNDS: usize = 12;
 pub fn check_contract(make: impl Fn() -> Arc<dyn Store>) {
     let new = || Client::new(make()).expect("a client of a new store");
     for check in [
-        what_is_created_is_read,
+        created_objects_are_readable,
         creating_never_replaces,
-        what_is_missing_is_not_found,
+        missing_objects_are_not_found,
         ranges_are_exact,
-        bounds_are_kept,
+        size_limits_are_enforced,
         putting_replaces,
         listings_are_complete_and_sorted,
-        deleting_is_repeatable,
+        delete_is_idempotent,
         background_creates_arrive,
         one_racing_create_wins,
         readers_see_whole_objects,
-        listings_hold_what_stays,
+        listings_include_stable_objects,
     ] {
         check(&new());
     }
 }
 
-pub(crate) fn key(name: &str) -> Key {
-    Key::new(name).expect("a valid key of a test")
+pub(crate) fn key(name: &str) -> ObjectKey {
+    ObjectKey::new(name).expect("a valid key of a test")
 }
 
 pub(crate) fn body(text: &str) -> Bytes {
     Bytes::copy_from_slice(text.as_bytes())
 }
 
-fn read(client: &Client, key: &Key) -> Bytes {
+fn read(client: &Client, key: &ObjectKey) -> Bytes {
     client.get(key).unwrap_or_else(|error| panic!("{key} must be readable: {error}"))
 }
 
-fn what_is_created_is_read(client: &Client) {
+fn created_objects_are_readable(client: &Client) {
     let large = Bytes::from((0..3_000_000u32).map(|n| (n % 251) as u8).collect::<Vec<_>>());
     for (name, body) in [("config", body("c")), ("packs/00/empty", Bytes::new()), ("packs/00/large", large)] {
         let key = key(name);
@@ -64,16 +64,16 @@ fn creating_never_replaces(client: &Client) {
     client.create(&key, body("first")).expect("creating a new object");
     let again = client.create(&key, body("second"));
     assert!(matches!(again, Err(StoreError::AlreadyExists { .. })), "a second create must say so: {again:?}");
-    let refuses = client.keeps_first(&key, &body("first"));
+    let refuses = client.has_exclusive_create(&key, &body("first"));
     let has_winner = refuses.expect("trying a second create");
     assert!(
-        has_winner || client.store().is_lax(),
+        has_winner || client.store().lacks_exclusive_create(),
         "racing creates must have one winner, or the store says so"
     );
     assert_eq!(read(client, &key), body("first"), "a refused write must change nothing");
 }
 
-fn what_is_missing_is_not_found(client: &Client) {
+fn missing_objects_are_not_found(client: &Client) {
     client.create(&key("packs/00/there"), body("x")).expect("creating a new object");
     // Avoid prefixes of existing keys: some servers (SeaweedFS 4.18) serve them as empty objects.
     for missing in ["config", "packs/00/missing", "packs/01/there"] {
@@ -104,7 +104,7 @@ fn ranges_are_exact(client: &Client) {
     }
 }
 
-fn bounds_are_kept(client: &Client) {
+fn size_limits_are_enforced(client: &Client) {
     let key = key("config");
     client.create(&key, body("0123456789")).expect("creating a new object");
     assert_eq!(client.get_bounded(&key, 10).expect("an object of just the bound"), body("0123456789"));
@@ -156,7 +156,7 @@ fn listings_are_complete_and_sorted(client: &Client) {
     }
 }
 
-fn deleting_is_repeatable(client: &Client) {
+fn delete_is_idempotent(client: &Client) {
     let key = key("packs/00/d");
     client.delete(&key).expect("deleting what never was");
     client.create(&key, body("1")).expect("creating a new object");
@@ -171,7 +171,7 @@ fn deleting_is_repeatable(client: &Client) {
         client.create(key, body("3")).expect("creating a new object");
     }
     client.delete_all(&[key, missing, other]).expect("deleting several");
-    let left: Vec<Key> = client.list("").expect("a listing").into_iter().map(|meta| meta.key).collect();
+    let left: Vec<ObjectKey> = client.list("").expect("a listing").into_iter().map(|meta| meta.key).collect();
     assert_eq!(left, [kept], "a batch deletes exactly its keys");
 }
 
@@ -219,7 +219,7 @@ fn one_racing_create_wins(client: &Client) {
 
 fn readers_see_whole_objects(client: &Client) {
     const LENGTH: usize = 300_000;
-    let keys: Vec<Key> = (0..ROUNDS).map(|n| key(&format!("packs/w/{n}"))).collect();
+    let keys: Vec<ObjectKey> = (0..ROUNDS).map(|n| key(&format!("packs/w/{n}"))).collect();
     race(|n| {
         for (round, key) in keys.iter().enumerate() {
             if n == 0 {
@@ -242,8 +242,8 @@ fn readers_see_whole_objects(client: &Client) {
     });
 }
 
-fn listings_hold_what_stays(client: &Client) {
-    let staying: BTreeSet<Key> = (0..40).map(|n| key(&format!("packs/{}/stays-{n}", n % 4))).collect();
+fn listings_include_stable_objects(client: &Client) {
+    let staying: BTreeSet<ObjectKey> = (0..40).map(|n| key(&format!("packs/{}/stays-{n}", n % 4))).collect();
     for key in &staying {
         client.create(key, body("x")).expect("creating a new object");
     }
@@ -252,7 +252,7 @@ fn listings_hold_what_stays(client: &Client) {
         if n == 0 {
             for _ in 0..ROUNDS {
                 let list = client.list("packs/").expect("listing while others come and go");
-                let keys: Vec<Key> = list.into_iter().map(|meta| meta.key).collect();
+                let keys: Vec<ObjectKey> = list.into_iter().map(|meta| meta.key).collect();
                 assert!(keys.is_sorted_by(|a, b| a < b), "a listing is sorted and holds each key once");
                 let seen = keys.iter().filter(|key| staying.contains(key)).count();
                 assert_eq!(seen, staying.len(), "a listing holds everything that was there all the time");
@@ -280,7 +280,7 @@ mod tests {
 
     use super::check_contract;
     use crate::store::error::StoreError;
-    use crate::store::key::Key;
+    use crate::store::key::ObjectKey;
     use crate::store::memory::MemoryStore;
     use crate::store::{BlockingStore, ObjectMeta};
 
@@ -302,15 +302,15 @@ mod tests {
     struct Broken(MemoryStore, Breach);
 
     impl BlockingStore for Broken {
-        fn location_now(&self) -> String {
-            self.0.location_now()
+        fn blocking_location(&self) -> String {
+            self.0.blocking_location()
         }
 
-        fn create_now(&self, key: &Key, body: &Bytes) -> Result<(), StoreError> {
+        fn blocking_create(&self, key: &ObjectKey, body: &Bytes) -> Result<(), StoreError> {
             match self.1 {
                 Breach::CreateLooksFirstThenWrites => {
-                    if self.0.stat_now(key).is_ok() {
-                        return self.0.create_now(key, body);
+                    if self.0.blocking_stat(key).is_ok() {
+                        return self.0.blocking_create(key, body);
                     }
                     std::thread::yield_now();
                     self.0.overwrite(key, body.clone());
@@ -320,50 +320,52 @@ mod tests {
                     self.0.overwrite(key, body.clone());
                     Ok(())
                 }
-                Breach::BodiesLoseTheirEnd => self.0.create_now(key, &body.slice(..body.len().min(1 << 20))),
-                _ => self.0.create_now(key, body),
+                Breach::BodiesLoseTheirEnd => {
+                    self.0.blocking_create(key, &body.slice(..body.len().min(1 << 20)))
+                }
+                _ => self.0.blocking_create(key, body),
             }
         }
 
-        fn put_now(&self, key: &Key, body: &Bytes) -> Result<(), StoreError> {
-            match self.0.create_now(key, body) {
+        fn blocking_put(&self, key: &ObjectKey, body: &Bytes) -> Result<(), StoreError> {
+            match self.0.blocking_create(key, body) {
                 Err(StoreError::AlreadyExists { .. }) if self.1 == Breach::PutKeepsWhatStands => Ok(()),
-                _ => self.0.put_now(key, body),
+                _ => self.0.blocking_put(key, body),
             }
         }
 
-        fn get_now(&self, key: &Key, max_bytes: u64) -> Result<Bytes, StoreError> {
-            self.0.get_now(key, if self.1 == Breach::BoundsAreIgnored { u64::MAX } else { max_bytes })
+        fn blocking_get(&self, key: &ObjectKey, max_bytes: u64) -> Result<Bytes, StoreError> {
+            self.0.blocking_get(key, if self.1 == Breach::BoundsAreIgnored { u64::MAX } else { max_bytes })
         }
 
-        fn get_range_now(&self, key: &Key, range: Range<u64>) -> Result<Bytes, StoreError> {
+        fn blocking_get_range(&self, key: &ObjectKey, range: Range<u64>) -> Result<Bytes, StoreError> {
             if self.1 != Breach::RangesStopAtTheEnd {
-                return self.0.get_range_now(key, range);
+                return self.0.blocking_get_range(key, range);
             }
-            let size = self.0.stat_now(key)?.size;
-            self.0.get_range_now(key, range.start.min(size)..range.end.min(size))
+            let size = self.0.blocking_stat(key)?.size;
+            self.0.blocking_get_range(key, range.start.min(size)..range.end.min(size))
         }
 
-        fn stat_now(&self, key: &Key) -> Result<ObjectMeta, StoreError> {
-            self.0.stat_now(key)
+        fn blocking_stat(&self, key: &ObjectKey) -> Result<ObjectMeta, StoreError> {
+            self.0.blocking_stat(key)
         }
 
-        fn list_now(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError> {
+        fn blocking_list(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError> {
             if self.1 == Breach::ListingTakesAnyPrefix {
-                return self.0.list_now("");
+                return self.0.blocking_list("");
             }
-            let mut list = self.0.list_now(prefix)?;
+            let mut list = self.0.blocking_list(prefix)?;
             if self.1 == Breach::ListingLosesOne {
                 list.pop();
             }
             Ok(list)
         }
 
-        fn delete_now(&self, key: &Key) -> Result<(), StoreError> {
+        fn blocking_delete(&self, key: &ObjectKey) -> Result<(), StoreError> {
             if self.1 == Breach::DeleteOfNothingFails {
-                self.0.stat_now(key)?;
+                self.0.blocking_stat(key)?;
             }
-            self.0.delete_now(key)
+            self.0.blocking_delete(key)
         }
     }
 

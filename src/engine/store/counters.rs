@@ -4,10 +4,10 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 #[derive(Debug, Default)]
-pub struct Counters(Mutex<Counts>);
+pub struct StoreCounters(Mutex<StoreStats>);
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Counts {
+pub struct StoreStats {
     pub operations: u64,
     /// Bytes of bodies handed to the connections of object stores, counted while they are being sent.
     pub sent_bytes: u64,
@@ -28,12 +28,12 @@ pub struct Counts {
     pub back_offs: u64,
 }
 
-impl Counters {
-    pub fn read(&self) -> Counts {
+impl StoreCounters {
+    pub fn read(&self) -> StoreStats {
         *self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn note(&self, change: impl FnOnce(&mut Counts)) {
+    pub(super) fn update(&self, change: impl FnOnce(&mut StoreStats)) {
         change(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner));
     }
 }

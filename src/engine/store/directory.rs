@@ -6,8 +6,8 @@
 //! group-writable, the group gets access too. Nothing beneath the root is trusted, so links are never
 //! followed.
 
-mod apart;
-mod failing;
+mod disk_checks;
+mod placement;
 mod spool;
 
 use std::collections::{HashMap, HashSet};
@@ -25,23 +25,23 @@ use ring::rand::{SecureRandom as _, SystemRandom};
 use rustix::io::Errno;
 
 use crate::base::time::Clock as _;
-use crate::base::{hex, recycle};
-use crate::store::directory::spool::Nameless;
-use crate::store::draft::Spool;
+use crate::base::{buffer_pool, hex};
+use crate::store::directory::spool::UnnamedFile;
+use crate::store::draft::ObjectSpool;
 use crate::store::error::StoreError;
-use crate::store::key::{Key, RESERVED_SEGMENT, check_prefix, is_litter_folder};
+use crate::store::key::{ObjectKey, RESERVED_SEGMENT, check_prefix, is_junk_folder};
 use crate::store::kind::ObjectKind;
-use crate::store::reserve::Urgency;
+use crate::store::reserve::ReserveMinimum;
 use crate::store::{BlockingStore, ObjectMeta, reserve};
+use crate::sys::capabilities;
 use crate::sys::clock::SystemClock;
 use crate::sys::dir::scan;
 use crate::sys::error::{SysError, SysResult};
 use crate::sys::file::sync_dir;
-use crate::sys::habits;
 use crate::sys::stat::{FileKind, Stat};
-use crate::sys::target::rename::Exclusion;
-use crate::sys::target::shared::Sharing;
-use crate::sys::target::{Target, TargetDir};
+use crate::sys::target::rename::RenameGuarantee;
+use crate::sys::target::shared::SharingPolicy;
+use crate::sys::target::{TargetDir, TargetRoot};
 
 /// The folder for unfinished writes, hidden from all store operations.
 const TMP: &[u8] = RESERVED_SEGMENT.as_bytes();
@@ -59,17 +59,17 @@ const LOST_AND_FOUND: &str = "lost+found";
 
 /// A directory of objects. Clones share it.
 #[derive(Clone, Debug)]
-pub struct DirectoryStore(Arc<Inner>);
+pub struct DirectoryStore(Arc<StoreDirectory>);
 
 #[derive(Debug)]
-struct Inner {
+struct StoreDirectory {
     location: String,
-    root: Target,
-    sharing: Sharing,
+    root: TargetRoot,
+    sharing: SharingPolicy,
     /// Folders whose names are known to be durable.
     durable: Mutex<HashSet<String>>,
     /// Set once a create has found that the file system cannot refuse to overwrite.
-    is_lax: AtomicBool,
+    lacks_exclusive_create: AtomicBool,
     /// Set once this process has begun to add data.
     has_session: AtomicBool,
 }
@@ -80,7 +80,7 @@ impl DirectoryStore {
         // Absolute, so that messages and caches name the same place in every working directory.
         let path = std::path::absolute(path.as_ref()).unwrap_or_else(|_| path.as_ref().to_owned());
         let location = path.to_string_lossy().into_owned();
-        let root = match Target::open(&path) {
+        let root = match TargetRoot::open(&path) {
             Ok(root) => root,
             Err(error)
                 if matches!(error.io_kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) =>
@@ -90,11 +90,19 @@ impl DirectoryStore {
             Err(error) => return Err(StoreError::from_io(&location, "the directory", "open", error.source)),
         };
         // Best effort: a store that cannot be cleaned can still be read.
-        let _ = sweep(&root, &[TMP]).and_then(|()| sweep(&root, &[TMP, apart::APART]));
-        let sharing = root.root().handle().stat().map(|stat| Sharing::of(&stat)).unwrap_or_default();
-        share_again(root.root(), &sharing);
-        let (durable, is_lax, has_session) = Default::default();
-        Ok(Self(Arc::new(Inner { location, root, sharing, durable, is_lax, has_session })))
+        let _ = remove_abandoned(&root, &[TMP])
+            .and_then(|()| remove_abandoned(&root, &[TMP, placement::SIDECAR_TMP]));
+        let sharing = root.root().handle().stat().map(|stat| SharingPolicy::of(&stat)).unwrap_or_default();
+        restore_group_access(root.root(), &sharing);
+        let (durable, lacks_exclusive_create, has_session) = Default::default();
+        Ok(Self(Arc::new(StoreDirectory {
+            location,
+            root,
+            sharing,
+            durable,
+            lacks_exclusive_create,
+            has_session,
+        })))
     }
 
     /// Opens the store in a directory, which is created with its parents if it is missing.
@@ -122,20 +130,22 @@ fn make_root(path: &Path) -> io::Result<()> {
 }
 
 /// Restores group access to directories of a shared repository that an unprivileged run left private.
-fn share_again(root: &TargetDir, sharing: &Sharing) {
+fn restore_group_access(root: &TargetDir, sharing: &SharingPolicy) {
     // Leave a directory that is not a repository untouched.
-    let has = |kind: &ObjectKind| matches!(root.look(kind.top().as_bytes()), Ok(Some(_)));
+    let has =
+        |kind: &ObjectKind| matches!(root.stat_if_exists(kind.top_level_name().as_bytes()), Ok(Some(_)));
     let is_ours = || has(&ObjectKind::Config) && [ObjectKind::Pack, ObjectKind::Epoch].iter().any(has);
-    if sharing.is_for_group() && is_ours() {
-        let tops: HashSet<&[u8]> = ObjectKind::ALL.iter().map(|kind| kind.top().as_bytes()).collect();
+    if sharing.is_group_shared() && is_ours() {
+        let tops: HashSet<&[u8]> =
+            ObjectKind::ALL.iter().map(|kind| kind.top_level_name().as_bytes()).collect();
         for top in tops.into_iter().filter(|top| !top.is_empty()).chain([TMP]) {
-            sharing.mend(root, top, FOLDER_DEPTH_MAX);
+            sharing.repair(root, top, FOLDER_DEPTH_MAX);
         }
     }
 }
 
 /// Removes abandoned writes from the folder at `path`.
-fn sweep(root: &Target, path: &[&[u8]]) -> SysResult<()> {
+fn remove_abandoned(root: &TargetRoot, path: &[&[u8]]) -> SysResult<()> {
     let tmp = root.dir(path)?;
     let abandoned = SystemClock.now().minus(ABANDONED_AFTER);
     for file in scan(tmp.handle())?.entries {
@@ -147,7 +157,7 @@ fn sweep(root: &Target, path: &[&[u8]]) -> SysResult<()> {
     Ok(())
 }
 
-impl Inner {
+impl StoreDirectory {
     /// The folder with this path; `""` is the root. No link on the way is followed.
     fn folder(&self, path: &str) -> SysResult<TargetDir> {
         let names: Vec<&[u8]> = path.split('/').filter(|name| !name.is_empty()).map(str::as_bytes).collect();
@@ -155,7 +165,7 @@ impl Inner {
     }
 
     /// The folder of an object, and its name there.
-    fn place<'a>(&self, key: &'a Key) -> SysResult<(TargetDir, &'a [u8])> {
+    fn locate<'a>(&self, key: &'a ObjectKey) -> SysResult<(TargetDir, &'a [u8])> {
         let (path, leaf) = key.split();
         Ok((self.folder(path)?, leaf.as_bytes()))
     }
@@ -174,7 +184,7 @@ impl Inner {
 
         if path.starts_with(ObjectKind::Parity.prefix()) {
             // If that fails, the folder is made like any other.
-            let _ = self.make_top_apart(ObjectKind::Parity.top().as_bytes());
+            let _ = self.create_top_dir_elsewhere(ObjectKind::Parity.top_level_name().as_bytes());
         }
         let mut reached = self.root.root().clone();
         for name in path.split('/') {
@@ -194,33 +204,33 @@ impl Inner {
 
     /// Writes an object. On a full disk, releases the reserved space and retries if `key` may use it or the write is a
     /// repair.
-    fn write(&self, key: &Key, body: &Bytes, replace: bool) -> SysResult<()> {
+    fn write(&self, key: &ObjectKey, body: &Bytes, replace: bool) -> SysResult<()> {
         let is_full = |error: &SysError| {
             matches!(error.io_kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
         };
         let was_swept = |error: &SysError| {
             matches!(error.io_kind(), io::ErrorKind::NotFound | io::ErrorKind::StaleNetworkFileHandle)
         };
-        if reserve::is_threatened_by(key) {
+        if reserve::must_fill_before(key) {
             self.has_session.store(true, Ordering::Relaxed);
-            reserve::provide(&self.root, &self.location, &self.sharing, Urgency::ForOnePrune);
+            reserve::fill(&self.root, &self.location, &self.sharing, ReserveMinimum::ForOnePrune);
         }
         // Garbage collection needs the reserve for its merged index: without that, it cannot finish and the next cannot
         // start.
         let is_merged = key.kind() == ObjectKind::Segment && !self.has_session.load(Ordering::Relaxed);
         match self.try_write(key, body, replace) {
             Err(error) if was_swept(&error) => self.try_write(key, body, replace),
-            Err(error) if is_full(&error) && (replace || is_merged || reserve::is_for(key)) => {
+            Err(error) if is_full(&error) && (replace || is_merged || reserve::is_usable_by(key)) => {
                 // Retry even if there is nothing to release: another thread may have just freed the reserve.
                 reserve::release(&self.root);
                 let written = self.try_write(key, body, replace);
-                if replace || reserve::must_return_after(key) {
-                    reserve::provide(&self.root, &self.location, &self.sharing, Urgency::All);
+                if replace || reserve::must_refill_after(key) {
+                    reserve::fill(&self.root, &self.location, &self.sharing, ReserveMinimum::All);
                 }
                 written
             }
-            Ok(()) if reserve::is_for(key) => {
-                reserve::provide(&self.root, &self.location, &self.sharing, Urgency::Nothing);
+            Ok(()) if reserve::is_usable_by(key) => {
+                reserve::fill(&self.root, &self.location, &self.sharing, ReserveMinimum::Nothing);
                 Ok(())
             }
             written => written,
@@ -228,28 +238,28 @@ impl Inner {
     }
 
     /// Writes an object to `tmp`, makes it durable, and then renames it into place.
-    fn try_write(&self, key: &Key, body: &Bytes, replace: bool) -> SysResult<()> {
+    fn try_write(&self, key: &ObjectKey, body: &Bytes, replace: bool) -> SysResult<()> {
         let (path, leaf) = key.split();
         let folder = self.make_folder(path)?;
-        let tmp = self.drafts(key)?;
+        let tmp = self.draft_dir(key)?;
         let mut random = [0; 16];
         let filled = SystemRandom::new().fill(&mut random);
         filled.map_err(|_| tmp.handle().error("name a file in", b"", io::Error::other("no random bytes")))?;
         let draft = format!("{DRAFT}{}", hex::encode(&random));
         let draft = draft.as_bytes();
         let mut file = tmp.create_file(draft)?;
-        self.sharing.adopt(&file, &tmp);
-        let written = file.write_all(body).and_then(|()| habits::sync_file(&file));
+        self.sharing.apply(&file, &tmp);
+        let written = file.write_all(body).and_then(|()| capabilities::sync_file(&file));
         // Some shares cannot rename a file that is open.
         drop(file);
         let written =
-            written.and_then(|()| if replace { failing::read_back(&tmp, draft, body) } else { Ok(()) });
+            written.and_then(|()| if replace { disk_checks::read_back(&tmp, draft, body) } else { Ok(()) });
         let placed = written.map_err(|error| tmp.handle().error("write", draft, error)).and_then(|()| {
             if replace {
                 return tmp.rename(draft, &folder, leaf.as_bytes(), true);
             }
             let exclusion = tmp.rename_new(draft, &folder, leaf.as_bytes())?;
-            self.is_lax.fetch_or(exclusion == Exclusion::ByLock, Ordering::Relaxed);
+            self.lacks_exclusive_create.fetch_or(exclusion == RenameGuarantee::ByLock, Ordering::Relaxed);
             Ok(())
         });
         if placed.is_err() {
@@ -260,10 +270,10 @@ impl Inner {
     }
 
     fn error(&self, key: &str, action: &'static str, source: io::Error) -> StoreError {
-        self.unless_gone(StoreError::from_io(&self.location, key, action, source))
+        self.detect_disconnect(StoreError::from_io(&self.location, key, action, source))
     }
 
-    fn write_error(&self, key: &Key, source: io::Error) -> StoreError {
+    fn write_error(&self, key: &ObjectKey, source: io::Error) -> StoreError {
         let location = self.location.clone();
         match source.raw_os_error().map(Errno::from_raw_os_error) {
             // A parent directory was removed during the write. Do not report this as a missing object.
@@ -273,7 +283,7 @@ impl Inner {
     }
 
     /// Converts an error from reading an object. Only regular files are objects.
-    fn read_error(&self, key: &Key, source: io::Error) -> StoreError {
+    fn read_error(&self, key: &ObjectKey, source: io::Error) -> StoreError {
         let (location, name) = (self.location.clone(), key.to_string());
         match source.raw_os_error().map(Errno::from_raw_os_error) {
             Some(Errno::NOTDIR | Errno::ISDIR) => StoreError::NotFound { location, key: name },
@@ -282,7 +292,7 @@ impl Inner {
         }
     }
 
-    fn meta(&self, key: &Key, stat: &Stat) -> Result<ObjectMeta, StoreError> {
+    fn meta(&self, key: &ObjectKey, stat: &Stat) -> Result<ObjectMeta, StoreError> {
         let wrong = match stat.kind {
             FileKind::File => {
                 return Ok(ObjectMeta { key: key.clone(), size: stat.size, modified: Some(stat.mtime) });
@@ -294,18 +304,18 @@ impl Inner {
         Err(self.read_error(key, wrong.into()))
     }
 
-    fn open_object(&self, key: &Key) -> Result<(File, u64), StoreError> {
-        let opened = self.place(key).and_then(|(folder, name)| folder.handle().open_file_child(name));
+    fn open_object(&self, key: &ObjectKey) -> Result<(File, u64), StoreError> {
+        let opened = self.locate(key).and_then(|(folder, name)| folder.handle().open_file_child(name));
         let file = opened.map_err(|error| self.read_error(key, error.source))?;
         let stat = Stat::of_fd(&file).map_err(|error| self.read_error(key, error))?;
         Ok((file, self.meta(key, &stat)?.size))
     }
 
     /// Reads exactly the bytes of `range`; the caller has checked that the file is long enough.
-    fn read_exactly(&self, key: &Key, mut file: File, range: Range<u64>) -> Result<Bytes, StoreError> {
+    fn read_exactly(&self, key: &ObjectKey, mut file: File, range: Range<u64>) -> Result<Bytes, StoreError> {
         let length = range.end - range.start;
         // The reader decrypts it in place, and returns it to the pool.
-        let mut body = recycle::take(length.min(POOLED_MAX_BYTES) as usize);
+        let mut body = buffer_pool::take(length.min(POOLED_MAX_BYTES) as usize);
         let read = usize::try_from(length)
             .map_err(io::Error::other)
             .and_then(|length| body.try_reserve_exact(length).map_err(|_| Errno::NOMEM.into()))
@@ -336,37 +346,38 @@ impl Inner {
         let listing = match self.folder(folder).and_then(|directory| scan(directory.handle())) {
             Ok(listing) => listing,
             Err(error) => {
-                let mut way = folder.match_indices('/').map(|(end, _)| &folder[..end]);
-                return match (way.find(|path| self.path(path).is_symlink()), error.io_kind()) {
-                    (Some(link), _) => Err(StoreError::link(&self.location, link)),
+                let mut ancestors = folder.match_indices('/').map(|(end, _)| &folder[..end]);
+                return match (ancestors.find(|path| self.path(path).is_symlink()), error.io_kind()) {
+                    (Some(link), _) => Err(StoreError::symlink(&self.location, link)),
                     // The folder was removed, or never existed.
                     (None, io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => Ok(()),
                     (None, _) => Err(failed(error.source)),
                 };
             }
         };
-        for unseen in listing.errors.into_iter().filter(|one| one.error.kind() != io::ErrorKind::NotFound) {
-            let (error, name) = (failed(unseen.error), String::from_utf8_lossy(&unseen.name));
+        for unreadable in listing.errors.into_iter().filter(|one| one.error.kind() != io::ErrorKind::NotFound)
+        {
+            let (error, name) = (failed(unreadable.error), String::from_utf8_lossy(&unreadable.name));
             // A damaged inode affects only that file, not the whole listing.
-            if unseen.kind != Some(FileKind::File) || !error.is_of_disk() {
+            if unreadable.kind != Some(FileKind::File) || !error.is_disk_error() {
                 return Err(error);
             }
-            let key = Key::new(format!("{folder}{name}")).ok().filter(|key| !key.is_litter());
+            let key = ObjectKey::new(format!("{folder}{name}")).ok().filter(|key| !key.is_junk());
             found.extend(key.map(|key| ObjectMeta { key, size: 0, modified: None }));
         }
         for entry in listing.entries {
             let Ok(name) = str::from_utf8(&entry.name) else { continue };
-            let Ok(key) = Key::new(format!("{folder}{name}")) else { continue };
+            let Ok(key) = ObjectKey::new(format!("{folder}{name}")) else { continue };
             match entry.stat.kind {
-                FileKind::Dir if key.as_str() == LOST_AND_FOUND || is_litter_folder(name) => {}
+                FileKind::Dir if key.as_str() == LOST_AND_FOUND || is_junk_folder(name) => {}
                 FileKind::Dir => pending.push(format!("{key}/")),
-                _ if key.is_litter() => {}
+                _ if key.is_junk() => {}
                 FileKind::File => {
                     found.push(ObjectMeta { key, size: entry.stat.size, modified: Some(entry.stat.mtime) })
                 }
                 _ if !key.is_in_repository() => {}
                 FileKind::Symlink if !self.path(key.as_str()).is_file() => {
-                    return Err(StoreError::link(&self.location, key.as_str()));
+                    return Err(StoreError::symlink(&self.location, key.as_str()));
                 }
                 _ => found.push(ObjectMeta { key, size: 0, modified: None }),
             }
@@ -381,22 +392,23 @@ impl Inner {
 }
 
 impl BlockingStore for DirectoryStore {
-    fn location_now(&self) -> String {
+    fn blocking_location(&self) -> String {
         self.0.location.clone()
     }
 
-    fn is_lax_now(&self) -> bool {
-        self.0.is_lax.load(Ordering::Relaxed)
+    fn blocking_lacks_exclusive_create(&self) -> bool {
+        self.0.lacks_exclusive_create.load(Ordering::Relaxed)
     }
 
-    fn spool_now(&self, key: &Key) -> Option<Box<dyn Spool>> {
-        Some(Box::new(Nameless::begin(self, key)?))
+    fn create_spool(&self, key: &ObjectKey) -> Option<Box<dyn ObjectSpool>> {
+        Some(Box::new(UnnamedFile::begin(self, key)?))
     }
 
-    fn create_now(&self, key: &Key, body: &Bytes) -> Result<(), StoreError> {
-        let exists = || StoreError::AlreadyExists { location: self.location_now(), key: key.to_string() };
+    fn blocking_create(&self, key: &ObjectKey, body: &Bytes) -> Result<(), StoreError> {
+        let exists =
+            || StoreError::AlreadyExists { location: self.blocking_location(), key: key.to_string() };
         // This check only saves a wasted write; the rename is what prevents overwriting.
-        if self.0.place(key).and_then(|(folder, name)| folder.handle().stat_child(name)).is_ok() {
+        if self.0.locate(key).and_then(|(folder, name)| folder.handle().stat_child(name)).is_ok() {
             return Err(exists());
         }
         self.0.write(key, body, false).map_err(|error| match error.io_kind() {
@@ -405,34 +417,34 @@ impl BlockingStore for DirectoryStore {
         })
     }
 
-    fn put_now(&self, key: &Key, body: &Bytes) -> Result<(), StoreError> {
+    fn blocking_put(&self, key: &ObjectKey, body: &Bytes) -> Result<(), StoreError> {
         self.0.write(key, body, true).map_err(|error| self.0.write_error(key, error.source))
     }
 
-    fn get_now(&self, key: &Key, max_bytes: u64) -> Result<Bytes, StoreError> {
+    fn blocking_get(&self, key: &ObjectKey, max_bytes: u64) -> Result<Bytes, StoreError> {
         let (file, size) = self.0.open_object(key)?;
         if size > max_bytes {
-            let (location, key) = (self.location_now(), key.to_string());
+            let (location, key) = (self.blocking_location(), key.to_string());
             return Err(StoreError::TooLarge { location, key, size, max: max_bytes });
         }
         self.0.read_exactly(key, file, 0..size)
     }
 
-    fn get_range_now(&self, key: &Key, range: Range<u64>) -> Result<Bytes, StoreError> {
+    fn blocking_get_range(&self, key: &ObjectKey, range: Range<u64>) -> Result<Bytes, StoreError> {
         let (file, size) = self.0.open_object(key)?;
         if range.start > range.end || range.end > size {
-            let (location, key) = (self.location_now(), key.to_string());
+            let (location, key) = (self.blocking_location(), key.to_string());
             return Err(StoreError::ShortRead { location, key, range, size });
         }
         self.0.read_exactly(key, file, range)
     }
 
-    fn stat_now(&self, key: &Key) -> Result<ObjectMeta, StoreError> {
-        let stat = self.0.place(key).and_then(|(folder, name)| folder.handle().stat_child(name));
+    fn blocking_stat(&self, key: &ObjectKey) -> Result<ObjectMeta, StoreError> {
+        let stat = self.0.locate(key).and_then(|(folder, name)| folder.handle().stat_child(name));
         self.0.meta(key, &stat.map_err(|error| self.0.read_error(key, error.source))?)
     }
 
-    fn list_now(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError> {
+    fn blocking_list(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError> {
         check_prefix(prefix)?;
         let mut found = Vec::new();
         let mut pending = vec![prefix.to_owned()];
@@ -443,12 +455,12 @@ impl BlockingStore for DirectoryStore {
         Ok(found)
     }
 
-    fn delete_now(&self, key: &Key) -> Result<(), StoreError> {
-        self.delete_batch_now(std::slice::from_ref(key))
+    fn blocking_delete(&self, key: &ObjectKey) -> Result<(), StoreError> {
+        self.blocking_delete_batch(std::slice::from_ref(key))
     }
 
-    fn delete_batch_now(&self, keys: &[Key]) -> Result<(), StoreError> {
-        let was_there = |key: &Key, result: SysResult<()>| match result.map_err(|error| error.source) {
+    fn blocking_delete_batch(&self, keys: &[ObjectKey]) -> Result<(), StoreError> {
+        let was_there = |key: &ObjectKey, result: SysResult<()>| match result.map_err(|error| error.source) {
             Err(error) => match error.raw_os_error().map(Errno::from_raw_os_error) {
                 // Nothing to delete. A directory does not count as an object.
                 Some(Errno::NOENT | Errno::NOTDIR | Errno::ISDIR) => Ok(false),
@@ -458,7 +470,7 @@ impl BlockingStore for DirectoryStore {
         };
         let mut changed = HashMap::new();
         for key in keys {
-            if was_there(key, self.0.place(key).and_then(|(folder, name)| folder.unlink(name)))? {
+            if was_there(key, self.0.locate(key).and_then(|(folder, name)| folder.unlink(name)))? {
                 changed.insert(key.split().0, key);
             }
         }

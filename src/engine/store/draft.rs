@@ -7,14 +7,14 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::{fmt, io};
 
-use crate::base::recycle;
-use crate::store::client::{Client, Pending};
+use crate::base::buffer_pool;
+use crate::store::client::{Client, PendingCreate};
 use crate::store::error::StoreError;
-use crate::store::key::Key;
-use crate::store::side::{self, file};
+use crate::store::key::ObjectKey;
+use crate::store::sidecar::{self, file};
 
 /// A store's temporary storage for an unfinished object. Dropping it leaves nothing behind.
-pub trait Spool: Send + Sync + fmt::Debug {
+pub trait ObjectSpool: Send + Sync + fmt::Debug {
     fn write_at(&self, offset: u64, bytes: &[u8]) -> Result<(), StoreError>;
 
     fn read_at(&self, offset: u64, buffer: &mut [u8]) -> Result<(), StoreError>;
@@ -25,35 +25,38 @@ pub trait Spool: Send + Sync + fmt::Debug {
 
 /// Any thread may write to a draft, and each byte is written once.
 #[derive(Debug)]
-pub struct Draft {
-    key: Key,
-    body: Body,
+pub struct ObjectDraft {
+    key: ObjectKey,
+    body: DraftBody,
     written_bytes: AtomicU64,
 }
 
 #[derive(Debug)]
-enum Body {
-    Spool(Box<dyn Spool>),
+enum DraftBody {
+    Spool(Box<dyn ObjectSpool>),
     Memory(Mutex<Vec<u8>>),
 }
 
-impl Draft {
+impl ObjectDraft {
     /// Begins the object `key`. If it must wait in memory, room for `expected_bytes` is set aside.
-    pub fn begin(client: &Client, key: Key, expected_bytes: usize) -> Self {
-        let spool = client.store().blocking().and_then(|store| store.spool_now(&key));
+    pub fn begin(client: &Client, key: ObjectKey, expected_bytes: usize) -> Self {
+        let spool = client.store().blocking().and_then(|store| store.create_spool(&key));
         // Untouched memory costs nothing.
-        let body = spool.map_or_else(|| Body::Memory(Mutex::new(recycle::take(expected_bytes))), Body::Spool);
+        let body = spool.map_or_else(
+            || DraftBody::Memory(Mutex::new(buffer_pool::take(expected_bytes))),
+            DraftBody::Spool,
+        );
         Self { key, body, written_bytes: AtomicU64::new(0) }
     }
 
     pub fn is_in_memory(&self) -> bool {
-        matches!(self.body, Body::Memory(_))
+        matches!(self.body, DraftBody::Memory(_))
     }
 
     pub fn write_at(&self, offset: u64, bytes: &[u8]) -> Result<(), StoreError> {
         match &self.body {
-            Body::Spool(spool) => spool.write_at(offset, bytes)?,
-            Body::Memory(body) => {
+            DraftBody::Spool(spool) => spool.write_at(offset, bytes)?,
+            DraftBody::Memory(body) => {
                 let (mut body, start) =
                     (body.lock().unwrap_or_else(PoisonError::into_inner), offset as usize);
                 let len = body.len().max(start);
@@ -68,36 +71,43 @@ impl Draft {
     }
 
     /// Starts creating the object. Refuses unless all its `len` bytes were written: a thread may have failed.
-    pub fn create_in_background(self, client: &Client, len: u64) -> Result<Pending, StoreError> {
+    pub fn create_in_background(self, client: &Client, len: u64) -> Result<PendingCreate, StoreError> {
         if self.written_bytes.into_inner() != len {
             let (location, key) = (client.location(), self.key.to_string());
             let source = io::Error::other("a part of it could not be written");
             return Err(StoreError::Io { location, key, action: "write", source });
         }
         Ok(match self.body {
-            Body::Spool(spool) => {
+            DraftBody::Spool(spool) => {
                 let (own, key) = (client.clone(), self.key.clone());
-                client.on_a_thread(&self.key, len as usize, move || create_spooled(&own, &key, spool, len))
+                client.spawn_create(&self.key, len as usize, move || create_spooled(&own, &key, spool, len))
             }
-            Body::Memory(body) => {
+            DraftBody::Memory(body) => {
                 let body = body.into_inner().unwrap_or_else(PoisonError::into_inner);
-                client.create_in_background(self.key, recycle::into_bytes(body))
+                client.create_in_background(self.key, buffer_pool::into_bytes(body))
             }
         })
     }
 }
 
 /// Commits `spool` as the object `key` of `len` bytes, and then creates its sidecar, which is spooled too.
-fn create_spooled(client: &Client, key: &Key, spool: Box<dyn Spool>, len: u64) -> Result<(), StoreError> {
-    let Some((layout, side_key)) = client.layout_of(key, len).zip(side::key_of(key)) else {
+fn create_spooled(
+    client: &Client,
+    key: &ObjectKey,
+    spool: Box<dyn ObjectSpool>,
+    len: u64,
+) -> Result<(), StoreError> {
+    let Some((layout, sidecar_key)) = client.sidecar_layout_of(key, len).zip(sidecar::key_of(key)) else {
         return spool.create();
     };
-    let side = Draft::begin(client, side_key, layout.file_bytes() as usize);
+    let sidecar = ObjectDraft::begin(client, sidecar_key, layout.file_bytes() as usize);
     let written =
-        file::write(layout, |at, buffer| spool.read_at(at, buffer), |at, bytes| side.write_at(at, bytes));
-    let side = written.map(|()| side);
+        file::write(layout, |at, buffer| spool.read_at(at, buffer), |at, bytes| sidecar.write_at(at, bytes));
+    let sidecar = written.map(|()| sidecar);
     spool.create()?;
-    client.excuse(side.and_then(|side| side.create_in_background(client, layout.file_bytes())?.wait()));
+    client.warn_if_unprotected(
+        sidecar.and_then(|sidecar| sidecar.create_in_background(client, layout.file_bytes())?.wait()),
+    );
     Ok(())
 }
 
@@ -116,9 +126,9 @@ mod tests {
         for (client, is_in_memory) in
             [(local, false), (Client::new(Arc::new(MemoryStore::new())).unwrap(), true)]
         {
-            let key = Key::new("packs/ab/one").unwrap();
+            let key = ObjectKey::new("packs/ab/one").unwrap();
             let written = |parts: &[(u64, &[u8])]| {
-                let draft = Draft::begin(&client, key.clone(), 0);
+                let draft = ObjectDraft::begin(&client, key.clone(), 0);
                 assert_eq!(draft.is_in_memory(), is_in_memory);
                 parts.iter().for_each(|(offset, bytes)| draft.write_at(*offset, bytes).unwrap());
                 draft

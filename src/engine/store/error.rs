@@ -12,9 +12,9 @@ use bytes::Bytes;
 use rustix::io::Errno;
 
 use crate::base::error_kind::ErrorKind;
-use crate::store::action::Action;
+use crate::store::operation::StoreOperation;
 use crate::sys::quote;
-use crate::sys::target::shared::is_for_group;
+use crate::sys::target::shared::is_group_shared;
 
 /// A failed store operation: `location` names the store, `key` the object or other resource, and `action` the
 /// operation. Server messages are escaped and truncated.
@@ -49,13 +49,17 @@ pub enum StoreError {
     /// This host has exceeded its quota on `lifeboat serve`.
     #[error("{why} ({location})")]
     OverQuota { location: String, why: String },
-    #[error("{location}: no permission to {action} {key}{}; {}", quoted(said), rights(location))]
+    #[error(
+        "{location}: no permission to {action} {key}{}; {}",
+        quote_server_message(server_message),
+        permission_hint(location)
+    )]
     Denied {
         location: String,
         key: String,
         action: &'static str,
         /// The server's reason, which may be a spending cap rather than a missing permission; empty if it gave none.
-        said: Box<str>,
+        server_message: Box<str>,
     },
     #[error(
         "{location}: {key} is locked until {until} ({mode} mode): nobody can delete it or shorten the lock \
@@ -84,7 +88,7 @@ pub enum StoreError {
         key: String,
         action: &'static str,
         /// The delay that the store requested, if any.
-        after: Option<Duration>,
+        with_partial_body: Option<Duration>,
     },
     #[error("{location}: {why}")]
     Credentials { location: String, why: String },
@@ -93,7 +97,7 @@ pub enum StoreError {
     Expired { location: String, why: String },
     /// A read failed after part of its bytes had arrived. `remote` resumes from that offset.
     #[error(transparent)]
-    CutOff(Box<CutOff>),
+    PartialRead(Box<PartialRead>),
     /// Any other error that the server returned.
     #[error("{location}: cannot {action} {key}: the server answers {code}: {message}")]
     Service {
@@ -113,7 +117,7 @@ pub enum StoreError {
     #[error(
         "there is no directory or bucket for a repository at {location}; check the path or URL, or make one \
          with `lifeboat init`{}",
-        below_home(location)
+        sftp_home_hint(location)
     )]
     NoStore { location: String },
     #[error("{location}: {why}")]
@@ -123,37 +127,37 @@ pub enum StoreError {
 }
 
 /// The bytes received before a read failed.
-pub struct CutOff {
+pub struct PartialRead {
     pub cause: StoreError,
     pub received: Bytes,
     /// The length that the whole answer would have had.
     pub announced_bytes: u64,
 }
 
-impl fmt::Debug for CutOff {
+impl fmt::Debug for PartialRead {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} of {} bytes, then {:?}", self.received.len(), self.announced_bytes, self.cause)
     }
 }
 
-impl fmt::Display for CutOff {
+impl fmt::Display for PartialRead {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(&self.cause, f)
     }
 }
 
-impl std::error::Error for CutOff {
+impl std::error::Error for PartialRead {
     fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
         self.cause.source()
     }
 }
 
-fn quoted(said: &str) -> String {
-    if said.is_empty() { String::new() } else { format!(" (the server says: {said})") }
+fn quote_server_message(message: &str) -> String {
+    if message.is_empty() { String::new() } else { format!(" (the server says: {message})") }
 }
 
 /// Suggests the home-relative form of an SFTP address, which is how restic interprets it.
-fn below_home(location: &str) -> String {
+fn sftp_home_hint(location: &str) -> String {
     let parts = location.strip_prefix("sftp://").and_then(|rest| rest.split_once('/'));
     let advice = |(machine, path): (&str, &str)| {
         format!("; below the account's home directory it would be sftp://{machine}/~/{path}")
@@ -162,7 +166,7 @@ fn below_home(location: &str) -> String {
 }
 
 /// How to get the permission that is missing.
-fn rights(location: &str) -> String {
+fn permission_hint(location: &str) -> String {
     if location.starts_with("ssh://") {
         return "use a key whose line in authorized_keys has a role that may (`lifeboat man ssh`)".into();
     }
@@ -174,13 +178,13 @@ fn rights(location: &str) -> String {
             needs in a bucket)"
             .into();
     }
-    if std::fs::metadata(location).is_ok_and(|stat| is_for_group(stat.mode())) {
+    if std::fs::metadata(location).is_ok_and(|stat| is_group_shared(stat.mode())) {
         // Taking the directory back would lock its group out.
         return "the directory is shared with a group: run this as a member or as root; if a timer started it, \
                 renew its unit with `lifeboat schedule install`"
             .into();
     }
-    let path = quote::printed(location);
+    let path = quote::for_display(location);
     format!(
         "it belongs to another user; if the repository is yours, take it back with \
          `sudo chown -R \"$(id -u):$(id -g)\" {path}`"
@@ -199,13 +203,13 @@ fn describe(location: &str, key: &str, action: &str, why: io::ErrorKind) -> Stri
 }
 
 /// The message for a listing that finds a symlink where a directory should be.
-pub const LINK: &str = "it is a symbolic link, and links in a repository are not followed; put the directory \
+pub const SYMLINK_HINT: &str = "it is a symbolic link, and links in a repository are not followed; put the directory \
                         back, or mount it there with `mount --bind`";
 
 impl StoreError {
     /// The error for a listing that found a symlink at `key`.
-    pub fn link(location: &str, key: &str) -> Self {
-        StoreError::Refused { location: location.to_owned(), key: key.to_owned(), why: LINK }
+    pub fn symlink(location: &str, key: &str) -> Self {
+        StoreError::Refused { location: location.to_owned(), key: key.to_owned(), why: SYMLINK_HINT }
     }
 
     pub fn kind(&self) -> ErrorKind {
@@ -224,7 +228,7 @@ impl StoreError {
     }
 
     /// Whether the error affects only this object, so that others can probably be read.
-    pub fn is_of_one_object(&self) -> bool {
+    pub fn affects_one_object(&self) -> bool {
         match self {
             StoreError::NotFound { .. }
             | StoreError::ShortRead { .. }
@@ -232,23 +236,24 @@ impl StoreError {
             | StoreError::Refused { .. }
             | StoreError::Denied { .. }
             | StoreError::Cold { .. } => true,
-            _ => self.is_of_disk(),
+            _ => self.is_disk_error(),
         }
     }
 
     /// Whether the disk has failed, or the file system has found its own checksums or structures wrong.
-    pub fn is_of_disk(&self) -> bool {
+    pub fn is_disk_error(&self) -> bool {
         let StoreError::Io { source, .. } = self else { return false };
         matches!(Errno::from_io_error(source), Some(Errno::IO | Errno::BADMSG | Errno::UCLEAN))
     }
 
     /// Whether the disk cannot read some of the bytes that were asked for.
     pub fn is_unreadable(&self) -> bool {
-        matches!(self, StoreError::Io { action, .. } if *action == Action::Get.as_str()) && self.is_of_disk()
+        matches!(self, StoreError::Io { action, .. } if *action == StoreOperation::Get.as_str())
+            && self.is_disk_error()
     }
 
     /// Whether the read was denied or the object is in cold storage. Neither implies damage.
-    pub fn is_withheld(&self) -> bool {
+    pub fn is_denied_or_cold(&self) -> bool {
         matches!(self, StoreError::Denied { .. } | StoreError::Cold { .. })
     }
 
@@ -257,7 +262,7 @@ impl StoreError {
         let source = match self {
             StoreError::Io { source, .. } => source,
             StoreError::Throttled { .. } | StoreError::Expired { .. } => return true,
-            StoreError::CutOff(part) => return part.cause.is_transient(),
+            StoreError::PartialRead(part) => return part.cause.is_transient(),
             StoreError::Service { is_transient, .. } => return *is_transient,
             _ => return false,
         };
@@ -283,10 +288,10 @@ impl StoreError {
     }
 
     /// Attaches the bytes received so far to a transient read error, so that the read can be resumed.
-    pub fn after(self, received: Bytes, announced_bytes: u64) -> Self {
+    pub fn with_partial_body(self, received: Bytes, announced_bytes: u64) -> Self {
         let is_part = !received.is_empty() && (received.len() as u64) < announced_bytes;
         if is_part && self.is_transient() {
-            StoreError::CutOff(Box::new(CutOff { cause: self, received, announced_bytes }))
+            StoreError::PartialRead(Box::new(PartialRead { cause: self, received, announced_bytes }))
         } else {
             self
         }
@@ -304,7 +309,7 @@ impl StoreError {
             Some(Errno::NOSPC | Errno::DQUOT) => StoreError::Full { location, key },
             Some(Errno::ROFS) => StoreError::ReadOnly { location, key },
             Some(Errno::ACCESS | Errno::PERM) => {
-                StoreError::Denied { location, key, action, said: "".into() }
+                StoreError::Denied { location, key, action, server_message: "".into() }
             }
             Some(Errno::LOOP) => StoreError::Refused {
                 location,
@@ -332,7 +337,7 @@ mod tests {
             action: "read",
             source: io::Error::from(errno),
         };
-        assert!(failing(Errno::IO).is_of_one_object());
-        assert!(!failing(Errno::TIMEDOUT).is_of_one_object());
+        assert!(failing(Errno::IO).affects_one_object());
+        assert!(!failing(Errno::TIMEDOUT).affects_one_object());
     }
 }

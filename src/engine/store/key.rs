@@ -20,12 +20,12 @@ pub const RESERVED_SEGMENT: &str = "tmp";
 /// No segment is empty, `.` or `..`, or longer than 255 bytes; the first is never `tmp`; the whole key is at
 /// most 1024 bytes. No key may be a path prefix of another (`a` and `a/b`): directories cannot hold both.
 #[derive(Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub struct Key(String);
+pub struct ObjectKey(String);
 
-impl Key {
+impl ObjectKey {
     pub fn new(name: impl Into<String>) -> Result<Self, StoreError> {
         let name = name.into();
-        match fault(&name) {
+        match validation_error(&name) {
             None => Ok(Self(name)),
             Some(why) => Err(StoreError::InvalidKey { key: shortened(&name), why }),
         }
@@ -41,18 +41,18 @@ impl Key {
 
     /// Whether this names an object or a folder of a repository.
     pub fn is_in_repository(&self) -> bool {
-        ObjectKind::is_top(self.0.split('/').next().unwrap_or_default())
+        ObjectKind::is_top_level_name(self.0.split('/').next().unwrap_or_default())
     }
 
     /// Whether several hosts may try to create this key, so that one of them has to win.
     pub fn is_contested(&self) -> bool {
-        self.kind().traits().is_contested
+        self.kind().properties().is_contested
     }
 
     /// True for metadata files that file managers and NAS devices create, such as `.DS_Store`. Listings omit them.
-    pub fn is_litter(&self) -> bool {
+    pub fn is_junk(&self) -> bool {
         let (folder, name) = self.split();
-        is_litter_file(name) || folder.split('/').any(is_litter_folder)
+        is_junk_file(name) || folder.split('/').any(is_junk_folder)
     }
 
     /// Splits at the last `/` into folder and name. The folder is empty for a top-level key.
@@ -61,26 +61,26 @@ impl Key {
     }
 }
 
-impl fmt::Display for Key {
+impl fmt::Display for ObjectKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.0)
     }
 }
 
-impl fmt::Debug for Key {
+impl fmt::Debug for ObjectKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Key({})", self.0)
     }
 }
 
 /// True for a file or folder that a file manager, a NAS or a network file system leaves behind.
-pub fn is_litter_file(name: &str) -> bool {
+pub fn is_junk_file(name: &str) -> bool {
     let windows = ["Thumbs.db", "Thumbs.db:encryptable", "ehthumbs.db", "ehthumbs_vista.db", "desktop.ini"];
-    is_litter_folder(name) || windows.iter().any(|known| name.eq_ignore_ascii_case(known))
+    is_junk_folder(name) || windows.iter().any(|known| name.eq_ignore_ascii_case(known))
 }
 
-/// Like [`is_litter_file`], without the names that a host could have.
-pub fn is_litter_folder(name: &str) -> bool {
+/// Like [`is_junk_file`], without the names that a host could have.
+pub fn is_junk_folder(name: &str) -> bool {
     const NAMES: &str = ".DS_Store .AppleDouble .AppleDB .AppleDesktop .localized .fseventsd .Spotlight-V100 \
         .TemporaryItems .DocumentRevisions-V100 .VolumeIcon.icns .apdisk .metadata_never_index __MACOSX \
         .directory .hidden .stfolder .stignore .dropbox @eaDir @Recycle @Recently-Snapshot";
@@ -94,7 +94,7 @@ pub fn check_prefix(prefix: &str) -> Result<(), StoreError> {
     let why = match prefix.strip_suffix('/') {
         None if prefix.is_empty() => None,
         None => Some("a prefix ends in '/'"),
-        Some(path) => fault(path),
+        Some(path) => validation_error(path),
     };
     match why {
         None => Ok(()),
@@ -103,17 +103,17 @@ pub fn check_prefix(prefix: &str) -> Result<(), StoreError> {
 }
 
 /// The reason why `name` cannot be a key, if there is one.
-fn fault(name: &str) -> Option<&'static str> {
+fn validation_error(name: &str) -> Option<&'static str> {
     if name.len() > KEY_MAX_BYTES {
         return Some("it is longer than 1024 bytes");
     }
     if name.split('/').next() == Some(RESERVED_SEGMENT) {
         return Some("'tmp' is reserved for unfinished writes");
     }
-    name.split('/').find_map(segment_fault)
+    name.split('/').find_map(segment_error)
 }
 
-fn segment_fault(segment: &str) -> Option<&'static str> {
+fn segment_error(segment: &str) -> Option<&'static str> {
     let allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"._@:+-".contains(&byte);
     match segment {
         "" => Some("it has an empty segment"),
@@ -131,13 +131,13 @@ fn shortened(name: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{Key, check_prefix};
+    use super::{ObjectKey, check_prefix};
 
     #[test]
     fn keys_of_the_format_are_accepted() {
         let long = format!("snapshots/{}/0123", "h".repeat(255));
         for name in ["config", "packs/0f/0f12", "keys/a@b:c+d-e_f.age", "gc/state", "x/tmp", "tmpx", &long] {
-            assert_eq!(Key::new(name).unwrap().as_str(), name);
+            assert_eq!(ObjectKey::new(name).unwrap().as_str(), name);
         }
     }
 
@@ -150,7 +150,7 @@ mod tests {
             "tmp", "tmp/x", "a*", "~a", &long, &segment,
         ];
         for name in wrong {
-            assert!(Key::new(name).is_err(), "{name:?}");
+            assert!(ObjectKey::new(name).is_err(), "{name:?}");
         }
     }
 
@@ -166,7 +166,7 @@ mod tests {
 
     #[test]
     fn a_key_splits_into_its_folder_and_its_leaf() {
-        assert_eq!(Key::new("a/b/c").unwrap().split(), ("a/b", "c"));
-        assert_eq!(Key::new("config").unwrap().split(), ("", "config"));
+        assert_eq!(ObjectKey::new("a/b/c").unwrap().split(), ("a/b", "c"));
+        assert_eq!(ObjectKey::new("config").unwrap().split(), ("", "config"));
     }
 }

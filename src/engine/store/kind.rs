@@ -67,7 +67,7 @@ pub const CONFIG_SPARE: &str = "keys/config.spare";
 
 /// Whether Object Lock covers a kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Locking {
+pub enum LockCoverage {
     Always,
     /// Bucket policies of earlier releases deny the lock. The object is then written unlocked.
     IfAllowed,
@@ -76,7 +76,7 @@ pub enum Locking {
 
 /// The order in which objects are copied or brought back: each comes after those that it refers to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Rank {
+pub enum CopyOrder {
     Contents,
     Index,
     Records,
@@ -84,12 +84,12 @@ pub enum Rank {
     /// The config marks a location as a repository.
     Config,
     /// Nothing refers to it, so nothing waits for it.
-    Side,
+    Sidecar,
 }
 
 /// What an object's sidecar contains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Side {
+pub enum SidecarKind {
     /// A copy, on every store.
     Spare,
     /// Parity, where that is switched on.
@@ -98,7 +98,7 @@ pub enum Side {
 
 /// One row of the table of kinds.
 #[derive(Clone, Copy, Debug)]
-pub struct Traits {
+pub struct KindProperties {
     /// Backed-up data: it cannot be regenerated, and deleting it requires a clearance.
     pub is_data: bool,
     /// Nothing depends on it once the command that wrote it has ended.
@@ -107,14 +107,14 @@ pub struct Traits {
     pub is_contested: bool,
     /// A spare copy is stored next to it, under a key of the same kind.
     pub has_spare: bool,
-    /// See `store::side`, which gives spares to packs of trees too.
-    pub side: Option<Side>,
+    /// See `store::sidecar`, which gives spares to packs of trees too.
+    pub sidecar: Option<SidecarKind>,
     /// It is written before anything can be deleted, so it may use the reserve of a full disk.
-    pub frees_room: bool,
+    pub may_use_reserve: bool,
     /// Such objects are nearly all of a repository's size, and are read only on request.
     pub is_bulk: bool,
-    pub locking: Locking,
-    pub rank: Rank,
+    pub locking: LockCoverage,
+    pub rank: CopyOrder,
 }
 
 impl ObjectKind {
@@ -126,46 +126,62 @@ impl ObjectKind {
         Self::ALL.iter().find(fits).copied().unwrap_or(Self::Foreign)
     }
 
-    pub const fn traits(self) -> Traits {
-        let plain = Traits {
+    pub const fn properties(self) -> KindProperties {
+        let plain = KindProperties {
             is_data: false,
             is_temporary: false,
             is_contested: false,
             has_spare: false,
-            side: None,
-            frees_room: false,
+            sidecar: None,
+            may_use_reserve: false,
             is_bulk: false,
-            locking: Locking::Always,
-            rank: Rank::Records,
+            locking: LockCoverage::Always,
+            rank: CopyOrder::Records,
         };
-        let sealed = Traits { side: Some(Side::Parity), ..plain };
-        let vital = Traits { is_contested: true, has_spare: true, frees_room: true, ..plain };
-        let unlocked = Traits { is_contested: true, locking: Locking::Never, ..plain };
+        let sealed = KindProperties { sidecar: Some(SidecarKind::Parity), ..plain };
+        let vital = KindProperties { is_contested: true, has_spare: true, may_use_reserve: true, ..plain };
+        let unlocked = KindProperties { is_contested: true, locking: LockCoverage::Never, ..plain };
         match self {
-            Self::Config => Traits { rank: Rank::Config, frees_room: false, ..vital },
+            Self::Config => KindProperties { rank: CopyOrder::Config, may_use_reserve: false, ..vital },
             Self::Generation | Self::Slot => vital,
-            Self::Pack => Traits { is_data: true, is_bulk: true, rank: Rank::Contents, ..sealed },
-            Self::Segment => Traits { rank: Rank::Index, ..sealed },
-            Self::Snapshot => Traits { is_data: true, rank: Rank::Commit, side: Some(Side::Spare), ..plain },
-            Self::Session => Traits { is_temporary: true, is_contested: false, ..unlocked },
-            Self::Epoch => Traits { locking: Locking::IfAllowed, ..vital },
-            Self::Decision => Traits { is_contested: false, locking: Locking::IfAllowed, ..vital },
-            Self::HostNote => Traits { locking: Locking::IfAllowed, ..sealed },
-            Self::Evidence | Self::Runbook => Traits { is_contested: true, ..sealed },
-            Self::Log => Traits { is_data: true, is_bulk: true, ..sealed },
-            Self::Probe => Traits { is_temporary: true, frees_room: true, ..unlocked },
-            Self::Barrier => Traits { rank: Rank::Commit, ..unlocked },
-            Self::EarlyClaim => Traits { is_temporary: true, ..unlocked },
+            Self::Pack => {
+                KindProperties { is_data: true, is_bulk: true, rank: CopyOrder::Contents, ..sealed }
+            }
+            Self::Segment => KindProperties { rank: CopyOrder::Index, ..sealed },
+            Self::Snapshot => KindProperties {
+                is_data: true,
+                rank: CopyOrder::Commit,
+                sidecar: Some(SidecarKind::Spare),
+                ..plain
+            },
+            Self::Session => KindProperties { is_temporary: true, is_contested: false, ..unlocked },
+            Self::Epoch => KindProperties { locking: LockCoverage::IfAllowed, ..vital },
+            Self::Decision => {
+                KindProperties { is_contested: false, locking: LockCoverage::IfAllowed, ..vital }
+            }
+            Self::HostNote => KindProperties { locking: LockCoverage::IfAllowed, ..sealed },
+            Self::Evidence | Self::Runbook => KindProperties { is_contested: true, ..sealed },
+            Self::Log => KindProperties { is_data: true, is_bulk: true, ..sealed },
+            Self::Probe => KindProperties { is_temporary: true, may_use_reserve: true, ..unlocked },
+            Self::Barrier => KindProperties { rank: CopyOrder::Commit, ..unlocked },
+            Self::EarlyClaim => KindProperties { is_temporary: true, ..unlocked },
             // The original is locked, and `repair` regenerates the sidecar from it.
-            Self::Parity => Traits { is_contested: false, is_bulk: true, rank: Rank::Side, ..unlocked },
+            Self::Parity => {
+                KindProperties { is_contested: false, is_bulk: true, rank: CopyOrder::Sidecar, ..unlocked }
+            }
             // Optional for readers, and `prune` regenerates it.
-            Self::Lookup => Traits { is_temporary: true, is_contested: false, rank: Rank::Side, ..unlocked },
+            Self::Lookup => KindProperties {
+                is_temporary: true,
+                is_contested: false,
+                rank: CopyOrder::Sidecar,
+                ..unlocked
+            },
             Self::Aside | Self::Foreign => unlocked,
         }
     }
 
     /// The folder that holds this kind, as a name at the top of a repository.
-    pub fn top(self) -> &'static str {
+    pub fn top_level_name(self) -> &'static str {
         self.prefix().split('/').next().unwrap_or_default()
     }
 
@@ -176,13 +192,14 @@ impl ObjectKind {
 
     /// The kinds that Object Lock covers. Listing their folders finds each object once.
     pub fn locked() -> impl Iterator<Item = Self> {
-        let is_listed = |kind: &Self| *kind != Self::Generation && kind.traits().locking != Locking::Never;
+        let is_listed =
+            |kind: &Self| *kind != Self::Generation && kind.properties().locking != LockCoverage::Never;
         Self::ALL.iter().copied().filter(is_listed)
     }
 
     /// Whether `name`, at the top of a store, is a part of a repository.
-    pub fn is_top(name: &str) -> bool {
-        !name.is_empty() && Self::ALL.iter().any(|kind| kind.top() == name)
+    pub fn is_top_level_name(name: &str) -> bool {
+        !name.is_empty() && Self::ALL.iter().any(|kind| kind.top_level_name() == name)
     }
 }
 

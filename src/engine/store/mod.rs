@@ -4,8 +4,8 @@
 //! may be hostile, so the layers above check every byte it returns. Retries, replicas and limits are wrappers around
 //! the trait, not backend options.
 
-pub mod action;
 pub mod archive;
+pub mod as_of;
 pub mod bandwidth;
 pub mod client;
 pub mod clock;
@@ -14,31 +14,31 @@ pub mod connections;
 pub mod contract;
 pub mod counters;
 pub mod directory;
-pub mod distance;
 pub mod draft;
 pub mod error;
-pub mod foreign;
 pub mod key;
 pub mod kind;
-pub mod past;
-pub mod place;
+pub mod location;
+pub mod object_cache;
+pub mod operation;
+pub mod options;
+pub mod parallelism;
+pub mod permissions;
 pub mod prefetch;
 pub mod probe;
 pub mod random;
-pub mod recall;
+pub mod read_repair;
 pub mod refetch;
 pub mod remote;
 pub mod replicas;
-pub mod rescue;
 pub mod reserve;
-pub mod rights;
 pub mod s3;
-pub mod sectors;
+pub mod salvage;
 pub mod serve;
 pub mod sftp;
-pub mod side;
+pub mod sidecar;
 pub mod ssh;
-pub mod tuning;
+pub mod url_hints;
 pub mod vault;
 
 use std::collections::BTreeSet;
@@ -53,21 +53,21 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::base::time::Timestamp;
-use crate::store::archive::Archive;
+use crate::store::archive::ColdStorage;
+use crate::store::as_of::AsOfStore;
 use crate::store::directory::DirectoryStore;
-use crate::store::draft::Spool;
+use crate::store::draft::ObjectSpool;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
-use crate::store::past::PastStore;
-use crate::store::place::Place;
+use crate::store::key::ObjectKey;
+use crate::store::location::StoreLocation;
+use crate::store::options::StoreOptions;
 use crate::store::remote::wrap;
 use crate::store::replicas::ReplicatedStore;
 use crate::store::s3::S3Store;
 use crate::store::serve::ServedStore;
 use crate::store::sftp::SftpStore;
-use crate::store::ssh::ServerFacts;
-use crate::store::ssh::address::{Protocol, SshAddress};
-use crate::store::tuning::Tuning;
+use crate::store::ssh::ServerCapabilities;
+use crate::store::ssh::address::{SshAddress, SshProtocol};
 use crate::store::vault::Vault;
 
 /// S3 accepts 1,000 keys, but some servers delete them one by one before they answer.
@@ -77,7 +77,7 @@ pub type StoreFuture<'a, T> = Pin<Box<dyn Future<Output = Result<T, StoreError>>
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ObjectMeta {
-    pub key: Key,
+    pub key: ObjectKey,
     pub size: u64,
     /// When the object was written, by the store's clock, if known. Never relied on for safety.
     pub modified: Option<Timestamp>,
@@ -95,12 +95,12 @@ pub struct ObjectMeta {
 ///   sees it. After a delete's `Ok`, none does.
 /// - **Create-only.** `create` replaces nothing: if the object exists, it returns `AlreadyExists`. If several
 ///   calls race to create one key, exactly one returns `Ok`, unless the store cannot tell them apart (see
-///   [`client::Client::keeps_first`]). Nearly all keys are random and used once, so nothing races there. Only
-///   the few others ([`Key::is_contested`]) need a single winner; the code that writes them says what is
+///   [`client::Client::has_exclusive_create`]). Nearly all keys are random and used once, so nothing races there. Only
+///   the few others ([`ObjectKey::is_contested`]) need a single winner; the code that writes them says what is
 ///   unsafe on a store that does not choose one.
 /// - **Listing** returns every object under the prefix that existed during the whole call, once, sorted by key in byte
 ///   order. Objects created or deleted meanwhile may be missing or included, but never cause an error. File managers'
-///   metadata files ([`Key::is_litter`]) are not listed.
+///   metadata files ([`ObjectKey::is_junk`]) are not listed.
 /// - **Errors.** `AlreadyExists`, `NotFound`, `TooLarge`, `ReadOnly` and `InvalidKey` mean that nothing was
 ///   changed. After any other error of `create`, `put` or `delete` the outcome is unknown: the operation may
 ///   have succeeded, and a repetition may find the result of the first attempt.
@@ -111,19 +111,19 @@ pub trait Store: Send + Sync + fmt::Debug {
     fn location(&self) -> String;
 
     /// Writes a new object; `AlreadyExists` if there is one. Durable when it returns `Ok`.
-    fn create<'a>(&'a self, key: &'a Key, body: Bytes) -> StoreFuture<'a, ()>;
+    fn create<'a>(&'a self, key: &'a ObjectKey, body: Bytes) -> StoreFuture<'a, ()>;
 
     /// Writes an object, overwriting any existing one. Durable when it returns `Ok`.
-    fn put<'a>(&'a self, key: &'a Key, body: Bytes) -> StoreFuture<'a, ()>;
+    fn put<'a>(&'a self, key: &'a ObjectKey, body: Bytes) -> StoreFuture<'a, ()>;
 
     /// The whole object; `TooLarge` if it has more than `max_bytes`, before memory is allocated.
-    fn get_bounded<'a>(&'a self, key: &'a Key, max_bytes: u64) -> StoreFuture<'a, Bytes>;
+    fn get_bounded<'a>(&'a self, key: &'a ObjectKey, max_bytes: u64) -> StoreFuture<'a, Bytes>;
 
     /// Exactly the bytes of `range`; `ShortRead` if the object ends before `range.end`.
-    fn get_range<'a>(&'a self, key: &'a Key, range: Range<u64>) -> StoreFuture<'a, Bytes>;
+    fn get_range<'a>(&'a self, key: &'a ObjectKey, range: Range<u64>) -> StoreFuture<'a, Bytes>;
 
     /// The object's size and time; `NotFound` if there is none.
-    fn stat<'a>(&'a self, key: &'a Key) -> StoreFuture<'a, ObjectMeta>;
+    fn stat<'a>(&'a self, key: &'a ObjectKey) -> StoreFuture<'a, ObjectMeta>;
 
     /// Every object whose key begins with `prefix`, sorted by key. `prefix` is empty or ends in `/`.
     fn list<'a>(&'a self, prefix: &'a str) -> StoreFuture<'a, Vec<ObjectMeta>>;
@@ -135,11 +135,11 @@ pub trait Store: Send + Sync + fmt::Debug {
     }
 
     /// Removes the object; also `Ok` if there is none.
-    fn delete<'a>(&'a self, key: &'a Key) -> StoreFuture<'a, ()>;
+    fn delete<'a>(&'a self, key: &'a ObjectKey) -> StoreFuture<'a, ()>;
 
     /// Removes up to [`DELETE_BATCH_MAX`] objects; `None` if that is no faster than removing each. After an
     /// error, any of them may remain.
-    fn delete_batch<'a>(&'a self, _keys: &'a [Key]) -> Option<StoreFuture<'a, ()>> {
+    fn delete_batch<'a>(&'a self, _keys: &'a [ObjectKey]) -> Option<StoreFuture<'a, ()>> {
         None
     }
 
@@ -151,12 +151,12 @@ pub trait Store: Send + Sync + fmt::Debug {
 
     /// Whether a `create` has shown that racing writers on other machines may all succeed, although a repeated
     /// one is refused. Wrappers forward this call.
-    fn is_lax(&self) -> bool {
-        self.blocking().is_some_and(BlockingStore::is_lax_now)
+    fn lacks_exclusive_create(&self) -> bool {
+        self.blocking().is_some_and(BlockingStore::blocking_lacks_exclusive_create)
     }
 
     /// What is known so far about a server that is reached over SSH. Wrappers forward this call.
-    fn server(&self) -> Option<ServerFacts> {
+    fn server(&self) -> Option<ServerCapabilities> {
         None
     }
 
@@ -176,7 +176,7 @@ pub trait Store: Send + Sync + fmt::Debug {
     }
 
     /// Archive classes, if the store has them. Wrappers forward this call.
-    fn archive(&self) -> Option<&dyn Archive> {
+    fn archive(&self) -> Option<&dyn ColdStorage> {
         None
     }
 }
@@ -184,64 +184,64 @@ pub trait Store: Send + Sync + fmt::Debug {
 /// A store whose calls block the thread. Each method mirrors its counterpart in [`Store`], under the same
 /// contract. Any implementor that is cheap to clone is also a [`Store`].
 pub trait BlockingStore: Send + Sync + fmt::Debug {
-    fn location_now(&self) -> String;
-    fn create_now(&self, key: &Key, body: &Bytes) -> Result<(), StoreError>;
-    fn put_now(&self, key: &Key, body: &Bytes) -> Result<(), StoreError>;
-    fn get_now(&self, key: &Key, max_bytes: u64) -> Result<Bytes, StoreError>;
-    fn get_range_now(&self, key: &Key, range: Range<u64>) -> Result<Bytes, StoreError>;
-    fn stat_now(&self, key: &Key) -> Result<ObjectMeta, StoreError>;
-    fn list_now(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError>;
-    fn delete_now(&self, key: &Key) -> Result<(), StoreError>;
-    fn delete_batch_now(&self, keys: &[Key]) -> Result<(), StoreError> {
-        keys.iter().try_for_each(|key| self.delete_now(key))
+    fn blocking_location(&self) -> String;
+    fn blocking_create(&self, key: &ObjectKey, body: &Bytes) -> Result<(), StoreError>;
+    fn blocking_put(&self, key: &ObjectKey, body: &Bytes) -> Result<(), StoreError>;
+    fn blocking_get(&self, key: &ObjectKey, max_bytes: u64) -> Result<Bytes, StoreError>;
+    fn blocking_get_range(&self, key: &ObjectKey, range: Range<u64>) -> Result<Bytes, StoreError>;
+    fn blocking_stat(&self, key: &ObjectKey) -> Result<ObjectMeta, StoreError>;
+    fn blocking_list(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError>;
+    fn blocking_delete(&self, key: &ObjectKey) -> Result<(), StoreError>;
+    fn blocking_delete_batch(&self, keys: &[ObjectKey]) -> Result<(), StoreError> {
+        keys.iter().try_for_each(|key| self.blocking_delete(key))
     }
-    fn is_lax_now(&self) -> bool {
+    fn blocking_lacks_exclusive_create(&self) -> bool {
         false
     }
     /// Temporary storage for the object `key` while it is written, if the store supports that.
-    fn spool_now(&self, _key: &Key) -> Option<Box<dyn Spool>> {
+    fn create_spool(&self, _key: &ObjectKey) -> Option<Box<dyn ObjectSpool>> {
         None
     }
 }
 
 impl<B: BlockingStore + Clone + 'static> Store for B {
     fn location(&self) -> String {
-        self.location_now()
+        self.blocking_location()
     }
 
-    fn create<'a>(&'a self, key: &'a Key, body: Bytes) -> StoreFuture<'a, ()> {
+    fn create<'a>(&'a self, key: &'a ObjectKey, body: Bytes) -> StoreFuture<'a, ()> {
         let (store, key) = (self.clone(), key.clone());
-        off_the_reactor(move || store.create_now(&key, &body))
+        run_blocking(move || store.blocking_create(&key, &body))
     }
 
-    fn put<'a>(&'a self, key: &'a Key, body: Bytes) -> StoreFuture<'a, ()> {
+    fn put<'a>(&'a self, key: &'a ObjectKey, body: Bytes) -> StoreFuture<'a, ()> {
         let (store, key) = (self.clone(), key.clone());
-        off_the_reactor(move || store.put_now(&key, &body))
+        run_blocking(move || store.blocking_put(&key, &body))
     }
 
-    fn get_bounded<'a>(&'a self, key: &'a Key, max_bytes: u64) -> StoreFuture<'a, Bytes> {
+    fn get_bounded<'a>(&'a self, key: &'a ObjectKey, max_bytes: u64) -> StoreFuture<'a, Bytes> {
         let (store, key) = (self.clone(), key.clone());
-        off_the_reactor(move || store.get_now(&key, max_bytes))
+        run_blocking(move || store.blocking_get(&key, max_bytes))
     }
 
-    fn get_range<'a>(&'a self, key: &'a Key, range: Range<u64>) -> StoreFuture<'a, Bytes> {
+    fn get_range<'a>(&'a self, key: &'a ObjectKey, range: Range<u64>) -> StoreFuture<'a, Bytes> {
         let (store, key) = (self.clone(), key.clone());
-        off_the_reactor(move || store.get_range_now(&key, range))
+        run_blocking(move || store.blocking_get_range(&key, range))
     }
 
-    fn stat<'a>(&'a self, key: &'a Key) -> StoreFuture<'a, ObjectMeta> {
+    fn stat<'a>(&'a self, key: &'a ObjectKey) -> StoreFuture<'a, ObjectMeta> {
         let (store, key) = (self.clone(), key.clone());
-        off_the_reactor(move || store.stat_now(&key))
+        run_blocking(move || store.blocking_stat(&key))
     }
 
     fn list<'a>(&'a self, prefix: &'a str) -> StoreFuture<'a, Vec<ObjectMeta>> {
         let (store, prefix) = (self.clone(), prefix.to_owned());
-        off_the_reactor(move || store.list_now(&prefix))
+        run_blocking(move || store.blocking_list(&prefix))
     }
 
-    fn delete<'a>(&'a self, key: &'a Key) -> StoreFuture<'a, ()> {
+    fn delete<'a>(&'a self, key: &'a ObjectKey) -> StoreFuture<'a, ()> {
         let (store, key) = (self.clone(), key.clone());
-        off_the_reactor(move || store.delete_now(&key))
+        run_blocking(move || store.blocking_delete(&key))
     }
 
     fn blocking(&self) -> Option<&dyn BlockingStore> {
@@ -250,7 +250,7 @@ impl<B: BlockingStore + Clone + 'static> Store for B {
 }
 
 /// Runs blocking work on tokio's blocking pool, or inline if there is no runtime.
-fn off_the_reactor<T: Send + 'static>(
+fn run_blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, StoreError> + Send + 'static,
 ) -> StoreFuture<'static, T> {
     Box::pin(async move {
@@ -273,9 +273,9 @@ pub fn directory_of(url: &str) -> Option<PathBuf> {
 
 /// Validates a repository URL; returns the path if it names a local directory.
 pub fn check_url(url: &str) -> Result<Option<PathBuf>, StoreError> {
-    Ok(match place::parse(url)? {
-        Place::Directory(path) => Some(path),
-        Place::S3(_) | Place::Ssh(_) => None,
+    Ok(match location::parse(url)? {
+        StoreLocation::Directory(path) => Some(path),
+        StoreLocation::S3(_) | StoreLocation::Ssh(_) => None,
     })
 }
 
@@ -284,25 +284,25 @@ pub fn check_url(url: &str) -> Result<Option<PathBuf>, StoreError> {
 ///
 /// A network backend is wrapped by [`remote::wrap`]. A directory's errors are not worth retrying, so it keeps
 /// its blocking interface and is wrapped only if there is a bandwidth limit.
-pub fn open(url: &str, create: bool, tuning: &Tuning) -> Result<Arc<dyn Store>, StoreError> {
-    match place::parse(url)? {
-        Place::Directory(path) => {
+pub fn open(url: &str, create: bool, tuning: &StoreOptions) -> Result<Arc<dyn Store>, StoreError> {
+    match location::parse(url)? {
+        StoreLocation::Directory(path) => {
             let open = if create { DirectoryStore::create } else { DirectoryStore::open };
             let store: Arc<dyn Store> = Arc::new(open(path)?);
             Ok(if tuning.limits_bandwidth() { wrap(store, tuning) } else { store })
         }
-        Place::S3(options) => Ok(wrap(
-            Arc::new(S3Store::new(tuning.complete(*options), create).counting(&tuning.counters)),
+        StoreLocation::S3(options) => Ok(wrap(
+            Arc::new(S3Store::new(tuning.apply_to(*options), create).with_counters(&tuning.counters)),
             tuning,
         )),
-        Place::Ssh(address) => Ok(wrap(over_ssh(*address, create, tuning), tuning)),
+        StoreLocation::Ssh(address) => Ok(wrap(open_ssh(*address, create, tuning), tuning)),
     }
 }
 
-fn over_ssh(address: SshAddress, create: bool, tuning: &Tuning) -> Arc<dyn Store> {
+fn open_ssh(address: SshAddress, create: bool, tuning: &StoreOptions) -> Arc<dyn Store> {
     match address.protocol {
-        Protocol::Sftp => Arc::new(SftpStore::new(address, &tuning.ssh, create)),
-        Protocol::Serve => Arc::new(ServedStore::new(address, &tuning.ssh, create)),
+        SshProtocol::Sftp => Arc::new(SftpStore::new(address, &tuning.ssh, create)),
+        SshProtocol::Serve => Arc::new(ServedStore::new(address, &tuning.ssh, create)),
     }
 }
 
@@ -311,14 +311,14 @@ pub fn open_as_of(
     url: &str,
     time: Timestamp,
     shown: &str,
-    tuning: &Tuning,
+    tuning: &StoreOptions,
 ) -> Result<Arc<dyn Store>, StoreError> {
-    let backend: Arc<dyn Store> = match place::parse(url)? {
-        Place::Directory(path) => Arc::new(DirectoryStore::open(path)?),
-        Place::S3(options) => Arc::new(S3Store::new(tuning.complete(*options), false)),
-        Place::Ssh(address) => over_ssh(*address, false, tuning),
+    let backend: Arc<dyn Store> = match location::parse(url)? {
+        StoreLocation::Directory(path) => Arc::new(DirectoryStore::open(path)?),
+        StoreLocation::S3(options) => Arc::new(S3Store::new(tuning.apply_to(*options), false)),
+        StoreLocation::Ssh(address) => open_ssh(*address, false, tuning),
     };
-    let past = PastStore::new(backend, time, shown.to_owned())?;
+    let past = AsOfStore::new(backend, time, shown.to_owned())?;
     Ok(wrap(Arc::new(past), tuning))
 }
 

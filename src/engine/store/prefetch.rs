@@ -13,22 +13,22 @@ use tokio::runtime::Runtime;
 use tokio::task::JoinHandle;
 
 use crate::store::error::StoreError;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 use crate::store::{ObjectMeta, Store};
 
 /// Long enough to derive a key from a passphrase, but not to type one, or to run a hook.
 const AGE_MAX: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Read {
+pub enum PrefetchRequest {
     /// An object of at most so many bytes.
-    Get(Key, u64),
-    Stat(Key),
+    Get(ObjectKey, u64),
+    Stat(ObjectKey),
     List(String),
 }
 
 #[derive(Debug)]
-pub(super) enum Answer {
+pub(super) enum PrefetchResponse {
     Body(Bytes),
     Meta(ObjectMeta),
     Listing(Vec<ObjectMeta>),
@@ -36,36 +36,38 @@ pub(super) enum Answer {
 
 /// Dropping it does not cancel the request, which may be renewing shared credentials.
 #[derive(Debug)]
-pub(super) struct Started {
-    read: Read,
+pub(super) struct PrefetchTask {
+    read: PrefetchRequest,
     since: Instant,
-    pub(super) task: JoinHandle<Result<Answer, StoreError>>,
+    pub(super) task: JoinHandle<Result<PrefetchResponse, StoreError>>,
 }
 
 /// The reads that a client and its clones have started.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Prefetch(Arc<Mutex<Vec<Started>>>);
+pub(super) struct Prefetch(Arc<Mutex<Vec<PrefetchTask>>>);
 
 impl Prefetch {
-    fn started(&self) -> MutexGuard<'_, Vec<Started>> {
+    fn started(&self) -> MutexGuard<'_, Vec<PrefetchTask>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn start(&self, runtime: &Runtime, store: Arc<dyn Store>, read: Read) {
+    pub(super) fn start(&self, runtime: &Runtime, store: Arc<dyn Store>, read: PrefetchRequest) {
         let asked = read.clone();
         let task = runtime.spawn(async move {
             Ok(match &asked {
-                Read::Get(key, max_bytes) => Answer::Body(store.get_bounded(key, *max_bytes).await?),
-                Read::Stat(key) => Answer::Meta(store.stat(key).await?),
-                Read::List(prefix) => Answer::Listing(store.list(prefix).await?),
+                PrefetchRequest::Get(key, max_bytes) => {
+                    PrefetchResponse::Body(store.get_bounded(key, *max_bytes).await?)
+                }
+                PrefetchRequest::Stat(key) => PrefetchResponse::Meta(store.stat(key).await?),
+                PrefetchRequest::List(prefix) => PrefetchResponse::Listing(store.list(prefix).await?),
             })
         });
         let mut started = self.started();
         started.retain(|other| other.read != read);
-        started.push(Started { read, since: Instant::now(), task });
+        started.push(PrefetchTask { read, since: Instant::now(), task });
     }
 
-    pub(super) fn take(&self, read: &Read) -> Option<Started> {
+    pub(super) fn take(&self, read: &PrefetchRequest) -> Option<PrefetchTask> {
         let mut started = self.started();
         started.retain(|one| one.since.elapsed() < AGE_MAX);
         let at = started.iter().position(|one| one.read == *read)?;
@@ -73,10 +75,10 @@ impl Prefetch {
     }
 
     /// Discards responses that a write or deletion of `key` makes stale.
-    pub(super) fn outdate(&self, key: &Key) {
+    pub(super) fn invalidate(&self, key: &ObjectKey) {
         self.started().retain(|one| match &one.read {
-            Read::Get(other, _) | Read::Stat(other) => other != key,
-            Read::List(prefix) => !key.as_str().starts_with(prefix),
+            PrefetchRequest::Get(other, _) | PrefetchRequest::Stat(other) => other != key,
+            PrefetchRequest::List(prefix) => !key.as_str().starts_with(prefix),
         });
     }
 
@@ -90,16 +92,16 @@ mod tests {
     use super::*;
     use crate::store::client::Client;
     use crate::store::memory::MemoryStore;
+    use crate::store::options::StoreOptions;
     use crate::store::remote::wrap;
-    use crate::store::tuning::Tuning;
 
     #[test]
     fn an_early_answer_serves_once_and_never_after_a_write_or_a_miss_or_a_long_wait() {
-        let key = |text: &str| Key::new(text).unwrap();
+        let key = |text: &str| ObjectKey::new(text).unwrap();
         let listed_after = |between: &dyn Fn(&Client, &Prefetch)| {
             let store = MemoryStore::new();
-            let client = Client::new(wrap(Arc::new(store.clone()), &Tuning::default())).unwrap();
-            client.start(Read::List("a/".into()));
+            let client = Client::new(wrap(Arc::new(store.clone()), &StoreOptions::default())).unwrap();
+            client.start(PrefetchRequest::List("a/".into()));
             while !client.prefetch.started().iter().all(|one| one.task.is_finished()) {
                 std::thread::yield_now();
             }

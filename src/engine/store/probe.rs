@@ -6,13 +6,13 @@ use ring::rand::{SecureRandom as _, SystemRandom};
 use crate::base::hex;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 use crate::store::kind::ObjectKind;
 
 const BODY_BYTES: u64 = 64 << 10;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Property {
+pub enum StoreProperty {
     /// An object is read and listed as soon as it is written.
     ReadAfterWrite,
     /// Ranged reads return exactly the requested bytes, and the end of an object is detected.
@@ -23,65 +23,72 @@ pub enum Property {
     ExclusiveCreate,
 }
 
-impl Property {
+impl StoreProperty {
     pub fn as_str(self) -> &'static str {
         match self {
-            Property::ReadAfterWrite => "read-after-write",
-            Property::Ranges => "ranges",
-            Property::Deletes => "deletes",
-            Property::ExclusiveCreate => "exclusive-create",
+            StoreProperty::ReadAfterWrite => "read-after-write",
+            StoreProperty::Ranges => "ranges",
+            StoreProperty::Deletes => "deletes",
+            StoreProperty::ExclusiveCreate => "exclusive-create",
         }
     }
 
-    pub fn is_needed(self) -> bool {
-        self != Property::ExclusiveCreate
+    pub fn is_required(self) -> bool {
+        self != StoreProperty::ExclusiveCreate
     }
 }
 
 #[derive(Debug)]
-pub struct Finding {
-    pub property: Property,
+pub struct PropertyResult {
+    pub property: StoreProperty,
     /// `None` if the property holds; otherwise what happened instead.
-    pub fault: Option<&'static str>,
+    pub failure: Option<&'static str>,
 }
 
 /// Tests every property in a temporary folder below `probe/`. An error means the test was inconclusive.
-pub fn probe(client: &Client) -> Result<Vec<Finding>, StoreError> {
-    let key = spare_key(client)?;
+pub fn probe(client: &Client) -> Result<Vec<PropertyResult>, StoreError> {
+    let key = unused_key(client)?;
     let body: Bytes = (0..BODY_BYTES).map(|n| (n % 251) as u8).collect::<Vec<u8>>().into();
     client.create(&key, body.clone())?;
-    let tried = try_all(client, &key, &body);
+    let tried = check_all(client, &key, &body);
     client.delete(&key)?;
     tried
 }
 
-fn try_all(client: &Client, key: &Key, body: &Bytes) -> Result<Vec<Finding>, StoreError> {
-    let is_exclusive = client.keeps_first(key, body)?;
+fn check_all(client: &Client, key: &ObjectKey, body: &Bytes) -> Result<Vec<PropertyResult>, StoreError> {
+    let is_exclusive = client.has_exclusive_create(key, body)?;
     let fault = (!is_exclusive).then_some("an existing object was overwritten");
     Ok(vec![
-        Finding { property: Property::ReadAfterWrite, fault: reads_after_writes(client, key, body)? },
-        Finding { property: Property::Ranges, fault: ranges(client, key, body)? },
-        Finding { property: Property::ExclusiveCreate, fault },
-        Finding { property: Property::Deletes, fault: deletes(client, key)? },
+        PropertyResult {
+            property: StoreProperty::ReadAfterWrite,
+            failure: check_read_after_write(client, key, body)?,
+        },
+        PropertyResult { property: StoreProperty::Ranges, failure: check_ranges(client, key, body)? },
+        PropertyResult { property: StoreProperty::ExclusiveCreate, failure: fault },
+        PropertyResult { property: StoreProperty::Deletes, failure: check_deletes(client, key)? },
     ])
 }
 
 /// An unused key below `probe/`.
-pub fn spare_key(client: &Client) -> Result<Key, StoreError> {
+pub fn unused_key(client: &Client) -> Result<ObjectKey, StoreError> {
     let mut bytes = [0u8; 8];
     SystemRandom::new().fill(&mut bytes).map_err(|_| StoreError::Unsupported {
         location: client.location(),
         why: "the operating system provides no random bytes".into(),
     })?;
-    Key::new(format!("{}{}/spare", ObjectKind::Probe.prefix(), hex::encode(&bytes)))
+    ObjectKey::new(format!("{}{}/spare", ObjectKind::Probe.prefix(), hex::encode(&bytes)))
 }
 
-/// Deletes an object that was written under a [`spare_key`], and no other.
-pub fn remove(client: &Client, key: &Key) -> Result<(), StoreError> {
+/// Deletes an object that was written under a [`unused_key`], and no other.
+pub fn remove(client: &Client, key: &ObjectKey) -> Result<(), StoreError> {
     if key.kind() == ObjectKind::Probe { client.delete(key) } else { Ok(()) }
 }
 
-fn reads_after_writes(client: &Client, key: &Key, body: &Bytes) -> Result<Option<&'static str>, StoreError> {
+fn check_read_after_write(
+    client: &Client,
+    key: &ObjectKey,
+    body: &Bytes,
+) -> Result<Option<&'static str>, StoreError> {
     if client.get_bounded(key, 2 * BODY_BYTES)? != *body {
         return Ok(Some("what is read differs from what was written"));
     }
@@ -90,7 +97,7 @@ fn reads_after_writes(client: &Client, key: &Key, body: &Bytes) -> Result<Option
     Ok((!is_listed || !is_known).then_some("a new object is not listed immediately"))
 }
 
-fn ranges(client: &Client, key: &Key, body: &Bytes) -> Result<Option<&'static str>, StoreError> {
+fn check_ranges(client: &Client, key: &ObjectKey, body: &Bytes) -> Result<Option<&'static str>, StoreError> {
     for (from, to) in [(0, 1), (17, 4711), (BODY_BYTES - 1, BODY_BYTES)] {
         // The casts are lossless: both offsets are within the body.
         if client.get_range(key, from..to)? != body[from as usize..to as usize] {
@@ -104,7 +111,7 @@ fn ranges(client: &Client, key: &Key, body: &Bytes) -> Result<Option<&'static st
     }
 }
 
-fn deletes(client: &Client, key: &Key) -> Result<Option<&'static str>, StoreError> {
+fn check_deletes(client: &Client, key: &ObjectKey) -> Result<Option<&'static str>, StoreError> {
     client.delete(key)?;
     client.delete(key)?;
     match client.stat(key) {

@@ -10,40 +10,40 @@ use bytes::Bytes;
 use crate::base::error_kind::ErrorKind;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 use crate::store::kind::ObjectKind;
-use crate::store::recall::Recall;
+use crate::store::object_cache::ObjectCache;
 
 /// Maximum refetches. If one read in ten arrives damaged, only one in ten thousand fails every time.
 pub const REFETCHES_MAX: u32 = 3;
 
 /// Maximum rereads of an unverifiable object to get two consecutive reads that agree.
-const SETTLING_MAX: u32 = 8;
+const REREADS_MAX: u32 = 8;
 
 impl Client {
     /// A client whose [`get_verified`] caches small objects.
-    pub fn remembering(&self) -> Client {
+    pub fn with_cache(&self) -> Client {
         let mut client = self.clone();
-        client.recall.get_or_insert_default();
+        client.cache.get_or_insert_default();
         client
     }
 
-    /// Like [`Client::remembering`], for objects of these `kinds` alone.
-    pub fn remembering_only(&self, kinds: &'static [ObjectKind]) -> Client {
+    /// Like [`Client::with_cache`], for objects of these `kinds` alone.
+    pub fn with_cache_for(&self, kinds: &'static [ObjectKind]) -> Client {
         let mut client = self.clone();
-        client.recall = Some(Recall::of_kinds(kinds));
+        client.cache = Some(ObjectCache::of_kinds(kinds));
         client
     }
 
     /// The object `key`, if it is cached.
-    pub fn recall(&self, key: &Key) -> Option<Bytes> {
-        self.recall.as_ref()?.get(key)
+    pub fn cached(&self, key: &ObjectKey) -> Option<Bytes> {
+        self.cache.as_ref()?.get(key)
     }
 
     /// Caches a verified `body`, if this client has a cache.
-    pub fn remember(&self, key: &Key, body: &Bytes) {
-        if let Some(recall) = self.recall.as_ref().filter(|_| !self.is_undecided(key)) {
-            recall.insert(key, body);
+    pub fn add_to_cache(&self, key: &ObjectKey, body: &Bytes) {
+        if let Some(cache) = self.cache.as_ref().filter(|_| !self.is_undecided(key)) {
+            cache.insert(key, body);
         }
     }
 }
@@ -64,7 +64,7 @@ pub fn with_refetch<T, E>(
 
 /// Why a verified read failed.
 #[derive(Debug)]
-pub enum Unread<E> {
+pub enum VerifiedReadError<E> {
     Store(StoreError),
     /// No copy passes verification.
     Damaged(E),
@@ -74,45 +74,47 @@ pub enum Unread<E> {
 /// the object from its sidecar.
 pub fn get_verified<T, E>(
     client: &Client,
-    key: &Key,
+    key: &ObjectKey,
     max_bytes: u64,
     decode: impl Fn(&Bytes) -> Result<T, E>,
-) -> Result<T, Unread<E>> {
-    if let Some(Ok(known)) = client.recall(key).map(|body| decode(&body)) {
+) -> Result<T, VerifiedReadError<E>> {
+    if let Some(Ok(known)) = client.cached(key).map(|body| decode(&body)) {
         return Ok(known);
     }
-    let is_damage = |error: &Unread<E>| matches!(error, Unread::Damaged(_));
+    let is_damage = |error: &VerifiedReadError<E>| matches!(error, VerifiedReadError::Damaged(_));
     let read = with_refetch(is_damage, || {
-        let body = client.get_bounded(key, max_bytes).map_err(Unread::Store)?;
-        let decoded = decode(&body).map_err(Unread::Damaged)?;
-        client.remember(key, &body);
+        let body = client.get_bounded(key, max_bytes).map_err(VerifiedReadError::Store)?;
+        let decoded = decode(&body).map_err(VerifiedReadError::Damaged)?;
+        client.add_to_cache(key, &body);
         Ok(decoded)
     });
-    if matches!(read, Err(Unread::Damaged(_) | Unread::Store(StoreError::TooLarge { .. })))
-        && let Some(good) = client.rescue(key, max_bytes, &|body| decode(body).is_ok())
+    if matches!(
+        read,
+        Err(VerifiedReadError::Damaged(_) | VerifiedReadError::Store(StoreError::TooLarge { .. }))
+    ) && let Some(good) = client.read_repair(key, max_bytes, &|body| decode(body).is_ok())
     {
-        return decode(&good.body).map_err(Unread::Damaged);
+        return decode(&good.body).map_err(VerifiedReadError::Damaged);
     }
     let is_damaged = match &read {
         Ok(_) => false,
-        Err(Unread::Store(StoreError::NotFound { .. })) => client.watch().is_lost(key),
-        Err(Unread::Store(error)) => error.kind() == ErrorKind::Damage,
-        Err(Unread::Damaged(_)) => true,
+        Err(VerifiedReadError::Store(StoreError::NotFound { .. })) => client.repair_tracker().is_lost(key),
+        Err(VerifiedReadError::Store(error)) => error.kind() == ErrorKind::Damage,
+        Err(VerifiedReadError::Damaged(_)) => true,
     };
-    match is_damaged.then(|| client.get_mended(key, max_bytes, |body| decode(body).ok())) {
-        Some(Ok(Some(mended))) => {
-            client.watch().note_mended(key);
-            Ok(mended)
+    match is_damaged.then(|| client.get_repaired(key, max_bytes, |body| decode(body).ok())) {
+        Some(Ok(Some(repaired))) => {
+            client.repair_tracker().record_repaired(key);
+            Ok(repaired)
         }
-        Some(Err(error)) if !error.is_of_one_object() => Err(Unread::Store(error)),
+        Some(Err(error)) if !error.affects_one_object() => Err(VerifiedReadError::Store(error)),
         _ => read,
     }
 }
 
 /// Reads the whole object until two consecutive reads agree, for callers that cannot verify it.
-pub fn get_settled(client: &Client, key: &Key, max_bytes: u64) -> Result<Bytes, StoreError> {
+pub fn get_stable(client: &Client, key: &ObjectKey, max_bytes: u64) -> Result<Bytes, StoreError> {
     let mut before = client.get_bounded(key, max_bytes)?;
-    for _ in 0..SETTLING_MAX {
+    for _ in 0..REREADS_MAX {
         let now = client.get_bounded(key, max_bytes)?;
         if now == before {
             return Ok(now);
@@ -133,12 +135,12 @@ mod tests {
 
     use bytes::Bytes;
 
-    use super::{REFETCHES_MAX, get_settled, with_refetch};
-    use crate::store::action::Action;
+    use super::{REFETCHES_MAX, get_stable, with_refetch};
     use crate::store::client::Client;
     use crate::store::faulty::{Fault, FaultPlan, FaultyStore};
-    use crate::store::key::Key;
+    use crate::store::key::ObjectKey;
     use crate::store::memory::MemoryStore;
+    use crate::store::operation::StoreOperation;
 
     #[test]
     fn damage_is_fetched_again_and_anything_else_is_not() {
@@ -163,15 +165,15 @@ mod tests {
     fn what_cannot_be_verified_is_read_until_two_readings_agree() {
         let read = |plan: FaultPlan| {
             let memory = MemoryStore::new();
-            let key = Key::new("a").unwrap();
+            let key = ObjectKey::new("a").unwrap();
             let body = Bytes::from(vec![7; 1000]);
             memory.overwrite(&key, body.clone());
             let store = FaultyStore::new(Arc::new(memory), plan);
             let client = Client::new(Arc::new(store.clone())).unwrap();
-            (get_settled(&client, &key, 1000).map(|got| got == body), store.operations())
+            (get_stable(&client, &key, 1000).map(|got| got == body), store.operations())
         };
         assert!(matches!(read(FaultPlan::new(1)), (Ok(true), 2)));
-        let plan = FaultPlan::new(1).nth(0, Fault::FlipBit).nth(2, Fault::Shorten).only(Action::Get);
+        let plan = FaultPlan::new(1).nth(0, Fault::FlipBit).nth(2, Fault::Shorten).only(StoreOperation::Get);
         assert!(matches!(read(plan), (Ok(true), 5)));
         let (never, _) = read(FaultPlan::new(1).from(0, Fault::FlipBit));
         assert!(never.unwrap_err().to_string().contains("read a"));

@@ -22,17 +22,17 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 
-use crate::store::action::Action;
-use crate::store::archive::Archive;
+use crate::store::archive::ColdStorage;
 use crate::store::bandwidth::Bandwidth;
-use crate::store::clock::{Clock, RealClock, within};
-use crate::store::connections::Connections;
+use crate::store::clock::{AsyncClock, RealClock, with_timeout};
+use crate::store::connections::ConcurrencyLimiter;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
+use crate::store::operation::StoreOperation;
+use crate::store::options::StoreOptions;
 use crate::store::random::Random;
-use crate::store::remote::attempts::Attempts;
-use crate::store::ssh::ServerFacts;
-use crate::store::tuning::Tuning;
+use crate::store::remote::attempts::RetryState;
+use crate::store::ssh::ServerCapabilities;
 use crate::store::vault::Vault;
 use crate::store::{ObjectMeta, Store, StoreFuture};
 
@@ -50,10 +50,10 @@ const SILENCE_MAX: Duration = Duration::from_secs(3);
 #[derive(Debug)]
 pub struct RemoteStore {
     inner: Arc<dyn Store>,
-    tuning: Tuning,
-    clock: Arc<dyn Clock>,
+    tuning: StoreOptions,
+    clock: Arc<dyn AsyncClock>,
     random: Random,
-    connections: Connections,
+    connections: ConcurrencyLimiter,
     upload: Bandwidth,
     download: Bandwidth,
     has_answered: AtomicBool,
@@ -65,8 +65,8 @@ pub struct RemoteStore {
 }
 
 #[derive(Debug)]
-struct Task {
-    action: Action,
+struct RequestSpec {
+    action: StoreOperation,
     key: String,
     sent_bytes: u64,
     /// Bytes charged to the download limit in advance, so that concurrent reads take turns.
@@ -75,18 +75,23 @@ struct Task {
 }
 
 /// The result of reading back an object after a write.
-enum Found {
-    Own,
-    Other,
-    Nothing,
+enum ReadBack {
+    Ours,
+    Different,
+    Missing,
 }
 
 impl RemoteStore {
-    pub fn new(inner: Arc<dyn Store>, tuning: Tuning, clock: Arc<dyn Clock>, random: Random) -> Self {
+    pub fn new(
+        inner: Arc<dyn Store>,
+        tuning: StoreOptions,
+        clock: Arc<dyn AsyncClock>,
+        random: Random,
+    ) -> Self {
         let counters = Arc::clone(&tuning.counters);
         Self {
             inner,
-            connections: Connections::new(tuning.connections_max, Arc::clone(&clock), counters),
+            connections: ConcurrencyLimiter::new(tuning.connections_max, Arc::clone(&clock), counters),
             upload: Bandwidth::new(Arc::clone(&clock)),
             download: Bandwidth::new(Arc::clone(&clock)),
             tuning,
@@ -100,48 +105,48 @@ impl RemoteStore {
     }
 
     /// Describes a request that transfers at most `bytes`.
-    fn task(&self, action: Action, key: impl ToString, bytes: u64) -> Task {
-        let factor = if action == Action::List { LISTING_FACTOR } else { 1 };
+    fn spec(&self, action: StoreOperation, key: impl ToString, bytes: u64) -> RequestSpec {
+        let factor = if action == StoreOperation::List { LISTING_FACTOR } else { 1 };
         let for_bytes = Duration::from_secs(bytes / SLOWEST_BYTES_PER_SECOND);
         let limit = self.tuning.attempt_limit.saturating_mul(factor).saturating_add(for_bytes);
-        Task { action, key: key.to_string(), sent_bytes: 0, expected_bytes: 0, limit }
+        RequestSpec { action, key: key.to_string(), sent_bytes: 0, expected_bytes: 0, limit }
     }
 
     /// Describes a read. `bytes` is unverified, so it is capped when calculating the time limit.
-    fn reading(&self, action: Action, key: &Key, bytes: u64) -> Task {
-        self.task(action, key, bytes.min(READ_MAX_BYTES))
+    fn read_spec(&self, action: StoreOperation, key: &ObjectKey, bytes: u64) -> RequestSpec {
+        self.spec(action, key, bytes.min(READ_MAX_BYTES))
     }
 
-    fn sending(&self, action: Action, key: &Key, body: &Bytes) -> Task {
+    fn write_spec(&self, action: StoreOperation, key: &ObjectKey, body: &Bytes) -> RequestSpec {
         let sent_bytes = body.len() as u64;
-        Task { sent_bytes, ..self.task(action, key, sent_bytes) }
+        RequestSpec { sent_bytes, ..self.spec(action, key, sent_bytes) }
     }
 
     /// Makes one attempt; `received` returns the size of the result in bytes.
     async fn attempt<T>(
         &self,
-        task: &Task,
-        tries: &Attempts<'_>,
+        spec: &RequestSpec,
+        tries: &RetryState<'_>,
         operation: StoreFuture<'_, T>,
         received: fn(&T) -> u64,
     ) -> Result<T, StoreError> {
         let rates = self.tuning.rates();
-        if let Some(rate) = rates.upload.filter(|_| task.sent_bytes > 0) {
-            self.upload.take(task.sent_bytes, rate).await;
+        if let Some(rate) = rates.upload.filter(|_| spec.sent_bytes > 0) {
+            self.upload.take(spec.sent_bytes, rate).await;
         }
         if let Some(rate) = rates.download {
-            self.download.take(task.expected_bytes, rate).await;
+            self.download.take(spec.expected_bytes, rate).await;
         }
-        let connection = self.connections.enter().await;
+        let connection = self.connections.acquire().await;
         if let Some(preparing) = self.inner.prepare() {
             preparing.await?;
         }
-        let limit = tries.limit(task);
-        let result = within(&*self.clock, limit, operation).await.unwrap_or_else(|| {
+        let limit = tries.limit(spec);
+        let result = with_timeout(&*self.clock, limit, operation).await.unwrap_or_else(|| {
             let why = format!("no answer within {} s", limit.as_secs_f32().ceil());
             let source = io::Error::new(io::ErrorKind::TimedOut, why);
-            let (location, key) = (self.location(), task.key.clone());
-            Err(StoreError::Io { location, key, action: task.action.as_str(), source })
+            let (location, key) = (self.location(), spec.key.clone());
+            Err(StoreError::Io { location, key, action: spec.action.as_str(), source })
         });
         if let Some(rate) = rates.download {
             self.download.charge(result.as_ref().map_or(0, received), rate);
@@ -153,23 +158,23 @@ impl RemoteStore {
             self.has_accepted.store(true, Ordering::Relaxed);
             self.has_notified.store(false, Ordering::Relaxed);
         }
-        connection.leave(&result);
+        connection.release(&result);
         result
     }
 
     /// Runs an operation that can safely be repeated.
-    fn repeat<'a, T: Send + 'a>(
+    fn with_retries<'a, T: Send + 'a>(
         &'a self,
-        task: Task,
+        spec: RequestSpec,
         received: fn(&T) -> u64,
         operation: impl Fn() -> StoreFuture<'a, T> + Send + 'a,
     ) -> StoreFuture<'a, T> {
         self.notify_if_slow(Box::pin(async move {
-            let mut tries = Attempts::begin(self);
+            let mut tries = RetryState::begin(self);
             loop {
                 let begun = operation();
-                match self.attempt(&task, &tries, begun, received).await {
-                    Err(error) if tries.again(&error).await => {}
+                match self.attempt(&spec, &tries, begun, received).await {
+                    Err(error) if tries.wait_for_retry(&error).await => {}
                     result => return result,
                 }
             }
@@ -182,7 +187,7 @@ impl RemoteStore {
             return work;
         }
         Box::pin(async move {
-            if let Some(done) = within(&*self.clock, SILENCE_MAX, work.as_mut()).await {
+            if let Some(done) = with_timeout(&*self.clock, SILENCE_MAX, work.as_mut()).await {
                 return done;
             }
             if !self.has_answered.load(Ordering::Relaxed) {
@@ -204,35 +209,35 @@ impl RemoteStore {
     /// Reads `key` back after a write of `body` whose outcome is unknown.
     async fn read_back(
         &self,
-        key: &Key,
+        key: &ObjectKey,
         body: &Bytes,
-        tries: &mut Attempts<'_>,
-    ) -> Result<Found, StoreError> {
+        tries: &mut RetryState<'_>,
+    ) -> Result<ReadBack, StoreError> {
         let size = body.len() as u64;
-        let task = self.task(Action::Get, key, size);
+        let spec = self.spec(StoreOperation::Get, key, size);
         let mut before: Option<Bytes> = None;
         for _ in 0..READ_BACKS_MAX {
-            let read = self.attempt(&task, tries, self.inner.get_bounded(key, size), length).await;
+            let read = self.attempt(&spec, tries, self.inner.get_bounded(key, size), length).await;
             let error = match read {
-                Ok(found) if found == *body => return Ok(Found::Own),
+                Ok(found) if found == *body => return Ok(ReadBack::Ours),
                 // Damage in transit must not be mistaken for another writer's object.
-                Ok(found) if before.as_ref() == Some(&found) => return Ok(Found::Other),
+                Ok(found) if before.as_ref() == Some(&found) => return Ok(ReadBack::Different),
                 Ok(found) => {
                     before = Some(found);
                     continue;
                 }
-                Err(StoreError::TooLarge { .. }) => return Ok(Found::Other),
-                Err(StoreError::NotFound { .. }) => return Ok(Found::Nothing),
+                Err(StoreError::TooLarge { .. }) => return Ok(ReadBack::Different),
+                Err(StoreError::NotFound { .. }) => return Ok(ReadBack::Missing),
                 // Credentials that may add a pack may lack the right to read it.
                 Err(StoreError::Denied { .. }) if !key.is_contested() => {
-                    match self.look_up(key, size).await {
+                    match self.confirm_by_listing(key, size).await {
                         Ok(found) => return Ok(found),
                         Err(error) => error,
                     }
                 }
                 Err(error) => error,
             };
-            if !tries.again(&error).await {
+            if !tries.wait_for_retry(&error).await {
                 return Err(error);
             }
         }
@@ -245,12 +250,12 @@ impl RemoteStore {
     }
 
     /// Checks a write by listing, for credentials that cannot read. The key is unique, so its size suffices.
-    async fn look_up(&self, key: &Key, size: u64) -> Result<Found, StoreError> {
+    async fn confirm_by_listing(&self, key: &ObjectKey, size: u64) -> Result<ReadBack, StoreError> {
         let listed = self.inner.list(&format!("{}/", key.split().0)).await?;
         Ok(match listed.iter().find(|meta| meta.key == *key) {
-            Some(meta) if meta.size == size => Found::Own,
-            Some(_) => Found::Other,
-            None => Found::Nothing,
+            Some(meta) if meta.size == size => ReadBack::Ours,
+            Some(_) => ReadBack::Different,
+            None => ReadBack::Missing,
         })
     }
 }
@@ -259,7 +264,7 @@ fn length(body: &Bytes) -> u64 {
     body.len() as u64
 }
 
-fn nothing<T>(_: &T) -> u64 {
+fn no_bytes<T>(_: &T) -> u64 {
     0
 }
 
@@ -268,91 +273,98 @@ impl Store for RemoteStore {
         self.inner.location()
     }
 
-    fn server(&self) -> Option<ServerFacts> {
+    fn server(&self) -> Option<ServerCapabilities> {
         self.inner.server()
     }
 
-    fn is_lax(&self) -> bool {
-        self.inner.is_lax()
+    fn lacks_exclusive_create(&self) -> bool {
+        self.inner.lacks_exclusive_create()
     }
 
     fn vault(&self) -> Option<&dyn Vault> {
         self.inner.vault().map(|_| self as &dyn Vault)
     }
 
-    fn archive(&self) -> Option<&dyn Archive> {
-        self.inner.archive().map(|_| self as &dyn Archive)
+    fn archive(&self) -> Option<&dyn ColdStorage> {
+        self.inner.archive().map(|_| self as &dyn ColdStorage)
     }
 
-    fn create<'a>(&'a self, key: &'a Key, body: Bytes) -> StoreFuture<'a, ()> {
-        let task = self.sending(Action::Create, key, &body);
+    fn create<'a>(&'a self, key: &'a ObjectKey, body: Bytes) -> StoreFuture<'a, ()> {
+        let spec = self.write_spec(StoreOperation::Create, key, &body);
         self.notify_if_slow(Box::pin(async move {
-            let mut tries = Attempts::begin(self);
-            let mut doubt: Option<StoreError> = None;
+            let mut tries = RetryState::begin(self);
+            let mut ambiguous_failure: Option<StoreError> = None;
             loop {
                 let begun = self.inner.create(key, body.clone());
-                let Err(mut error) = self.attempt(&task, &tries, begun, nothing).await else {
+                let Err(mut error) = self.attempt(&spec, &tries, begun, no_bytes).await else {
                     return Ok(());
                 };
-                if let (StoreError::AlreadyExists { .. }, Some(doubted)) = (&error, doubt.take()) {
+                if let (StoreError::AlreadyExists { .. }, Some(earlier_error)) =
+                    (&error, ambiguous_failure.take())
+                {
                     match self.read_back(key, &body, &mut tries).await? {
-                        Found::Own => {
-                            self.tuning.counters.note(|counts| counts.lost_acknowledgements += 1);
+                        ReadBack::Ours => {
+                            self.tuning.counters.update(|counts| counts.lost_acknowledgements += 1);
                             return Ok(());
                         }
-                        Found::Other => return Err(error),
+                        ReadBack::Different => return Err(error),
                         // The object was deleted before the read-back, so the outcome is still unknown.
-                        Found::Nothing => error = doubted,
+                        ReadBack::Missing => error = earlier_error,
                     }
                 }
-                if !tries.again(&error).await {
+                if !tries.wait_for_retry(&error).await {
                     return Err(error);
                 }
                 // A write that failed with a transient error may have been carried out.
-                doubt = Some(error);
+                ambiguous_failure = Some(error);
             }
         }))
     }
 
-    fn put<'a>(&'a self, key: &'a Key, body: Bytes) -> StoreFuture<'a, ()> {
-        self.repeat(self.sending(Action::Put, key, &body), nothing, move || self.inner.put(key, body.clone()))
+    fn put<'a>(&'a self, key: &'a ObjectKey, body: Bytes) -> StoreFuture<'a, ()> {
+        self.with_retries(self.write_spec(StoreOperation::Put, key, &body), no_bytes, move || {
+            self.inner.put(key, body.clone())
+        })
     }
 
-    fn get_bounded<'a>(&'a self, key: &'a Key, max_bytes: u64) -> StoreFuture<'a, Bytes> {
+    fn get_bounded<'a>(&'a self, key: &'a ObjectKey, max_bytes: u64) -> StoreFuture<'a, Bytes> {
         let whole = move || self.inner.get_bounded(key, max_bytes);
         self.read_whole(key, max_bytes, whole, move |range| self.inner.get_range(key, range))
     }
 
-    fn get_range<'a>(&'a self, key: &'a Key, range: Range<u64>) -> StoreFuture<'a, Bytes> {
+    fn get_range<'a>(&'a self, key: &'a ObjectKey, range: Range<u64>) -> StoreFuture<'a, Bytes> {
         self.read_range(key, range, move |range| self.inner.get_range(key, range))
     }
 
-    fn stat<'a>(&'a self, key: &'a Key) -> StoreFuture<'a, ObjectMeta> {
-        self.repeat(self.task(Action::Stat, key, 0), nothing, move || self.inner.stat(key))
+    fn stat<'a>(&'a self, key: &'a ObjectKey) -> StoreFuture<'a, ObjectMeta> {
+        self.with_retries(self.spec(StoreOperation::Stat, key, 0), no_bytes, move || self.inner.stat(key))
     }
 
     fn list<'a>(&'a self, prefix: &'a str) -> StoreFuture<'a, Vec<ObjectMeta>> {
-        self.repeat(self.task(Action::List, prefix, 0), nothing, move || self.inner.list(prefix))
+        self.with_retries(self.spec(StoreOperation::List, prefix, 0), no_bytes, move || {
+            self.inner.list(prefix)
+        })
     }
 
     /// Not retried: the caller falls back to the whole listing, which is.
     fn folders<'a>(&'a self, prefix: &'a str) -> Option<StoreFuture<'a, BTreeSet<String>>> {
-        let (task, listing) = (self.task(Action::List, prefix, 0), self.inner.folders(prefix)?);
-        Some(Box::pin(async move { self.attempt(&task, &Attempts::begin(self), listing, nothing).await }))
+        let (spec, listing) = (self.spec(StoreOperation::List, prefix, 0), self.inner.folders(prefix)?);
+        Some(Box::pin(async move { self.attempt(&spec, &RetryState::begin(self), listing, no_bytes).await }))
     }
 
-    fn delete<'a>(&'a self, key: &'a Key) -> StoreFuture<'a, ()> {
-        self.repeat(self.task(Action::Delete, key, 0), nothing, move || self.inner.delete(key))
+    fn delete<'a>(&'a self, key: &'a ObjectKey) -> StoreFuture<'a, ()> {
+        self.with_retries(self.spec(StoreOperation::Delete, key, 0), no_bytes, move || self.inner.delete(key))
     }
 
     /// Not retried: the caller falls back to single deletions, which are.
-    fn delete_batch<'a>(&'a self, keys: &'a [Key]) -> Option<StoreFuture<'a, ()>> {
-        let (task, deleting) = (self.task(Action::Delete, "objects", 0), self.inner.delete_batch(keys)?);
-        Some(Box::pin(async move { self.attempt(&task, &Attempts::begin(self), deleting, nothing).await }))
+    fn delete_batch<'a>(&'a self, keys: &'a [ObjectKey]) -> Option<StoreFuture<'a, ()>> {
+        let (spec, deleting) =
+            (self.spec(StoreOperation::Delete, "objects", 0), self.inner.delete_batch(keys)?);
+        Some(Box::pin(async move { self.attempt(&spec, &RetryState::begin(self), deleting, no_bytes).await }))
     }
 }
 
-pub fn wrap(backend: Arc<dyn Store>, tuning: &Tuning) -> Arc<dyn Store> {
+pub fn wrap(backend: Arc<dyn Store>, tuning: &StoreOptions) -> Arc<dyn Store> {
     let random = Random::seeded(RandomState::new().hash_one(0u8));
     Arc::new(RemoteStore::new(backend, tuning.clone(), Arc::new(RealClock(Instant::now())), random))
 }
@@ -361,8 +373,8 @@ pub fn wrap(backend: Arc<dyn Store>, tuning: &Tuning) -> Arc<dyn Store> {
 #[cfg(test)]
 pub fn wrap_with(
     backend: Arc<dyn Store>,
-    tuning: &Tuning,
-    clock: Arc<dyn Clock>,
+    tuning: &StoreOptions,
+    clock: Arc<dyn AsyncClock>,
     random: Random,
 ) -> Arc<dyn Store> {
     Arc::new(RemoteStore::new(backend, tuning.clone(), clock, random))

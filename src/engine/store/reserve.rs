@@ -12,91 +12,93 @@ use std::path::Path;
 
 use ring::rand::{SecureRandom as _, SystemRandom};
 
-use crate::store::key::{Key, RESERVED_SEGMENT};
+use crate::store::key::{ObjectKey, RESERVED_SEGMENT};
 use crate::store::kind::ObjectKind;
 use crate::sys::space;
-use crate::sys::target::shared::Sharing;
-use crate::sys::target::{Target, TargetDir};
+use crate::sys::target::shared::SharingPolicy;
+use crate::sys::target::{TargetDir, TargetRoot};
 
 pub const NAME: &str = "reserve";
 /// Enough for the lists of 30,000 packs.
 pub const BYTES: usize = 1 << 20;
 /// Free space needed to create the reserve, as a multiple of its size, so it does not refill the disk.
-const ROOM: u64 = 4;
+const FREE_SPACE_FACTOR: u64 = 4;
 /// The directory in `tmp/` that holds the empty placeholder directories.
-const PLACES: &[u8] = b"places";
+const PLACEHOLDER_DIR: &[u8] = b"places";
 /// `forget` and `prune` write about twenty files before they delete any.
-const PLACES_MIN: u64 = 32;
+const PLACEHOLDERS_MIN: u64 = 32;
 /// Placeholders beyond the minimum are for the backup that follows a `prune` which has freed only a few large files.
-const PLACES_MAX: u64 = 64;
+const PLACEHOLDERS_MAX: u64 = 64;
 
 /// How much of the reserve is made even if that fills the disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Urgency {
+pub enum ReserveMinimum {
     Nothing,
     ForOnePrune,
     All,
 }
 
 /// Whether `key` may use the reserve: true for records that must be written before anything is deleted.
-pub fn is_for(key: &Key) -> bool {
-    key.kind().traits().frees_room
+pub fn is_usable_by(key: &ObjectKey) -> bool {
+    key.kind().properties().may_use_reserve
 }
 
 /// Deletes the reserve, if there is one.
-pub fn release(root: &Target) {
+pub fn release(root: &TargetRoot) {
     let _ = root.dir(&[RESERVED_SEGMENT.as_bytes()]).and_then(|tmp| tmp.unlink(NAME.as_bytes()));
-    if let Ok(places) = root.dir(&[RESERVED_SEGMENT.as_bytes(), PLACES]) {
+    if let Ok(placeholders) = root.dir(&[RESERVED_SEGMENT.as_bytes(), PLACEHOLDER_DIR]) {
         // Highest first, so that the remaining numbers are contiguous.
-        for number in (1..=PLACES_MAX).rev() {
-            let _ = rustix::fs::unlinkat(&places, number.to_string(), rustix::fs::AtFlags::REMOVEDIR);
+        for number in (1..=PLACEHOLDERS_MAX).rev() {
+            let _ = rustix::fs::unlinkat(&placeholders, number.to_string(), rustix::fs::AtFlags::REMOVEDIR);
         }
     }
 }
 
 /// Whether the reserve is recreated at once after `key` has used it: the `prune` that follows a `forget` may be hours
 /// away, and other programs may share the disk.
-pub fn must_return_after(key: &Key) -> bool {
+pub fn must_refill_after(key: &ObjectKey) -> bool {
     key.kind() == ObjectKind::Decision
 }
 
 /// Whether `key` announces a backup, which would use up whatever space the reserve has left free.
-pub fn is_threatened_by(key: &Key) -> bool {
+pub fn must_fill_before(key: &ObjectKey) -> bool {
     key.kind() == ObjectKind::Session
 }
 
 /// Creates what is missing of the reserve, if there is ample room or the given minimum requires it. The store works
 /// without it, so failures are ignored.
-pub fn provide(root: &Target, location: &str, sharing: &Sharing, urgency: Urgency) {
+pub fn fill(root: &TargetRoot, location: &str, sharing: &SharingPolicy, minimum: ReserveMinimum) {
     let Ok(tmp) = root.dir(&[RESERVED_SEGMENT.as_bytes()]) else { return };
     let is_ample = space::free(Path::new(location)).is_ok_and(|free| {
-        free.bytes >= ROOM * BYTES as u64 + 2 * PLACES_MAX * free.block_bytes
-            && free.inodes.is_none_or(|inodes| inodes >= 2 * PLACES_MAX)
+        free.bytes >= FREE_SPACE_FACTOR * BYTES as u64 + 2 * PLACEHOLDERS_MAX * free.block_bytes
+            && free.inodes.is_none_or(|inodes| inodes >= 2 * PLACEHOLDERS_MAX)
     });
-    let has_place =
-        |number: u64| root.dir(&[RESERVED_SEGMENT.as_bytes(), PLACES, number.to_string().as_bytes()]).is_ok();
-    let count = match urgency {
-        Urgency::Nothing if !is_ample => return,
-        Urgency::ForOnePrune if !is_ample => PLACES_MIN,
-        _ => PLACES_MAX,
+    let has_placeholder = |number: u64| {
+        root.dir(&[RESERVED_SEGMENT.as_bytes(), PLACEHOLDER_DIR, number.to_string().as_bytes()]).is_ok()
+    };
+    let count = match minimum {
+        ReserveMinimum::Nothing if !is_ample => return,
+        ReserveMinimum::ForOnePrune if !is_ample => PLACEHOLDERS_MIN,
+        _ => PLACEHOLDERS_MAX,
     };
     if !tmp.handle().stat_child(NAME.as_bytes()).is_ok_and(|stat| stat.size >= BYTES as u64) {
-        provide_bytes(&tmp, sharing);
+        create_reserve_file(&tmp, sharing);
     }
-    if !has_place(count)
-        && let Ok(places) = sharing.ensure_dir(&tmp, PLACES)
+    if !has_placeholder(count)
+        && let Ok(placeholders) = sharing.ensure_dir(&tmp, PLACEHOLDER_DIR)
     {
-        let _ = (1..=count)
-            .try_for_each(|number| sharing.ensure_dir(&places, number.to_string().as_bytes()).map(drop));
+        let _ = (1..=count).try_for_each(|number| {
+            sharing.ensure_dir(&placeholders, number.to_string().as_bytes()).map(drop)
+        });
     }
 }
 
-fn provide_bytes(tmp: &TargetDir, sharing: &Sharing) {
+fn create_reserve_file(tmp: &TargetDir, sharing: &SharingPolicy) {
     // Use random bytes, because some file systems allocate no space for zeros.
     let mut bytes = vec![0; BYTES];
     let _ = tmp.unlink(NAME.as_bytes());
     let Ok(mut file) = tmp.create_file(NAME.as_bytes()) else { return };
-    sharing.adopt(&file, tmp);
+    sharing.apply(&file, tmp);
     // A part of the reserve is better than none.
     let _ = SystemRandom::new().fill(&mut bytes).map(|()| file.write_all(&bytes));
     let _ = file.sync_data();
@@ -104,5 +106,6 @@ fn provide_bytes(tmp: &TargetDir, sharing: &Sharing) {
 
 /// Whether the directory `location` can take `bytes`, and still leave room to make the reserve. True if unknown.
 pub fn leaves_room(location: &Path, bytes: u64) -> bool {
-    !space::free(location).is_ok_and(|free| free.bytes < bytes.saturating_add(ROOM * BYTES as u64))
+    !space::free(location)
+        .is_ok_and(|free| free.bytes < bytes.saturating_add(FREE_SPACE_FACTOR * BYTES as u64))
 }

@@ -21,8 +21,8 @@ use crate::store::directory::DirectoryStore;
 use crate::store::error::StoreError;
 use crate::store::inline::InlineStore;
 use crate::store::memory::MemoryStore;
+use crate::store::options::StoreOptions;
 use crate::store::recording::RecordingStore;
-use crate::store::tuning::Tuning;
 use crate::store::{self, Store};
 
 fn client_of(path: &Path) -> Client {
@@ -275,12 +275,12 @@ fn urls_choose_the_backend() {
     let root = tempfile::tempdir().unwrap();
     let path = root.path().join("a repo");
     let text = path.to_str().unwrap();
-    assert!(matches!(store::open(text, false, &Tuning::default()), Err(StoreError::NoStore { .. })));
-    store::open(text, true, &Tuning::default()).unwrap();
+    assert!(matches!(store::open(text, false, &StoreOptions::default()), Err(StoreError::NoStore { .. })));
+    store::open(text, true, &StoreOptions::default()).unwrap();
     for url in
         [text.to_owned(), format!("file://{}", text.replace(' ', "%20")), format!("file://localhost{text}")]
     {
-        assert_eq!(store::open(&url, false, &Tuning::default()).unwrap().location(), text, "{url}");
+        assert_eq!(store::open(&url, false, &StoreOptions::default()).unwrap().location(), text, "{url}");
         assert_eq!(store::directory_of(&url), Some(path.clone()), "{url}");
     }
     assert_eq!(store::directory_of("s3://bucket/prefix"), None);
@@ -292,16 +292,16 @@ fn urls_choose_the_backend() {
         "file:///a%2",
         "",
     ] {
-        let error = store::open(url, true, &Tuning::default()).unwrap_err();
+        let error = store::open(url, true, &StoreOptions::default()).unwrap_err();
         assert!(matches!(error, StoreError::Unsupported { .. }), "{url}: {error:?}");
         assert_eq!(error.kind(), ErrorKind::Usage);
     }
     assert_eq!(
-        store::open("sftp://host/path", false, &Tuning::default()).unwrap().location(),
+        store::open("sftp://host/path", false, &StoreOptions::default()).unwrap().location(),
         "sftp://host/path"
     );
     assert_eq!(
-        store::open("s3://bucket/p?region=x", false, &Tuning::default()).unwrap().location(),
+        store::open("s3://bucket/p?region=x", false, &StoreOptions::default()).unwrap().location(),
         "s3://bucket/p"
     );
 }

@@ -18,8 +18,8 @@ use bytes::Bytes;
 
 use crate::base::time::Timestamp;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
-use crate::store::kind::Locking;
+use crate::store::key::ObjectKey;
+use crate::store::kind::LockCoverage;
 use crate::store::{Store, StoreFuture};
 
 /// The longest retention that S3 allows: a hundred years.
@@ -78,22 +78,22 @@ impl LockPolicy {
     }
 
     /// The retention of an object written or renewed at `now`: in whole seconds, rounded up.
-    pub fn retention_at(&self, now: Timestamp) -> Retention {
+    pub fn retention_at(&self, now: Timestamp) -> ObjectRetention {
         let whole = i64::from(self.duration.subsec_nanos() > 0 || now.nanos > 0);
         let length = i64::try_from(self.duration.as_secs()).unwrap_or(i64::MAX);
         let seconds = now.seconds.saturating_add(length).saturating_add(whole);
-        Retention { mode: self.mode, until: Timestamp { seconds, nanos: 0 } }
+        ObjectRetention { mode: self.mode, until: Timestamp { seconds, nanos: 0 } }
     }
 }
 
 /// Whether objects with this name are locked if there is a policy.
-pub fn is_locked_kind(key: &Key) -> bool {
-    key.kind().traits().locking != Locking::Never
+pub fn is_locked_kind(key: &ObjectKey) -> bool {
+    key.kind().properties().locking != LockCoverage::Never
 }
 
 /// The lock mode and expiry time of one object version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Retention {
+pub struct ObjectRetention {
     pub mode: LockMode,
     pub until: Timestamp,
 }
@@ -105,7 +105,7 @@ pub struct VersionId(pub String);
 /// One version of an object, or a marker that hides the versions before it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ObjectVersion {
-    pub key: Key,
+    pub key: ObjectKey,
     pub id: VersionId,
     /// Length in bytes; 0 for a marker.
     pub size: u64,
@@ -119,7 +119,7 @@ pub struct ObjectVersion {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Guard {
+pub struct BucketProtection {
     /// Whether the bucket keeps versions; `None` if unknown.
     pub versioning: Option<bool>,
     pub object_lock: Option<bool>,
@@ -132,39 +132,47 @@ pub trait Vault: Send + Sync + fmt::Debug {
     fn policy(&self) -> Option<LockPolicy>;
 
     /// Locks new objects by the `policy` in the repository's config, or by the URL's if that is stricter.
-    fn lock_as_recorded(&self, policy: LockPolicy);
+    fn set_recorded_lock(&self, policy: LockPolicy);
 
-    fn guard(&self) -> StoreFuture<'_, Guard>;
+    fn protection(&self) -> StoreFuture<'_, BucketProtection>;
 
     /// All versions and markers below `prefix`, by key, newest first. A full key matches only itself.
     fn versions<'a>(&'a self, prefix: &'a str) -> StoreFuture<'a, Vec<ObjectVersion>>;
 
     /// One whole version, of at most `max_bytes`.
-    fn get_version<'a>(&'a self, key: &'a Key, id: &'a VersionId, max_bytes: u64) -> StoreFuture<'a, Bytes>;
+    fn get_version<'a>(
+        &'a self,
+        key: &'a ObjectKey,
+        id: &'a VersionId,
+        max_bytes: u64,
+    ) -> StoreFuture<'a, Bytes>;
 
     fn get_version_range<'a>(
         &'a self,
-        key: &'a Key,
+        key: &'a ObjectKey,
         id: &'a VersionId,
         range: Range<u64>,
     ) -> StoreFuture<'a, Bytes>;
 
     /// The retention of version `id`, or else of the current version; `None` if it has none.
-    fn retention<'a>(&'a self, key: &'a Key, id: Option<&'a VersionId>)
-    -> StoreFuture<'a, Option<Retention>>;
+    fn retention<'a>(
+        &'a self,
+        key: &'a ObjectKey,
+        id: Option<&'a VersionId>,
+    ) -> StoreFuture<'a, Option<ObjectRetention>>;
 
     /// Sets the retention of the current version. `Locked` if its existing retention is longer.
-    fn retain<'a>(&'a self, key: &'a Key, retention: Retention) -> StoreFuture<'a, ()>;
+    fn retain<'a>(&'a self, key: &'a ObjectKey, retention: ObjectRetention) -> StoreFuture<'a, ()>;
 
     /// Deletes one version or marker permanently. `Locked` if its retention forbids that.
-    fn delete_version<'a>(&'a self, key: &'a Key, id: &'a VersionId) -> StoreFuture<'a, ()>;
+    fn delete_version<'a>(&'a self, key: &'a ObjectKey, id: &'a VersionId) -> StoreFuture<'a, ()>;
 
     /// The objects that this process has written with a retention since the last call.
-    fn take_granted(&self) -> Vec<(Key, Retention)>;
+    fn take_new_retentions(&self) -> Vec<(ObjectKey, ObjectRetention)>;
 }
 
 /// Lets a wrapper forward a request to the vault of `store`; `Unsupported` if there is no vault.
-pub fn on<'a, T: Send + 'a>(
+pub fn with_vault<'a, T: Send + 'a>(
     store: &'a dyn Store,
     ask: impl FnOnce(&'a dyn Vault) -> StoreFuture<'a, T>,
 ) -> StoreFuture<'a, T> {
@@ -183,7 +191,7 @@ mod tests {
 
     use super::{LockMode, LockPolicy, is_locked_kind};
     use crate::base::time::Timestamp;
-    use crate::store::key::Key;
+    use crate::store::key::ObjectKey;
 
     #[test]
     fn what_a_restore_needs_is_locked_and_what_comes_and_goes_is_not() {
@@ -203,7 +211,7 @@ mod tests {
         let free = ["sessions/h/1", "probe/x/y", "packs", "other", "configs/x"];
         for (names, expected) in [(&locked[..], true), (&free[..], false)] {
             for name in names {
-                assert_eq!(is_locked_kind(&Key::new(*name).unwrap()), expected, "{name}");
+                assert_eq!(is_locked_kind(&ObjectKey::new(*name).unwrap()), expected, "{name}");
             }
         }
     }

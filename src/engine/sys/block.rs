@@ -8,9 +8,9 @@ use std::path::{Path, PathBuf};
 
 use rustix::fs::{Advice, FallocateFlags};
 
-use crate::sys::disk::{self, Disk};
+use crate::sys::disk::{self, DiskInfo};
 use crate::sys::error::{SysError, SysResult};
-use crate::sys::holders::{Holder, holders};
+use crate::sys::open_files::{OtherProcess, other_processes};
 use crate::sys::stat::Stat;
 
 /// Direct reads need buffers at multiples of the sector size, which is at most this.
@@ -21,13 +21,13 @@ pub fn is_block_device(path: &Path) -> bool {
     fs::metadata(path).is_ok_and(|found| found.file_type().is_block_device())
 }
 
-/// Memory for [`Device::read_direct`].
-pub struct Aligned {
+/// Memory for [`BlockDevice::read_direct`].
+pub struct AlignedBuffer {
     bytes: Vec<u8>,
     start: usize,
 }
 
-impl Aligned {
+impl AlignedBuffer {
     pub fn new(len: usize) -> Self {
         let bytes = vec![0; len.next_multiple_of(ALIGNMENT_BYTES) + ALIGNMENT_BYTES];
         Self { start: bytes.as_ptr().addr().wrapping_neg() % ALIGNMENT_BYTES, bytes }
@@ -39,14 +39,14 @@ impl Aligned {
 }
 
 #[derive(Debug)]
-pub struct Device {
+pub struct BlockDevice {
     file: File,
     /// The device as the kernel describes it, with the path of its node.
-    pub disk: Disk,
+    pub disk: DiskInfo,
     pub stat: Stat,
 }
 
-impl Device {
+impl BlockDevice {
     /// Opens it for [`Self::read_direct`]. The device's page cache would not help, and may be stale: it misses later
     /// writes by a mounted file system.
     pub fn open_direct(path: &Path) -> SysResult<Self> {
@@ -75,7 +75,7 @@ impl Device {
     }
 
     /// Reads `len` bytes at `offset`, both multiples of the sector size.
-    pub fn read_direct(&self, offset: u64, len: usize, into: &mut Aligned) -> SysResult<()> {
+    pub fn read_direct(&self, offset: u64, len: usize, into: &mut AlignedBuffer) -> SysResult<()> {
         self.read(offset, &mut into.bytes[into.start..][..len])
     }
 
@@ -107,7 +107,7 @@ impl Device {
 
     /// The sectors that this machine has written and discarded on the device so far; `None` if the kernel does not
     /// report them.
-    pub fn changes(&self) -> Option<u64> {
+    pub fn changed_sectors(&self) -> Option<u64> {
         // What others have written may still be in the page cache. A read-only device has nothing to sync.
         let _ = self.file.sync_all();
         let counts = fs::read_to_string(sys_directory(self.stat.rdev).join("stat")).ok()?;
@@ -126,9 +126,9 @@ impl Device {
                 && fs::metadata(&descriptor)
                     .is_ok_and(|it| it.file_type().is_block_device() && it.rdev() == number)
         };
-        let is_writer = |holder: &Holder| holder.descriptors().any(|entry| writes(entry.path()));
-        let name = |holder: Holder| format!("{} (process {})", holder.program, holder.process);
-        holders().into_iter().filter(is_writer).map(name).collect()
+        let is_writer = |holder: &OtherProcess| holder.descriptors().any(|entry| writes(entry.path()));
+        let name = |holder: OtherProcess| format!("{} (process {})", holder.program, holder.pid);
+        other_processes().into_iter().filter(is_writer).map(name).collect()
     }
 }
 
@@ -137,11 +137,11 @@ fn sys_directory((major, minor): (u32, u32)) -> PathBuf {
 }
 
 /// What is known of the device `number` at `path`. Of a partition, that is only its name and size.
-fn describe(path: &Path, number: (u32, u32), size_bytes: u64) -> Disk {
+fn describe(path: &Path, number: (u32, u32), size_bytes: u64) -> DiskInfo {
     let directory = fs::canonicalize(sys_directory(number)).unwrap_or_default();
     let name = directory.file_name().unwrap_or_default().to_string_lossy().into_owned();
     let path = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned()).to_string_lossy().into_owned();
     let is_read_only = fs::read_to_string(directory.join("ro")).is_ok_and(|text| text.trim() != "0");
-    let plain = Disk { name: name.clone(), sector_bytes: 512, is_read_only, ..Disk::default() };
-    Disk { path, size_bytes, ..disk::disk(&name).unwrap_or(plain) }
+    let plain = DiskInfo { name: name.clone(), sector_bytes: 512, is_read_only, ..DiskInfo::default() };
+    DiskInfo { path, size_bytes, ..disk::disk(&name).unwrap_or(plain) }
 }

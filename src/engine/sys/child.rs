@@ -24,7 +24,7 @@ pub(super) const OUTPUT_GRACE: Duration = Duration::from_secs(1);
 
 /// Environment variables holding repository and store credentials. User programs, such as hooks and dumps, do
 /// not inherit them, because they could leak into logs or child processes.
-pub const SECRETS: &[&str] = &[
+pub const SECRET_VARIABLES: &[&str] = &[
     "LIFEBOAT_PASSPHRASE",
     "LIFEBOAT_PASSPHRASE_COMMAND",
     "AWS_ACCESS_KEY_ID",
@@ -35,45 +35,45 @@ pub const SECRETS: &[&str] = &[
 ];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Ending {
+pub enum ExitReason {
     Exited(i32),
     Killed(i32),
 }
 
-impl Ending {
+impl ExitReason {
     pub fn is_success(self) -> bool {
-        self == Ending::Exited(0)
+        self == ExitReason::Exited(0)
     }
 
     pub(super) fn of(status: ExitStatus) -> Self {
         match (status.code(), status.signal()) {
-            (Some(code), _) => Ending::Exited(code),
-            (None, signal) => Ending::Killed(signal.unwrap_or(0)),
+            (Some(code), _) => ExitReason::Exited(code),
+            (None, signal) => ExitReason::Killed(signal.unwrap_or(0)),
         }
     }
 }
 
-impl fmt::Display for Ending {
+impl fmt::Display for ExitReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Ending::Exited(status) => write!(f, "exited with status {status}"),
-            Ending::Killed(signal) => write!(f, "was killed by signal {signal}"),
+            ExitReason::Exited(status) => write!(f, "exited with status {status}"),
+            ExitReason::Killed(signal) => write!(f, "was killed by signal {signal}"),
         }
     }
 }
 
 /// The working directory and environment of a program, if they differ from ours.
 #[derive(Clone, Debug, Default)]
-pub struct Environment {
+pub struct ChildEnvironment {
     pub directory: Option<PathBuf>,
     pub variables: Vec<(OsString, OsString)>,
     /// Variables that the program must not inherit.
-    pub without: Vec<OsString>,
+    pub removed: Vec<OsString>,
 }
 
-impl Environment {
+impl ChildEnvironment {
     pub(super) fn apply(&self, command: &mut Command) {
-        for name in &self.without {
+        for name in &self.removed {
             command.env_remove(name);
         }
         command.envs(self.variables.iter().map(|(name, value)| (name, value)));
@@ -85,26 +85,26 @@ impl Environment {
 
 /// The part of a stream that is kept if it is too long.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum End {
-    First,
-    Last,
+pub(super) enum KeptEnd {
+    Head,
+    Tail,
 }
 
 /// The head or tail of a stream, captured by a thread that may outlive this value.
 #[derive(Debug)]
-pub(super) struct Kept {
+pub(super) struct OutputCapture {
     state: Arc<Mutex<(Vec<u8>, bool)>>,
     /// Disconnected when the stream has ended.
     ended: Receiver<()>,
 }
 
-impl Kept {
+impl OutputCapture {
     /// Keeps the end of a program's output.
-    pub(super) fn last(input: impl Read + Send + 'static) -> Self {
-        Self::follow(input, TAIL_MAX_BYTES, End::Last)
+    pub(super) fn tail(input: impl Read + Send + 'static) -> Self {
+        Self::start(input, TAIL_MAX_BYTES, KeptEnd::Tail)
     }
 
-    pub(super) fn follow(mut input: impl Read + Send + 'static, max_bytes: usize, end: End) -> Self {
+    pub(super) fn start(mut input: impl Read + Send + 'static, max_bytes: usize, end: KeptEnd) -> Self {
         let state = Arc::new(Mutex::new((Vec::new(), false)));
         let (ending, ended) = mpsc::channel();
         let shared = Arc::clone(&state);
@@ -138,19 +138,19 @@ impl Kept {
     }
 }
 
-fn keep(kept: &mut (Vec<u8>, bool), new: &[u8], max_bytes: usize, end: End) {
-    let (bytes, is_cut) = kept;
+fn keep(kept: &mut (Vec<u8>, bool), new: &[u8], max_bytes: usize, end: KeptEnd) {
+    let (bytes, is_truncated) = kept;
     match end {
-        End::First => {
+        KeptEnd::Head => {
             let room = max_bytes.saturating_sub(bytes.len()).min(new.len());
             bytes.extend_from_slice(&new[..room]);
-            *is_cut |= room < new.len();
+            *is_truncated |= room < new.len();
         }
-        End::Last => {
+        KeptEnd::Tail => {
             bytes.extend_from_slice(new);
             let excess = bytes.len().saturating_sub(max_bytes);
             bytes.drain(..excess);
-            *is_cut |= excess > 0;
+            *is_truncated |= excess > 0;
         }
     }
 }
@@ -159,23 +159,23 @@ fn keep(kept: &mut (Vec<u8>, bool), new: &[u8], max_bytes: usize, end: End) {
 mod tests {
     use super::*;
     use crate::base::monitor::Interrupt;
-    use crate::sys::command::{Input, Invocation};
+    use crate::sys::command::{ChildInput, Invocation};
 
-    fn sh(script: &str, environment: &Environment, interrupt: &Interrupt) -> Ending {
+    fn sh(script: &str, environment: &ChildEnvironment, interrupt: &Interrupt) -> ExitReason {
         let environment = environment.clone();
         let program = Invocation { environment, inherits_output: true, ..Invocation::shell(script) };
-        program.run(Input::Nothing, Some(interrupt)).unwrap().ending
+        program.run(ChildInput::Nothing, Some(interrupt)).unwrap().exit
     }
 
     #[test]
     fn a_program_runs_where_it_is_told_to_and_sees_what_it_is_meant_to_see() {
-        let environment = Environment {
+        let environment = ChildEnvironment {
             directory: Some("/".into()),
             variables: vec![("WHAT".into(), "this".into())],
-            without: vec!["PATH".into()],
+            removed: vec!["PATH".into()],
         };
         let script = "[ \"$(pwd) $WHAT\" = '/ this' ] && ! /usr/bin/env | /usr/bin/grep -q ^PATH= && exit 4";
-        assert_eq!(sh(script, &environment, &Interrupt::default()), Ending::Exited(4));
+        assert_eq!(sh(script, &environment, &Interrupt::default()), ExitReason::Exited(4));
     }
 
     #[test]
@@ -183,21 +183,22 @@ mod tests {
         let interrupt = Interrupt::default();
         interrupt.set();
         let script = "trap 'exit 7' TERM; while :; do sleep 0.01; done";
-        let ending = sh(script, &Environment::default(), &interrupt);
+        let ending = sh(script, &ChildEnvironment::default(), &interrupt);
         // The request may come before the shell has set its trap.
-        assert!(matches!(ending, Ending::Exited(7) | Ending::Killed(libc::SIGTERM)), "{ending}");
+        assert!(matches!(ending, ExitReason::Exited(7) | ExitReason::Killed(libc::SIGTERM)), "{ending}");
     }
 
     #[test]
     fn the_last_words_are_kept_and_no_more() {
-        let words = Kept::last(io::Cursor::new([&vec![b'x'; 9_000_000][..], b"\nlast\n"].concat())).text();
+        let words =
+            OutputCapture::tail(io::Cursor::new([&vec![b'x'; 9_000_000][..], b"\nlast\n"].concat())).text();
         assert!(words.ends_with("\nlast") && words.len() <= TAIL_MAX_BYTES);
     }
 
     #[test]
     fn what_cannot_be_started_is_named() {
         let program = Invocation::new("/no/such\nprogram", [""; 0]);
-        let error = program.run(Input::Nothing, None).unwrap_err();
+        let error = program.run(ChildInput::Nothing, None).unwrap_err();
         assert_eq!(error.to_string(), "cannot run /no/such\\nprogram");
     }
 }

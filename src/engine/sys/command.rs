@@ -17,7 +17,9 @@ use std::time::{Duration, Instant};
 use rustix::process::{Pid, Signal, kill_process_group};
 
 use crate::base::monitor::Interrupt;
-use crate::sys::child::{End, Ending, Environment, Kept, OUTPUT_GRACE, SECRETS};
+use crate::sys::child::{
+    ChildEnvironment, ExitReason, KeptEnd, OUTPUT_GRACE, OutputCapture, SECRET_VARIABLES,
+};
 use crate::sys::error::{SysError, SysResult};
 use crate::sys::quote;
 
@@ -35,7 +37,7 @@ pub struct Invocation {
     pub program: OsString,
     pub arguments: Vec<OsString>,
     /// Working directory and environment.
-    pub environment: Environment,
+    pub environment: ChildEnvironment,
     /// Start with an empty environment instead of ours.
     pub clean_environment: bool,
     /// The uid and gid to run as, without supplementary groups; ours if `None`.
@@ -48,7 +50,7 @@ pub struct Invocation {
     pub inherits_output: bool,
 }
 
-pub enum Input<'a> {
+pub enum ChildInput<'a> {
     Nothing,
     Bytes(&'a [u8]),
     /// Streams input from a reader. A read error kills the program and is returned.
@@ -56,32 +58,32 @@ pub enum Input<'a> {
 }
 
 /// Takes a program's standard output, on a thread of its own.
-pub type Reader<'a> = &'a mut (dyn FnMut(&mut dyn Read) + Send);
+pub type OutputReader<'a> = &'a mut (dyn FnMut(&mut dyn Read) + Send);
 
 /// Why we terminated a program.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Cut {
+pub enum KillReason {
     TimedOut,
     Interrupted,
 }
 
 /// The result and output of a program.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Finished {
-    pub ending: Ending,
-    pub cut: Option<Cut>,
+pub struct CommandOutput {
+    pub exit: ExitReason,
+    pub kill_reason: Option<KillReason>,
     /// The start of standard output, up to the limit.
     pub stdout: Vec<u8>,
-    pub is_stdout_cut: bool,
+    pub is_stdout_truncated: bool,
     /// The end of standard error, escaped for display.
     pub stderr_tail: String,
     pub elapsed: Duration,
 }
 
-impl Finished {
+impl CommandOutput {
     /// Whether the program exited with status 0, without a timeout or interrupt.
     pub fn is_success(&self) -> bool {
-        self.cut.is_none() && self.ending.is_success()
+        self.kill_reason.is_none() && self.exit.is_success()
     }
 
     /// Standard output as text; invalid UTF-8 is replaced.
@@ -91,12 +93,12 @@ impl Finished {
 
     /// The result as a phrase to follow the program's name: "exited with status 3: no such table".
     pub fn describe(&self) -> String {
-        let what = match self.cut {
-            Some(Cut::TimedOut) => {
+        let what = match self.kill_reason {
+            Some(KillReason::TimedOut) => {
                 format!("was stopped after {:.1} s, its time limit", self.elapsed.as_secs_f64())
             }
-            Some(Cut::Interrupted) => "was interrupted".to_owned(),
-            None => self.ending.to_string(),
+            Some(KillReason::Interrupted) => "was interrupted".to_owned(),
+            None => self.exit.to_string(),
         };
         match self.stderr_tail.trim() {
             "" => what,
@@ -123,7 +125,7 @@ impl Invocation {
         Self::new("/bin/sh", ["-c", script])
     }
 
-    pub fn within(mut self, limit: Duration) -> Self {
+    pub fn with_timeout(mut self, limit: Duration) -> Self {
         self.time_limit = Some(limit);
         self
     }
@@ -135,36 +137,36 @@ impl Invocation {
 
     /// Removes repository and store credentials from the environment, for user-configured programs.
     pub fn without_secrets(mut self) -> Self {
-        self.environment.without.extend(SECRETS.iter().map(OsString::from));
+        self.environment.removed.extend(SECRET_VARIABLES.iter().map(OsString::from));
         self
     }
 
     /// The command as it could be typed into a shell; only for display.
     pub fn display(&self) -> String {
         let words = std::iter::once(&self.program).chain(&self.arguments);
-        words.map(quote::printed).collect::<Vec<_>>().join(" ")
+        words.map(quote::for_display).collect::<Vec<_>>().join(" ")
     }
 
     /// Runs the program to completion. Fails if it cannot be started or its input cannot be read. An
     /// unsuccessful exit is reported in the result, not as an error.
-    pub fn run(&self, input: Input<'_>, interrupt: Option<&Interrupt>) -> SysResult<Finished> {
+    pub fn run(&self, input: ChildInput<'_>, interrupt: Option<&Interrupt>) -> SysResult<CommandOutput> {
         self.run_into(input, interrupt, None)
     }
 
     /// Like `run`, but `reader` gets the standard output while the program runs. Unread output is discarded.
     pub fn run_into(
         &self,
-        input: Input<'_>,
+        input: ChildInput<'_>,
         interrupt: Option<&Interrupt>,
-        reader: Option<Reader<'_>>,
-    ) -> SysResult<Finished> {
+        reader: Option<OutputReader<'_>>,
+    ) -> SysResult<CommandOutput> {
         let failed = |error| SysError::new("run", self.program.as_bytes(), error);
         let begun = Instant::now();
         let mut child = self.command(&input).spawn().map_err(failed)?;
         let kept = self.output_max_bytes.unwrap_or(OUTPUT_MAX_BYTES);
         let reading = reader.and_then(|reader| Some((reader, child.stdout.take()?)));
-        let stdout = child.stdout.take().map(|pipe| Kept::follow(pipe, kept, End::First));
-        let stderr = child.stderr.take().map(Kept::last);
+        let stdout = child.stdout.take().map(|pipe| OutputCapture::start(pipe, kept, KeptEnd::Head));
+        let stderr = child.stderr.take().map(OutputCapture::tail);
         let stdin = child.stdin.take();
         let (waited, fed) = thread::scope(|scope| {
             let group = Pid::from_child(&child);
@@ -179,19 +181,19 @@ impl Invocation {
             let waited = self.wait(&mut child, begun, interrupt, || feeding.is_finished());
             (waited, feeding.join())
         });
-        let (ending, cut) = waited.map_err(failed)?;
+        let (exit, kill_reason) = waited.map_err(failed)?;
         let elapsed = begun.elapsed();
-        let (stdout, is_stdout_cut) = stdout.map(Kept::bytes).unwrap_or_default();
-        let stderr_tail = stderr.map(Kept::text).unwrap_or_default();
+        let (stdout, is_stdout_truncated) = stdout.map(OutputCapture::bytes).unwrap_or_default();
+        let stderr_tail = stderr.map(OutputCapture::text).unwrap_or_default();
         match fed {
             Ok(Ok(())) => {}
             Ok(Err(error)) => return Err(SysError::new("read the input of", self.program.as_bytes(), error)),
             Err(panic) => std::panic::resume_unwind(panic),
         }
-        Ok(Finished { ending, cut, stdout, is_stdout_cut, stderr_tail, elapsed })
+        Ok(CommandOutput { exit, kill_reason, stdout, is_stdout_truncated, stderr_tail, elapsed })
     }
 
-    pub(super) fn command(&self, input: &Input<'_>) -> Command {
+    pub(super) fn command(&self, input: &ChildInput<'_>) -> Command {
         let mut command = Command::new(&self.program);
         command.args(&self.arguments);
         if self.clean_environment {
@@ -201,7 +203,7 @@ impl Invocation {
         if let Some((user, group)) = self.user {
             command.uid(user).gid(group);
         }
-        let stdin = if matches!(input, Input::Nothing) { Stdio::null() } else { Stdio::piped() };
+        let stdin = if matches!(input, ChildInput::Nothing) { Stdio::null() } else { Stdio::piped() };
         command.stdin(stdin).process_group(0);
         if !self.inherits_output {
             command.stdout(Stdio::piped()).stderr(Stdio::piped());
@@ -216,31 +218,31 @@ impl Invocation {
         begun: Instant,
         interrupt: Option<&Interrupt>,
         is_fed: impl Fn() -> bool,
-    ) -> io::Result<(Ending, Option<Cut>)> {
-        let mut cut: Option<(Cut, Instant)> = None;
+    ) -> io::Result<(ExitReason, Option<KillReason>)> {
+        let mut kill_reason: Option<(KillReason, Instant)> = None;
         let mut pause = POLL.0;
         let group = Pid::from_child(child);
         loop {
             if let Some(status) = child.try_wait()? {
                 let ended = Instant::now();
-                while cut.is_none() && !is_fed() && ended.elapsed() < OUTPUT_GRACE {
+                while kill_reason.is_none() && !is_fed() && ended.elapsed() < OUTPUT_GRACE {
                     thread::sleep(POLL.0);
                 }
-                if cut.is_some() || !is_fed() {
+                if kill_reason.is_some() || !is_fed() {
                     // Kill what is left of the group, which may be holding the input pipe open without
                     // reading. An error means the group is already gone.
                     let _ = kill_process_group(group, Signal::KILL);
                 }
-                return Ok((Ending::of(status), cut.map(|(cut, _)| cut)));
+                return Ok((ExitReason::of(status), kill_reason.map(|(kill_reason, _)| kill_reason)));
             }
-            match cut {
+            match kill_reason {
                 None if interrupt.is_some_and(Interrupt::is_set) => {
-                    cut = Some((Cut::Interrupted, Instant::now()));
+                    kill_reason = Some((KillReason::Interrupted, Instant::now()));
                     // Fails if the program has just exited, which the next poll will detect.
                     let _ = kill_process_group(group, Signal::TERM);
                 }
                 None if self.time_limit.is_some_and(|limit| begun.elapsed() >= limit) => {
-                    cut = Some((Cut::TimedOut, Instant::now()));
+                    kill_reason = Some((KillReason::TimedOut, Instant::now()));
                     let _ = kill_process_group(group, Signal::TERM);
                 }
                 Some((_, since)) if since.elapsed() >= GRACE => {
@@ -255,13 +257,15 @@ impl Invocation {
 }
 
 /// Writes the input. A program may close its standard input before the end.
-fn feed(stdin: Option<ChildStdin>, input: Input<'_>, group: Pid) -> io::Result<()> {
+fn feed(stdin: Option<ChildStdin>, input: ChildInput<'_>, group: Pid) -> io::Result<()> {
     let Some(mut stdin) = stdin else { return Ok(()) };
-    let enough = |error: &io::Error| error.kind() == io::ErrorKind::BrokenPipe;
+    let is_broken_pipe = |error: &io::Error| error.kind() == io::ErrorKind::BrokenPipe;
     match input {
-        Input::Nothing => Ok(()),
-        Input::Bytes(bytes) => stdin.write_all(bytes).or_else(|e| if enough(&e) { Ok(()) } else { Err(e) }),
-        Input::Stream(stream) => {
+        ChildInput::Nothing => Ok(()),
+        ChildInput::Bytes(bytes) => {
+            stdin.write_all(bytes).or_else(|e| if is_broken_pipe(&e) { Ok(()) } else { Err(e) })
+        }
+        ChildInput::Stream(stream) => {
             let mut buffer = vec![0; 64 << 10];
             loop {
                 let count = match stream.read(&mut buffer) {
@@ -276,7 +280,7 @@ fn feed(stdin: Option<ChildStdin>, input: Input<'_>, group: Pid) -> io::Result<(
                 };
                 match stdin.write_all(&buffer[..count]) {
                     Ok(()) => {}
-                    Err(error) if enough(&error) => return Ok(()),
+                    Err(error) if is_broken_pipe(&error) => return Ok(()),
                     Err(error) => return Err(error),
                 }
             }
@@ -288,15 +292,15 @@ fn feed(stdin: Option<ChildStdin>, input: Input<'_>, group: Pid) -> io::Result<(
 mod tests {
     use super::*;
 
-    fn run(script: &str) -> Finished {
-        Invocation::shell(script).run(Input::Nothing, None).unwrap()
+    fn run(script: &str) -> CommandOutput {
+        Invocation::shell(script).run(ChildInput::Nothing, None).unwrap()
     }
 
     #[test]
     fn output_last_words_and_status_come_back() {
         let finished = run("echo out; echo err >&2; exit 3");
         assert_eq!((finished.text().as_str(), finished.stderr_tail.as_str()), ("out\n", "err"));
-        assert_eq!((finished.ending, finished.cut), (Ending::Exited(3), None));
+        assert_eq!((finished.exit, finished.kill_reason), (ExitReason::Exited(3), None));
         assert_eq!(finished.describe(), "exited with status 3: err");
         assert!(!finished.is_success() && run("true").is_success());
     }
@@ -305,18 +309,19 @@ mod tests {
     fn a_flood_of_output_is_cut_and_blocks_nobody() {
         let mut invocation = Invocation::shell("head -c 9000000 /dev/zero; echo last >&2");
         invocation.output_max_bytes = Some(1000);
-        let finished = invocation.run(Input::Nothing, None).unwrap();
-        assert_eq!((finished.stdout.len(), finished.is_stdout_cut), (1000, true));
+        let finished = invocation.run(ChildInput::Nothing, None).unwrap();
+        assert_eq!((finished.stdout.len(), finished.is_stdout_truncated), (1000, true));
         assert!(finished.is_success() && finished.stderr_tail == "last");
     }
 
     #[test]
     fn input_arrives_whole_and_a_program_may_have_enough_of_it() {
         let bytes = vec![b'x'; 1 << 20];
-        let count = Invocation::new("wc", ["-c"]).run(Input::Bytes(&bytes), None).unwrap();
+        let count = Invocation::new("wc", ["-c"]).run(ChildInput::Bytes(&bytes), None).unwrap();
         assert_eq!(count.text().trim(), "1048576");
         let mut endless = io::repeat(b'y');
-        let finished = Invocation::new("head", ["-c", "3"]).run(Input::Stream(&mut endless), None).unwrap();
+        let finished =
+            Invocation::new("head", ["-c", "3"]).run(ChildInput::Stream(&mut endless), None).unwrap();
         assert_eq!(finished.text(), "yyy");
     }
 
@@ -328,7 +333,7 @@ mod tests {
                 Err(io::Error::other("the pack is damaged"))
             }
         }
-        let error = Invocation::new("cat", [""; 0]).run(Input::Stream(&mut Broken), None).unwrap_err();
+        let error = Invocation::new("cat", [""; 0]).run(ChildInput::Stream(&mut Broken), None).unwrap_err();
         assert_eq!(error.to_string(), "cannot read the input of cat");
         assert_eq!(error.source.to_string(), "the pack is damaged");
     }
@@ -340,30 +345,35 @@ mod tests {
         let begun = Instant::now();
         let finished = Invocation::shell(script)
             .variable("MARK", mark.path())
-            .within(Duration::from_millis(100))
-            .run(Input::Nothing, None)
+            .with_timeout(Duration::from_millis(100))
+            .run(ChildInput::Nothing, None)
             .unwrap();
-        assert_eq!(finished.cut, Some(Cut::TimedOut));
+        assert_eq!(finished.kill_reason, Some(KillReason::TimedOut));
         assert!(finished.describe().contains("time limit") && begun.elapsed() < Duration::from_secs(30));
         // The child that would have written belongs to the group, and is gone.
         let group = Invocation::shell("sleep 3.5; cat \"$MARK\"").variable("MARK", mark.path());
-        assert_eq!(group.run(Input::Nothing, None).unwrap().text(), "");
+        assert_eq!(group.run(ChildInput::Nothing, None).unwrap().text(), "");
     }
 
     #[test]
     fn one_that_heeds_no_request_is_made_to_end() {
         let script = "trap '' TERM; while :; do sleep 0.05; done";
-        let finished =
-            Invocation::shell(script).within(Duration::from_millis(50)).run(Input::Nothing, None).unwrap();
-        assert_eq!((finished.ending, finished.cut), (Ending::Killed(libc::SIGKILL), Some(Cut::TimedOut)));
+        let finished = Invocation::shell(script)
+            .with_timeout(Duration::from_millis(50))
+            .run(ChildInput::Nothing, None)
+            .unwrap();
+        assert_eq!(
+            (finished.exit, finished.kill_reason),
+            (ExitReason::Killed(libc::SIGKILL), Some(KillReason::TimedOut))
+        );
     }
 
     #[test]
     fn an_interrupt_ends_it() {
         let interrupt = Interrupt::default();
         interrupt.set();
-        let finished = Invocation::new("sleep", ["1000"]).run(Input::Nothing, Some(&interrupt)).unwrap();
-        assert_eq!(finished.cut, Some(Cut::Interrupted));
+        let finished = Invocation::new("sleep", ["1000"]).run(ChildInput::Nothing, Some(&interrupt)).unwrap();
+        assert_eq!(finished.kill_reason, Some(KillReason::Interrupted));
     }
 
     #[test]
@@ -379,15 +389,15 @@ mod tests {
     fn a_clean_environment_holds_only_what_is_given() {
         let mut invocation = Invocation::new("/usr/bin/env", [""; 0]).variable("ONLY", "this");
         invocation.clean_environment = true;
-        assert_eq!(invocation.run(Input::Nothing, None).unwrap().text(), "ONLY=this\n");
+        assert_eq!(invocation.run(ChildInput::Nothing, None).unwrap().text(), "ONLY=this\n");
     }
 
     #[test]
     fn what_is_run_without_secrets_is_asked_to_forget_each_of_them() {
         let invocation = Invocation::new("true", [""; 0]).without_secrets();
-        let command = invocation.command(&Input::Nothing);
+        let command = invocation.command(&ChildInput::Nothing);
         let forgotten: Vec<_> = command.get_envs().filter(|(_, value)| value.is_none()).collect();
-        assert_eq!(forgotten.len(), SECRETS.len());
+        assert_eq!(forgotten.len(), SECRET_VARIABLES.len());
         assert!(forgotten.contains(&("LIFEBOAT_PASSPHRASE".as_ref(), None)), "{forgotten:?}");
     }
 
@@ -399,7 +409,7 @@ mod tests {
 
     #[test]
     fn what_cannot_be_started_is_named() {
-        let error = Invocation::new("/no/such", [""; 0]).run(Input::Nothing, None).unwrap_err();
+        let error = Invocation::new("/no/such", [""; 0]).run(ChildInput::Nothing, None).unwrap_err();
         assert_eq!(error.to_string(), "cannot run /no/such");
     }
 }

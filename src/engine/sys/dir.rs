@@ -13,10 +13,10 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use rustix::fs::{AtFlags, Mode, OFlags, RawDir, SeekFrom};
 use rustix::io::Errno;
 
+use crate::sys::capabilities::FsCapabilities;
 use crate::sys::error::{SysError, SysResult};
-use crate::sys::habits::Habits;
 use crate::sys::open;
-use crate::sys::path::{Place, check_name};
+use crate::sys::path::{SharedPath, check_name};
 use crate::sys::stat::{FileKind, Stat};
 
 /// Bytes of names requested from the kernel at once.
@@ -24,20 +24,20 @@ const NAMES_BUFFER_BYTES: usize = 64 << 10;
 
 /// An open directory. Cloning shares the handle.
 #[derive(Clone, Debug)]
-pub struct DirHandle(Arc<Inner>);
+pub struct DirHandle(Arc<DirHandleInner>);
 
 #[derive(Debug)]
-struct Inner {
+struct DirHandleInner {
     fd: OwnedFd,
-    place: Place,
+    path: SharedPath,
     /// Guards the descriptor's shared read position. True if it needs rewinding.
     reading: Mutex<bool>,
-    habits: OnceLock<Habits>,
+    capabilities: OnceLock<FsCapabilities>,
 }
 
 /// A name in a directory, with the information that listing provides.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Name {
+pub struct DirName {
     pub name: Vec<u8>,
     /// The file type, if the file system provides it without a stat.
     pub kind: Option<FileKind>,
@@ -47,7 +47,7 @@ pub struct Name {
 
 /// An entry with its metadata.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Listed {
+pub struct StatEntry {
     pub name: Vec<u8>,
     /// Metadata at the time of the scan.
     pub stat: Stat,
@@ -55,9 +55,9 @@ pub struct Listed {
 
 /// The result of scanning a directory.
 #[derive(Debug, Default)]
-pub struct Listing {
+pub struct DirListing {
     /// Entries that could be examined, sorted by name.
-    pub entries: Vec<Listed>,
+    pub entries: Vec<StatEntry>,
     /// Entries that could not be examined, sorted by name.
     pub errors: Vec<StatFailure>,
 }
@@ -68,7 +68,7 @@ pub struct StatFailure {
     pub name: Vec<u8>,
     /// The file type, if the directory entry provides it.
     pub kind: Option<FileKind>,
-    /// Inode number, as in [`Name`].
+    /// Inode number, as in [`DirName`].
     pub ino: u64,
     /// Why the stat failed; "not found" means that the entry vanished during the scan.
     pub error: io::Error,
@@ -79,23 +79,28 @@ impl DirHandle {
     pub fn open_root(path: &Path) -> SysResult<Self> {
         let bytes = path.as_os_str().as_bytes();
         let fd = open::long_path(bytes).map_err(|error| SysError::new("open", bytes, error))?;
-        Ok(Self::from_fd(fd, Place::root(bytes)))
+        Ok(Self::from_fd(fd, SharedPath::root(bytes)))
     }
 
     /// Opens an ancestor of the user's directory. Lookups work even without read permission.
-    pub fn open_way(path: &Path) -> SysResult<Self> {
+    pub fn open_ancestor(path: &Path) -> SysResult<Self> {
         match Self::open_root(path) {
             Err(error) if error.is_denied() => {
                 let bytes = path.as_os_str().as_bytes();
-                let fd = open::on_the_way(bytes).map_err(|error| SysError::new("open", bytes, error))?;
-                Ok(Self::from_fd(fd, Place::root(bytes)))
+                let fd = open::for_lookup(bytes).map_err(|error| SysError::new("open", bytes, error))?;
+                Ok(Self::from_fd(fd, SharedPath::root(bytes)))
             }
             opened => opened,
         }
     }
 
-    pub(in crate::sys) fn from_fd(fd: OwnedFd, place: Place) -> Self {
-        Self(Arc::new(Inner { fd, place, reading: Mutex::new(false), habits: OnceLock::new() }))
+    pub(in crate::sys) fn from_fd(fd: OwnedFd, dir_path: SharedPath) -> Self {
+        Self(Arc::new(DirHandleInner {
+            fd,
+            path: dir_path,
+            reading: Mutex::new(false),
+            capabilities: OnceLock::new(),
+        }))
     }
 
     /// The descriptor itself, unless another clone shares it.
@@ -108,31 +113,31 @@ impl DirHandle {
         let fd = check_name(name)
             .and_then(|()| open::child(self.as_fd(), name))
             .map_err(|error| self.error("open the directory", name, error))?;
-        Ok(Self::from_fd(fd, self.0.place.child(name)))
+        Ok(Self::from_fd(fd, self.0.path.child(name)))
     }
 
     /// Opens the directory at the path `names` below this one, without following links.
     pub fn open_below(&self, names: &[&[u8]]) -> SysResult<Self> {
-        let place = names.iter().fold(self.0.place.clone(), |place, name| place.child(name));
+        let dir_path = names.iter().fold(self.0.path.clone(), |dir_path, name| dir_path.child(name));
         let fd = open::below(self.as_fd(), names)
-            .map_err(|error| SysError::new("open the directory", place.path(), error))?;
-        Ok(Self::from_fd(fd, place))
+            .map_err(|error| SysError::new("open the directory", dir_path.path(), error))?;
+        Ok(Self::from_fd(fd, dir_path))
     }
 
     /// Reopens the directory at the given path; this handle must be the root below which it was found.
-    pub fn reopen(&self, place: &Place) -> SysResult<Self> {
-        let fd = open::below(self.as_fd(), &place.names())
-            .map_err(|error| SysError::new("open the directory", place.path(), error))?;
-        Ok(Self::from_fd(fd, place.clone()))
+    pub fn reopen(&self, dir_path: &SharedPath) -> SysResult<Self> {
+        let fd = open::below(self.as_fd(), &dir_path.names())
+            .map_err(|error| SysError::new("open the directory", dir_path.path(), error))?;
+        Ok(Self::from_fd(fd, dir_path.clone()))
     }
 
-    pub fn place(&self) -> &Place {
-        &self.0.place
+    pub fn dir_path(&self) -> &SharedPath {
+        &self.0.path
     }
 
     /// The path's bytes, for messages.
     pub fn path(&self) -> Vec<u8> {
-        self.0.place.path()
+        self.0.path.path()
     }
 
     /// Where the directory is now, with all links resolved; `None` without /proc.
@@ -145,18 +150,18 @@ impl DirHandle {
     }
 
     /// The capabilities of this directory's file system.
-    pub fn habits(&self) -> Habits {
-        *self.0.habits.get_or_init(|| Habits::of(self))
+    pub fn capabilities(&self) -> FsCapabilities {
+        *self.0.capabilities.get_or_init(|| FsCapabilities::of(self))
     }
 
     /// Whether inode number and change time reveal every change of the entry `stat` in this directory. A bind-mounted
     /// file is on another file system, whose capabilities are unknown.
     pub fn tracks_changes_of(&self, stat: &Stat) -> bool {
-        self.habits().tracks_changes() && !stat.is_mount_root()
+        self.capabilities().tracks_changes() && !stat.is_mount_root()
     }
 
     /// The names in this directory without `.` and `..`, sorted bytewise.
-    pub fn read_names(&self) -> SysResult<Vec<Name>> {
+    pub fn read_names(&self) -> SysResult<Vec<DirName>> {
         self.read_unsorted()
             .map(|mut names| {
                 names.sort_unstable_by(|a, b| a.name.cmp(&b.name));
@@ -165,7 +170,7 @@ impl DirHandle {
             .map_err(|error| SysError::new("read the directory", self.path(), error))
     }
 
-    fn read_unsorted(&self) -> io::Result<Vec<Name>> {
+    fn read_unsorted(&self) -> io::Result<Vec<DirName>> {
         // A poisoned lock only means that another reader panicked; the position is reset here.
         let mut has_moved = self.0.reading.lock().unwrap_or_else(PoisonError::into_inner);
         if std::mem::replace(&mut *has_moved, true) {
@@ -184,7 +189,7 @@ impl DirHandle {
             let name = entry.file_name().to_bytes();
             if name != b"." && name != b".." {
                 let kind = FileKind::from_type(entry.file_type());
-                names.push(Name { name: name.to_vec(), kind, ino: entry.ino() });
+                names.push(DirName { name: name.to_vec(), kind, ino: entry.ino() });
             }
         }
         Ok(names)
@@ -245,7 +250,7 @@ impl DirHandle {
     }
 
     pub fn error(&self, op: &'static str, name: &[u8], source: impl Into<io::Error>) -> SysError {
-        SysError::new(op, self.0.place.path_of(name), source)
+        SysError::new(op, self.0.path.path_of(name), source)
     }
 }
 
@@ -256,7 +261,7 @@ impl AsFd for DirHandle {
 }
 
 /// Reads the directory, and examines every entry.
-pub fn scan(dir: &DirHandle) -> SysResult<Listing> {
+pub fn scan(dir: &DirHandle) -> SysResult<DirListing> {
     let mut names = dir.read_names()?;
     // A directory that changes while it is read may list a name twice.
     names.dedup_by(|a, b| a.name == b.name);
@@ -266,7 +271,7 @@ pub fn scan(dir: &DirHandle) -> SysResult<Listing> {
     for at in order {
         let (name, kind, ino) = (std::mem::take(&mut names[at].name), names[at].kind, names[at].ino);
         match Stat::of_child(dir, &name) {
-            Ok(stat) => entries[at] = Some(Listed { name, stat }),
+            Ok(stat) => entries[at] = Some(StatEntry { name, stat }),
             Err(error) => errors.push(StatFailure { name, kind, ino, error }),
         }
     }
@@ -274,7 +279,7 @@ pub fn scan(dir: &DirHandle) -> SysResult<Listing> {
     errors.sort_unstable_by(|a, b| a.name.cmp(&b.name));
     // Unlike `flatten`, this is known to reuse the vector's memory.
     #[allow(clippy::filter_map_identity)]
-    Ok(Listing { entries: entries.into_iter().filter_map(|entry| entry).collect(), errors })
+    Ok(DirListing { entries: entries.into_iter().filter_map(|entry| entry).collect(), errors })
 }
 
 #[cfg(test)]

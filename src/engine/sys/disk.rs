@@ -11,7 +11,7 @@ use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _, OpenOptionsExt as _}
 use std::path::{Path, PathBuf};
 
 use crate::sys::error::{SysError, SysResult};
-use crate::sys::mounts::{Mount, Mounts};
+use crate::sys::mounts::{MountEntry, MountTable};
 
 /// The unit of `/sys/block/*/size`, in bytes.
 const SECTOR_BYTES: u64 = 512;
@@ -19,7 +19,7 @@ const SECTOR_BYTES: u64 = 512;
 const STACK_MAX: usize = 16;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Disk {
+pub struct DiskInfo {
     /// The kernel's name: `sda`.
     pub name: String,
     /// Its device node: `/dev/sda`.
@@ -36,7 +36,7 @@ pub struct Disk {
 }
 
 /// All whole disks, without partitions, arrays and logical volumes.
-pub fn disks() -> SysResult<Vec<Disk>> {
+pub fn disks() -> SysResult<Vec<DiskInfo>> {
     let root = Path::new("/sys/block");
     let listed = fs::read_dir(root).map_err(|error| SysError::at("list", root, error))?;
     let mut found = Vec::new();
@@ -54,7 +54,7 @@ pub fn disks() -> SysResult<Vec<Disk>> {
 }
 
 /// The disk with the kernel's name `name`; none if it does not exist or has no medium.
-pub fn disk(name: &str) -> Option<Disk> {
+pub fn disk(name: &str) -> Option<DiskInfo> {
     let sys = Path::new("/sys/block").join(name);
     let size_bytes = read(&sys.join("size"))?.parse::<u64>().ok()? * SECTOR_BYTES;
     if size_bytes == 0 {
@@ -68,7 +68,7 @@ pub fn disk(name: &str) -> Option<Disk> {
     };
     let wwn = reported("E:ID_WWN_WITH_EXTENSION=").or_else(|| reported("E:ID_WWN="));
     let serial = reported("E:ID_SERIAL_SHORT=");
-    Some(Disk {
+    Some(DiskInfo {
         name: name.to_owned(),
         path: format!("/dev/{name}"),
         size_bytes,
@@ -85,7 +85,7 @@ pub fn disk(name: &str) -> Option<Disk> {
 }
 
 /// The names in `directory`, sorted; none if it cannot be listed.
-fn listed(directory: &Path) -> Vec<String> {
+fn list_names(directory: &Path) -> Vec<String> {
     let entries = fs::read_dir(directory).into_iter().flatten();
     let mut names: Vec<String> =
         entries.filter_map(|entry| entry.ok()?.file_name().into_string().ok()).collect();
@@ -95,7 +95,7 @@ fn listed(directory: &Path) -> Vec<String> {
 
 /// The partitions of the device whose sysfs directory is `directory`.
 fn partitions(directory: &Path) -> Vec<String> {
-    listed(directory).into_iter().filter(|part| directory.join(part).join("partition").exists()).collect()
+    list_names(directory).into_iter().filter(|part| directory.join(part).join("partition").exists()).collect()
 }
 
 fn read(path: &Path) -> Option<String> {
@@ -103,7 +103,7 @@ fn read(path: &Path) -> Option<String> {
     Some(text.trim().to_owned()).filter(|text| !text.is_empty())
 }
 
-impl Disk {
+impl DiskInfo {
     /// Whether this is a loop device for the file `path`. Resolves links in `path`, as the kernel does.
     pub fn is_backed_by(&self, path: &Path) -> bool {
         let plain = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
@@ -121,48 +121,48 @@ impl Disk {
     }
 
     /// The visible mounts of the disk, of its partitions, and of the devices stacked on them.
-    pub fn mounts(&self) -> Vec<Mount> {
+    pub fn mounts(&self) -> Vec<MountEntry> {
         let (class, mut devices) = (Path::new("/sys/class/block"), Vec::new());
-        rise(class, &self.name, false, &mut devices);
+        collect_stacked(class, &self.name, false, &mut devices);
         let numbers: Vec<String> =
             devices.iter().filter_map(|(name, _)| read(&class.join(name).join("dev"))).collect();
         // Btrfs has a device number of its own, but names its source.
-        let source_of = |mount: &Mount| {
+        let source_of = |mount: &MountEntry| {
             let number =
                 fs::metadata(Some(&mount.source).filter(|source| source.starts_with("/dev/"))?).ok()?.rdev();
             Some(format!("{}:{}", rustix::fs::major(number), rustix::fs::minor(number)))
         };
-        let is_on = |mount: &&Mount| {
+        let is_on = |mount: &&MountEntry| {
             numbers.contains(&mount.device)
                 || source_of(mount).is_some_and(|number| numbers.contains(&number))
         };
-        Mounts::of_system().unwrap_or_default().iter().filter(is_on).cloned().collect()
+        MountTable::read().unwrap_or_default().iter().filter(is_on).cloned().collect()
     }
 
     /// Describes the disk's visible uses, direct or indirect: mounts, swap, arrays and volumes.
-    pub fn users(&self) -> Vec<Use> {
+    pub fn uses(&self) -> Vec<DiskUse> {
         let class = Path::new("/sys/class/block");
-        let mounts = Mounts::of_system().unwrap_or_default();
+        let mounts = MountTable::read().unwrap_or_default();
         let mut devices = Vec::new();
-        rise(class, &self.name, false, &mut devices);
+        collect_stacked(class, &self.name, false, &mut devices);
         let mut users = Vec::new();
-        for (name, is_made) in &devices {
-            users.extend(is_made.then(|| Use::PartOf(name.clone())));
+        for (name, is_holder) in &devices {
+            users.extend(is_holder.then(|| DiskUse::PartOf(name.clone())));
             let number = read(&class.join(name).join("dev"));
             let points = number.iter().flat_map(|number| mounts.points_of(number));
-            users.extend(points.map(|at| Use::MountedAt(at.into())));
+            users.extend(points.map(|at| DiskUse::MountedAt(at.into())));
         }
         let swaps = fs::read_to_string("/proc/swaps").unwrap_or_default();
         let swapped = swaps.lines().skip(1).filter_map(|line| line.split_whitespace().next());
         let is_ours = |path: &&str| devices.iter().any(|(name, _)| *path == format!("/dev/{name}"));
-        users.extend(swapped.filter(is_ours).map(|path| Use::Swap(path.to_owned())));
+        users.extend(swapped.filter(is_ours).map(|path| DiskUse::Swap(path.to_owned())));
         users
     }
 }
 
 /// One way in which a disk is in use.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Use {
+pub enum DiskUse {
     /// It is a member of this array or volume.
     PartOf(String),
     MountedAt(PathBuf),
@@ -170,30 +170,30 @@ pub enum Use {
     Swap(String),
 }
 
-impl Use {
+impl DiskUse {
     /// `uses` on one line, for a message.
-    pub fn list(uses: &[Use]) -> String {
-        let describe = |one: &Use| match one {
-            Use::PartOf(name) => format!("part of {name}"),
-            Use::MountedAt(at) => format!("mounted at {}", at.display()),
-            Use::Swap(device) => format!("swap on {device}"),
+    pub fn list(uses: &[DiskUse]) -> String {
+        let describe = |one: &DiskUse| match one {
+            DiskUse::PartOf(name) => format!("part of {name}"),
+            DiskUse::MountedAt(at) => format!("mounted at {}", at.display()),
+            DiskUse::Swap(device) => format!("swap on {device}"),
         };
         uses.iter().map(describe).collect::<Vec<_>>().join(", ")
     }
 }
 
 /// Collects `name`, its partitions and the devices stacked on them. The flag marks a stacked device.
-fn rise(class: &Path, name: &str, is_made: bool, found: &mut Vec<(String, bool)>) {
+fn collect_stacked(class: &Path, name: &str, is_holder: bool, found: &mut Vec<(String, bool)>) {
     if found.iter().any(|(known, _)| known == name) {
         return;
     }
-    found.push((name.to_owned(), is_made));
+    found.push((name.to_owned(), is_holder));
     let directory = class.join(name);
     for part in partitions(&directory) {
-        rise(class, &part, false, found);
+        collect_stacked(class, &part, false, found);
     }
-    for holder in listed(&directory.join("holders")) {
-        rise(class, &holder, true, found);
+    for holder in list_names(&directory.join("holders")) {
+        collect_stacked(class, &holder, true, found);
     }
 }
 
@@ -204,7 +204,7 @@ pub fn disks_beneath(path: &Path) -> BTreeSet<String> {
     let there = path.ancestors().find_map(|path| Some((path, fs::metadata(path).ok()?)));
     let Some((path, stat)) = there else { return found };
     let number = if stat.file_type().is_block_device() { stat.rdev() } else { stat.dev() };
-    descend(&device_directory(number, path), 0, &mut found);
+    collect_underlying(&device_directory(number, path), 0, &mut found);
     found
 }
 
@@ -214,13 +214,13 @@ fn device_directory(number: u64, path: &Path) -> Option<PathBuf> {
     if major != 0 {
         return fs::canonicalize(format!("/sys/dev/block/{major}:{minor}")).ok();
     }
-    let mounts = Mounts::of_system().ok()?;
-    let source = &mounts.of(&fs::canonicalize(path).ok()?)?.source;
+    let mounts = MountTable::read().ok()?;
+    let source = &mounts.containing(&fs::canonicalize(path).ok()?)?.source;
     let name = fs::canonicalize(source).ok()?;
     fs::canonicalize(Path::new("/sys/class/block").join(name.file_name()?)).ok()
 }
 
-fn descend(directory: &Option<PathBuf>, depth: usize, found: &mut BTreeSet<String>) {
+fn collect_underlying(directory: &Option<PathBuf>, depth: usize, found: &mut BTreeSet<String>) {
     let Some(directory) = directory.as_ref().filter(|_| depth < STACK_MAX) else { return };
     let whole = if directory.join("partition").exists() {
         directory.parent().map(Path::to_owned)
@@ -234,7 +234,7 @@ fn descend(directory: &Option<PathBuf>, depth: usize, found: &mut BTreeSet<Strin
         .filter_map(|entry| fs::canonicalize(entry.ok()?.path()).ok())
         .collect();
     for slave in &slaves {
-        descend(&Some(slave.clone()), depth + 1, found);
+        collect_underlying(&Some(slave.clone()), depth + 1, found);
     }
     if slaves.is_empty() {
         found.extend(whole.file_name().and_then(|name| name.to_str()).map(str::to_owned));
@@ -242,7 +242,7 @@ fn descend(directory: &Option<PathBuf>, depth: usize, found: &mut BTreeSet<Strin
     if let Some(file) = read(&whole.join("loop/backing_file")).map(PathBuf::from)
         && let Ok(stat) = fs::metadata(&file)
     {
-        descend(&device_directory(stat.dev(), &file), depth + 1, found);
+        collect_underlying(&device_directory(stat.dev(), &file), depth + 1, found);
     }
 }
 
@@ -287,10 +287,10 @@ mod tests {
             }
         }
         let mut found = Vec::new();
-        rise(class.path(), "sda", false, &mut found);
+        collect_stacked(class.path(), "sda", false, &mut found);
         let expected =
             [("sda", false), ("sda2", false), ("md0", true), ("dm-0", true), ("dm-1", true), ("sda3", false)];
-        let expected = expected.map(|(name, is_made)| (name.to_owned(), is_made));
+        let expected = expected.map(|(name, is_holder)| (name.to_owned(), is_holder));
         assert_eq!(found, expected);
     }
 }

@@ -67,7 +67,7 @@ pub fn show_path(path: &[u8]) -> String {
                 '\n' => shown.push_str("\\n"),
                 '\r' => shown.push_str("\\r"),
                 '\t' => shown.push_str("\\t"),
-                _ if is_harmless(character) => shown.push(character),
+                _ if is_printable(character) => shown.push(character),
                 _ => {
                     let mut bytes = [0; 4];
                     push_hex(&mut shown, character.encode_utf8(&mut bytes).as_bytes());
@@ -80,7 +80,7 @@ pub fn show_path(path: &[u8]) -> String {
 }
 
 /// Whether the character is neither a control character nor one that rearranges or hides the text around it.
-pub fn is_harmless(character: char) -> bool {
+pub fn is_printable(character: char) -> bool {
     const INVISIBLE: [std::ops::RangeInclusive<char>; 4] =
         ['\u{200b}'..='\u{200f}', '\u{2028}'..='\u{202e}', '\u{2060}'..='\u{2069}', '\u{feff}'..='\u{feff}'];
     let is_invisible = character == '\u{061c}' || INVISIBLE.iter().any(|range| range.contains(&character));

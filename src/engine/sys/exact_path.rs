@@ -20,12 +20,12 @@ const ESCAPED: &str = "escaped:";
 pub struct ExactPath(pub PathBuf);
 
 impl ExactPath {
-    /// The path that [`ExactPath::written`] encoded as `text`.
-    pub fn read(text: &str) -> Self {
+    /// The path that [`ExactPath::encode`] encoded as `text`.
+    pub fn decode(text: &str) -> Self {
         Self(unescape(text).unwrap_or_else(|| text.into()))
     }
 
-    pub fn written(&self) -> String {
+    pub fn encode(&self) -> String {
         let plain = self.0.to_str().filter(|text| !text.starts_with(ESCAPED));
         plain.map_or_else(|| escape(&self.0), str::to_owned)
     }
@@ -46,11 +46,11 @@ pub fn escape(path: &Path) -> String {
 
 /// The path in `text`, if that has the `escaped:` form.
 pub fn unescape(text: &str) -> Option<PathBuf> {
-    text.strip_prefix(ESCAPED).map(from_shown)
+    text.strip_prefix(ESCAPED).map(parse_escaped)
 }
 
 /// The inverse of [`show_path`]. A backslash that begins no escape stands for itself.
-pub fn from_shown(shown: &str) -> PathBuf {
+pub fn parse_escaped(shown: &str) -> PathBuf {
     let digit = |byte: &u8| char::from(*byte).to_digit(16);
     let (mut path, mut rest) = (Vec::with_capacity(shown.len()), shown.as_bytes());
     loop {
@@ -91,12 +91,12 @@ impl fmt::Display for ExactPath {
 
 impl Serialize for ExactPath {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_str(&self.written())
+        serializer.serialize_str(&self.encode())
     }
 }
 
 impl<'de> Deserialize<'de> for ExactPath {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        String::deserialize(deserializer).map(|text| Self::read(&text))
+        String::deserialize(deserializer).map(|text| Self::decode(&text))
     }
 }

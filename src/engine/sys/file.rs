@@ -12,20 +12,20 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use memmap2::{Mmap, UncheckedAdvice};
 use serde::{Serialize, de::DeserializeOwned};
 
-use crate::base::saved;
+use crate::base::text_decode;
+use crate::sys::capabilities;
 use crate::sys::error::{SysError, SysResult, show_path};
-use crate::sys::habits;
 
 /// The largest file that is kept in memory if it cannot be copied.
 const MEMORY_MAX_BYTES: u64 = 512 << 20;
 
 /// Whether `file` is a regular one that begins with the given bytes.
-pub fn begins_with(file: &Path, mark: &[u8]) -> bool {
-    let mut start = vec![0; mark.len()];
+pub fn begins_with(file: &Path, magic: &[u8]) -> bool {
+    let mut start = vec![0; magic.len()];
     // Opening a pipe would wait for a writer.
     file.is_file()
         && File::open(file).and_then(|mut file| file.read_exact(&mut start)).is_ok()
-        && start == mark
+        && start == magic
 }
 
 /// Replaces `path` with these bytes (mode 0600). A crash leaves either the old or the new file.
@@ -35,16 +35,16 @@ pub fn atomic_write(path: &Path, bytes: &[u8]) -> SysResult<()> {
 
 /// Like [`atomic_write`], with contents that `fill` writes piece by piece. If it fails, `path` is unchanged.
 pub fn atomic_write_with(path: &Path, fill: impl FnOnce(&mut File) -> io::Result<()>) -> SysResult<()> {
-    atomic_replace(path, |file| fill(file).and_then(|()| habits::sync_file(file)))?;
+    atomic_replace(path, |file| fill(file).and_then(|()| capabilities::sync_file(file)))?;
     sync_dir(parent_of(path))
 }
 
 /// Replaces a file without syncing. Only for files that can be recreated after a power cut.
 pub fn atomic_replace(path: &Path, fill: impl FnOnce(&mut File) -> io::Result<()>) -> SysResult<()> {
-    let (mut file, draft) = create_draft(path).map_err(|error| SysError::at("write", path, error))?;
-    fill(&mut file).and_then(|()| fs::rename(&draft, path)).map_err(|error| {
+    let (mut file, temp_path) = create_temp_file(path).map_err(|error| SysError::at("write", path, error))?;
+    fill(&mut file).and_then(|()| fs::rename(&temp_path, path)).map_err(|error| {
         // Best-effort clean-up; the original error is reported.
-        let _ = fs::remove_file(&draft);
+        let _ = fs::remove_file(&temp_path);
         SysError::at("write", path, error)
     })
 }
@@ -53,7 +53,7 @@ pub fn atomic_replace(path: &Path, fill: impl FnOnce(&mut File) -> io::Result<()
 pub fn create_private(path: &Path, bytes: &[u8]) -> SysResult<()> {
     let failed = |error| SysError::at("create", path, error);
     let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path).map_err(failed)?;
-    if let Err(error) = file.write_all(bytes).and_then(|()| habits::sync_file(&file)) {
+    if let Err(error) = file.write_all(bytes).and_then(|()| capabilities::sync_file(&file)) {
         // Best-effort clean-up of the file just created; the original error is reported.
         let _ = fs::remove_file(path);
         return Err(failed(error));
@@ -63,7 +63,7 @@ pub fn create_private(path: &Path, bytes: &[u8]) -> SysResult<()> {
 
 /// Makes renames, creations and removals in the directory `path` durable.
 pub fn sync_dir(path: &Path) -> SysResult<()> {
-    let synced = File::open(path).and_then(habits::sync_directory);
+    let synced = File::open(path).and_then(capabilities::sync_directory);
     synced.map_err(|error| SysError::at("sync the directory", path, error))
 }
 
@@ -75,7 +75,7 @@ pub fn sync_file_system(path: &Path) -> SysResult<()> {
 }
 
 /// The file name `STEM.EXTENSION`. If that is too long for a file system, a hash replaces the stem's end.
-pub fn fitting_name(stem: &str, extension: &str) -> String {
+pub fn bounded_file_name(stem: &str, extension: &str) -> String {
     const NAME_MAX_BYTES: usize = 255;
     const KEPT_BYTES: usize = 100;
     let whole = format!("{stem}.{extension}");
@@ -95,7 +95,7 @@ fn parent_of(path: &Path) -> &Path {
 }
 
 /// Creates a new file beside `path`, with a unique name.
-fn create_draft(path: &Path) -> io::Result<(File, PathBuf)> {
+fn create_temp_file(path: &Path) -> io::Result<(File, PathBuf)> {
     static COUNTER: AtomicU64 = AtomicU64::new(0);
     if path.file_name().is_none() {
         return Err(io::Error::new(io::ErrorKind::InvalidInput, "it has no file name"));
@@ -104,9 +104,9 @@ fn create_draft(path: &Path) -> io::Result<(File, PathBuf)> {
         let number = COUNTER.fetch_add(1, Ordering::Relaxed);
         // Not derived from the file's own name, which may already be 255 bytes long.
         let name = format!(".lifeboat-{}-{number}.tmp", std::process::id());
-        let draft = parent_of(path).join(name);
-        match OpenOptions::new().write(true).create_new(true).mode(0o600).open(&draft) {
-            Ok(file) => return Ok((file, draft)),
+        let temp_path = parent_of(path).join(name);
+        match OpenOptions::new().write(true).create_new(true).mode(0o600).open(&temp_path) {
+            Ok(file) => return Ok((file, temp_path)),
             // Left by a crashed process with the same pid.
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
             Err(error) => return Err(error),
@@ -119,14 +119,15 @@ fn create_draft(path: &Path) -> io::Result<(File, PathBuf)> {
 /// planted by another user.
 pub fn create_private_dir(path: &Path) -> SysResult<()> {
     let make = || {
-        let mut way = PathBuf::new();
-        let mut is_open = false;
+        let mut prefix = PathBuf::new();
+        let mut is_world_writable = false;
         for part in std::path::absolute(path)?.components() {
-            way.push(part);
-            is_open = enter(&way, is_open)?;
+            prefix.push(part);
+            is_world_writable = ensure_component(&prefix, is_world_writable)?;
         }
-        if is_open || fs::metadata(&way)?.uid() != rustix::process::geteuid().as_raw() {
-            let text = if is_open { "every user may write there" } else { "it belongs to another user" };
+        if is_world_writable || fs::metadata(&prefix)?.uid() != rustix::process::geteuid().as_raw() {
+            let text =
+                if is_world_writable { "every user may write there" } else { "it belongs to another user" };
             return Err(io::Error::new(io::ErrorKind::PermissionDenied, text));
         }
         Ok(())
@@ -136,23 +137,23 @@ pub fn create_private_dir(path: &Path) -> SysResult<()> {
 
 /// Creates one directory of a path if it is missing; returns whether it is world-writable. If its parent is
 /// world-writable, it must belong to us or root.
-fn enter(way: &Path, is_open: bool) -> io::Result<bool> {
-    let found = match fs::symlink_metadata(way) {
+fn ensure_component(prefix: &Path, is_world_writable: bool) -> io::Result<bool> {
+    let found = match fs::symlink_metadata(prefix) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
-            match DirBuilder::new().mode(0o700).create(way) {
+            match DirBuilder::new().mode(0o700).create(prefix) {
                 Ok(()) => return Ok(false),
                 // Another process has just created it.
-                Err(error) if error.kind() == io::ErrorKind::AlreadyExists => fs::symlink_metadata(way)?,
+                Err(error) if error.kind() == io::ErrorKind::AlreadyExists => fs::symlink_metadata(prefix)?,
                 Err(error) => return Err(error),
             }
         }
         found => found?,
     };
-    if (is_open || found.is_symlink()) && !is_trusted(found.uid()) {
-        let text = format!("{} belongs to another user", show_path(way.as_os_str().as_encoded_bytes()));
+    if (is_world_writable || found.is_symlink()) && !is_trusted(found.uid()) {
+        let text = format!("{} belongs to another user", show_path(prefix.as_os_str().as_encoded_bytes()));
         return Err(io::Error::new(io::ErrorKind::PermissionDenied, text));
     }
-    let found = if found.is_symlink() { fs::metadata(way)? } else { found };
+    let found = if found.is_symlink() { fs::metadata(prefix)? } else { found };
     if !found.is_dir() {
         return Err(io::Error::from_raw_os_error(libc::ENOTDIR));
     }
@@ -214,18 +215,18 @@ pub fn write_json(path: &Path, value: &impl Serialize) -> SysResult<()> {
     atomic_write_with(path, |file| file.write_all(&serde_json::to_vec(value)?))
 }
 
-/// Reads a user-edited text file, normalising its encoding; see `base::saved`.
+/// Reads a user-edited text file, normalising its encoding; see `base::text_decode`.
 pub fn read_text(path: &Path, max_bytes: u64) -> SysResult<String> {
     let bytes = zeroize::Zeroizing::new(read_bounded(path, max_bytes)?);
-    saved::text(&bytes)
+    text_decode::text(&bytes)
         .map_err(|why| SysError::at("read", path, io::Error::new(io::ErrorKind::InvalidData, why)))
 }
 
 /// Certificates in PEM, however they were saved or pasted. Comments between them may be in any encoding.
 pub fn read_pem(path: &Path, max_bytes: u64) -> SysResult<Vec<u8>> {
     let bytes = read_bounded(path, max_bytes)?;
-    let flush = |plain: &[u8]| saved::flush_left(&String::from_utf8_lossy(plain)).into_bytes();
-    Ok(saved::bytes(&bytes).map(|plain| flush(&plain)).unwrap_or(bytes))
+    let flush = |plain: &[u8]| text_decode::strip_indentation(&String::from_utf8_lossy(plain)).into_bytes();
+    Ok(text_decode::bytes(&bytes).map(|plain| flush(&plain)).unwrap_or(bytes))
 }
 
 /// The absolute form of `path`; unchanged if the working directory is unknown.
@@ -246,12 +247,12 @@ pub fn remove_if_present(path: &Path) -> SysResult<()> {
 /// The copy has no name, so nobody can truncate the mapped file, which would kill the process, or change its
 /// contents after they were checked. If there is no space for a copy, the bytes are kept in memory.
 #[derive(Debug)]
-pub enum Mapped {
+pub enum MappedFile {
     File(Mmap),
     Memory(Vec<u8>),
 }
 
-impl Mapped {
+impl MappedFile {
     /// Copies and maps `path`; an error if it exceeds `max_bytes`, or [`open_own`] refuses it.
     pub fn open(path: &Path, max_bytes: u64) -> SysResult<Self> {
         Self::map(path, max_bytes).map_err(|error| SysError::at("map", path, error))
@@ -288,7 +289,7 @@ impl Mapped {
 }
 
 /// Reads once, appending at most `max_bytes` to `buffer`. Returns the number of bytes read.
-pub fn read_onto(file: &File, buffer: &mut Vec<u8>, max_bytes: usize) -> io::Result<usize> {
+pub fn read_append(file: &File, buffer: &mut Vec<u8>, max_bytes: usize) -> io::Result<usize> {
     buffer.reserve(max_bytes);
     let room = &mut buffer.spare_capacity_mut()[..max_bytes];
     let got = rustix::io::retry_on_intr(|| Ok(rustix::io::read(file, &mut *room)?.0.len()))?;
@@ -299,22 +300,22 @@ pub fn read_onto(file: &File, buffer: &mut Vec<u8>, max_bytes: usize) -> io::Res
 
 /// An unlinked copy of `file`, on the same file system as its `path`.
 fn unnamed_copy(file: &mut File, path: &Path) -> io::Result<File> {
-    let (_, draft) = create_draft(path)?;
-    let copy = OpenOptions::new().read(true).write(true).open(&draft);
-    fs::remove_file(&draft)?;
+    let (_, temp_path) = create_temp_file(path)?;
+    let copy = OpenOptions::new().read(true).write(true).open(&temp_path);
+    fs::remove_file(&temp_path)?;
     let mut copy = copy?;
     // Shares the blocks if the file system supports that.
     io::copy(file, &mut copy)?;
     Ok(copy)
 }
 
-impl Deref for Mapped {
+impl Deref for MappedFile {
     type Target = [u8];
 
     fn deref(&self) -> &[u8] {
         match self {
-            Mapped::File(map) => map,
-            Mapped::Memory(bytes) => bytes,
+            MappedFile::File(map) => map,
+            MappedFile::Memory(bytes) => bytes,
         }
     }
 }
@@ -407,7 +408,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("f");
         atomic_write(&path, &[7; 100_000]).unwrap();
-        let mapped = Mapped::open(&path, 1 << 20).unwrap();
+        let mapped = MappedFile::open(&path, 1 << 20).unwrap();
         File::create(&path).unwrap();
         assert!(mapped.iter().all(|byte| *byte == 7));
         assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1);
@@ -418,15 +419,15 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("f");
         atomic_write(&path, b"bytes").unwrap();
-        let mapped = Mapped::open(&path, 5).unwrap();
+        let mapped = MappedFile::open(&path, 5).unwrap();
         assert_eq!(&*mapped, b"bytes");
         atomic_write(&path, b"").unwrap();
         assert_eq!(&*mapped, b"bytes");
-        assert_eq!(&*Mapped::open(&path, 5).unwrap(), b"");
+        assert_eq!(&*MappedFile::open(&path, 5).unwrap(), b"");
         atomic_write(&path, b"longer").unwrap();
-        assert!(Mapped::open(&path, 5).is_err());
+        assert!(MappedFile::open(&path, 5).is_err());
         fs::set_permissions(&path, fs::Permissions::from_mode(0o666)).unwrap();
-        assert!(Mapped::open(&path, 9).unwrap_err().is_denied());
-        assert!(Mapped::open(Path::new("/dev/zero"), 9).is_err());
+        assert!(MappedFile::open(&path, 9).unwrap_err().is_denied());
+        assert!(MappedFile::open(Path::new("/dev/zero"), 9).is_err());
     }
 }

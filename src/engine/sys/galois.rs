@@ -7,10 +7,10 @@ use std::arch::x86_64::{
 };
 use std::mem::transmute;
 
-pub type Lane = [u8; 64];
+pub type GaloisLane = [u8; 64];
 
 /// A factor's products with each value of each of a number's four nibbles: their low bytes, and their high bytes.
-pub type Products = [[[u8; 16]; 4]; 2];
+pub type ProductTables = [[[u8; 16]; 4]; 2];
 
 /// Proof that the processor has AVX2.
 #[derive(Clone, Copy, Debug)]
@@ -24,15 +24,15 @@ impl Avx2 {
     /// Adds `lower` to `upper`, and the product of `upper` to `lower`: in this order if `IS_INVERSE`, or else in the other.
     pub fn butterflies<const IS_INVERSE: bool>(
         self,
-        lower: &mut [Lane],
-        upper: &mut [Lane],
-        factor: &Products,
+        lower: &mut [GaloisLane],
+        upper: &mut [GaloisLane],
+        factor: &ProductTables,
     ) {
         // SAFETY: the processor has AVX2.
         unsafe { butterflies::<IS_INVERSE>(lower, upper, factor) }
     }
 
-    pub fn add(self, total: &mut [Lane], more: &[Lane]) {
+    pub fn add(self, total: &mut [GaloisLane], more: &[GaloisLane]) {
         // SAFETY: the processor has AVX2.
         unsafe { add(total, more) }
     }
@@ -40,12 +40,12 @@ impl Avx2 {
 
 type Halves = [__m256i; 2];
 
-fn load(lane: Lane) -> Halves {
+fn load(lane: GaloisLane) -> Halves {
     // SAFETY: both types are 64 bytes, which may have any values.
     unsafe { transmute(lane) }
 }
 
-fn store(halves: Halves) -> Lane {
+fn store(halves: Halves) -> GaloisLane {
     // SAFETY: both types are 64 bytes, which may have any values.
     unsafe { transmute(halves) }
 }
@@ -56,14 +56,18 @@ fn sum(one: Halves, other: Halves) -> Halves {
 }
 
 #[target_feature(enable = "avx2")]
-fn add(total: &mut [Lane], more: &[Lane]) {
+fn add(total: &mut [GaloisLane], more: &[GaloisLane]) {
     for (total, more) in total.iter_mut().zip(more) {
         *total = store(sum(load(*total), load(*more)));
     }
 }
 
 #[target_feature(enable = "avx2")]
-fn butterflies<const IS_INVERSE: bool>(lower: &mut [Lane], upper: &mut [Lane], factor: &Products) {
+fn butterflies<const IS_INVERSE: bool>(
+    lower: &mut [GaloisLane],
+    upper: &mut [GaloisLane],
+    factor: &ProductTables,
+) {
     // A shuffle looks up in each half of a register by itself, so each table is there twice.
     let tables: [Halves; 4] = std::array::from_fn(|nibble| {
         let mut lane = [0; 64];

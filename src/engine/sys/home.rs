@@ -7,25 +7,25 @@ use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
 use std::path::{Path, PathBuf};
 
-use crate::sys::meta::owners::{Owners, account};
+use crate::sys::meta::owners::{OwnerCache, account};
 use crate::sys::process;
 
 /// The user's home directory. By default, it is that of the user's account.
 #[derive(Clone, Debug, Default)]
-pub struct Home(Option<PathBuf>);
+pub struct HomeDir(Option<PathBuf>);
 
-impl Home {
+impl HomeDir {
     /// `variable` is the value of `HOME`.
     pub fn new(variable: Option<&OsStr>) -> Self {
         Self(variable.map(PathBuf::from))
     }
 
     /// The directory that the first name of a path stands for, if it is `~`, `~USER`, `$HOME` or `${HOME}`.
-    pub fn named(&self, first: &str) -> Option<PathBuf> {
+    pub fn lookup(&self, first: &str) -> Option<PathBuf> {
         let of = |user: &str| account(user).filter(|it| !it.home.is_empty()).map(|it| PathBuf::from(it.home));
         match first {
             "~" | "$HOME" | "${HOME}" => {
-                self.0.clone().or_else(|| of(&Owners::new().user_name(process::own_ids().0)?))
+                self.0.clone().or_else(|| of(&OwnerCache::new().user_name(process::own_ids().0)?))
             }
             _ => of(first.strip_prefix('~')?),
         }
@@ -36,7 +36,7 @@ impl Home {
         let bytes = path.as_os_str().as_bytes();
         let (first, rest) =
             bytes.split_at(bytes.iter().position(|byte| *byte == b'/').unwrap_or(bytes.len()));
-        let home = self.named(str::from_utf8(first).ok()?)?;
+        let home = self.lookup(str::from_utf8(first).ok()?)?;
         let home = home.as_os_str().as_bytes();
         let home = home.strip_suffix(b"/").filter(|_| !rest.is_empty()).unwrap_or(home);
         // Joined as bytes, because a slash at the end means "follow the link".
@@ -45,23 +45,23 @@ impl Home {
 
     /// Resolves a path from an option or environment variable. A path that exists literally is not expanded, because it
     /// may hold data.
-    pub fn typed(&self, path: &Path) -> PathBuf {
+    pub fn resolve_argument(&self, path: &Path) -> PathBuf {
         self.expand(path).filter(|_| path.symlink_metadata().is_err()).unwrap_or_else(|| path.to_owned())
     }
 
     /// Resolves a path from a setting; a relative one starts at `base`. `~` is the home directory even if a file has
     /// that name.
-    pub fn written(&self, path: &Path, base: &Path) -> PathBuf {
+    pub fn resolve_setting(&self, path: &Path, base: &Path) -> PathBuf {
         let literal = base.join(path);
         let is_meant = |_: &PathBuf| path.starts_with("~") || literal.symlink_metadata().is_err();
         self.expand(path).filter(is_meant).unwrap_or(literal)
     }
 
-    /// Like `Self::written`, for the address of a repository, which may be a URL.
-    pub fn address(&self, url: &str, base: &Path) -> String {
+    /// Like `Self::resolve_setting`, for the address of a repository, which may be a URL.
+    pub fn resolve_address(&self, url: &str, base: &Path) -> String {
         // A directory that exists stays in use, even if its name looks like an address.
         let is_path = !is_url(url) || (!url.contains("://") && base.join(url).is_dir());
-        let path = is_path.then(|| self.written(Path::new(url), base));
+        let path = is_path.then(|| self.resolve_setting(Path::new(url), base));
         // The home directory need not be UTF-8.
         path.and_then(|path| path.into_os_string().into_string().ok()).unwrap_or_else(|| url.to_owned())
     }
@@ -100,26 +100,29 @@ mod tests {
     use std::path::Path;
     use std::process::Command;
 
-    use super::{Home, placeholder};
+    use super::{HomeDir, placeholder};
 
     #[test]
     fn paths_are_expanded_as_a_shell_does() {
-        let home = Home::new(Some("/h/me".as_ref()));
+        let home = HomeDir::new(Some("/h/me".as_ref()));
         for typed in ["~", "~/", "~/a/", "$HOME", "${HOME}/a", "~root/a", "~no-such-user/a", "a/~", "./~/a"] {
             let mut shell = Command::new("sh");
             let output = shell.args(["-c", &format!("printf %s {typed}")]).env("HOME", "/h/me").output();
             let expected = String::from_utf8(output.unwrap().stdout).unwrap();
-            assert_eq!(home.typed(Path::new(typed)).to_str().unwrap(), expected, "{typed}");
+            assert_eq!(home.resolve_argument(Path::new(typed)).to_str().unwrap(), expected, "{typed}");
         }
     }
 
     #[test]
     fn a_repository_in_a_directory_called_home_variable_stays_in_use() {
-        let (home, base) = (Home::new(Some("/h/me".as_ref())), tempfile::tempdir().unwrap());
-        assert_eq!(home.address("$HOME/repo", base.path()), "/h/me/repo");
+        let (home, base) = (HomeDir::new(Some("/h/me".as_ref())), tempfile::tempdir().unwrap());
+        assert_eq!(home.resolve_address("$HOME/repo", base.path()), "/h/me/repo");
         std::fs::create_dir_all(base.path().join("$HOME/repo")).unwrap();
-        assert_eq!(Path::new(&home.address("$HOME/repo", base.path())), base.path().join("$HOME/repo"));
-        assert_eq!(home.address("s3://b/~", base.path()), "s3://b/~");
+        assert_eq!(
+            Path::new(&home.resolve_address("$HOME/repo", base.path())),
+            base.path().join("$HOME/repo")
+        );
+        assert_eq!(home.resolve_address("s3://b/~", base.path()), "s3://b/~");
     }
 
     #[test]

@@ -31,11 +31,11 @@ const CERTIFICATES_MAX_BYTES: u64 = 8 << 20;
 #[derive(Clone)]
 pub struct HttpOptions {
     /// Time limit for name resolution, connecting and TLS together.
-    pub connect_limit: Duration,
+    pub connect_timeout: Duration,
     /// Time limit for the whole request.
-    pub total_limit: Duration,
+    pub total_timeout: Duration,
     /// Maximum bytes read from a response body.
-    pub answer_max_bytes: usize,
+    pub response_max_bytes: usize,
     /// A file of certificates (PEM) to trust in addition to the machine's.
     pub ca_file: Option<PathBuf>,
     /// `http://[USER:PASSWORD@]HOST:PORT` of a proxy.
@@ -48,9 +48,9 @@ pub struct HttpOptions {
 impl Default for HttpOptions {
     fn default() -> Self {
         Self {
-            connect_limit: Duration::from_secs(10),
-            total_limit: Duration::from_secs(30),
-            answer_max_bytes: 1 << 20,
+            connect_timeout: Duration::from_secs(10),
+            total_timeout: Duration::from_secs(30),
+            response_max_bytes: 1 << 20,
             ca_file: None,
             proxy: None,
             redirects: 0,
@@ -87,23 +87,23 @@ impl HttpRequest {
 impl fmt::Debug for HttpRequest {
     /// Shows only the method and origin, because everything else may be secret.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "HttpRequest({} {}/…)", self.method, place_of(&self.url))
+        write!(f, "HttpRequest({} {}/…)", self.method, origin_of(&self.url))
     }
 }
 
 /// A response with any status.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct HttpAnswer {
+pub struct HttpResponse {
     pub status: u16,
     /// Names in lower case, and values.
     pub headers: Vec<(String, String)>,
     /// The body as far as it was received, up to the size limit.
     pub body: Vec<u8>,
     /// Whether the body was truncated by the size limit or a lost connection.
-    pub is_cut: bool,
+    pub is_truncated: bool,
 }
 
-impl HttpAnswer {
+impl HttpResponse {
     /// Whether the status is 200 to 299.
     pub fn is_success(&self) -> bool {
         (200..300).contains(&self.status)
@@ -202,7 +202,7 @@ impl HttpClient {
     pub fn new(options: HttpOptions) -> Result<Self, HttpError> {
         let proxy = options.proxy.as_deref().map(|url| {
             Proxy::new(url).map_err(|_| HttpError::Request {
-                place: place_of(url),
+                place: origin_of(url),
                 why: "the proxy's URL must be http://HOST:PORT".into(),
             })
         });
@@ -211,8 +211,8 @@ impl HttpClient {
     }
 
     /// Sends the request once. A response with an error status is not an error here.
-    pub fn send(&self, request: &HttpRequest) -> Result<HttpAnswer, HttpError> {
-        let place = place_of(&request.url);
+    pub fn send(&self, request: &HttpRequest) -> Result<HttpResponse, HttpError> {
+        let place = origin_of(&request.url);
         let wrong = |why: String| HttpError::Request { place: place.clone(), why };
         let uri: Uri = request.url.parse().map_err(|_| wrong("its URL is invalid".into()))?;
         if !matches!(uri.scheme_str(), Some("http" | "https")) {
@@ -230,17 +230,17 @@ impl HttpClient {
             builder = builder.header(name, value);
         }
         // The library quotes the header, whose value may be secret, so its message is not used.
-        let unfit = |_| wrong("a header contains invalid characters".into());
+        let invalid_header = |_| wrong("a header contains invalid characters".into());
         let is_connected = Arc::new(AtomicBool::new(false));
         let agent = self.agent(&is_connected, if bare { self.options.redirects } else { 0 });
         let sent = if bare {
-            run(&agent, builder.body(()).map_err(unfit)?)
+            run(&agent, builder.body(()).map_err(invalid_header)?)
         } else {
-            run(&agent, builder.body(request.body.as_slice()).map_err(unfit)?)
+            run(&agent, builder.body(request.body.as_slice()).map_err(invalid_header)?)
         };
-        let answer =
-            sent.map_err(|error| self.explain(error, place.clone(), is_connected.load(Ordering::SeqCst)))?;
-        Ok(read_answer(answer, self.options.answer_max_bytes))
+        let response = sent
+            .map_err(|error| self.convert_error(error, place.clone(), is_connected.load(Ordering::SeqCst)))?;
+        Ok(read_response(response, self.options.response_max_bytes))
     }
 
     /// A client for one request, which records when the connection is established.
@@ -259,23 +259,24 @@ impl HttpClient {
             .max_redirects(redirects)
             .max_idle_connections(0)
             .user_agent(concat!("lifeboat/", env!("CARGO_PKG_VERSION")))
-            .timeout_resolve(Some(self.options.connect_limit))
-            .timeout_connect(Some(self.options.connect_limit))
-            .timeout_global(Some(self.options.total_limit))
+            .timeout_resolve(Some(self.options.connect_timeout))
+            .timeout_connect(Some(self.options.connect_timeout))
+            .timeout_global(Some(self.options.total_timeout))
             .build();
         let connector = DefaultConnector::new().chain(SendMarker(Arc::clone(is_connected)));
-        Agent::with_parts(config, connector, Names::default())
+        Agent::with_parts(config, connector, DnsResolver::default())
     }
 
-    fn explain(&self, error: Error, place: String, is_connected: bool) -> HttpError {
-        if let Some(why) = tls_fault(&error) {
+    fn convert_error(&self, error: Error, place: String, is_connected: bool) -> HttpError {
+        if let Some(why) = tls_failure_reason(&error) {
             return HttpError::Tls { place, why };
         }
         let why = error.to_string();
         match error {
             Error::Timeout(_) => {
-                let limit = if is_connected { self.options.total_limit } else { self.options.connect_limit };
-                HttpError::Timeout { place, limit: limit.min(self.options.total_limit), is_connected }
+                let limit =
+                    if is_connected { self.options.total_timeout } else { self.options.connect_timeout };
+                HttpError::Timeout { place, limit: limit.min(self.options.total_timeout), is_connected }
             }
             Error::HostNotFound => HttpError::Resolve { place, why: "the name has no address".into() },
             Error::Other(inner) if inner.is::<ResolveError>() => {
@@ -301,19 +302,19 @@ fn run(agent: &Agent, request: ureq::http::Request<impl AsSendBody>) -> Result<R
     agent.run(request)
 }
 
-fn read_answer(answer: Response<Body>, max_bytes: usize) -> HttpAnswer {
-    let (head, body) = answer.into_parts();
+fn read_response(response: Response<Body>, max_bytes: usize) -> HttpResponse {
+    let (head, body) = response.into_parts();
     let text = |value: &ureq::http::HeaderValue| String::from_utf8_lossy(value.as_bytes()).into_owned();
     let headers = head.headers.iter().map(|(name, value)| (name.as_str().to_owned(), text(value)));
     let mut bytes = Vec::new();
     let read = body.into_reader().take(max_bytes as u64 + 1).read_to_end(&mut bytes);
-    let is_cut = read.is_err() || bytes.len() > max_bytes;
+    let is_truncated = read.is_err() || bytes.len() > max_bytes;
     bytes.truncate(max_bytes);
-    HttpAnswer { status: head.status.as_u16(), headers: headers.collect(), body: bytes, is_cut }
+    HttpResponse { status: head.status.as_u16(), headers: headers.collect(), body: bytes, is_truncated }
 }
 
 /// Scheme, host and port of a URL, which are the parts that are not secret.
-pub fn place_of(url: &str) -> String {
+pub fn origin_of(url: &str) -> String {
     let uri: Option<Uri> = url.parse().ok();
     let parts = uri.as_ref().and_then(|uri| Some((uri.scheme_str()?, uri.authority()?)));
     match parts {
@@ -360,7 +361,7 @@ fn certificates(path: &Path) -> Result<Vec<Certificate<'static>>, HttpError> {
 }
 
 /// The reason for a TLS error, if it was one.
-fn tls_fault(error: &Error) -> Option<String> {
+fn tls_failure_reason(error: &Error) -> Option<String> {
     let inner = match error {
         Error::Rustls(inner) => inner,
         Error::Io(error) => error.get_ref()?.downcast_ref::<rustls::Error>()?,
@@ -391,13 +392,13 @@ impl<T: Transport> Connector<T> for SendMarker {
 
 /// Wraps the system resolver so that DNS errors can be told apart from connection errors.
 #[derive(Debug, Default)]
-struct Names(DefaultResolver);
+struct DnsResolver(DefaultResolver);
 
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 struct ResolveError(io::Error);
 
-impl Resolver for Names {
+impl Resolver for DnsResolver {
     fn resolve(&self, uri: &Uri, config: &Config, limit: NextTimeout) -> Result<ResolvedSocketAddrs, Error> {
         self.0.resolve(uri, config, limit).map_err(|error| match error {
             Error::Io(error) => Error::Other(Box::new(ResolveError(error))),

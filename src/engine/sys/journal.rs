@@ -31,7 +31,7 @@ const HASH_FIELD: &str = ",\"hash\":\"";
 /// Bytes from the beginning of the last field to the end of the line, without the line feed.
 const HASH_FIELD_BYTES: usize = HASH_FIELD.len() + 2 * HASH_BYTES + 2;
 
-type Hash = [u8; HASH_BYTES];
+type LineHash = [u8; HASH_BYTES];
 
 /// A journal open for writing, locked against other processes.
 #[derive(Debug)]
@@ -41,20 +41,20 @@ pub struct Journal {
     /// Length of the durable part, in bytes.
     length: u64,
     next: u64,
-    last: Hash,
+    last: LineHash,
     /// True if nothing more can be written.
     is_broken: bool,
 }
 
 #[derive(Clone, Debug)]
-pub struct Record {
+pub struct JournalRecord {
     /// Zero-based sequence number.
     pub sequence: u64,
     pub time: Timestamp,
     pub body: Box<RawValue>,
 }
 
-impl Record {
+impl JournalRecord {
     pub fn parse<T: DeserializeOwned>(&self) -> Result<T, serde_json::Error> {
         serde_json::from_str(self.body.get())
     }
@@ -62,19 +62,19 @@ impl Record {
 
 /// A journal that was read and verified.
 #[derive(Clone, Debug)]
-pub struct Contents {
-    pub records: Vec<Record>,
+pub struct JournalContents {
+    pub records: Vec<JournalRecord>,
     /// The last line's hash, which covers the whole journal; the chain's initial hash if it is empty.
     pub head: [u8; HASH_BYTES],
     /// Length of an incomplete last line, which was never acknowledged.
-    pub cut_bytes: u64,
+    pub incomplete_bytes: u64,
     /// Length of the complete lines, in bytes.
     length: u64,
 }
 
 #[derive(Debug, thiserror::Error)]
 pub enum JournalError {
-    #[error("the journal {} is being written by another process", shown(path))]
+    #[error("the journal {} is being written by another process", display_path(path))]
     Busy { path: PathBuf },
     /// A line was changed.
     #[error("the journal {place} was altered or damaged: line {line} {what}")]
@@ -85,7 +85,7 @@ pub enum JournalError {
         what: &'static str,
     },
     /// The body cannot be serialised, or is too long.
-    #[error("cannot append to the journal {}: {why}", shown(path))]
+    #[error("cannot append to the journal {}: {why}", display_path(path))]
     Body { path: PathBuf, why: String },
     #[error(transparent)]
     Sys(SysError),
@@ -103,7 +103,7 @@ impl JournalError {
 }
 
 #[derive(Serialize)]
-struct Unhashed<'a, T> {
+struct UnhashedLine<'a, T> {
     seq: u64,
     prev: &'a str,
     time: Timestamp,
@@ -112,7 +112,7 @@ struct Unhashed<'a, T> {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Line<'a> {
+struct JournalLine<'a> {
     seq: u64,
     prev: &'a str,
     time: Timestamp,
@@ -128,16 +128,16 @@ impl Journal {
         lock(&file, path)?;
         let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty());
         sync_dir(parent.unwrap_or(Path::new("."))).map_err(JournalError::Sys)?;
-        Ok(Self { file, path: path.to_owned(), length: 0, next: 0, last: beginning(), is_broken: false })
+        Ok(Self { file, path: path.to_owned(), length: 0, next: 0, last: initial_hash(), is_broken: false })
     }
 
     /// Opens a journal for appending: verifies it, and removes an incomplete last line.
-    pub fn open(path: &Path) -> Result<(Self, Contents), JournalError> {
+    pub fn open(path: &Path) -> Result<(Self, JournalContents), JournalError> {
         let file = OpenOptions::new().read(true).append(true).open(path);
         let mut file = file.map_err(|error| sys("open the journal", path, error))?;
         lock(&file, path)?;
-        let contents = verify(&read_all(&mut file, path)?, &shown(path))?;
-        if contents.cut_bytes > 0 {
+        let contents = verify(&read_all(&mut file, path)?, &display_path(path))?;
+        if contents.incomplete_bytes > 0 {
             let cut = file.set_len(contents.length).and_then(|()| file.sync_all());
             cut.map_err(|error| sys("repair the journal", path, error))?;
         }
@@ -160,7 +160,7 @@ impl Journal {
             return Err(refused("an earlier line could not be written completely".into()));
         }
         let prev = hex::encode(&self.last);
-        let unhashed = Unhashed { seq: self.next, prev: &prev, time, body };
+        let unhashed = UnhashedLine { seq: self.next, prev: &prev, time, body };
         let mut line = serde_json::to_vec(&unhashed).map_err(|error| refused(error.to_string()))?;
         // Remove the closing brace, which is added back after the hash.
         line.pop();
@@ -187,19 +187,20 @@ impl Journal {
 }
 
 /// Reads and verifies a journal that may be growing at the same time.
-pub fn read(path: &Path) -> Result<Contents, JournalError> {
+pub fn read(path: &Path) -> Result<JournalContents, JournalError> {
     let mut file = File::open(path).map_err(|error| sys("open the journal", path, error))?;
-    verify(&read_all(&mut file, path)?, &shown(path))
+    verify(&read_all(&mut file, path)?, &display_path(path))
 }
 
 /// Verifies a journal's bytes; `place` names it in errors.
-pub fn verify(bytes: &[u8], place: &str) -> Result<Contents, JournalError> {
-    let mut contents = Contents { records: Vec::new(), head: beginning(), cut_bytes: 0, length: 0 };
+pub fn verify(bytes: &[u8], place: &str) -> Result<JournalContents, JournalError> {
+    let mut contents =
+        JournalContents { records: Vec::new(), head: initial_hash(), incomplete_bytes: 0, length: 0 };
     for line in bytes.split_inclusive(|byte| *byte == b'\n') {
         let number = contents.records.len() as u64;
         let altered = |what| JournalError::Altered { place: place.to_owned(), line: number + 1, what };
         let Some(text) = line.strip_suffix(b"\n") else {
-            contents.cut_bytes = line.len() as u64;
+            contents.incomplete_bytes = line.len() as u64;
             break;
         };
         if text.len() > JOURNAL_LINE_MAX_BYTES {
@@ -213,7 +214,7 @@ pub fn verify(bytes: &[u8], place: &str) -> Result<Contents, JournalError> {
     Ok(contents)
 }
 
-fn parse(text: &[u8], previous: &Hash, number: u64) -> Result<(Record, Hash), &'static str> {
+fn parse(text: &[u8], previous: &LineHash, number: u64) -> Result<(JournalRecord, LineHash), &'static str> {
     let split = text.len().checked_sub(HASH_FIELD_BYTES).ok_or("is too short")?;
     let (hashed, field) = text.split_at(split);
     let recorded = field.strip_prefix(HASH_FIELD.as_bytes()).and_then(|rest| rest.strip_suffix(b"\"}"));
@@ -227,18 +228,18 @@ fn parse(text: &[u8], previous: &Hash, number: u64) -> Result<(Record, Hash), &'
     }
     let mut object = hashed.to_vec();
     object.push(b'}');
-    let line: Line<'_> = serde_json::from_slice(&object).map_err(|_| "is not a line of a journal")?;
+    let line: JournalLine<'_> = serde_json::from_slice(&object).map_err(|_| "is not a line of a journal")?;
     if line.seq != number {
         return Err("has the wrong sequence number: lines were dropped, added or moved");
     }
     if hex::decode::<HASH_BYTES>(line.prev).as_ref() != Some(previous) {
         return Err("does not follow the line before it");
     }
-    Ok((Record { sequence: line.seq, time: line.time, body: line.body.to_owned() }, hash))
+    Ok((JournalRecord { sequence: line.seq, time: line.time, body: line.body.to_owned() }, hash))
 }
 
 /// The hash before the first line.
-fn beginning() -> Hash {
+fn initial_hash() -> LineHash {
     *blake3::hash(b"lifeboat journal 1").as_bytes()
 }
 
@@ -257,7 +258,7 @@ fn read_all(file: &mut File, path: &Path) -> Result<Vec<u8>, JournalError> {
     file.take(JOURNAL_MAX_BYTES + 1).read_to_end(&mut bytes).map_err(failed)?;
     if bytes.len() as u64 > JOURNAL_MAX_BYTES {
         Err(JournalError::Altered {
-            place: shown(path),
+            place: display_path(path),
             line: 1,
             what: "and the rest were not read, because the file is too large",
         })
@@ -266,7 +267,7 @@ fn read_all(file: &mut File, path: &Path) -> Result<Vec<u8>, JournalError> {
     }
 }
 
-fn shown(path: &Path) -> String {
+fn display_path(path: &Path) -> String {
     show_path(path.as_os_str().as_encoded_bytes())
 }
 

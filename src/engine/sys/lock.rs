@@ -15,14 +15,14 @@ const HOLDER_MAX_BYTES: u64 = 32;
 
 /// A lock that is held until this is dropped, or the process ends.
 #[derive(Debug)]
-pub struct Lock {
+pub struct FileLock {
     /// The kernel's lock belongs to this open file.
     _file: File,
 }
 
 #[derive(Debug, thiserror::Error)]
-pub enum LockError {
-    #[error("{} is locked by {}", show_path(path.as_os_str().as_encoded_bytes()), holder(*.pid))]
+pub enum FileLockError {
+    #[error("{} is locked by {}", show_path(path.as_os_str().as_encoded_bytes()), describe_holder(*.pid))]
     Busy {
         path: PathBuf,
         /// The process holding the lock, if known.
@@ -33,15 +33,15 @@ pub enum LockError {
 }
 
 /// Describes a lock's holder for messages: "process 4711".
-pub fn holder(pid: Option<u32>) -> String {
+pub fn describe_holder(pid: Option<u32>) -> String {
     pid.map_or_else(|| "another process".to_owned(), |pid| format!("process {pid}"))
 }
 
-impl LockError {
+impl FileLockError {
     pub fn kind(&self) -> ErrorKind {
         match self {
-            LockError::Busy { .. } => ErrorKind::Busy,
-            LockError::Sys(error) => error.kind(),
+            FileLockError::Busy { .. } => ErrorKind::Busy,
+            FileLockError::Sys(error) => error.kind(),
         }
     }
 }
@@ -53,11 +53,11 @@ pub fn open(path: &Path) -> io::Result<File> {
     options.mode(0o600).custom_flags(libc::O_NOFOLLOW).open(path)
 }
 
-impl Lock {
+impl FileLock {
     /// Takes the lock `path`, or fails immediately with the holder's pid. The file is never removed, because
     /// two processes could then lock different files with the same name.
-    pub fn acquire(path: &Path) -> Result<Self, LockError> {
-        let failed = |error| LockError::Sys(SysError::at("lock", path, error));
+    pub fn acquire(path: &Path) -> Result<Self, FileLockError> {
+        let failed = |error| FileLockError::Sys(SysError::at("lock", path, error));
         let mut file = open(path).map_err(failed)?;
         match file.try_lock() {
             Ok(()) => {}
@@ -65,7 +65,7 @@ impl Lock {
                 let mut text = String::new();
                 // The holder may be unknown, but the lock is certainly held.
                 let _ = (&mut file).take(HOLDER_MAX_BYTES).read_to_string(&mut text);
-                return Err(LockError::Busy { path: path.into(), pid: text.trim().parse().ok() });
+                return Err(FileLockError::Busy { path: path.into(), pid: text.trim().parse().ok() });
             }
             Err(TryLockError::Error(error)) => return Err(failed(error)),
         }
@@ -79,11 +79,11 @@ impl Lock {
 }
 
 /// Takes the lock `path`, waiting while another process holds it. Meant for short operations.
-pub fn acquire_waiting(path: &Path) -> Result<Lock, LockError> {
-    let failed = |error| LockError::Sys(SysError::at("lock", path, error));
+pub fn acquire_waiting(path: &Path) -> Result<FileLock, FileLockError> {
+    let failed = |error| FileLockError::Sys(SysError::at("lock", path, error));
     let file = open(path).map_err(failed)?;
     file.lock().map_err(failed)?;
-    Ok(Lock { _file: file })
+    Ok(FileLock { _file: file })
 }
 
 #[cfg(test)]
@@ -95,12 +95,12 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("lock");
         std::fs::write(&path, "123456789\nstale and longer than a number\n").unwrap();
-        let held = Lock::acquire(&path).unwrap();
-        let error = Lock::acquire(&path).unwrap_err();
+        let held = FileLock::acquire(&path).unwrap();
+        let error = FileLock::acquire(&path).unwrap_err();
         assert_eq!(error.kind(), ErrorKind::Busy);
         assert!(error.to_string().ends_with(&format!("is locked by process {}", std::process::id())));
         drop(held);
-        Lock::acquire(&path).unwrap();
+        FileLock::acquire(&path).unwrap();
     }
 
     #[test]
@@ -108,7 +108,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("lock");
         std::os::unix::fs::symlink("victim", &path).unwrap();
-        assert!(matches!(Lock::acquire(&path), Err(LockError::Sys(_))));
+        assert!(matches!(FileLock::acquire(&path), Err(FileLockError::Sys(_))));
         assert!(!dir.path().join("victim").exists());
     }
 }

@@ -4,11 +4,11 @@ use std::fs;
 use std::path::Path;
 
 /// Where control groups are mounted.
-const GROUPS: &str = "/sys/fs/cgroup";
+const CGROUP_ROOT: &str = "/sys/fs/cgroup";
 
 /// The default memory limit: at most a quarter of the machine's memory, because other work runs too, and three quarters
 /// of the cgroup limit, which also covers the page cache and child processes.
-pub fn fair_bytes() -> u64 {
+pub fn default_limit_bytes() -> u64 {
     let system = rustix::system::sysinfo();
     // The field's type differs between architectures.
     #[allow(clippy::unnecessary_cast)]
@@ -17,11 +17,11 @@ pub fn fair_bytes() -> u64 {
     let shown = fs::read_to_string("/proc/meminfo").ok().and_then(|text| field_bytes(&text, "MemTotal:"));
     let machine_bytes = machine_bytes.min(shown.filter(|bytes| *bytes > 0).unwrap_or(u64::MAX));
     let own = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
-    (machine_bytes / 4).min(group_bytes(Path::new(GROUPS), &own) / 4 * 3)
+    (machine_bytes / 4).min(cgroup_limit_bytes(Path::new(CGROUP_ROOT), &own) / 4 * 3)
 }
 
 /// The lowest limit of the groups `own`, as /proc/self/cgroup lists them, and of those above them.
-fn group_bytes(mounted: &Path, own: &str) -> u64 {
+fn cgroup_limit_bytes(mounted: &Path, own: &str) -> u64 {
     let mut lowest = u64::MAX;
     for (controllers, group) in own.lines().filter_map(|line| line.split_once(':')?.1.split_once(':')) {
         let files: &[&str] = match controllers {
@@ -86,7 +86,7 @@ mod tests {
             fs::create_dir_all(path.parent().unwrap()).unwrap();
             fs::write(path, text).unwrap();
         }
-        let lowest = |own| group_bytes(mounted.path(), own);
+        let lowest = |own| cgroup_limit_bytes(mounted.path(), own);
         assert_eq!([lowest("0::/a/b\n"), lowest("0::/c\n"), lowest("0::/\n")], [500, 400, u64::MAX]);
         assert_eq!(lowest("5:cpu:/c\n4:memory:/a/b\n0::/\n"), 300);
         // A container sees its own group at the top, whatever it is called outside.

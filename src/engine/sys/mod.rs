@@ -8,21 +8,21 @@
 //!
 //! It uses Linux's interfaces: statx, getdents, openat2, `/proc/self/fd`.
 
+pub mod background;
 pub mod block;
+pub mod capabilities;
 pub mod child;
+pub mod child_session;
 pub mod clock;
 pub mod command;
-pub mod dialogue;
 pub mod dir;
 pub mod disk;
-pub mod errand;
 pub mod error;
 pub mod exact_path;
+pub mod fd_retry;
 pub mod file;
 #[cfg(target_arch = "x86_64")]
 pub mod galois;
-pub mod habits;
-pub mod holders;
 pub mod home;
 pub mod http;
 pub mod journal;
@@ -32,20 +32,20 @@ pub mod meta;
 pub mod mounts;
 pub mod namespace;
 mod open;
+pub mod open_files;
 pub mod owner;
 pub mod parallel;
 pub mod path;
-pub mod patience;
 pub mod process;
 pub mod quote;
 pub mod rooted;
-pub mod service;
+pub mod sd_notify;
 pub mod signal;
 pub mod space;
+pub mod spill_vec;
 pub mod stat;
 pub mod status_line;
-pub mod table;
+pub mod symlinks;
 pub mod target;
 pub mod terminal;
 pub mod watchdog;
-pub mod way;

@@ -7,14 +7,14 @@ use std::path::{Path, PathBuf};
 
 use crate::sys::error::{SysError, SysResult};
 use crate::sys::file::sync_file_system;
-use crate::sys::holders::identity;
+use crate::sys::open_files::identity;
 
-const TABLE: &str = "/proc/self/mountinfo";
+const MOUNTINFO: &str = "/proc/self/mountinfo";
 /// The source of the mounts that `lifeboat mount` makes.
 pub const OWN_SOURCE: &str = "lifeboat";
 
 /// Pseudo file systems, which expose kernel state and are recreated at every boot.
-pub const KERNEL_KINDS: [&str; 21] = [
+pub const PSEUDO_FS_TYPES: [&str; 21] = [
     "binfmt_misc",
     "bpf",
     "cgroup",
@@ -58,7 +58,7 @@ pub fn can_mount(kind: &str) -> bool {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Mount {
+pub struct MountEntry {
     pub point: PathBuf,
     /// The directory of the file system that appears at `point`: `/`, except for bind mounts and subvolumes.
     pub root: PathBuf,
@@ -73,11 +73,11 @@ pub struct Mount {
 
 /// All mounts, in the order in which they were mounted.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Mounts(Vec<Mount>);
+pub struct MountTable(Vec<MountEntry>);
 
-impl Mounts {
-    pub fn of_system() -> SysResult<Self> {
-        let read = fs::read(TABLE).map_err(|error| SysError::at("read", Path::new(TABLE), error))?;
+impl MountTable {
+    pub fn read() -> SysResult<Self> {
+        let read = fs::read(MOUNTINFO).map_err(|error| SysError::at("read", Path::new(MOUNTINFO), error))?;
         Ok(Self::parse(&read))
     }
 
@@ -87,7 +87,7 @@ impl Mounts {
             let fields: Vec<&[u8]> = line.split(|byte| *byte == b' ').collect();
             let separator = fields.iter().position(|field| *field == b"-")?;
             let plain = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-            Some(Mount {
+            Some(MountEntry {
                 device: plain(fields.get(2)?),
                 root: PathBuf::from(OsString::from_vec(unescape(fields.get(3)?))),
                 point: PathBuf::from(OsString::from_vec(unescape(fields.get(4)?))),
@@ -100,7 +100,7 @@ impl Mounts {
     }
 
     /// The mount that contains `path`: the most recent mount at the longest matching mount point.
-    pub fn of(&self, path: &Path) -> Option<&Mount> {
+    pub fn containing(&self, path: &Path) -> Option<&MountEntry> {
         let all = self.0.iter().filter(|mount| path.starts_with(&mount.point));
         all.max_by_key(|mount| mount.point.as_os_str().len())
     }
@@ -112,8 +112,9 @@ impl Mounts {
         points.filter(move |point| *point != path && point.starts_with(&path))
     }
 
-    pub fn at_or_below(&self, path: &Path) -> Vec<&Mount> {
-        let mut found: Vec<&Mount> = self.0.iter().filter(|mount| mount.point.starts_with(path)).collect();
+    pub fn at_or_below(&self, path: &Path) -> Vec<&MountEntry> {
+        let mut found: Vec<&MountEntry> =
+            self.0.iter().filter(|mount| mount.point.starts_with(path)).collect();
         found.sort_by_key(|mount| std::cmp::Reverse(mount.point.components().count()));
         found
     }
@@ -124,7 +125,7 @@ impl Mounts {
     }
 
     /// The paths outside `directory` at which part of its contents is also mounted.
-    pub fn parts_of(&self, directory: &Path) -> Vec<PathBuf> {
+    pub fn outside_aliases(&self, directory: &Path) -> Vec<PathBuf> {
         let Ok(directory) = fs::canonicalize(directory) else { return Vec::new() };
         let mut parts = Vec::new();
         for own in &self.0 {
@@ -151,17 +152,17 @@ impl Mounts {
         parts
     }
 
-    pub fn iter(&self) -> impl Iterator<Item = &Mount> {
+    pub fn iter(&self) -> impl Iterator<Item = &MountEntry> {
         self.0.iter()
     }
 
     /// Where snapshots are mounted.
-    pub fn of_snapshots(&self) -> impl Iterator<Item = &Path> {
-        let own = self.iter().filter(|mount| mount.source == OWN_SOURCE && mount.is_of_a_program());
+    pub fn snapshot_mount_points(&self) -> impl Iterator<Item = &Path> {
+        let own = self.iter().filter(|mount| mount.source == OWN_SOURCE && mount.is_fuse());
         own.map(|mount| mount.point.as_path())
     }
 
-    pub fn has(&self, path: &Path) -> bool {
+    pub fn is_mount_point(&self, path: &Path) -> bool {
         self.0.iter().any(|mount| mount.point == path)
     }
 }
@@ -171,33 +172,33 @@ fn joined(top: &Path, below: &Path) -> PathBuf {
     top.components().chain(below.components()).collect()
 }
 
-impl Mount {
+impl MountEntry {
     /// Syncs the mounted file system. Ignores a vanished mount or another user's private FUSE mount, since we
     /// have written nothing there.
     pub fn sync(&self) -> SysResult<()> {
         match sync_file_system(&self.point) {
-            Err(error) if error.is_not_found() || error.is_denied() && self.is_of_a_program() => Ok(()),
+            Err(error) if error.is_not_found() || error.is_denied() && self.is_fuse() => Ok(()),
             synced => synced,
         }
     }
 
-    pub fn is_of_kernel(&self) -> bool {
-        KERNEL_KINDS.contains(&self.kind.as_str())
+    pub fn is_pseudo_fs(&self) -> bool {
+        PSEUDO_FS_TYPES.contains(&self.kind.as_str())
     }
 
     /// The device number, as `stat` has it.
-    pub fn number(&self) -> Option<u64> {
+    pub fn device_number(&self) -> Option<u64> {
         let (major, minor) = self.device.split_once(':')?;
         Some(rustix::fs::makedev(major.parse().ok()?, minor.parse().ok()?))
     }
 
     /// Whether the mount is backed by a local device.
     fn is_local(&self) -> bool {
-        self.source.starts_with("/dev/") && !self.is_of_a_program() || self.kind == "zfs"
+        self.source.starts_with("/dev/") && !self.is_fuse() || self.kind == "zfs"
     }
 
     /// Whether this is a FUSE mount. Device-backed ones have the type `fuseblk` and do not count.
-    fn is_of_a_program(&self) -> bool {
+    fn is_fuse(&self) -> bool {
         self.kind == "fuse" || self.kind.starts_with("fuse.")
     }
 }
@@ -208,8 +209,8 @@ pub fn sync_below(directory: &Path) -> SysResult<()> {
     // If the directory does not exist, nothing can be mounted below it.
     let Ok(plain) = fs::canonicalize(directory) else { return Ok(()) };
     sync_file_system(&plain)?;
-    let mounts = Mounts::of_system()?;
-    mounts.at_or_below(&plain).into_iter().filter(|mount| mount.is_local()).try_for_each(Mount::sync)
+    let mounts = MountTable::read()?;
+    mounts.at_or_below(&plain).into_iter().filter(|mount| mount.is_local()).try_for_each(MountEntry::sync)
 }
 
 /// Decodes `\040` and similar escapes, which the kernel and fstab use for spaces.
@@ -253,17 +254,17 @@ mod tests {
 
     #[test]
     fn one_odd_name_hides_no_other_mount() {
-        let mounts = Mounts::parse(TABLE);
+        let mounts = MountTable::parse(TABLE);
         let below = mounts.at_or_below(Path::new("/srv"));
         let kinds: Vec<&str> = below.iter().map(|mount| mount.kind.as_str()).collect();
         assert_eq!(kinds, ["fuseblk", "btrfs", "xfs"]);
         assert_eq!(mounts.points_of("254:3").collect::<Vec<_>>(), [Path::new("/srv/my files")]);
-        assert_eq!(mounts.of(Path::new("/srv/my files/x")).unwrap().source, "/dev/sdb1");
+        assert_eq!(mounts.containing(Path::new("/srv/my files/x")).unwrap().source, "/dev/sdb1");
     }
 
     #[test]
     fn what_is_on_a_device_is_synced_and_what_a_program_answers_for_is_not() {
-        let mounts = Mounts::parse(TABLE);
+        let mounts = MountTable::parse(TABLE);
         let local = mounts.0.iter().filter(|mount| mount.is_local()).map(|mount| mount.kind.as_str());
         assert_eq!(local.collect::<Vec<_>>(), ["ext4", "xfs", "fuseblk", "btrfs", "zfs"]);
     }

@@ -19,7 +19,7 @@ pub fn enter_network(pid: u32) -> SysResult<()> {
 }
 
 /// Switches on the loopback interface of the calling thread's network.
-pub fn raise_loopback() -> SysResult<()> {
+pub fn bring_up_loopback() -> SysResult<()> {
     let failed = |error| SysError::new("switch on", *b"the loopback interface", error);
     let socket = UnixDatagram::unbound().map_err(failed)?;
     // SAFETY: `ifreq` is plain data, for which zeros are valid.

@@ -92,7 +92,7 @@ pub fn long_path(path: &[u8]) -> io::Result<OwnedFd> {
     if path.len() <= STEP_MAX_BYTES {
         return Ok(rustix::fs::openat(CWD, path, OPEN_DIR, Mode::empty())?);
     }
-    let mut reached = on_the_way(if path.starts_with(b"/") { b"/" } else { b"." })?;
+    let mut reached = for_lookup(if path.starts_with(b"/") { b"/" } else { b"." })?;
     let names: Vec<&[u8]> = path.split(|byte| *byte == b'/').filter(|name| !name.is_empty()).collect();
     let mut left = names.as_slice();
     while !left.is_empty() {
@@ -104,7 +104,7 @@ pub fn long_path(path: &[u8]) -> io::Result<OwnedFd> {
 }
 
 /// Opens a directory only for looking up names in it.
-pub fn on_the_way(path: &[u8]) -> io::Result<OwnedFd> {
+pub fn for_lookup(path: &[u8]) -> io::Result<OwnedFd> {
     let flags = OFlags::PATH | OFlags::DIRECTORY | OFlags::CLOEXEC;
     Ok(rustix::fs::openat(CWD, path, flags, Mode::empty())?)
 }

@@ -17,26 +17,26 @@ use crate::sys::process;
 
 /// An account's uid and gid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
-pub struct Owner {
+pub struct AccountIds {
     pub uid: u32,
     pub gid: u32,
 }
 
-impl Owner {
+impl AccountIds {
     /// Runs `act` as this account. It may pass through any directory, such as root's home, but writes only where the
     /// account may. A non-root process keeps its own privileges.
-    pub fn act<T: Send>(self, act: impl FnOnce() -> io::Result<T> + Send) -> io::Result<T> {
+    pub fn run_as<T: Send>(self, act: impl FnOnce() -> io::Result<T> + Send) -> io::Result<T> {
         self.in_thread(CapabilitySet::DAC_READ_SEARCH, act)
     }
 
-    /// Like [`Owner::act`], with only the account's own privileges.
-    pub fn act_alone<T: Send>(self, act: impl FnOnce() -> io::Result<T> + Send) -> io::Result<T> {
+    /// Like [`AccountIds::run_as`], with only the account's own privileges.
+    pub fn run_as_unprivileged<T: Send>(self, act: impl FnOnce() -> io::Result<T> + Send) -> io::Result<T> {
         self.in_thread(CapabilitySet::empty(), act)
     }
 
     /// True if the account can get to `path` by itself.
-    pub fn reaches(self, path: &Path) -> bool {
-        self.act_alone(|| path.metadata()).is_ok()
+    pub fn can_access(self, path: &Path) -> bool {
+        self.run_as_unprivileged(|| path.metadata()).is_ok()
     }
 
     fn in_thread<T: Send>(

@@ -5,12 +5,12 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::thread;
 
-use crate::base::budget::Budget;
+use crate::base::budget::MemoryBudget;
 use crate::sys::process;
 
 /// The requested number of threads; if that is 0, one per processor, as far as memory allows.
-pub fn workers(asked: usize) -> usize {
-    if asked == 0 { Budget::of_process().workers(process::cpus()) } else { asked }
+pub fn workers(requested: usize) -> usize {
+    if requested == 0 { MemoryBudget::current().workers(process::cpus()) } else { requested }
 }
 
 /// Calls `act` for all of `0..count` until a call returns false. Each worker takes `step` consecutive numbers

@@ -1,4 +1,4 @@
-//! Validates directory entry names, and represents paths as chains of names from a root (`Place`).
+//! Validates directory entry names, and represents paths as chains of names from a root (`SharedPath`).
 //!
 //! Such a path is a chain of shared nodes instead of a string: a hundred thousand entries below one deep directory
 //! share its path, and text is only created for messages.
@@ -43,24 +43,24 @@ pub fn absolute(names: &[impl AsRef<[u8]>]) -> Vec<u8> {
 
 /// A root as the user named it, and the names below it.
 #[derive(Clone)]
-pub struct Place(Arc<Node>);
+pub struct SharedPath(Arc<PathNode>);
 
-struct Node {
-    parent: Option<Place>,
+struct PathNode {
+    parent: Option<SharedPath>,
     name: Box<[u8]>,
     /// The number of names below the root.
     depth: usize,
 }
 
-impl Place {
+impl SharedPath {
     /// A root, with its path as given.
     pub fn root(path: &[u8]) -> Self {
-        Self(Arc::new(Node { parent: None, name: path.into(), depth: 0 }))
+        Self(Arc::new(PathNode { parent: None, name: path.into(), depth: 0 }))
     }
 
     pub fn child(&self, name: &[u8]) -> Self {
         let depth = self.0.depth.saturating_add(1);
-        Self(Arc::new(Node { parent: Some(self.clone()), name: name.into(), depth }))
+        Self(Arc::new(PathNode { parent: Some(self.clone()), name: name.into(), depth }))
     }
 
     /// The last name; for a root, its whole path.
@@ -110,17 +110,17 @@ impl Place {
     }
 }
 
-impl Drop for Node {
+impl Drop for PathNode {
     /// Iterative, because dropping a chain of a million names recursively would overflow the stack.
     fn drop(&mut self) {
         let mut next = self.parent.take();
-        while let Some(place) = next {
-            next = Arc::into_inner(place.0).and_then(|mut node| node.parent.take());
+        while let Some(shared) = next {
+            next = Arc::into_inner(shared.0).and_then(|mut node| node.parent.take());
         }
     }
 }
 
-impl fmt::Debug for Place {
+impl fmt::Debug for SharedPath {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&show_path(&self.path()))
     }
@@ -142,20 +142,20 @@ mod tests {
 
     #[test]
     fn a_place_spells_its_path_and_its_names() {
-        let place = Place::root(b"/").child(b"etc").child(b"ssh");
-        assert_eq!(place.path(), b"/etc/ssh");
-        assert_eq!(place.names(), [&b"etc"[..], b"ssh"]);
-        assert_eq!(Place::root(b"/srv").path_of(b"x"), b"/srv/x");
-        assert_eq!((place.names().len(), Place::root(b"").child(b"x").path()), (2, b"x".to_vec()));
+        let shared = SharedPath::root(b"/").child(b"etc").child(b"ssh");
+        assert_eq!(shared.path(), b"/etc/ssh");
+        assert_eq!(shared.names(), [&b"etc"[..], b"ssh"]);
+        assert_eq!(SharedPath::root(b"/srv").path_of(b"x"), b"/srv/x");
+        assert_eq!((shared.names().len(), SharedPath::root(b"").child(b"x").path()), (2, b"x".to_vec()));
     }
 
     #[test]
     fn a_very_deep_place_can_be_dropped() {
-        let mut place = Place::root(b"/");
+        let mut shared = SharedPath::root(b"/");
         for _ in 0..1_000_000 {
-            place = place.child(b"d");
+            shared = shared.child(b"d");
         }
-        assert_eq!(place.names().len(), 1_000_000);
-        drop(place);
+        assert_eq!(shared.names().len(), 1_000_000);
+        drop(shared);
     }
 }

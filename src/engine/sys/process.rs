@@ -46,7 +46,7 @@ pub fn is_being_killed(id: u32) -> bool {
 
 /// Identifies a process, so that another process on the same machine can later detect that it has ended.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
-pub struct ProcessMark {
+pub struct ProcessIdentity {
     /// A hash of the system's id and name; empty if it has no id.
     machine: String,
     boot: String,
@@ -57,9 +57,9 @@ pub struct ProcessMark {
     started: u64,
 }
 
-impl ProcessMark {
+impl ProcessIdentity {
     /// This process; `None` without /proc.
-    pub fn own() -> Option<Self> {
+    pub fn current() -> Option<Self> {
         let system = fs::read_to_string("/etc/machine-id").ok().filter(|text| text.trim().len() == 32);
         let machine = system.map(|system| blake3::hash(format!("{system} {}", host_name()).as_bytes()));
         Some(Self {
@@ -73,7 +73,7 @@ impl ProcessMark {
 
     /// True only if it ran on this machine, and is known to have ended.
     pub fn has_ended(&self) -> bool {
-        let Some(own) = Self::own() else { return false };
+        let Some(own) = Self::current() else { return false };
         if own.boot != self.boot {
             return !own.machine.is_empty() && own.machine == self.machine;
         }
@@ -109,7 +109,7 @@ pub fn name_thread(name: &std::ffi::CStr) {
 }
 
 /// Runs `other` on a separate thread while `own` runs, to overlap waits for a remote store.
-pub fn beside<A: Send, B>(other: impl Fn() -> A + Sync, own: impl FnOnce() -> B) -> (A, B) {
+pub fn run_concurrently<A: Send, B>(other: impl Fn() -> A + Sync, own: impl FnOnce() -> B) -> (A, B) {
     thread::scope(|scope| {
         let started = thread::Builder::new().spawn_scoped(scope, &other);
         let own = own();
@@ -147,14 +147,15 @@ pub fn forbid_core_dumps() {
 
 /// Other processes that were started with all of these variables (`NAME=VALUE`). Children inherit them, so
 /// processes that a killed program has left behind can be found.
-pub fn with_variables(marks: &[String]) -> Vec<u32> {
+pub fn find_by_environment(variables: &[String]) -> Vec<u32> {
     let own = id();
     let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
     let pids = entries.filter_map(|entry| entry.file_name().to_str()?.parse::<u32>().ok());
     let is_selected = |pid: &u32| {
         let environment = fs::read(format!("/proc/{pid}/environ")).unwrap_or_default();
-        let has = |mark: &String| environment.split(|byte| *byte == 0).any(|line| line == mark.as_bytes());
-        *pid != own && marks.iter().all(has)
+        let has =
+            |variable: &String| environment.split(|byte| *byte == 0).any(|line| line == variable.as_bytes());
+        *pid != own && variables.iter().all(has)
     };
     pids.filter(is_selected).collect()
 }

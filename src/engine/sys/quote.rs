@@ -4,10 +4,10 @@ use std::ffi::OsStr;
 use std::fmt::Write as _;
 use std::os::unix::ffi::OsStrExt as _;
 
-use crate::sys::error::is_harmless;
+use crate::sys::error::is_printable;
 
 /// `word` for a script: any `sh` reads it, and it may span lines.
-pub fn script(word: &str) -> String {
+pub fn for_script(word: &str) -> String {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_./:=@%+,".contains(c);
     if !word.is_empty() && word.chars().all(is_plain) {
         word.to_owned()
@@ -18,10 +18,10 @@ pub fn script(word: &str) -> String {
 
 /// `word` for a command that is printed to be pasted: one line, and harmless on a terminal. What cannot be
 /// printed is written in the `$'…'` of POSIX.1-2024.
-pub fn printed(word: impl AsRef<OsStr>) -> String {
+pub fn for_display(word: impl AsRef<OsStr>) -> String {
     let word = word.as_ref();
-    if let Some(text) = word.to_str().filter(|text| text.chars().all(is_harmless)) {
-        return script(text);
+    if let Some(text) = word.to_str().filter(|text| text.chars().all(is_printable)) {
+        return for_script(text);
     }
     let mut quoted = "$'".to_owned();
     for byte in word.as_bytes() {

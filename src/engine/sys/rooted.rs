@@ -16,22 +16,22 @@ use crate::sys::stat::{FileKind, Stat};
 
 /// A directory that is treated as `/`.
 #[derive(Debug)]
-pub struct Rooted {
+pub struct RootedDir {
     path: PathBuf,
     root: OwnedFd,
 }
 
 /// The part of a file that was read.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ReadFile {
+pub struct FilePrefix {
     pub bytes: Vec<u8>,
-    pub is_cut: bool,
+    pub is_truncated: bool,
     pub mode: u32,
     /// The file's uid and gid.
     pub owner: (u32, u32),
 }
 
-impl Rooted {
+impl RootedDir {
     pub fn open(path: &Path) -> SysResult<Self> {
         let flags = OFlags::PATH | OFlags::DIRECTORY | OFlags::CLOEXEC;
         let root = rustix::fs::openat(CWD, path, flags, Mode::empty())
@@ -49,7 +49,7 @@ impl Rooted {
     }
 
     /// Reads at most `max_bytes` of the regular file (or, with `devices`, block device) at `path`.
-    pub fn read(&self, path: &str, max_bytes: usize, devices: bool) -> SysResult<ReadFile> {
+    pub fn read(&self, path: &str, max_bytes: usize, devices: bool) -> SysResult<FilePrefix> {
         let failed = |error: io::Error| self.error("read", path, error);
         let flags = OFlags::RDONLY | OFlags::NONBLOCK | OFlags::NOCTTY | OFlags::CLOEXEC;
         let file = File::from(self.resolve(path, flags).map_err(failed)?);
@@ -64,9 +64,9 @@ impl Rooted {
         }
         let mut bytes = Vec::new();
         file.take(max_bytes as u64 + 1).read_to_end(&mut bytes).map_err(failed)?;
-        let is_cut = bytes.len() > max_bytes;
+        let is_truncated = bytes.len() > max_bytes;
         bytes.truncate(max_bytes);
-        Ok(ReadFile { bytes, is_cut, mode: stat.mode12, owner: (stat.uid, stat.gid) })
+        Ok(FilePrefix { bytes, is_truncated, mode: stat.mode12, owner: (stat.uid, stat.gid) })
     }
 
     /// The names in the directory `path`, sorted, at most `max`; those in invalid UTF-8 are left out.
@@ -142,7 +142,7 @@ mod tests {
     use std::fs;
     use std::os::unix::fs::symlink;
 
-    use super::Rooted;
+    use super::RootedDir;
 
     #[test]
     fn links_lead_to_places_below_the_root_and_never_out_of_it() {
@@ -154,13 +154,13 @@ mod tests {
         symlink("/etc/name", dir.path().join("absolute")).unwrap();
         symlink("../../../../etc/name", dir.path().join("etc/climbing")).unwrap();
         symlink(outside.path().join("secret"), dir.path().join("out")).unwrap();
-        let root = Rooted::open(dir.path()).unwrap();
+        let root = RootedDir::open(dir.path()).unwrap();
         for path in ["/etc/name", "/absolute", "/etc/climbing"] {
             assert_eq!(root.read(path, 100, false).unwrap().bytes, b"inside", "{path}");
         }
         assert!(root.read("/out", 100, false).unwrap_err().is_not_found());
         assert_eq!(root.read_link("/absolute").unwrap(), "/etc/name");
-        assert!(!root.is_own_root() && Rooted::open("/".as_ref()).unwrap().is_own_root());
+        assert!(!root.is_own_root() && RootedDir::open("/".as_ref()).unwrap().is_own_root());
         assert_eq!(root.list("/", 9).unwrap(), ["absolute", "etc", "out"]);
         assert_eq!(root.list("/", 2).unwrap().len(), 2);
     }
@@ -171,10 +171,10 @@ mod tests {
         fs::write(dir.path().join("long"), vec![b'x'; 5000]).unwrap();
         let fifo = std::process::Command::new("mkfifo").arg(dir.path().join("fifo")).status().unwrap();
         assert!(fifo.success());
-        let root = Rooted::open(dir.path()).unwrap();
+        let root = RootedDir::open(dir.path()).unwrap();
         let read = root.read("/long", 4096, false).unwrap();
-        assert!(read.is_cut && read.bytes.len() == 4096);
-        assert!(!root.read("/long", 5000, false).unwrap().is_cut);
+        assert!(read.is_truncated && read.bytes.len() == 4096);
+        assert!(!root.read("/long", 5000, false).unwrap().is_truncated);
         for path in ["/fifo", "/"] {
             assert!(root.read(path, 10, false).unwrap_err().to_string().contains("cannot read"), "{path}");
         }

@@ -23,7 +23,7 @@ static UNWATCHED: OnceLock<Arc<AtomicBool>> = OnceLock::new();
 
 /// Until [`watch`] is called, makes SIGTERM and SIGHUP exit with `status`, as other interrupted commands do.
 /// SIGINT needs no handler, because the shell reports it as 130.
-pub fn end_with(status: u8) -> io::Result<()> {
+pub fn exit_on_termination(status: u8) -> io::Result<()> {
     let unwatched = UNWATCHED.get_or_init(|| Arc::new(AtomicBool::new(true)));
     for signal in [SIGTERM, SIGHUP] {
         if !is_ignored(signal)? {
@@ -82,13 +82,13 @@ extern "C" fn postpone(signal: libc::c_int) {
 /// A guard that postpones termination signals until it is dropped. Used when the process must not be killed,
 /// for example while terminal echo is off.
 #[derive(Debug)]
-struct Postponed {
-    before: Vec<(i32, libc::sigaction)>,
+struct PostponeGuard {
+    previous_actions: Vec<(i32, libc::sigaction)>,
 }
 
-impl Postponed {
+impl PostponeGuard {
     fn start() -> io::Result<Self> {
-        let mut postponed = Self { before: Vec::new() };
+        let mut postponed = Self { previous_actions: Vec::new() };
         for signal in [SIGINT, SIGTERM, SIGHUP] {
             let before = action_of(signal)?;
             if before.sa_sigaction == libc::SIG_IGN {
@@ -98,15 +98,15 @@ impl Postponed {
             action.sa_sigaction = postpone as extern "C" fn(libc::c_int) as usize;
             action.sa_flags = 0;
             set_action(signal, &action)?;
-            postponed.before.push((signal, before));
+            postponed.previous_actions.push((signal, before));
         }
         Ok(postponed)
     }
 }
 
-impl Drop for Postponed {
+impl Drop for PostponeGuard {
     fn drop(&mut self) {
-        for (signal, before) in &self.before {
+        for (signal, before) in &self.previous_actions {
             // Cannot fail: this action was installed before.
             let _ = set_action(*signal, before);
         }
@@ -119,40 +119,40 @@ impl Drop for Postponed {
 }
 
 /// The error kind that a read returns after a signal. Not `Interrupted`, which callers would retry.
-pub const ASKED_TO_END: io::ErrorKind = io::ErrorKind::ConnectionAborted;
+pub const TERMINATED: io::ErrorKind = io::ErrorKind::ConnectionAborted;
 /// The longest time between two checks for a signal.
-const LOOK: Timespec = Timespec { tv_sec: 0, tv_nsec: 200_000_000 };
+const POLL_INTERVAL: Timespec = Timespec { tv_sec: 0, tv_nsec: 200_000_000 };
 
 /// A reader for input that may block for a long time, such as a terminal or pipe. A termination signal makes
-/// reads fail with [`ASKED_TO_END`], and takes effect when the reader is dropped.
+/// reads fail with [`TERMINATED`], and takes effect when the reader is dropped.
 #[derive(Debug)]
-pub struct UntilSignal<R> {
+pub struct SignalAwareReader<R> {
     input: R,
-    _postponed: Postponed,
+    _postponed: PostponeGuard,
 }
 
-impl<R: Read + AsFd> UntilSignal<R> {
+impl<R: Read + AsFd> SignalAwareReader<R> {
     /// Starts to postpone signals.
     pub fn new(input: R) -> io::Result<Self> {
-        Ok(Self { input, _postponed: Postponed::start()? })
+        Ok(Self { input, _postponed: PostponeGuard::start()? })
     }
 }
 
-impl UntilSignal<File> {
+impl SignalAwareReader<File> {
     /// Opens a file. If it is a named pipe without a writer, reading waits, but opening does not.
     pub fn open(path: &Path) -> io::Result<Self> {
         Self::new(OpenOptions::new().read(true).custom_flags(libc::O_NONBLOCK).open(path)?)
     }
 }
 
-impl<R: Read + AsFd> Read for UntilSignal<R> {
+impl<R: Read + AsFd> Read for SignalAwareReader<R> {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
         loop {
             if POSTPONED.load(Ordering::SeqCst) != 0 || WATCHED.get().is_some_and(Interrupt::is_set) {
-                return Err(ASKED_TO_END.into());
+                return Err(TERMINATED.into());
             }
             let mut fds = [PollFd::new(&self.input, PollFlags::IN)];
-            match poll(&mut fds, Some(&LOOK)) {
+            match poll(&mut fds, Some(&POLL_INTERVAL)) {
                 Ok(0) | Err(rustix::io::Errno::INTR) => continue,
                 Ok(_) => {}
                 Err(error) => return Err(error.into()),

@@ -74,7 +74,7 @@ impl Stat {
     /// Metadata of `name` in the directory `dir`; never follows a link or triggers an automount.
     pub(in crate::sys) fn of_child(dir: impl AsFd, name: &[u8]) -> io::Result<Self> {
         let flags = AtFlags::SYMLINK_NOFOLLOW | AtFlags::NO_AUTOMOUNT;
-        Self::ask(dir, name, flags)
+        Self::stat_at(dir, name, flags)
     }
 
     /// Metadata of the entry at `path`; for a link, of the link itself. Never triggers an automount.
@@ -83,10 +83,10 @@ impl Stat {
     }
 
     pub fn of_fd(file: impl AsFd) -> io::Result<Self> {
-        Self::ask(file, b"", AtFlags::EMPTY_PATH)
+        Self::stat_at(file, b"", AtFlags::EMPTY_PATH)
     }
 
-    fn ask(dir: impl AsFd, name: &[u8], flags: AtFlags) -> io::Result<Self> {
+    fn stat_at(dir: impl AsFd, name: &[u8], flags: AtFlags) -> io::Result<Self> {
         let wanted = StatxFlags::BASIC_STATS | StatxFlags::BTIME | StatxFlags::MNT_ID;
         match rustix::fs::statx(dir.as_fd(), name, flags, wanted) {
             Ok(found) => Self::from_statx(&found),
@@ -187,7 +187,7 @@ mod tests {
         std::fs::write(dir.path().join("f"), b"12345").unwrap();
         let handle = std::fs::File::open(dir.path()).unwrap();
         for (name, flags) in [(&b"f"[..], AtFlags::SYMLINK_NOFOLLOW), (b"", AtFlags::EMPTY_PATH)] {
-            let new = Stat::ask(&handle, name, flags).unwrap();
+            let new = Stat::stat_at(&handle, name, flags).unwrap();
             let old = Stat::from_stat(&rustix::fs::statat(&handle, name, flags).unwrap()).unwrap();
             let (btime, mount_id, attributes) = (new.btime, new.mount_id, new.attributes);
             assert_eq!(new, Stat { btime, mount_id, attributes, ..old });

@@ -13,36 +13,36 @@ use unicode_width::UnicodeWidthStr as _;
 /// Erases from the cursor to the end of the line.
 const ERASE: &str = "\x1b[K";
 
-static SCREEN: Mutex<Screen> = Mutex::new(Screen {
+static SCREEN: Mutex<ScreenState> = Mutex::new(ScreenState {
     owners: Vec::new(),
-    issued: 0,
+    last_id: 0,
     writers: 0,
     is_drawn: false,
     rows_above: 0,
-    is_inside_line: false,
+    is_mid_line: false,
 });
 
-struct Screen {
+struct ScreenState {
     /// The ids of the live `StatusLine`s; only the last is drawn.
     owners: Vec<u64>,
-    issued: u64,
+    last_id: u64,
     /// How many calls of `aside` are running.
     writers: usize,
     is_drawn: bool,
     /// The rows of a drawn area.
     rows_above: usize,
     /// True if standard output has left the cursor in an unfinished line, which drawing would destroy.
-    is_inside_line: bool,
+    is_mid_line: bool,
 }
 
-impl Screen {
+impl ScreenState {
     /// Ignores poisoning: the state is always valid enough for drawing.
     fn lock() -> MutexGuard<'static, Self> {
         SCREEN.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn may_draw(&self, owner: &StatusLine) -> bool {
-        self.owners.last() == Some(&owner.0) && self.writers == 0 && !self.is_inside_line
+        self.owners.last() == Some(&owner.0) && self.writers == 0 && !self.is_mid_line
     }
 
     /// Replaces what is drawn by one line; an empty `text` erases it.
@@ -89,16 +89,16 @@ pub struct StatusLine(u64);
 
 impl StatusLine {
     pub fn open() -> Self {
-        let mut screen = Screen::lock();
-        screen.issued += 1;
-        let number = screen.issued;
+        let mut screen = ScreenState::lock();
+        screen.last_id += 1;
+        let number = screen.last_id;
         screen.owners.push(number);
         Self(number)
     }
 
     /// `text` is narrower than the terminal, and has no control characters.
     pub fn draw(&self, text: &str) {
-        let mut screen = Screen::lock();
+        let mut screen = ScreenState::lock();
         if screen.may_draw(self) {
             screen.show(text);
         }
@@ -106,7 +106,7 @@ impl StatusLine {
 
     /// Draws `lines`, which may wrap, on a terminal of `size` columns and rows.
     pub fn draw_area(&self, lines: &[String], size: (usize, usize)) {
-        let mut screen = Screen::lock();
+        let mut screen = ScreenState::lock();
         if screen.may_draw(self) {
             screen.show_area(lines, size);
         }
@@ -114,7 +114,7 @@ impl StatusLine {
 
     /// Erases the line and stops drawing it.
     pub fn close(&self) {
-        let mut screen = Screen::lock();
+        let mut screen = ScreenState::lock();
         screen.owners.retain(|owner| *owner != self.0);
         screen.show("");
     }
@@ -128,7 +128,7 @@ impl Drop for StatusLine {
 
 /// Erases an area together with the `rows` that the user has typed and entered below it.
 pub fn erase_typed(rows: usize) {
-    let mut screen = Screen::lock();
+    let mut screen = ScreenState::lock();
     if screen.rows_above > 0 {
         screen.rows_above += rows;
         screen.show("");
@@ -136,41 +136,41 @@ pub fn erase_typed(rows: usize) {
 }
 
 /// Runs `write` with the line erased. Calls may nest, and may wait for a person.
-pub fn aside<T>(write: impl FnOnce() -> T) -> T {
-    let mut screen = Screen::lock();
+pub fn suspend<T>(write: impl FnOnce() -> T) -> T {
+    let mut screen = ScreenState::lock();
     screen.writers += 1;
     screen.show("");
     drop(screen);
     let result = write();
-    Screen::lock().writers -= 1;
+    ScreenState::lock().writers -= 1;
     result
 }
 
 /// Writes `line` and a line feed to standard error.
-pub fn say(line: &str) {
-    aside(|| send(&format!("{line}\n")));
+pub fn print_line(line: &str) {
+    suspend(|| send(&format!("{line}\n")));
 }
 
 /// Standard output, for results that are written while the line is drawn.
 #[derive(Debug)]
-pub struct Stdout {
+pub struct StatusAwareStdout {
     out: io::StdoutLock<'static>,
     is_terminal: bool,
 }
 
-impl Stdout {
+impl StatusAwareStdout {
     pub fn lock() -> Self {
         Self { out: io::stdout().lock(), is_terminal: io::stdout().is_terminal() }
     }
 }
 
-impl Write for Stdout {
+impl Write for StatusAwareStdout {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         if !self.is_terminal || bytes.is_empty() {
             return self.out.write(bytes);
         }
-        aside(|| {
-            Screen::lock().is_inside_line = !bytes.ends_with(b"\n");
+        suspend(|| {
+            ScreenState::lock().is_mid_line = !bytes.ends_with(b"\n");
             self.out.write_all(bytes).and_then(|()| self.out.flush()).map(|()| bytes.len())
         })
     }

@@ -8,8 +8,8 @@ use zeroize::{Zeroize as _, Zeroizing};
 
 use crate::base::secret::SecretText;
 use crate::sys::error::{SysError, SysResult};
-use crate::sys::signal::{ASKED_TO_END, UntilSignal};
-use crate::sys::status_line::aside;
+use crate::sys::signal::{SignalAwareReader, TERMINATED};
+use crate::sys::status_line::suspend;
 
 const PASSPHRASE_MAX_BYTES: usize = 4096;
 
@@ -18,13 +18,13 @@ pub fn stdout_is_terminal() -> bool {
 }
 
 /// Whether the user can be prompted: this process is in the foreground of a terminal that it reads and writes.
-pub fn is_attended() -> bool {
+pub fn is_interactive() -> bool {
     stderr_is_terminal() && is_in_foreground()
 }
 
 /// Whether this command was typed at a prompt, wherever its output goes. An interactive shell gives each
 /// command line a process group; a script does not.
-pub fn is_typed() -> bool {
+pub fn is_run_from_prompt() -> bool {
     is_in_foreground() && rustix::process::getpgrp() == rustix::process::getpid()
 }
 
@@ -57,27 +57,27 @@ pub fn stderr_size() -> (usize, usize) {
 pub fn read_passphrase(prompt: &str) -> SysResult<SecretText> {
     let failed = |error| SysError::new("read a passphrase from", *b"/dev/tty", error);
     let terminal = OpenOptions::new().read(true).write(true).open("/dev/tty").map_err(failed)?;
-    aside(|| read_unseen(&terminal, prompt)).map_err(failed)
+    suspend(|| read_without_echo(&terminal, prompt)).map_err(failed)
 }
 
 /// Prompts on the controlling terminal, bypassing the standard streams, and reads a line with echo.
 pub fn read_answer(prompt: &str) -> SysResult<String> {
     let failed = |error| SysError::new("read an answer from", *b"/dev/tty", error);
     let terminal = OpenOptions::new().read(true).write(true).open("/dev/tty").map_err(failed)?;
-    let typed = UntilSignal::new(&terminal).map_err(failed)?;
-    let answer = aside(|| (&terminal).write_all(prompt.as_bytes()).and_then(|()| read_line(typed)));
+    let typed = SignalAwareReader::new(&terminal).map_err(failed)?;
+    let answer = suspend(|| (&terminal).write_all(prompt.as_bytes()).and_then(|()| read_line(typed)));
     Ok(answer.map_err(failed)?.expose().to_owned())
 }
 
-fn read_unseen(terminal: &File, prompt: &str) -> io::Result<SecretText> {
+fn read_without_echo(terminal: &File, prompt: &str) -> io::Result<SecretText> {
     let mut out = terminal;
     // Dropped after the `EchoOff` guard, so that the terminal is restored before a signal ends the process.
-    let mut typed = UntilSignal::new(terminal)?;
+    let mut typed = SignalAwareReader::new(terminal)?;
     // Turn echo off before prompting: the switch discards pending input, which could lose the answer.
-    let unseen = EchoOff::start(terminal)?;
+    let echo_off = EchoOff::start(terminal)?;
     out.write_all(prompt.as_bytes())?;
     let line = read_line(&mut typed);
-    drop(unseen);
+    drop(echo_off);
     out.write_all(b"\n")?;
     line
 }
@@ -117,7 +117,7 @@ fn read_line(mut input: impl Read) -> io::Result<SecretText> {
     let mut byte = [0];
     loop {
         match input.read(&mut byte) {
-            Err(error) if error.kind() == ASKED_TO_END => return Err(io::ErrorKind::Interrupted.into()),
+            Err(error) if error.kind() == TERMINATED => return Err(io::ErrorKind::Interrupted.into()),
             Ok(0) if line.is_empty() => return Err(io::ErrorKind::UnexpectedEof.into()),
             Ok(0) => break,
             result => result?,

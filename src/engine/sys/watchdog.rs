@@ -1,6 +1,6 @@
 //! A separate process that runs clean-up commands by a deadline, even if this process dies.
 //!
-//! The watchdog is this executable, started with [`WORD`] as its only argument. It has its own process group,
+//! The watchdog is this executable, started with [`WATCHDOG_FLAG`] as its only argument. It has its own process group,
 //! ignores termination signals, and is connected to us by a pipe. It runs its commands once and reports the
 //! result: when we ask, when we die (the pipe closes, even after SIGKILL), or when the deadline passes. Only
 //! the watchdog runs the commands, so they never run twice concurrently. They are skipped only if both
@@ -17,20 +17,20 @@ use rustix::event::{PollFd, PollFlags, poll};
 use serde::{Deserialize, Serialize};
 
 use crate::base::monitor::Interrupt;
-use crate::sys::child::SECRETS;
-use crate::sys::command::{Input, Invocation};
+use crate::sys::child::SECRET_VARIABLES;
+use crate::sys::command::{ChildInput, Invocation};
 use crate::sys::error::{SysError, SysResult};
 use crate::sys::signal;
 
 /// The argument that makes this program a watchdog.
-pub const WORD: &str = "--as-watchdog";
+pub const WATCHDOG_FLAG: &str = "--as-watchdog";
 /// The number of attempts for a failing command, and the pause between them.
 const TRIES: (u32, Duration) = (3, Duration::from_secs(1));
-const ORDER_MAX_BYTES: u64 = 1 << 20;
+const SPEC_MAX_BYTES: u64 = 1 << 20;
 
 /// The instructions for the watchdog: commands, and a deadline.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Order {
+pub struct WatchdogSpec {
     /// Time until the deadline, from now.
     pub deadline: Duration,
     /// Commands for `sh -c`, in order. A failing command is retried, and does not stop later ones.
@@ -42,7 +42,7 @@ pub struct Order {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Cause {
+pub enum WatchdogTrigger {
     Asked,
     /// The parent process died.
     Orphaned,
@@ -50,8 +50,8 @@ pub enum Cause {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Report {
-    pub cause: Cause,
+pub struct WatchdogReport {
+    pub cause: WatchdogTrigger,
     /// Human-readable failure messages; empty if everything succeeded.
     pub failures: Vec<String>,
 }
@@ -60,48 +60,48 @@ pub struct Report {
 #[derive(Debug)]
 pub struct Watchdog {
     child: Child,
-    ask: Option<ChildStdin>,
-    answers: BufReader<ChildStdout>,
+    stdin: Option<ChildStdin>,
+    replies: BufReader<ChildStdout>,
 }
 
 impl Watchdog {
     /// Starts the watchdog and waits until it is armed.
-    pub fn arm(order: &Order) -> SysResult<Self> {
+    pub fn arm(spec: &WatchdogSpec) -> SysResult<Self> {
         let failed = |error| SysError::new("start", *b"the watchdog", error);
         // Works even if the executable has been replaced or deleted since we started.
         let mut command = Command::new("/proc/self/exe");
-        command.arg(WORD).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
-        for name in SECRETS {
+        command.arg(WATCHDOG_FLAG).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
+        for name in SECRET_VARIABLES {
             command.env_remove(name);
         }
         let mut child = command.process_group(0).spawn().map_err(failed)?;
         let pipes = child.stdin.take().zip(child.stdout.take());
-        let (mut ask, stdout) = pipes.ok_or_else(|| failed(io::Error::other("it has no pipes")))?;
-        let mut text = serde_json::to_vec(order).map_err(|error| failed(error.into()))?;
+        let (mut stdin, stdout) = pipes.ok_or_else(|| failed(io::Error::other("it has no pipes")))?;
+        let mut text = serde_json::to_vec(spec).map_err(|error| failed(error.into()))?;
         text.push(b'\n');
-        ask.write_all(&text).and_then(|()| ask.flush()).map_err(failed)?;
-        let mut watchdog = Self { child, ask: Some(ask), answers: BufReader::new(stdout) };
-        match watchdog.answer().map_err(failed)?.trim() {
+        stdin.write_all(&text).and_then(|()| stdin.flush()).map_err(failed)?;
+        let mut watchdog = Self { child, stdin: Some(stdin), replies: BufReader::new(stdout) };
+        match watchdog.read_reply().map_err(failed)?.trim() {
             "armed" => Ok(watchdog),
             other => Err(failed(io::Error::other(format!("it answered {other:?}")))),
         }
     }
 
-    fn answer(&mut self) -> io::Result<String> {
+    fn read_reply(&mut self) -> io::Result<String> {
         let mut line = String::new();
-        match self.answers.read_line(&mut line)? {
+        match self.replies.read_line(&mut line)? {
             0 => Err(io::Error::other("it has ended")),
             _ => Ok(line),
         }
     }
 
     /// Triggers the watchdog, unless it has already fired, and returns its report.
-    pub fn act(mut self) -> io::Result<Report> {
-        if let Some(mut ask) = self.ask.take() {
+    pub fn trigger(mut self) -> io::Result<WatchdogReport> {
+        if let Some(mut stdin) = self.stdin.take() {
             // The write may fail if the watchdog has already fired.
-            let _ = ask.write_all(b"act\n").and_then(|()| ask.flush());
-            let line = self.answer();
-            drop(ask);
+            let _ = stdin.write_all(b"act\n").and_then(|()| stdin.flush());
+            let line = self.read_reply();
+            drop(stdin);
             let _ = self.child.wait();
             return Ok(serde_json::from_str(&line?)?);
         }
@@ -111,15 +111,15 @@ impl Watchdog {
 
 impl Drop for Watchdog {
     fn drop(&mut self) {
-        if self.ask.take().is_some() {
+        if self.stdin.take().is_some() {
             // Closing the pipe triggers the watchdog. `drop` has no way to report the result.
-            let _ = self.answer();
+            let _ = self.read_reply();
             let _ = self.child.wait();
         }
     }
 }
 
-/// Entry point of the watchdog process, started with [`WORD`]. Returns its exit status.
+/// Entry point of the watchdog process, started with [`WATCHDOG_FLAG`]. Returns its exit status.
 pub fn watch() -> u8 {
     // Catch and ignore termination signals.
     let _ = signal::watch(&Interrupt::default());
@@ -132,24 +132,24 @@ pub fn watch() -> u8 {
 fn serve() -> io::Result<()> {
     let mut text = String::new();
     let mut input = BufReader::new(io::stdin());
-    io::Read::take(&mut input, ORDER_MAX_BYTES).read_line(&mut text)?;
-    let order: Order = serde_json::from_str(&text)?;
-    let deadline = Instant::now() + order.deadline;
+    io::Read::take(&mut input, SPEC_MAX_BYTES).read_line(&mut text)?;
+    let spec: WatchdogSpec = serde_json::from_str(&text)?;
+    let deadline = Instant::now() + spec.deadline;
     let mut out = io::stdout();
     out.write_all(b"armed\n").and_then(|()| out.flush())?;
     let cause = wait(&mut input, deadline)?;
-    let report = Report { cause, failures: execute(&order) };
+    let report = WatchdogReport { cause, failures: execute(&spec) };
     let mut answer = serde_json::to_vec(&report)?;
     answer.push(b'\n');
     out.write_all(&answer).and_then(|()| out.flush())
 }
 
 /// Waits for a request, the parent's death or the deadline, whichever comes first.
-fn wait(input: &mut BufReader<io::Stdin>, deadline: Instant) -> io::Result<Cause> {
+fn wait(input: &mut BufReader<io::Stdin>, deadline: Instant) -> io::Result<WatchdogTrigger> {
     loop {
         let left = deadline.saturating_duration_since(Instant::now());
         if left.is_zero() {
-            return Ok(Cause::Deadline);
+            return Ok(WatchdogTrigger::Deadline);
         }
         let step = left.min(Duration::from_secs(3600));
         // Both casts are lossless: `step` is at most an hour.
@@ -162,25 +162,25 @@ fn wait(input: &mut BufReader<io::Stdin>, deadline: Instant) -> io::Result<Cause
         }
         let mut line = String::new();
         return Ok(match input.read_line(&mut line) {
-            Ok(len) if len > 0 => Cause::Asked,
-            _ => Cause::Orphaned,
+            Ok(len) if len > 0 => WatchdogTrigger::Asked,
+            _ => WatchdogTrigger::Orphaned,
         });
     }
 }
 
-fn execute(order: &Order) -> Vec<String> {
+fn execute(spec: &WatchdogSpec) -> Vec<String> {
     let mut failures = Vec::new();
-    for script in &order.commands {
+    for script in &spec.commands {
         let mut last = None;
         for tried in 0..TRIES.0 {
             if tried > 0 {
                 thread::sleep(TRIES.1);
             }
-            let mut invocation = Invocation::shell(script).within(order.limit);
-            let variables = order.variables.iter();
+            let mut invocation = Invocation::shell(script).with_timeout(spec.limit);
+            let variables = spec.variables.iter();
             invocation.environment.variables =
                 variables.map(|(name, value)| (OsString::from(name), OsString::from(value))).collect();
-            last = match invocation.run(Input::Nothing, None) {
+            last = match invocation.run(ChildInput::Nothing, None) {
                 Ok(finished) if finished.is_success() => None,
                 Ok(finished) => Some(finished.describe()),
                 Err(error) => Some(format!("{error}: {}", error.source)),

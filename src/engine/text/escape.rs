@@ -9,7 +9,7 @@ use std::ffi::OsStr;
 use std::fmt::Write as _;
 use std::os::unix::ffi::OsStrExt;
 
-use crate::sys::error::is_harmless;
+use crate::sys::error::is_printable;
 use crate::sys::quote;
 
 /// Escapes control characters, line breaks and direction marks: `\x1b`, `\n`, `\u{202e}`.
@@ -37,7 +37,7 @@ pub fn bytes(raw: &[u8]) -> String {
 
 /// Quotes a word if necessary, so that users can paste it into a shell.
 pub fn shell(raw: &str) -> String {
-    quote::printed(raw)
+    quote::for_display(raw)
 }
 
 /// Text for a chat that renders Markdown, with its lines and web addresses intact.
@@ -79,7 +79,7 @@ pub fn path(raw: impl AsRef<OsStr>) -> String {
 }
 
 fn escape(raw: &str, keep_lines: bool) -> Cow<'_, str> {
-    let is_kept = |c: char| is_harmless(c) || keep_lines && matches!(c, '\n' | '\t');
+    let is_kept = |c: char| is_printable(c) || keep_lines && matches!(c, '\n' | '\t');
     let unsafe_here = |c: char| !is_kept(c);
     if !raw.contains(unsafe_here) {
         return Cow::Borrowed(raw);

@@ -39,25 +39,30 @@ pub struct Gauge {
 
 impl Gauge {
     /// A gauge that is bad if `value` is above `limit`; the callback formats both.
-    pub fn new(name: &str, value: Option<f64>, limit: Option<f64>, spell: impl Fn(f64) -> String) -> Self {
+    pub fn new(
+        name: &str,
+        value: Option<f64>,
+        limit: Option<f64>,
+        format_value: impl Fn(f64) -> String,
+    ) -> Self {
         let tone = match value.zip(limit) {
             Some((value, limit)) if value > limit => Tone::Bad,
             Some(_) => Tone::Good,
             None => Tone::Dim,
         };
-        let spelled = |seconds: f64| (seconds, spell(seconds));
-        Self { name: name.to_owned(), value: value.map(spelled), limit: limit.map(spelled), tone }
+        let formatted = |seconds: f64| (seconds, format_value(seconds));
+        Self { name: name.to_owned(), value: value.map(formatted), limit: limit.map(formatted), tone }
     }
 
     /// The value as a fraction of the objective.
-    pub fn share(&self) -> Option<f64> {
+    pub fn ratio(&self) -> Option<f64> {
         Some(self.value.as_ref()?.0 / self.limit.as_ref()?.0.max(1e-9))
     }
 
     fn html(&self) -> String {
         let value = self.value.as_ref().map_or("none", |(_, words)| words.as_str());
         let limit = self.limit.as_ref().map(|(_, words)| format!(" / {}", escape(words))).unwrap_or_default();
-        let fill = self.share().map(|share| {
+        let fill = self.ratio().map(|share| {
             format!("<i style=\"width:{:.1}%\"></i>", (share * OBJECTIVE_PERCENT).clamp(0.0, 100.0))
         });
         let track =
@@ -74,7 +79,7 @@ impl Gauge {
 
 /// A host or a recovery.
 #[derive(Clone, Debug)]
-pub struct Card {
+pub struct StatusCard {
     pub tone: Tone,
     pub title: String,
     /// The tone in a word or two.
@@ -97,14 +102,14 @@ pub fn numbers(numbers: &[(Tone, String, &str)]) -> String {
 }
 
 /// A grid of cards, the worst first, and otherwise in the given order.
-pub fn cards(cards: Vec<Card>) -> String {
+pub fn cards(cards: Vec<StatusCard>) -> String {
     linked_cards(cards, escape)
 }
 
 /// Like [`cards`]; `heading` turns a title into HTML.
-pub fn linked_cards(mut cards: Vec<Card>, heading: impl Fn(&str) -> String) -> String {
+pub fn linked_cards(mut cards: Vec<StatusCard>, heading: impl Fn(&str) -> String) -> String {
     cards.sort_by_key(|card| card.tone);
-    let one = |card: &Card| {
+    let one = |card: &StatusCard| {
         format!(
             "<section class=\"card {}\"><header><h3>{}</h3><span>{}</span></header>{}</section>\n",
             card.tone.class(),

@@ -11,7 +11,7 @@ use crate::base::time::Timestamp;
 
 /// Bytes in at most four digits: `0 B`, `1023 B`, `1.5 KiB`, `12.3 GiB`, `117 GiB`.
 pub fn size(bytes: u64) -> String {
-    crate::base::size::shown(bytes)
+    crate::base::size::format_size(bytes)
 }
 
 /// A number with thousands separators: `1,234,567`.
@@ -99,7 +99,7 @@ pub fn rfc3339(time: Timestamp) -> String {
 }
 
 /// The first `max_chars` characters of `text`, and an ellipsis if there are more.
-pub fn cut(text: &str, max_chars: usize) -> String {
+pub fn truncate(text: &str, max_chars: usize) -> String {
     text.char_indices().nth(max_chars).map_or_else(|| text.to_owned(), |(at, _)| format!("{}…", &text[..at]))
 }
 

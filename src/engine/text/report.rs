@@ -10,29 +10,29 @@ use unicode_width::UnicodeWidthStr;
 use crate::text::figure::{self, Tone};
 use crate::text::html::{escape as html, page};
 use crate::text::style::Style;
-use crate::text::table::{Shrink, Table};
+use crate::text::table::{TextTable, Truncation};
 use crate::text::{escape, format};
 
 #[derive(Clone, Debug, Default)]
-pub struct Report {
+pub struct ReportDocument {
     title: String,
     /// The HTML that follows the title: the verdict and its figures. The other formats give the same information in
     /// sections.
     head: String,
-    parts: Vec<Part>,
+    sections: Vec<ReportSection>,
 }
 
 #[derive(Clone, Debug)]
-struct Part {
+struct ReportSection {
     /// `None` continues the previous section.
     heading: Option<String>,
-    body: Body,
+    body: SectionBody,
     /// Starts a new page when printed.
-    is_sheet: bool,
+    starts_page: bool,
 }
 
 #[derive(Clone, Debug)]
-pub enum Body {
+pub enum SectionBody {
     /// Names with values.
     Pairs(Vec<(String, String)>),
     /// A table. On a terminal, its first column is never truncated; the others may be.
@@ -81,7 +81,7 @@ const TONES: [(&str, &str); 14] = [
     ("passed", "good"),
 ];
 
-impl Report {
+impl ReportDocument {
     pub fn new(title: impl Into<String>) -> Self {
         Self { title: title.into(), ..Self::default() }
     }
@@ -97,49 +97,49 @@ impl Report {
         self.head.extend([drawing, "\n"]);
     }
 
-    pub fn add(&mut self, heading: impl Into<String>, body: Body) {
-        self.parts.push(Part { heading: Some(heading.into()), body, is_sheet: false });
+    pub fn add(&mut self, heading: impl Into<String>, body: SectionBody) {
+        self.sections.push(ReportSection { heading: Some(heading.into()), body, starts_page: false });
     }
 
     /// Adds to the previous section.
-    pub fn more(&mut self, body: Body) {
-        self.parts.push(Part { heading: None, body, is_sheet: false });
+    pub fn continue_section(&mut self, body: SectionBody) {
+        self.sections.push(ReportSection { heading: None, body, starts_page: false });
     }
 
     /// Adds a section that starts a new page when printed.
-    pub fn sheet(&mut self, heading: impl Into<String>, body: Body) {
-        self.parts.push(Part { heading: Some(heading.into()), body, is_sheet: true });
+    pub fn add_on_new_page(&mut self, heading: impl Into<String>, body: SectionBody) {
+        self.sections.push(ReportSection { heading: Some(heading.into()), body, starts_page: true });
     }
 
     /// Appends another report, starting on a new page.
-    pub fn append(&mut self, other: Report) {
-        self.sheet(other.title, Body::Text(String::new()));
-        self.parts.extend(other.parts);
+    pub fn append(&mut self, other: ReportDocument) {
+        self.add_on_new_page(other.title, SectionBody::Text(String::new()));
+        self.sections.extend(other.sections);
     }
 
     /// Text within `width` columns, if that is given.
     pub fn text(&self, width: Option<usize>, style: Style) -> String {
         let mut text = format!("{}\n", style.bold(&escape::text(&self.title)));
-        for part in &self.parts {
+        for section in &self.sections {
             text.push('\n');
-            if let Some(heading) = &part.heading {
+            if let Some(heading) = &section.heading {
                 text.push_str(&style.bold(&escape::text(heading)));
                 text.push('\n');
             }
-            part.body.text(&mut text, width, style);
+            section.body.text(&mut text, width, style);
         }
         text
     }
 
     pub fn html(&self) -> String {
         let mut body = self.head.clone();
-        for part in &self.parts {
-            if let Some(heading) = &part.heading {
-                let class = if part.is_sheet { " class=\"sheet\"" } else { "" };
+        for section in &self.sections {
+            if let Some(heading) = &section.heading {
+                let class = if section.starts_page { " class=\"sheet\"" } else { "" };
                 // Writing to a string cannot fail.
                 let _ = writeln!(body, "<h2{class}>{}</h2>", html(heading));
             }
-            body.push_str(&part.body.html());
+            body.push_str(&section.body.html());
             body.push('\n');
         }
         page(&self.title, &body)
@@ -148,60 +148,64 @@ impl Report {
     /// Markdown, for wikis and issue trackers.
     pub fn markdown(&self) -> String {
         let mut text = format!("# {}\n", escape::markdown(&self.title));
-        for part in &self.parts {
-            if let Some(heading) = &part.heading {
+        for section in &self.sections {
+            if let Some(heading) = &section.heading {
                 // Writing to a string cannot fail.
                 let _ = write!(text, "\n## {}\n", escape::markdown(heading));
             }
             text.push('\n');
-            part.body.markdown(&mut text);
+            section.body.markdown(&mut text);
         }
         text
     }
 }
 
-impl Body {
+impl SectionBody {
     fn text(&self, text: &mut String, width: Option<usize>, style: Style) {
         let lines = |text: &mut String, lines: &mut dyn Iterator<Item = String>| {
             lines.for_each(|line| text.extend([line.as_str(), "\n"]));
         };
         match self {
-            Body::Pairs(pairs) => {
+            SectionBody::Pairs(pairs) => {
                 let longest = pairs.iter().map(|(name, _)| name.chars().count()).max().unwrap_or(0);
                 let line = |(name, value): &(String, String)| {
                     format!("  {:longest$}  {}", escape::text(name), escape::text(value))
                 };
                 lines(text, &mut pairs.iter().map(line));
             }
-            Body::Rows { titles, rows } => text.push_str(&table(titles, rows).render(width, style)),
-            Body::Records { titles, rows } => text.push_str(&records(titles, rows, width, style)),
-            Body::Lines(raw) => lines(text, &mut raw.iter().map(|line| escape::text(line).into_owned())),
-            Body::Text(paragraph) | Body::Drawing { text: paragraph, .. } => {
+            SectionBody::Rows { titles, rows } => text.push_str(&table(titles, rows).render(width, style)),
+            SectionBody::Records { titles, rows } => text.push_str(&records(titles, rows, width, style)),
+            SectionBody::Lines(raw) => {
+                lines(text, &mut raw.iter().map(|line| escape::text(line).into_owned()))
+            }
+            SectionBody::Text(paragraph) | SectionBody::Drawing { text: paragraph, .. } => {
                 lines(text, &mut [escape::text(paragraph).into_owned()].into_iter())
             }
-            Body::Tasks(tasks) => {
+            SectionBody::Tasks(tasks) => {
                 lines(text, &mut tasks.iter().map(|task| format!("[ ] {}", escape::text(task))));
             }
-            Body::Bars(bars) => text.push_str(&chart(bars).render(width, style)),
+            SectionBody::Bars(bars) => text.push_str(&chart(bars).render(width, style)),
         }
     }
 
     fn html(&self) -> String {
         match self {
-            Body::Pairs(pairs) => {
+            SectionBody::Pairs(pairs) => {
                 let row = |(name, value): &(String, String)| {
                     format!("<tr><th>{}</th><td>{}</td></tr>\n", html(name), html(value))
                 };
                 format!("<table class=\"pairs\">{}</table>", pairs.iter().map(row).collect::<String>())
             }
-            Body::Rows { titles, rows } | Body::Records { titles, rows } => html_table(titles, rows),
-            Body::Lines(lines) => format!("<pre>{}</pre>", html(&lines.join("\n"))),
-            Body::Text(paragraph) => format!("<p>{}</p>", html(paragraph)),
-            Body::Drawing { html: drawing, text } => format!("{drawing}<p>{}</p>", html(text)),
-            Body::Tasks(tasks) => {
+            SectionBody::Rows { titles, rows } | SectionBody::Records { titles, rows } => {
+                html_table(titles, rows)
+            }
+            SectionBody::Lines(lines) => format!("<pre>{}</pre>", html(&lines.join("\n"))),
+            SectionBody::Text(paragraph) => format!("<p>{}</p>", html(paragraph)),
+            SectionBody::Drawing { html: drawing, text } => format!("{drawing}<p>{}</p>", html(text)),
+            SectionBody::Tasks(tasks) => {
                 tasks.iter().map(|task| format!("<p class=\"task\">{}</p>\n", html(task))).collect()
             }
-            Body::Bars(bars) => {
+            SectionBody::Bars(bars) => {
                 let last = last_end(bars);
                 let row = |(name, begin, end): &(String, f64, f64)| {
                     let (left, width) = (begin / last * 100.0, ((end - begin) / last * 100.0).max(0.3));
@@ -226,17 +230,17 @@ impl Body {
             cells.map(|cell| format!(" {} |", escape::markdown(cell))).collect()
         };
         match self {
-            Body::Pairs(pairs) => pairs.iter().for_each(|(name, value)| {
+            SectionBody::Pairs(pairs) => pairs.iter().for_each(|(name, value)| {
                 line(format_args!("- {}: {}", escape::markdown(name), escape::markdown(value)));
             }),
-            Body::Rows { titles, rows } | Body::Records { titles, rows } => {
+            SectionBody::Rows { titles, rows } | SectionBody::Records { titles, rows } => {
                 line(format_args!("|{}", cells(&mut titles.iter().copied())));
                 line(format_args!("|{}", "---|".repeat(titles.len())));
                 rows.iter().for_each(|row| {
                     line(format_args!("|{}", cells(&mut row.iter().map(String::as_str))));
                 });
             }
-            Body::Lines(lines) => {
+            SectionBody::Lines(lines) => {
                 // A fence longer than any sequence of backticks inside, so that no line can end it.
                 let ticks = lines.iter().flat_map(|line| line.split(|c| c != '`')).map(str::len).max();
                 let fence = "`".repeat(ticks.unwrap_or(0).max(2) + 1);
@@ -244,13 +248,13 @@ impl Body {
                 lines.iter().for_each(|raw| line(format_args!("{}", escape::text(raw))));
                 line(format_args!("{fence}"));
             }
-            Body::Text(paragraph) | Body::Drawing { text: paragraph, .. } => {
+            SectionBody::Text(paragraph) | SectionBody::Drawing { text: paragraph, .. } => {
                 line(format_args!("{}", escape::markdown(paragraph)));
             }
-            Body::Tasks(tasks) => {
+            SectionBody::Tasks(tasks) => {
                 tasks.iter().for_each(|task| line(format_args!("- [ ] {}", escape::markdown(task))));
             }
-            Body::Bars(bars) => bars.iter().for_each(|(name, begin, end)| {
+            SectionBody::Bars(bars) => bars.iter().for_each(|(name, begin, end)| {
                 line(format_args!(
                     "- {}: {} to {}",
                     escape::markdown(name),
@@ -288,9 +292,12 @@ fn last_end(bars: &[(String, f64, f64)]) -> f64 {
     bars.iter().map(|(_, _, end)| *end).fold(1e-9, f64::max)
 }
 
-fn chart(bars: &[(String, f64, f64)]) -> Table {
-    let mut table =
-        Table::new().numbers("BEGIN").numbers("TAKES").words("STEP", Shrink::End).words("", Shrink::Never);
+fn chart(bars: &[(String, f64, f64)]) -> TextTable {
+    let mut table = TextTable::new()
+        .number_column("BEGIN")
+        .number_column("TAKES")
+        .text_column("STEP", Truncation::End)
+        .text_column("", Truncation::Never);
     let last = last_end(bars);
     for (name, begin, end) in bars {
         let column = |at: &f64| (at / last * BAR_COLUMNS) as usize;
@@ -301,11 +308,11 @@ fn chart(bars: &[(String, f64, f64)]) -> Table {
     table
 }
 
-fn table(titles: &[&'static str], rows: &[Vec<String>]) -> Table {
-    let mut table = Table::new();
+fn table(titles: &[&'static str], rows: &[Vec<String>]) -> TextTable {
+    let mut table = TextTable::new();
     for (index, title) in titles.iter().enumerate() {
-        let shrink = if index == 0 { Shrink::Never } else { Shrink::End };
-        table = table.words(title, shrink);
+        let shrink = if index == 0 { Truncation::Never } else { Truncation::End };
+        table = table.text_column(title, shrink);
     }
     rows.iter().for_each(|row| table.row(row));
     table
@@ -333,20 +340,20 @@ fn records(titles: &[&'static str], rows: &[Vec<String>], width: Option<usize>, 
 
 #[cfg(test)]
 mod tests {
-    use super::{Body, Report};
+    use super::{ReportDocument, SectionBody};
     use crate::text::style::Style;
 
-    fn report() -> Report {
-        let mut report = Report::new("web1 \x1b[31m<b>");
+    fn report() -> ReportDocument {
+        let mut report = ReportDocument::new("web1 \x1b[31m<b>");
         report.add(
             "Host",
-            Body::Pairs(vec![("name".into(), "a\nb".into()), ("longer".into(), "<script>".into())]),
+            SectionBody::Pairs(vec![("name".into(), "a\nb".into()), ("longer".into(), "<script>".into())]),
         );
         report.add(
             "Rows",
-            Body::Rows { titles: vec!["A", "B"], rows: vec![vec!["critical".into(), "'x'".into()]] },
+            SectionBody::Rows { titles: vec!["A", "B"], rows: vec![vec!["critical".into(), "'x'".into()]] },
         );
-        report.more(Body::Lines(vec!["└─ x & y".into()]));
+        report.continue_section(SectionBody::Lines(vec!["└─ x & y".into()]));
         report
     }
 
@@ -359,10 +366,13 @@ mod tests {
 
     #[test]
     fn records_that_have_no_room_in_a_table_lose_nothing() {
-        let mut report = Report::new("t");
+        let mut report = ReportDocument::new("t");
         let row =
             vec!["major".into(), "changed".into(), "a[b]".into(), String::new(), "what it means\x1b".into()];
-        report.more(Body::Records { titles: vec!["S", "C", "WHAT", "OLD", "MEANS"], rows: vec![row] });
+        report.continue_section(SectionBody::Records {
+            titles: vec!["S", "C", "WHAT", "OLD", "MEANS"],
+            rows: vec![row],
+        });
         assert!(
             report.text(None, Style::new(false)).contains("major  changed  a[b]       what it means\\x1b\n")
         );
@@ -384,8 +394,8 @@ mod tests {
     #[test]
     fn markdown_takes_no_markup_from_values_and_no_line_ends_its_fence() {
         let mut report = report();
-        report.more(Body::Lines(vec!["````".into()]));
-        report.more(Body::Tasks(vec!["*x*".into()]));
+        report.continue_section(SectionBody::Lines(vec!["````".into()]));
+        report.continue_section(SectionBody::Tasks(vec!["*x*".into()]));
         let text = report.markdown();
         assert!(text.contains("\\<script\\>") && text.contains("| critical | 'x' |\n"), "{text}");
         assert!(text.contains("`````text\n````\n`````\n\n- [ ] \\*x\\*\n"), "{text}");
@@ -393,8 +403,8 @@ mod tests {
 
     #[test]
     fn a_chart_places_each_bar_in_its_time() {
-        let mut report = Report::new("t");
-        report.more(Body::Bars(vec![("a".into(), 0.0, 5.0), ("b".into(), 5.0, 10.0)]));
+        let mut report = ReportDocument::new("t");
+        report.continue_section(SectionBody::Bars(vec![("a".into(), 0.0, 5.0), ("b".into(), 5.0, 10.0)]));
         let text = report.text(None, Style::new(false));
         assert!(text.contains(&format!("  b     {}{}\n", " ".repeat(20), "█".repeat(20))), "{text}");
         assert!(report.html().contains("margin-left:50.0%;width:50.0%"));

@@ -3,13 +3,13 @@
 /// Minimum similarity for a name to be suggested.
 pub const SIMILARITY_MIN: f64 = 0.8;
 
-/// Jaro-Winkler similarity of two [`plain`] names; swapped letters in a short name count as one mistake.
+/// Jaro-Winkler similarity of two [`normalize`] names; swapped letters in a short name count as one mistake.
 pub fn similarity(typed: &str, name: &str) -> f64 {
-    let is_slip = typed.len() > 2 && strsim::osa_distance(typed, name) == 1;
-    strsim::jaro_winkler(typed, name).max(if is_slip { 0.9 } else { 0.0 })
+    let is_typo = typed.len() > 2 && strsim::osa_distance(typed, name) == 1;
+    strsim::jaro_winkler(typed, name).max(if is_typo { 0.9 } else { 0.0 })
 }
 
 /// Normalises a name for comparison: case and surrounding spaces do not matter.
-pub fn plain(name: &[u8]) -> String {
+pub fn normalize(name: &[u8]) -> String {
     String::from_utf8_lossy(name).trim().to_lowercase()
 }

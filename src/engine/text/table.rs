@@ -16,7 +16,7 @@ pub enum Align {
 
 /// The part of a cell that is removed if it does not fit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Shrink {
+pub enum Truncation {
     /// Nothing: the column keeps its width.
     Never,
     End,
@@ -25,15 +25,15 @@ pub enum Shrink {
 }
 
 #[derive(Clone, Debug)]
-struct Column {
+struct TableColumn {
     title: String,
     align: Align,
-    shrink: Shrink,
+    shrink: Truncation,
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct Table {
-    columns: Vec<Column>,
+pub struct TextTable {
+    columns: Vec<TableColumn>,
     rows: Vec<Vec<String>>,
 }
 
@@ -41,35 +41,35 @@ const GAP: &str = "  ";
 /// Columns never shrink below this width.
 const MIN_COLUMN: usize = 6;
 
-impl Table {
+impl TextTable {
     pub fn new() -> Self {
         Self::default()
     }
 
     /// Builds a table from `header`, whose column titles are separated by two spaces. A leading or trailing
     /// `…` marks the end at which cells may be truncated; a leading `#` marks a numeric column.
-    pub fn of(header: &str) -> Self {
+    pub fn from_header(header: &str) -> Self {
         header.split("  ").fold(Self::new(), |table, title| {
             match (title.strip_prefix('#'), title.strip_prefix('…'), title.strip_suffix('…')) {
-                (Some(title), ..) => table.numbers(title),
-                (_, Some(title), _) => table.words(title, Shrink::Start),
-                (.., Some(title)) => table.words(title, Shrink::End),
-                _ => table.words(title, Shrink::Never),
+                (Some(title), ..) => table.number_column(title),
+                (_, Some(title), _) => table.text_column(title, Truncation::Start),
+                (.., Some(title)) => table.text_column(title, Truncation::End),
+                _ => table.text_column(title, Truncation::Never),
             }
         })
     }
 
-    pub fn words(self, title: &str, shrink: Shrink) -> Self {
+    pub fn text_column(self, title: &str, shrink: Truncation) -> Self {
         self.column(title, Align::Left, shrink)
     }
 
     /// Adds a column of numbers: aligned to the right, and never truncated.
-    pub fn numbers(self, title: &str) -> Self {
-        self.column(title, Align::Right, Shrink::Never)
+    pub fn number_column(self, title: &str) -> Self {
+        self.column(title, Align::Right, Truncation::Never)
     }
 
-    fn column(mut self, title: &str, align: Align, shrink: Shrink) -> Self {
-        self.columns.push(Column { title: title.to_owned(), align, shrink });
+    fn column(mut self, title: &str, align: Align, shrink: Truncation) -> Self {
+        self.columns.push(TableColumn { title: title.to_owned(), align, shrink });
         self
     }
 
@@ -95,7 +95,7 @@ impl Table {
     }
 
     fn widths(&self, limit: Option<usize>) -> Vec<usize> {
-        let natural = |(index, column): (usize, &Column)| {
+        let natural = |(index, column): (usize, &TableColumn)| {
             let cells = self.rows.iter().map(|row| row[index].width());
             cells.chain([column.title.width()]).max().unwrap_or(0)
         };
@@ -105,7 +105,9 @@ impl Table {
         loop {
             let used = widths.iter().sum::<usize>() + gaps;
             let widest = (0..widths.len())
-                .filter(|index| self.columns[*index].shrink != Shrink::Never && widths[*index] > MIN_COLUMN)
+                .filter(|index| {
+                    self.columns[*index].shrink != Truncation::Never && widths[*index] > MIN_COLUMN
+                })
                 .max_by_key(|index| widths[*index]);
             match widest {
                 Some(index) if used > limit => {
@@ -136,8 +138,8 @@ impl Table {
 }
 
 /// `text` in at most `width` columns; truncated text is marked with `…`.
-pub fn fit(text: &str, width: usize, shrink: Shrink) -> String {
-    if shrink == Shrink::Never || text.width() <= width {
+pub fn fit(text: &str, width: usize, shrink: Truncation) -> String {
+    if shrink == Truncation::Never || text.width() <= width {
         return text.to_owned();
     }
     let room = width.saturating_sub(1);
@@ -147,7 +149,7 @@ pub fn fit(text: &str, width: usize, shrink: Shrink) -> String {
         used <= room
     };
     match shrink {
-        Shrink::Start => {
+        Truncation::Start => {
             let kept: Vec<char> = text.chars().rev().take_while(&mut fits).collect();
             std::iter::once('…').chain(kept.into_iter().rev()).collect()
         }
@@ -159,11 +161,14 @@ pub fn fit(text: &str, width: usize, shrink: Shrink) -> String {
 mod tests {
     use unicode_width::UnicodeWidthStr;
 
-    use super::{Shrink, Table, fit};
+    use super::{TextTable, Truncation, fit};
     use crate::text::style::Style;
 
-    fn table() -> Table {
-        let mut table = Table::new().words("Id", Shrink::Never).numbers("Size").words("Path", Shrink::Start);
+    fn table() -> TextTable {
+        let mut table = TextTable::new()
+            .text_column("Id", Truncation::Never)
+            .number_column("Size")
+            .text_column("Path", Truncation::Start);
         table.row(["1f3a9c7e", "9 B", "/etc"]);
         table.row(["00000000", "117 GiB", "/home/somebody/a/rather/long/path/日本語/end"]);
         table
@@ -190,17 +195,17 @@ mod tests {
 
     #[test]
     fn cells_cannot_command_the_terminal_or_break_the_line() {
-        let mut table = Table::new().words("Name", Shrink::End);
+        let mut table = TextTable::new().text_column("Name", Truncation::End);
         table.row(["a\x1b[2J\nb"]);
         assert_eq!(table.render(None, Style::new(false)), "Name\na\\x1b[2J\\nb\n");
     }
 
     #[test]
     fn cutting_respects_characters_of_two_columns() {
-        assert_eq!(fit("日本語", 5, Shrink::End), "日本…");
-        assert_eq!(fit("日本語", 4, Shrink::End), "日…");
-        assert_eq!(fit("日本語", 4, Shrink::Start), "…語");
-        assert_eq!(fit("abc", 3, Shrink::End), "abc");
-        assert_eq!(fit("abc", 0, Shrink::End), "…");
+        assert_eq!(fit("日本語", 5, Truncation::End), "日本…");
+        assert_eq!(fit("日本語", 4, Truncation::End), "日…");
+        assert_eq!(fit("日本語", 4, Truncation::Start), "…語");
+        assert_eq!(fit("abc", 3, Truncation::End), "abc");
+        assert_eq!(fit("abc", 0, Truncation::End), "…");
     }
 }

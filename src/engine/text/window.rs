@@ -5,7 +5,7 @@ use chrono::{Datelike as _, Days, NaiveTime, Weekday};
 use crate::text::zone::Zone;
 
 #[derive(Clone, Copy, Debug)]
-pub struct Window<'a> {
+pub struct TimeWindow<'a> {
     pub from: NaiveTime,
     /// Falls on the next day unless it is later than `from`.
     pub until: NaiveTime,
@@ -13,10 +13,10 @@ pub struct Window<'a> {
     pub days: &'a [Weekday],
 }
 
-impl Window<'_> {
+impl TimeWindow<'_> {
     /// The end of the window if `now` is within it; both in seconds since 1970.
     pub fn end(&self, zone: Zone, now: i64) -> Option<i64> {
-        let here = zone.clock(now)?;
+        let here = zone.to_local(now)?;
         let begins_on = |day: Weekday| self.days.is_empty() || self.days.contains(&day);
         let (time, date) = (here.time(), here.date());
         let over_midnight = self.until <= self.from;
@@ -30,6 +30,6 @@ impl Window<'_> {
         } else {
             return None;
         };
-        zone.seconds(end_date.and_time(self.until))
+        zone.to_seconds(end_date.and_time(self.until))
     }
 }

@@ -3,7 +3,7 @@
 use chrono::{DateTime, Local, NaiveDateTime, TimeDelta, TimeZone};
 use chrono_tz::Tz;
 
-use crate::base::moment::seconds_in;
+use crate::base::period::seconds_in;
 
 /// The time zone used to display and parse times.
 #[derive(Clone, Copy, Debug, Default)]
@@ -32,10 +32,10 @@ impl Zone {
     /// Parses a local date and time, such as `2026-01-31T09:00`, to seconds since 1970.
     pub fn parse_time(self, text: &str) -> Option<i64> {
         let parse = |format| NaiveDateTime::parse_from_str(text, format).ok();
-        self.seconds(parse("%Y-%m-%dT%H:%M").or_else(|| parse("%Y-%m-%dT%H:%M:%S"))?)
+        self.to_seconds(parse("%Y-%m-%dT%H:%M").or_else(|| parse("%Y-%m-%dT%H:%M:%S"))?)
     }
 
-    pub fn clock(self, seconds: i64) -> Option<NaiveDateTime> {
+    pub fn to_local(self, seconds: i64) -> Option<NaiveDateTime> {
         let utc = DateTime::from_timestamp(seconds, 0)?;
         Some(match self {
             Zone::Machine => utc.with_timezone(&Local).naive_local(),
@@ -44,7 +44,7 @@ impl Zone {
     }
 
     /// Converts a local time to seconds since 1970.
-    pub fn seconds(self, clock: NaiveDateTime) -> Option<i64> {
+    pub fn to_seconds(self, clock: NaiveDateTime) -> Option<i64> {
         match self {
             Zone::Machine => seconds_of(&Local, clock),
             Zone::Named(zone) => seconds_of(&zone, clock),

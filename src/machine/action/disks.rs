@@ -13,13 +13,13 @@ use crate::action::CommandLine;
 pub struct TargetDisk {
     /// The name used in command placeholders: `disk0` for `%{disk0}`.
     pub name: String,
-    pub place: Place,
+    pub place: DiskLocation,
     pub size_bytes: u64,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
-pub enum Place {
+pub enum DiskLocation {
     /// A block device, found by identity; never by its kernel name alone.
     Device(DiskIdentity),
     /// A file on this machine that contains a whole disk.
@@ -29,11 +29,11 @@ pub enum Place {
     },
 }
 
-impl fmt::Display for Place {
+impl fmt::Display for DiskLocation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Place::Device(identity) => write!(f, "{identity}"),
-            Place::Image { path } => write!(f, "the image {path}"),
+            DiskLocation::Device(identity) => write!(f, "{identity}"),
+            DiskLocation::Image { path } => write!(f, "the image {path}"),
         }
     }
 }
@@ -58,9 +58,9 @@ pub struct DiskIdentity {
 impl DiskIdentity {
     /// True if `self` identifies `disk`: whichever of WWN and serial number are set must match, and a value
     /// that `disk` lacks is a mismatch. If neither is set, the paths are compared.
-    pub fn names(&self, disk: &DiskIdentity) -> bool {
+    pub fn identifies(&self, disk: &DiskIdentity) -> bool {
         let agrees = |own: &Option<String>, other: &Option<String>| {
-            own.as_ref().map(|own| other.as_ref().is_some_and(|other| same_number(own, other)))
+            own.as_ref().map(|own| other.as_ref().is_some_and(|other| is_same_serial(own, other)))
         };
         match [agrees(&self.wwn, &disk.wwn), agrees(&self.serial, &disk.serial)] {
             [None, None] => self.path.is_some() && self.path == disk.path,
@@ -69,8 +69,8 @@ impl DiskIdentity {
     }
 
     /// True if either identity matches the other. Used for disks in a plan, where both may be incomplete.
-    pub fn may_be(&self, other: &DiskIdentity) -> bool {
-        self.names(other) || other.names(self)
+    pub fn may_match(&self, other: &DiskIdentity) -> bool {
+        self.identifies(other) || other.identifies(self)
     }
 
     /// True if a second examination of a disk has found the same hardware. Device nodes may differ.
@@ -100,7 +100,7 @@ impl fmt::Display for DiskIdentity {
 
 /// True if two serial numbers or world-wide names are equal. Firmware pads them, and tools differ in case
 /// and in the prefix of a world-wide name.
-pub fn same_number(one: &str, other: &str) -> bool {
+pub fn is_same_serial(one: &str, other: &str) -> bool {
     let plain = |number: &str| {
         let text = number.trim().to_ascii_lowercase();
         let prefixes = ["0x", "naa.", "eui.", "t10."];
@@ -109,27 +109,27 @@ pub fn same_number(one: &str, other: &str) -> bool {
     plain(one) == plain(other)
 }
 
-pub fn disk(name: &str) -> String {
+pub fn disk_placeholder(name: &str) -> String {
     format!("%{{{name}}}")
 }
 
 /// The placeholder for partition `number` of the target disk `name`.
-pub fn partition(name: &str, number: u32) -> String {
+pub fn partition_placeholder(name: &str, number: u32) -> String {
     format!("%{{{name}:{number}}}")
 }
 
 /// The device nodes of the target disks, once they are attached.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Bindings(BTreeMap<String, String>);
+pub struct DiskBindings(BTreeMap<String, String>);
 
 /// A command refers to a target disk that is not attached.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{word:?} names a target disk that is not attached")]
-pub struct Unbound {
+pub struct UnboundDiskError {
     pub word: String,
 }
 
-impl Bindings {
+impl DiskBindings {
     /// Binds `name` to the disk at `device`, such as `/dev/loop0`.
     pub fn bind(&mut self, name: &str, device: &str) {
         self.0.insert(name.to_owned(), device.to_owned());
@@ -140,13 +140,13 @@ impl Bindings {
     }
 
     /// Replaces disk placeholders in `word` with device nodes. Leaves others, like curl's `%{http_code}`.
-    pub fn resolve(&self, word: &str) -> Result<String, Unbound> {
+    pub fn resolve(&self, word: &str) -> Result<String, UnboundDiskError> {
         let mut resolved = String::with_capacity(word.len());
         let mut rest = word;
         while let Some(at) = rest.find("%{") {
-            let unbound = || Unbound { word: word.to_owned() };
+            let unbound = || UnboundDiskError { word: word.to_owned() };
             resolved.push_str(&rest[..at]);
-            if !names_disk(&rest[at + 2..]) {
+            if !starts_with_disk_name(&rest[at + 2..]) {
                 resolved.push_str("%{");
                 rest = &rest[at + 2..];
                 continue;
@@ -165,14 +165,14 @@ impl Bindings {
     }
 
     /// The command with all placeholders replaced.
-    pub fn command(&self, command: &CommandLine) -> Result<CommandLine, Unbound> {
+    pub fn resolve_command(&self, command: &CommandLine) -> Result<CommandLine, UnboundDiskError> {
         let argv = command.argv.iter().map(|word| self.resolve(word)).collect::<Result<_, _>>()?;
         Ok(CommandLine { argv, ..command.clone() })
     }
 }
 
 /// True if the text after `%{` starts with the name of a target disk: `disk` and a number.
-fn names_disk(text: &str) -> bool {
+fn starts_with_disk_name(text: &str) -> bool {
     text.strip_prefix("disk").is_some_and(|rest| rest.starts_with(|c: char| c.is_ascii_digit()))
 }
 

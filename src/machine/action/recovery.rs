@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use engine::repo::wal::name::Lsn;
-use engine::repo::wal::stream::Stretch;
+use engine::repo::wal::stream::ReplayRange;
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Recovery {
+pub struct ClusterRecovery {
     /// The base backup's name in the snapshot.
     pub dump: String,
     /// The id of an earlier snapshot to take it from, because this one's has known faults.
@@ -25,9 +25,9 @@ pub struct Recovery {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub settings: BTreeMap<String, String>,
     /// `None` to restore the backup itself.
-    pub replay: Option<Replay>,
-    pub purpose: Purpose,
-    pub occupant: Occupant,
+    pub replay: Option<WalReplay>,
+    pub purpose: ClusterRole,
+    pub occupant: ExistingClusterPolicy,
     /// The server's account, and the directory of its programs, where they are not those of the backup.
     pub account: Option<String>,
     pub programs: Option<String>,
@@ -35,8 +35,8 @@ pub struct Recovery {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Replay {
-    pub stretch: Stretch,
+pub struct WalReplay {
+    pub stretch: ReplayRange,
     /// The start LSN of the last record to replay; `None` to stop as soon as the base backup is consistent.
     pub record: Option<Lsn>,
 }
@@ -44,7 +44,7 @@ pub struct Replay {
 /// The role of the recovered cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Purpose {
+pub enum ClusterRole {
     /// Replaces the original, and so continues to archive WAL.
     Successor,
     /// Must not archive WAL: its timeline would be mistaken for the newest.
@@ -58,7 +58,7 @@ pub enum Purpose {
 /// How to handle a stopped cluster that already exists at the destination.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Occupant {
+pub enum ExistingClusterPolicy {
     Refuse,
     /// Moves it aside only if it has no tables, like one that a package has just installed. Its server is stopped
     /// first.
@@ -68,7 +68,7 @@ pub enum Occupant {
     Overwrite,
 }
 
-impl Recovery {
+impl ClusterRecovery {
     /// Describes the steps, for display in a plan.
     pub fn outline(&self) -> Vec<String> {
         let mut lines = vec![format!("restore {} to {}", self.entries.join(", "), self.directory)];
@@ -76,15 +76,17 @@ impl Recovery {
         lines.extend(self.map.iter().map(|(from, to)| format!("put {from} in {to}")));
         let replay = self.replay.as_ref().map(|replay| &replay.stretch);
         lines.extend(
-            replay.map(|Stretch { from, to, .. }| format!("replay the archived WAL from {from} to {to}")),
+            replay.map(|ReplayRange { from, to, .. }| format!("replay the archived WAL from {from} to {to}")),
         );
         // A value may hold a password.
         lines.extend(self.settings.keys().map(|name| format!("set {name}")));
         lines.extend(match self.occupant {
-            Occupant::Refuse => None,
-            Occupant::SetAsideUnused => Some("set a cluster without tables aside, if one is there".into()),
-            Occupant::SetAside => Some("set the cluster aside that is there".into()),
-            Occupant::Overwrite => {
+            ExistingClusterPolicy::Refuse => None,
+            ExistingClusterPolicy::SetAsideUnused => {
+                Some("set a cluster without tables aside, if one is there".into())
+            }
+            ExistingClusterPolicy::SetAside => Some("set the cluster aside that is there".into()),
+            ExistingClusterPolicy::Overwrite => {
                 Some("all that within the files of the cluster that is there, which is lost".into())
             }
         });

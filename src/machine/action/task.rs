@@ -3,31 +3,31 @@
 //! A built plan stores only an action's id, and its hash covers the scripts that the action runs. So this is
 //! the one place that writes and reads those ids, and that knows what the scripts' exit statuses mean.
 
-/// The preamble of a script that reports a [`Cause`], as in `exit "$DIFFERS"`.
-pub const STATUSES: &str =
+/// The preamble of a script that reports a [`FailureCause`], as in `exit "$DIFFERS"`.
+pub const EXIT_STATUS_VARIABLES: &str =
     "EXISTS=71 DIFFERS=72 TABLE_ABSENT=73 FLAWED=74 OLD_PROGRAMS=75 NO_EXTENSION=76 NOT_CHECKED=77\n";
 
 /// Prefix of a stderr line that is shown to the user even if the command succeeds.
-pub const REMARK: &str = "remark: ";
+pub const REMARK_PREFIX: &str = "remark: ";
 
 /// The heading of the differences that a comparison has found.
-pub const DIFFERS: &str = "the data differ from the dump:";
+pub const MISMATCH_HEADING: &str = "the data differ from the dump:";
 
 /// One part of restoring a dump. The names are those of databases in the dump.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Task {
+pub enum LoadTask {
     /// Starts a temporary server.
-    Server,
+    StartServer,
     /// Checks that the server answers, and has none of the databases.
-    Begin,
+    Preflight,
     Roles,
     Tablespaces,
     /// Compares the roles that the server already had.
-    RolesKept,
+    CompareRoles,
     Users,
-    Rights,
+    Grants,
     /// Loads a dump that is restored in one piece, such as a file.
-    Whole,
+    LoadWhole,
     /// Asks whether the server has a database.
     Find(String),
     Load(String),
@@ -37,15 +37,15 @@ pub enum Task {
     /// Waits until no transaction uses the tables that will be replaced.
     Wait,
     /// Gives a loaded database its final name.
-    Place(String),
+    Finalize(String),
     VerifyRows(String),
     /// Creates views, routines, triggers and events.
-    Programs(String),
+    StoredPrograms(String),
 }
 
 /// A reason for a failed task that callers act on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Cause {
+pub enum FailureCause {
     /// The destination has databases of the dump, and nothing was changed.
     Exists,
     /// The comparison ran, and found other data than the dump records.
@@ -55,102 +55,112 @@ pub enum Cause {
     /// The database's programs, or the account that runs them, are not on this machine.
     NotInstalled,
     /// The load ran to its end, but some statements failed. What it made is kept.
-    Flawed,
+    StatementsFailed,
     /// The database's programs on this machine are too old to read the dump.
-    OldPrograms,
-    /// Like `Flawed`, where the server lacks an extension.
-    NoExtension,
+    ClientTooOld,
+    /// Like `StatementsFailed`, where the server lacks an extension.
+    MissingExtension,
     /// A check could not run, which says nothing about the data.
     NotChecked,
 }
 
-impl Cause {
-    /// What one of our scripts means by exiting with `status`; see [`STATUSES`].
-    pub fn of_status(status: i32) -> Option<Self> {
+impl FailureCause {
+    /// What one of our scripts means by exiting with `status`; see [`EXIT_STATUS_VARIABLES`].
+    pub fn from_status(status: i32) -> Option<Self> {
         match status {
-            71 => Some(Cause::Exists),
-            72 => Some(Cause::Differs),
-            73 => Some(Cause::TableAbsent),
-            74 => Some(Cause::Flawed),
-            75 => Some(Cause::OldPrograms),
-            76 => Some(Cause::NoExtension),
-            77 => Some(Cause::NotChecked),
+            71 => Some(FailureCause::Exists),
+            72 => Some(FailureCause::Differs),
+            73 => Some(FailureCause::TableAbsent),
+            74 => Some(FailureCause::StatementsFailed),
+            75 => Some(FailureCause::ClientTooOld),
+            76 => Some(FailureCause::MissingExtension),
+            77 => Some(FailureCause::NotChecked),
             // The shell's own status for a program that it cannot find.
-            127 => Some(Cause::NotInstalled),
+            127 => Some(FailureCause::NotInstalled),
             _ => None,
         }
     }
 
-    /// The reverse of `of_status`.
+    /// The reverse of `from_status`.
     pub fn status(self) -> i32 {
-        (2..128).find(|status| Self::of_status(*status) == Some(self)).unwrap_or(1)
+        (2..128).find(|status| Self::from_status(*status) == Some(self)).unwrap_or(1)
     }
 
     /// True if a database is loaded despite this, so that `--accept` can put it in place.
     pub fn is_acceptable(self) -> bool {
-        matches!(self, Cause::Flawed | Cause::NoExtension | Cause::Differs | Cause::TableAbsent)
+        matches!(
+            self,
+            FailureCause::StatementsFailed
+                | FailureCause::MissingExtension
+                | FailureCause::Differs
+                | FailureCause::TableAbsent
+        )
     }
 }
 
-impl Task {
-    pub fn word(&self) -> &'static str {
+impl LoadTask {
+    pub fn keyword(&self) -> &'static str {
         match self {
-            Task::Server => "server",
-            Task::Begin => "begin",
-            Task::Roles => "roles",
-            Task::Tablespaces => "tablespaces",
-            Task::RolesKept => "roles-kept",
-            Task::Users => "users",
-            Task::Rights => "rights",
-            Task::Find(_) => "find",
-            Task::Whole | Task::Load(_) => "load",
-            Task::Verify(_) => "verify",
-            Task::Trial(_) => "trial",
-            Task::Wait => "wait",
-            Task::Place(_) => "place",
-            Task::VerifyRows(_) => "verify-rows",
-            Task::Programs(_) => "programs",
+            LoadTask::StartServer => "server",
+            LoadTask::Preflight => "begin",
+            LoadTask::Roles => "roles",
+            LoadTask::Tablespaces => "tablespaces",
+            LoadTask::CompareRoles => "roles-kept",
+            LoadTask::Users => "users",
+            LoadTask::Grants => "rights",
+            LoadTask::Find(_) => "find",
+            LoadTask::LoadWhole | LoadTask::Load(_) => "load",
+            LoadTask::Verify(_) => "verify",
+            LoadTask::Trial(_) => "trial",
+            LoadTask::Wait => "wait",
+            LoadTask::Finalize(_) => "place",
+            LoadTask::VerifyRows(_) => "verify-rows",
+            LoadTask::StoredPrograms(_) => "programs",
         }
     }
 
     /// The database that the task is about; `None` if it is about the whole dump.
     pub fn database(&self) -> Option<&str> {
         match self {
-            Task::Find(name)
-            | Task::Load(name)
-            | Task::Verify(name)
-            | Task::Trial(name)
-            | Task::Place(name)
-            | Task::VerifyRows(name)
-            | Task::Programs(name) => Some(name),
+            LoadTask::Find(name)
+            | LoadTask::Load(name)
+            | LoadTask::Verify(name)
+            | LoadTask::Trial(name)
+            | LoadTask::Finalize(name)
+            | LoadTask::VerifyRows(name)
+            | LoadTask::StoredPrograms(name) => Some(name),
             _ => None,
         }
     }
 
-    pub fn compares(&self) -> bool {
-        matches!(self, Task::Verify(_) | Task::VerifyRows(_))
+    pub fn is_verification(&self) -> bool {
+        matches!(self, LoadTask::Verify(_) | LoadTask::VerifyRows(_))
     }
 
     /// The id of the action that does this with `dump`: `database:main:load:shop`.
     pub fn id(&self, dump: &str) -> String {
         let database = self.database().map(|name| format!(":{name}")).unwrap_or_default();
-        format!("database:{dump}:{}{database}", self.word())
+        format!("database:{dump}:{}{database}", self.keyword())
     }
 
     /// Every task, with `name` for those that are about one database.
-    fn all(name: &str) -> impl Iterator<Item = Task> {
-        use Task::{Begin, Rights, Roles, RolesKept, Server, Tablespaces, Users, Wait, Whole};
+    fn all(name: &str) -> impl Iterator<Item = LoadTask> {
+        use LoadTask::{
+            CompareRoles, Grants, LoadWhole, Preflight, Roles, StartServer, Tablespaces, Users, Wait,
+        };
         let named = [
-            Task::Find,
-            Task::Load,
-            Task::Verify,
-            Task::Trial,
-            Task::Place,
-            Task::VerifyRows,
-            Task::Programs,
+            LoadTask::Find,
+            LoadTask::Load,
+            LoadTask::Verify,
+            LoadTask::Trial,
+            LoadTask::Finalize,
+            LoadTask::VerifyRows,
+            LoadTask::StoredPrograms,
         ];
         let named = named.map(|task| task(name.to_owned()));
-        [Server, Begin, Roles, Tablespaces, RolesKept, Users, Rights, Wait, Whole].into_iter().chain(named)
+        [StartServer, Preflight, Roles, Tablespaces, CompareRoles, Users, Grants, Wait, LoadWhole]
+            .into_iter()
+            .chain(named)
     }
 }
 
@@ -158,18 +168,18 @@ impl Task {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DumpTask {
     pub name: String,
-    pub task: Task,
+    pub task: LoadTask,
 }
 
 impl DumpTask {
     /// Decodes the id of an action in a stored plan; `None` if the action has nothing to do with a dump.
-    pub fn of_stored(id: &str) -> Option<Self> {
+    pub fn from_action_id(id: &str) -> Option<Self> {
         let rest = id.strip_prefix("database:")?;
         // The names of dumps and of databases may contain colons.
         rest.match_indices(':').find_map(|(at, _)| {
             let name = &rest[..at];
             let database = rest[at + 1..].split_once(':').map_or("", |(_, database)| database);
-            let task = Task::all(database).find(|task| task.id(name) == id)?;
+            let task = LoadTask::all(database).find(|task| task.id(name) == id)?;
             Some(Self { name: name.to_owned(), task })
         })
     }
@@ -182,20 +192,20 @@ mod tests {
     #[test]
     fn every_task_is_read_back_from_its_id() {
         for name in ["main", "a:b", "load"] {
-            for task in ["shop", "x:verify:y", "begin"].into_iter().flat_map(Task::all) {
+            for task in ["shop", "x:verify:y", "begin"].into_iter().flat_map(LoadTask::all) {
                 let id = task.id(name);
-                assert_eq!(DumpTask::of_stored(&id), Some(DumpTask { name: name.into(), task }), "{id}");
+                assert_eq!(DumpTask::from_action_id(&id), Some(DumpTask { name: name.into(), task }), "{id}");
             }
         }
-        assert_eq!(Task::VerifyRows("shop".into()).id("main"), "database:main:verify-rows:shop");
-        assert_eq!(DumpTask::of_stored("mkfs:/boot"), None);
+        assert_eq!(LoadTask::VerifyRows("shop".into()).id("main"), "database:main:verify-rows:shop");
+        assert_eq!(DumpTask::from_action_id("mkfs:/boot"), None);
     }
 
     #[test]
     fn scripts_and_the_executor_mean_the_same_by_a_status() {
-        for pair in STATUSES.split_whitespace() {
+        for pair in EXIT_STATUS_VARIABLES.split_whitespace() {
             let (name, status) = pair.split_once('=').unwrap();
-            let cause = Cause::of_status(status.parse().unwrap()).unwrap();
+            let cause = FailureCause::from_status(status.parse().unwrap()).unwrap();
             assert_eq!(format!("{cause:?}").to_uppercase(), name.replace('_', ""));
         }
     }

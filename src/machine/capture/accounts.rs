@@ -1,14 +1,14 @@
 //! Captures users, groups and subordinate ids from their files.
 
-use crate::capture::probe::Probe;
+use crate::capture::probe::SystemProbe;
 use crate::model::accounts::Accounts;
 use crate::parse::accounts;
 
-pub fn collect(probe: &mut Probe) -> Accounts {
+pub fn collect(probe: &mut SystemProbe) -> Accounts {
     let passwd = probe.file("/etc/passwd").unwrap_or_default();
     let group = probe.file("/etc/group").unwrap_or_default();
-    let shadow = probe.secret("/etc/shadow");
-    let gshadow = probe.secret("/etc/gshadow");
+    let shadow = probe.secret_file("/etc/shadow");
+    let gshadow = probe.secret_file("/etc/gshadow");
     let found = Accounts {
         users: accounts::parse_users(&passwd, shadow.as_deref()),
         groups: accounts::parse_groups(&group, gshadow.as_deref()),
@@ -18,6 +18,6 @@ pub fn collect(probe: &mut Probe) -> Accounts {
     for file in ["/etc/login.defs", "/etc/sudoers", "/etc/shells", "/etc/default/useradd"] {
         probe.file(file);
     }
-    probe.keep_tree("/etc/sudoers.d", false);
+    probe.capture_tree("/etc/sudoers.d", false);
     found
 }

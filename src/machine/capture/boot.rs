@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::capture::probe::Probe;
-use crate::model::boot::{Boot, Firmware, Initramfs, Kernel, Loader};
+use crate::capture::probe::SystemProbe;
+use crate::model::boot::{BootConfig, BootLoader, Firmware, Initramfs, InstalledKernel};
 use crate::model::packages::Packages;
 use crate::parse::{efi, text};
 
@@ -12,8 +12,9 @@ const EFI_DIRECTORIES: [&str; 3] = ["/boot/efi", "/efi", "/boot"];
 /// The EFI variable whose last byte is 1 if Secure Boot is enabled.
 const SECURE_BOOT: &str = "/sys/firmware/efi/efivars/SecureBoot-8be4df61-93ca-11d2-aa0d-00e098032b8c";
 
-pub fn collect(probe: &mut Probe) -> Boot {
-    let mut boot = Boot { kernels: kernels(probe), initramfs: initramfs(probe), ..Boot::default() };
+pub fn collect(probe: &mut SystemProbe) -> BootConfig {
+    let mut boot =
+        BootConfig { kernels: kernels(probe), initramfs: initramfs(probe), ..BootConfig::default() };
     if probe.is_live() {
         read_firmware(probe, &mut boot);
         boot.running_kernel = probe.peek("/proc/sys/kernel/osrelease");
@@ -24,7 +25,7 @@ pub fn collect(probe: &mut Probe) -> Boot {
 }
 
 /// Adds data from other sections: package versions, and the disks with GRUB in their first sector.
-pub fn finish(boot: &mut Boot, packages: &Packages, grub_disks: Vec<String>) {
+pub fn finish(boot: &mut BootConfig, packages: &Packages, grub_disks: Vec<String>) {
     let version = |names: &[&str]| {
         let found = packages.installed.iter().find(|package| names.contains(&package.name.as_str()));
         found.map(|package| package.version.clone())
@@ -62,7 +63,7 @@ pub fn finish(boot: &mut Boot, packages: &Packages, grub_disks: Vec<String>) {
     }
 }
 
-fn read_firmware(probe: &mut Probe, boot: &mut Boot) {
+fn read_firmware(probe: &mut SystemProbe, boot: &mut BootConfig) {
     boot.firmware = if probe.is_dir("/sys/firmware/efi") {
         Firmware::Uefi
     } else if probe.exists("/proc/device-tree/compatible") {
@@ -76,7 +77,7 @@ fn read_firmware(probe: &mut Probe, boot: &mut Boot) {
         return;
     }
     boot.firmware_bits = probe.peek("/sys/firmware/efi/fw_platform_size").and_then(|bits| bits.parse().ok());
-    let state = probe.beginning(SECURE_BOOT, 16);
+    let state = probe.read_prefix(SECURE_BOOT, 16);
     boot.secure_boot = state.and_then(|bytes| bytes.get(4).map(|byte| *byte == 1));
     if let Some(output) = probe.run("efibootmgr.txt", "efibootmgr", &["-v"]) {
         boot.efi = efi::parse(&output);
@@ -86,8 +87,8 @@ fn read_firmware(probe: &mut Probe, boot: &mut Boot) {
     }
 }
 
-fn kernels(probe: &mut Probe) -> Vec<Kernel> {
-    let mut found: BTreeMap<String, Kernel> = BTreeMap::new();
+fn kernels(probe: &mut SystemProbe) -> Vec<InstalledKernel> {
+    let mut found: BTreeMap<String, InstalledKernel> = BTreeMap::new();
     let names = probe.list("/boot");
     for name in &names {
         let release =
@@ -123,7 +124,7 @@ fn kernels(probe: &mut Probe) -> Vec<Kernel> {
     found.into_values().collect()
 }
 
-fn initramfs(probe: &mut Probe) -> Option<Initramfs> {
+fn initramfs(probe: &mut SystemProbe) -> Option<Initramfs> {
     let tools = [
         ("initramfs-tools", "/usr/sbin/update-initramfs", "/etc/initramfs-tools"),
         ("dracut", "/usr/bin/dracut", "/etc/dracut.conf.d"),
@@ -131,7 +132,7 @@ fn initramfs(probe: &mut Probe) -> Option<Initramfs> {
         ("booster", "/usr/bin/booster", "/etc/booster.yaml"),
     ];
     let (tool, _, configuration) = tools.into_iter().find(|(_, program, _)| probe.exists(program))?;
-    probe.keep_tree(configuration, false);
+    probe.capture_tree(configuration, false);
     for file in ["/etc/dracut.conf", "/etc/mkinitcpio.conf"] {
         if probe.exists(file) {
             probe.file(file);
@@ -140,9 +141,10 @@ fn initramfs(probe: &mut Probe) -> Option<Initramfs> {
     Some(Initramfs { tool: tool.to_owned(), version: None })
 }
 
-fn loaders(probe: &mut Probe) -> Vec<Loader> {
-    let efi_directory = EFI_DIRECTORIES.into_iter().find(|place| probe.is_dir(&format!("{place}/EFI")));
-    let programs = efi_directory.map(|place| efi_programs(probe, place)).unwrap_or_default();
+fn loaders(probe: &mut SystemProbe) -> Vec<BootLoader> {
+    let efi_directory =
+        EFI_DIRECTORIES.into_iter().find(|mount_point| probe.is_dir(&format!("{mount_point}/EFI")));
+    let programs = efi_directory.map(|mount_point| efi_programs(probe, mount_point)).unwrap_or_default();
     let mut found = grub(probe, efi_directory, &programs);
     let conf = ["/efi/loader/loader.conf", "/boot/efi/loader/loader.conf", "/boot/loader/loader.conf"];
     if let Some(path) = conf.into_iter().find(|path| probe.exists(path)) {
@@ -150,14 +152,14 @@ fn loaders(probe: &mut Probe) -> Vec<Loader> {
         let setting = |line: &str| {
             line.split_once(char::is_whitespace).map(|(key, value)| (key.to_owned(), value.trim().to_owned()))
         };
-        found.push(Loader {
+        found.push(BootLoader {
             name: "systemd-boot".to_owned(),
             platform: "efi".to_owned(),
             configuration: Some(path.to_owned()),
             efi_directory: efi_directory.map(str::to_owned),
-            efi_programs: with(&programs, "/systemd/"),
+            efi_programs: paths_containing(&programs, "/systemd/"),
             settings: text::lines(&file, "#").filter_map(setting).collect(),
-            ..Loader::default()
+            ..BootLoader::default()
         });
     }
     let others = [
@@ -168,11 +170,11 @@ fn loaders(probe: &mut Probe) -> Vec<Loader> {
     for (name, platform, path) in others {
         if probe.exists(path) {
             probe.file(path);
-            found.push(Loader {
+            found.push(BootLoader {
                 name: name.to_owned(),
                 platform: platform.to_owned(),
                 configuration: Some(path.to_owned()),
-                ..Loader::default()
+                ..BootLoader::default()
             });
         }
     }
@@ -180,7 +182,7 @@ fn loaders(probe: &mut Probe) -> Vec<Loader> {
 }
 
 /// One entry for each platform that GRUB is installed for.
-fn grub(probe: &mut Probe, efi_directory: Option<&str>, programs: &[String]) -> Vec<Loader> {
+fn grub(probe: &mut SystemProbe, efi_directory: Option<&str>, programs: &[String]) -> Vec<BootLoader> {
     let Some(directory) = ["/boot/grub", "/boot/grub2"].into_iter().find(|path| probe.is_dir(path)) else {
         return Vec::new();
     };
@@ -205,31 +207,31 @@ fn grub(probe: &mut Probe, efi_directory: Option<&str>, programs: &[String]) -> 
     if probe.exists(&configuration) {
         probe.file(&configuration);
     }
-    probe.keep_tree("/etc/grub.d", false);
+    probe.capture_tree("/etc/grub.d", false);
     let loader = |platform: String| {
         let is_efi = platform.ends_with("-efi");
-        Loader {
+        BootLoader {
             name: "grub".to_owned(),
             configuration: Some(configuration.clone()),
             efi_directory: efi_directory.filter(|_| is_efi).map(str::to_owned),
-            efi_programs: if is_efi { with(programs, "") } else { Vec::new() },
+            efi_programs: if is_efi { paths_containing(programs, "") } else { Vec::new() },
             settings: settings.clone(),
             platform,
-            ..Loader::default()
+            ..BootLoader::default()
         }
     };
     platforms.into_iter().map(loader).collect()
 }
 
-fn with(programs: &[String], part: &str) -> Vec<String> {
+fn paths_containing(programs: &[String], part: &str) -> Vec<String> {
     programs.iter().filter(|path| path.to_ascii_lowercase().contains(part)).cloned().collect()
 }
 
 /// Programs such as `/EFI/debian/shimx64.efi`, sorted.
-fn efi_programs(probe: &mut Probe, place: &str) -> Vec<String> {
+fn efi_programs(probe: &mut SystemProbe, mount_point: &str) -> Vec<String> {
     let mut programs = Vec::new();
-    for vendor in probe.list(&format!("{place}/EFI")) {
-        for name in probe.list(&format!("{place}/EFI/{vendor}")) {
+    for vendor in probe.list(&format!("{mount_point}/EFI")) {
+        for name in probe.list(&format!("{mount_point}/EFI/{vendor}")) {
             if name.to_ascii_lowercase().ends_with(".efi") {
                 programs.push(format!("/EFI/{vendor}/{name}"));
             }

@@ -1,14 +1,14 @@
 //! Captures containers, images, volumes and networks of docker and podman.
 
-use crate::capture::probe::Probe;
-use crate::model::containers::{Containers, Engine};
+use crate::capture::probe::SystemProbe;
+use crate::model::containers::{ContainerEngine, ContainerInventory};
 use crate::parse::{containers, text};
 
 /// Maximum items per inspect command, because command lines are limited in length.
 const BATCH: usize = 200;
 
-pub fn collect(probe: &mut Probe) -> Containers {
-    let mut found = Containers::default();
+pub fn collect(probe: &mut SystemProbe) -> ContainerInventory {
+    let mut found = ContainerInventory::default();
     if !probe.is_live() {
         return found;
     }
@@ -22,14 +22,18 @@ pub fn collect(probe: &mut Probe) -> Containers {
     }
     for tree in ["/etc/containers/systemd", "/etc/docker"] {
         // Keeps daemon.json and registry certificates. Marked secret because of swarm and registry keys.
-        probe.keep_tree(tree, true);
+        probe.capture_tree(tree, true);
     }
     found
 }
 
-fn engine(probe: &mut Probe, program: &str, format: &str) -> Option<Engine> {
+fn engine(probe: &mut SystemProbe, program: &str, format: &str) -> Option<ContainerEngine> {
     let version = probe.run(&format!("{program}-version.txt"), program, &["version", "--format", format])?;
-    let mut engine = Engine { name: program.to_owned(), version: text::some(&version), ..Engine::default() };
+    let mut engine = ContainerEngine {
+        name: program.to_owned(),
+        version: text::non_empty(&version),
+        ..ContainerEngine::default()
+    };
     let parts: [(&str, &[&str], &[&str]); 4] = [
         ("containers", &["ps", "-aq", "--no-trunc"], &["inspect", "--type", "container"]),
         ("images", &["image", "ls", "-q", "--no-trunc"], &["image", "inspect"]),
@@ -60,7 +64,7 @@ fn engine(probe: &mut Probe, program: &str, format: &str) -> Option<Engine> {
 }
 
 /// Adds the parsed output to `engine`. Returns false if it cannot be parsed.
-fn read(what: &str, output: &str, engine: &mut Engine) -> bool {
+fn read(what: &str, output: &str, engine: &mut ContainerEngine) -> bool {
     fn add<T>(place: &mut Vec<T>, found: Option<Vec<T>>) -> bool {
         let is_read = found.is_some();
         place.extend(found.unwrap_or_default());

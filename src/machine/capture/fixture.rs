@@ -7,9 +7,9 @@ use std::time::Duration;
 use engine::base::limits;
 use engine::base::monitor::Interrupt;
 use engine::sys::error::{SysError, SysResult};
-use engine::sys::rooted::{ReadFile, Rooted};
+use engine::sys::rooted::{FilePrefix, RootedDir};
 
-use crate::capture::machine::{Answer, Call, Machine};
+use crate::capture::machine::{CallOutcome, MachineAccess, ProgramCall};
 
 pub fn recordings() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../../fixtures/system")
@@ -18,21 +18,21 @@ pub fn recordings() -> PathBuf {
 /// A recording: `files/` is the machine's `/`, and `outputs/` contains the output of its programs. It has
 /// the layout of a capture, so `lifeboat system capture --output DIR` creates one.
 pub struct Recorded {
-    files: Rooted,
+    files: RootedDir,
     outputs: PathBuf,
 }
 
 impl Recorded {
     pub fn open(directory: &Path) -> Self {
-        Self { files: Rooted::open(&directory.join("files")).unwrap(), outputs: directory.join("outputs") }
+        Self { files: RootedDir::open(&directory.join("files")).unwrap(), outputs: directory.join("outputs") }
     }
 }
 
-fn ran(output: Vec<u8>) -> Answer {
-    Answer::Ran { output, is_cut: false, status: Some(0), is_timed_out: false, report: String::new() }
+fn ran(output: Vec<u8>) -> CallOutcome {
+    CallOutcome::Ran { output, is_cut: false, status: Some(0), is_timed_out: false, report: String::new() }
 }
 
-impl Machine for Recorded {
+impl MachineAccess for Recorded {
     fn root(&self) -> &str {
         "/"
     }
@@ -41,11 +41,11 @@ impl Machine for Recorded {
         self.outputs.join("lsblk.json").exists()
     }
 
-    fn run(&self, call: &Call, _: Duration, _: &Interrupt) -> Answer {
-        std::fs::read(self.outputs.join(&call.name)).map_or(Answer::Missing, ran)
+    fn run(&self, call: &ProgramCall, _: Duration, _: &Interrupt) -> CallOutcome {
+        std::fs::read(self.outputs.join(&call.name)).map_or(CallOutcome::NotInstalled, ran)
     }
 
-    fn read(&self, path: &str, max_bytes: usize, devices: bool) -> SysResult<ReadFile> {
+    fn read(&self, path: &str, max_bytes: usize, devices: bool) -> SysResult<FilePrefix> {
         self.files.read(path, max_bytes, devices)
     }
 
@@ -67,7 +67,7 @@ impl Machine for Recorded {
 }
 
 /// A stand-in for programs.
-pub type Program = dyn Fn(&Call, Duration) -> Answer + Send + Sync;
+pub type Program = dyn Fn(&ProgramCall, Duration) -> CallOutcome + Send + Sync;
 
 /// A machine whose programs and files are defined by the test.
 #[derive(Default)]
@@ -97,7 +97,7 @@ fn none(path: &str) -> SysError {
     SysError::new("read", path, std::io::Error::from(std::io::ErrorKind::NotFound))
 }
 
-impl Machine for Scripted {
+impl MachineAccess for Scripted {
     fn root(&self) -> &str {
         "/"
     }
@@ -106,11 +106,13 @@ impl Machine for Scripted {
         true
     }
 
-    fn run(&self, call: &Call, limit: Duration, _: &Interrupt) -> Answer {
-        self.programs.get(call.program.as_str()).map_or(Answer::Missing, |answer| answer(call, limit))
+    fn run(&self, call: &ProgramCall, limit: Duration, _: &Interrupt) -> CallOutcome {
+        self.programs
+            .get(call.program.as_str())
+            .map_or(CallOutcome::NotInstalled, |answer| answer(call, limit))
     }
 
-    fn read(&self, path: &str, max_bytes: usize, _: bool) -> SysResult<ReadFile> {
+    fn read(&self, path: &str, max_bytes: usize, _: bool) -> SysResult<FilePrefix> {
         if self.hangs_on == Some(path) {
             loop {
                 std::thread::park();
@@ -119,7 +121,7 @@ impl Machine for Scripted {
         let bytes = self.files.get(path).ok_or_else(|| none(path))?;
         let is_cut = bytes.len() > max_bytes;
         let bytes = bytes[..bytes.len().min(max_bytes)].to_vec();
-        Ok(ReadFile { bytes, is_cut, ..ReadFile::default() })
+        Ok(FilePrefix { bytes, is_truncated: is_cut, ..FilePrefix::default() })
     }
 
     fn list(&self, path: &str) -> SysResult<Vec<String>> {

@@ -12,22 +12,22 @@ use std::time::Duration;
 
 use engine::base::limits;
 use engine::base::monitor::Interrupt;
-use engine::sys::child::{Ending, Environment};
-use engine::sys::command::{Cut, Input, Invocation};
+use engine::sys::child::{ChildEnvironment, ExitReason};
+use engine::sys::command::{ChildInput, Invocation, KillReason};
 use engine::sys::error::SysResult;
-use engine::sys::rooted::{ReadFile, Rooted};
+use engine::sys::rooted::{FilePrefix, RootedDir};
 
 const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Call {
+pub struct ProgramCall {
     /// The file name under which the output is kept, such as `lsblk.json`.
     pub name: String,
     pub program: String,
     pub arguments: Vec<String>,
 }
 
-impl Call {
+impl ProgramCall {
     pub fn display(&self) -> String {
         let words = std::iter::once(&self.program).chain(&self.arguments);
         words.map(String::as_str).collect::<Vec<_>>().join(" ")
@@ -35,8 +35,8 @@ impl Call {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Answer {
-    Missing,
+pub enum CallOutcome {
+    NotInstalled,
     Ran {
         output: Vec<u8>,
         is_cut: bool,
@@ -48,17 +48,17 @@ pub enum Answer {
     },
 }
 
-pub trait Machine: Send + Sync {
+pub trait MachineAccess: Send + Sync {
     /// The directory that is treated as `/`, as the user named it.
     fn root(&self) -> &str;
 
     /// True if this is the running system, so that programs may ask the kernel about it.
     fn is_live(&self) -> bool;
 
-    fn run(&self, call: &Call, limit: Duration, interrupt: &Interrupt) -> Answer;
+    fn run(&self, call: &ProgramCall, limit: Duration, interrupt: &Interrupt) -> CallOutcome;
 
     /// Reads at most `max_bytes` of a file. Block devices are allowed only if `devices` is set.
-    fn read(&self, path: &str, max_bytes: usize, devices: bool) -> SysResult<ReadFile>;
+    fn read(&self, path: &str, max_bytes: usize, devices: bool) -> SysResult<FilePrefix>;
 
     fn list(&self, path: &str) -> SysResult<Vec<String>>;
 
@@ -70,24 +70,24 @@ pub trait Machine: Send + Sync {
 }
 
 #[derive(Debug)]
-pub struct Live {
+pub struct RealMachine {
     root: String,
-    files: Rooted,
+    files: RootedDir,
     is_live: bool,
 }
 
-impl Live {
+impl RealMachine {
     pub fn open(root: &Path) -> SysResult<Self> {
-        let files = Rooted::open(root)?;
+        let files = RootedDir::open(root)?;
         let is_live = files.is_own_root();
         // With the real root, `/proc` and `/dev` are accessed in the usual way.
-        let files = if is_live { Rooted::open(Path::new("/"))? } else { files };
+        let files = if is_live { RootedDir::open(Path::new("/"))? } else { files };
         let root = if is_live { "/".to_owned() } else { root.to_string_lossy().into_owned() };
         Ok(Self { root, files, is_live })
     }
 }
 
-impl Machine for Live {
+impl MachineAccess for RealMachine {
     fn root(&self) -> &str {
         &self.root
     }
@@ -96,32 +96,32 @@ impl Machine for Live {
         self.is_live
     }
 
-    fn run(&self, call: &Call, limit: Duration, interrupt: &Interrupt) -> Answer {
+    fn run(&self, call: &ProgramCall, limit: Duration, interrupt: &Interrupt) -> CallOutcome {
         let variables =
             [("PATH", PATH), ("LC_ALL", "C"), ("LANGUAGE", ""), ("LVM_SUPPRESS_FD_WARNINGS", "1")];
         let invocation = Invocation {
-            environment: Environment {
+            environment: ChildEnvironment {
                 directory: Some("/".into()),
                 variables: variables.map(|(name, value)| (name.into(), value.into())).into(),
-                ..Environment::default()
+                ..ChildEnvironment::default()
             },
             time_limit: Some(limit),
             output_max_bytes: Some(limits::SYSTEM_OUTPUT_MAX_BYTES),
             ..Invocation::new(&call.program, &call.arguments)
         };
-        match invocation.run(Input::Nothing, Some(interrupt)) {
-            Ok(finished) => Answer::Ran {
-                status: match (finished.cut, finished.ending) {
-                    (None, Ending::Exited(status)) => Some(status),
+        match invocation.run(ChildInput::Nothing, Some(interrupt)) {
+            Ok(finished) => CallOutcome::Ran {
+                status: match (finished.kill_reason, finished.exit) {
+                    (None, ExitReason::Exited(status)) => Some(status),
                     _ => None,
                 },
-                is_timed_out: finished.cut == Some(Cut::TimedOut),
+                is_timed_out: finished.kill_reason == Some(KillReason::TimedOut),
                 report: finished.describe(),
-                is_cut: finished.is_stdout_cut,
+                is_cut: finished.is_stdout_truncated,
                 output: finished.stdout,
             },
-            Err(error) if error.is_not_found() => Answer::Missing,
-            Err(error) => Answer::Ran {
+            Err(error) if error.is_not_found() => CallOutcome::NotInstalled,
+            Err(error) => CallOutcome::Ran {
                 output: Vec::new(),
                 is_cut: false,
                 status: None,
@@ -131,7 +131,7 @@ impl Machine for Live {
         }
     }
 
-    fn read(&self, path: &str, max_bytes: usize, devices: bool) -> SysResult<ReadFile> {
+    fn read(&self, path: &str, max_bytes: usize, devices: bool) -> SysResult<FilePrefix> {
         self.files.read(path, max_bytes, devices)
     }
 

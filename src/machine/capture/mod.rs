@@ -31,17 +31,17 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use engine::base::limits;
-use engine::base::monitor::{Event, Interrupt, Monitor};
+use engine::base::monitor::{Interrupt, Monitor, MonitorEvent};
 use engine::base::time::Timestamp;
 use engine::sys::error::SysResult;
 use serde::Serialize;
 
-use crate::capture::machine::{Live, Machine};
-use crate::capture::probe::{Kept, Probe};
-use crate::model::boot::Boot;
-use crate::model::network::Network;
-use crate::model::storage::{DeviceKind, Storage};
-use crate::model::{CollectorReport, Outcome, SCHEMA, SystemState};
+use crate::capture::machine::{MachineAccess, RealMachine};
+use crate::capture::probe::{CapturedFile, SystemProbe};
+use crate::model::boot::BootConfig;
+use crate::model::network::NetworkState;
+use crate::model::storage::{DeviceKind, StorageLayout};
+use crate::model::{CollectorOutcome, CollectorReport, SCHEMA, SystemState};
 
 /// Default time limit for each collector.
 const TIME_LIMIT: Duration = Duration::from_secs(120);
@@ -51,7 +51,7 @@ const GRACE: Duration = Duration::from_secs(8);
 const POLL: Duration = Duration::from_millis(50);
 
 #[derive(Clone, Debug)]
-pub struct Options {
+pub struct CaptureOptions {
     /// The directory that is treated as `/`.
     pub root: PathBuf,
     /// Keep LUKS headers. Anyone with a header and an old passphrase can open the disk for ever.
@@ -60,7 +60,7 @@ pub struct Options {
     pub now: Timestamp,
 }
 
-impl Options {
+impl CaptureOptions {
     /// Default options for capturing the running system at `now`.
     pub fn new(now: Timestamp) -> Self {
         Self { root: PathBuf::from("/"), keeps_luks_headers: false, time_limit: TIME_LIMIT, now }
@@ -69,29 +69,29 @@ impl Options {
 
 /// A captured state, with the files that it comes from.
 #[derive(Clone, Debug, Default)]
-pub struct Captured {
+pub struct SystemCapture {
     pub state: SystemState,
     /// The files, in the order of `state.files`.
-    pub files: Vec<Kept>,
+    pub files: Vec<CapturedFile>,
 }
 
-type Collector = fn(&mut Probe) -> Section;
+type SectionCollector = fn(&mut SystemProbe) -> StateSection;
 
-const COLLECTORS: [(&str, Collector); 10] = [
-    ("accounts", |probe| Section::new(accounts::collect(probe), |state| &mut state.accounts)),
-    ("boot", |probe| Section::new(boot::collect(probe), |state| &mut state.boot)),
-    ("containers", |probe| Section::new(containers::collect(probe), |state| &mut state.containers)),
-    ("host", |probe| Section::new(host::collect(probe), |state| &mut state.host)),
-    ("network", |probe| Section::new(network::collect(probe), |state| &mut state.network)),
-    ("packages", |probe| Section::new(packages::collect(probe), |state| &mut state.packages)),
-    ("schedules", |probe| Section::new(schedules::collect(probe), |state| &mut state.schedules)),
-    ("services", |probe| Section::new(services::collect(probe), |state| &mut state.services)),
-    ("settings", |probe| Section::new(settings::collect(probe), |state| &mut state.settings)),
-    ("storage", |probe| Section::new(storage::collect(probe), |state| &mut state.storage)),
+const COLLECTORS: [(&str, SectionCollector); 10] = [
+    ("accounts", |probe| StateSection::new(accounts::collect(probe), |state| &mut state.accounts)),
+    ("boot", |probe| StateSection::new(boot::collect(probe), |state| &mut state.boot)),
+    ("containers", |probe| StateSection::new(containers::collect(probe), |state| &mut state.containers)),
+    ("host", |probe| StateSection::new(host::collect(probe), |state| &mut state.host)),
+    ("network", |probe| StateSection::new(network::collect(probe), |state| &mut state.network)),
+    ("packages", |probe| StateSection::new(packages::collect(probe), |state| &mut state.packages)),
+    ("schedules", |probe| StateSection::new(schedules::collect(probe), |state| &mut state.schedules)),
+    ("services", |probe| StateSection::new(services::collect(probe), |state| &mut state.services)),
+    ("settings", |probe| StateSection::new(settings::collect(probe), |state| &mut state.settings)),
+    ("storage", |probe| StateSection::new(storage::collect(probe), |state| &mut state.storage)),
 ];
 
 /// One collector's part of the document.
-struct Section {
+struct StateSection {
     is_empty: bool,
     /// The section's size as compact JSON.
     json_bytes: u64,
@@ -99,7 +99,7 @@ struct Section {
     put: Box<dyn FnOnce(&mut SystemState) + Send>,
 }
 
-impl Section {
+impl StateSection {
     fn new<T>(section: T, place: fn(&mut SystemState) -> &mut T) -> Self
     where
         T: Default + PartialEq + Serialize + Send + 'static,
@@ -114,8 +114,8 @@ impl Section {
 
 struct CollectorOutput {
     index: usize,
-    section: Section,
-    kept: Vec<Kept>,
+    section: StateSection,
+    raw_files: Vec<CapturedFile>,
     warnings: Vec<String>,
     is_timed_out: bool,
     elapsed: Duration,
@@ -123,44 +123,48 @@ struct CollectorOutput {
 
 /// Captures the system below `options.root`. Fails only if that directory cannot be opened; any other problem
 /// becomes a collector warning.
-pub fn capture(options: &Options, interrupt: &Interrupt, monitor: &dyn Monitor) -> SysResult<Captured> {
-    let machine = Live::open(&options.root)?;
+pub fn capture(
+    options: &CaptureOptions,
+    interrupt: &Interrupt,
+    monitor: &dyn Monitor,
+) -> SysResult<SystemCapture> {
+    let machine = RealMachine::open(&options.root)?;
     Ok(capture_machine(Arc::new(machine), options, interrupt, monitor))
 }
 
 /// The devices and mounts of the running system, in a fraction of a second.
-pub fn storage_in_brief(interrupt: &Interrupt) -> Storage {
-    section(storage::collect_in_brief, interrupt)
+pub fn storage_summary(interrupt: &Interrupt) -> StorageLayout {
+    collect_live(storage::collect_summary, interrupt)
 }
 
 /// The devices and mounts, with the details of their contents. `probed` is the output of `blkid -p -o export` for newly
 /// created devices, for which udev and blkid's cache may be stale.
-pub fn storage_now(probed: &str, interrupt: &Interrupt) -> Storage {
-    section(|probe| storage::collect_knowing(probe, probed), interrupt)
+pub fn current_storage(probed: &str, interrupt: &Interrupt) -> StorageLayout {
+    collect_live(|probe| storage::collect_with_probed(probe, probed), interrupt)
 }
 
 /// The interfaces and routes of the running system.
-pub fn network_in_brief(interrupt: &Interrupt) -> Network {
-    section(network::collect_in_brief, interrupt)
+pub fn network_summary(interrupt: &Interrupt) -> NetworkState {
+    collect_live(network::collect_summary, interrupt)
 }
 
-pub fn boot_now(interrupt: &Interrupt) -> Boot {
-    section(boot::collect, interrupt)
+pub fn current_boot(interrupt: &Interrupt) -> BootConfig {
+    collect_live(boot::collect, interrupt)
 }
 
-fn section<T: Default>(collect: impl FnOnce(&mut Probe) -> T, interrupt: &Interrupt) -> T {
-    let Ok(machine) = Live::open(Path::new("/")) else { return T::default() };
-    collect(&mut Probe::new(Arc::new(machine), interrupt.clone(), Instant::now() + TIME_LIMIT))
+fn collect_live<T: Default>(collect: impl FnOnce(&mut SystemProbe) -> T, interrupt: &Interrupt) -> T {
+    let Ok(machine) = RealMachine::open(Path::new("/")) else { return T::default() };
+    collect(&mut SystemProbe::new(Arc::new(machine), interrupt.clone(), Instant::now() + TIME_LIMIT))
 }
 
 pub fn capture_machine(
-    machine: Arc<dyn Machine>,
-    options: &Options,
+    machine: Arc<dyn MachineAccess>,
+    options: &CaptureOptions,
     interrupt: &Interrupt,
     monitor: &dyn Monitor,
-) -> Captured {
-    monitor.event(Event::Stage("looking at the system"));
-    let mut captured = Captured::default();
+) -> SystemCapture {
+    monitor.event(MonitorEvent::Stage("looking at the system"));
+    let mut captured = SystemCapture::default();
     captured.state = SystemState {
         schema: SCHEMA.to_owned(),
         captured: options.now,
@@ -169,61 +173,68 @@ pub fn capture_machine(
         ..SystemState::default()
     };
     let begun = Instant::now();
-    let yields = start(&machine, options, interrupt, begun + options.time_limit);
+    let outputs = start(&machine, options, interrupt, begun + options.time_limit);
     let mut missing: Vec<bool> = vec![true; COLLECTORS.len()];
     let last = begun + options.time_limit + GRACE;
     while missing.contains(&true) {
         let left = last.saturating_duration_since(Instant::now());
-        match yields.recv_timeout(left.min(POLL)) {
+        match outputs.recv_timeout(left.min(POLL)) {
             Ok(one) => {
                 missing[one.index] = false;
-                take(one, &mut captured);
+                merge_output(one, &mut captured);
             }
             Err(RecvTimeoutError::Timeout) if !left.is_zero() && !interrupt.is_set() => {}
             // All threads have ended, or the wait timed out or was interrupted.
             Err(_) => break,
         }
     }
-    let left_behind = |(index, (name, _)): (usize, &(&str, Collector))| {
-        missing[index].then(|| give_up(name, begun.elapsed(), options.time_limit))
+    let left_behind = |(index, (name, _)): (usize, &(&str, SectionCollector))| {
+        missing[index].then(|| abandoned_report(name, begun.elapsed(), options.time_limit))
     };
     captured.state.collectors.extend(COLLECTORS.iter().enumerate().filter_map(left_behind));
     finish(&mut captured);
     for report in &captured.state.collectors {
         for warning in &report.warnings {
-            monitor.event(Event::Warning(&format!("system state, {}: {warning}", report.name)));
+            monitor.event(MonitorEvent::Warning(&format!("system state, {}: {warning}", report.name)));
         }
     }
     captured
 }
 
 fn start(
-    machine: &Arc<dyn Machine>,
-    options: &Options,
+    machine: &Arc<dyn MachineAccess>,
+    options: &CaptureOptions,
     interrupt: &Interrupt,
     deadline: Instant,
 ) -> Receiver<CollectorOutput> {
-    let (sender, yields) = mpsc::channel();
+    let (sender, outputs) = mpsc::channel();
     for (index, (name, collect)) in COLLECTORS.into_iter().enumerate() {
-        let mut probe = Probe::new(Arc::clone(machine), interrupt.clone(), deadline);
+        let mut probe = SystemProbe::new(Arc::clone(machine), interrupt.clone(), deadline);
         probe.keeps_luks_headers = options.keeps_luks_headers;
         let sender = sender.clone();
         let work = move || {
             let begun = Instant::now();
             let section = collect(&mut probe);
-            let Probe { kept, warnings, is_timed_out, .. } = probe;
+            let SystemProbe { raw_files: kept, warnings, is_timed_out, .. } = probe;
             // The receiver is gone if the result is too late.
             let elapsed = begun.elapsed();
-            let _ = sender.send(CollectorOutput { index, section, kept, warnings, is_timed_out, elapsed });
+            let _ = sender.send(CollectorOutput {
+                index,
+                section,
+                raw_files: kept,
+                warnings,
+                is_timed_out,
+                elapsed,
+            });
         };
         // If spawning fails, the sender is dropped and the collector is reported as having no result.
         drop(thread::Builder::new().name(format!("capture-{name}")).spawn(work));
     }
-    yields
+    outputs
 }
 
 /// The report for a collector that never returned a result.
-fn give_up(name: &str, elapsed: Duration, limit: Duration) -> CollectorReport {
+fn abandoned_report(name: &str, elapsed: Duration, limit: Duration) -> CollectorReport {
     let is_late = elapsed >= limit;
     let why = if is_late {
         format!("it did not finish within {} s and was abandoned", limit.as_secs())
@@ -232,16 +243,16 @@ fn give_up(name: &str, elapsed: Duration, limit: Duration) -> CollectorReport {
     };
     CollectorReport {
         name: name.to_owned(),
-        outcome: if is_late { Outcome::TimedOut } else { Outcome::Failed },
+        outcome: if is_late { CollectorOutcome::TimedOut } else { CollectorOutcome::Failed },
         warnings: vec![why],
         milliseconds: elapsed.as_millis() as u64,
     }
 }
 
 /// Adds the result of a collector to the document.
-fn take(mut one: CollectorOutput, captured: &mut Captured) {
+fn merge_output(mut one: CollectorOutput, captured: &mut SystemCapture) {
     let state = &mut captured.state;
-    let Section { mut is_empty, json_bytes, put } = one.section;
+    let StateSection { mut is_empty, json_bytes, put } = one.section;
     if json_bytes > limits::SYSTEM_SECTION_MAX_BYTES {
         is_empty = true;
         one.warnings.push(format!("the state is implausibly large: {json_bytes} bytes"));
@@ -249,11 +260,11 @@ fn take(mut one: CollectorOutput, captured: &mut Captured) {
         put(state);
     }
     let outcome = match (one.is_timed_out, one.warnings.is_empty(), is_empty) {
-        (true, _, _) => Outcome::TimedOut,
-        (_, false, true) => Outcome::Failed,
-        (_, false, false) => Outcome::Partial,
-        (_, true, true) => Outcome::Absent,
-        (_, true, false) => Outcome::Complete,
+        (true, _, _) => CollectorOutcome::TimedOut,
+        (_, false, true) => CollectorOutcome::Failed,
+        (_, false, false) => CollectorOutcome::Partial,
+        (_, true, true) => CollectorOutcome::Absent,
+        (_, true, false) => CollectorOutcome::Complete,
     };
     state.collectors.push(CollectorReport {
         name: COLLECTORS[one.index].0.to_owned(),
@@ -261,11 +272,11 @@ fn take(mut one: CollectorOutput, captured: &mut Captured) {
         warnings: one.warnings,
         milliseconds: one.elapsed.as_millis() as u64,
     });
-    captured.files.extend(one.kept);
+    captured.files.extend(one.raw_files);
 }
 
 /// Fills in fields that depend on several sections, and sorts the lists.
-fn finish(captured: &mut Captured) {
+fn finish(captured: &mut SystemCapture) {
     let state = &mut captured.state;
     let mut disks = Vec::new();
     for device in &state.storage.devices {

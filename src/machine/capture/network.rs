@@ -1,11 +1,11 @@
 //! Captures interfaces, addresses, routes, rules, name resolution and the firewall, with their files.
 
-use crate::capture::probe::Probe;
-use crate::model::network::{Dns, Firewall, Interface, Network};
+use crate::capture::probe::SystemProbe;
+use crate::model::network::{Dns, Firewall, NetworkInterface, NetworkState};
 use crate::parse::{ip, names, nft};
 
 /// Directories with network configuration, whether they have secrets, and the program that reads them.
-const TREES: [(&str, bool, &str); 8] = [
+const CONFIG_DIRECTORIES: [(&str, bool, &str); 8] = [
     ("/etc/netplan", true, "netplan"),
     ("/etc/NetworkManager/system-connections", true, "networkmanager"),
     ("/etc/NetworkManager/conf.d", false, ""),
@@ -24,10 +24,10 @@ const FIREWALLS: [(&str, &str); 5] = [
     ("/etc/nftables.d", ""),
 ];
 
-pub fn collect(probe: &mut Probe) -> Network {
-    let mut network = Network::default();
-    for (tree, is_secret, manager) in TREES {
-        let files = probe.keep_tree(tree, is_secret);
+pub fn collect(probe: &mut SystemProbe) -> NetworkState {
+    let mut network = NetworkState::default();
+    for (tree, is_secret, manager) in CONFIG_DIRECTORIES {
+        let files = probe.capture_tree(tree, is_secret);
         if !files.is_empty() && !manager.is_empty() && is_used(probe, manager) {
             network.managers.push(manager.to_owned());
         }
@@ -45,14 +45,14 @@ pub fn collect(probe: &mut Probe) -> Network {
     network
 }
 
-pub fn collect_in_brief(probe: &mut Probe) -> Network {
-    let mut network = Network::default();
+pub fn collect_summary(probe: &mut SystemProbe) -> NetworkState {
+    let mut network = NetworkState::default();
     read_kernel(probe, &mut network);
     network
 }
 
 /// Checks for the manager's program, because removed packages leave their directories behind.
-fn is_used(probe: &Probe, manager: &str) -> bool {
+fn is_used(probe: &SystemProbe, manager: &str) -> bool {
     let programs: &[&str] = match manager {
         "netplan" => &["/usr/sbin/netplan"],
         "networkmanager" => &["/usr/sbin/NetworkManager"],
@@ -64,7 +64,7 @@ fn is_used(probe: &Probe, manager: &str) -> bool {
     programs.iter().any(|program| probe.exists(program))
 }
 
-fn dns(probe: &mut Probe) -> Dns {
+fn dns(probe: &mut SystemProbe) -> Dns {
     let link = probe.link("/etc/resolv.conf");
     let manager = match link.as_deref() {
         Some(link) if link.contains("systemd/resolve") => Some("systemd-resolved"),
@@ -85,7 +85,7 @@ fn dns(probe: &mut Probe) -> Dns {
     dns
 }
 
-fn read_kernel(probe: &mut Probe, network: &mut Network) {
+fn read_kernel(probe: &mut SystemProbe, network: &mut NetworkState) {
     let output = probe.run("ip-address.json", "ip", &["-j", "-d", "address", "show"]);
     network.interfaces = read_json(probe, output, "ip address", ip::parse_addresses);
     for interface in &mut network.interfaces {
@@ -102,7 +102,7 @@ fn read_kernel(probe: &mut Probe, network: &mut Network) {
 }
 
 fn read_json<T>(
-    probe: &mut Probe,
+    probe: &mut SystemProbe,
     output: Option<String>,
     what: &str,
     parse: impl Fn(&str) -> Option<Vec<T>>,
@@ -116,7 +116,7 @@ fn read_json<T>(
     found.unwrap_or_default()
 }
 
-fn read_hardware(probe: &Probe, interface: &mut Interface) {
+fn read_hardware(probe: &SystemProbe, interface: &mut NetworkInterface) {
     if interface.name.contains('/') {
         return;
     }
@@ -126,10 +126,10 @@ fn read_hardware(probe: &Probe, interface: &mut Interface) {
     interface.driver = last(probe.link(&format!("{device}/driver")));
 }
 
-fn firewall(probe: &mut Probe) -> Firewall {
+fn firewall(probe: &mut SystemProbe) -> Firewall {
     let mut firewall = Firewall::default();
     for (tree, manager) in FIREWALLS {
-        if !probe.keep_tree(tree, false).is_empty() && !manager.is_empty() {
+        if !probe.capture_tree(tree, false).is_empty() && !manager.is_empty() {
             firewall.managers.push(manager.to_owned());
         }
     }

@@ -1,10 +1,10 @@
 //! Captures installed software and its repositories: dpkg and apt, rpm with dnf or zypper, pacman.
 
-use crate::capture::probe::{Probe, kept_path};
+use crate::capture::probe::{SystemProbe, raw_file_path};
 use crate::model::packages::{Package, PackageManager, Packages, RepositoryKey};
 use crate::parse::{apt, dnf, dpkg, rpm, text};
 
-pub fn collect(probe: &mut Probe) -> Packages {
+pub fn collect(probe: &mut SystemProbe) -> Packages {
     let mut packages = if probe.exists("/var/lib/dpkg/status") {
         debian(probe)
     } else if ["/var/lib/rpm", "/usr/lib/sysimage/rpm"].iter().any(|path| probe.is_dir(path)) {
@@ -22,7 +22,7 @@ pub fn collect(probe: &mut Probe) -> Packages {
     packages
 }
 
-fn debian(probe: &mut Probe) -> Packages {
+fn debian(probe: &mut SystemProbe) -> Packages {
     let directory = format!("--admindir={}/var/lib/dpkg", probe.root().trim_end_matches('/'));
     let format = format!("-f={}", dpkg::FORMAT);
     let mut installed = match probe.run("dpkg-query.txt", "dpkg-query", &[&directory, "-W", &format]) {
@@ -34,7 +34,7 @@ fn debian(probe: &mut Probe) -> Packages {
     }
     // Without this file (apt has never run), every package is treated as manually installed.
     let states = probe.file("/var/lib/apt/extended_states").unwrap_or_default();
-    dpkg::mark(&mut installed, &states);
+    dpkg::mark_manual(&mut installed, &states);
     let architectures = probe.file("/var/lib/dpkg/arch").unwrap_or_default();
     let mut architectures = text::lines(&architectures, "#").map(str::to_owned);
     let own = installed.iter().find(|package| package.name == "dpkg" || package.name == "libc6");
@@ -58,20 +58,20 @@ fn debian(probe: &mut Probe) -> Packages {
         });
     }
     for directory in ["/etc/apt/preferences.d", "/etc/apt/apt.conf.d"] {
-        probe.keep_tree(directory, false);
+        probe.capture_tree(directory, false);
     }
     for file in ["/etc/apt/preferences", "/etc/apt/apt.conf"] {
         probe.file(file);
     }
     // Both paths contain repository passwords.
-    probe.secret("/etc/apt/auth.conf");
-    probe.keep_tree("/etc/apt/auth.conf.d", true);
+    probe.secret_file("/etc/apt/auth.conf");
+    probe.capture_tree("/etc/apt/auth.conf.d", true);
     let directories = ["/etc/apt/trusted.gpg.d", "/etc/apt/keyrings", "/usr/share/keyrings"];
     keep_keys(probe, &directories, &["/etc/apt/trusted.gpg"], &mut packages);
     packages
 }
 
-fn redhat(probe: &mut Probe) -> Packages {
+fn redhat(probe: &mut SystemProbe) -> Packages {
     let root = probe.root();
     let rooted: &[&str] = if root == "/" { &[] } else { &["--root", &root] };
     let arguments: Vec<&str> = rooted.iter().copied().chain(["-qa", "--qf", rpm::FORMAT]).collect();
@@ -80,8 +80,8 @@ fn redhat(probe: &mut Probe) -> Packages {
         probe.warn("rpm's database is there, but `rpm` did not print it");
     }
     let (mut installed, keys) = rpm::parse(&output.unwrap_or_default());
-    if let Some(list) = asked_for(probe, &root) {
-        rpm::mark(&mut installed, &list);
+    if let Some(list) = user_installed(probe, &root) {
+        rpm::mark_manual(&mut installed, &list);
     } else if let Some(automatic) = probe.file("/var/lib/zypp/AutoInstalled") {
         let names: Vec<&str> = text::lines(&automatic, "#").collect();
         installed.iter_mut().for_each(|one| one.is_manual = Some(!names.contains(&one.name.as_str())));
@@ -93,7 +93,7 @@ fn redhat(probe: &mut Probe) -> Packages {
         "/etc/zypp/locks",
     ];
     if let Some(file) = locks.into_iter().find_map(|path| probe.file(path)) {
-        rpm::hold(&mut installed, &file);
+        rpm::mark_held(&mut installed, &file);
     }
     let own = installed.iter().find(|package| package.name == "rpm" || package.name == "glibc");
     let mut packages = Packages {
@@ -120,7 +120,7 @@ fn redhat(probe: &mut Probe) -> Packages {
 }
 
 /// Asks dnf for the manually installed packages. Repositories are disabled to keep it offline.
-fn asked_for(probe: &mut Probe, root: &str) -> Option<String> {
+fn user_installed(probe: &mut SystemProbe, root: &str) -> Option<String> {
     let mut arguments = vec!["-q", "-C", "--disablerepo=*"];
     if root != "/" {
         arguments.extend(["--installroot", root]);
@@ -129,7 +129,7 @@ fn asked_for(probe: &mut Probe, root: &str) -> Option<String> {
     probe.run("dnf-userinstalled.txt", "dnf", &arguments)
 }
 
-fn arch(probe: &mut Probe) -> Packages {
+fn arch(probe: &mut SystemProbe) -> Packages {
     const DATABASE: &str = "/var/lib/pacman/local";
     let mut installed: Vec<Package> = Vec::new();
     for name in probe.list(DATABASE) {
@@ -137,8 +137,8 @@ fn arch(probe: &mut Probe) -> Packages {
         installed.extend(description.as_deref().and_then(dnf::parse_desc));
     }
     let conf = probe.file("/etc/pacman.conf").unwrap_or_default();
-    dnf::hold(&mut installed, &conf);
-    probe.keep_tree("/etc/pacman.d", false);
+    dnf::mark_held(&mut installed, &conf);
+    probe.capture_tree("/etc/pacman.d", false);
     let own = installed.iter().find(|package| package.name == "pacman");
     Packages {
         manager: PackageManager::Pacman,
@@ -150,16 +150,17 @@ fn arch(probe: &mut Probe) -> Packages {
 }
 
 /// Keeps the keyrings found in `directories` or listed in `files`.
-fn keep_keys(probe: &mut Probe, directories: &[&str], files: &[&str], packages: &mut Packages) {
-    let mut paths: Vec<String> = directories.iter().flat_map(|place| probe.keep_tree(place, false)).collect();
+fn keep_keys(probe: &mut SystemProbe, directories: &[&str], files: &[&str], packages: &mut Packages) {
+    let mut paths: Vec<String> =
+        directories.iter().flat_map(|place| probe.capture_tree(place, false)).collect();
     for file in files {
         if probe.file(file).is_some() {
             paths.push((*file).to_owned());
         }
     }
     for path in paths {
-        let kept = kept_path(&path);
-        if let Some(file) = probe.kept.iter().find(|one| one.file.path == kept) {
+        let kept = raw_file_path(&path);
+        if let Some(file) = probe.raw_files.iter().find(|one| one.file.path == kept) {
             packages.keys.push(RepositoryKey { hash: file.file.hash.clone(), file: Some(kept), path });
         }
     }

@@ -9,47 +9,47 @@ use std::time::Instant;
 use engine::base::limits;
 use engine::base::monitor::Interrupt;
 use engine::sys::error::SysError;
-use engine::sys::rooted::ReadFile;
+use engine::sys::rooted::FilePrefix;
 
-use crate::capture::machine::{Answer, Call, Machine};
+use crate::capture::machine::{CallOutcome, MachineAccess, ProgramCall};
 use crate::model::RawFile;
 
-/// Maximum depth for [`Probe::keep_tree`].
+/// Maximum depth for [`SystemProbe::capture_tree`].
 const TREE_DEPTH_MAX: u32 = 8;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Kept {
+pub struct CapturedFile {
     pub file: RawFile,
     pub bytes: Vec<u8>,
 }
 
 /// Runs programs and reads files for one collector, and keeps their output.
-pub struct Probe {
-    machine: Arc<dyn Machine>,
+pub struct SystemProbe {
+    machine: Arc<dyn MachineAccess>,
     interrupt: Interrupt,
     deadline: Instant,
     pub keeps_luks_headers: bool,
     /// Files and outputs kept beside the document.
-    pub kept: Vec<Kept>,
+    pub raw_files: Vec<CapturedFile>,
     /// Human-readable warnings about anything that could not be captured.
     pub warnings: Vec<String>,
     /// True if something was left out because of the time limit.
     pub is_timed_out: bool,
-    kept_bytes: usize,
+    raw_bytes: usize,
 }
 
-impl Probe {
+impl SystemProbe {
     /// Creates a probe of `machine` that works until `deadline`.
-    pub fn new(machine: Arc<dyn Machine>, interrupt: Interrupt, deadline: Instant) -> Self {
+    pub fn new(machine: Arc<dyn MachineAccess>, interrupt: Interrupt, deadline: Instant) -> Self {
         Self {
             machine,
             interrupt,
             deadline,
             keeps_luks_headers: false,
-            kept: Vec::new(),
+            raw_files: Vec::new(),
             warnings: Vec::new(),
             is_timed_out: false,
-            kept_bytes: 0,
+            raw_bytes: 0,
         }
     }
 
@@ -98,7 +98,7 @@ impl Probe {
         allowed: &[i32],
         is_secret: bool,
     ) -> Option<String> {
-        let call = Call {
+        let call = ProgramCall {
             name: name.to_owned(),
             program: program.to_owned(),
             arguments: arguments.iter().map(|argument| (*argument).to_owned()).collect(),
@@ -110,8 +110,8 @@ impl Probe {
             return None;
         }
         match self.machine.run(&call, left, &self.interrupt) {
-            Answer::Missing => None,
-            Answer::Ran { output, is_cut, status, is_timed_out, report } => {
+            CallOutcome::NotInstalled => None,
+            CallOutcome::Ran { output, is_cut, status, is_timed_out, report } => {
                 self.is_timed_out |= is_timed_out;
                 let is_fine = status.is_some_and(|status| status == 0 || allowed.contains(&status));
                 if !is_fine {
@@ -126,7 +126,7 @@ impl Probe {
                 let text = String::from_utf8_lossy(&output).into_owned();
                 let source = call.display();
                 let path = format!("outputs/{}", safe_name(name));
-                let read = ReadFile { bytes: output, is_cut, ..ReadFile::default() };
+                let read = FilePrefix { bytes: output, is_truncated: is_cut, ..FilePrefix::default() };
                 self.keep(path, source, read, is_secret);
                 Some(text)
             }
@@ -139,18 +139,18 @@ impl Probe {
     }
 
     /// Like [`Self::file`], for a file that contains secrets.
-    pub fn secret(&mut self, path: &str) -> Option<String> {
+    pub fn secret_file(&mut self, path: &str) -> Option<String> {
         self.read(path, true)
     }
 
     fn read(&mut self, path: &str, is_secret: bool) -> Option<String> {
         match self.machine.read(path, limits::SYSTEM_FILE_MAX_BYTES, false) {
             Ok(read) => {
-                if read.is_cut {
+                if read.is_truncated {
                     self.warn(format!("{path} is too long, and is truncated"));
                 }
                 let text = String::from_utf8_lossy(&read.bytes).into_owned();
-                self.keep(kept_path(path), path.to_owned(), read, is_secret);
+                self.keep(raw_file_path(path), path.to_owned(), read, is_secret);
                 Some(text)
             }
             Err(error) => {
@@ -176,7 +176,7 @@ impl Probe {
     }
 
     /// The first `count` bytes of a device or file.
-    pub fn beginning(&mut self, path: &str, count: usize) -> Option<Vec<u8>> {
+    pub fn read_prefix(&mut self, path: &str, count: usize) -> Option<Vec<u8>> {
         match self.machine.read(path, count, true) {
             Ok(read) => Some(read.bytes),
             Err(error) => {
@@ -224,13 +224,13 @@ impl Probe {
     }
 
     /// Keeps every file below a directory, without following links; returns their paths, sorted.
-    pub fn keep_tree(&mut self, directory: &str, is_secret: bool) -> Vec<String> {
+    pub fn capture_tree(&mut self, directory: &str, is_secret: bool) -> Vec<String> {
         let mut found = Vec::new();
         let mut open = vec![(directory.to_owned(), 0)];
         while let Some((directory, depth)) = open.pop() {
             for name in self.list(&directory) {
                 let path = format!("{directory}/{name}");
-                if self.link(&path).is_some() || self.kept.len() >= limits::SYSTEM_KEPT_MAX {
+                if self.link(&path).is_some() || self.raw_files.len() >= limits::SYSTEM_KEPT_MAX {
                     continue;
                 }
                 if !self.is_dir(&path) {
@@ -246,22 +246,22 @@ impl Probe {
 
     /// Keeps data that is neither a program's output nor a whole file.
     pub fn attach(&mut self, path: &str, source: &str, bytes: Vec<u8>, is_secret: bool) {
-        let read = ReadFile { bytes, ..ReadFile::default() };
+        let read = FilePrefix { bytes, ..FilePrefix::default() };
         self.keep(path.to_owned(), source.to_owned(), read, is_secret);
     }
 
-    fn keep(&mut self, path: String, source: String, read: ReadFile, is_secret: bool) {
-        if self.kept.iter().any(|kept| kept.file.path == path) {
+    fn keep(&mut self, path: String, source: String, read: FilePrefix, is_secret: bool) {
+        if self.raw_files.iter().any(|kept| kept.file.path == path) {
             return;
         }
         let size = read.bytes.len();
-        let is_full = self.kept.len() >= limits::SYSTEM_KEPT_MAX
-            || self.kept_bytes.saturating_add(size) > limits::SYSTEM_KEPT_MAX_BYTES;
+        let is_full = self.raw_files.len() >= limits::SYSTEM_KEPT_MAX
+            || self.raw_bytes.saturating_add(size) > limits::SYSTEM_KEPT_MAX_BYTES;
         if is_full {
             self.warn(format!("{source} is not kept: the limit for kept files is reached"));
             return;
         }
-        self.kept_bytes += size;
+        self.raw_bytes += size;
         let file = RawFile {
             path,
             source,
@@ -270,14 +270,14 @@ impl Probe {
             mode: read.mode,
             owner: read.owner,
             is_secret,
-            is_cut: read.is_cut,
+            is_cut: read.is_truncated,
         };
-        self.kept.push(Kept { file, bytes: read.bytes });
+        self.raw_files.push(CapturedFile { file, bytes: read.bytes });
     }
 }
 
 /// The path under which a captured file is kept. It cannot escape `files/`.
-pub fn kept_path(path: &str) -> String {
+pub fn raw_file_path(path: &str) -> String {
     let names = path.split('/').filter(|name| !matches!(*name, "" | "." | ".."));
     format!("files/{}", names.collect::<Vec<_>>().join("/"))
 }
@@ -291,11 +291,11 @@ pub fn safe_name(name: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{kept_path, safe_name};
+    use super::{raw_file_path, safe_name};
 
     #[test]
     fn names_of_kept_files_lead_nowhere_else() {
-        assert_eq!(kept_path("/etc/../../x//y/./z"), "files/etc/x/y/z");
+        assert_eq!(raw_file_path("/etc/../../x//y/./z"), "files/etc/x/y/z");
         assert_eq!(safe_name("../a b/c\n"), ".._a_b_c_");
         assert_eq!((safe_name(".."), safe_name("")), ("_".to_owned(), "_".to_owned()));
     }

@@ -1,13 +1,13 @@
 //! Captures crontabs of the system and of users.
 
-use crate::capture::probe::Probe;
+use crate::capture::probe::SystemProbe;
 use crate::model::services::Schedules;
 use crate::parse::cron;
 
 /// Directories of users' crontabs: Debian, SUSE, Red Hat.
 const SPOOLS: [&str; 3] = ["/var/spool/cron/crontabs", "/var/spool/cron/tabs", "/var/spool/cron"];
 
-pub fn collect(probe: &mut Probe) -> Schedules {
+pub fn collect(probe: &mut SystemProbe) -> Schedules {
     let mut schedules = Schedules::default();
     for path in ["/etc/crontab", "/etc/anacrontab"] {
         let Some(file) = probe.file(path) else { continue };

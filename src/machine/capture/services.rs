@@ -2,23 +2,23 @@
 
 use std::collections::BTreeMap;
 
-use crate::capture::probe::Probe;
-use crate::model::services::{Services, Unit};
+use crate::capture::probe::SystemProbe;
+use crate::model::services::{ServiceInventory, ServiceUnit};
 use crate::parse::systemd;
 
-pub fn collect(probe: &mut Probe) -> Services {
+pub fn collect(probe: &mut SystemProbe) -> ServiceInventory {
     let manager = manager(probe);
     let mut services = match manager {
         Some("systemd") => systemd(probe),
         Some("openrc") => openrc(probe),
         Some(_) => sysv(probe),
-        None => return Services::default(),
+        None => return ServiceInventory::default(),
     };
     services.manager = manager.map(str::to_owned);
     services
 }
 
-fn manager(probe: &Probe) -> Option<&'static str> {
+fn manager(probe: &SystemProbe) -> Option<&'static str> {
     let signs = [
         ("systemd", ["/usr/lib/systemd/systemd", "/lib/systemd/systemd"]),
         ("openrc", ["/sbin/openrc", "/usr/sbin/openrc"]),
@@ -27,14 +27,14 @@ fn manager(probe: &Probe) -> Option<&'static str> {
     signs.into_iter().find(|(_, paths)| paths.iter().any(|path| probe.exists(path))).map(|(name, _)| name)
 }
 
-fn systemd(probe: &mut Probe) -> Services {
-    let mut services = Services::default();
+fn systemd(probe: &mut SystemProbe) -> ServiceInventory {
+    let mut services = ServiceInventory::default();
     let root = format!("--root={}", probe.root());
     let list = ["list-unit-files", "--no-pager", "-o", "json"];
     let from_files: Vec<&str> = [root.as_str()].into_iter().chain(list).collect();
     // If systemd is too busy to answer, the files contain the same information.
-    let ways = [Some(list.to_vec()).filter(|_| probe.is_live()), Some(from_files)];
-    for arguments in ways.into_iter().flatten() {
+    let attempts = [Some(list.to_vec()).filter(|_| probe.is_live()), Some(from_files)];
+    for arguments in attempts.into_iter().flatten() {
         let output = probe.run("unit-files.json", "systemctl", &arguments);
         services.units = output.map(|output| systemd::parse_unit_files(&output)).unwrap_or_default();
         if !services.units.is_empty() {
@@ -52,7 +52,7 @@ fn systemd(probe: &mut Probe) -> Services {
         read_running(probe, &mut services);
     }
     for directory in ["/etc/systemd/system", "/etc/systemd/user"] {
-        services.local_files.extend(probe.keep_tree(directory, false));
+        services.local_files.extend(probe.capture_tree(directory, false));
     }
     for (path, _) in probe.files("/etc/systemd", |name| name.ends_with(".conf")) {
         services.local_files.push(path);
@@ -61,7 +61,7 @@ fn systemd(probe: &mut Probe) -> Services {
     services
 }
 
-fn read_running(probe: &mut Probe, services: &mut Services) {
+fn read_running(probe: &mut SystemProbe, services: &mut ServiceInventory) {
     let all = ["list-units", "--all", "--no-pager", "--plain", "-o", "json"];
     let states = probe.run("units.json", "systemctl", &all).map(|output| systemd::parse_units(&output));
     if let Some(states) = states {
@@ -81,17 +81,19 @@ fn read_running(probe: &mut Probe, services: &mut Services) {
 }
 
 /// Units according to the links below `/etc/systemd/system`, for systems without systemctl.
-fn linked_units(probe: &mut Probe) -> Vec<Unit> {
+fn linked_units(probe: &mut SystemProbe) -> Vec<ServiceUnit> {
     const DIRECTORY: &str = "/etc/systemd/system";
-    let mut found: BTreeMap<String, Unit> = BTreeMap::new();
+    let mut found: BTreeMap<String, ServiceUnit> = BTreeMap::new();
     for name in probe.list(DIRECTORY) {
         let path = format!("{DIRECTORY}/{name}");
         if probe.link(&path).as_deref() == Some("/dev/null") {
-            let unit = Unit { name: name.clone(), state: "masked".to_owned(), ..Unit::default() };
+            let unit =
+                ServiceUnit { name: name.clone(), state: "masked".to_owned(), ..ServiceUnit::default() };
             found.insert(name, unit);
         } else if name.ends_with(".wants") || name.ends_with(".requires") {
             for name in probe.list(&path) {
-                let unit = Unit { name: name.clone(), state: "enabled".to_owned(), ..Unit::default() };
+                let unit =
+                    ServiceUnit { name: name.clone(), state: "enabled".to_owned(), ..ServiceUnit::default() };
                 found.entry(name).or_insert(unit);
             }
         }
@@ -99,33 +101,42 @@ fn linked_units(probe: &mut Probe) -> Vec<Unit> {
     found.into_values().collect()
 }
 
-fn openrc(probe: &mut Probe) -> Services {
-    let mut services = Services { default_target: Some("default".to_owned()), ..Services::default() };
+fn openrc(probe: &mut SystemProbe) -> ServiceInventory {
+    let mut services =
+        ServiceInventory { default_target: Some("default".to_owned()), ..ServiceInventory::default() };
     for level in probe.list("/etc/runlevels") {
         for name in probe.list(&format!("/etc/runlevels/{level}")) {
-            services.units.push(Unit { name, state: format!("enabled in {level}"), ..Unit::default() });
+            services.units.push(ServiceUnit {
+                name,
+                state: format!("enabled in {level}"),
+                ..ServiceUnit::default()
+            });
         }
     }
     services.units.sort_by(|left, right| left.name.cmp(&right.name));
-    services.local_files = probe.keep_tree("/etc/conf.d", false);
+    services.local_files = probe.capture_tree("/etc/conf.d", false);
     services
 }
 
 /// Services of System V init: `S20ssh` in the directory of the usual run level means that `ssh` is started.
-fn sysv(probe: &mut Probe) -> Services {
+fn sysv(probe: &mut SystemProbe) -> ServiceInventory {
     let directories = ["/etc/rc5.d", "/etc/rc3.d", "/etc/rc2.d", "/etc/rc.d/rc3.d"];
     let Some(directory) = directories.into_iter().find(|path| probe.is_dir(path)) else {
-        return Services::default();
+        return ServiceInventory::default();
     };
     let started = |name: String| {
         let rest = name.strip_prefix('S')?;
         let unit = rest.trim_start_matches(|c: char| c.is_ascii_digit()).to_owned();
-        (unit.len() < rest.len()).then(|| Unit { name: unit, state: "enabled".to_owned(), ..Unit::default() })
+        (unit.len() < rest.len()).then(|| ServiceUnit {
+            name: unit,
+            state: "enabled".to_owned(),
+            ..ServiceUnit::default()
+        })
     };
-    let mut units: Vec<Unit> = probe.list(directory).into_iter().filter_map(started).collect();
+    let mut units: Vec<ServiceUnit> = probe.list(directory).into_iter().filter_map(started).collect();
     units.sort_by(|left, right| left.name.cmp(&right.name));
     probe.file("/etc/inittab");
-    Services { units, ..Services::default() }
+    ServiceInventory { units, ..ServiceInventory::default() }
 }
 
 #[cfg(test)]
@@ -137,15 +148,15 @@ mod tests {
 
     use super::*;
     use crate::capture::fixture::Scripted;
-    use crate::capture::machine::{Answer, Call};
+    use crate::capture::machine::{CallOutcome, ProgramCall};
 
     #[test]
     fn units_are_read_from_their_files_where_systemd_does_not_answer() {
         let mut machine = Scripted::default().holds("/usr/lib/systemd/systemd", b"");
-        let answer = |call: &Call, _: Duration| {
+        let answer = |call: &ProgramCall, _: Duration| {
             let is_offline = call.arguments.iter().any(|argument| argument == "--root=/");
             let units = r#"[{"unit_file":"a.service","state":"enabled","preset":"enabled"}]"#;
-            Answer::Ran {
+            CallOutcome::Ran {
                 output: if is_offline { units.into() } else { Vec::new() },
                 is_cut: false,
                 status: Some(if is_offline { 0 } else { 1 }),
@@ -155,7 +166,7 @@ mod tests {
         };
         machine.programs.insert("systemctl", Box::new(answer));
         let deadline = Instant::now() + Duration::from_secs(60);
-        let mut probe = Probe::new(Arc::new(machine), Interrupt::default(), deadline);
+        let mut probe = SystemProbe::new(Arc::new(machine), Interrupt::default(), deadline);
         let units = collect(&mut probe).units;
         assert_eq!(units.len(), 1);
         assert_eq!((units[0].name.as_str(), units[0].state.as_str()), ("a.service", "enabled"));

@@ -2,16 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use crate::capture::probe::Probe;
-use crate::model::settings::{Modules, SeLinux, Settings, Sysctl};
+use crate::capture::probe::SystemProbe;
+use crate::model::settings::{KernelModules, SeLinux, Sysctl, SystemSettings};
 use crate::parse::{settings, text};
 
 /// Directories of configuration files; a file hides those with the same name in later directories.
-const PLACES: [&str; 4] = ["/etc", "/run", "/usr/local/lib", "/usr/lib"];
+const DROP_IN_ROOTS: [&str; 4] = ["/etc", "/run", "/usr/local/lib", "/usr/lib"];
 
-pub fn collect(probe: &mut Probe) -> Settings {
+pub fn collect(probe: &mut SystemProbe) -> SystemSettings {
     let generated = probe.file("/etc/locale.gen").map(|file| settings::parse_locale_gen(&file));
-    Settings {
+    SystemSettings {
         locale: assignments(probe, &["/etc/locale.conf", "/etc/default/locale"]),
         generated_locales: generated.unwrap_or_default(),
         keyboard: assignments(probe, &["/etc/vconsole.conf", "/etc/default/keyboard"]),
@@ -26,20 +26,20 @@ pub fn collect(probe: &mut Probe) -> Settings {
     }
 }
 
-fn assignments(probe: &mut Probe, paths: &[&str]) -> BTreeMap<String, String> {
+fn assignments(probe: &mut SystemProbe, paths: &[&str]) -> BTreeMap<String, String> {
     let file = paths.iter().find_map(|path| probe.file(path));
     file.map(|file| text::assignments(&file).into_iter().collect()).unwrap_or_default()
 }
 
-fn time_zone(probe: &mut Probe) -> Option<String> {
+fn time_zone(probe: &mut SystemProbe) -> Option<String> {
     let link = probe.link("/etc/localtime").and_then(|link| settings::parse_time_zone(&link));
-    link.or_else(|| probe.file("/etc/timezone").and_then(|file| text::some(&file)))
+    link.or_else(|| probe.file("/etc/timezone").and_then(|file| text::non_empty(&file)))
 }
 
 /// The files `PLACE/NAME.d/*.conf`, in the order in which they apply.
-fn drop_ins(probe: &mut Probe, name: &str) -> Vec<(String, String)> {
+fn drop_ins(probe: &mut SystemProbe, name: &str) -> Vec<(String, String)> {
     let mut found: BTreeMap<String, (String, String)> = BTreeMap::new();
-    for place in PLACES {
+    for place in DROP_IN_ROOTS {
         for (path, file) in probe.files(&format!("{place}/{name}"), |name| name.ends_with(".conf")) {
             let key = path.rsplit('/').next().unwrap_or_default().to_owned();
             found.entry(key).or_insert((path, file));
@@ -48,7 +48,7 @@ fn drop_ins(probe: &mut Probe, name: &str) -> Vec<(String, String)> {
     found.into_values().collect()
 }
 
-fn sysctl(probe: &mut Probe) -> Vec<Sysctl> {
+fn sysctl(probe: &mut SystemProbe) -> Vec<Sysctl> {
     let mut found = BTreeMap::new();
     for (path, file) in drop_ins(probe, "sysctl.d") {
         settings::read_sysctl(&file, &path, &mut found);
@@ -68,8 +68,8 @@ fn sysctl(probe: &mut Probe) -> Vec<Sysctl> {
     found.into_values().collect()
 }
 
-fn modules(probe: &mut Probe) -> Modules {
-    let mut modules = Modules::default();
+fn modules(probe: &mut SystemProbe) -> KernelModules {
+    let mut modules = KernelModules::default();
     if let Some(file) = probe.file("/etc/modules") {
         settings::read_at_boot(&file, &mut modules);
     }
@@ -86,7 +86,7 @@ fn modules(probe: &mut Probe) -> Modules {
     modules
 }
 
-fn selinux(probe: &mut Probe) -> Option<SeLinux> {
+fn selinux(probe: &mut SystemProbe) -> Option<SeLinux> {
     let file = probe.file("/etc/selinux/config");
     let is_there = probe.is_live() && probe.is_dir("/sys/fs/selinux");
     if file.is_none() && !is_there {

@@ -5,25 +5,28 @@ use std::process::Command;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use engine::base::monitor::{Interrupt, Silent};
+use engine::base::monitor::{Interrupt, NullMonitor};
 use engine::base::time::Timestamp;
 
 use crate::capture::fixture::{Recorded, Scripted, recordings};
-use crate::capture::machine::{Answer, Machine};
-use crate::capture::{Captured, Options, capture, capture_machine};
+use crate::capture::machine::{CallOutcome, MachineAccess};
+use crate::capture::{CaptureOptions, SystemCapture, capture, capture_machine};
 use crate::model::boot::Firmware;
-use crate::model::storage::content::Content;
-use crate::model::{Outcome, SystemState};
+use crate::model::storage::content::DeviceContent;
+use crate::model::{CollectorOutcome, SystemState};
 
-fn options(limit: Duration) -> Options {
-    Options { time_limit: limit, ..Options::new(Timestamp { seconds: 1_700_000_000, nanos: 0 }) }
+fn options(limit: Duration) -> CaptureOptions {
+    CaptureOptions {
+        time_limit: limit,
+        ..CaptureOptions::new(Timestamp { seconds: 1_700_000_000, nanos: 0 })
+    }
 }
 
-fn take(machine: impl Machine + 'static) -> Captured {
-    capture_machine(Arc::new(machine), &options(Duration::from_secs(60)), &Interrupt::default(), &Silent)
+fn take(machine: impl MachineAccess + 'static) -> SystemCapture {
+    capture_machine(Arc::new(machine), &options(Duration::from_secs(60)), &Interrupt::default(), &NullMonitor)
 }
 
-fn outcome(state: &SystemState, collector: &str) -> Option<Outcome> {
+fn outcome(state: &SystemState, collector: &str) -> Option<CollectorOutcome> {
     state.collectors.iter().find(|report| report.name == collector).map(|report| report.outcome)
 }
 
@@ -36,7 +39,8 @@ fn warnings(state: &SystemState, collector: &str) -> String {
 fn a_machine_without_anything_is_captured_without_a_failure_of_more_than_its_disks() {
     let captured = take(Scripted::default());
     for report in &captured.state.collectors {
-        let expected = if report.name == "storage" { Outcome::Failed } else { Outcome::Absent };
+        let expected =
+            if report.name == "storage" { CollectorOutcome::Failed } else { CollectorOutcome::Absent };
         assert_eq!(report.outcome, expected, "{}: {:?}", report.name, report.warnings);
     }
     assert!(captured.files.is_empty());
@@ -52,10 +56,10 @@ fn a_collector_that_hangs_is_left_behind_and_the_others_are_not_held_up() {
         Arc::new(machine),
         &options(Duration::from_millis(100)),
         &Interrupt::default(),
-        &Silent,
+        &NullMonitor,
     );
     assert!(begun.elapsed() < Duration::from_secs(30));
-    assert_eq!(outcome(&captured.state, "accounts"), Some(Outcome::TimedOut));
+    assert_eq!(outcome(&captured.state, "accounts"), Some(CollectorOutcome::TimedOut));
     assert!(warnings(&captured.state, "accounts").contains("abandoned"));
     assert_eq!(captured.state.host.name, "left");
 }
@@ -66,13 +70,13 @@ fn an_interrupt_ends_the_wait_for_a_collector_that_hangs() {
     let interrupt = Interrupt::default();
     interrupt.set();
     let begun = Instant::now();
-    capture_machine(Arc::new(machine), &options(Duration::from_secs(600)), &interrupt, &Silent);
+    capture_machine(Arc::new(machine), &options(Duration::from_secs(600)), &interrupt, &NullMonitor);
     assert!(begun.elapsed() < Duration::from_secs(60));
 }
 
 #[test]
 fn a_program_that_fails_is_a_warning_with_its_last_words() {
-    let fails = |_: &_, _| Answer::Ran {
+    let fails = |_: &_, _| CallOutcome::Ran {
         output: Vec::new(),
         is_cut: false,
         status: Some(1),
@@ -83,14 +87,14 @@ fn a_program_that_fails_is_a_warning_with_its_last_words() {
         Scripted::default().prints("lsblk", br#"{"blockdevices":[{"name":"sda","type":"disk","size":5}]}"#);
     machine.programs.insert("pvs", Box::new(fails));
     let state = take(machine).state;
-    assert_eq!(outcome(&state, "storage"), Some(Outcome::Partial));
+    assert_eq!(outcome(&state, "storage"), Some(CollectorOutcome::Partial));
     assert!(warnings(&state, "storage").contains("no such table"), "{}", warnings(&state, "storage"));
     assert_eq!(state.storage.devices[0].key, "disk:name-sda");
 }
 
 #[test]
 fn a_program_that_takes_too_long_is_told_apart_and_what_it_printed_is_used() {
-    let slow = |_: &_, _| Answer::Ran {
+    let slow = |_: &_, _| CallOutcome::Ran {
         output: b"ii \tbash\t5\tamd64\n".to_vec(),
         is_cut: true,
         status: None,
@@ -100,7 +104,7 @@ fn a_program_that_takes_too_long_is_told_apart_and_what_it_printed_is_used() {
     let mut machine = Scripted::default().holds("/var/lib/dpkg/status", b"");
     machine.programs.insert("dpkg-query", Box::new(slow));
     let state = take(machine).state;
-    assert_eq!(outcome(&state, "packages"), Some(Outcome::TimedOut));
+    assert_eq!(outcome(&state, "packages"), Some(CollectorOutcome::TimedOut));
     assert_eq!(state.packages.installed.len(), 1);
     let said = warnings(&state, "packages");
     assert!(said.contains("time limit") && said.contains("truncated"), "{said}");
@@ -199,7 +203,10 @@ fn a_section_that_is_too_large_is_left_out_with_a_warning() {
         .holds("/etc/hostname", b"left\n")
         .prints("dpkg-query", flood.as_bytes());
     let state = take(machine).state;
-    assert_eq!((outcome(&state, "packages"), state.packages.installed.len()), (Some(Outcome::Failed), 0));
+    assert_eq!(
+        (outcome(&state, "packages"), state.packages.installed.len()),
+        (Some(CollectorOutcome::Failed), 0)
+    );
     assert!(warnings(&state, "packages").contains("implausibly large"));
     assert_eq!(state.host.name, "left");
 }
@@ -220,8 +227,8 @@ fn a_disk_that_lists_its_devices_in_nonsense_still_has_a_place() {
 #[test]
 #[ignore = "system"]
 fn the_machine_that_runs_this_is_captured_with_its_packages_and_users() {
-    let captured =
-        capture(&options(Duration::from_secs(120)), &Interrupt::default(), &Silent).expect("there is a /");
+    let captured = capture(&options(Duration::from_secs(120)), &Interrupt::default(), &NullMonitor)
+        .expect("there is a /");
     let state = &captured.state;
     assert_eq!((state.root.as_str(), state.collectors.len()), ("/", 10));
     assert!(state.accounts.users.iter().any(|user| user.name == "root" && user.uid == 0));
@@ -240,8 +247,8 @@ fn the_machine_that_runs_this_is_captured_with_its_packages_and_users() {
 
 #[test]
 fn a_directory_that_is_missing_is_an_error_that_names_it() {
-    let options = Options { root: "/no/such/root".into(), ..options(Duration::from_secs(1)) };
-    let error = capture(&options, &Interrupt::default(), &Silent).unwrap_err();
+    let options = CaptureOptions { root: "/no/such/root".into(), ..options(Duration::from_secs(1)) };
+    let error = capture(&options, &Interrupt::default(), &NullMonitor).unwrap_err();
     assert!(error.to_string().contains("/no/such/root"));
 }
 
@@ -340,7 +347,7 @@ fn a_recorded_ubuntu_is_read_with_its_raid_luks_lvm_bios_netplan_and_docker() {
 fn a_recorded_opensuse_is_read_with_its_subvolumes_and_old_util_linux() {
     let state = recorded("opensuse-leap-15.6");
     let device = state.storage.device("part:cccccccc-0002-4000-8000-000000000002").unwrap();
-    let Some(Content::FileSystem(system)) = &device.content else { panic!("no file system") };
+    let Some(DeviceContent::FileSystem(system)) = &device.content else { panic!("no file system") };
     assert_eq!((system.subvolumes.len(), system.profiles["metadata"].as_str()), (6, "dup"));
     assert!(system.subvolumes.iter().any(|one| one.is_default && one.path == "@/.snapshots/1/snapshot"));
     assert_eq!(state.storage.mounts[0].fs_root, "/@/.snapshots/1/snapshot");
@@ -380,16 +387,16 @@ fn a_recorded_debian_in_a_directory_is_read_from_its_files() {
 fn recorded_loop_devices_are_read_without_udev() {
     let state = recorded("debian-12-storage");
     let table = state.storage.device("loop:/srv/d1.img").unwrap();
-    assert!(matches!(&table.content, Some(Content::PartitionTable(table)) if table.label == "gpt"));
+    assert!(matches!(&table.content, Some(DeviceContent::PartitionTable(table)) if table.label == "gpt"));
     let content = |key: &str| state.storage.device(key).unwrap().content.clone().unwrap();
-    let Content::FileSystem(boot) = content("loop:/srv/d1.img@34603008") else { panic!("no ext4") };
+    let DeviceContent::FileSystem(boot) = content("loop:/srv/d1.img@34603008") else { panic!("no ext4") };
     assert_eq!(
         (boot.fs_type.as_str(), boot.label.as_deref(), boot.block_bytes),
         ("ext4", Some("boot"), Some(1024))
     );
-    let Content::FileSystem(efi) = content("loop:/srv/d1.img@1048576") else { panic!("no FAT") };
+    let DeviceContent::FileSystem(efi) = content("loop:/srv/d1.img@1048576") else { panic!("no FAT") };
     assert_eq!((efi.options["fat_bits"].as_str(), efi.uuid.as_deref()), ("32", Some("03FC-A73A")));
-    let Content::Luks(luks) = content("loop:/srv/d3.img") else { panic!("no LUKS") };
+    let DeviceContent::Luks(luks) = content("loop:/srv/d3.img") else { panic!("no LUKS") };
     assert_eq!((luks.version, luks.slots.len()), (2, 1));
     let group = &state.storage.volume_groups[0];
     assert_eq!(
@@ -413,17 +420,17 @@ fn a_luks_header_is_kept_by_consent_alone_and_only_where_it_is_whole() {
     let mut whole = b"LUKS\xba\xbe\x00\x02".to_vec();
     whole.resize(9999, 7);
     let take = |header: &[u8], keeps_luks_headers| {
-        let options = Options { keeps_luks_headers, ..options(Duration::from_secs(60)) };
-        capture_machine(Arc::new(machine(header)), &options, &Interrupt::default(), &Silent)
+        let options = CaptureOptions { keeps_luks_headers, ..options(Duration::from_secs(60)) };
+        capture_machine(Arc::new(machine(header)), &options, &Interrupt::default(), &NullMonitor)
     };
-    let header = |captured: &Captured| {
+    let header = |captured: &SystemCapture| {
         let kept = captured.files.iter().find(|kept| kept.file.path == "luks/u-1.header");
         kept.map(|kept| (kept.bytes.len(), kept.file.is_secret))
     };
     assert_eq!(header(&take(&whole, false)), None);
     let kept = take(&whole, true);
     assert_eq!(header(&kept), Some((4096, true)));
-    let Some(Content::Luks(luks)) = &kept.state.storage.devices[0].content else { panic!("no LUKS") };
+    let Some(DeviceContent::Luks(luks)) = &kept.state.storage.devices[0].content else { panic!("no LUKS") };
     assert_eq!(luks.header_file.as_deref(), Some("luks/u-1.header"));
     for broken in [&whole[..4000], &[0; 9999][..]] {
         let captured = take(broken, true);

@@ -8,53 +8,59 @@ use std::fs;
 use std::os::unix::fs::FileTypeExt as _;
 use std::path::{Path, PathBuf};
 
-use engine::filter::Rules;
-use engine::repo::tree::live_servers::Family;
+use engine::filter::ExcludeRules;
+use engine::repo::tree::live_servers::ServerFamily;
 use engine::sys::exact_path::path_of;
-use engine::sys::mounts::Mounts;
+use engine::sys::mounts::MountTable;
 
-use crate::container::named::Named;
-use crate::container::pause::Writers;
-use crate::container::processes::Processes;
-use crate::container::record::{Backing, Record, SavedVolume, Top, outermost};
-use crate::container::release::PINS;
-use crate::container::{ContainerError, Runtime, first};
-use crate::model::containers::{Container, ContainerMount, ContainerNetwork, Volume};
+use crate::container::pause::WriterContainers;
+use crate::container::processes::ContainerProcesses;
+use crate::container::record::{ProjectRecord, RootDirectory, SavedVolume, VolumeBacking, outermost};
+use crate::container::references::ComposeReferences;
+use crate::container::release::PINS_FILE_SUFFIX;
+use crate::container::{ContainerError, ContainerRuntime, find_in_runtimes};
+use crate::model::containers::{Container, ContainerMount, ContainerNetwork, ContainerVolume};
 
 /// The label that Docker Compose and podman-compose both give their containers, and the prefix of their other labels.
-pub const PROJECT: &str = "com.docker.compose.project";
+pub const PROJECT_LABEL: &str = "com.docker.compose.project";
 /// The label of the containers that a drill or a sandbox has started.
-pub const SANDBOX: &str = "lifeboat.sandbox";
+pub const SANDBOX_LABEL: &str = "lifeboat.sandbox";
 /// Mounts that give a container a view of the machine, and hold nothing of the project.
-const MACHINE: [&str; 7] = ["/proc", "/sys", "/dev", "/run", "/var/run", "/etc/localtime", "/etc/timezone"];
+const SYSTEM_MOUNTS: [&str; 7] =
+    ["/proc", "/sys", "/dev", "/run", "/var/run", "/etc/localtime", "/etc/timezone"];
 /// Exceptions below the system mounts that may hold real data.
-const DATA: [&str; 2] = ["/dev/shm", "/run/media"];
+const DATA_MOUNTS: [&str; 2] = ["/dev/shm", "/run/media"];
 /// Directories that hold far more than the project, if they are mounted whole.
-const WHOLE: [&str; 4] = ["/", "/var/lib/docker", "/var/lib/docker/containers", "/var/lib/containers"];
+const TOO_BROAD_MOUNTS: [&str; 4] =
+    ["/", "/var/lib/docker", "/var/lib/docker/containers", "/var/lib/containers"];
 /// How far below its mount a data directory is looked for: PostgreSQL's image has it in `18/docker`.
 const DEPTH_MAX: usize = 2;
 /// The files that compose looks for, in its order.
-const USUAL_FILES: [&str; 4] = ["compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"];
+const DEFAULT_COMPOSE_FILES: [&str; 4] =
+    ["compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"];
 
 /// The containers of one project, running or not.
-pub struct Project {
-    runtime: Runtime,
+pub struct ComposeProject {
+    runtime: ContainerRuntime,
     containers: Vec<Container>,
 }
 
 /// The data to back up for a project, with warnings and omissions to report.
-pub struct Survey {
-    pub record: Record,
+pub struct ProjectScan {
+    pub record: ProjectRecord,
     pub warnings: Vec<String>,
-    pub lacks: Vec<String>,
+    pub omissions: Vec<String>,
 }
 
-impl Project {
+impl ComposeProject {
     /// Sorts `containers` into their projects; also returns those that belong to none.
-    pub fn among(runtime: Runtime, containers: Vec<Container>) -> (Vec<Self>, Vec<Container>) {
+    pub fn group_containers(
+        runtime: ContainerRuntime,
+        containers: Vec<Container>,
+    ) -> (Vec<Self>, Vec<Container>) {
         let (mut projects, mut others) = (BTreeMap::<String, Vec<Container>>::new(), Vec::new());
-        for container in containers.into_iter().filter(|one| !one.labels.contains_key(SANDBOX)) {
-            match container.labels.get(PROJECT) {
+        for container in containers.into_iter().filter(|one| !one.labels.contains_key(SANDBOX_LABEL)) {
+            match container.labels.get(PROJECT_LABEL) {
                 Some(name) => projects.entry(name.clone()).or_default().push(container),
                 None => others.push(container),
             }
@@ -64,15 +70,18 @@ impl Project {
 
     /// The project with this name, or in this directory.
     pub fn find(name: &str) -> Result<Self, ContainerError> {
-        let filter =
-            if name.contains('/') { format!("label={PROJECT}") } else { format!("label={PROJECT}={name}") };
+        let filter = if name.contains('/') {
+            format!("label={PROJECT_LABEL}")
+        } else {
+            format!("label={PROJECT_LABEL}={name}")
+        };
         let real = |path: &Path| fs::canonicalize(path).ok();
         let wanted = real(Path::new(name));
         let belongs = |container: &Container| {
             !name.contains('/')
-                || own_files(container).iter().any(|own| wanted.is_some() && real(own) == wanted)
+                || project_files(container).iter().any(|own| wanted.is_some() && real(own) == wanted)
         };
-        let found = first(&format!("the compose project {name}"), |runtime| {
+        let found = find_in_runtimes(&format!("the compose project {name}"), |runtime| {
             let Some(mut found) = runtime.containers(&["--filter", &filter])? else { return Ok(None) };
             found.retain(belongs);
             let none = || format!("{} has no container of it", runtime.program());
@@ -82,35 +91,38 @@ impl Project {
     }
 
     /// The running containers that may write to what `record` saves.
-    pub fn writers(mut self, record: &Record) -> Writers {
+    pub fn writers(mut self, record: &ProjectRecord) -> WriterContainers {
         self.containers
-            .retain(|one| one.is_running && !one.is_paused && record.written_by(one).next().is_some());
-        Writers { runtime: self.runtime, containers: self.containers }
+            .retain(|one| one.is_running && !one.is_paused && record.writable_by(one).next().is_some());
+        WriterContainers { runtime: self.runtime, containers: self.containers }
     }
 
     /// Finds everything to back up, except the mounts that `rules` exclude.
-    pub fn survey(&self, rules: &Rules) -> Result<Survey, ContainerError> {
-        let (mut record, mut warnings, mut lacks) = (self.record(), Vec::new(), Vec::new());
-        let mounted = Mounts::of_system().unwrap_or_default();
+    pub fn scan(&self, rules: &ExcludeRules) -> Result<ProjectScan, ContainerError> {
+        let (mut record, mut warnings, mut omissions) = (self.record(), Vec::new(), Vec::new());
+        let mounted = MountTable::read().unwrap_or_default();
         for volume in self.volumes(&record.name).map_err(ContainerError)? {
             let path = match volume.backing() {
-                Backing::Directory(directory) => Some(directory),
-                Backing::Elsewhere
-                    if !mounted.has(volume.path.as_ref()) && !has_entries(volume.path.as_ref()) =>
+                VolumeBacking::Directory(directory) => Some(directory),
+                VolumeBacking::External
+                    if !mounted.is_mount_point(volume.path.as_ref())
+                        && !has_entries(volume.path.as_ref()) =>
                 {
-                    lacks.push(format!(
+                    omissions.push(format!(
                         "{} is not saved: it is mounted only while a container uses it",
-                        record.title(&volume)
+                        record.volume_title(&volume)
                     ));
                     None
                 }
-                Backing::Runtime | Backing::Elsewhere => Some(volume.path.as_str()),
-                Backing::Memory => None,
+                VolumeBacking::Runtime | VolumeBacking::External => Some(volume.path.as_str()),
+                VolumeBacking::Memory => None,
             };
-            record.volumes.push(SavedVolume { top: path.map(|path| Top::of(path.as_ref())), volume });
+            record
+                .volumes
+                .push(SavedVolume { top: path.map(|path| RootDirectory::of(path.as_ref())), volume });
         }
         record.networks = self.external_networks(&record.name).map_err(ContainerError)?;
-        let mut named = Named::default();
+        let mut named = ComposeReferences::default();
         match &record.directory {
             Some(directory) => record.compose_files.iter().for_each(|file| named.add(file, directory)),
             None => warnings.push(format!(
@@ -119,7 +131,8 @@ impl Project {
             )),
         }
         let is_known = |one: &Container| named.services.contains(one.service());
-        if named.unknown.is_empty() && !named.lacks_include && record.containers.iter().any(is_known) {
+        if named.unresolved.is_empty() && !named.has_missing_include && record.containers.iter().any(is_known)
+        {
             let orphans = record.containers.extract_if(.., |one| !is_known(one));
             record.orphans = orphans.filter(|one| one.is_running).map(|one| one.name).collect();
         }
@@ -129,24 +142,28 @@ impl Project {
                  with `docker compose up -d --remove-orphans`"
             )
         }));
-        if !named.unknown.is_empty() {
-            let unknown = Vec::from_iter(named.unknown).join(", ");
+        if !named.unresolved.is_empty() {
+            let unknown = Vec::from_iter(named.unresolved).join(", ");
             warnings.push(format!(
                 "the files that {unknown} names are not known; add any outside the project to `sources`"
             ));
         }
         self.add_paths(&mut record, named.files, rules);
-        Ok(Survey { record: Record { open_variables: named.open_variables, ..record }, warnings, lacks })
+        Ok(ProjectScan {
+            record: ProjectRecord { open_variables: named.shell_variables, ..record },
+            warnings,
+            omissions,
+        })
     }
 
     /// Fills in the paths of `record`: the project's `files`, and its mounts as far as `rules` allow.
-    fn add_paths(&self, record: &mut Record, files: BTreeSet<PathBuf>, rules: &Rules) {
+    fn add_paths(&self, record: &mut ProjectRecord, files: BTreeSet<PathBuf>, rules: &ExcludeRules) {
         let mounts = self.containers.iter().flat_map(|container| &container.mounts);
         let binds =
             mounts.filter(|mount| mount.kind != "volume").filter_map(|mount| mount.path_outside.clone());
         // A pattern such as `lib` or `docker` is not meant for the directories above a volume.
         let above = |saved: &SavedVolume, path: &Path| match saved.volume.backing() {
-            Backing::Directory(_) => PathBuf::from("/"),
+            VolumeBacking::Directory(_) => PathBuf::from("/"),
             _ => path.ancestors().nth(2).unwrap_or(path).to_owned(),
         };
         let volumes = record.volumes.iter().filter_map(|saved| Some((saved, &saved.top.as_ref()?.path)));
@@ -158,10 +175,10 @@ impl Project {
         {
             let real = path.canonicalize().unwrap_or_else(|_| path.clone());
             record.real_paths.extend((real != path).then(|| (path.clone(), real.clone())));
-            if !rules.name(&path, &top) && !rules.name(&real, &top) {
+            if !rules.excludes_directory(&path, &top) && !rules.excludes_directory(&real, &top) {
                 paths.push(path);
             } else if real.is_dir() && record.left_out.iter().all(|known| known.path != real) {
-                record.left_out.push(Top::of(&real));
+                record.left_out.push(RootDirectory::of(&real));
             }
         }
         if let Some((directory, real)) =
@@ -169,34 +186,35 @@ impl Project {
         {
             record.real_paths.extend((real != *directory).then(|| (directory.clone(), real)));
         }
-        paths.extend(self.containers.iter().flat_map(own_files));
-        paths.extend(led_away(&paths));
+        paths.extend(self.containers.iter().flat_map(project_files));
+        paths.extend(external_link_targets(&paths));
         record.paths = outermost(paths);
-        record.in_use = Processes::of(&self.containers).database_mounts();
+        record.in_use = ContainerProcesses::of(&self.containers).database_mounts();
         let stopped =
-            self.containers.iter().filter(|one| !one.is_running).flat_map(|one| record.written_by(one));
+            self.containers.iter().filter(|one| !one.is_running).flat_map(|one| record.writable_by(one));
         let servers: Vec<PathBuf> = stopped.filter(|path| holds_server(path, DEPTH_MAX)).collect();
         record.in_use.extend(servers);
     }
 
     /// The record, still without paths and volumes.
-    fn record(&self) -> Record {
+    fn record(&self) -> ProjectRecord {
         let is_service =
             |one: &&Container| one.labels.get("com.docker.compose.oneoff").is_none_or(|it| it != "True");
         let mut containers: Vec<Container> = self.containers.iter().filter(is_service).cloned().collect();
         containers.sort_by(|one, other| one.name.cmp(&other.name));
         let mut all = containers.iter().chain(&self.containers);
         let first = all.clone().find(|container| directory(container).is_some());
-        let files = |label| first.map(|container| listed(container, label)).unwrap_or_default();
+        let files = |label| first.map(|container| files_in_label(container, label)).unwrap_or_default();
         let mut compose_files = files("config_files");
-        compose_files.retain(|file| !file.to_string_lossy().ends_with(PINS));
+        compose_files.retain(|file| !file.to_string_lossy().ends_with(PINS_FILE_SUFFIX));
         // A file that was renamed keeps its old name in the labels, until the containers are made anew.
         if let Some(directory) = first.and_then(directory).filter(|_| compose_files.is_empty()) {
-            compose_files
-                .extend(USUAL_FILES.iter().map(|name| directory.join(name)).find(|file| file.is_file()));
+            compose_files.extend(
+                DEFAULT_COMPOSE_FILES.iter().map(|name| directory.join(name)).find(|file| file.is_file()),
+            );
         }
-        Record {
-            name: all.find_map(|container| container.labels.get(PROJECT)).cloned().unwrap_or_default(),
+        ProjectRecord {
+            name: all.find_map(|container| container.labels.get(PROJECT_LABEL)).cloned().unwrap_or_default(),
             runtime: self.runtime,
             directory: first.and_then(directory),
             compose_files,
@@ -218,9 +236,9 @@ impl Project {
     }
 
     /// The volumes that the containers have, and those that compose has made for the project `name`.
-    fn volumes(&self, name: &str) -> Result<Vec<Volume>, String> {
-        let filter = format!("label={PROJECT}={name}");
-        let own = self.runtime.ask(&["volume", "ls", "--quiet", "--filter", &filter])?.unwrap_or_default();
+    fn volumes(&self, name: &str) -> Result<Vec<ContainerVolume>, String> {
+        let filter = format!("label={PROJECT_LABEL}={name}");
+        let own = self.runtime.query(&["volume", "ls", "--quiet", "--filter", &filter])?.unwrap_or_default();
         let used = self
             .containers
             .iter()
@@ -236,15 +254,15 @@ impl Project {
             self.containers.iter().flat_map(|container| &container.networks).collect();
         let mut networks: Vec<_> = used.into_iter().filter_map(|one| self.runtime.network(one)).collect();
         if !networks.is_empty() {
-            let filter = format!("label={PROJECT}={name}");
-            let own = self.runtime.ask(&["network", "ls", "--format", "{{.Name}}", "--filter", &filter])?;
+            let filter = format!("label={PROJECT_LABEL}={name}");
+            let own = self.runtime.query(&["network", "ls", "--format", "{{.Name}}", "--filter", &filter])?;
             networks.retain(|network| own.iter().flat_map(|own| own.lines()).all(|own| own != network.name));
         }
         Ok(networks)
     }
 
     /// The data directory of the server of `family` that runs in the container `name`.
-    pub fn data_of(&self, name: &str, family: Family) -> Option<PathBuf> {
+    pub fn data_directory_of(&self, name: &str, family: ServerFamily) -> Option<PathBuf> {
         let named = self.containers.iter().filter(|container| container.name == name);
         let mounts = named.flat_map(|container| &container.mounts).filter(|mount| mount.is_writable);
         let place = |mount: &ContainerMount| {
@@ -253,8 +271,8 @@ impl Project {
             } else {
                 Vec::new()
             };
-            match volumes.first().map(Volume::backing) {
-                Some(Backing::Directory(directory)) => Some(directory.into()),
+            match volumes.first().map(ContainerVolume::backing) {
+                Some(VolumeBacking::Directory(directory)) => Some(directory.into()),
                 _ => mount.path_outside.clone(),
             }
         };
@@ -262,7 +280,7 @@ impl Project {
         for _ in 0..=DEPTH_MAX {
             let runs = |dir: &&PathBuf| {
                 let size_of = |name: &[u8]| Some(dir.join(str::from_utf8(name).ok()?).metadata().ok()?.len());
-                Family::running_in(size_of) == Some(family)
+                ServerFamily::running_in(size_of) == Some(family)
             };
             let found: Vec<PathBuf> = level.iter().filter(runs).cloned().collect();
             // With several, it is not known which one is dumped.
@@ -281,26 +299,27 @@ impl Project {
 
 /// The directory of a container's project, if this machine has it.
 pub fn directory(container: &Container) -> Option<PathBuf> {
-    let named = container.labels.get(&format!("{PROJECT}.working_dir")).map(PathBuf::from);
+    let named = container.labels.get(&format!("{PROJECT_LABEL}.working_dir")).map(PathBuf::from);
     named.filter(|dir| dir.is_absolute() && dir.try_exists().unwrap_or(true))
 }
 
 /// The files in a label of `container`.
-pub fn listed(container: &Container, label: &str) -> Vec<PathBuf> {
-    let (dir, list) = (directory(container), container.labels.get(&format!("{PROJECT}.{label}")));
+pub fn files_in_label(container: &Container, label: &str) -> Vec<PathBuf> {
+    let (dir, list) = (directory(container), container.labels.get(&format!("{PROJECT_LABEL}.{label}")));
     let named = dir.iter().zip(list).flat_map(|(dir, list)| list.split(',').map(|file| dir.join(file)));
     // A file that was read from standard input, or from a temporary directory, is still listed in the label.
     named.filter(|file| file.is_file()).collect()
 }
 
 /// The directory of a container's project, its compose files and its file of variables.
-fn own_files(container: &Container) -> Vec<PathBuf> {
-    let files = ["config_files", "environment_file"].into_iter().flat_map(|label| listed(container, label));
+fn project_files(container: &Container) -> Vec<PathBuf> {
+    let files =
+        ["config_files", "environment_file"].into_iter().flat_map(|label| files_in_label(container, label));
     files.chain(directory(container).filter(|dir| holds_data(dir))).collect()
 }
 
 /// The real paths of those `paths` for which the backup would otherwise save only a symlink.
-fn led_away(paths: &[PathBuf]) -> Vec<PathBuf> {
+fn external_link_targets(paths: &[PathBuf]) -> Vec<PathBuf> {
     let away = |path: &PathBuf| {
         let top = paths.iter().filter(|top| path.starts_with(top)).min()?;
         let top = top.parent()?.canonicalize().ok()?.join(top.file_name()?);
@@ -313,7 +332,7 @@ fn led_away(paths: &[PathBuf]) -> Vec<PathBuf> {
 fn holds_server(directory: &Path, depth: usize) -> bool {
     let entries = directory.read_dir().into_iter().flatten().flatten().map(|entry| entry.path());
     let entries: Vec<PathBuf> = entries.filter(|path| !path.ends_with("lost+found")).take(2).collect();
-    Family::stored_in(|name| directory.join(path_of(name)).exists()).is_some()
+    ServerFamily::stored_in(|name| directory.join(path_of(name)).exists()).is_some()
         || matches!(&entries[..], [only] if depth > 0 && holds_server(only, depth - 1))
 }
 
@@ -323,7 +342,8 @@ fn has_entries(directory: &Path) -> bool {
 
 pub fn holds_data(path: &Path) -> bool {
     let is_special = |kind: fs::FileType| kind.is_socket() || kind.is_char_device() || kind.is_block_device();
-    (DATA.iter().any(|place| path.starts_with(place)) || !MACHINE.iter().any(|place| path.starts_with(place)))
-        && !WHOLE.iter().any(|place| path == Path::new(place))
+    (DATA_MOUNTS.iter().any(|place| path.starts_with(place))
+        || !SYSTEM_MOUNTS.iter().any(|place| path.starts_with(place)))
+        && !TOO_BROAD_MOUNTS.iter().any(|place| path == Path::new(place))
         && !path.metadata().is_ok_and(|found| is_special(found.file_type()))
 }

@@ -11,13 +11,13 @@ use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use engine::sys::command::{Input, Invocation};
+use engine::sys::command::{ChildInput, Invocation};
 use engine::sys::error::SysResult;
 use engine::sys::file::{atomic_write, create_private_dir};
 use engine::sys::{process, quote};
 
-use crate::container::Runtime;
-use crate::container::processes::Processes;
+use crate::container::ContainerRuntime;
+use crate::container::processes::ContainerProcesses;
 use crate::freeze::FreezeSpec;
 use crate::model::containers::Container;
 
@@ -33,19 +33,20 @@ pub fn script_of(state_dir: &Path, job: &str) -> PathBuf {
 pub fn resume_leftovers(script: &Path) -> bool {
     let resume = Invocation::new("sh", [script.as_os_str(), "resume".as_ref()]).without_secrets();
     // If this fails, so does the next pause.
-    script.exists() && resume.within(RESUME_LIMIT).run(Input::Nothing, None).is_ok()
+    script.exists() && resume.with_timeout(RESUME_LIMIT).run(ChildInput::Nothing, None).is_ok()
 }
 
 /// The containers to pause.
-pub struct Writers {
-    pub runtime: Runtime,
+pub struct WriterContainers {
+    pub runtime: ContainerRuntime,
     pub containers: Vec<Container>,
 }
 
-impl Writers {
+impl WriterContainers {
     /// Writes `script`, and returns the commands that pause for at most `limit`.
     pub fn prepare(&self, script: &Path, limit: Duration) -> SysResult<FreezeSpec> {
-        let (processes, mut ids, mut freezers) = (Processes::of(&self.containers), Vec::new(), Vec::new());
+        let (processes, mut ids, mut freezers) =
+            (ContainerProcesses::of(&self.containers), Vec::new(), Vec::new());
         let spares_health =
             self.containers.iter().any(|one| one.has_health_check) && !self.runtime.is_podman();
         for container in &self.containers {
@@ -58,13 +59,13 @@ impl Writers {
                 None => ids.push(container.id.as_str()),
             }
         }
-        let [ids, freezers] = [ids.join(" "), freezers.join(" ")].map(|list| quote::script(&list));
+        let [ids, freezers] = [ids.join(" "), freezers.join(" ")].map(|list| quote::for_script(&list));
         let (runtime, owner) = (self.runtime.program(), process::id());
         script.parent().map_or(Ok(()), create_private_dir)?;
         atomic_write(&script.with_extension("sh.pausing"), b"")?;
         let text = format!("runtime={runtime} owner={owner} ids={ids} freezers={freezers}\n{SCRIPT}");
         atomic_write(script, text.as_bytes())?;
-        let word = quote::printed(script);
+        let word = quote::for_display(script);
         Ok(FreezeSpec {
             freeze: vec![format!("sh {word} pause")],
             thaw: vec![format!("test ! -e {word} || sh {word} resume")],
@@ -74,6 +75,6 @@ impl Writers {
     }
 
     pub fn mapped_inodes(&self) -> HashSet<u64> {
-        Processes::of(&self.containers).mapped_inodes()
+        ContainerProcesses::of(&self.containers).mapped_inodes()
     }
 }

@@ -9,12 +9,12 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use engine::repo::tree::sqlite::is_sqlite;
-use engine::sys::holders::{Holder, holders, identity, service};
+use engine::sys::open_files::{OtherProcess, identity, other_processes, service};
 
-use crate::container::record::Record;
+use crate::container::record::ProjectRecord;
 use crate::model::containers::Container;
 
-const GROUPS: &str = "/sys/fs/cgroup";
+const CGROUP_ROOT: &str = "/sys/fs/cgroup";
 
 /// The id of the container that `process`, a directory of `/proc`, runs in; `None` for the one that we run in.
 pub fn container_id(process: &Path) -> Option<String> {
@@ -25,24 +25,24 @@ pub fn container_id(process: &Path) -> Option<String> {
 }
 
 /// The systemd service that runs `compose up` for the project in the foreground, if there is one.
-pub fn supervisor(record: &Record) -> Option<String> {
+pub fn supervisor(record: &ProjectRecord) -> Option<String> {
     let directory = record.directory.as_ref()?;
-    let runs_it = |holder: &Holder| {
-        let line = fs::read_to_string(format!("/proc/{}/cmdline", holder.process)).unwrap_or_default();
+    let runs_it = |holder: &OtherProcess| {
+        let line = fs::read_to_string(format!("/proc/{}/cmdline", holder.pid)).unwrap_or_default();
         let is_named =
             |word: &Path| word == directory || record.compose_files.iter().any(|file| file == word);
         line.contains("compose\0")
             && line.contains("\0up\0")
-            && (holder.directory().is_some_and(|own| Some(own) == identity(directory))
+            && (holder.working_directory().is_some_and(|own| Some(own) == identity(directory))
                 || line.split(['\0', '=']).map(Path::new).any(is_named))
     };
-    holders().into_iter().filter(runs_it).find_map(|holder| service(holder.process))
+    other_processes().into_iter().filter(runs_it).find_map(|holder| service(holder.pid))
 }
 
 /// Each process of `containers`, as its directory in `/proc`.
-pub struct Processes<'c>(Vec<(&'c Container, PathBuf)>);
+pub struct ContainerProcesses<'c>(Vec<(&'c Container, PathBuf)>);
 
-impl<'c> Processes<'c> {
+impl<'c> ContainerProcesses<'c> {
     pub fn of(containers: &'c [Container]) -> Self {
         let all = fs::read_dir("/proc").into_iter().flatten().flatten().map(|entry| entry.path());
         let own = |process: PathBuf| {
@@ -112,8 +112,8 @@ fn freezer_in(line: &str, id: &str) -> Option<PathBuf> {
     let group = Path::new(group).ancestors().filter(|group| group.to_string_lossy().contains(id)).last()?;
     let group = group.strip_prefix("/").ok()?;
     match controllers {
-        "" => Some(Path::new(GROUPS).join(group).join("cgroup.freeze")),
-        "freezer" => Some(Path::new(GROUPS).join("freezer").join(group).join("freezer.state")),
+        "" => Some(Path::new(CGROUP_ROOT).join(group).join("cgroup.freeze")),
+        "freezer" => Some(Path::new(CGROUP_ROOT).join("freezer").join(group).join("freezer.state")),
         _ => None,
     }
 }

@@ -9,8 +9,8 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use crate::container::Runtime;
-use crate::model::containers::{Container, ContainerMount, ContainerNetwork, Volume};
+use crate::container::ContainerRuntime;
+use crate::model::containers::{Container, ContainerMount, ContainerNetwork, ContainerVolume};
 
 pub const KIND: &str = "project";
 pub const DIRECTORY: &str = "/.lifeboat/project";
@@ -18,16 +18,16 @@ pub const FILE_NAME: &str = "project.json";
 /// The output of `compose config`.
 pub const RESOLVED_NAME: &str = "compose.yml";
 /// The attachment's detail with a sentence about volumes that files alone do not bring back.
-pub const CAVEAT: &str = "volumes";
+pub const CAVEAT_KEY: &str = "volumes";
 /// The attachment's detail with a line for each service that was not healthy, as in `web kept restarting`.
-pub const FAULTS: &str = "faults";
+pub const FAULTS_KEY: &str = "faults";
 /// The attachment's detail with a line for each service: its name, and the id of its image.
-pub const IMAGES: &str = "images";
+pub const IMAGES_KEY: &str = "images";
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Record {
+pub struct ProjectRecord {
     pub name: String,
-    pub runtime: Runtime,
+    pub runtime: ContainerRuntime,
     /// `None` if the project was started from another machine or from a container, as by Portainer.
     pub directory: Option<PathBuf>,
     pub compose_files: Vec<PathBuf>,
@@ -49,7 +49,7 @@ pub struct Record {
     #[serde(default)]
     pub networks: Vec<ContainerNetwork>,
     /// Data directories of servers that are dumped whole, each with its container. Only a paused project saves them.
-    pub dumped: Vec<(String, Top)>,
+    pub dumped: Vec<(String, RootDirectory)>,
     /// The compose that was installed, such as `docker compose`; empty if there was none.
     #[serde(default)]
     pub compose_program: Vec<String>,
@@ -58,7 +58,7 @@ pub struct Record {
     pub images: Vec<SavedImage>,
     /// Mounted directories that the job excludes.
     #[serde(default)]
-    pub left_out: Vec<Top>,
+    pub left_out: Vec<RootDirectory>,
     /// The real paths of bind mounts that are reached through a symlink.
     #[serde(default)]
     pub real_paths: BTreeMap<PathBuf, PathBuf>,
@@ -81,21 +81,21 @@ pub struct SavedImage {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SavedVolume {
-    pub volume: Volume,
+    pub volume: ContainerVolume,
     /// Where its files were; `None` if it has none, or they could not be reached.
-    pub top: Option<Top>,
+    pub top: Option<RootDirectory>,
 }
 
 /// A directory with its owner and mode, which a runtime would not preserve when it recreates it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Top {
+pub struct RootDirectory {
     pub path: PathBuf,
     pub uid: u32,
     pub gid: u32,
     pub mode: u32,
 }
 
-impl Top {
+impl RootDirectory {
     /// Uses defaults if `stat` fails; the backup reports that error, as for any source.
     pub fn of(path: &Path) -> Self {
         let found = path.metadata().map(|found| (found.uid(), found.gid(), found.mode() & 0o7777));
@@ -104,7 +104,7 @@ impl Top {
     }
 
     /// The arguments that call `function` of a script with `place`, the owner and the mode.
-    pub fn call(&self, function: &str, place: &Path) -> Vec<String> {
+    pub fn script_call(&self, function: &str, place: &Path) -> Vec<String> {
         let (owner, mode) = (format!("{}:{}", self.uid, self.gid), format!("{:o}", self.mode));
         vec![function.to_owned(), place.display().to_string(), owner, mode]
     }
@@ -112,26 +112,26 @@ impl Top {
 
 /// Where a volume keeps its files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Backing<'a> {
+pub enum VolumeBacking<'a> {
     /// In the runtime's own directory.
     Runtime,
     /// In this directory of the machine.
     Directory(&'a str),
     Memory,
     /// On a share, on a device or with a plugin. It is mounted only while a container uses it.
-    Elsewhere,
+    External,
 }
 
-impl Volume {
-    pub fn backing(&self) -> Backing<'_> {
+impl ContainerVolume {
+    pub fn backing(&self) -> VolumeBacking<'_> {
         let option = |name: &str| self.options.get(name).map(String::as_str);
         let is_bind =
             option("o").is_some_and(|all| all.split(',').any(|one| one == "bind" || one == "rbind"));
         match (self.driver.as_str(), option("type"), option("device")) {
-            ("local", Some("tmpfs"), _) => Backing::Memory,
-            ("local", _, Some(directory)) if is_bind => Backing::Directory(directory),
-            ("local", _, None) => Backing::Runtime,
-            _ => Backing::Elsewhere,
+            ("local", Some("tmpfs"), _) => VolumeBacking::Memory,
+            ("local", _, Some(directory)) if is_bind => VolumeBacking::Directory(directory),
+            ("local", _, None) => VolumeBacking::Runtime,
+            _ => VolumeBacking::External,
         }
     }
 
@@ -148,9 +148,9 @@ impl Container {
     }
 }
 
-impl Record {
+impl ProjectRecord {
     /// The first container that mounts `volume`, and the mount point.
-    pub fn user_of(&self, volume: &Volume) -> Option<(&Container, &str)> {
+    pub fn mounted_by(&self, volume: &ContainerVolume) -> Option<(&Container, &str)> {
         self.containers.iter().find_map(|container| {
             let mount = container
                 .mounts
@@ -161,8 +161,8 @@ impl Record {
     }
 
     /// A volume's display name.
-    pub fn title(&self, volume: &Volume) -> String {
-        match self.user_of(volume).filter(|_| volume.is_anonymous()) {
+    pub fn volume_title(&self, volume: &ContainerVolume) -> String {
+        match self.mounted_by(volume).filter(|_| volume.is_anonymous()) {
             Some((container, target)) => {
                 format!("the anonymous volume at {target} of {}", container.service())
             }
@@ -179,16 +179,16 @@ impl Record {
             "bind" => Path::new(&mount.source),
             _ => return None,
         };
-        Some(self.real(path))
+        Some(self.real_path(path))
     }
 
     /// The real path of `path` at the time of the backup, with symlinks resolved.
-    pub fn real(&self, path: &Path) -> PathBuf {
+    pub fn real_path(&self, path: &Path) -> PathBuf {
         self.real_paths.get(path).map_or(path, PathBuf::as_path).to_owned()
     }
 
     /// What its containers mount, for reading or writing.
-    pub fn mounted(&self) -> impl Iterator<Item = PathBuf> {
+    pub fn mounted_paths(&self) -> impl Iterator<Item = PathBuf> {
         self.containers.iter().flat_map(|one| &one.mounts).filter_map(|mount| self.path_of(mount))
     }
 
@@ -199,15 +199,15 @@ impl Record {
     }
 
     /// Whether `path` is saved only because it lies in one of the project's folders, as another project's data may.
-    pub fn surrounds(&self, path: &Path) -> bool {
-        self.saves(path) && !self.mounted().chain(self.files()).any(|own| own.starts_with(path))
+    pub fn saves_incidentally(&self, path: &Path) -> bool {
+        self.saves(path) && !self.mounted_paths().chain(self.files()).any(|own| own.starts_with(path))
     }
 
     /// Whether `path` is a user or system directory, even if the project keeps files in it: a home directory, /etc, or
     /// a top directory such as /srv in which the project lies.
-    pub fn is_common(&self, path: &Path) -> bool {
+    pub fn is_shared_directory(&self, path: &Path) -> bool {
         let has_project =
-            self.directory.as_ref().is_some_and(|directory| self.real(directory).starts_with(path));
+            self.directory.as_ref().is_some_and(|directory| self.real_path(directory).starts_with(path));
         ["/root", "/home", "/etc"].iter().any(|known| path == Path::new(known))
             || path
                 .parent()
@@ -224,29 +224,33 @@ impl Record {
     }
 
     /// The saved paths that `container` may write to.
-    pub fn written_by<'a>(&'a self, container: &'a Container) -> impl Iterator<Item = PathBuf> + 'a {
+    pub fn writable_by<'a>(&'a self, container: &'a Container) -> impl Iterator<Item = PathBuf> + 'a {
         let mounts = container.mounts.iter().filter(|mount| mount.is_writable);
         mounts.filter_map(|mount| self.path_of(mount)).filter(|path| self.saves(path))
     }
 
     /// The saved paths that any container may write to, without those that lie below others.
-    pub fn written(&self) -> Vec<PathBuf> {
-        outermost(self.containers.iter().flat_map(|container| self.written_by(container)))
+    pub fn writable_paths(&self) -> Vec<PathBuf> {
+        outermost(self.containers.iter().flat_map(|container| self.writable_by(container)))
     }
 
     /// The writable paths that may hold the project's own data: its volumes, its directory, and wherever it had a
     /// database open for writing. Others may be shared with people and programs, as a folder of films is.
-    pub fn own_data(&self) -> Vec<PathBuf> {
-        let real = |path: &PathBuf| self.real(path);
-        let volumes = self.volumes.iter().filter(|saved| saved.volume.backing() == Backing::Runtime);
+    pub fn data_paths(&self) -> Vec<PathBuf> {
+        let real = |path: &PathBuf| self.real_path(path);
+        let volumes = self.volumes.iter().filter(|saved| saved.volume.backing() == VolumeBacking::Runtime);
         let mut own: Vec<PathBuf> =
             volumes.filter_map(|saved| Some(saved.top.as_ref()?.path.clone())).collect();
         own.extend(self.in_use.iter().chain(&self.directory).map(real));
         let is_within =
             |source: &&PathBuf| self.directory.as_ref().is_some_and(|top| source.starts_with(top));
         own.extend(self.real_paths.keys().filter(is_within).map(real));
-        let written = self.containers.iter().flat_map(|container| self.written_by(container));
-        outermost(written.filter(|path| !self.is_common(path) && own.iter().any(|own| path.starts_with(own))))
+        let written = self.containers.iter().flat_map(|container| self.writable_by(container));
+        outermost(
+            written.filter(|path| {
+                !self.is_shared_directory(path) && own.iter().any(|own| path.starts_with(own))
+            }),
+        )
     }
 
     /// The directory in which to call the compose `program`, and the call that finds the project as it was started.
@@ -262,7 +266,7 @@ impl Record {
         (!program.is_empty()).then_some((directory, call))
     }
 
-    /// Sets the containers' faults from the text of the detail [`FAULTS`].
+    /// Sets the containers' faults from the text of the detail [`FAULTS_KEY`].
     pub fn with_faults(mut self, faults: &str) -> Self {
         for one in &mut self.containers {
             let mut lines = faults.lines().filter_map(|line| line.split_once(' '));
@@ -274,7 +278,7 @@ impl Record {
 
     /// The containers that should be running. If none ran, this is all of them: the project may have been stopped for
     /// its backup.
-    pub fn wanted(&self) -> impl Iterator<Item = &Container> {
+    pub fn containers_to_start(&self) -> impl Iterator<Item = &Container> {
         let is_stopped = self.is_stopped();
         self.containers.iter().filter(move |container| container.is_running || is_stopped)
     }

@@ -2,29 +2,29 @@
 
 use std::time::Duration;
 
-use engine::sys::command::{Input, Invocation};
+use engine::sys::command::{ChildInput, Invocation};
 use serde_json::{Map, Value, json};
 use yaml_rust2::{Yaml, YamlLoader};
 
-use crate::container::record::{Record, SavedImage};
+use crate::container::record::{ProjectRecord, SavedImage};
 use crate::model::containers::Container;
 use crate::parse::containers::parse_images;
 
-const ANSWER_LIMIT: Duration = Duration::from_secs(120);
-const ANSWER_MAX_BYTES: usize = 16 << 20;
+const QUERY_TIMEOUT: Duration = Duration::from_secs(120);
+const OUTPUT_MAX_BYTES: usize = 16 << 20;
 
-/// The name suffix of a file that holds the output of `pins`. Such a file is not part of the project.
-pub const PINS: &str = "lifeboat-images.yml";
+/// The name suffix of a file that holds the output of `image_pins`. Such a file is not part of the project.
+pub const PINS_FILE_SUFFIX: &str = "lifeboat-images.yml";
 
 /// The output of `compose config`; `Ok(None)` if the project has no compose file here, or compose is not installed.
-pub fn resolved(record: &Record) -> Result<Option<String>, String> {
+pub fn resolved_config(record: &ProjectRecord) -> Result<Option<String>, String> {
     let Some((directory, call)) = record.compose_call(&record.compose_program) else { return Ok(None) };
     let ask = |options: &[&str]| {
         let words = call[1..].iter().map(String::as_str).chain(options.iter().copied());
-        let mut invocation = Invocation::new(&call[0], words).without_secrets().within(ANSWER_LIMIT);
+        let mut invocation = Invocation::new(&call[0], words).without_secrets().with_timeout(QUERY_TIMEOUT);
         (invocation.environment.directory, invocation.output_max_bytes) =
-            (Some(directory.to_owned()), Some(ANSWER_MAX_BYTES));
-        match invocation.run(Input::Nothing, None) {
+            (Some(directory.to_owned()), Some(OUTPUT_MAX_BYTES));
+        match invocation.run(ChildInput::Nothing, None) {
             Ok(finished) if finished.is_success() => Ok(finished.text()),
             Ok(finished) => Err(finished.describe()),
             Err(error) => Err(error.source.to_string()),
@@ -48,7 +48,7 @@ pub fn parse(text: &str) -> Yaml {
 
 /// A compose override that pins each service to the image that it ran, if the `resolved` file names another. This
 /// happens if somebody edited the file for an upgrade, but had not yet applied it.
-pub fn pins(record: &Record, resolved: &str) -> Option<String> {
+pub fn image_pins(record: &ProjectRecord, resolved: &str) -> Option<String> {
     let document = parse(resolved);
     // podman expands short image names.
     let differs = |one: &&Container| {
@@ -62,7 +62,7 @@ pub fn pins(record: &Record, resolved: &str) -> Option<String> {
 }
 
 /// A warning that lists the variables whose values in the containers differ from the `resolved` file, if any.
-pub fn unapplied(record: &Record, resolved: &str) -> Option<String> {
+pub fn unapplied_variables_warning(record: &ProjectRecord, resolved: &str) -> Option<String> {
     let document = parse(resolved);
     let differs = |name: &&String| {
         record.containers.iter().any(|one| {
@@ -84,22 +84,23 @@ pub fn unapplied(record: &Record, resolved: &str) -> Option<String> {
 }
 
 /// The images of the record's containers. Those that cannot be pulled again get the name of a file.
-pub fn images(record: &Record, resolved: Option<&str>) -> Vec<SavedImage> {
+pub fn images(record: &ProjectRecord, resolved: Option<&str>) -> Vec<SavedImage> {
     let (document, mut images) = (parse(resolved.unwrap_or_default()), Vec::<SavedImage>::new());
     for container in &record.containers {
         let id = &container.image_id;
         if images.iter().any(|known| known.id == *id) {
             continue;
         }
-        let answer = record.runtime.ask(&["image", "inspect", "--", id]).ok().flatten().unwrap_or_default();
+        let answer = record.runtime.query(&["image", "inspect", "--", id]).ok().flatten().unwrap_or_default();
         let found = parse_images(&answer).and_then(|mut all| all.pop());
         let mut digests = found.map(|image| image.digests).unwrap_or_default();
         // podman names an image like this if it has never left the machine.
         digests.retain(|digest| !digest.starts_with("localhost/"));
         let is_built = !document["services"][container.service()]["build"].is_badvalue();
         let is_offered =
-            |digest: &str| matches!(record.runtime.ask(&["manifest", "inspect", digest]), Ok(Some(_)));
-        let is_kept = !is_built && digests.iter().any(|digest| is_elsewhere(digest, id, &answer, is_offered));
+            |digest: &str| matches!(record.runtime.query(&["manifest", "inspect", digest]), Ok(Some(_)));
+        let is_kept =
+            !is_built && digests.iter().any(|digest| is_in_remote_registry(digest, id, &answer, is_offered));
         let file = (!is_kept).then(|| format!("images/{}.tar", id.replace(':', "-")));
         images.push(SavedImage { id: id.clone(), name: container.image.clone(), digests, file });
     }
@@ -107,7 +108,7 @@ pub fn images(record: &Record, resolved: Option<&str>) -> Vec<SavedImage> {
 }
 
 /// Whether a registry that outlives this machine has the image `id` as `digest`; `inspected` is the image's description.
-fn is_elsewhere(digest: &str, id: &str, inspected: &str, is_offered: impl Fn(&str) -> bool) -> bool {
+fn is_in_remote_registry(digest: &str, id: &str, inspected: &str, is_offered: impl Fn(&str) -> bool) -> bool {
     if ["localhost:", "127.", "[::1]"].iter().any(|here| digest.starts_with(here)) {
         return false;
     }
@@ -121,17 +122,17 @@ fn is_elsewhere(digest: &str, id: &str, inspected: &str, is_offered: impl Fn(&st
 
 #[cfg(test)]
 mod tests {
-    use super::is_elsewhere;
+    use super::is_in_remote_registry;
 
     #[test]
     fn a_digest_alone_does_not_prove_that_an_image_can_be_pulled_after_a_loss() {
         let unasked = |digest: &str| panic!("the registry was asked for {digest}");
-        assert!(is_elsewhere("app@sha256:b", "sha256:a", "[{}]", unasked));
-        assert!(!is_elsewhere("localhost:5000/app@sha256:b", "sha256:a", "[{}]", unasked));
+        assert!(is_in_remote_registry("app@sha256:b", "sha256:a", "[{}]", unasked));
+        assert!(!is_in_remote_registry("localhost:5000/app@sha256:b", "sha256:a", "[{}]", unasked));
         let pulled = r#"[{"Identity": {"Pull": [{"Repository": "example.com/app"}]}}]"#;
-        assert!(is_elsewhere("example.com/app@sha256:a", "sha256:a", pulled, unasked));
+        assert!(is_in_remote_registry("example.com/app@sha256:a", "sha256:a", pulled, unasked));
         for is_offered in [false, true] {
-            assert_eq!(is_elsewhere("app@sha256:a", "sha256:a", "[{}]", |_| is_offered), is_offered);
+            assert_eq!(is_in_remote_registry("app@sha256:a", "sha256:a", "[{}]", |_| is_offered), is_offered);
         }
     }
 }

@@ -2,17 +2,17 @@
 
 use std::collections::BTreeMap;
 
-use engine::text::format::cut;
+use engine::text::format::truncate;
 use serde_json::Value;
 
 use crate::diff::keys;
-use crate::model::Sensitive;
+use crate::model::SensitiveString;
 
 /// Maximum length of a displayed value. Comparisons always use the whole value.
 const SHOWN_MAX_CHARS: usize = 200;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Item {
+pub enum FlatItem {
     /// A list item as a whole. Its fields also have their own entries below its path.
     Whole(Value),
     /// A plain value, or a list of them.
@@ -21,19 +21,19 @@ pub enum Item {
     Hidden(Option<[u8; 32]>),
 }
 
-impl Item {
-    pub fn shown(&self) -> String {
+impl FlatItem {
+    pub fn to_display_string(&self) -> String {
         let text = match self {
-            Item::Whole(value) => summary(value),
-            Item::Leaf(value) => text(value),
-            Item::Hidden(_) => "(not shown)".to_owned(),
+            FlatItem::Whole(value) => summary(value),
+            FlatItem::Leaf(value) => text(value),
+            FlatItem::Hidden(_) => "(not shown)".to_owned(),
         };
-        cut(&text, SHOWN_MAX_CHARS)
+        truncate(&text, SHOWN_MAX_CHARS)
     }
 }
 
 /// All items by path. The path of a list item ends with `]`; the paths of its fields start with it.
-pub fn flatten(state: &Value) -> BTreeMap<String, Item> {
+pub fn flatten(state: &Value) -> BTreeMap<String, FlatItem> {
     let mut items = BTreeMap::new();
     for (name, value) in state.as_object().into_iter().flatten() {
         add(name, name, value, &mut items);
@@ -42,7 +42,7 @@ pub fn flatten(state: &Value) -> BTreeMap<String, Item> {
 }
 
 /// Adds `value` at `path`; `plain` is the path without keys. The model has at most a dozen levels.
-fn add(path: &str, plain: &str, value: &Value, items: &mut BTreeMap<String, Item>) {
+fn add(path: &str, plain: &str, value: &Value, items: &mut BTreeMap<String, FlatItem>) {
     match value {
         Value::Object(fields) => {
             for (name, value) in fields {
@@ -59,21 +59,21 @@ fn add(path: &str, plain: &str, value: &Value, items: &mut BTreeMap<String, Item
         Value::Array(list) if keys::is_set(plain) => {
             for member in list {
                 let name = text(member).replace(['[', ']'], "_");
-                items.insert(format!("{path}[{name}]"), Item::Whole(member.clone()));
+                items.insert(format!("{path}[{name}]"), FlatItem::Whole(member.clone()));
             }
         }
         value if keys::is_sensitive(plain) => {
             let text = value.as_str().unwrap_or_default();
-            let hash = (text != Sensitive::REDACTED).then(|| *blake3::hash(text.as_bytes()).as_bytes());
-            items.insert(path.to_owned(), Item::Hidden(hash));
+            let hash = (text != SensitiveString::REDACTED).then(|| *blake3::hash(text.as_bytes()).as_bytes());
+            items.insert(path.to_owned(), FlatItem::Hidden(hash));
         }
         value => {
-            items.insert(path.to_owned(), Item::Leaf(keys::normal(plain, value)));
+            items.insert(path.to_owned(), FlatItem::Leaf(keys::normalize(plain, value)));
         }
     }
 }
 
-fn add_list(path: &str, plain: &str, list: &[Value], items: &mut BTreeMap<String, Item>) {
+fn add_list(path: &str, plain: &str, list: &[Value], items: &mut BTreeMap<String, FlatItem>) {
     for (index, value) in list.iter().enumerate() {
         let key = keys::key(plain, value).unwrap_or_else(|| format!("#{index}"));
         let mut place = format!("{path}[{key}]");
@@ -83,7 +83,7 @@ fn add_list(path: &str, plain: &str, list: &[Value], items: &mut BTreeMap<String
             count += 1;
             place = format!("{path}[{key} #{count}]");
         }
-        items.insert(place.clone(), Item::Whole(value.clone()));
+        items.insert(place.clone(), FlatItem::Whole(value.clone()));
         add(&place, plain, value, items);
     }
 }

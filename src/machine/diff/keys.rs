@@ -81,7 +81,7 @@ const IGNORED: [(&str, &str); 18] = [
 ];
 
 /// Paths that exist only for a running system. Skipped if either side was captured from a directory.
-const RUNNING: [&str; 28] = [
+const LIVE_ONLY: [&str; 28] = [
     "boot.command_line",
     "boot.efi",
     "boot.firmware",
@@ -113,7 +113,7 @@ const RUNNING: [&str; 28] = [
 ];
 
 /// The path without bracketed keys: `accounts.users.shell` for `accounts.users[root].shell`.
-pub fn plain(path: &str) -> String {
+pub fn without_keys(path: &str) -> String {
     let mut depth = 0usize;
     let mut plain = String::with_capacity(path.len());
     for c in path.chars() {
@@ -165,11 +165,11 @@ pub fn is_ignored(plain: &str) -> bool {
 
 /// True if `plain` only exists for a running system.
 pub fn needs_running_system(plain: &str) -> bool {
-    RUNNING.iter().any(|stem| is_below(plain, stem))
+    LIVE_ONLY.iter().any(|stem| is_below(plain, stem))
 }
 
 /// Strips the volatile parts of a value: the counters and dates in iptables-save output.
-pub fn normal(plain: &str, value: &Value) -> Value {
+pub fn normalize(plain: &str, value: &Value) -> Value {
     let text = match (plain, value) {
         ("network.firewall.iptables" | "network.firewall.ip6tables", Value::String(text)) => text,
         _ => return value.clone(),

@@ -6,8 +6,8 @@
 //! not be captured on one side, the difference is reported as unknown, not as removed.
 
 mod flatten;
-pub mod judge;
 pub mod keys;
+pub mod severity;
 #[cfg(test)]
 mod tests;
 
@@ -15,17 +15,17 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
-use crate::diff::flatten::{Item, flatten};
-use crate::model::storage::content::Content;
-use crate::model::storage::{Device, DeviceKind, Disk};
-use crate::model::{ModelError, Outcome, SystemState};
+use crate::diff::flatten::{FlatItem, flatten};
+use crate::model::storage::content::DeviceContent;
+use crate::model::storage::{DeviceKind, PhysicalDisk, StorageDevice};
+use crate::model::{CollectorOutcome, ModelError, SystemState};
 
 pub const SCHEMA: &str = "lifeboat.system-diff/1";
 
 /// The kind of a change from the first state to the second.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum ChangeKind {
+pub enum StateChangeKind {
     /// Present only in the second state.
     Added,
     /// Present only in the first state.
@@ -35,13 +35,13 @@ pub enum ChangeKind {
     Unknown,
 }
 
-impl ChangeKind {
+impl StateChangeKind {
     pub fn as_str(self) -> &'static str {
         match self {
-            ChangeKind::Added => "added",
-            ChangeKind::Removed => "removed",
-            ChangeKind::Changed => "changed",
-            ChangeKind::Unknown => "unknown",
+            StateChangeKind::Added => "added",
+            StateChangeKind::Removed => "removed",
+            StateChangeKind::Changed => "changed",
+            StateChangeKind::Unknown => "unknown",
         }
     }
 }
@@ -49,7 +49,7 @@ impl ChangeKind {
 /// The importance of a difference for a restore, in ascending order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Severity {
+pub enum ChangeSeverity {
     /// The value changes by itself, or is regenerated anyway.
     Info,
     /// The machine works, but slightly differently.
@@ -60,27 +60,28 @@ pub enum Severity {
     Critical,
 }
 
-impl Severity {
-    pub const ALL: [Severity; 4] = [Severity::Info, Severity::Minor, Severity::Major, Severity::Critical];
+impl ChangeSeverity {
+    pub const ALL: [ChangeSeverity; 4] =
+        [ChangeSeverity::Info, ChangeSeverity::Minor, ChangeSeverity::Major, ChangeSeverity::Critical];
 
     pub fn as_str(self) -> &'static str {
         match self {
-            Severity::Info => "info",
-            Severity::Minor => "minor",
-            Severity::Major => "major",
-            Severity::Critical => "critical",
+            ChangeSeverity::Info => "info",
+            ChangeSeverity::Minor => "minor",
+            ChangeSeverity::Major => "major",
+            ChangeSeverity::Critical => "critical",
         }
     }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Change {
+pub struct StateChange {
     /// The part of the state, such as `packages`.
     pub section: String,
     /// The path, such as `packages.installed[nginx:amd64].version`.
     pub path: String,
-    pub change: ChangeKind,
-    pub severity: Severity,
+    pub change: StateChangeKind,
+    pub severity: ChangeSeverity,
     /// The old value, shortened; `None` if it was added.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub old: Option<String>,
@@ -93,19 +94,19 @@ pub struct Change {
 
 /// All differences, with a count for each severity.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Difference {
+pub struct StateDiff {
     pub schema: &'static str,
     pub old: String,
     pub new: String,
     /// Sorted by descending severity, then by path.
-    pub changes: Vec<Change>,
+    pub changes: Vec<StateChange>,
     /// The number of changes of each severity; always has all four keys.
     pub counts: BTreeMap<&'static str, usize>,
 }
 
-impl Difference {
-    pub fn count(&mut self) {
-        self.counts = Severity::ALL.iter().map(|severity| (severity.as_str(), 0)).collect();
+impl StateDiff {
+    pub fn update_counts(&mut self) {
+        self.counts = ChangeSeverity::ALL.iter().map(|severity| (severity.as_str(), 0)).collect();
         for change in &self.changes {
             *self.counts.entry(change.severity.as_str()).or_default() += 1;
         }
@@ -113,7 +114,7 @@ impl Difference {
 }
 
 /// Compares two states. `names` holds the titles of the old and the new state.
-pub fn diff(old: &SystemState, new: &SystemState, names: (&str, &str)) -> Result<Difference, ModelError> {
+pub fn diff(old: &SystemState, new: &SystemState, names: (&str, &str)) -> Result<StateDiff, ModelError> {
     let is_whole = old.root == "/" && new.root == "/" || old.root.is_empty() || new.root.is_empty();
     let mut changes = Vec::new();
     let unknown = unknown_sections(old, new, names, &mut changes);
@@ -125,7 +126,7 @@ pub fn diff(old: &SystemState, new: &SystemState, names: (&str, &str)) -> Result
         let section = section_of(path);
         // The contents of an added or removed item are reported with the item.
         let is_covered = covered.as_ref().is_some_and(|whole| path.starts_with(whole.as_str()));
-        let plain = keys::plain(path);
+        let plain = keys::without_keys(path);
         let is_live_only = !is_whole && keys::needs_running_system(&plain);
         // Skip raw program output: its parsed form is already in the document.
         let is_output = path.starts_with("files[outputs/");
@@ -133,23 +134,23 @@ pub fn diff(old: &SystemState, new: &SystemState, names: (&str, &str)) -> Result
             continue;
         }
         let (before, after) = (old_items.get(path), new_items.get(path));
-        if before == after || hides(before) || hides(after) {
+        if before == after || is_redacted(before) || is_redacted(after) {
             continue;
         }
-        if matches!((before, after), (Some(Item::Whole(_)), None) | (None, Some(Item::Whole(_)))) {
+        if matches!((before, after), (Some(FlatItem::Whole(_)), None) | (None, Some(FlatItem::Whole(_)))) {
             covered = Some(path.clone());
-        } else if matches!(before, Some(Item::Whole(_))) {
+        } else if matches!(before, Some(FlatItem::Whole(_))) {
             // The item exists on both sides, so its fields are compared separately.
             continue;
         }
         changes.push(change(path, before, after));
     }
     if !is_whole {
-        changes.push(Change {
+        changes.push(StateChange {
             section: "host".to_owned(),
             path: "root".to_owned(),
-            change: ChangeKind::Unknown,
-            severity: Severity::Info,
+            change: StateChangeKind::Unknown,
+            severity: ChangeSeverity::Info,
             old: Some(old.root.clone()),
             new: Some(new.root.clone()),
             meaning: "One side is a directory: disks, the kernel's network and running services are not \
@@ -157,40 +158,45 @@ pub fn diff(old: &SystemState, new: &SystemState, names: (&str, &str)) -> Result
         });
     }
     changes.sort_by(|left, right| (right.severity, &left.path).cmp(&(left.severity, &right.path)));
-    let mut found = Difference {
+    let mut found = StateDiff {
         schema: SCHEMA,
         old: names.0.to_owned(),
         new: names.1.to_owned(),
         changes,
         counts: BTreeMap::new(),
     };
-    found.count();
+    found.update_counts();
     Ok(found)
 }
 
 /// Reports each disk in `new` that has the partition table of a disk found only in `old`, as happens after a
 /// rebuild. The replacement is given the old disk's identity, so that their contents are compared.
-fn with_old_disks(old: &SystemState, mut new: SystemState, changes: &mut Vec<Change>) -> SystemState {
-    let table = |device: &Device| match &device.content {
-        Some(Content::PartitionTable(table)) => table.uuid.clone(),
+fn with_old_disks(old: &SystemState, mut new: SystemState, changes: &mut Vec<StateChange>) -> SystemState {
+    let table = |device: &StorageDevice| match &device.content {
+        Some(DeviceContent::PartitionTable(table)) => table.uuid.clone(),
         _ => None,
     };
     let lacks = |state: &SystemState, key: &str| state.storage.devices.iter().all(|one| one.key != key);
     for lost in &old.storage.devices {
         let is_lost = table(lost).is_some() && lacks(&new, &lost.key);
-        let replaces = |one: &&mut Device| is_lost && table(one) == table(lost) && lacks(old, &one.key);
+        let replaces =
+            |one: &&mut StorageDevice| is_lost && table(one) == table(lost) && lacks(old, &one.key);
         let Some(found) = new.storage.devices.iter_mut().find(replaces) else { continue };
         let (DeviceKind::Disk(was), DeviceKind::Disk(is)) = (&lost.kind, &mut found.kind) else { continue };
-        *is = Disk { has_grub: is.has_grub, logical_sector_bytes: is.logical_sector_bytes, ..was.clone() };
+        *is = PhysicalDisk {
+            has_grub: is.has_grub,
+            logical_sector_bytes: is.logical_sector_bytes,
+            ..was.clone()
+        };
         let key = std::mem::replace(&mut found.key, lost.key.clone());
         let parents = new.storage.devices.iter_mut().flat_map(|one| &mut one.parents);
         let names = parents.chain(new.boot.loaders.iter_mut().flat_map(|one| &mut one.disks));
         names.filter(|name| **name == key).for_each(|name| name.clone_from(&lost.key));
-        changes.push(Change {
+        changes.push(StateChange {
             section: "storage".to_owned(),
             path: format!("storage.devices[{}]", lost.key),
-            change: ChangeKind::Changed,
-            severity: Severity::Info,
+            change: StateChangeKind::Changed,
+            severity: ChangeSeverity::Info,
             old: Some(lost.key.clone()),
             new: Some(key),
             meaning: "Expected after a rebuild: another disk has this partition table.",
@@ -204,8 +210,8 @@ fn section_of(path: &str) -> &str {
 }
 
 /// True if the value was redacted, and so cannot be compared.
-fn hides(item: Option<&Item>) -> bool {
-    matches!(item, Some(Item::Hidden(None)))
+fn is_redacted(item: Option<&FlatItem>) -> bool {
+    matches!(item, Some(FlatItem::Hidden(None)))
 }
 
 /// Sections that are missing on one side because their collector failed.
@@ -213,20 +219,20 @@ fn unknown_sections(
     old: &SystemState,
     new: &SystemState,
     names: (&str, &str),
-    changes: &mut Vec<Change>,
+    changes: &mut Vec<StateChange>,
 ) -> BTreeSet<String> {
     let mut unknown = BTreeSet::new();
     for (state, name) in [(old, names.0), (new, names.1)] {
         for report in &state.collectors {
-            if !matches!(report.outcome, Outcome::Failed | Outcome::TimedOut) {
+            if !matches!(report.outcome, CollectorOutcome::Failed | CollectorOutcome::TimedOut) {
                 continue;
             }
             if unknown.insert(report.name.clone()) {
-                changes.push(Change {
+                changes.push(StateChange {
                     section: report.name.clone(),
                     path: report.name.clone(),
-                    change: ChangeKind::Unknown,
-                    severity: Severity::Major,
+                    change: StateChangeKind::Unknown,
+                    severity: ChangeSeverity::Major,
                     old: None,
                     new: Some(format!("{name}: {}", report.warnings.first().map_or("", String::as_str))),
                     meaning: "This part was not captured on one side, so it is not compared.",
@@ -237,19 +243,19 @@ fn unknown_sections(
     unknown
 }
 
-fn change(path: &str, before: Option<&Item>, after: Option<&Item>) -> Change {
+fn change(path: &str, before: Option<&FlatItem>, after: Option<&FlatItem>) -> StateChange {
     let kind = match (before, after) {
-        (None, _) => ChangeKind::Added,
-        (_, None) => ChangeKind::Removed,
-        _ => ChangeKind::Changed,
+        (None, _) => StateChangeKind::Added,
+        (_, None) => StateChangeKind::Removed,
+        _ => StateChangeKind::Changed,
     };
-    let (old, new) = (before.map(Item::shown), after.map(Item::shown));
+    let (old, new) = (before.map(FlatItem::to_display_string), after.map(FlatItem::to_display_string));
     // An added or removed field is a change of the item that it belongs to.
-    let is_item = [before, after].iter().any(|side| matches!(side, Some(Item::Whole(_))));
-    let kind = if is_item || !path.contains(['[', '.']) { kind } else { ChangeKind::Changed };
-    let plain = keys::plain(path);
-    let (severity, meaning) = judge::judge(&plain, kind, old.as_deref(), new.as_deref());
-    Change {
+    let is_item = [before, after].iter().any(|side| matches!(side, Some(FlatItem::Whole(_))));
+    let kind = if is_item || !path.contains(['[', '.']) { kind } else { StateChangeKind::Changed };
+    let plain = keys::without_keys(path);
+    let (severity, meaning) = severity::classify(&plain, kind, old.as_deref(), new.as_deref());
+    StateChange {
         section: section_of(path).to_owned(),
         path: path.to_owned(),
         change: kind,

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::diff::{ChangeKind, Severity, diff, keys};
+use crate::diff::{ChangeSeverity, StateChangeKind, diff, keys};
 use crate::model::{SCHEMA, SystemState};
 
 /// A state in which every field of the model has a value.
@@ -139,10 +139,10 @@ fn an_item_that_came_or_went_is_one_change_with_a_meaning() {
     let found = diff(&old, &new, ("a", "b")).unwrap();
     assert_eq!(found.changes.len(), 1);
     let change = &found.changes[0];
-    assert_eq!((change.change, change.severity), (ChangeKind::Removed, Severity::Major));
+    assert_eq!((change.change, change.severity), (StateChangeKind::Removed, ChangeSeverity::Major));
     assert!(change.path.contains(&name) && change.meaning.contains("brings it back"));
     let back = diff(&new, &old, ("a", "b")).unwrap();
-    assert_eq!((back.changes[0].change, back.counts["minor"]), (ChangeKind::Added, 1));
+    assert_eq!((back.changes[0].change, back.counts["minor"]), (StateChangeKind::Added, 1));
 }
 
 #[test]
@@ -171,17 +171,17 @@ fn a_section_that_was_not_captured_is_unknown_and_not_gone() {
     let mut new = old.clone();
     new.packages = Default::default();
     new.collectors.iter_mut().find(|report| report.name == "packages").unwrap().outcome =
-        crate::model::Outcome::TimedOut;
+        crate::model::CollectorOutcome::TimedOut;
     let found = diff(&old, &new, ("a", "b")).unwrap();
     assert_eq!(found.changes.len(), 1, "{:?}", found.changes);
-    assert_eq!(found.changes[0].change, ChangeKind::Unknown);
+    assert_eq!(found.changes[0].change, StateChangeKind::Unknown);
 }
 
 #[test]
 fn hashes_are_compared_and_never_shown_and_unknown_once_redacted() {
     let old = state(&full());
     let mut new = old.clone();
-    new.accounts.users[0].password_hash = Some(crate::model::Sensitive::new("$y$other"));
+    new.accounts.users[0].password_hash = Some(crate::model::SensitiveString::new("$y$other"));
     let found = diff(&old, &new, ("a", "b")).unwrap();
     assert_eq!(found.changes.len(), 1);
     let shown = serde_json::to_string(&found).unwrap();
@@ -198,7 +198,7 @@ fn a_directory_is_not_blamed_for_what_only_a_running_system_tells() {
     new.storage.devices.clear();
     new.network.interfaces.clear();
     let found = diff(&old, &new, ("a", "b")).unwrap();
-    assert_eq!(found.changes[0].severity, Severity::Info, "{:?}", found.changes);
+    assert_eq!(found.changes[0].severity, ChangeSeverity::Info, "{:?}", found.changes);
     new.accounts.users.remove(0);
     assert!(paths(&old, &new).iter().any(|path| path.starts_with("accounts.users[")));
 }
@@ -212,5 +212,5 @@ fn the_new_disk_of_a_rebuilt_machine_is_expected_and_a_missing_boot_loader_is_no
     let found = changes(&new);
     assert!(found.len() == 2 && found.iter().all(|one| one.meaning.starts_with("Expected")), "{found:?}");
     new["storage"]["devices"][0]["kind"]["has_grub"] = json!(false);
-    assert_eq!(changes(&new)[0].severity, Severity::Critical);
+    assert_eq!(changes(&new)[0].severity, ChangeSeverity::Critical);
 }

@@ -2,15 +2,15 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::model::Sensitive;
+use crate::model::SensitiveString;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Accounts {
     /// `/etc/passwd` with `/etc/shadow`, in order.
-    pub users: Vec<User>,
+    pub users: Vec<UnixUser>,
     /// `/etc/group` with `/etc/gshadow`, in order.
-    pub groups: Vec<Group>,
+    pub groups: Vec<UnixGroup>,
     /// `/etc/subuid`, in order.
     pub sub_uids: Vec<SubordinateRange>,
     /// `/etc/subgid`, in order.
@@ -19,7 +19,7 @@ pub struct Accounts {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct User {
+pub struct UnixUser {
     pub name: String,
     pub uid: u32,
     /// The primary group's id.
@@ -27,16 +27,16 @@ pub struct User {
     pub gecos: String,
     pub home: String,
     pub shell: String,
-    pub password: Password,
+    pub password: PasswordState,
     /// The second field of `shadow`, verbatim; `None` if `shadow` was not read.
-    pub password_hash: Option<Sensitive>,
+    pub password_hash: Option<SensitiveString>,
     /// Password ageing settings from `shadow`.
     pub ageing: PasswordAgeing,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Password {
+pub enum PasswordState {
     #[default]
     Unknown,
     /// Password login is disabled.
@@ -63,7 +63,7 @@ pub struct PasswordAgeing {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Group {
+pub struct UnixGroup {
     pub name: String,
     pub gid: u32,
     /// Supplementary members, in order. Membership through a primary group is not listed.
@@ -71,7 +71,7 @@ pub struct Group {
     /// Users who may administer the group, in order.
     pub administrators: Vec<String>,
     /// The second field of `gshadow`, verbatim; `None` if `gshadow` was not read.
-    pub password_hash: Option<Sensitive>,
+    pub password_hash: Option<SensitiveString>,
 }
 
 /// A range of ids that a user may map into user namespaces.

@@ -4,19 +4,19 @@ use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Boot {
+pub struct BootConfig {
     pub firmware: Firmware,
     /// Word size of the UEFI firmware: 32 or 64.
     pub firmware_bits: Option<u32>,
     /// True if Secure Boot is enabled; `None` if unknown.
     pub secure_boot: Option<bool>,
     /// Installed boot loaders, the active one first.
-    pub loaders: Vec<Loader>,
+    pub loaders: Vec<BootLoader>,
     pub efi: Option<EfiBoot>,
     /// The running release, as reported by `uname -r`; `None` for an offline system.
     pub running_kernel: Option<String>,
     pub command_line: Option<String>,
-    pub kernels: Vec<Kernel>,
+    pub kernels: Vec<InstalledKernel>,
     pub initramfs: Option<Initramfs>,
 }
 
@@ -34,7 +34,7 @@ pub enum Firmware {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Loader {
+pub struct BootLoader {
     /// `grub`, `systemd-boot`, `extlinux`, `refind`, `zipl`, `uboot`.
     pub name: String,
     /// `i386-pc` or `x86_64-efi` for GRUB, otherwise `bios` or `efi`. Each platform has its own entry.
@@ -82,7 +82,7 @@ pub struct EfiEntry {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Kernel {
+pub struct InstalledKernel {
     /// The kernel release, such as `6.1.0-18-amd64`.
     pub release: String,
     /// The kernel image, such as `/boot/vmlinuz-6.1.0-18-amd64`.

@@ -5,25 +5,25 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-use crate::model::Sensitive;
+use crate::model::SensitiveString;
 
 /// The containers and everything needed to create them again.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Containers {
+pub struct ContainerInventory {
     /// One per installed engine, sorted by name.
-    pub engines: Vec<Engine>,
+    pub engines: Vec<ContainerEngine>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Engine {
+pub struct ContainerEngine {
     /// `docker` or `podman`.
     pub name: String,
     pub version: Option<String>,
     pub containers: Vec<Container>,
-    pub images: Vec<Image>,
-    pub volumes: Vec<Volume>,
+    pub images: Vec<ContainerImage>,
+    pub volumes: Vec<ContainerVolume>,
     /// Networks, sorted by name, excluding the engine's built-in networks.
     pub networks: Vec<ContainerNetwork>,
 }
@@ -51,7 +51,7 @@ pub struct Container {
     pub restart: String,
     pub entrypoint: Vec<String>,
     pub command: Vec<String>,
-    pub environment: BTreeMap<String, Sensitive>,
+    pub environment: BTreeMap<String, SensitiveString>,
     pub labels: BTreeMap<String, String>,
     /// The user inside the container: `uid[:gid]` or a name.
     pub user: Option<String>,
@@ -77,14 +77,14 @@ pub struct ContainerMount {
     pub source: String,
     pub target: String,
     pub is_writable: bool,
-    /// Where a volume or bind mount is on the host. Not stored: `Volume` and `source` say the same.
+    /// Where a volume or bind mount is on the host. Not stored: `ContainerVolume` and `source` say the same.
     #[serde(skip)]
     pub path_outside: Option<PathBuf>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Image {
+pub struct ContainerImage {
     /// The `sha256:…` digest of the image's configuration.
     pub id: String,
     /// Names with tags, sorted.
@@ -97,7 +97,7 @@ pub struct Image {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Volume {
+pub struct ContainerVolume {
     pub name: String,
     pub driver: String,
     /// The host directory that holds the volume's files.

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Host {
+pub struct CapturedHost {
     /// The name in `/etc/hostname`, or else the kernel's host name.
     pub name: String,
     /// `/etc/machine-id`; `None` if it is missing or not yet set.
@@ -15,7 +15,7 @@ pub struct Host {
     /// The hypervisor or container engine, from `systemd-detect-virt`: `none`, `kvm`, `docker`…
     pub virtualization: Option<String>,
     /// Vendor, model and serial number, as reported by the firmware.
-    pub hardware: Hardware,
+    pub hardware: HardwareInfo,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,7 +35,7 @@ pub struct OperatingSystem {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Hardware {
+pub struct HardwareInfo {
     pub vendor: Option<String>,
     pub product: Option<String>,
     pub serial: Option<String>,

@@ -8,17 +8,17 @@ use serde::{Deserialize, Serialize};
 /// The network, as seen by the kernel and as configured in files.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Network {
+pub struct NetworkState {
     /// The programs that set up the network: `netplan`, `networkmanager`, `systemd-networkd`, `ifupdown`,
     /// `wicked`; sorted.
     pub managers: Vec<String>,
     /// Configuration files, sorted; they are kept beside the document.
     pub configuration: Vec<String>,
-    pub interfaces: Vec<Interface>,
+    pub interfaces: Vec<NetworkInterface>,
     /// Routes of all tables but `local`, in the kernel's order.
-    pub routes: Vec<Route>,
+    pub routes: Vec<NetworkRoute>,
     /// Policy rules, by priority.
-    pub rules: Vec<Rule>,
+    pub rules: Vec<RoutingRule>,
     pub dns: Dns,
     pub hosts: Vec<HostsEntry>,
     pub firewall: Firewall,
@@ -26,7 +26,7 @@ pub struct Network {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Interface {
+pub struct NetworkInterface {
     pub name: String,
     pub alternative_names: Vec<String>,
     /// `ether`, `loopback`…
@@ -48,12 +48,12 @@ pub struct Interface {
     pub driver: Option<String>,
     /// The hardware's bus address, such as `0000:03:00.0`.
     pub bus: Option<String>,
-    pub addresses: Vec<Address>,
+    pub addresses: Vec<InterfaceAddress>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Address {
+pub struct InterfaceAddress {
     /// `inet` or `inet6`.
     pub family: String,
     pub address: String,
@@ -66,7 +66,7 @@ pub struct Address {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Route {
+pub struct NetworkRoute {
     /// `inet` or `inet6`.
     pub family: String,
     /// `default`, or a network such as `10.0.0.0/8`.
@@ -90,7 +90,7 @@ pub struct Route {
 /// A policy rule that selects a routing table.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Rule {
+pub struct RoutingRule {
     /// `inet` or `inet6`.
     pub family: String,
     /// Lower values are checked first.
@@ -135,7 +135,7 @@ pub struct Firewall {
     pub ip6tables: Option<String>,
 }
 
-impl Address {
+impl InterfaceAddress {
     /// The network that it is in, such as `192.0.2.0/24`; `None` unless the address has global scope.
     pub fn subnet(&self) -> Option<String> {
         let start = match self.address.parse().ok().filter(|_| self.scope == "global")? {
@@ -146,7 +146,7 @@ impl Address {
     }
 
     /// Whether it is a statically configured global address.
-    pub fn is_fixed(&self) -> bool {
+    pub fn is_static(&self) -> bool {
         self.scope == "global" && !self.is_dynamic
     }
 
@@ -156,9 +156,9 @@ impl Address {
     }
 }
 
-impl Interface {
+impl NetworkInterface {
     /// The permanent MAC address of a physical interface; `None` for any other interface.
-    pub fn card_address(&self) -> Option<&str> {
+    pub fn hardware_mac(&self) -> Option<&str> {
         self.permanent_mac
             .as_deref()
             .or(self.mac.as_deref())
@@ -166,12 +166,12 @@ impl Interface {
     }
 }
 
-impl Network {
+impl NetworkState {
     /// `top`, and the bonds, VLANs and physical interfaces below it.
-    pub fn stack_of<'a>(&'a self, top: &'a Interface) -> Vec<&'a Interface> {
+    pub fn stack_of<'a>(&'a self, top: &'a NetworkInterface) -> Vec<&'a NetworkInterface> {
         let mut found = vec![top];
         while let Some(next) = self.interfaces.iter().find(|one| {
-            let is_above = |known: &&Interface| {
+            let is_above = |known: &&NetworkInterface| {
                 one.master.as_ref() == Some(&known.name) || known.link.as_ref() == Some(&one.name)
             };
             found.iter().any(is_above) && found.iter().all(|known| known.name != one.name)
@@ -183,12 +183,12 @@ impl Network {
 
     /// The interfaces that have an address and are backed by a physical interface. The one with the default route comes
     /// first.
-    pub fn connected(&self) -> Vec<&Interface> {
-        let is_connected = |one: &&Interface| {
+    pub fn connected(&self) -> Vec<&NetworkInterface> {
+        let is_connected = |one: &&NetworkInterface| {
             one.addresses.iter().any(|address| address.scope == "global")
-                && self.stack_of(one).iter().any(|below| below.card_address().is_some())
+                && self.stack_of(one).iter().any(|below| below.hardware_mac().is_some())
         };
-        let mut all: Vec<&Interface> = self.interfaces.iter().filter(is_connected).collect();
+        let mut all: Vec<&NetworkInterface> = self.interfaces.iter().filter(is_connected).collect();
         all.sort_by_key(|one| self.gateways(one).next().is_none());
         all
     }
@@ -197,15 +197,15 @@ impl Network {
     pub fn subnets(&self, name: &str) -> Vec<String> {
         let above =
             self.connected().into_iter().filter(|top| self.stack_of(top).iter().any(|one| one.name == name));
-        above.flat_map(|top| &top.addresses).filter_map(Address::subnet).collect()
+        above.flat_map(|top| &top.addresses).filter_map(InterfaceAddress::subnet).collect()
     }
 
-    pub fn uplink(&self) -> Option<&Interface> {
+    pub fn uplink(&self) -> Option<&NetworkInterface> {
         self.connected().first().copied()
     }
 
     /// The gateways of the default routes through `interface`.
-    pub fn gateways<'a>(&'a self, interface: &'a Interface) -> impl Iterator<Item = &'a String> {
+    pub fn gateways<'a>(&'a self, interface: &'a NetworkInterface) -> impl Iterator<Item = &'a String> {
         let own = self.routes.iter().filter(|route| route.interface.as_ref() == Some(&interface.name));
         own.filter(|route| route.destination == "default" && route.table == "main")
             .flat_map(|route| &route.gateway)

@@ -19,7 +19,7 @@ pub struct Packages {
     /// Enabled module streams of dnf, as `name:stream`.
     pub module_streams: Vec<String>,
     /// The repositories, in the order of the files.
-    pub repositories: Vec<Repository>,
+    pub repositories: Vec<PackageRepository>,
     /// Trusted signing keys, sorted by path.
     pub keys: Vec<RepositoryKey>,
 }
@@ -67,7 +67,7 @@ pub enum PackageStatus {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Repository {
+pub struct PackageRepository {
     pub file: String,
     /// `deb`, `deb-src`, `rpm`, `pacman`.
     pub kind: String,

@@ -4,13 +4,13 @@ use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Services {
+pub struct ServiceInventory {
     /// `systemd`, `sysvinit` or `openrc`; `None` if unknown.
     pub manager: Option<String>,
     pub default_target: Option<String>,
-    pub units: Vec<Unit>,
+    pub units: Vec<ServiceUnit>,
     /// Timers that are loaded, sorted by name.
-    pub timers: Vec<Timer>,
+    pub timers: Vec<TimerUnit>,
     /// Locally created unit files and drop-ins below `/etc/systemd`, sorted.
     pub local_files: Vec<String>,
     /// Units that had failed at the time of the capture, sorted.
@@ -19,7 +19,7 @@ pub struct Services {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Unit {
+pub struct ServiceUnit {
     /// The unit name with its type suffix, such as `ssh.service`.
     pub name: String,
     /// `enabled`, `disabled`, `masked`, `static`, `alias`, `indirect`, `generated`, `enabled-runtime`…
@@ -32,7 +32,7 @@ pub struct Unit {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Timer {
+pub struct TimerUnit {
     pub name: String,
     pub activates: String,
     pub is_enabled: bool,
@@ -42,14 +42,14 @@ pub struct Timer {
 #[serde(default)]
 pub struct Schedules {
     /// All crontabs, sorted by path.
-    pub crontabs: Vec<Crontab>,
+    pub crontabs: Vec<CrontabFile>,
     /// Scripts below `/etc/cron.hourly` and similar directories, sorted.
     pub scripts: Vec<String>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Crontab {
+pub struct CrontabFile {
     pub path: String,
     /// The owner of a per-user crontab.
     pub user: Option<String>,

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Settings {
+pub struct SystemSettings {
     /// Variables of `/etc/locale.conf` or `/etc/default/locale`, such as `LANG`.
     pub locale: BTreeMap<String, String>,
     /// Locales that are generated (`/etc/locale.gen`), in order.
@@ -19,7 +19,7 @@ pub struct Settings {
     pub has_local_clock: bool,
     /// Kernel parameters set by files, with the effective value, sorted by key.
     pub sysctl: Vec<Sysctl>,
-    pub modules: Modules,
+    pub modules: KernelModules,
     /// `None` if there is no sign of SELinux.
     pub selinux: Option<SeLinux>,
     /// True if AppArmor is enabled; `None` if that is unknown.
@@ -39,7 +39,7 @@ pub struct Sysctl {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Modules {
+pub struct KernelModules {
     /// Modules that were loaded at capture time, sorted.
     pub loaded: Vec<String>,
     /// Loaded at boot by `/etc/modules` and `modules-load.d`, in order.

@@ -1,11 +1,11 @@
 //! Disks and everything built on them, in the order in which they must be rebuilt.
 //!
-//! Every block device is a [`Device`], with a kind ([`DeviceKind`]: a disk, a partition, an array, an opened
-//! LUKS container, a logical volume), the devices it is made of (`parents`), and a content ([`Content`]: a
+//! Every block device is a [`StorageDevice`], with a kind ([`DeviceKind`]: a disk, a partition, an array, an opened
+//! LUKS container, a logical volume), the devices it is made of (`parents`), and a content ([`DeviceContent`]: a
 //! partition table, an array's member, a LUKS header, a physical volume, a file system, swap). Typically:
 //! disk (table) → partition (array member) → raid (LUKS) → opened (physical volume) → volume (ext4).
 //!
-//! A rebuild goes through [`Storage::devices`] once, in order, and creates each device and then its content.
+//! A rebuild goes through [`StorageLayout::devices`] once, in order, and creates each device and then its content.
 //! Devices refer to each other by `key`, which is the same after every boot and in every capture; kernel
 //! names (`/dev/sda`) are only for display and never decide anything.
 
@@ -15,17 +15,17 @@ pub mod settle;
 
 use serde::{Deserialize, Serialize};
 
-use crate::model::storage::content::{Content, VolumeGroup};
-use crate::model::storage::mounts::{CrypttabEntry, FstabEntry, Mount, Swap};
+use crate::model::storage::content::{DeviceContent, VolumeGroup};
+use crate::model::storage::mounts::{CapturedMount, CrypttabEntry, FstabEntry, Swap};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Storage {
+pub struct StorageLayout {
     /// Every relevant block device, each after all its parents.
-    pub devices: Vec<Device>,
+    pub devices: Vec<StorageDevice>,
     pub volume_groups: Vec<VolumeGroup>,
     /// Mounts, in the order in which they were made.
-    pub mounts: Vec<Mount>,
+    pub mounts: Vec<CapturedMount>,
     pub fstab: Vec<FstabEntry>,
     pub crypttab: Vec<CrypttabEntry>,
     pub swaps: Vec<Swap>,
@@ -33,7 +33,7 @@ pub struct Storage {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Device {
+pub struct StorageDevice {
     /// The device's stable name: `disk:wwn-0x5000…`, `disk:serial-…`, `disk:name-vda` (if it has no
     /// identity), `part:UUID`, `md:UUID`, `luks:UUID`, `lv:GROUP/VOLUME`, `loop:FILE`.
     pub key: String,
@@ -43,23 +43,23 @@ pub struct Device {
     pub kind: DeviceKind,
     /// Keys of the underlying devices; empty for a disk.
     pub parents: Vec<String>,
-    pub content: Option<Content>,
+    pub content: Option<DeviceContent>,
     pub is_read_only: bool,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "type", rename_all = "kebab-case")]
 pub enum DeviceKind {
-    Disk(Disk),
+    Disk(PhysicalDisk),
     /// A partition of the parent device.
     Partition(Partition),
     /// An md array. Its members are its parents.
     Raid(Raid),
     /// An opened LUKS (or other dm-crypt) container over its parent.
-    Opened(Opened),
+    Opened(CryptMapping),
     /// A logical volume. Its parents are the physical volumes of its group.
     Volume(LogicalVolume),
-    Loop(Loop),
+    Loop(LoopDevice),
     /// A multipath device. Its parents are the individual paths to one disk.
     Multipath {
         /// The name below `/dev/mapper`.
@@ -76,7 +76,7 @@ pub enum DeviceKind {
 /// The identity of a disk. A rebuild matches by `wwn` or `serial`, never by size alone.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Disk {
+pub struct PhysicalDisk {
     /// World-wide name, such as `0x5002538e40a1b2c3` or `eui.…`.
     pub wwn: Option<String>,
     pub serial: Option<String>,
@@ -157,7 +157,7 @@ pub struct RaidMember {
 /// A dm-crypt mapping that is open.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Opened {
+pub struct CryptMapping {
     /// The name below `/dev/mapper`.
     pub name: String,
     /// The UUID in the parent's LUKS header; `None` for plain dm-crypt.
@@ -192,23 +192,23 @@ pub struct LogicalVolume {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Loop {
+pub struct LoopDevice {
     pub file: String,
     /// The device's offset in the backing file.
     pub offset_bytes: u64,
 }
 
-impl Device {
+impl StorageDevice {
     /// The UUID of what it holds, unless that is a partition table.
     pub fn uuid(&self) -> Option<&str> {
         match self.content.as_ref()? {
-            Content::FileSystem(fs) => fs.uuid.as_deref(),
-            Content::Swap(swap) => swap.uuid.as_deref(),
-            Content::Luks(luks) => Some(&luks.uuid),
-            Content::PhysicalVolume(volume) => Some(&volume.uuid),
-            Content::RaidMember { array } => Some(array),
-            Content::Other { uuid, .. } => uuid.as_deref(),
-            Content::PartitionTable(_) => None,
+            DeviceContent::FileSystem(fs) => fs.uuid.as_deref(),
+            DeviceContent::Swap(swap) => swap.uuid.as_deref(),
+            DeviceContent::Luks(luks) => Some(&luks.uuid),
+            DeviceContent::PhysicalVolume(volume) => Some(&volume.uuid),
+            DeviceContent::RaidMember { array } => Some(array),
+            DeviceContent::Other { uuid, .. } => uuid.as_deref(),
+            DeviceContent::PartitionTable(_) => None,
         }
     }
 
@@ -232,7 +232,7 @@ impl Device {
 
     /// Whether it is an internal LVM device that only exposes a volume's contents: a mirror leg, a thin pool, or the
     /// device below a snapshot.
-    pub fn is_inside_lvm(&self) -> bool {
+    pub fn is_lvm_internal(&self) -> bool {
         self.is_thin_pool() || matches!(&self.kind, DeviceKind::Other { name } if name == "lvm")
     }
 
@@ -243,21 +243,22 @@ impl Device {
     }
 }
 
-impl Storage {
-    pub fn device(&self, key: &str) -> Option<&Device> {
+impl StorageLayout {
+    pub fn device(&self, key: &str) -> Option<&StorageDevice> {
         self.devices.iter().find(|device| device.key == key)
     }
 
     /// The devices made directly from the device `key`, in order.
-    pub fn children<'a>(&'a self, key: &'a str) -> impl Iterator<Item = &'a Device> {
+    pub fn children<'a>(&'a self, key: &'a str) -> impl Iterator<Item = &'a StorageDevice> {
         self.devices.iter().filter(move |device| device.parents.iter().any(|parent| parent == key))
     }
 
     /// The device `key` and, if it belongs to a multi-device btrfs, the other members. A mount names any one of them.
-    pub fn members(&self, key: &str) -> Vec<&Device> {
-        fn pool(device: &Device) -> Option<&str> {
-            let is_btrfs = matches!(&device.content, Some(Content::FileSystem(fs)) if fs.fs_type == "btrfs");
-            device.uuid().filter(|_| is_btrfs && !device.is_snapshot() && !device.is_inside_lvm())
+    pub fn members(&self, key: &str) -> Vec<&StorageDevice> {
+        fn pool(device: &StorageDevice) -> Option<&str> {
+            let is_btrfs =
+                matches!(&device.content, Some(DeviceContent::FileSystem(fs)) if fs.fs_type == "btrfs");
+            device.uuid().filter(|_| is_btrfs && !device.is_snapshot() && !device.is_lvm_internal())
         }
         let own = self.device(key).and_then(pool);
         self.devices.iter().filter(|one| one.key == key || own.is_some() && pool(one) == own).collect()

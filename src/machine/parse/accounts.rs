@@ -2,23 +2,23 @@
 
 use std::collections::BTreeMap;
 
-use crate::model::Sensitive;
-use crate::model::accounts::{Group, Password, PasswordAgeing, SubordinateRange, User};
+use crate::model::SensitiveString;
+use crate::model::accounts::{PasswordAgeing, PasswordState, SubordinateRange, UnixGroup, UnixUser};
 
 /// Parses `passwd`, merging in `shadow` if available.
-pub fn parse_users(passwd: &str, shadow: Option<&str>) -> Vec<User> {
+pub fn parse_users(passwd: &str, shadow: Option<&str>) -> Vec<UnixUser> {
     let shadow = by_name(shadow);
     let user = |line: &str| {
         let fields: Vec<&str> = line.split(':').collect();
         let [name, password, uid, gid, gecos, home, shell] = fields.as_slice() else { return None };
-        let mut user = User {
+        let mut user = UnixUser {
             name: (*name).to_owned(),
             uid: uid.parse().ok()?,
             gid: gid.parse().ok()?,
             gecos: (*gecos).to_owned(),
             home: (*home).to_owned(),
             shell: (*shell).to_owned(),
-            ..User::default()
+            ..UnixUser::default()
         };
         match (shadow.get(name), *password) {
             (Some(line), _) => read_shadow(line, &mut user),
@@ -26,7 +26,7 @@ pub fn parse_users(passwd: &str, shadow: Option<&str>) -> Vec<User> {
             // The hash is in passwd itself, as on systems without shadow.
             (None, hash) => {
                 user.password = password_state(hash);
-                user.password_hash = Some(Sensitive::new(hash));
+                user.password_hash = Some(SensitiveString::new(hash));
             }
         }
         (!name.is_empty()).then_some(user)
@@ -45,12 +45,12 @@ fn by_name(file: Option<&str>) -> BTreeMap<&str, &str> {
     lines
 }
 
-fn read_shadow(line: &str, user: &mut User) {
+fn read_shadow(line: &str, user: &mut UnixUser) {
     let fields: Vec<&str> = line.split(':').collect();
     let number = |at: usize| fields.get(at).and_then(|field| field.parse::<i64>().ok());
     let hash = fields.get(1).copied().unwrap_or_default();
     user.password = password_state(hash);
-    user.password_hash = Some(Sensitive::new(hash));
+    user.password_hash = Some(SensitiveString::new(hash));
     user.ageing = PasswordAgeing {
         changed_day: number(2),
         minimum_days: number(3),
@@ -61,18 +61,18 @@ fn read_shadow(line: &str, user: &mut User) {
     };
 }
 
-fn password_state(hash: &str) -> Password {
+fn password_state(hash: &str) -> PasswordState {
     match hash {
-        "" => Password::Empty,
-        _ if hash.starts_with('!') && hash.trim_start_matches('!').len() > 1 => Password::Locked,
+        "" => PasswordState::Empty,
+        _ if hash.starts_with('!') && hash.trim_start_matches('!').len() > 1 => PasswordState::Locked,
         // A crypt hash starts with `$` or has 13 characters, unlike markers such as `*`, `!` and `!!`.
-        _ if hash.starts_with('$') || hash.len() == 13 => Password::Set,
-        _ => Password::None,
+        _ if hash.starts_with('$') || hash.len() == 13 => PasswordState::Set,
+        _ => PasswordState::None,
     }
 }
 
 /// Parses `group`, merging in `gshadow` if available.
-pub fn parse_groups(group: &str, gshadow: Option<&str>) -> Vec<Group> {
+pub fn parse_groups(group: &str, gshadow: Option<&str>) -> Vec<UnixGroup> {
     let gshadow = by_name(gshadow);
     let list = |field: &str| -> Vec<String> {
         field.split(',').filter(|name| !name.is_empty()).map(str::to_owned).collect()
@@ -80,15 +80,15 @@ pub fn parse_groups(group: &str, gshadow: Option<&str>) -> Vec<Group> {
     let read = |line: &str| {
         let fields: Vec<&str> = line.split(':').collect();
         let [name, _, gid, members] = fields.as_slice() else { return None };
-        let mut group = Group {
+        let mut group = UnixGroup {
             name: (*name).to_owned(),
             gid: gid.parse().ok()?,
             members: list(members),
-            ..Group::default()
+            ..UnixGroup::default()
         };
         if let Some(shadow) = gshadow.get(name) {
             let fields: Vec<&str> = shadow.split(':').collect();
-            group.password_hash = fields.get(1).map(|hash| Sensitive::new(*hash));
+            group.password_hash = fields.get(1).map(|hash| SensitiveString::new(*hash));
             group.administrators = fields.get(2).map(|names| list(names)).unwrap_or_default();
         }
         (!name.is_empty()).then_some(group)
@@ -119,14 +119,17 @@ mod tests {
         let shadow = "root:!$6$hush:19000:0:99999:7:::\nbobby::19001:0:99999:7:30:20000:\n\
             bob:$y$hush:19000:0:99999:7:::\n";
         let users = parse_users(passwd, Some(shadow));
-        let states: Vec<Password> = users.iter().map(|user| user.password).collect();
-        assert_eq!(states, [Password::Locked, Password::Set, Password::Empty, Password::Set]);
+        let states: Vec<PasswordState> = users.iter().map(|user| user.password).collect();
+        assert_eq!(
+            states,
+            [PasswordState::Locked, PasswordState::Set, PasswordState::Empty, PasswordState::Set]
+        );
         assert_eq!(users[2].ageing.inactive_days, Some(30));
         assert!(!format!("{users:?}").contains("hush"));
         let unknown = parse_users(passwd, None);
-        assert_eq!((unknown[0].password, &unknown[0].password_hash), (Password::Unknown, &None));
+        assert_eq!((unknown[0].password, &unknown[0].password_hash), (PasswordState::Unknown, &None));
         for none in ["*", "!", "!!", "!*", "*LK*"] {
-            assert!(matches!(password_state(none), Password::None | Password::Locked), "{none}");
+            assert!(matches!(password_state(none), PasswordState::None | PasswordState::Locked), "{none}");
         }
     }
 

@@ -1,10 +1,10 @@
 //! `sources.list` and `*.sources` (deb822): apt's repositories.
 
-use crate::model::packages::Repository;
+use crate::model::packages::PackageRepository;
 use crate::parse::text::{self, without_credentials};
 
 /// Reads a file with one repository per line.
-pub fn parse_list(file: &str, path: &str) -> Vec<Repository> {
+pub fn parse_list(file: &str, path: &str) -> Vec<PackageRepository> {
     let mut found = Vec::new();
     for line in text::lines(file, "") {
         let (line, is_enabled) = match line.strip_prefix('#') {
@@ -21,7 +21,7 @@ pub fn parse_list(file: &str, path: &str) -> Vec<Repository> {
     found
 }
 
-fn one_line(kind: &str, rest: &str, path: &str, is_enabled: bool) -> Option<Repository> {
+fn one_line(kind: &str, rest: &str, path: &str, is_enabled: bool) -> Option<PackageRepository> {
     let (options, rest) = match rest.strip_prefix('[') {
         Some(rest) => rest.split_once(']')?,
         None => ("", rest),
@@ -44,7 +44,7 @@ fn one_line(kind: &str, rest: &str, path: &str, is_enabled: bool) -> Option<Repo
     }
     let mut words = rest.split_whitespace().map(str::to_owned);
     let suite = words.next()?;
-    let mut repository = Repository {
+    let mut repository = PackageRepository {
         file: path.to_owned(),
         kind: kind.to_owned(),
         is_enabled,
@@ -52,16 +52,16 @@ fn one_line(kind: &str, rest: &str, path: &str, is_enabled: bool) -> Option<Repo
         urls: vec![url],
         suites: vec![suite],
         components: words.collect(),
-        ..Repository::default()
+        ..PackageRepository::default()
     };
     for (key, value) in options.split_whitespace().filter_map(|option| option.split_once('=')) {
-        set(&mut repository, &key.to_ascii_lowercase(), value);
+        set_option(&mut repository, &key.to_ascii_lowercase(), value);
     }
-    name(&mut repository);
+    assign_id(&mut repository);
     Some(repository)
 }
 
-pub fn parse_sources(file: &str, path: &str) -> Vec<Repository> {
+pub fn parse_sources(file: &str, path: &str) -> Vec<PackageRepository> {
     let mut found = Vec::new();
     let without_comments: Vec<&str> = file.lines().filter(|line| !line.starts_with('#')).collect();
     for stanza in without_comments.join("\n").split("\n\n") {
@@ -71,7 +71,7 @@ pub fn parse_sources(file: &str, path: &str) -> Vec<Repository> {
             get(name).unwrap_or("").split_whitespace().map(str::to_owned).collect()
         };
         for kind in words("types") {
-            let mut repository = Repository {
+            let mut repository = PackageRepository {
                 file: path.to_owned(),
                 kind,
                 is_enabled: get("enabled").is_none_or(text::is_yes),
@@ -79,14 +79,14 @@ pub fn parse_sources(file: &str, path: &str) -> Vec<Repository> {
                 urls: words("uris").iter().map(|url| without_credentials(url)).collect(),
                 suites: words("suites"),
                 components: words("components"),
-                ..Repository::default()
+                ..PackageRepository::default()
             };
             for (key, value) in &fields {
                 if !matches!(key.as_str(), "types" | "uris" | "suites" | "components" | "enabled") {
-                    set(&mut repository, key, value);
+                    set_option(&mut repository, key, value);
                 }
             }
-            name(&mut repository);
+            assign_id(&mut repository);
             found.extend((!repository.urls.is_empty()).then_some(repository));
         }
     }
@@ -111,12 +111,12 @@ fn fields(stanza: &str) -> Vec<(String, String)> {
     fields
 }
 
-fn set(repository: &mut Repository, key: &str, value: &str) {
+fn set_option(repository: &mut PackageRepository, key: &str, value: &str) {
     match key {
         // For an inline key, record the sources file itself as the key's location.
         "signed-by" if value.contains("BEGIN PGP") => repository.signed_by = vec![repository.file.clone()],
         "signed-by" => {
-            repository.signed_by = value.split([',', '\n', ' ']).filter_map(text::some).collect();
+            repository.signed_by = value.split([',', '\n', ' ']).filter_map(text::non_empty).collect();
         }
         "trusted" => repository.is_verified = !text::is_yes(value),
         _ => {
@@ -125,7 +125,7 @@ fn set(repository: &mut Repository, key: &str, value: &str) {
     }
 }
 
-fn name(repository: &mut Repository) {
+fn assign_id(repository: &mut PackageRepository) {
     let first = |list: &[String]| list.first().cloned().unwrap_or_default();
     let (url, suite) = (first(&repository.urls), first(&repository.suites));
     repository.id = format!("{} {url} {suite}", repository.kind);

@@ -6,8 +6,10 @@ use engine::base::time::{Clock as _, Timestamp};
 use engine::sys::clock::SystemClock;
 use serde_json::Value;
 
-use crate::model::Sensitive;
-use crate::model::containers::{Container, ContainerMount, ContainerNetwork, Image, Volume};
+use crate::model::SensitiveString;
+use crate::model::containers::{
+    Container, ContainerImage, ContainerMount, ContainerNetwork, ContainerVolume,
+};
 use crate::parse::{json, text};
 
 /// A container that was restarted this often, and last within so many seconds, is in a crash loop. One restart is usual
@@ -16,14 +18,14 @@ const CRASH_LOOPS: [(u64, i64); 2] = [(2, 60), (10, 600)];
 
 const NOTHING: &Value = &Value::Null;
 
-fn below<'a>(value: &'a Value, name: &str) -> &'a Value {
+fn field<'a>(value: &'a Value, name: &str) -> &'a Value {
     value.get(name).unwrap_or(NOTHING)
 }
 
 /// Reads a field that is either a string or a list of strings, since docker and podman differ.
 fn words(value: &Value, name: &str) -> Vec<String> {
     match value.get(name) {
-        Some(Value::String(one)) => text::some(one).into_iter().collect(),
+        Some(Value::String(one)) => text::non_empty(one).into_iter().collect(),
         _ => json::texts(value, name),
     }
 }
@@ -38,13 +40,13 @@ pub fn parse_containers(output: &str) -> Option<Vec<Container>> {
 }
 
 fn container(item: &Value) -> Option<Container> {
-    let (config, host) = (below(item, "Config"), below(item, "HostConfig"));
+    let (config, host) = (field(item, "Config"), field(item, "HostConfig"));
     let environment = json::texts(config, "Env").into_iter().map(|variable| {
         let (name, value) = variable.split_once('=').unwrap_or((&variable, ""));
-        (name.to_owned(), Sensitive::new(value))
+        (name.to_owned(), SensitiveString::new(value))
     });
-    let restart = json::text(below(host, "RestartPolicy"), "Name").unwrap_or_else(|| "no".into());
-    let networks = below(below(item, "NetworkSettings"), "Networks").as_object();
+    let restart = json::text(field(host, "RestartPolicy"), "Name").unwrap_or_else(|| "no".into());
+    let networks = field(field(item, "NetworkSettings"), "Networks").as_object();
     let mut mounts: Vec<ContainerMount> = json::items(item, "Mounts").iter().filter_map(mount).collect();
     mounts.sort_by(|left, right| left.target.cmp(&right.target));
     let devices = json::items(host, "Devices").iter().filter_map(|device| json::text(device, "PathOnHost"));
@@ -53,9 +55,9 @@ fn container(item: &Value) -> Option<Container> {
         id: json::text(item, "Id")?,
         image: json::text(config, "Image").or_else(|| json::text(item, "ImageName")).unwrap_or_default(),
         image_id: digest(json::text(item, "Image").unwrap_or_default()),
-        is_running: json::flag(below(item, "State"), "Running"),
-        is_paused: json::flag(below(item, "State"), "Paused"),
-        has_health_check: json::text(below(below(item, "State"), "Health"), "Status").is_some(),
+        is_running: json::flag(field(item, "State"), "Running"),
+        is_paused: json::flag(field(item, "State"), "Paused"),
+        has_health_check: json::text(field(field(item, "State"), "Health"), "Status").is_some(),
         fault: fault(item, SystemClock.now()),
         restart,
         entrypoint: words(config, "Entrypoint"),
@@ -67,7 +69,7 @@ fn container(item: &Value) -> Option<Container> {
         directory: json::text(config, "WorkingDir"),
         network_mode: json::text(host, "NetworkMode").unwrap_or_default(),
         networks: networks.into_iter().flatten().map(|(name, _)| name.clone()).collect(),
-        ports: ports(below(host, "PortBindings")),
+        ports: ports(field(host, "PortBindings")),
         mounts,
         is_privileged: json::flag(host, "Privileged"),
         capabilities_added: sorted(json::texts(host, "CapAdd")),
@@ -79,23 +81,23 @@ fn container(item: &Value) -> Option<Container> {
 /// What is wrong with the container `item` at `now`. One that was stopped deliberately, or that exited successfully, is
 /// healthy.
 fn fault(item: &Value, now: Timestamp) -> Option<String> {
-    let state = below(item, "State");
-    let status = below(state, "ExitCode").as_i64().unwrap_or(0);
+    let state = field(item, "State");
+    let status = field(state, "ExitCode").as_i64().unwrap_or(0);
     let started =
         json::text(state, "StartedAt").and_then(|text| chrono::DateTime::parse_from_rfc3339(&text).ok());
     let is_in_loop = |(restarts, seconds): &(u64, i64)| {
-        below(item, "RestartCount").as_u64() >= Some(*restarts)
+        field(item, "RestartCount").as_u64() >= Some(*restarts)
             && started.is_some_and(|time| now.seconds - time.timestamp() < *seconds)
     };
-    let is_unhealthy = |name: &&str| json::text(below(state, name), "Status").as_deref() == Some("unhealthy");
+    let is_unhealthy = |name: &&str| json::text(field(state, name), "Status").as_deref() == Some("unhealthy");
     // A signal gives a status above 128, and `stop` sends one.
     let has_failed = (1..128).contains(&status)
         || [132, 134, 135, 139].contains(&status)
         || json::flag(state, "OOMKilled");
     // Some programs exit with an error on `stop`. Had this one crashed, its restart policy would have started it again.
-    let policy = json::text(below(below(item, "HostConfig"), "RestartPolicy"), "Name");
+    let policy = json::text(field(field(item, "HostConfig"), "RestartPolicy"), "Name");
     let was_stopped = matches!(policy.as_deref(), Some("always" | "unless-stopped" | "on-failure"))
-        && below(item, "RestartCount").as_u64() == Some(0)
+        && field(item, "RestartCount").as_u64() == Some(0)
         && json::text(state, "Error").is_none_or(|error| error.is_empty());
     if json::flag(state, "Restarting") || CRASH_LOOPS.iter().any(is_in_loop) {
         Some("kept restarting".into())
@@ -141,9 +143,9 @@ fn ports(bindings: &Value) -> Vec<String> {
     sorted(ports)
 }
 
-pub fn parse_images(output: &str) -> Option<Vec<Image>> {
+pub fn parse_images(output: &str) -> Option<Vec<ContainerImage>> {
     let mut images = json::list(output, |item| {
-        Some(Image {
+        Some(ContainerImage {
             id: digest(json::text(item, "Id")?),
             tags: sorted(json::texts(item, "RepoTags")),
             digests: sorted(json::texts(item, "RepoDigests")),
@@ -155,9 +157,9 @@ pub fn parse_images(output: &str) -> Option<Vec<Image>> {
     Some(images)
 }
 
-pub fn parse_volumes(output: &str) -> Option<Vec<Volume>> {
+pub fn parse_volumes(output: &str) -> Option<Vec<ContainerVolume>> {
     json::list(output, |item| {
-        Some(Volume {
+        Some(ContainerVolume {
             name: json::text(item, "Name")?,
             driver: json::text(item, "Driver").unwrap_or_default(),
             path: json::text(item, "Mountpoint").unwrap_or_default(),
@@ -176,7 +178,7 @@ pub fn parse_networks(output: &str) -> Option<Vec<ContainerNetwork>> {
         if matches!(name.as_str(), "bridge" | "host" | "none" | "podman") {
             return None;
         }
-        let docker = json::items(below(item, "IPAM"), "Config").iter();
+        let docker = json::items(field(item, "IPAM"), "Config").iter();
         let podman = json::items(item, "subnets").iter();
         let subnet = |place: &Value| {
             let either = |one: &str, two: &str| json::text(place, one).or_else(|| json::text(place, two));

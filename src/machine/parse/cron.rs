@@ -1,11 +1,12 @@
 //! Crontabs of the system and of users.
 
-use crate::model::services::{CronEntry, Crontab};
+use crate::model::services::{CronEntry, CrontabFile};
 use crate::parse::text;
 
 /// Parses a crontab. `user` is the owner of a per-user crontab, whose lines have no user field.
-pub fn parse(file: &str, path: &str, user: Option<&str>) -> Crontab {
-    let mut table = Crontab { path: path.to_owned(), user: user.map(str::to_owned), ..Crontab::default() };
+pub fn parse(file: &str, path: &str, user: Option<&str>) -> CrontabFile {
+    let mut table =
+        CrontabFile { path: path.to_owned(), user: user.map(str::to_owned), ..CrontabFile::default() };
     for line in text::lines(file, "#") {
         if let Some((name, value)) = variable(line) {
             table.variables.push((name, value));

@@ -1,9 +1,9 @@
 //! `*.repo` of yum, dnf and zypper, dnf's module streams, and pacman's configuration.
 
-use crate::model::packages::{Package, Repository};
+use crate::model::packages::{Package, PackageRepository};
 use crate::parse::{dpkg, text};
 
-pub fn parse_repo(file: &str, path: &str) -> Vec<Repository> {
+pub fn parse_repo(file: &str, path: &str) -> Vec<PackageRepository> {
     let mut found = Vec::new();
     for (id, settings) in text::ini(file) {
         if id == "main" {
@@ -11,7 +11,7 @@ pub fn parse_repo(file: &str, path: &str) -> Vec<Repository> {
         }
         let get = |key: &str| text::setting(&settings, key);
         let list = |key: &str| -> Vec<String> {
-            get(key).unwrap_or("").split([',', '\n', ' ']).filter_map(text::some).collect()
+            get(key).unwrap_or("").split([',', '\n', ' ']).filter_map(text::non_empty).collect()
         };
         let urls = ["baseurl", "metalink", "mirrorlist"].iter().flat_map(|key| list(key));
         let known =
@@ -19,7 +19,7 @@ pub fn parse_repo(file: &str, path: &str) -> Vec<Repository> {
         let secret = ["password", "username", "sslclientkey", "proxy_password", "proxy_username"];
         let options = settings.iter().filter(|(key, _)| !known.contains(&key.as_str()));
         let options = options.filter(|(key, _)| !secret.contains(&key.as_str())).cloned().collect();
-        found.push(Repository {
+        found.push(PackageRepository {
             file: path.to_owned(),
             kind: "rpm".to_owned(),
             name: get("name").map(str::to_owned),
@@ -29,7 +29,7 @@ pub fn parse_repo(file: &str, path: &str) -> Vec<Repository> {
             is_verified: ["gpgcheck", "repo_gpgcheck"].iter().any(|key| get(key).is_some_and(text::is_yes)),
             options,
             id,
-            ..Repository::default()
+            ..PackageRepository::default()
         });
     }
     found
@@ -47,7 +47,7 @@ pub fn parse_module(file: &str) -> Vec<String> {
     streams
 }
 
-pub fn parse_pacman(file: &str, path: &str) -> Vec<Repository> {
+pub fn parse_pacman(file: &str, path: &str) -> Vec<PackageRepository> {
     let mut found = Vec::new();
     let mut level = String::new();
     for (id, settings) in text::ini(file) {
@@ -57,14 +57,14 @@ pub fn parse_pacman(file: &str, path: &str) -> Vec<Repository> {
             continue;
         }
         let urls = settings.iter().filter(|(key, _)| key == "Server" || key == "Include");
-        found.push(Repository {
+        found.push(PackageRepository {
             file: path.to_owned(),
             kind: "pacman".to_owned(),
             is_enabled: true,
             urls: urls.map(|(_, value)| text::without_credentials(value)).collect(),
             is_verified: !own.as_deref().unwrap_or(&level).contains("Never"),
             id,
-            ..Repository::default()
+            ..PackageRepository::default()
         });
     }
     found
@@ -74,7 +74,7 @@ pub fn parse_pacman(file: &str, path: &str) -> Vec<Repository> {
 pub fn parse_desc(file: &str) -> Option<Package> {
     let field = |name: &str| {
         let mut lines = file.lines().skip_while(|line| line.trim() != name);
-        lines.nth(1).and_then(text::some)
+        lines.nth(1).and_then(text::non_empty)
     };
     Some(Package {
         name: field("%NAME%")?,
@@ -88,7 +88,7 @@ pub fn parse_desc(file: &str) -> Option<Package> {
 }
 
 /// Marks packages that `IgnorePkg` in `pacman.conf` keeps at their version.
-pub fn hold(packages: &mut [Package], file: &str) {
+pub fn mark_held(packages: &mut [Package], file: &str) {
     let sections = text::ini(file);
     let options = sections.iter().filter(|(id, _)| id == "options").flat_map(|(_, settings)| settings);
     let ignored: Vec<&str> = options
@@ -130,7 +130,7 @@ mod tests {
         assert_eq!((found.len(), found[0].is_verified, found[1].is_verified), (2, true, false));
         let mut packages =
             vec![parse_desc("%NAME%\nvim\n\n%VERSION%\n9.1-1\n\n%ARCH%\nx86_64\n\n%REASON%\n1\n").unwrap()];
-        hold(&mut packages, conf);
+        mark_held(&mut packages, conf);
         assert!(packages[0].is_held && packages[0].is_manual == Some(false));
         assert_eq!(parse_desc("%NAME%\n"), None);
     }

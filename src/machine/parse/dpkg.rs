@@ -40,7 +40,7 @@ pub fn parse_status(file: &str) -> Vec<Package> {
     let stanza = |stanza: &str| {
         let field = |name: &str| {
             let line = stanza.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':'))?;
-            text::some(line)
+            text::non_empty(line)
         };
         let status = field("Status")?;
         let words: Vec<&str> = status.split_whitespace().collect();
@@ -66,7 +66,7 @@ pub fn parse_status(file: &str) -> Vec<Package> {
 }
 
 /// Marks packages as manually installed unless apt's `extended_states` lists them as automatic.
-pub fn mark(packages: &mut [Package], extended_states: &str) {
+pub fn mark_manual(packages: &mut [Package], extended_states: &str) {
     let mut automatic = BTreeSet::new();
     for stanza in extended_states.split("\n\n") {
         let field = |name: &str| {
@@ -108,7 +108,7 @@ mod tests {
         let output = "ii \tlibc6\t2.36-9\tamd64\nhi \tvim\t2:9.0\tamd64\nrc \told\t1\tall\nun \tnone\t\t\n\
             iU \tbroken\t1\tall\nii \tadduser\t3\tall\nbad\n";
         let mut packages = parse(output);
-        mark(&mut packages, STATES);
+        mark_manual(&mut packages, STATES);
         let shown: Vec<(&str, PackageStatus, bool, Option<bool>)> =
             packages.iter().map(|one| (one.name.as_str(), one.status, one.is_held, one.is_manual)).collect();
         let expected = [

@@ -8,9 +8,9 @@ pub fn parse(output: &str) -> Option<EfiBoot> {
     let mut boot = EfiBoot::default();
     for line in output.lines() {
         match line.split_once(": ") {
-            Some(("BootCurrent", value)) => boot.current = text::some(value),
-            Some(("BootNext", value)) => boot.next = text::some(value),
-            Some(("BootOrder", value)) => boot.order = value.split(',').filter_map(text::some).collect(),
+            Some(("BootCurrent", value)) => boot.current = text::non_empty(value),
+            Some(("BootNext", value)) => boot.next = text::non_empty(value),
+            Some(("BootOrder", value)) => boot.order = value.split(',').filter_map(text::non_empty).collect(),
             Some(("Timeout", value)) => {
                 boot.timeout_seconds = value.split_whitespace().next().and_then(|number| number.parse().ok());
             }

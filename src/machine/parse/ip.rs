@@ -4,18 +4,18 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use crate::model::network::{Address, Interface, Route, Rule};
+use crate::model::network::{InterfaceAddress, NetworkInterface, NetworkRoute, RoutingRule};
 use crate::parse::json;
 
-pub fn parse_addresses(output: &str) -> Option<Vec<Interface>> {
+pub fn parse_addresses(output: &str) -> Option<Vec<NetworkInterface>> {
     json::list(output, interface)
 }
 
-fn interface(item: &Value) -> Option<Interface> {
+fn interface(item: &Value) -> Option<NetworkInterface> {
     let info = item.get("linkinfo").unwrap_or(&Value::Null);
     let mac = json::text(item, "address");
     let permanent = json::text(item, "permaddr");
-    Some(Interface {
+    Some(NetworkInterface {
         // Strip the peer from names such as `eth0@if7`.
         name: json::text(item, "ifname")?.split('@').next().unwrap_or_default().to_owned(),
         alternative_names: json::texts(item, "altnames"),
@@ -23,13 +23,13 @@ fn interface(item: &Value) -> Option<Interface> {
         kind: json::text(info, "info_kind"),
         permanent_mac: permanent.filter(|permanent| Some(permanent) != mac.as_ref()),
         mac,
-        mtu: json::small(item, "mtu").unwrap_or(0),
+        mtu: json::number_u32(item, "mtu").unwrap_or(0),
         state: json::text(item, "operstate").unwrap_or_default(),
         master: json::text(item, "master"),
         link: json::text(item, "link"),
         settings: settings(info.get("info_data").unwrap_or(&Value::Null)),
         addresses: json::items(item, "addr_info").iter().filter_map(address).collect(),
-        ..Interface::default()
+        ..NetworkInterface::default()
     })
 }
 
@@ -48,14 +48,14 @@ fn settings(data: &Value) -> BTreeMap<String, String> {
     ];
     let Some(fields) = data.as_object() else { return BTreeMap::new() };
     let kept = fields.iter().filter(|(key, value)| !VOLATILE.contains(&key.as_str()) && !value.is_null());
-    kept.map(|(key, value)| (key.clone(), json::plain(value))).collect()
+    kept.map(|(key, value)| (key.clone(), json::value_to_string(value))).collect()
 }
 
-fn address(item: &Value) -> Option<Address> {
-    Some(Address {
+fn address(item: &Value) -> Option<InterfaceAddress> {
+    Some(InterfaceAddress {
         family: json::text(item, "family")?,
         address: json::text(item, "local")?,
-        prefix: json::small(item, "prefixlen")?,
+        prefix: json::number_u32(item, "prefixlen")?,
         scope: json::text(item, "scope").unwrap_or_default(),
         is_dynamic: json::flag(item, "dynamic")
             || json::flag(item, "mngtmpaddr")
@@ -64,18 +64,18 @@ fn address(item: &Value) -> Option<Address> {
 }
 
 /// Reads `ip -j -4|-6 route show table all`; leaves out the kernel's own tables.
-pub fn parse_routes(output: &str, family: &str) -> Option<Vec<Route>> {
+pub fn parse_routes(output: &str, family: &str) -> Option<Vec<NetworkRoute>> {
     json::list(output, |item| {
         let table = json::text(item, "table").unwrap_or_else(|| "main".into());
         let hop = |hop: &Value| {
-            (json::text(hop, "gateway"), json::text(hop, "dev"), json::small(hop, "weight").unwrap_or(1))
+            (json::text(hop, "gateway"), json::text(hop, "dev"), json::number_u32(hop, "weight").unwrap_or(1))
         };
-        let route = Route {
+        let route = NetworkRoute {
             family: family.to_owned(),
             destination: json::text(item, "dst")?,
             gateway: json::text(item, "gateway"),
             interface: json::text(item, "dev"),
-            metric: json::small(item, "metric"),
+            metric: json::number_u32(item, "metric"),
             protocol: json::text(item, "protocol").unwrap_or_default(),
             source: json::text(item, "prefsrc"),
             route_type: json::text(item, "type").unwrap_or_else(|| "unicast".into()),
@@ -90,13 +90,13 @@ pub fn parse_routes(output: &str, family: &str) -> Option<Vec<Route>> {
 }
 
 /// Reads `ip -j -4|-6 rule show`.
-pub fn parse_rules(output: &str, family: &str) -> Option<Vec<Rule>> {
+pub fn parse_rules(output: &str, family: &str) -> Option<Vec<RoutingRule>> {
     let mut rules = json::list(output, |item| {
         let fields = item.as_object()?.iter().filter(|(key, _)| *key != "priority");
-        let fields = fields.map(|(key, value)| (key.clone(), json::plain(value)));
-        Some(Rule {
+        let fields = fields.map(|(key, value)| (key.clone(), json::value_to_string(value)));
+        Some(RoutingRule {
             family: family.to_owned(),
-            priority: json::small(item, "priority")?,
+            priority: json::number_u32(item, "priority")?,
             fields: fields.collect(),
         })
     })?;

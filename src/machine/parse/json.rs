@@ -32,7 +32,7 @@ pub fn number(value: &Value, name: &str) -> Option<u64> {
     }
 }
 
-pub fn small(value: &Value, name: &str) -> Option<u32> {
+pub fn number_u32(value: &Value, name: &str) -> Option<u32> {
     number(value, name).and_then(|number| u32::try_from(number).ok())
 }
 
@@ -59,11 +59,11 @@ pub fn texts(value: &Value, name: &str) -> Vec<String> {
 /// The object in the field `name`, with its values converted to strings.
 pub fn map(value: &Value, name: &str) -> std::collections::BTreeMap<String, String> {
     let Some(fields) = value.get(name).and_then(Value::as_object) else { return Default::default() };
-    fields.iter().map(|(key, value)| (key.clone(), plain(value))).collect()
+    fields.iter().map(|(key, value)| (key.clone(), value_to_string(value))).collect()
 }
 
 /// Converts a value to text: strings unchanged, anything else as compact JSON.
-pub fn plain(value: &Value) -> String {
+pub fn value_to_string(value: &Value) -> String {
     match value {
         Value::String(text) => text.clone(),
         other => other.to_string(),

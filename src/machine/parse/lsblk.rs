@@ -10,7 +10,7 @@ use crate::parse::json;
 
 /// A block device as the kernel describes it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Block {
+pub struct LsblkDevice {
     /// The kernel's name, such as `sda1` or `dm-0`.
     pub kname: String,
     /// The usual name, such as `vg-root` for `dm-0`.
@@ -25,7 +25,7 @@ pub struct Block {
     pub columns: BTreeMap<String, String>,
 }
 
-impl Block {
+impl LsblkDevice {
     pub fn column(&self, name: &str) -> Option<String> {
         self.columns.get(name).cloned()
     }
@@ -40,7 +40,7 @@ impl Block {
 }
 
 /// Reads `lsblk -J -b -O`: each device once, parents before children.
-pub fn parse(text: &str) -> Option<Vec<Block>> {
+pub fn parse(text: &str) -> Option<Vec<LsblkDevice>> {
     let value = json::read(text)?;
     value.get("blockdevices")?;
     let mut blocks = Vec::new();
@@ -51,7 +51,7 @@ pub fn parse(text: &str) -> Option<Vec<Block>> {
 }
 
 /// Adds a device and its descendants. Recursion is bounded by the JSON parser's limit of 128 levels.
-fn gather(value: &Value, parent: Option<&str>, blocks: &mut Vec<Block>) {
+fn gather(value: &Value, parent: Option<&str>, blocks: &mut Vec<LsblkDevice>) {
     let Some(name) = json::text(value, "name") else { return };
     let kname = json::text(value, "kname").unwrap_or_else(|| name.clone());
     let parents = || parent.map(str::to_owned).or_else(|| json::text(value, "pkname"));
@@ -72,7 +72,7 @@ fn gather(value: &Value, parent: Option<&str>, blocks: &mut Vec<Block>) {
             let columns = columns
                 .filter_map(|(column, _)| Some((column.clone(), json::text(value, column)?)))
                 .collect();
-            blocks.push(Block { kname: kname.clone(), name, path, parents, kind, size_bytes, columns });
+            blocks.push(LsblkDevice { kname: kname.clone(), name, path, parents, kind, size_bytes, columns });
         }
     }
     for child in json::items(value, "children") {

@@ -26,7 +26,7 @@ pub fn header_bytes(dump: &str) -> Option<u64> {
 /// The value of the first unindented `name:`; `(no label)` and similar count as missing.
 fn field(dump: &str, name: &str) -> Option<String> {
     let value = dump.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':'))?;
-    text::some(value).filter(|value| !value.starts_with("(no "))
+    text::non_empty(value).filter(|value| !value.starts_with("(no "))
 }
 
 fn read_version_1(dump: &str, luks: &mut Luks) {
@@ -69,7 +69,7 @@ fn read_version_2(dump: &str, luks: &mut Luks) {
         let is_entry = !line.starts_with('\t') && key.parse::<u32>().is_ok();
         match (section, is_entry, key) {
             ("Data segments", false, "offset") => luks.data_offset_bytes = number(),
-            ("Data segments", false, "cipher") => luks.cipher = text::some(value),
+            ("Data segments", false, "cipher") => luks.cipher = text::non_empty(value),
             ("Data segments", false, "sector") => {
                 luks.sector_bytes = number().and_then(|n| n.try_into().ok())
             }
@@ -83,11 +83,11 @@ fn read_version_2(dump: &str, luks: &mut Luks) {
             ("Keyslots", false, "Priority" | "PBKDF") => {
                 if let Some(slot) = luks.slots.last_mut() {
                     let place = if key == "PBKDF" { &mut slot.kdf } else { &mut slot.priority };
-                    *place = text::some(value);
+                    *place = text::non_empty(value);
                 }
             }
-            ("Tokens", true, _) => luks.tokens.extend(text::some(value)),
-            ("Digests", false, "Hash") => luks.hash = text::some(value),
+            ("Tokens", true, _) => luks.tokens.extend(text::non_empty(value)),
+            ("Digests", false, "Hash") => luks.hash = text::non_empty(value),
             _ => {}
         }
     }

@@ -63,7 +63,7 @@ pub fn parse_vgs(text: &str) -> Option<Vec<VolumeGroup>> {
 
 /// A logical volume with its device node and size.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Listed {
+pub struct LvsEntry {
     /// The device node, such as `/dev/vg/root`; empty if there is none.
     pub node: String,
     pub size_bytes: u64,
@@ -71,9 +71,9 @@ pub struct Listed {
 }
 
 /// Logical volumes in the order listed. Only the first row of a multi-segment volume is used.
-pub fn parse_lvs(text: &str) -> Option<Vec<Listed>> {
+pub fn parse_lvs(text: &str) -> Option<Vec<LvsEntry>> {
     let value = json::read(text)?;
-    let mut listed: Vec<Listed> = Vec::new();
+    let mut listed: Vec<LvsEntry> = Vec::new();
     for row in rows(&value, "lv") {
         let (Some(group), Some(name), Some(uuid)) =
             (json::text(row, "vg_name"), json::text(row, "lv_name"), json::text(row, "lv_uuid"))
@@ -96,12 +96,12 @@ pub fn parse_lvs(text: &str) -> Option<Vec<Listed>> {
             attributes: json::text(row, "lv_attr").unwrap_or_default(),
             pool: json::text(row, "pool_lv"),
             origin: json::text(row, "origin"),
-            stripes: json::small(row, "stripes").unwrap_or(0),
+            stripes: json::number_u32(row, "stripes").unwrap_or(0),
             stripe_bytes: json::number(row, "stripe_size").unwrap_or(0),
             tags: tags(row, "lv_tags"),
         };
         let node = json::text(row, "lv_path").unwrap_or_default();
-        listed.push(Listed { node, size_bytes, volume });
+        listed.push(LvsEntry { node, size_bytes, volume });
     }
     Some(listed)
 }

@@ -6,16 +6,16 @@ use engine::base::limits;
 use engine::sys::mounts;
 use serde_json::Value;
 
-use crate::model::storage::mounts::{CrypttabEntry, FstabEntry, Mount, Swap};
+use crate::model::storage::mounts::{CapturedMount, CrypttabEntry, FstabEntry, Swap};
 use crate::parse::{json, text};
 
 /// False for kernel and container mounts.
-fn is_kept(mount: &Mount) -> bool {
+fn is_kept(mount: &CapturedMount) -> bool {
     let kind = mount.fs_type.as_str();
-    !mounts::KERNEL_KINDS.contains(&kind) && !["autofs", "ramfs"].contains(&kind) && mount.is_recorded()
+    !mounts::PSEUDO_FS_TYPES.contains(&kind) && !["autofs", "ramfs"].contains(&kind) && mount.is_recorded()
 }
 
-pub fn parse_findmnt(output: &str) -> Option<Vec<Mount>> {
+pub fn parse_findmnt(output: &str) -> Option<Vec<CapturedMount>> {
     let value = json::read(output)?;
     value.get("filesystems")?;
     let mut mounts = Vec::new();
@@ -24,7 +24,7 @@ pub fn parse_findmnt(output: &str) -> Option<Vec<Mount>> {
 }
 
 /// Adds mounts and their submounts. Recursion is bounded by the JSON parser's limit of 128 levels.
-fn gather(value: &Value, name: &str, mounts: &mut Vec<Mount>) {
+fn gather(value: &Value, name: &str, mounts: &mut Vec<CapturedMount>) {
     for item in json::items(value, name) {
         if mounts.len() >= limits::SYSTEM_DEVICES_MAX {
             return;
@@ -36,7 +36,7 @@ fn gather(value: &Value, name: &str, mounts: &mut Vec<Mount>) {
             Some((device, part)) if part.ends_with(']') => device.to_owned(),
             _ => source,
         };
-        let mount = Mount {
+        let mount = CapturedMount {
             target: get("target"),
             source,
             device: None,
@@ -52,7 +52,7 @@ fn gather(value: &Value, name: &str, mounts: &mut Vec<Mount>) {
     }
 }
 
-pub fn parse_mountinfo(file: &str) -> Vec<Mount> {
+pub fn parse_mountinfo(file: &str) -> Vec<CapturedMount> {
     let mount = |line: &str| {
         let (head, tail) = line.split_once(" - ")?;
         let head: Vec<&str> = head.split(' ').collect();
@@ -65,7 +65,7 @@ pub fn parse_mountinfo(file: &str) -> Vec<Mount> {
         let mut options = list(options);
         options.extend(list(more).into_iter().filter(|option| !options.contains(option)).collect::<Vec<_>>());
         let is_shared = flags.iter().any(|flag| flag.starts_with("shared:"));
-        Some(Mount {
+        Some(CapturedMount {
             target: unescape(target),
             source: unescape(source),
             device: None,
@@ -125,7 +125,7 @@ pub fn parse_swaps(file: &str) -> Vec<Swap> {
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Usage {
+pub struct FsUsage {
     pub size_bytes: u64,
     pub used_bytes: u64,
     /// Number of inodes; 0 if they are created as needed.
@@ -134,7 +134,7 @@ pub struct Usage {
 }
 
 /// Reads `df --output=size,used,itotal,iused,target -B1`, by mount point.
-pub fn parse_df(output: &str) -> BTreeMap<String, Usage> {
+pub fn parse_df(output: &str) -> BTreeMap<String, FsUsage> {
     let row = |line: &str| {
         let mut rest = line.trim_start();
         let mut number = || {
@@ -143,8 +143,12 @@ pub fn parse_df(output: &str) -> BTreeMap<String, Usage> {
             // df prints `-` for a value that the file system does not report.
             Some(word.parse::<u64>().unwrap_or(0))
         };
-        let usage =
-            Usage { size_bytes: number()?, used_bytes: number()?, inodes: number()?, used_inodes: number()? };
+        let usage = FsUsage {
+            size_bytes: number()?,
+            used_bytes: number()?,
+            inodes: number()?,
+            used_inodes: number()?,
+        };
         Some((rest.to_owned(), usage))
     };
     output.lines().skip(1).filter_map(row).collect()
@@ -192,6 +196,6 @@ mod tests {
         let swaps = parse_swaps("Filename Type Size Used Priority\n/swap\\040file file 1024 0 -2\nx\n");
         assert_eq!((swaps[0].name.as_str(), swaps[0].size_bytes), ("/swap file", 1 << 20));
         let sizes = parse_df("1B-blocks Used Inodes IUsed Mounted on\n  100  5   -  - /a b\n bad\n");
-        assert_eq!(sizes["/a b"], Usage { size_bytes: 100, used_bytes: 5, ..Usage::default() });
+        assert_eq!(sizes["/a b"], FsUsage { size_bytes: 100, used_bytes: 5, ..FsUsage::default() });
     }
 }

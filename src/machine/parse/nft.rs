@@ -23,7 +23,7 @@ fn line(kind: &str, object: &Map<String, Value>) -> String {
     for key in ["family", "table", "chain", "name"] {
         if let Some(value) = object.get(key) {
             line.push(' ');
-            line.push_str(&json::plain(value));
+            line.push_str(&json::value_to_string(value));
         }
     }
     let is_dynamic = object.get("flags").is_some_and(|flags| flags.to_string().contains("dynamic"));

@@ -25,7 +25,7 @@ pub fn parse(output: &str) -> (Vec<Package>, Vec<String>) {
             version: format!("{epoch}{version}-{release}"),
             architecture: (*architecture).to_owned(),
             status: PackageStatus::Installed,
-            origin: text::some(origin).filter(|origin| origin != "(none)"),
+            origin: text::non_empty(origin).filter(|origin| origin != "(none)"),
             ..Package::default()
         });
     }
@@ -35,8 +35,8 @@ pub fn parse(output: &str) -> (Vec<Package>, Vec<String>) {
 }
 
 /// Marks the manually installed packages, which are listed as `name` or `name.arch`.
-pub fn mark(packages: &mut [Package], asked_for: &str) {
-    let names: BTreeSet<&str> = text::lines(asked_for, "#").collect();
+pub fn mark_manual(packages: &mut [Package], user_installed: &str) {
+    let names: BTreeSet<&str> = text::lines(user_installed, "#").collect();
     if names.is_empty() {
         return;
     }
@@ -47,7 +47,7 @@ pub fn mark(packages: &mut [Package], asked_for: &str) {
 }
 
 /// Marks packages that dnf's `versionlock.list` (or its TOML successor) or zypper's `locks` hold.
-pub fn hold(packages: &mut [Package], locks: &str) {
+pub fn mark_held(packages: &mut [Package], locks: &str) {
     let mut held = BTreeSet::new();
     for line in text::lines(locks, "#!") {
         // dnf 5: `name = "bash"`; zypper: `solvable_name: bash`; dnf 4: `bash-0:5.1.8-6.el9.*`.
@@ -90,20 +90,20 @@ mod tests {
         assert_eq!(keys, ["gpg-pubkey-fd431d51-4ae0493b"]);
         assert_eq!(packages.len(), 4);
         assert_eq!((packages[3].version.as_str(), packages[3].origin.as_deref()), ("2:4.9-8.el9", None));
-        mark(&mut packages, "bash.x86_64\nkernel-core\n");
+        mark_manual(&mut packages, "bash.x86_64\nkernel-core\n");
         assert_eq!(packages.iter().filter(|one| one.is_manual == Some(true)).count(), 3);
-        hold(&mut packages, "# x\nbash-0:5.1.8-6.el9.*\nname = \"shadow-utils\"\n");
+        mark_held(&mut packages, "# x\nbash-0:5.1.8-6.el9.*\nname = \"shadow-utils\"\n");
         let held: Vec<&str> =
             packages.iter().filter(|one| one.is_held).map(|one| one.name.as_str()).collect();
         assert_eq!(held, ["bash", "shadow-utils"]);
-        hold(&mut packages, "solvable_name: kernel-core\n");
+        mark_held(&mut packages, "solvable_name: kernel-core\n");
         assert!(packages[1].is_held && !packages[0].is_held);
     }
 
     #[test]
     fn without_a_list_nobody_knows_what_was_asked_for() {
         let (mut packages, _) = parse("a\t0\t1\t1\tnoarch\tx\n");
-        mark(&mut packages, "");
+        mark_manual(&mut packages, "");
         assert_eq!(packages[0].is_manual, None);
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::model::settings::{Modules, Sysctl};
+use crate::model::settings::{KernelModules, Sysctl};
 use crate::parse::text;
 
 /// Adds the parameters of one file to `found`; later values replace earlier ones.
@@ -48,7 +48,7 @@ pub fn parse_loaded(file: &str) -> Vec<String> {
 }
 
 /// Adds the module names listed in a `modules-load.d` file.
-pub fn read_at_boot(file: &str, modules: &mut Modules) {
+pub fn read_at_boot(file: &str, modules: &mut KernelModules) {
     for line in text::lines(file, "#;") {
         let name = line.split_whitespace().next().unwrap_or_default().to_owned();
         if !modules.at_boot.contains(&name) {
@@ -58,7 +58,7 @@ pub fn read_at_boot(file: &str, modules: &mut Modules) {
 }
 
 /// Adds the settings of a `modprobe.d` file.
-pub fn read_modprobe(file: &str, modules: &mut Modules) {
+pub fn read_modprobe(file: &str, modules: &mut KernelModules) {
     for line in text::lines(file, "#") {
         let words: Vec<&str> = line.split_whitespace().collect();
         match words.as_slice() {
@@ -85,7 +85,7 @@ pub fn parse_locale_gen(file: &str) -> Vec<String> {
 /// The time zone for a link such as `/usr/share/zoneinfo/Europe/Berlin`.
 pub fn parse_time_zone(link: &str) -> Option<String> {
     let zone = link.split_once("zoneinfo/")?.1;
-    text::some(zone.trim_start_matches("posix/").trim_start_matches("right/"))
+    text::non_empty(zone.trim_start_matches("posix/").trim_start_matches("right/"))
 }
 
 #[cfg(test)]
@@ -105,7 +105,7 @@ mod tests {
 
     #[test]
     fn modules_are_read_from_all_their_files() {
-        let mut modules = Modules::default();
+        let mut modules = KernelModules::default();
         read_at_boot("# c\nloop\nbonding mode=1\nloop\n", &mut modules);
         read_modprobe(
             "blacklist pcspkr\ninstall usb-storage /bin/false\noptions kvm nested=1\noptions kvm x=2\n",

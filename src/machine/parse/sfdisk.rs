@@ -6,7 +6,7 @@ use crate::parse::text;
 
 /// A partition with its device node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Dumped {
+pub struct SfdiskPartition {
     /// The device node, such as `/dev/sda1`.
     pub node: String,
     pub size_bytes: u64,
@@ -14,7 +14,7 @@ pub struct Dumped {
 }
 
 /// Parses a dump. `sector_bytes` is the fallback for sfdisk versions that omit the sector size.
-pub fn parse(dump: &str, sector_bytes: u32) -> Option<(PartitionTable, Vec<Dumped>)> {
+pub fn parse(dump: &str, sector_bytes: u32) -> Option<(PartitionTable, Vec<SfdiskPartition>)> {
     let mut table = PartitionTable { sector_bytes, dump: Some(dump.to_owned()), ..PartitionTable::default() };
     let mut device = String::new();
     let mut partitions = Vec::new();
@@ -27,7 +27,7 @@ pub fn parse(dump: &str, sector_bytes: u32) -> Option<(PartitionTable, Vec<Dumpe
         let value = value.trim();
         match key.trim() {
             "label" => table.label = value.to_owned(),
-            "label-id" => table.uuid = text::some(&value.to_ascii_lowercase()),
+            "label-id" => table.uuid = text::non_empty(&value.to_ascii_lowercase()),
             "device" => device = value.to_owned(),
             "first-lba" => table.first_sector = value.parse().ok(),
             "last-lba" => table.last_sector = value.parse().ok(),
@@ -39,10 +39,10 @@ pub fn parse(dump: &str, sector_bytes: u32) -> Option<(PartitionTable, Vec<Dumpe
     (!table.label.is_empty()).then_some((table, partitions))
 }
 
-fn partition(node: &str, rest: &str, device: &str, table: &PartitionTable) -> Option<Dumped> {
+fn partition(node: &str, rest: &str, device: &str, table: &PartitionTable) -> Option<SfdiskPartition> {
     let number =
         node.strip_prefix(device)?.trim_start_matches("-part").trim_start_matches('p').parse().ok()?;
-    let mut dumped = Dumped {
+    let mut dumped = SfdiskPartition {
         node: node.to_owned(),
         partition: Partition { number, ..Partition::default() },
         size_bytes: 0,
@@ -56,9 +56,9 @@ fn partition(node: &str, rest: &str, device: &str, table: &PartitionTable) -> Op
             "size" => dumped.size_bytes = bytes()?,
             // `Id` in old versions.
             "type" | "Id" => one.partition_type = value,
-            "uuid" => one.uuid = text::some(&value.to_ascii_lowercase()),
-            "name" => one.name = text::some(&unescape(&value)),
-            "attrs" => one.attributes = value.split([' ', ',']).filter_map(text::some).collect(),
+            "uuid" => one.uuid = text::non_empty(&value.to_ascii_lowercase()),
+            "name" => one.name = text::non_empty(&unescape(&value)),
+            "attrs" => one.attributes = value.split([' ', ',']).filter_map(text::non_empty).collect(),
             "bootable" => one.is_bootable = true,
             _ => {}
         }

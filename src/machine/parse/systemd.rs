@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use crate::model::services::{Timer, Unit};
+use crate::model::services::{ServiceUnit, TimerUnit};
 use crate::parse::json;
 
 /// Reads `systemctl list-unit-files`, with or without `-o json` (which needs version 246).
-pub fn parse_unit_files(output: &str) -> Vec<Unit> {
+pub fn parse_unit_files(output: &str) -> Vec<ServiceUnit> {
     let unit = |item: &Value| {
-        Some(Unit {
+        Some(ServiceUnit {
             name: json::text(item, "unit_file")?,
             state: json::text(item, "state")?,
             preset: json::text(item, "preset").filter(|preset| preset != "-"),
@@ -18,18 +18,23 @@ pub fn parse_unit_files(output: &str) -> Vec<Unit> {
         })
     };
     let table = || output.lines().filter_map(row).collect();
-    let mut units: Vec<Unit> = json::list(output, unit).unwrap_or_else(table);
+    let mut units: Vec<ServiceUnit> = json::list(output, unit).unwrap_or_else(table);
     units.sort_by(|left, right| left.name.cmp(&right.name));
     units
 }
 
 /// Parses `ssh.service enabled enabled`.
-fn row(line: &str) -> Option<Unit> {
+fn row(line: &str) -> Option<ServiceUnit> {
     let words: Vec<&str> = line.split_whitespace().collect();
     let [name, state, rest @ ..] = words.as_slice() else { return None };
     let is_unit = name.rsplit_once('.').is_some_and(|(stem, kind)| !stem.is_empty() && kind.len() > 3);
     let preset = rest.first().filter(|preset| **preset != "-").map(|preset| (*preset).to_owned());
-    is_unit.then(|| Unit { name: (*name).to_owned(), state: (*state).to_owned(), preset, is_active: None })
+    is_unit.then(|| ServiceUnit {
+        name: (*name).to_owned(),
+        state: (*state).to_owned(),
+        preset,
+        is_active: None,
+    })
 }
 
 /// Reads the state of each unit from `systemctl list-units --all`: `active`, `inactive`, `failed`…
@@ -48,23 +53,23 @@ pub fn parse_units(output: &str) -> BTreeMap<String, String> {
 }
 
 /// Reads timers and their units from `systemctl list-timers --all`.
-pub fn parse_timers(output: &str) -> Vec<Timer> {
+pub fn parse_timers(output: &str) -> Vec<TimerUnit> {
     let timer = |item: &Value| {
         let activates = json::text(item, "activates").unwrap_or_default();
-        Some(Timer { name: json::text(item, "unit")?, activates, is_enabled: false })
+        Some(TimerUnit { name: json::text(item, "unit")?, activates, is_enabled: false })
     };
     let table = || output.lines().filter_map(timer_row).collect();
-    let mut timers: Vec<Timer> = json::list(output, timer).unwrap_or_else(table);
+    let mut timers: Vec<TimerUnit> = json::list(output, timer).unwrap_or_else(table);
     timers.sort_by(|left, right| left.name.cmp(&right.name));
     timers
 }
 
 /// Parses the last two words of `Mon 2024-… 5h left … apt-daily.timer apt-daily.service`.
-fn timer_row(line: &str) -> Option<Timer> {
+fn timer_row(line: &str) -> Option<TimerUnit> {
     let words: Vec<&str> = line.split_whitespace().collect();
     let [.., name, activates] = words.as_slice() else { return None };
     let is_timer = name.ends_with(".timer");
-    is_timer.then(|| Timer {
+    is_timer.then(|| TimerUnit {
         name: (*name).to_owned(),
         activates: (*activates).to_owned(),
         is_enabled: false,

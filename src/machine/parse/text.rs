@@ -48,11 +48,11 @@ pub fn unquote(value: &str) -> String {
 }
 
 /// One section of an INI file: its name and its settings, in order.
-pub type Section = (String, Vec<(String, String)>);
+pub type IniSection = (String, Vec<(String, String)>);
 
 /// Parses an INI file into sections, in order. An indented line continues the previous value.
-pub fn ini(text: &str) -> Vec<Section> {
-    let mut sections: Vec<Section> = Vec::new();
+pub fn ini(text: &str) -> Vec<IniSection> {
+    let mut sections: Vec<IniSection> = Vec::new();
     for line in text.lines() {
         let trimmed = line.trim();
         if trimmed.is_empty() || trimmed.starts_with(['#', ';']) {
@@ -81,7 +81,7 @@ pub fn setting<'a>(settings: &'a [(String, String)], key: &str) -> Option<&'a st
 }
 
 /// `text`, trimmed; `None` if the result is empty.
-pub fn some(text: &str) -> Option<String> {
+pub fn non_empty(text: &str) -> Option<String> {
     let text = text.trim();
     (!text.is_empty()).then(|| text.to_owned())
 }

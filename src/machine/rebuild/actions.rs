@@ -1,31 +1,39 @@
 //! Building blocks for the actions that create, activate and release devices.
 
-use crate::action::{Action, Check, CommandLine, Stage};
-use crate::model::storage::Device;
-use crate::rebuild::stack::Stack;
+use crate::action::{CommandLine, DoneCheck, PlanAction, RestoreStage};
+use crate::model::storage::StorageDevice;
+use crate::rebuild::stack::DeviceStack;
 use crate::script;
 
 /// A persistent action in the `Disks` stage, which runs only once.
-pub(super) fn made(
-    stack: &Stack<'_>,
-    device: &Device,
+pub(super) fn creation(
+    stack: &DeviceStack<'_>,
+    device: &StorageDevice,
     id: String,
     title: String,
     commands: Vec<CommandLine>,
-) -> Action {
-    Action { destroys: stack.targets(&device.key), ..Action::new(id, title, Stage::Disks, commands) }
+) -> PlanAction {
+    PlanAction {
+        destroys: stack.targets(&device.key),
+        ..PlanAction::new(id, title, RestoreStage::Disks, commands)
+    }
 }
 
 /// A volatile action that activates what `made` created, and is released at the end of the run.
-pub(super) fn activation(id: String, title: String, made: &Action, commands: Vec<CommandLine>) -> Action {
+pub(super) fn activation(
+    id: String,
+    title: String,
+    made: &PlanAction,
+    commands: Vec<CommandLine>,
+) -> PlanAction {
     let needs = vec![made.id.clone()];
-    Action { volatile: true, needs, ..Action::new(id, title, Stage::Disks, commands) }
+    PlanAction { volatile: true, needs, ..PlanAction::new(id, title, RestoreStage::Disks, commands) }
 }
 
 /// A shell command that evaluates `test` with `words` as arguments, and runs `then` if it passes. If `then`
 /// is empty, the command just returns the test's status. This keeps same-named devices of the running machine
 /// from being released or mistaken for finished work.
-pub(super) fn ours(test: &str, then: &str, words: &[&str]) -> CommandLine {
+pub(super) fn guarded_command(test: &str, then: &str, words: &[&str]) -> CommandLine {
     let script = match then {
         "" => test.to_owned(),
         then => format!("if {test}; then {then}; fi"),
@@ -39,7 +47,12 @@ pub(super) fn ours(test: &str, then: &str, words: &[&str]) -> CommandLine {
 const IS_BOUND: &str = script!("boot/is_bound.sh").trim_ascii();
 
 /// Makes the bind mount `action` volatile, so that it is unmounted at the end of the run.
-pub(super) fn bound(action: Action, from: &str, place: &str) -> Action {
-    let check = Some(Check::Succeeds(ours(IS_BOUND, "", &[place, from])));
-    Action { check, volatile: true, release: vec![ours(IS_BOUND, "umount \"$0\"", &[place, from])], ..action }
+pub(super) fn volatile_bind(action: PlanAction, from: &str, place: &str) -> PlanAction {
+    let check = Some(DoneCheck::Succeeds(guarded_command(IS_BOUND, "", &[place, from])));
+    PlanAction {
+        check,
+        volatile: true,
+        release: vec![guarded_command(IS_BOUND, "umount \"$0\"", &[place, from])],
+        ..action
+    }
 }

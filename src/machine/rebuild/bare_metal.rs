@@ -2,14 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use crate::action::{DiskIdentity, Place, TargetDisk};
+use crate::action::{DiskIdentity, DiskLocation, TargetDisk};
 use crate::model::SystemState;
-use crate::model::storage::mounts::Keeping;
-use crate::model::storage::{Device, DeviceKind, Disk, Storage};
+use crate::model::storage::mounts::MountClass;
+use crate::model::storage::{DeviceKind, PhysicalDisk, StorageDevice, StorageLayout};
 use crate::rebuild::error::RebuildError;
-use crate::rebuild::request::{BareMetal, Mapped, Options, Rebuild};
-use crate::rebuild::stack::Stack;
-use crate::rebuild::{boot, cards, contrast, file_systems, identity, layers, partitions};
+use crate::rebuild::request::{BareMetalRequest, DiskMapping, RebuildOptions, RebuildPlan};
+use crate::rebuild::stack::DeviceStack;
+use crate::rebuild::{boot, compare, file_systems, identity, interfaces, layers, partitions};
 
 /// Paths of a snapshot, in gitignore syntax, that are never restored to a bare machine: those that the
 /// kernel creates itself, and lifeboat's attachments.
@@ -17,63 +17,66 @@ pub const NEVER_RESTORED: &[&str] =
     &["/.lifeboat", "/dev/*", "/proc/*", "/sys/*", "/run/*", "/tmp/*", "lost+found"];
 
 /// Plans the rebuild, or says why it is impossible.
-pub fn plan(asked: &BareMetal<'_>) -> Result<Rebuild, RebuildError> {
-    check_mapping(asked)?;
-    let mut rebuild = Rebuild::default();
-    let mut stack = Stack::new(asked, &mut rebuild.warnings)?;
-    stack.measure()?;
+pub fn plan(request: &BareMetalRequest<'_>) -> Result<RebuildPlan, RebuildError> {
+    check_mapping(request)?;
+    let mut rebuild = RebuildPlan::default();
+    let mut stack = DeviceStack::new(request, &mut rebuild.warnings)?;
+    stack.compute_sizes()?;
     partitions::plan(&stack, &mut rebuild)?;
     layers::plan(&stack, &mut rebuild)?;
     file_systems::plan(&stack, &mut rebuild)?;
     identity::plan(&stack, &mut rebuild)?;
-    contrast::compare_disks(&stack, &mut rebuild)?;
-    cards::plan(&stack, &mut rebuild)?;
-    contrast::compare_firmware(&stack, &mut rebuild.hardware);
+    compare::compare_disks(&stack, &mut rebuild)?;
+    interfaces::plan(&stack, &mut rebuild)?;
+    compare::compare_firmware(&stack, &mut rebuild.hardware);
     boot::plan(&stack, &mut rebuild)?;
     Ok(rebuild)
 }
 
 /// Returns an error if `/` is on the machine's own disks, but on no device that a rebuild could make, as with ZFS.
-pub fn obstacle_of_root(storage: &Storage) -> Option<RebuildError> {
+pub fn root_blocker(storage: &StorageLayout) -> Option<RebuildError> {
     let root = storage.mounts.iter().rfind(|mount| mount.target == "/")?;
     // A path below /dev that lsblk has not listed is reported as disks that were not captured.
     let is_pooled =
-        root.device.is_none() && root.keeping() == Keeping::Own && !root.source.starts_with("/dev/");
+        root.device.is_none() && root.class() == MountClass::Local && !root.source.starts_with("/dev/");
     is_pooled.then(|| RebuildError::RootType { fs_type: root.fs_type.clone() })
 }
 
 /// Why no rebuild could be planned even on disks like the machine's own. `None` too if `/` is on no disk.
-pub fn obstacle(state: &SystemState) -> Option<RebuildError> {
+pub fn rebuild_blocker(state: &SystemState) -> Option<RebuildError> {
     let storage = &state.storage;
-    if let Some(obstacle) = obstacle_of_root(storage) {
-        return Some(obstacle);
+    if let Some(blocker) = root_blocker(storage) {
+        return Some(blocker);
     }
     let root = storage.mounts.iter().rfind(|mount| mount.target == "/")?.device.as_ref()?;
     let used = storage.fstab.iter().flat_map(|entry| &entry.device).chain([root]);
     let keys: BTreeSet<String> = used.flat_map(|key| storage.disks_below(key)).collect();
-    let alike = |(number, device): (usize, &Device)| {
+    let alike = |(number, device): (usize, &StorageDevice)| {
         let DeviceKind::Disk(disk) = &device.kind else { return None };
         let name = format!("disk{number}");
         let to = TargetDisk {
-            place: Place::Image { path: format!("/{name}") },
+            place: DiskLocation::Image { path: format!("/{name}") },
             name,
             size_bytes: device.size_bytes,
         };
-        Some(Mapped { from: device.key.clone(), to, sector_bytes: disk.logical_sector_bytes })
+        Some(DiskMapping { from: device.key.clone(), to, sector_bytes: disk.logical_sector_bytes })
     };
     let devices = storage.devices.iter().filter(|device| keys.contains(&device.key));
-    let disks: Vec<Mapped> = devices.enumerate().filter_map(alike).collect();
-    plan(&BareMetal { state, disks: &disks, root: "/mnt", options: &Options::default() }).err()
+    let disks: Vec<DiskMapping> = devices.enumerate().filter_map(alike).collect();
+    plan(&BareMetalRequest { state, disks: &disks, root: "/mnt", options: &RebuildOptions::default() }).err()
 }
 
 /// Finds the captured disk `wanted`: by path only if it has no WWN or serial, and never by size.
-pub fn captured_disk<'a>(storage: &'a Storage, wanted: &DiskIdentity) -> Result<&'a Device, RebuildError> {
+pub fn captured_disk<'a>(
+    storage: &'a StorageLayout,
+    wanted: &DiskIdentity,
+) -> Result<&'a StorageDevice, RebuildError> {
     let disks = storage.devices.iter().filter_map(|device| match &device.kind {
         DeviceKind::Disk(disk) => Some((device, disk)),
         _ => None,
     });
     let matches: Vec<_> = disks.clone().filter(|(device, disk)| is_selected(device, disk, wanted)).collect();
-    let show = |(device, disk): &(&Device, &Disk)| identity_of(device, disk).to_string();
+    let show = |(device, disk): &(&StorageDevice, &PhysicalDisk)| identity_of(device, disk).to_string();
     match matches.as_slice() {
         [(device, _)] => Ok(device),
         [] => Err(RebuildError::NoSuchDisk {
@@ -88,10 +91,10 @@ pub fn captured_disk<'a>(storage: &'a Storage, wanted: &DiskIdentity) -> Result<
 }
 
 /// True if `wanted` identifies this disk, by WWN and serial number if given, otherwise by path.
-fn is_selected(device: &Device, disk: &Disk, wanted: &DiskIdentity) -> bool {
+fn is_selected(device: &StorageDevice, disk: &PhysicalDisk, wanted: &DiskIdentity) -> bool {
     let own = identity_of(device, disk);
     if !wanted.is_anonymous() {
-        return wanted.names(&own);
+        return wanted.identifies(&own);
     }
     let Some(path) = &wanted.path else { return false };
     let below = |dir: &str, names: &[String]| names.iter().any(|name| *path == format!("{dir}{name}"));
@@ -101,7 +104,7 @@ fn is_selected(device: &Device, disk: &Disk, wanted: &DiskIdentity) -> bool {
 }
 
 /// The properties that distinguish the disk from all others.
-pub fn identity_of(device: &Device, disk: &Disk) -> DiskIdentity {
+pub fn identity_of(device: &StorageDevice, disk: &PhysicalDisk) -> DiskIdentity {
     DiskIdentity {
         wwn: disk.wwn.clone(),
         serial: disk.serial.clone(),
@@ -110,14 +113,14 @@ pub fn identity_of(device: &Device, disk: &Disk) -> DiskIdentity {
     }
 }
 
-fn check_mapping(asked: &BareMetal<'_>) -> Result<(), RebuildError> {
+fn check_mapping(request: &BareMetalRequest<'_>) -> Result<(), RebuildError> {
     let mut seen = BTreeSet::new();
-    for mapped in asked.disks {
+    for mapped in request.disks {
         let (from, to) = (format!("the captured disk {}", mapped.from), mapped.to.place.to_string());
-        if asked.state.storage.device(&mapped.from).is_none() {
+        if request.state.storage.device(&mapped.from).is_none() {
             return Err(RebuildError::NoSuchDisk {
                 identity: DiskIdentity { path: Some(mapped.from.clone()), ..DiskIdentity::default() },
-                known: asked.state.storage.devices.iter().map(|device| device.key.clone()).collect(),
+                known: request.state.storage.devices.iter().map(|device| device.key.clone()).collect(),
             });
         }
         for what in [from, to.clone(), format!("the target called {}", mapped.to.name)] {
@@ -125,13 +128,13 @@ fn check_mapping(asked: &BareMetal<'_>) -> Result<(), RebuildError> {
                 return Err(RebuildError::MappedTwice { what });
             }
         }
-        if let Place::Device(identity) = &mapped.to.place {
-            if asked.options.protected.iter().any(|protected| protected.may_be(identity)) {
+        if let DiskLocation::Device(identity) = &mapped.to.place {
+            if request.options.protected.iter().any(|protected| protected.may_match(identity)) {
                 return Err(RebuildError::Protected { target: to });
             }
-            let twice = asked.disks.iter().filter(|other| match &other.to.place {
-                Place::Device(other) => other.may_be(identity),
-                Place::Image { .. } => false,
+            let twice = request.disks.iter().filter(|other| match &other.to.place {
+                DiskLocation::Device(other) => other.may_match(identity),
+                DiskLocation::Image { .. } => false,
             });
             if twice.count() > 1 {
                 return Err(RebuildError::MappedTwice { what: to });

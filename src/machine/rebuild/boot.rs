@@ -4,23 +4,25 @@
 //! those tools know what their release's boot loader needs. A UEFI boot loader is also installed at the
 //! removable path, which any firmware tries if it has no boot entry.
 
-use crate::action::{Action, CommandLine, Operation, Place, Stage, Stdin, disk};
-use crate::model::boot::{EfiEntry, Firmware, Loader};
+use crate::action::{
+    ActionOperation, CommandLine, DiskLocation, PlanAction, RestoreStage, StdinSource, disk_placeholder,
+};
+use crate::model::boot::{BootLoader, EfiEntry, Firmware};
 use crate::model::packages::PackageManager;
-use crate::model::storage::content::Content;
-use crate::model::storage::{Device, DeviceKind};
-use crate::rebuild::actions::bound;
-use crate::rebuild::contrast;
+use crate::model::storage::content::DeviceContent;
+use crate::model::storage::{DeviceKind, StorageDevice};
+use crate::rebuild::actions::volatile_bind;
+use crate::rebuild::compare;
 use crate::rebuild::error::RebuildError;
+use crate::rebuild::fixups;
 use crate::rebuild::identity::{step, uuid_of};
-use crate::rebuild::inspect::Inspection;
-use crate::rebuild::request::Rebuild;
-use crate::rebuild::stack::Stack;
-use crate::rebuild::ties;
+use crate::rebuild::inspect::BootInspection;
+use crate::rebuild::request::RebuildPlan;
+use crate::rebuild::stack::DeviceStack;
 use crate::script;
 
 /// Directories that are bind-mounted below the new root.
-const BOUND: &[&str] = &["/dev", "/proc", "/sys", "/run"];
+const BIND_MOUNTS: &[&str] = &["/dev", "/proc", "/sys", "/run"];
 const EFI_VARIABLES: &str = "/sys/firmware/efi/efivars";
 const EFI_DIRECTORY: &str = "/boot/efi";
 
@@ -39,33 +41,37 @@ const ROOT_BY_NAME: &str =
 /// Lets the key file `$1` open the container `$0`, whose passphrase is the input.
 const ADD_KEY: &str = script!("boot/add_key.sh").trim_ascii();
 
-pub(super) fn plan(stack: &Stack<'_>, rebuild: &mut Rebuild) -> Result<(), RebuildError> {
+pub(super) fn plan(stack: &DeviceStack<'_>, rebuild: &mut RebuildPlan) -> Result<(), RebuildError> {
     let mut needs = rebuild.mounts.clone();
     needs.extend(
-        rebuild.actions.iter().filter(|action| action.stage == Stage::Boot).map(|action| action.id.clone()),
+        rebuild
+            .actions
+            .iter()
+            .filter(|action| action.stage == RestoreStage::Boot)
+            .map(|action| action.id.clone()),
     );
     let has_variables = stack.options.firmware == Firmware::Uefi;
-    let bound = BOUND.iter().chain(has_variables.then_some(&EFI_VARIABLES));
+    let bound = BIND_MOUNTS.iter().chain(has_variables.then_some(&EFI_VARIABLES));
     for path in bound {
         let action = bind(stack.root, path, &needs);
         needs.push(action.id.clone());
         rebuild.binds.push(action.id.clone());
         rebuild.actions.push(action);
     }
-    let maker = BootPlanner { stack, is_rpm: stack.state.packages.manager == PackageManager::Rpm };
+    let planner = BootPlanner { stack, is_rpm: stack.state.packages.manager == PackageManager::Rpm };
     let mut add = |id: &str, title: &str, commands: Vec<CommandLine>| {
         let action = step(id, title, commands.into(), &needs);
         needs.push(action.id.clone());
         rebuild.actions.push(action);
     };
-    for (id, title, commands) in ties::loosen(stack, &mut rebuild.warnings) {
+    for (id, title, commands) in fixups::steps(stack, &mut rebuild.warnings) {
         add(id, title, commands);
     }
-    for (name, command) in maker.key_files() {
+    for (name, command) in planner.key_files() {
         add(&format!("key-file:{name}"), &format!("let its key file open {name}"), vec![command]);
     }
     if !stack.options.is_same_hardware {
-        match maker.initramfs() {
+        match planner.initramfs() {
             Some(command) => add("initramfs", "make the initial RAM disks for this hardware", vec![command]),
             None => rebuild.warnings.push(
                 "the program that made the initial RAM disk is unknown: the captured one is kept, and \
@@ -77,7 +83,7 @@ pub(super) fn plan(stack: &Stack<'_>, rebuild: &mut Rebuild) -> Result<(), Rebui
     let loaders = &stack.state.boot.loaders;
     let mut installed = Vec::new();
     for loader in loaders {
-        match maker.loader(loader) {
+        match planner.loader(loader) {
             Ok(steps) => {
                 steps.into_iter().for_each(|(id, title, commands)| add(&id, &title, commands));
                 installed.push(loader);
@@ -90,27 +96,28 @@ pub(super) fn plan(stack: &Stack<'_>, rebuild: &mut Rebuild) -> Result<(), Rebui
             .warnings
             .push("no boot loader was captured, so none is installed: install one before restarting".into());
     }
-    for (id, title, commands) in maker.other_efi_partitions() {
+    for (id, title, commands) in planner.other_efi_partitions() {
         add(&id, &title, commands);
     }
-    if let Some((title, command)) = maker.entry() {
+    if let Some((title, command)) = planner.firmware_entry() {
         add("boot-entry", &title, vec![command]);
     }
     for swap in stack.storage().swaps.iter().filter(|swap| swap.is_file && swap.name.starts_with('/')) {
         // The kernel does not count the page with the header.
         let bytes = swap.size_bytes.div_ceil(1 << 20).saturating_mul(1 << 20).to_string();
-        let command = maker.inside(&["sh", "-c", SWAP_FILE, &swap.name, &bytes]);
+        let command = planner.in_chroot(&["sh", "-c", SWAP_FILE, &swap.name, &bytes]);
         add(&format!("swap:{}", swap.name), &format!("make the swap file {}", swap.name), vec![command]);
     }
-    let inspect = Operation::Inspect(maker.inspection(installed.first().copied()));
+    let inspect = ActionOperation::Inspect(planner.inspection(installed.first().copied()));
     rebuild.actions.push(step("inspect", "check what the next boot needs", inspect, &needs));
     Ok(())
 }
 
-fn bind(root: &str, path: &str, needs: &[String]) -> Action {
+fn bind(root: &str, path: &str, needs: &[String]) -> PlanAction {
     let place = format!("{root}{path}");
-    let operation = Operation::Run { commands: vec![CommandLine::new(["mount", "--bind", path, &place])] };
-    bound(
+    let operation =
+        ActionOperation::Run { commands: vec![CommandLine::new(["mount", "--bind", path, &place])] };
+    volatile_bind(
         step(&format!("bind:{path}"), &format!("bind {path} below the new root"), operation, needs),
         path,
         &place,
@@ -118,20 +125,20 @@ fn bind(root: &str, path: &str, needs: &[String]) -> Action {
 }
 
 /// An id, a title and the commands.
-type Made = (String, String, Vec<CommandLine>);
+type BootStep = (String, String, Vec<CommandLine>);
 
 struct BootPlanner<'a> {
-    stack: &'a Stack<'a>,
+    stack: &'a DeviceStack<'a>,
     is_rpm: bool,
 }
 
 impl BootPlanner<'_> {
-    fn inside(&self, words: &[&str]) -> CommandLine {
-        CommandLine::new(words.iter().copied()).within(self.stack.root)
+    fn in_chroot(&self, words: &[&str]) -> CommandLine {
+        CommandLine::new(words.iter().copied()).with_chroot(self.stack.root)
     }
 
     /// `loader` is the one that starts the machine.
-    fn inspection(&self, loader: Option<&Loader>) -> Inspection {
+    fn inspection(&self, loader: Option<&BootLoader>) -> BootInspection {
         let stack = self.stack;
         let mut paths = Vec::new();
         for device in stack.devices() {
@@ -150,7 +157,7 @@ impl BootPlanner<'_> {
             paths.push(stack.node(device));
         }
         let efi = loader.filter(|loader| loader.platform.ends_with("efi"));
-        Inspection {
+        BootInspection {
             root: stack.root.to_owned(),
             nodes: stack.devices().map(|device| stack.node(device)).collect(),
             paths,
@@ -164,23 +171,23 @@ impl BootPlanner<'_> {
                 .filter_map(|kernel| kernel.image.clone().zip(kernel.initramfs.clone()))
                 .collect(),
             has_loader: loader.is_some(),
-            likeness: contrast::likeness(stack),
+            likeness: compare::expectations(stack),
         }
     }
 
     /// Each half of a mirror has an EFI system partition, but only one is mounted, and so in the backup.
-    fn other_efi_partitions(&self) -> Vec<Made> {
+    fn other_efi_partitions(&self) -> Vec<BootStep> {
         let stack = self.stack;
         let all = || {
-            stack
-                .devices()
-                .filter(|one| one.is_efi_partition() && matches!(one.content, Some(Content::FileSystem(_))))
+            stack.devices().filter(|one| {
+                one.is_efi_partition() && matches!(one.content, Some(DeviceContent::FileSystem(_)))
+            })
         };
         let Some(first) = all().filter_map(|one| stack.mounted_at(&one.key)).min() else { return Vec::new() };
         let from = format!("{}{first}", stack.root);
         let others = all()
             .filter(|one| stack.storage().mounts.iter().all(|mount| mount.device.as_ref() != Some(&one.key)));
-        let copy = |device: &Device| {
+        let copy = |device: &StorageDevice| {
             let command =
                 CommandLine::new(["sh", "-c", script!("boot/copy_efi.sh"), "sh", &from, &stack.node(device)]);
             (
@@ -202,10 +209,10 @@ impl BootPlanner<'_> {
             else {
                 continue;
             };
-            if matches!(&device.content, Some(Content::Luks(luks)) if luks.header_file.is_none()) {
+            if matches!(&device.content, Some(DeviceContent::Luks(luks)) if luks.header_file.is_none()) {
                 let file = format!("{}{}", stack.root, entry.key_file);
                 let command = CommandLine::new(["sh", "-c", ADD_KEY, &stack.node(device), &file]);
-                let stdin = Stdin::Secret(format!("luks-{}", entry.name));
+                let stdin = StdinSource::Secret(format!("luks-{}", entry.name));
                 all.push((entry.name.as_str(), CommandLine { stdin, ..command }));
             }
         }
@@ -221,21 +228,21 @@ impl BootPlanner<'_> {
             PackageManager::Unknown => None,
         };
         match captured.or(usual)? {
-            "initramfs-tools" if self.stack.is_in_images() => {
-                Some(self.inside(&["sh", "-c", FOR_ANY_HARDWARE]))
+            "initramfs-tools" if self.stack.targets_only_images() => {
+                Some(self.in_chroot(&["sh", "-c", FOR_ANY_HARDWARE]))
             }
-            "dracut" if self.stack.is_in_images() => {
-                Some(self.inside(&["dracut", "--force", "--regenerate-all", "--no-hostonly"]))
+            "dracut" if self.stack.targets_only_images() => {
+                Some(self.in_chroot(&["dracut", "--force", "--regenerate-all", "--no-hostonly"]))
             }
-            "initramfs-tools" => Some(self.inside(&["update-initramfs", "-u", "-k", "all"])),
-            "dracut" => Some(self.inside(&["dracut", "--force", "--regenerate-all"])),
-            "mkinitcpio" => Some(self.inside(&["mkinitcpio", "-P"])),
-            "booster" => Some(self.inside(&["/usr/lib/booster/regenerate_images"])),
+            "initramfs-tools" => Some(self.in_chroot(&["update-initramfs", "-u", "-k", "all"])),
+            "dracut" => Some(self.in_chroot(&["dracut", "--force", "--regenerate-all"])),
+            "mkinitcpio" => Some(self.in_chroot(&["mkinitcpio", "-P"])),
+            "booster" => Some(self.in_chroot(&["/usr/lib/booster/regenerate_images"])),
             _ => None,
         }
     }
 
-    fn loader(&self, loader: &Loader) -> Result<Vec<Made>, String> {
+    fn loader(&self, loader: &BootLoader) -> Result<Vec<BootStep>, String> {
         match (loader.name.as_str(), loader.platform.as_str()) {
             ("grub", "bios" | "i386-pc") => Ok(self.grub_bios(loader)),
             ("grub", platform) if platform == "efi" || platform.ends_with("-efi") => {
@@ -252,7 +259,7 @@ impl BootPlanner<'_> {
         format!("{}-{tool}", if self.is_rpm { "grub2" } else { "grub" })
     }
 
-    fn grub_bios(&self, loader: &Loader) -> Vec<Made> {
+    fn grub_bios(&self, loader: &BootLoader) -> Vec<BootStep> {
         let stack = self.stack;
         let disks = stack.mapping.iter().filter(|(key, _)| {
             let has_grub = stack
@@ -266,18 +273,18 @@ impl BootPlanner<'_> {
             chosen = stack
                 .mapping
                 .iter()
-                .filter(|(key, _)| stack.carries_root(key))
+                .filter(|(key, _)| stack.holds_root(key))
                 .map(|(_, mapped)| mapped)
                 .collect();
         }
         let mut made = vec![self.grub_config(loader)];
         for mapped in chosen {
             let name = &mapped.to.name;
-            let (install, node) = (self.grub("install"), disk(name));
+            let (install, node) = (self.grub("install"), disk_placeholder(name));
             made.push((
                 format!("boot-loader:bios:{name}"),
                 format!("install GRUB for BIOS on {name}"),
-                vec![self.inside(&[&install, "--target=i386-pc", "--no-floppy", &node])],
+                vec![self.in_chroot(&[&install, "--target=i386-pc", "--no-floppy", &node])],
             ));
         }
         made
@@ -287,7 +294,7 @@ impl BootPlanner<'_> {
         if self.is_rpm { "/boot/grub2" } else { "/boot/grub" }
     }
 
-    fn grub_file(&self, loader: &Loader) -> String {
+    fn grub_file(&self, loader: &BootLoader) -> String {
         let own = loader.configuration.clone().filter(|path| path.starts_with("/boot/"));
         own.unwrap_or_else(|| format!("{}/grub.cfg", self.grub_directory()))
     }
@@ -310,20 +317,21 @@ impl BootPlanner<'_> {
     }
 
     /// Regenerates GRUB's configuration. Removes any `device.map`, which still refers to the old disks.
-    fn grub_config(&self, loader: &Loader) -> Made {
+    fn grub_config(&self, loader: &BootLoader) -> BootStep {
         let (directory, config) = (self.grub_directory(), &self.grub_file(loader));
-        let make = self.inside(&[&self.grub("mkconfig"), "-o", config]);
+        let make = self.in_chroot(&[&self.grub("mkconfig"), "-o", config]);
         // The rescue system must not appear in the menu.
         let make = make.variable("GRUB_DISABLE_OS_PROBER", "true");
-        let mut commands = vec![self.inside(&["rm", "-f", &format!("{directory}/device.map")]), make];
-        let renaming =
-            |(node, name): (String, String)| self.inside(&["sh", "-c", ROOT_BY_NAME, config, &node, &name]);
+        let mut commands = vec![self.in_chroot(&["rm", "-f", &format!("{directory}/device.map")]), make];
+        let renaming = |(node, name): (String, String)| {
+            self.in_chroot(&["sh", "-c", ROOT_BY_NAME, config, &node, &name])
+        };
         commands.extend(self.root_names().map(renaming));
         let id = format!("boot-loader:config:{}", loader.platform);
         (id, "write the boot loader's configuration".to_owned(), commands)
     }
 
-    fn grub_efi(&self, loader: &Loader) -> Vec<Made> {
+    fn grub_efi(&self, loader: &BootLoader) -> Vec<BootStep> {
         let directory = loader.efi_directory.as_deref().unwrap_or(EFI_DIRECTORY);
         let own = self.vendor(loader);
         let mut commands = Vec::new();
@@ -335,15 +343,15 @@ impl BootPlanner<'_> {
             let (target, into) =
                 (format!("--target={}", self.efi_target(loader)), format!("--efi-directory={directory}"));
             let id = format!("--bootloader-id={own}");
-            commands.push(self.inside(&[&install, &target, &into, &id, "--no-nvram"]));
-            commands.push(self.inside(&[&install, &target, &into, "--removable", "--no-nvram"]));
+            commands.push(self.in_chroot(&[&install, &target, &into, &id, "--no-nvram"]));
+            commands.push(self.in_chroot(&[&install, &target, &into, "--removable", "--no-nvram"]));
         }
         let made = ("boot-loader:efi".to_owned(), "install GRUB for UEFI".to_owned(), commands);
         if self.is_rpm { vec![made] } else { vec![self.grub_config(loader), made] }
     }
 
     /// The directory below `EFI` with the loader's own programs.
-    fn vendor(&self, loader: &Loader) -> String {
+    fn vendor(&self, loader: &BootLoader) -> String {
         let program =
             loader.efi_programs.iter().find(|path| !path.to_ascii_uppercase().contains("/EFI/BOOT/"));
         let parts = program.map(|path| path.split('/').filter(|part| !part.is_empty()).collect::<Vec<_>>());
@@ -351,7 +359,7 @@ impl BootPlanner<'_> {
         vendor.unwrap_or_else(|| self.stack.state.host.os.id.clone())
     }
 
-    fn efi_target(&self, loader: &Loader) -> String {
+    fn efi_target(&self, loader: &BootLoader) -> String {
         if loader.platform.ends_with("-efi") {
             return loader.platform.clone();
         }
@@ -367,38 +375,38 @@ impl BootPlanner<'_> {
     /// Copies the vendor's programs to the firmware's default path, unless a loader is already there.
     fn fallback(&self, directory: &str, vendor: &str) -> CommandLine {
         let script = script!("boot/removable.sh");
-        self.inside(&["sh", "-c", script, directory, vendor])
+        self.in_chroot(&["sh", "-c", script, directory, vendor])
     }
 
-    fn systemd_boot(&self, loader: &Loader) -> Made {
+    fn systemd_boot(&self, loader: &BootLoader) -> BootStep {
         let directory = loader.efi_directory.as_deref().unwrap_or(EFI_DIRECTORY);
         let path = format!("--esp-path={directory}");
-        let command = self.inside(&["bootctl", &path, "--no-variables", "install"]);
+        let command = self.in_chroot(&["bootctl", &path, "--no-variables", "install"]);
         ("boot-loader:systemd-boot".to_owned(), "install systemd-boot".to_owned(), vec![command])
     }
 
     /// Creates the UEFI boot entry, if this machine uses UEFI and will boot from the target disk.
-    fn entry(&self) -> Option<(String, CommandLine)> {
+    fn firmware_entry(&self) -> Option<(String, CommandLine)> {
         let efi =
             self.stack.state.boot.efi.as_ref().filter(|_| self.stack.options.firmware == Firmware::Uefi)?;
         let by_number = |number: &String| efi.entries.iter().find(|entry| entry.number == *number);
         let tried = efi.current.iter().chain(&efi.order).filter_map(by_number);
-        let (entry, name, number) = tried.filter_map(|entry| self.place_of(entry)).next()?;
+        let (entry, name, number) = tried.filter_map(|entry| self.entry_partition(entry)).next()?;
         let (uuid, loader) = (entry.partition.as_deref()?, entry.loader.as_deref()?);
         // The machine also boots from the removable path, so a full variable store is not an error.
         let script = script!("boot/firmware_entry.sh");
-        let (node, number) = (disk(&name), number.to_string());
+        let (node, number) = (disk_placeholder(&name), number.to_string());
         let command = CommandLine::new(["sh", "-c", script, uuid, &node, &number, &entry.label, loader]);
         Some((format!("tell the firmware to start {}", entry.label), command))
     }
 
     /// The target disk and partition of an entry; `None` for an image, which this machine will not boot.
-    fn place_of<'e>(&self, entry: &'e EfiEntry) -> Option<(&'e EfiEntry, String, u32)> {
+    fn entry_partition<'e>(&self, entry: &'e EfiEntry) -> Option<(&'e EfiEntry, String, u32)> {
         let uuid = entry.partition.as_deref()?;
         self.stack.devices().find_map(|device| match &device.kind {
             DeviceKind::Partition(part) if part.uuid.as_deref() == Some(uuid) => {
                 let mapped = self.stack.mapping.get(device.parents.first()?.as_str())?;
-                let is_here = matches!(mapped.to.place, Place::Device(_));
+                let is_here = matches!(mapped.to.place, DiskLocation::Device(_));
                 is_here.then(|| (entry, mapped.to.name.clone(), part.number))
             }
             _ => None,
@@ -409,7 +417,7 @@ impl BootPlanner<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::action::Check;
+    use crate::action::DoneCheck;
 
     #[test]
     #[ignore = "system"]
@@ -422,10 +430,10 @@ mod tests {
             std::fs::create_dir_all(made).unwrap();
         }
         let action = bind(&root, &from, &[]);
-        let Some(Check::Succeeds(check)) = &action.check else { panic!("{action:?}") };
+        let Some(DoneCheck::Succeeds(check)) = &action.check else { panic!("{action:?}") };
         let quoted = |command: &CommandLine| command.display();
         let (check, release) = (quoted(check), quoted(&action.release[0]));
-        let Operation::Run { commands } = &action.operation else { panic!("{action:?}") };
+        let ActionOperation::Run { commands } = &action.operation else { panic!("{action:?}") };
         let absent = format!("if {check}; then exit 9; fi");
         let script = format!(
             "set -ex; {absent}; {mount}; {check}; {release}; {absent}; \

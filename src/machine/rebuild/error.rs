@@ -32,16 +32,16 @@ pub enum RebuildError {
     )]
     TooSmall { target: String, disk: String, needed_bytes: u64, size_bytes: u64, hint: String },
     #[error("the new disks are too small for the volume group {group}: {} more are needed", size(*missing_bytes))]
-    SmallGroup { group: String, missing_bytes: u64 },
+    GroupTooSmall { group: String, missing_bytes: u64 },
     #[error(
         "{disk} still has a part of the volume group {group}, which cannot exist twice; disconnect that disk, or rebuild on it"
     )]
-    Twin { disk: String, group: String },
+    DuplicateGroup { disk: String, group: String },
     #[error(
         "{device} held {what}, which lifeboat cannot recreate; leave its disk out of the mapping, or create \
          it by hand"
     )]
-    Unknown { device: String, what: String },
+    Unsupported { device: String, what: String },
     #[error(
         "/ is on {fs_type}, which lifeboat cannot recreate; install the system again, and then use `rescue --target /`"
     )]
@@ -52,7 +52,7 @@ pub enum RebuildError {
     )]
     Volume { volume: String, segment_type: String },
     #[error("the captured state has an invalid {what}, {name:?}; the snapshot may have been tampered with")]
-    Hostile { what: &'static str, name: String },
+    InvalidName { what: &'static str, name: String },
 }
 
 impl RebuildError {
@@ -63,7 +63,7 @@ impl RebuildError {
             | RebuildError::MappedTwice { .. }
             | RebuildError::Protected { .. }
             | RebuildError::Unmapped { .. } => ErrorKind::Usage,
-            RebuildError::Hostile { .. } => ErrorKind::Damage,
+            RebuildError::InvalidName { .. } => ErrorKind::Damage,
             _ => ErrorKind::Failed,
         }
     }

@@ -50,7 +50,7 @@ pub(super) const XFS_FEATURES: &[(&str, &str)] = &[
 pub(super) const BTRFS_FEATURES: &[&str] = &["no-holes", "free-space-tree", "block-group-tree"];
 
 /// Whether `feature` is chosen when a file system is made, and not by its use.
-pub(super) fn is_chosen(feature: &str) -> bool {
+pub(super) fn is_mkfs_feature(feature: &str) -> bool {
     // mke2fs and the kernel set these by the sizes.
     let is_ext = EXT_FEATURES.contains(&feature) && !["large_file", "ext_attr"].contains(&feature);
     is_ext || BTRFS_FEATURES.contains(&feature) || XFS_FEATURES.iter().any(|(name, _)| *name == feature)

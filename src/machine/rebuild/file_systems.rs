@@ -2,29 +2,29 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::action::{Action, Check, CommandLine, Stage};
-use crate::model::storage::content::{Content, FileSystem, SwapArea};
-use crate::model::storage::{Device, DeviceKind};
+use crate::action::{CommandLine, DoneCheck, PlanAction, RestoreStage};
+use crate::model::storage::content::{DeviceContent, FileSystem, SwapArea};
+use crate::model::storage::{DeviceKind, StorageDevice};
 use crate::rebuild::error::RebuildError;
 use crate::rebuild::mkfs::{self, words};
 use crate::rebuild::mounts;
-use crate::rebuild::request::{Rebuild, Unmounted};
-use crate::rebuild::stack::Stack;
+use crate::rebuild::request::{RebuildPlan, UnmountedDevice};
+use crate::rebuild::stack::DeviceStack;
 use crate::script;
 
-pub(super) fn plan(stack: &Stack<'_>, rebuild: &mut Rebuild) -> Result<(), RebuildError> {
+pub(super) fn plan(stack: &DeviceStack<'_>, rebuild: &mut RebuildPlan) -> Result<(), RebuildError> {
     let mut made: BTreeMap<&str, String> = BTreeMap::new();
     let mut seen: BTreeSet<&str> = BTreeSet::new();
     // Skip thin pools: a pool's device exposes the signature of one of its volumes.
     for device in stack.devices().filter(|device| !device.is_thin_pool()) {
         rebuild.unmounted.extend(unmounted(stack, device));
         let action = match &device.content {
-            Some(Content::FileSystem(fs))
+            Some(DeviceContent::FileSystem(fs))
                 if stack.mounted_at(&device.key).is_none() && mkfs::command(stack, device, fs).is_none() =>
             {
                 None
             }
-            Some(Content::FileSystem(fs)) => {
+            Some(DeviceContent::FileSystem(fs)) => {
                 if let Some(uuid) = fs.uuid.as_deref().filter(|_| fs.fs_type == "btrfs")
                     && !seen.insert(uuid)
                 {
@@ -32,8 +32,8 @@ pub(super) fn plan(stack: &Stack<'_>, rebuild: &mut Rebuild) -> Result<(), Rebui
                 }
                 Some(file_system(stack, device, fs, rebuild)?)
             }
-            Some(Content::Swap(swap)) => Some(swap_area(stack, device, swap)),
-            Some(Content::Other { name, .. }) => {
+            Some(DeviceContent::Swap(swap)) => Some(swap_area(stack, device, swap)),
+            Some(DeviceContent::Other { name, .. }) => {
                 rebuild.warnings.push(format!(
                     "{} held {name}, which is not recreated: the device stays empty",
                     stack.title(device)
@@ -51,42 +51,47 @@ pub(super) fn plan(stack: &Stack<'_>, rebuild: &mut Rebuild) -> Result<(), Rebui
     Ok(())
 }
 
-fn unmounted(stack: &Stack<'_>, device: &Device) -> Option<Unmounted> {
+fn unmounted(stack: &DeviceStack<'_>, device: &StorageDevice) -> Option<UnmountedDevice> {
     match (&device.kind, &device.content) {
-        (_, Some(Content::Swap(_))) => return None,
+        (_, Some(DeviceContent::Swap(_))) => return None,
         (DeviceKind::Volume(_), _) => {}
-        (_, Some(Content::FileSystem(_) | Content::Luks(_))) if !device.is_efi_partition() => {}
+        (_, Some(DeviceContent::FileSystem(_) | DeviceContent::Luks(_))) if !device.is_efi_partition() => {}
         _ => return None,
     }
     let is_used =
         stack.mounted_at(&device.key).is_some() || stack.storage().children(&device.key).next().is_some();
-    (!is_used).then(|| Unmounted { names: device.nodes(), node: stack.node(device) })
+    (!is_used).then(|| UnmountedDevice { names: device.nodes(), node: stack.node(device) })
 }
 
-fn step(stack: &Stack<'_>, device: &Device, title: String, commands: Vec<CommandLine>) -> Action {
+fn step(
+    stack: &DeviceStack<'_>,
+    device: &StorageDevice,
+    title: String,
+    commands: Vec<CommandLine>,
+) -> PlanAction {
     let id = format!("mkfs:{}", stack.title(device));
-    Action {
+    PlanAction {
         destroys: stack.targets(&device.key),
-        needs: vec![stack.ready(&device.key)],
-        ..Action::new(id, title, Stage::FileSystems, commands)
+        needs: vec![stack.ready_action_id(&device.key)],
+        ..PlanAction::new(id, title, RestoreStage::FileSystems, commands)
     }
 }
 
 /// A check that passes if the device already has the expected UUID.
-fn holds(node: &str, uuid: Option<&str>) -> Option<Check> {
+fn uuid_check(node: &str, uuid: Option<&str>) -> Option<DoneCheck> {
     let command = CommandLine::new(["blkid", "-p", "-s", "UUID", "-o", "value", node]);
-    uuid.map(|uuid| Check::Prints { command, text: uuid.to_owned() })
+    uuid.map(|uuid| DoneCheck::Prints { command, text: uuid.to_owned() })
 }
 
-fn swap_area(stack: &Stack<'_>, device: &Device, swap: &SwapArea) -> Action {
+fn swap_area(stack: &DeviceStack<'_>, device: &StorageDevice, swap: &SwapArea) -> PlanAction {
     let node = stack.node(device);
     let mut argv = vec!["mkswap".to_owned(), "--force".to_owned()];
     argv.extend(swap.uuid.iter().map(|uuid| format!("--uuid={uuid}")));
     argv.extend(swap.label.iter().filter(|label| !label.is_empty()).map(|label| format!("--label={label}")));
     argv.push(node.clone());
     let title = format!("make the swap space {}", device.name);
-    let check = holds(&node, swap.uuid.as_deref());
-    Action {
+    let check = uuid_check(&node, swap.uuid.as_deref());
+    PlanAction {
         id: format!("mkswap:{}", device.name),
         check,
         ..step(stack, device, title, vec![CommandLine::new(argv)])
@@ -94,11 +99,11 @@ fn swap_area(stack: &Stack<'_>, device: &Device, swap: &SwapArea) -> Action {
 }
 
 fn file_system(
-    stack: &Stack<'_>,
-    device: &Device,
+    stack: &DeviceStack<'_>,
+    device: &StorageDevice,
     fs: &FileSystem,
-    rebuild: &mut Rebuild,
-) -> Result<Action, RebuildError> {
+    rebuild: &mut RebuildPlan,
+) -> Result<PlanAction, RebuildError> {
     let nodes = members(stack, device)?;
     if nodes.len() > 1 && fs.profiles.is_empty() {
         let title = stack.title(device);
@@ -108,7 +113,7 @@ fn file_system(
     }
     let Some(argv) = mkfs::command(stack, device, fs) else {
         let what = format!("a file system of the type {}", fs.fs_type);
-        return Err(RebuildError::Unknown { device: stack.title(device).to_owned(), what });
+        return Err(RebuildError::Unsupported { device: stack.title(device).to_owned(), what });
     };
     let mut commands = vec![CommandLine::new(argv.into_iter().chain(nodes.iter().cloned()))];
     if fs.fs_type == "btrfs" {
@@ -116,16 +121,16 @@ fn file_system(
     }
     let title = format!("make the {} file system of {}", fs.fs_type, stack.title(device));
     // blkid cannot tell whether the subvolumes exist, so a btrfs with subvolumes gets no check.
-    let check = holds(&nodes[0], fs.uuid.as_deref()).filter(|_| fs.subvolumes.is_empty());
-    let mut action = Action { check, ..step(stack, device, title, commands) };
+    let check = uuid_check(&nodes[0], fs.uuid.as_deref()).filter(|_| fs.subvolumes.is_empty());
+    let mut action = PlanAction { check, ..step(stack, device, title, commands) };
     for other in stack.storage().members(&device.key).into_iter().filter(|other| other.key != device.key) {
-        action.needs.push(stack.ready(&other.key));
+        action.needs.push(stack.ready_action_id(&other.key));
     }
     action.destroys.sort();
     Ok(action)
 }
 
-fn members(stack: &Stack<'_>, first: &Device) -> Result<Vec<String>, RebuildError> {
+fn members(stack: &DeviceStack<'_>, first: &StorageDevice) -> Result<Vec<String>, RebuildError> {
     let mut nodes = vec![stack.node(first)];
     for device in stack.storage().members(&first.key).into_iter().filter(|device| device.key != first.key) {
         if !stack.is_rebuilt(&device.key) {
@@ -144,7 +149,7 @@ fn subvolumes(fs: &FileSystem, node: &str, warnings: &mut Vec<String>) -> Vec<Co
         let names: Vec<&str> = left.iter().map(|subvolume| subvolume.path.as_str()).collect();
         warnings.push(format!("read-only snapshots of btrfs are not restored: {}", names.join(", ")));
     }
-    let wanted: Vec<_> = wanted.into_iter().filter(|subvolume| is_below(&subvolume.path)).collect();
+    let wanted: Vec<_> = wanted.into_iter().filter(|subvolume| is_safe_path(&subvolume.path)).collect();
     if wanted.is_empty() {
         return Vec::new();
     }
@@ -157,7 +162,7 @@ fn subvolumes(fs: &FileSystem, node: &str, warnings: &mut Vec<String>) -> Vec<Co
 }
 
 /// True if a subvolume's path is not empty and cannot escape the file system's root.
-fn is_below(path: &str) -> bool {
+fn is_safe_path(path: &str) -> bool {
     let parts: Vec<&str> = path.split('/').filter(|part| !part.is_empty()).collect();
     !parts.is_empty() && parts.iter().all(|part| !matches!(*part, "." | "..")) && !path.starts_with('<')
 }

@@ -1,13 +1,15 @@
 //! Captured machines for the tests of this module.
 
-use crate::action::{Action, DiskIdentity, Operation, Place, Stdin, TargetDisk};
+use crate::action::{ActionOperation, DiskIdentity, DiskLocation, PlanAction, StdinSource, TargetDisk};
 use crate::model::SystemState;
 use crate::model::storage::content::{
-    Content, FileSystem, Luks, PartitionTable, PhysicalVolume, SwapArea, VolumeGroup,
+    DeviceContent, FileSystem, Luks, PartitionTable, PhysicalVolume, SwapArea, VolumeGroup,
 };
 use crate::model::storage::mounts::FstabEntry;
-use crate::model::storage::{Device, DeviceKind, Disk, LogicalVolume, Opened, Partition, Raid};
-use crate::rebuild::request::Mapped;
+use crate::model::storage::{
+    CryptMapping, DeviceKind, LogicalVolume, Partition, PhysicalDisk, Raid, StorageDevice,
+};
+use crate::rebuild::request::DiskMapping;
 
 pub(super) const MIB: u64 = 1 << 20;
 pub(super) const LINUX: &str = "0FC63DAF-8483-4772-8E79-3D69D8477DE4";
@@ -20,7 +22,11 @@ pub(super) struct Machine {
 
 impl Machine {
     pub fn disk(&mut self, name: &str, mib: u64, label: &str) -> String {
-        let disk = Disk { serial: Some(format!("S-{name}")), logical_sector_bytes: 512, ..Disk::default() };
+        let disk = PhysicalDisk {
+            serial: Some(format!("S-{name}")),
+            logical_sector_bytes: 512,
+            ..PhysicalDisk::default()
+        };
         let uuid = if label == "gpt" { format!("ptuuid-{name}") } else { "0xdeadbeef".into() };
         let table = PartitionTable {
             label: label.into(),
@@ -28,7 +34,7 @@ impl Machine {
             sector_bytes: 512,
             ..PartitionTable::default()
         };
-        let content = (!label.is_empty()).then_some(Content::PartitionTable(table));
+        let content = (!label.is_empty()).then_some(DeviceContent::PartitionTable(table));
         self.add(&format!("disk:serial-S-{name}"), name, mib, DeviceKind::Disk(disk), &[], content)
     }
 
@@ -38,7 +44,7 @@ impl Machine {
         number: u32,
         at_mib: u64,
         mib: u64,
-        content: Option<Content>,
+        content: Option<DeviceContent>,
     ) -> String {
         let part = Partition {
             number,
@@ -58,23 +64,23 @@ impl Machine {
         mib: u64,
         kind: DeviceKind,
         parents: &[&str],
-        content: Option<Content>,
+        content: Option<DeviceContent>,
     ) -> String {
         let name = if name.starts_with('/') { name.to_owned() } else { format!("/dev/{name}") };
         let parents = parents.iter().map(|key| (*key).to_owned()).collect();
         let size_bytes = mib * MIB;
         let device =
-            Device { key: key.into(), name, size_bytes, kind, parents, content, is_read_only: false };
+            StorageDevice { key: key.into(), name, size_bytes, kind, parents, content, is_read_only: false };
         self.state.storage.devices.push(device);
         key.to_owned()
     }
 
-    pub fn opened(&mut self, below: &str, name: &str, mib: u64, content: Option<Content>) -> String {
-        let kind = DeviceKind::Opened(Opened { name: name.into(), uuid: None });
+    pub fn opened(&mut self, below: &str, name: &str, mib: u64, content: Option<DeviceContent>) -> String {
+        let kind = DeviceKind::Opened(CryptMapping { name: name.into(), uuid: None });
         self.add(&format!("luks:{name}"), &format!("/dev/mapper/{name}"), mib, kind, &[below], content)
     }
 
-    pub fn raid1(&mut self, members: &[&str], mib: u64, content: Option<Content>) -> String {
+    pub fn raid1(&mut self, members: &[&str], mib: u64, content: Option<DeviceContent>) -> String {
         let raid = Raid {
             uuid: "aa:bb".into(),
             level: "raid1".into(),
@@ -101,7 +107,7 @@ impl Machine {
         name: &str,
         mib: u64,
         on: &[&str],
-        content: Option<Content>,
+        content: Option<DeviceContent>,
     ) -> String {
         let kind = DeviceKind::Volume(LogicalVolume {
             group: group.into(),
@@ -122,8 +128,8 @@ impl Machine {
     }
 }
 
-pub(super) fn fs(fs_type: &str, uuid: &str, used_mib: u64) -> Option<Content> {
-    Some(Content::FileSystem(FileSystem {
+pub(super) fn fs(fs_type: &str, uuid: &str, used_mib: u64) -> Option<DeviceContent> {
+    Some(DeviceContent::FileSystem(FileSystem {
         fs_type: fs_type.into(),
         uuid: Some(uuid.into()),
         used_bytes: Some(used_mib * MIB),
@@ -131,18 +137,18 @@ pub(super) fn fs(fs_type: &str, uuid: &str, used_mib: u64) -> Option<Content> {
     }))
 }
 
-pub(super) fn swap(uuid: &str) -> Option<Content> {
-    Some(Content::Swap(SwapArea { uuid: Some(uuid.into()), label: None }))
+pub(super) fn swap(uuid: &str) -> Option<DeviceContent> {
+    Some(DeviceContent::Swap(SwapArea { uuid: Some(uuid.into()), label: None }))
 }
 
-pub(super) fn luks(uuid: &str) -> Option<Content> {
-    Some(Content::Luks(Luks { version: 2, uuid: uuid.into(), ..Luks::default() }))
+pub(super) fn luks(uuid: &str) -> Option<DeviceContent> {
+    Some(DeviceContent::Luks(Luks { version: 2, uuid: uuid.into(), ..Luks::default() }))
 }
 
-pub(super) fn pv(uuid: &str, group: &str, free_mib: u64) -> Option<Content> {
+pub(super) fn pv(uuid: &str, group: &str, free_mib: u64) -> Option<DeviceContent> {
     let free_bytes = free_mib * MIB;
     let group = Some(group.into());
-    Some(Content::PhysicalVolume(PhysicalVolume {
+    Some(DeviceContent::PhysicalVolume(PhysicalVolume {
         uuid: uuid.into(),
         group,
         free_bytes,
@@ -150,19 +156,19 @@ pub(super) fn pv(uuid: &str, group: &str, free_mib: u64) -> Option<Content> {
     }))
 }
 
-pub(super) fn to_image(from: &str, name: &str, mib: u64) -> Mapped {
-    let place = Place::Image { path: format!("/images/{name}") };
-    Mapped {
+pub(super) fn to_image(from: &str, name: &str, mib: u64) -> DiskMapping {
+    let place = DiskLocation::Image { path: format!("/images/{name}") };
+    DiskMapping {
         from: from.into(),
         to: TargetDisk { name: name.into(), place, size_bytes: mib * MIB },
         sector_bytes: 512,
     }
 }
 
-pub(super) fn to_device(from: &str, name: &str, serial: &str, mib: u64) -> Mapped {
+pub(super) fn to_device(from: &str, name: &str, serial: &str, mib: u64) -> DiskMapping {
     let identity = DiskIdentity { serial: Some(serial.into()), ..DiskIdentity::default() };
-    let to = TargetDisk { name: name.into(), place: Place::Device(identity), size_bytes: mib * MIB };
-    Mapped { from: from.into(), to, sector_bytes: 512 }
+    let to = TargetDisk { name: name.into(), place: DiskLocation::Device(identity), size_bytes: mib * MIB };
+    DiskMapping { from: from.into(), to, sector_bytes: 512 }
 }
 
 /// A small PC: GPT, BIOS boot partition, `/`, then swap.
@@ -182,7 +188,7 @@ pub(super) fn layered() -> Machine {
     let mut machine = Machine::default();
     let [one, two] = ["sda", "sdb"].map(|name| machine.disk(name, 10_000, "gpt"));
     let boot = machine.part(&one, 1, 1, 500, fs("ext4", "b007", 100));
-    let member = || Some(Content::RaidMember { array: "aa:bb".into() });
+    let member = || Some(DeviceContent::RaidMember { array: "aa:bb".into() });
     let first = machine.part(&one, 2, 501, 9000, member());
     let second = machine.part(&two, 1, 501, 9000, member());
     let array = machine.raid1(&[&first, &second], 8990, luks("1u-k5"));
@@ -197,15 +203,15 @@ pub(super) fn layered() -> Machine {
 }
 
 /// All commands of the actions, as displayed, without their input.
-pub(super) fn shown(actions: &[Action]) -> Vec<String> {
+pub(super) fn shown(actions: &[PlanAction]) -> Vec<String> {
     let mut lines = Vec::new();
     for action in actions {
         match &action.operation {
-            Operation::Run { commands } => {
+            ActionOperation::Run { commands } => {
                 for command in commands {
                     let mut command = command.clone();
-                    if let Stdin::Text(_) = command.stdin {
-                        command.stdin = Stdin::Nothing;
+                    if let StdinSource::Text(_) = command.stdin {
+                        command.stdin = StdinSource::Nothing;
                     }
                     lines.push(command.display());
                 }
@@ -217,13 +223,13 @@ pub(super) fn shown(actions: &[Action]) -> Vec<String> {
 }
 
 /// The standard input of the action `id`.
-pub(super) fn fed(actions: &[Action], id: &str) -> String {
+pub(super) fn fed(actions: &[PlanAction], id: &str) -> String {
     let action = actions.iter().find(|action| action.id == id).unwrap();
-    let Operation::Run { commands } = &action.operation else { panic!("{id} runs nothing") };
+    let ActionOperation::Run { commands } = &action.operation else { panic!("{id} runs nothing") };
     commands
         .iter()
         .find_map(|command| match &command.stdin {
-            Stdin::Text(text) => Some(text.clone()),
+            StdinSource::Text(text) => Some(text.clone()),
             _ => None,
         })
         .unwrap()

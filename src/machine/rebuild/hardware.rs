@@ -5,26 +5,26 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
-use crate::rebuild::survivors::Signature;
+use crate::rebuild::survivors::DeviceSignature;
 
 /// The machine that runs a rebuild. Disk images boot on another machine, so for them only the tools' capabilities are
 /// filled in.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Present {
+pub struct TargetMachine {
     /// The node of each disk that is overwritten, by its name in the plan.
     pub nodes: BTreeMap<String, String>,
-    pub cards: Vec<Card>,
+    pub interfaces: Vec<TargetInterface>,
     /// The signatures on the disks that are not overwritten.
-    pub contents: Vec<Signature>,
+    pub signatures: Vec<DeviceSignature>,
     /// The signatures on the disks that are overwritten.
-    pub overwritten: Vec<Signature>,
+    pub overwritten: Vec<DeviceSignature>,
     pub has_secure_boot: bool,
     /// What `mkfs` says about its features, by the type of file system.
     pub mkfs_help: BTreeMap<String, String>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Card {
+pub struct TargetInterface {
     pub name: String,
     pub mac: String,
     pub driver: Option<String>,
@@ -35,8 +35,8 @@ pub struct Card {
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Comparison {
-    pub rows: Vec<Change>,
+pub struct HardwareComparison {
+    pub rows: Vec<HardwareChange>,
     /// The mount points of the file systems that have survived. Nothing is restored to them.
     pub kept: Vec<String>,
     /// The mount points of the file systems that are recreated.
@@ -51,19 +51,19 @@ pub struct Comparison {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Change {
+pub struct HardwareChange {
     pub part: String,
     pub old: String,
     pub new: String,
 }
 
-impl Comparison {
+impl HardwareComparison {
     pub fn is_empty(&self) -> bool {
         *self == Self::default()
     }
 
     /// Whether `path` is on a file system that has survived.
-    pub fn keeps(&self, path: impl AsRef<Path>) -> bool {
+    pub fn is_on_surviving_fs(&self, path: impl AsRef<Path>) -> bool {
         let depth = |points: &[String]| {
             points.iter().filter(|point| path.as_ref().starts_with(point)).map(String::len).max()
         };
@@ -71,6 +71,6 @@ impl Comparison {
     }
 
     pub(super) fn add(&mut self, part: &str, old: String, new: String) {
-        self.rows.push(Change { part: part.into(), old, new });
+        self.rows.push(HardwareChange { part: part.into(), old, new });
     }
 }

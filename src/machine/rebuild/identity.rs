@@ -2,34 +2,34 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::action::{Action, CommandLine, Operation, Stage};
+use crate::action::{ActionOperation, CommandLine, PlanAction, RestoreStage};
 use crate::rebuild::error::RebuildError;
-use crate::rebuild::request::Rebuild;
+use crate::rebuild::request::RebuildPlan;
 use crate::rebuild::rewrite::Rewrite;
-use crate::rebuild::stack::Stack;
+use crate::rebuild::stack::DeviceStack;
 
-pub(super) fn plan(stack: &Stack<'_>, rebuild: &mut Rebuild) -> Result<(), RebuildError> {
+pub(super) fn plan(stack: &DeviceStack<'_>, rebuild: &mut RebuildPlan) -> Result<(), RebuildError> {
     let needs = rebuild.mounts.clone();
-    let mut add = |id: &str, title: &str, operation: Operation| {
+    let mut add = |id: &str, title: &str, operation: ActionOperation| {
         rebuild.actions.push(step(id, title, operation, &needs));
     };
     add("skeleton", "make the mount points for virtual file systems", skeleton(stack.root));
     if !rebuild.hardware.kept.is_empty() {
         // The next steps need /var/tmp, which may be on such a disk.
         let points = rebuild.hardware.kept.iter().map(String::as_str);
-        let points = points.chain(rebuild.hardware.keeps("/var/tmp").then_some("/var/tmp"));
-        let command = CommandLine::new(["mkdir", "-p"].into_iter().chain(points)).within(stack.root);
+        let points = points.chain(rebuild.hardware.is_on_surviving_fs("/var/tmp").then_some("/var/tmp"));
+        let command = CommandLine::new(["mkdir", "-p"].into_iter().chain(points)).with_chroot(stack.root);
         add("skeleton:kept", "make the mount points of the disks that have survived", vec![command].into());
     }
-    tables(stack, &mut add);
-    resume(stack, &mut add);
+    rewrite_tables(stack, &mut add);
+    rewrite_resume_device(stack, &mut add);
     let values = subvolumes_by_name(stack);
     if !values.is_empty() {
         let (root, rewrite) = (stack.root.to_owned(), Rewrite::Field { field: 3, values });
-        let operation = Operation::RewriteFile { root, path: "/etc/fstab".into(), rewrite };
+        let operation = ActionOperation::RewriteFile { root, path: "/etc/fstab".into(), rewrite };
         add("fstab:subvolumes", "name subvolumes by their paths in /etc/fstab", operation);
     }
-    who(stack, &mut add)?;
+    change_identity(stack, &mut add)?;
     let selinux = stack.state.settings.selinux.as_ref();
     if selinux.is_some_and(|selinux| selinux.configured.as_deref() != Some("disabled")) {
         add(
@@ -42,12 +42,12 @@ pub(super) fn plan(stack: &Stack<'_>, rebuild: &mut Rebuild) -> Result<(), Rebui
 }
 
 /// A repeatable action that needs the file systems.
-pub(super) fn step(id: &str, title: &str, operation: Operation, needs: &[String]) -> Action {
-    Action { needs: needs.to_vec(), ..Action::new(id, title, Stage::Boot, operation) }
+pub(super) fn step(id: &str, title: &str, operation: ActionOperation, needs: &[String]) -> PlanAction {
+    PlanAction { needs: needs.to_vec(), ..PlanAction::new(id, title, RestoreStage::Boot, operation) }
 }
 
-pub(super) fn file(stack: &Stack<'_>, path: &str, contents: &str, mode: u32) -> Operation {
-    Operation::WriteFile {
+pub(super) fn file(stack: &DeviceStack<'_>, path: &str, contents: &str, mode: u32) -> ActionOperation {
+    ActionOperation::WriteFile {
         root: stack.root.to_owned(),
         path: path.to_owned(),
         contents: contents.to_owned(),
@@ -55,17 +55,19 @@ pub(super) fn file(stack: &Stack<'_>, path: &str, contents: &str, mode: u32) -> 
     }
 }
 
-fn skeleton(root: &str) -> Operation {
+fn skeleton(root: &str) -> ActionOperation {
     let below = |names: &[&str]| names.iter().map(|name| format!("{root}/{name}")).collect::<Vec<_>>();
     let made = |mode: &str, names: &[&str]| {
         let fixed = ["install", "-d", "-m", mode].map(str::to_owned);
         CommandLine::new(fixed.into_iter().chain(below(names)))
     };
-    Operation::Run { commands: vec![made("755", &["dev", "proc", "sys", "run"]), made("1777", &["tmp"])] }
+    ActionOperation::Run {
+        commands: vec![made("755", &["dev", "proc", "sys", "run"]), made("1777", &["tmp"])],
+    }
 }
 
 /// Updates fstab and crypttab: kernel names become UUIDs, and entries for missing devices are disabled.
-fn tables(stack: &Stack<'_>, add: &mut impl FnMut(&str, &str, Operation)) {
+fn rewrite_tables(stack: &DeviceStack<'_>, add: &mut impl FnMut(&str, &str, ActionOperation)) {
     let storage = stack.storage();
     let fstab = storage.fstab.iter().map(|entry| (entry.source.as_str(), entry.device.as_deref()));
     let crypttab = storage.crypttab.iter().map(|entry| (entry.source.as_str(), entry.device.as_deref()));
@@ -77,15 +79,18 @@ fn tables(stack: &Stack<'_>, add: &mut impl FnMut(&str, &str, Operation)) {
             let Some(key) = key else { continue };
             match (stack.is_rebuilt(key) || stack.has_survived(key), uuid_of(stack, key)) {
                 (false, _) => drop(gone.insert(source.to_owned())),
-                (true, Some(uuid)) if names_hardware(source) => {
+                (true, Some(uuid)) if is_hardware_dependent(source) => {
                     values.insert(source.to_owned(), format!("UUID={uuid}"));
                 }
                 (true, _) => {}
             }
         }
         let path = format!("/etc/{name}");
-        let rewrite =
-            |rewrite| Operation::RewriteFile { root: stack.root.to_owned(), path: path.clone(), rewrite };
+        let rewrite = |rewrite| ActionOperation::RewriteFile {
+            root: stack.root.to_owned(),
+            path: path.clone(),
+            rewrite,
+        };
         if !values.is_empty() {
             let title = format!("name disks by UUID in {path}");
             add(name, &title, rewrite(Rewrite::Field { field, values }));
@@ -98,9 +103,12 @@ fn tables(stack: &Stack<'_>, add: &mut impl FnMut(&str, &str, Operation)) {
 }
 
 /// Booting waits for the resume swap device. If fstab uses its kernel name, these files may too.
-fn resume(stack: &Stack<'_>, add: &mut impl FnMut(&str, &str, Operation)) {
-    let swaps =
-        stack.storage().fstab.iter().filter(|entry| entry.fs_type == "swap" && names_hardware(&entry.source));
+fn rewrite_resume_device(stack: &DeviceStack<'_>, add: &mut impl FnMut(&str, &str, ActionOperation)) {
+    let swaps = stack
+        .storage()
+        .fstab
+        .iter()
+        .filter(|entry| entry.fs_type == "swap" && is_hardware_dependent(&entry.source));
     let words = BTreeMap::from_iter(swaps.filter_map(|entry| {
         Some((entry.source.clone(), format!("UUID={}", uuid_of(stack, entry.device.as_ref()?)?)))
     }));
@@ -108,13 +116,14 @@ fn resume(stack: &Stack<'_>, add: &mut impl FnMut(&str, &str, Operation)) {
         ["/etc/initramfs-tools/conf.d/resume", "/etc/default/grub"].into_iter().filter(|_| !words.is_empty())
     {
         let rewrite = Rewrite::Words { words: words.clone(), ignore_case: false };
-        let operation = Operation::RewriteFile { root: stack.root.to_owned(), path: path.into(), rewrite };
+        let operation =
+            ActionOperation::RewriteFile { root: stack.root.to_owned(), path: path.into(), rewrite };
         add(&format!("resume:{path}"), &format!("name swap by UUID in {path}"), operation);
     }
 }
 
 /// Old and new options of the entries in fstab that have `subvolid`, because recreated subvolumes get other ids.
-fn subvolumes_by_name(stack: &Stack<'_>) -> BTreeMap<String, String> {
+fn subvolumes_by_name(stack: &DeviceStack<'_>) -> BTreeMap<String, String> {
     let (storage, mut values) = (stack.storage(), BTreeMap::new());
     for entry in &storage.fstab {
         let mut options = entry.options.clone();
@@ -134,7 +143,7 @@ fn subvolumes_by_name(stack: &Stack<'_>) -> BTreeMap<String, String> {
 }
 
 /// True if a name depends on the hardware. Names given by LVM, LUKS and md are restored.
-fn names_hardware(source: &str) -> bool {
+fn is_hardware_dependent(source: &str) -> bool {
     let stable =
         ["/dev/mapper/", "/dev/md", "/dev/disk/by-uuid/", "/dev/disk/by-label/", "/dev/disk/by-part"];
     let is_volume = |path: &str| path.strip_prefix("/dev/").is_some_and(|rest| rest.contains('/'));
@@ -145,17 +154,20 @@ fn names_hardware(source: &str) -> bool {
             && !is_volume(source))
 }
 
-pub(super) fn uuid_of<'a>(stack: &Stack<'a>, key: &str) -> Option<&'a str> {
+pub(super) fn uuid_of<'a>(stack: &DeviceStack<'a>, key: &str) -> Option<&'a str> {
     stack.storage().device(key)?.uuid()
 }
 
 /// Changes host name, machine id and SSH keys, if requested.
-fn who(stack: &Stack<'_>, add: &mut impl FnMut(&str, &str, Operation)) -> Result<(), RebuildError> {
+fn change_identity(
+    stack: &DeviceStack<'_>,
+    add: &mut impl FnMut(&str, &str, ActionOperation),
+) -> Result<(), RebuildError> {
     let identity = &stack.options.identity;
     if let Some(new) = &identity.host_name {
         let is_name = |c: char| c.is_ascii_alphanumeric() || "-.".contains(c);
         if new.is_empty() || new.starts_with('-') || !new.chars().all(is_name) {
-            return Err(RebuildError::Hostile { what: "host name", name: new.clone() });
+            return Err(RebuildError::InvalidName { what: "host name", name: new.clone() });
         }
         add(
             "host-name",
@@ -169,7 +181,7 @@ fn who(stack: &Stack<'_>, add: &mut impl FnMut(&str, &str, Operation)) -> Result
             add(
                 "hosts",
                 "update the host name in /etc/hosts",
-                Operation::RewriteFile { root, path, rewrite },
+                ActionOperation::RewriteFile { root, path, rewrite },
             );
         }
     }
@@ -187,7 +199,7 @@ fn who(stack: &Stack<'_>, add: &mut impl FnMut(&str, &str, Operation)) -> Result
     }
     if identity.new_ssh_host_keys {
         let script = "rm -f /etc/ssh/ssh_host_*; ssh-keygen -A";
-        let commands = vec![CommandLine::new(["sh", "-c", script]).within(stack.root)];
+        let commands = vec![CommandLine::new(["sh", "-c", script]).with_chroot(stack.root)];
         add("ssh-host-keys", "make new SSH host keys", commands.into());
     }
     Ok(())

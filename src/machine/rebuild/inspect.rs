@@ -10,7 +10,7 @@ use engine::sys::file::read_bounded;
 use serde::{Deserialize, Serialize};
 
 use crate::parse::mounts::{parse_crypttab, parse_fstab};
-use crate::rebuild::likeness::Likeness;
+use crate::rebuild::expectations::RebuildExpectations;
 
 const FILE_MAX_BYTES: u64 = 4 << 20;
 /// What `blkid -p -o export` prints, what fstab calls it, and its directory in /dev/disk.
@@ -25,7 +25,7 @@ const DISKLESS: [&str; 6] = ["/dev/zram", "/dev/root", "/dev/shm", "/dev/cdrom",
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Inspection {
+pub struct BootInspection {
     pub root: String,
     /// The new devices, as the rescue system has them; they may name target disks.
     pub nodes: Vec<String>,
@@ -40,28 +40,28 @@ pub struct Inspection {
     pub kernels: Vec<(String, String)>,
     /// False if no boot loader was installed, in which case only fstab and crypttab are checked.
     pub has_loader: bool,
-    #[serde(default, skip_serializing_if = "Likeness::is_empty")]
-    pub likeness: Likeness,
+    #[serde(default, skip_serializing_if = "RebuildExpectations::is_empty")]
+    pub likeness: RebuildExpectations,
 }
 
-struct Inspector<'a> {
-    asked: &'a Inspection,
+struct BootInspector<'a> {
+    inspection: &'a BootInspection,
     names: BTreeSet<String>,
     faults: Vec<String>,
 }
 
-impl Inspection {
+impl BootInspection {
     /// What will stop the boot. `probed` is what `blkid -p -o export` says of the new devices.
     pub fn faults(&self, probed: &str) -> Vec<String> {
         let tag = |line: &str| {
             let (key, value) = line.split_once('=')?;
             let (_, name, _) = TAGS.iter().find(|(own, ..)| *own == key)?;
-            Some(plain(&format!("{name}={}", value.replace('\\', ""))))
+            Some(canonical_name(&format!("{name}={}", value.replace('\\', ""))))
         };
-        let survivors = self.likeness.survivors.iter().map(|name| plain(name));
+        let survivors = self.likeness.survivors.iter().map(|name| canonical_name(name));
         let names =
             probed.lines().filter_map(tag).chain(self.paths.iter().cloned()).chain(survivors).collect();
-        let mut inspector = Inspector { asked: self, names, faults: Vec::new() };
+        let mut inspector = BootInspector { inspection: self, names, faults: Vec::new() };
         inspector.tables();
         if self.has_loader {
             inspector.loader();
@@ -71,7 +71,7 @@ impl Inspection {
 }
 
 /// Normalises the different ways to name a device by UUID or label.
-fn plain(name: &str) -> String {
+fn canonical_name(name: &str) -> String {
     for (_, tag, directory) in TAGS {
         let linked = name.strip_prefix(&format!("/dev/disk/{directory}/")).map(|it| it.replace("\\x20", " "));
         if let Some(value) = linked.as_deref().or(name.strip_prefix(&format!("{tag}="))) {
@@ -85,21 +85,21 @@ fn plain(name: &str) -> String {
     name.to_owned()
 }
 
-impl Inspector<'_> {
-    fn below(&self, path: &str) -> PathBuf {
-        Path::new(&self.asked.root).join(path.trim_start_matches('/'))
+impl BootInspector<'_> {
+    fn in_root(&self, path: &str) -> PathBuf {
+        Path::new(&self.inspection.root).join(path.trim_start_matches('/'))
     }
 
     fn has(&self, path: &str) -> bool {
-        self.below(path).symlink_metadata().is_ok()
+        self.in_root(path).symlink_metadata().is_ok()
     }
 
     fn text(&self, path: &str) -> String {
-        String::from_utf8_lossy(&read_bounded(&self.below(path), FILE_MAX_BYTES).unwrap_or_default()).into()
+        String::from_utf8_lossy(&read_bounded(&self.in_root(path), FILE_MAX_BYTES).unwrap_or_default()).into()
     }
 
     fn files_in(&self, directory: &str, suffix: &str) -> Vec<String> {
-        let entries = self.below(directory).read_dir().into_iter().flatten().flatten();
+        let entries = self.in_root(directory).read_dir().into_iter().flatten().flatten();
         let names = entries.map(|entry| entry.file_name().to_string_lossy().into_owned());
         names
             .filter(|name| name.to_lowercase().ends_with(suffix))
@@ -108,7 +108,7 @@ impl Inspector<'_> {
     }
 
     fn expect_device(&mut self, file: &str, name: &str) {
-        let known = plain(name);
+        let known = canonical_name(name);
         let is_device = known.starts_with("/dev/")
             || TAGS.iter().any(|(_, tag, _)| known.starts_with(&format!("{tag}=")));
         let is_diskless = DISKLESS.iter().any(|start| name.starts_with(start));
@@ -133,19 +133,19 @@ impl Inspector<'_> {
     }
 
     fn loader(&mut self) {
-        let efi = self.asked.efi.as_deref();
+        let efi = self.inspection.efi.as_deref();
         if let Some(efi) = efi.filter(|efi| self.files_in(&format!("{efi}/EFI/BOOT"), ".efi").is_empty()) {
             self.faults.push(format!("{efi}/EFI/BOOT has no program for the firmware to start"));
         }
         let places = || ["/boot"].into_iter().chain(efi);
         let entries = places().flat_map(|place| self.files_in(&format!("{place}/loader/entries"), ".conf"));
-        let files: Vec<String> = self.asked.grub.iter().cloned().chain(entries).collect();
+        let files: Vec<String> = self.inspection.grub.iter().cloned().chain(entries).collect();
         let has_whole_kernel =
             places().any(|place| !self.files_in(&format!("{place}/EFI/Linux"), ".efi").is_empty());
         if !files.iter().any(|file| self.first_entry(file)) && !has_whole_kernel {
             self.faults.push("the boot loader has no entry that starts a kernel".into());
         }
-        for (kernel, initramfs) in &self.asked.kernels {
+        for (kernel, initramfs) in &self.inspection.kernels {
             if self.has(kernel) && !self.has(initramfs) {
                 self.faults.push(format!("{kernel} lacks its initial RAM disk {initramfs}"));
             }
@@ -188,7 +188,7 @@ impl Inspector<'_> {
     /// `path` begins at the top of a file system, which may be /boot, or lie above the subvolume that is mounted.
     fn expect_file(&mut self, file: &str, path: &str) {
         let ends = || path.match_indices('/').map(|(at, _)| &path[at..]);
-        let places = ["", "/boot"].into_iter().chain(self.asked.efi.as_deref());
+        let places = ["", "/boot"].into_iter().chain(self.inspection.efi.as_deref());
         let is_there =
             places.flat_map(|place| ends().map(move |end| format!("{place}{end}"))).any(|it| self.has(&it));
         if !is_there && !path.contains('$') {
@@ -226,14 +226,14 @@ mod tests {
             std::fs::create_dir_all(path.parent().unwrap()).unwrap();
             std::fs::write(path, text.replace(old, new)).unwrap();
         }
-        let inspection = Inspection {
+        let inspection = BootInspection {
             root: root.path().display().to_string(),
             paths: vec!["/dev/mapper/vg-root".into()],
             grub: Some("/boot/grub/grub.cfg".into()),
             efi: Some("/boot/efi".into()),
             kernels: vec![("/boot/vmlinuz-6".into(), "/boot/ramdisk".into())],
             has_loader: true,
-            ..Inspection::default()
+            ..BootInspection::default()
         };
         inspection.faults("DEVNAME=/dev/loop0p1\nUUID=AB-12\nLABEL=my\\ data\nPART_ENTRY_UUID=77-01")
     }

@@ -2,28 +2,28 @@
 //!
 //! Each layer is created once. Activation does not persist, so every run that needs a layer repeats it.
 
-use crate::action::{Action, Check, CommandLine, Stdin};
+use crate::action::{CommandLine, DoneCheck, PlanAction, StdinSource};
 use crate::model::DIRECTORY;
-use crate::model::storage::content::{Content, Luks};
-use crate::model::storage::{Device, DeviceKind, Opened, Raid};
-use crate::rebuild::actions::{activation, made, ours};
+use crate::model::storage::content::{DeviceContent, Luks};
+use crate::model::storage::{CryptMapping, DeviceKind, Raid, StorageDevice};
+use crate::rebuild::actions::{activation, creation, guarded_command};
 use crate::rebuild::error::RebuildError;
 use crate::rebuild::lvm;
-use crate::rebuild::request::Rebuild;
-use crate::rebuild::stack::Stack;
+use crate::rebuild::request::RebuildPlan;
+use crate::rebuild::stack::DeviceStack;
 use crate::script;
 
-pub(super) fn plan(stack: &Stack<'_>, rebuild: &mut Rebuild) -> Result<(), RebuildError> {
+pub(super) fn plan(stack: &DeviceStack<'_>, rebuild: &mut RebuildPlan) -> Result<(), RebuildError> {
     let mut groups: Vec<&str> = Vec::new();
     for device in stack.devices() {
         match &device.kind {
             DeviceKind::Raid(raid) => rebuild.actions.extend(array(stack, device, raid)?),
             DeviceKind::Opened(opened) => {
                 let below = device.parents.first().and_then(|key| stack.storage().device(key));
-                let Some((below, Content::Luks(luks))) =
+                let Some((below, DeviceContent::Luks(luks))) =
                     below.and_then(|below| Some((below, below.content.as_ref()?)))
                 else {
-                    return Err(unknown(device, "a dm-crypt mapping without a LUKS header"));
+                    return Err(unsupported(device, "a dm-crypt mapping without a LUKS header"));
                 };
                 rebuild.actions.extend(container(stack, below, luks, opened, &mut rebuild.warnings));
             }
@@ -33,7 +33,7 @@ pub(super) fn plan(stack: &Stack<'_>, rebuild: &mut Rebuild) -> Result<(), Rebui
                 rebuild.actions.extend(lvm::group(stack, &volume.group)?);
             }
             DeviceKind::Other { name } => {
-                return Err(unknown(device, &format!("a device of the type {name}")));
+                return Err(unsupported(device, &format!("a device of the type {name}")));
             }
             _ => {}
         }
@@ -41,8 +41,8 @@ pub(super) fn plan(stack: &Stack<'_>, rebuild: &mut Rebuild) -> Result<(), Rebui
     Ok(())
 }
 
-fn unknown(device: &Device, what: &str) -> RebuildError {
-    RebuildError::Unknown { device: device.name.clone(), what: what.to_owned() }
+fn unsupported(device: &StorageDevice, what: &str) -> RebuildError {
+    RebuildError::Unsupported { device: device.name.clone(), what: what.to_owned() }
 }
 
 // The scripts below compare resolved paths. `readlink` prints nothing if the parent directory is missing, so
@@ -53,9 +53,13 @@ const ASSEMBLED: &str = script!("layers/assembled.sh").trim_ascii();
 /// Whether the mapping `$0` is open, and belongs to the device `$1`.
 const OPENED: &str = script!("layers/opened.sh").trim_ascii();
 
-fn array(stack: &Stack<'_>, device: &Device, raid: &Raid) -> Result<[Action; 2], RebuildError> {
+fn array(
+    stack: &DeviceStack<'_>,
+    device: &StorageDevice,
+    raid: &Raid,
+) -> Result<[PlanAction; 2], RebuildError> {
     if !raid.level.starts_with("raid") && raid.level != "linear" {
-        return Err(unknown(device, &format!("an array of the level {}", raid.level)));
+        return Err(unsupported(device, &format!("an array of the level {}", raid.level)));
     }
     let name = device.name.as_str();
     let mut argv: Vec<String> = ["mdadm", "--create", name, "--run", "--force"].map(Into::into).to_vec();
@@ -82,7 +86,7 @@ fn array(stack: &Stack<'_>, device: &Device, raid: &Raid) -> Result<[Action; 2],
     if !["raid0", "linear"].contains(&raid.level.as_str()) {
         option("bitmap", raid.bitmap.as_deref().filter(|bitmap| *bitmap == "internal").unwrap_or("none"));
     }
-    if stack.is_in_images() && raid.level == "raid1" {
+    if stack.targets_only_images() && raid.level == "raid1" {
         // Copying one empty image to the other would fill it.
         argv.push("--assume-clean".into());
     }
@@ -91,7 +95,7 @@ fn array(stack: &Stack<'_>, device: &Device, raid: &Raid) -> Result<[Action; 2],
     let mut spares = Vec::new();
     for (place, key) in device.parents.iter().enumerate() {
         let Some(member) = stack.storage().device(key).filter(|_| stack.is_rebuilt(key)) else { continue };
-        needs.push(stack.ready(key));
+        needs.push(stack.ready_action_id(key));
         let role = raid.members.iter().find(|member| member.device == *key).map(|member| member.role);
         match role.unwrap_or(Some(place as u32)).and_then(|role| slots.get_mut(role as usize)) {
             Some(slot) => *slot = stack.node(member),
@@ -106,42 +110,42 @@ fn array(stack: &Stack<'_>, device: &Device, raid: &Raid) -> Result<[Action; 2],
     let own: Vec<&str> = [name, &raid.uuid].into_iter().chain(members.iter().map(String::as_str)).collect();
     argv.extend(slots);
     argv.extend(spares);
-    let exists = Check::Succeeds(ours(ASSEMBLED, "", &own));
+    let exists = DoneCheck::Succeeds(guarded_command(ASSEMBLED, "", &own));
     let title = format!("make the {} array {name}", raid.level);
-    let create = Action {
+    let create = PlanAction {
         check: Some(exists.clone()),
         needs,
-        ..made(stack, device, format!("raid:{name}"), title, vec![CommandLine::new(argv)])
+        ..creation(stack, device, format!("raid:{name}"), title, vec![CommandLine::new(argv)])
     };
     let uuid = format!("--uuid={}", raid.uuid);
     let assemble = ["mdadm", "--assemble", "--run", name, &uuid].into_iter().chain(own[2..].iter().copied());
     let (id, title) = (format!("assemble:{name}"), format!("start the array {name}"));
-    let assemble = Action {
+    let assemble = PlanAction {
         check: Some(exists),
-        release: vec![ours(ASSEMBLED, "mdadm --stop \"$0\"", &own)],
+        release: vec![guarded_command(ASSEMBLED, "mdadm --stop \"$0\"", &own)],
         ..activation(id, title, &create, vec![CommandLine::new(assemble)])
     };
     Ok([create, assemble])
 }
 
 /// Converts a layout from the form that mdadm prints, such as `near=2`, to the form that it accepts, `n2`.
-fn layout_option(device: &Device, layout: &str) -> Result<String, RebuildError> {
+fn layout_option(device: &StorageDevice, layout: &str) -> Result<String, RebuildError> {
     match layout.split_once('=') {
         Some((kind @ ("near" | "far" | "offset"), copies)) if copies.parse::<u8>().is_ok() => {
             Ok(format!("{}{copies}", &kind[..1]))
         }
         None if !layout.contains(' ') => Ok(layout.to_owned()),
-        _ => Err(unknown(device, &format!("an array with the layout {layout}"))),
+        _ => Err(unsupported(device, &format!("an array with the layout {layout}"))),
     }
 }
 
 fn container(
-    stack: &Stack<'_>,
-    below: &Device,
+    stack: &DeviceStack<'_>,
+    below: &StorageDevice,
     luks: &Luks,
-    opened: &Opened,
+    opened: &CryptMapping,
     warnings: &mut Vec<String>,
-) -> [Action; 2] {
+) -> [PlanAction; 2] {
     let (name, node) = (opened.name.as_str(), stack.node(below));
     let secret = format!("luks-{name}");
     let commands = match &luks.header_file {
@@ -152,24 +156,24 @@ fn container(
                  other key slots and tokens are not restored"
             ));
             vec![CommandLine {
-                stdin: Stdin::Secret(secret.clone()),
+                stdin: StdinSource::Secret(secret.clone()),
                 ..format_luks(&node, luks, stack.sector_bytes(&below.key))
             }]
         }
     };
     let uuid = CommandLine::new(["cryptsetup", "luksUUID", &node]);
     let (id, title) = (format!("luks:{name}"), format!("make the LUKS container {name}"));
-    let create = Action {
-        check: Some(Check::Prints { command: uuid, text: luks.uuid.clone() }),
-        needs: vec![stack.ready(&below.key)],
-        ..made(stack, below, id, title, commands)
+    let create = PlanAction {
+        check: Some(DoneCheck::Prints { command: uuid, text: luks.uuid.clone() }),
+        needs: vec![stack.ready_action_id(&below.key)],
+        ..creation(stack, below, id, title, commands)
     };
     let open = CommandLine::new(["cryptsetup", "open", "--key-file=-", &node, name]);
-    let open = CommandLine { stdin: Stdin::Secret(secret), ..open };
+    let open = CommandLine { stdin: StdinSource::Secret(secret), ..open };
     let (id, title) = (format!("open:{name}"), format!("open the LUKS container {name}"));
-    let open = Action {
-        check: Some(Check::Succeeds(ours(OPENED, "", &[name, &node]))),
-        release: vec![ours(OPENED, "cryptsetup close \"$0\"", &[name, &node])],
+    let open = PlanAction {
+        check: Some(DoneCheck::Succeeds(guarded_command(OPENED, "", &[name, &node]))),
+        release: vec![guarded_command(OPENED, "cryptsetup close \"$0\"", &[name, &node])],
         ..activation(id, title, &create, vec![open])
     };
     [create, open]
@@ -180,7 +184,7 @@ fn restore_header(node: &str, uuid: &str, entry: &str) -> Vec<CommandLine> {
     let file = format!("/run/lifeboat-luks-{uuid}");
     let save = CommandLine::new(["sh", "-c", "umask 077 && cat > \"$0\"", &file]);
     vec![
-        CommandLine { stdin: Stdin::Entry(entry.to_owned()), ..save },
+        CommandLine { stdin: StdinSource::Entry(entry.to_owned()), ..save },
         CommandLine::new([
             "cryptsetup",
             "luksHeaderRestore",

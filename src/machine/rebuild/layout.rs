@@ -3,14 +3,14 @@
 //! On a larger disk one partition grows: the one that holds `/`, or else the largest suitable one. On a smaller disk,
 //! `sizes` decides how much each shrinks. The partitions after them move by whole MiB, so that they stay aligned.
 
-use crate::action::Place;
-use crate::model::storage::content::{Content, PartitionTable};
-use crate::model::storage::{Device, DeviceKind, Partition};
+use crate::action::DiskLocation;
+use crate::model::storage::content::{DeviceContent, PartitionTable};
+use crate::model::storage::{DeviceKind, Partition, StorageDevice};
 use crate::parse::sfdisk;
 use crate::rebuild::error::RebuildError;
-use crate::rebuild::request::{Mapped, Room};
-use crate::rebuild::sizes::{self, cuts, data_members};
-use crate::rebuild::stack::{Placed, Stack};
+use crate::rebuild::request::{DiskMapping, ResizePolicy};
+use crate::rebuild::sizes::{self, data_members, distribute_shrinkage};
+use crate::rebuild::stack::{DeviceStack, PartitionExtent};
 
 /// Partitions are moved and resized by multiples of this value.
 const ALIGN_BYTES: u64 = 1 << 20;
@@ -20,29 +20,29 @@ const GPT_ENTRIES_BYTES: u64 = 16 << 10;
 const DOS_SECTORS: u64 = 1 << 32;
 const FIRST_LOGICAL: u32 = 5;
 
-impl Stack<'_> {
+impl DeviceStack<'_> {
     /// Places the partitions, and computes the new size of every device.
-    pub fn measure(&mut self) -> Result<(), RebuildError> {
+    pub fn compute_sizes(&mut self) -> Result<(), RebuildError> {
         for device in &self.storage().devices {
             if !self.is_rebuilt(&device.key) {
                 continue;
             }
             let size = match &device.kind {
                 DeviceKind::Partition(_) => {
-                    self.places.get(device.key.as_str()).map(|place| place.size_bytes)
+                    self.extents.get(device.key.as_str()).map(|place| place.size_bytes)
                 }
                 DeviceKind::Volume(volume) => {
                     let group = self.storage().volume_groups.iter().find(|group| group.name == volume.group);
-                    group.map(|group| sizes::of_volume(self, device, group)).transpose()?
+                    group.map(|group| sizes::volume_size(self, device, group)).transpose()?
                 }
                 _ => self.mapping.get(device.key.as_str()).map(|mapped| mapped.to.size_bytes),
             };
-            let size = size.unwrap_or_else(|| self.size_above(device));
+            let size = size.unwrap_or_else(|| self.size_from_parents(device));
             self.sizes.insert(&device.key, size);
             match &device.content {
-                Some(Content::PartitionTable(table)) => {
-                    let placed = place(self, device, table)?;
-                    self.places.extend(placed);
+                Some(DeviceContent::PartitionTable(table)) => {
+                    let placed = place_partitions(self, device, table)?;
+                    self.extents.extend(placed);
                 }
                 _ => self.check_whole_disk(device)?,
             }
@@ -51,9 +51,10 @@ impl Stack<'_> {
     }
 
     /// Checks that the contents of an unpartitioned disk fit on its target.
-    fn check_whole_disk(&self, device: &Device) -> Result<(), RebuildError> {
+    fn check_whole_disk(&self, device: &StorageDevice) -> Result<(), RebuildError> {
         let Some(mapped) = self.mapping.get(device.key.as_str()) else { return Ok(()) };
-        match cuts(self, &[device], device.size_bytes.saturating_sub(mapped.to.size_bytes), 1) {
+        match distribute_shrinkage(self, &[device], device.size_bytes.saturating_sub(mapped.to.size_bytes), 1)
+        {
             Err(missing) if device.content.is_some() => {
                 Err(too_small(mapped, device, mapped.to.size_bytes + missing, ""))
             }
@@ -62,7 +63,7 @@ impl Stack<'_> {
     }
 
     /// The new size of a device, derived from the change in size of its parents.
-    fn size_above(&self, device: &Device) -> u64 {
+    fn size_from_parents(&self, device: &StorageDevice) -> u64 {
         let changes = device.parents.iter().filter(|key| self.is_rebuilt(key)).filter_map(|key| {
             let parent = self.storage().device(key)?;
             Some(self.size(key) as i128 - parent.size_bytes as i128)
@@ -79,51 +80,52 @@ impl Stack<'_> {
 }
 
 /// The partitions of `disk`, by key, with their positions on its target.
-fn place<'a>(
-    stack: &Stack<'a>,
-    disk: &'a Device,
+fn place_partitions<'a>(
+    stack: &DeviceStack<'a>,
+    disk: &'a StorageDevice,
     table: &PartitionTable,
-) -> Result<Vec<(&'a str, Placed)>, RebuildError> {
+) -> Result<Vec<(&'a str, PartitionExtent)>, RebuildError> {
     let Some(mapped) = stack.mapping.get(disk.key.as_str()) else { return Ok(Vec::new()) };
-    let children: Vec<(&Device, &Partition)> = partitions(stack, disk).collect();
+    let children: Vec<(&StorageDevice, &Partition)> = partitions(stack, disk).collect();
     let end = end_of(table, mapped);
-    let old = |(device, part): &(&Device, &Partition)| Placed {
+    let old = |(device, part): &(&StorageDevice, &Partition)| PartitionExtent {
         start_bytes: part.start_bytes,
         size_bytes: if part.is_extended { extended_bytes(table, part, &children) } else { device.size_bytes },
     };
     let used = children.iter().map(|child| old(child).end_bytes()).max().unwrap_or(0);
-    let flexible = flexible(stack, &children);
+    let flexible = growable_partition(stack, &children);
     // Round down, so that growth never exceeds the free space and shrinking always covers the shortfall.
     let room = (i128::from(end) - i128::from(used)).div_euclid(i128::from(ALIGN_BYTES));
     let room = room * i128::from(ALIGN_BYTES);
     let changes: Vec<i128> = if room < 0 {
-        let devices: Vec<&Device> = children.iter().map(|(device, _)| *device).collect();
+        let devices: Vec<&StorageDevice> = children.iter().map(|(device, _)| *device).collect();
         let refuse = |missing: u64| {
-            let (missing, hint) = match (stack.options.room, flexible) {
+            let (missing, hint) = match (stack.options.resize, flexible) {
                 (_, None) => (used - end, ""),
-                (Room::Fit, _) => (missing, ", even with its file systems made smaller"),
+                (ResizePolicy::Fit, _) => (missing, ", even with its file systems made smaller"),
                 _ => (used - end, "; or let a file system become smaller: room = \"fit\""),
             };
             too_small(mapped, disk, mapped.to.size_bytes.saturating_add(missing), hint)
         };
-        cuts(stack, &devices, used - end, ALIGN_BYTES)
+        distribute_shrinkage(stack, &devices, used - end, ALIGN_BYTES)
             .map_err(refuse)?
             .into_iter()
             .map(|cut| -i128::from(cut))
             .collect()
     } else {
-        let growing = flexible.filter(|_| stack.options.room != Room::Keep).map(|(_, part)| part.number);
+        let growing =
+            flexible.filter(|_| stack.options.resize != ResizePolicy::Keep).map(|(_, part)| part.number);
         children.iter().map(|(_, part)| if Some(part.number) == growing { room } else { 0 }).collect()
     };
-    let changes: Vec<(Placed, i128)> = children.iter().map(old).zip(changes).collect();
-    let new = |child: &(&'a Device, &'a Partition)| {
-        (child.0.key.as_str(), on_sectors(shifted(old(child), &changes), child.1, table, mapped))
+    let changes: Vec<(PartitionExtent, i128)> = children.iter().map(old).zip(changes).collect();
+    let new = |child: &(&'a StorageDevice, &'a Partition)| {
+        (child.0.key.as_str(), align_to_sectors(shifted(old(child), &changes), child.1, table, mapped))
     };
     Ok(children.iter().map(new).collect())
 }
 
 /// The size of an extended partition. Its device cannot be used for that: the kernel shows only the first sectors.
-fn extended_bytes(table: &PartitionTable, extended: &Partition, all: &[(&Device, &Partition)]) -> u64 {
+fn extended_bytes(table: &PartitionTable, extended: &Partition, all: &[(&StorageDevice, &Partition)]) -> u64 {
     let dumped = table.dump.as_deref().and_then(|dump| sfdisk::parse(dump, table.sector_bytes));
     let dumped =
         dumped.into_iter().flat_map(|(_, all)| all).filter(|one| one.partition.number == extended.number);
@@ -137,9 +139,9 @@ fn extended_bytes(table: &PartitionTable, extended: &Partition, all: &[(&Device,
 
 /// The partitions of `disk` in the order of their numbers.
 pub(super) fn partitions<'a>(
-    stack: &Stack<'a>,
-    disk: &'a Device,
-) -> impl Iterator<Item = (&'a Device, &'a Partition)> {
+    stack: &DeviceStack<'a>,
+    disk: &'a StorageDevice,
+) -> impl Iterator<Item = (&'a StorageDevice, &'a Partition)> {
     let mut found: Vec<_> = stack
         .storage()
         .children(&disk.key)
@@ -152,7 +154,7 @@ pub(super) fn partitions<'a>(
     found.into_iter()
 }
 
-fn end_of(table: &PartitionTable, mapped: &Mapped) -> u64 {
+fn end_of(table: &PartitionTable, mapped: &DiskMapping) -> u64 {
     let sector = u64::from(mapped.sector_bytes.max(512));
     let size = mapped.to.size_bytes / sector * sector;
     match table.label.as_str() {
@@ -165,30 +167,34 @@ fn end_of(table: &PartitionTable, mapped: &Mapped) -> u64 {
 }
 
 /// The partition that takes the additional space of a larger disk.
-fn flexible<'a>(
-    stack: &Stack<'a>,
-    children: &[(&'a Device, &'a Partition)],
-) -> Option<(&'a Device, &'a Partition)> {
+fn growable_partition<'a>(
+    stack: &DeviceStack<'a>,
+    children: &[(&'a StorageDevice, &'a Partition)],
+) -> Option<(&'a StorageDevice, &'a Partition)> {
     let can = children.iter().filter(|(device, part)| {
         !part.is_extended
             && match &device.content {
-                Some(Content::FileSystem(fs)) => fs.fs_type != "vfat",
-                Some(Content::Luks(_) | Content::PhysicalVolume(_) | Content::RaidMember { .. }) => true,
+                Some(DeviceContent::FileSystem(fs)) => fs.fs_type != "vfat",
+                Some(
+                    DeviceContent::Luks(_)
+                    | DeviceContent::PhysicalVolume(_)
+                    | DeviceContent::RaidMember { .. },
+                ) => true,
                 _ => false,
             }
     });
-    can.max_by_key(|(device, _)| (stack.carries_root(&device.key), device.size_bytes)).copied()
+    can.max_by_key(|(device, _)| (stack.holds_root(&device.key), device.size_bytes)).copied()
 }
 
 /// The position of a partition, after each of the old ones has changed its size. An extended one changes with those in it.
-fn shifted(old: Placed, changes: &[(Placed, i128)]) -> Placed {
+fn shifted(old: PartitionExtent, changes: &[(PartitionExtent, i128)]) -> PartitionExtent {
     let moved = |bytes: u64| {
         let change: i128 =
             changes.iter().filter(|(other, _)| other.end_bytes() <= bytes).map(|(_, change)| change).sum();
         u64::try_from(i128::from(bytes) + change).unwrap_or(0)
     };
     let start_bytes = moved(old.start_bytes);
-    Placed { start_bytes, size_bytes: moved(old.end_bytes()).saturating_sub(start_bytes) }
+    PartitionExtent { start_bytes, size_bytes: moved(old.end_bytes()).saturating_sub(start_bytes) }
 }
 
 /// The first sector that a GPT leaves to partitions.
@@ -197,7 +203,12 @@ pub(super) fn first_usable(sector_bytes: u64) -> u64 {
 }
 
 /// Trims a partition to the larger sectors of its new disk. An extended one begins earlier: its first sector has a table.
-fn on_sectors(place: Placed, part: &Partition, table: &PartitionTable, mapped: &Mapped) -> Placed {
+fn align_to_sectors(
+    place: PartitionExtent,
+    part: &Partition,
+    table: &PartitionTable,
+    mapped: &DiskMapping,
+) -> PartitionExtent {
     let sector = u64::from(mapped.sector_bytes);
     if sector <= u64::from(table.sector_bytes.max(512)) {
         return place;
@@ -205,14 +216,19 @@ fn on_sectors(place: Placed, part: &Partition, table: &PartitionTable, mapped: &
     let start =
         if part.is_extended { place.start_bytes / sector } else { place.start_bytes.div_ceil(sector) };
     let start_bytes = start.max(first_usable(sector)).saturating_mul(sector);
-    Placed { start_bytes, size_bytes: (place.end_bytes() / sector * sector).saturating_sub(start_bytes) }
+    PartitionExtent {
+        start_bytes,
+        size_bytes: (place.end_bytes() / sector * sector).saturating_sub(start_bytes),
+    }
 }
 
-fn too_small(mapped: &Mapped, disk: &Device, needed_bytes: u64, hint: &str) -> RebuildError {
+fn too_small(mapped: &DiskMapping, disk: &StorageDevice, needed_bytes: u64, hint: &str) -> RebuildError {
     let resize = match mapped.to.place {
         // Sizes in plan files use binary units: `G` means GiB.
-        Place::Image { .. } => format!("; set `size = \"{}G\"` for it", needed_bytes.div_ceil(1 << 30)),
-        Place::Device(_) => String::new(),
+        DiskLocation::Image { .. } => {
+            format!("; set `size = \"{}G\"` for it", needed_bytes.div_ceil(1 << 30))
+        }
+        DiskLocation::Device(_) => String::new(),
     };
     RebuildError::TooSmall {
         target: mapped.to.place.to_string(),

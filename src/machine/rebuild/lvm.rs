@@ -6,31 +6,31 @@
 
 use std::cmp::Reverse;
 
-use crate::action::{Action, Check, CommandLine};
-use crate::model::storage::content::{Content, PhysicalVolume, VolumeGroup};
-use crate::model::storage::{Device, LogicalVolume};
-use crate::rebuild::actions::{activation, made, ours};
+use crate::action::{CommandLine, DoneCheck, PlanAction};
+use crate::model::storage::content::{DeviceContent, PhysicalVolume, VolumeGroup};
+use crate::model::storage::{LogicalVolume, StorageDevice};
+use crate::rebuild::actions::{activation, creation, guarded_command};
 use crate::rebuild::error::RebuildError;
 use crate::rebuild::sizes::{data_members, gain_bytes};
-use crate::rebuild::stack::Stack;
+use crate::rebuild::stack::DeviceStack;
 use crate::script;
 
 /// Internal volume types, which LVM creates as part of other volumes.
-const INNER: &[&str] = &["cache-pool", "error"];
+const INTERNAL_TYPES: &[&str] = &["cache-pool", "error"];
 
 /// Tests that group `$0` is on exactly the listed devices: the running machine may use the same name.
 const ON_TARGETS: &str = script!("lvm/on_targets.sh").trim_ascii();
 
-pub(super) fn group(stack: &Stack<'_>, name: &str) -> Result<Vec<Action>, RebuildError> {
+pub(super) fn group(stack: &DeviceStack<'_>, name: &str) -> Result<Vec<PlanAction>, RebuildError> {
     let Some(group) = stack.storage().volume_groups.iter().find(|group| group.name == name) else {
         return Err(RebuildError::NotCaptured { what: "volume groups", why: format!("{name} is missing") });
     };
-    let physical: Vec<(&Device, &PhysicalVolume)> = group
+    let physical: Vec<(&StorageDevice, &PhysicalVolume)> = group
         .devices
         .iter()
         .filter_map(|key| stack.storage().device(key))
         .filter_map(|device| match &device.content {
-            Some(Content::PhysicalVolume(volume)) => Some((device, volume)),
+            Some(DeviceContent::PhysicalVolume(volume)) => Some((device, volume)),
             _ => None,
         })
         .collect();
@@ -41,24 +41,24 @@ pub(super) fn group(stack: &Stack<'_>, name: &str) -> Result<Vec<Action>, Rebuil
     let volumes = stack.volumes(name);
     let plain =
         volumes.iter().all(|(_, volume)| !volume.segment_type.starts_with("thin") && volume.pool.is_none());
-    let has_snapshots = stack.storage().children(&first.key).any(Device::is_snapshot);
+    let has_snapshots = stack.storage().children(&first.key).any(StorageDevice::is_snapshot);
     let holds = physical.iter().all(|(device, _)| stack.size(&device.key) >= device.size_bytes);
     let mut commands = match group.backup.as_deref().filter(|_| plain && holds && !has_snapshots) {
-        Some(backup) => restored(stack, name, backup, &physical),
-        None => recreated(stack, group, &physical, &volumes)?,
+        Some(backup) => restore_commands(stack, name, backup, &physical),
+        None => recreate_commands(stack, group, &physical, &volumes)?,
     };
-    commands.extend(grown(stack, group, &physical, &volumes));
+    commands.extend(grow_commands(stack, group, &physical, &volumes));
     let on: Vec<String> = physical.iter().map(|(device, _)| stack.node(device)).collect();
     let own: Vec<&str> = std::iter::once(name).chain(on.iter().map(String::as_str)).collect();
     let elsewhere = "{ echo \"the volume group $0 is not on the target disks alone\" >&2; exit 1; }";
-    let known = ours(&format!("{ON_TARGETS} || {elsewhere}"), "", &own);
+    let known = guarded_command(&format!("{ON_TARGETS} || {elsewhere}"), "", &own);
     let (id, title) = (format!("volumes:{name}"), format!("make the volume group {name}"));
-    let create = Action {
+    let create = PlanAction {
         // No check: an interruption may leave volumes missing, so the action must be repeated.
         check: None,
-        needs: physical.iter().map(|(device, _)| stack.ready(&device.key)).collect(),
+        needs: physical.iter().map(|(device, _)| stack.ready_action_id(&device.key)).collect(),
         destroys: physical.iter().flat_map(|(device, _)| stack.targets(&device.key)).collect(),
-        ..made(stack, first, id, title, commands)
+        ..creation(stack, first, id, title, commands)
     };
     let nodes: Vec<String> = volumes
         .iter()
@@ -66,20 +66,24 @@ pub(super) fn group(stack: &Stack<'_>, name: &str) -> Result<Vec<Action>, Rebuil
         .map(|(device, _)| stack.node(device))
         .collect();
     let all_there = "printenv VOLUMES | while read -r at; do test -b \"$at\" || exit 1; done";
-    let check = ours(&format!("{all_there} && {ON_TARGETS}"), "", &own);
+    let check = guarded_command(&format!("{all_there} && {ON_TARGETS}"), "", &own);
     let check = check.variable("VOLUMES", &nodes.join("\n"));
     let (id, title) = (format!("activate:{name}"), format!("bring up the volume group {name}"));
     let commands = vec![known, CommandLine::new(["vgchange", "--activate", "y", name])];
-    let activate = Action {
-        check: Some(Check::Succeeds(check)),
-        release: vec![ours(ON_TARGETS, "vgchange --activate n \"$0\"", &own)],
+    let activate = PlanAction {
+        check: Some(DoneCheck::Succeeds(check)),
+        release: vec![guarded_command(ON_TARGETS, "vgchange --activate n \"$0\"", &own)],
         ..activation(id, title, &create, commands)
     };
     Ok(vec![create, activate])
 }
 
 /// Removes the leftovers of an interrupted attempt, so that a retry starts from scratch.
-fn cleared(stack: &Stack<'_>, name: &str, physical: &[(&Device, &PhysicalVolume)]) -> Vec<CommandLine> {
+fn wipe_commands(
+    stack: &DeviceStack<'_>,
+    name: &str,
+    physical: &[(&StorageDevice, &PhysicalVolume)],
+) -> Vec<CommandLine> {
     // A group of that name that is not on the targets belongs to the current machine, and is left alone.
     let gone = script!("lvm/deactivate.sh");
     let mut commands = Vec::new();
@@ -92,15 +96,15 @@ fn cleared(stack: &Stack<'_>, name: &str, physical: &[(&Device, &PhysicalVolume)
     commands
 }
 
-fn restored(
-    stack: &Stack<'_>,
+fn restore_commands(
+    stack: &DeviceStack<'_>,
     name: &str,
     backup: &str,
-    physical: &[(&Device, &PhysicalVolume)],
+    physical: &[(&StorageDevice, &PhysicalVolume)],
 ) -> Vec<CommandLine> {
     let file = format!("/run/lifeboat-lvm-{name}");
-    let mut commands = cleared(stack, name, physical);
-    commands.push(CommandLine::new(["sh", "-c", "umask 077 && cat > \"$0\"", &file]).reads(backup));
+    let mut commands = wipe_commands(stack, name, physical);
+    commands.push(CommandLine::new(["sh", "-c", "umask 077 && cat > \"$0\"", &file]).with_stdin(backup));
     for (device, volume) in physical {
         let (uuid, node) = (format!("--uuid={}", volume.uuid), stack.node(device));
         let restore = format!("--restorefile={file}");
@@ -112,13 +116,13 @@ fn restored(
     commands
 }
 
-fn recreated(
-    stack: &Stack<'_>,
+fn recreate_commands(
+    stack: &DeviceStack<'_>,
     group: &VolumeGroup,
-    physical: &[(&Device, &PhysicalVolume)],
-    volumes: &[(&Device, &LogicalVolume)],
+    physical: &[(&StorageDevice, &PhysicalVolume)],
+    volumes: &[(&StorageDevice, &LogicalVolume)],
 ) -> Result<Vec<CommandLine>, RebuildError> {
-    let mut commands = cleared(stack, &group.name, physical);
+    let mut commands = wipe_commands(stack, &group.name, physical);
     for (device, volume) in physical {
         let (uuid, node) = (format!("--uuid={}", volume.uuid), stack.node(device));
         commands.push(CommandLine::new([
@@ -141,7 +145,7 @@ fn recreated(
     let mut volumes = volumes.to_vec();
     volumes.sort_by_key(|(device, volume)| (Reverse(volume.stripes.max(1)), !device.is_thin_pool()));
     for (device, volume) in volumes {
-        if INNER.contains(&volume.segment_type.as_str()) {
+        if INTERNAL_TYPES.contains(&volume.segment_type.as_str()) {
             continue;
         }
         commands.push(create_volume(volume, stack.size(&device.key))?);
@@ -192,15 +196,15 @@ fn create_volume(volume: &LogicalVolume, size_bytes: u64) -> Result<CommandLine,
 }
 
 /// Gives any added space to the volume with `/`, or else the largest. Previously free space stays free.
-fn grown(
-    stack: &Stack<'_>,
+fn grow_commands(
+    stack: &DeviceStack<'_>,
     group: &VolumeGroup,
-    physical: &[(&Device, &PhysicalVolume)],
-    volumes: &[(&Device, &LogicalVolume)],
+    physical: &[(&StorageDevice, &PhysicalVolume)],
+    volumes: &[(&StorageDevice, &LogicalVolume)],
 ) -> Vec<CommandLine> {
     let gain = gain_bytes(stack, group);
     let can = volumes.iter().filter(|(_, volume)| volume.segment_type == "linear" && volume.origin.is_none());
-    let chosen = can.max_by_key(|(device, _)| (stack.carries_root(&device.key), device.size_bytes));
+    let chosen = can.max_by_key(|(device, _)| (stack.holds_root(&device.key), device.size_bytes));
     let Some((_, volume)) = chosen.filter(|_| gain > 0) else { return Vec::new() };
     let mut commands: Vec<CommandLine> =
         physical.iter().map(|(device, _)| CommandLine::new(["pvresize", &stack.node(device)])).collect();

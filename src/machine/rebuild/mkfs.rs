@@ -5,20 +5,24 @@
 
 use std::collections::BTreeMap;
 
-use crate::model::storage::Device;
+use crate::model::storage::StorageDevice;
 use crate::model::storage::content::FileSystem;
 use crate::rebuild::features::{BTRFS_FEATURES, EXT_FEATURES, XFS_FEATURES};
-use crate::rebuild::stack::Stack;
+use crate::rebuild::stack::DeviceStack;
 
 /// The default bytes per inode. A ratio close to this needs no `mkfs` option.
-const USUAL_INODE_RATIO: u64 = 16 << 10;
+const DEFAULT_INODE_RATIO: u64 = 16 << 10;
 /// FAT32 needs 65,525 clusters, and room for its tables.
-const FAT32_LEAST_SECTORS: u64 = 66_000;
+const FAT32_MIN_SECTORS: u64 = 66_000;
 
 /// The command without its devices; `None` for an unknown type.
-pub(super) fn command(stack: &Stack<'_>, device: &Device, fs: &FileSystem) -> Option<Vec<String>> {
+pub(super) fn command(
+    stack: &DeviceStack<'_>,
+    device: &StorageDevice,
+    fs: &FileSystem,
+) -> Option<Vec<String>> {
     let (size_bytes, sector_bytes) = (stack.size(&device.key), stack.sector_bytes(&device.key));
-    let help = stack.options.present.mkfs_help.get(&fs.fs_type).map_or("", String::as_str);
+    let help = stack.options.machine.mkfs_help.get(&fs.fs_type).map_or("", String::as_str);
     let fs = &FileSystem { block_bytes: fs.block_bytes.map(|bytes| bytes.max(sector_bytes)), ..fs.clone() };
     Some(match fs.fs_type.as_str() {
         "ext2" | "ext3" | "ext4" => ext(fs, device.size_bytes, size_bytes),
@@ -65,10 +69,10 @@ fn inode_ratio(fs: &FileSystem, old_size_bytes: u64, size_bytes: u64) -> Option<
     let inodes = fs.inodes.filter(|inodes| *inodes > 0)?;
     let ratio = fs.size_bytes.unwrap_or(old_size_bytes) / inodes;
     let needed = size_bytes / fs.used_inodes.unwrap_or(0).saturating_mul(2).max(1);
-    if size_bytes < old_size_bytes && needed < ratio.max(USUAL_INODE_RATIO) {
+    if size_bytes < old_size_bytes && needed < ratio.max(DEFAULT_INODE_RATIO) {
         return Some(needed.min(ratio).max(1024));
     }
-    let usual = USUAL_INODE_RATIO * 7 / 10..USUAL_INODE_RATIO * 14 / 10;
+    let usual = DEFAULT_INODE_RATIO * 7 / 10..DEFAULT_INODE_RATIO * 14 / 10;
     (ratio >= 1024 && !usual.contains(&ratio)).then_some(ratio)
 }
 
@@ -127,7 +131,7 @@ fn btrfs(fs: &FileSystem, help: &str) -> Vec<String> {
 
 fn vfat(fs: &FileSystem, size_bytes: u64, sector_bytes: u32) -> Vec<String> {
     // With large sectors, the old width may leave too few clusters, and firmware tells the width by their number.
-    let is_wide = sector_bytes > 512 && size_bytes / u64::from(sector_bytes) >= FAT32_LEAST_SECTORS;
+    let is_wide = sector_bytes > 512 && size_bytes / u64::from(sector_bytes) >= FAT32_MIN_SECTORS;
     let bits = fs.options.get("fat_bits").filter(|_| sector_bytes == 512).cloned();
     let options = vec![
         ("-F", is_wide.then(|| "32".into()).or(bits)),

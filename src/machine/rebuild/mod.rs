@@ -3,8 +3,8 @@
 //!
 //! For bare metal, the captured devices are processed once, parents first: `layout` places partitions, `layers` creates
 //! arrays, LUKS containers and volumes, `file_systems` and `mounts` follow, and after the files were restored, `boot`
-//! makes the machine bootable. Everything keeps its UUID, so most of the configuration stays valid. `identity`, `cards`
-//! and `ties` update references to the old hardware; `contrast` compares the old machine with the new.
+//! makes the machine bootable. Everything keeps its UUID, so most of the configuration stays valid. `identity`, `interfaces`
+//! and `fixups` update references to the old hardware; `compare` compares the old machine with the new.
 //!
 //! `converge` is for a running machine, and adds everything missing, from packages to units.
 //!
@@ -13,18 +13,19 @@
 mod actions;
 pub mod bare_metal;
 mod boot;
-pub mod cards;
-mod contrast;
+mod compare;
 pub mod converge;
 pub mod error;
+pub mod expectations;
 mod features;
 mod file_systems;
+mod fixups;
 pub mod hardware;
 mod identity;
 pub mod inspect;
+pub mod interfaces;
 mod layers;
 mod layout;
-pub mod likeness;
 mod lvm;
 mod mkfs;
 pub mod mounts;
@@ -34,7 +35,6 @@ pub mod rewrite;
 mod sizes;
 mod stack;
 pub mod survivors;
-mod ties;
 
 #[cfg(test)]
 mod fixture;

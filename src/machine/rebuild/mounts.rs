@@ -3,20 +3,20 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use crate::action::{Action, Check, CommandLine, Stage};
-use crate::model::storage::content::{Content, FileSystem};
-use crate::model::storage::mounts::Mount;
-use crate::model::storage::{Device, Storage};
-use crate::rebuild::actions::{bound, ours};
+use crate::action::{CommandLine, DoneCheck, PlanAction, RestoreStage};
+use crate::model::storage::content::{DeviceContent, FileSystem};
+use crate::model::storage::mounts::CapturedMount;
+use crate::model::storage::{StorageDevice, StorageLayout};
+use crate::rebuild::actions::{guarded_command, volatile_bind};
 use crate::rebuild::mkfs::words;
-use crate::rebuild::request::{Bind, Rebuild};
-use crate::rebuild::stack::Stack;
+use crate::rebuild::request::{BindMount, RebuildPlan};
+use crate::rebuild::stack::DeviceStack;
 use crate::script;
 
 /// Whether `mount` shows a whole file system or subvolume.
-fn is_whole(storage: &Storage, mount: &Mount) -> bool {
+fn is_whole(storage: &StorageLayout, mount: &CapturedMount) -> bool {
     let is_subvolume = match mount.device.as_ref().and_then(|key| storage.device(key)?.content.as_ref()) {
-        Some(Content::FileSystem(fs)) if !fs.subvolumes.is_empty() => {
+        Some(DeviceContent::FileSystem(fs)) if !fs.subvolumes.is_empty() => {
             fs.subvolumes.iter().any(|one| one.path.trim_matches('/') == mount.fs_root.trim_matches('/'))
         }
         _ => mount.fs_type == "btrfs",
@@ -25,7 +25,7 @@ fn is_whole(storage: &Storage, mount: &Mount) -> bool {
 }
 
 /// The file system that belongs at each mount point: its device's key, and its subvolume.
-fn wanted(storage: &Storage) -> BTreeMap<&str, (&str, Option<String>)> {
+fn mount_table(storage: &StorageLayout) -> BTreeMap<&str, (&str, Option<String>)> {
     let mut wanted: BTreeMap<&str, (&str, Option<String>)> = BTreeMap::new();
     let has =
         |options: &[String], names: &[&str]| options.iter().any(|option| names.contains(&option.as_str()));
@@ -53,37 +53,37 @@ fn wanted(storage: &Storage) -> BTreeMap<&str, (&str, Option<String>)> {
 }
 
 /// The bind mounts of the captured machine, of files too.
-pub fn binds(storage: &Storage) -> Vec<Bind> {
-    let wanted = wanted(storage);
-    let is_first = |mount: &&Mount| wanted.contains_key(mount.target.as_str());
-    let bind = |mount: &Mount| {
+pub fn binds(storage: &StorageLayout) -> Vec<BindMount> {
+    let wanted = mount_table(storage);
+    let is_first = |mount: &&CapturedMount| wanted.contains_key(mount.target.as_str());
+    let bind = |mount: &CapturedMount| {
         let whole = storage
             .mounts
             .iter()
             .filter(is_first)
-            .filter(|one| one.shows(mount))
+            .filter(|one| one.contains(mount))
             .max_by_key(|one| one.fs_root.len())?;
         let source =
             Path::new(&whole.target).join(Path::new(&mount.fs_root).strip_prefix(&whole.fs_root).ok()?);
         let is_apart = !source.starts_with(&mount.target) && !Path::new(&mount.target).starts_with(&source);
         // The kernel marks a source that was deleted.
-        let is_sound = !mount.fs_root.contains("//") && mount.fs_root.split('/').all(|name| name != "..");
+        let is_valid = !mount.fs_root.contains("//") && mount.fs_root.split('/').all(|name| name != "..");
         let source = source.to_str()?.trim_end_matches('/').to_owned();
-        (is_apart && is_sound).then(|| Bind { source, target: mount.target.clone() })
+        (is_apart && is_valid).then(|| BindMount { source, target: mount.target.clone() })
     };
     let all = storage.mounts.iter().filter(|mount| !is_first(mount)).filter_map(bind);
     BTreeMap::from_iter(all.map(|bind| (bind.target.clone(), bind))).into_values().collect()
 }
 
 /// Mounts in the right order: `/` before `/boot` before `/boot/efi`.
-pub(super) fn plan(stack: &Stack<'_>, made: &BTreeMap<&str, String>, rebuild: &mut Rebuild) {
+pub(super) fn plan(stack: &DeviceStack<'_>, made: &BTreeMap<&str, String>, rebuild: &mut RebuildPlan) {
     let storage = stack.storage();
     let mut above: Vec<(&str, String)> = Vec::new();
     // Sorting by path puts each mount point after its parent.
-    for (target, (key, subvolume)) in wanted(storage) {
+    for (target, (key, subvolume)) in mount_table(storage) {
         rebuild.hardware.kept.extend(stack.has_survived(key).then(|| target.to_owned()));
         let Some(device) = storage.device(key).filter(|_| stack.is_rebuilt(key)) else { continue };
-        let Some(Content::FileSystem(fs)) = &device.content else { continue };
+        let Some(DeviceContent::FileSystem(fs)) = &device.content else { continue };
         let mut action = mount(stack, device, fs, target, subvolume.as_deref());
         let maker = made.get(key).cloned().or_else(|| {
             stack
@@ -97,32 +97,34 @@ pub(super) fn plan(stack: &Stack<'_>, made: &BTreeMap<&str, String>, rebuild: &m
         action.needs.extend(holder.map(|(_, id)| id.clone()));
         above.push((target, action.id.clone()));
         rebuild.mounts.push(action.id.clone());
-        rebuild.points.push(target.to_owned());
+        rebuild.mount_points.push(target.to_owned());
         rebuild.actions.push(action);
     }
-    for Bind { source, target } in &stack.options.binds {
-        let is_kept = |mount: &Mount| {
+    for BindMount { source, target } in &stack.options.binds {
+        let is_kept = |mount: &CapturedMount| {
             mount.target == *target && mount.device.as_ref().is_some_and(|key| stack.has_survived(key))
         };
         if storage.mounts.iter().any(is_kept) {
             rebuild.hardware.kept.push(target.clone());
-        } else if !rebuild.points.iter().any(|point| is_in(point, target)) {
+        } else if !rebuild.mount_points.iter().any(|point| is_in(point, target)) {
             let [from, to] = [source, target].map(|path| format!("{}{path}", stack.root));
             let commands = vec![
                 CommandLine::new(["mkdir", "-p", &from, &to]),
                 CommandLine::new(["mount", "--bind", &from, &to]),
             ];
-            let action = Action::new(
+            let action = PlanAction::new(
                 format!("mount:{target}"),
                 format!("bind {source} to {target}"),
-                Stage::FileSystems,
+                RestoreStage::FileSystems,
                 commands,
             );
-            rebuild.actions.push(Action { needs: rebuild.mounts.clone(), ..bound(action, &from, &to) });
+            rebuild
+                .actions
+                .push(PlanAction { needs: rebuild.mounts.clone(), ..volatile_bind(action, &from, &to) });
             rebuild.mounts.push(format!("mount:{target}"));
         }
     }
-    rebuild.hardware.rebuilt.clone_from(&rebuild.points);
+    rebuild.hardware.rebuilt.clone_from(&rebuild.mount_points);
 }
 
 /// Whether a mount's `option` makes btrfs compress what is written.
@@ -138,12 +140,12 @@ fn is_in(target: &str, holder: &str) -> bool {
 const MOUNTED: &str = script!("file_systems/mounted.sh").trim_ascii();
 
 fn mount(
-    stack: &Stack<'_>,
-    device: &Device,
+    stack: &DeviceStack<'_>,
+    device: &StorageDevice,
     fs: &FileSystem,
     target: &str,
     subvolume: Option<&str>,
-) -> Action {
+) -> PlanAction {
     let place = format!("{}{}", stack.root.trim_end_matches('/'), target.trim_end_matches('/'));
     let mut argv = words(&["mount", "-t", &fs.fs_type]);
     if let Some(subvolume) = subvolume {
@@ -165,11 +167,16 @@ fn mount(
     }
     let own: Vec<&str> = std::iter::once(&place).chain(&from).map(String::as_str).collect();
     let commands = vec![CommandLine::new(["mkdir", "-p", &place]), CommandLine::new(argv)];
-    Action {
-        check: Some(Check::Succeeds(ours(MOUNTED, "", &own))),
+    PlanAction {
+        check: Some(DoneCheck::Succeeds(guarded_command(MOUNTED, "", &own))),
         volatile: true,
-        release: vec![ours(MOUNTED, "umount \"$0\"", &own)],
-        needs: vec![stack.ready(&device.key)],
-        ..Action::new(format!("mount:{target}"), format!("mount {target}"), Stage::FileSystems, commands)
+        release: vec![guarded_command(MOUNTED, "umount \"$0\"", &own)],
+        needs: vec![stack.ready_action_id(&device.key)],
+        ..PlanAction::new(
+            format!("mount:{target}"),
+            format!("mount {target}"),
+            RestoreStage::FileSystems,
+            commands,
+        )
     }
 }

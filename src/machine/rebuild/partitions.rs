@@ -2,78 +2,78 @@
 
 use std::fmt::Write as _;
 
-use crate::action::{Action, CommandLine, Operation, Stage, disk};
-use crate::model::storage::Device;
-use crate::model::storage::content::{Content, PartitionTable};
+use crate::action::{ActionOperation, CommandLine, PlanAction, RestoreStage, disk_placeholder};
+use crate::model::storage::StorageDevice;
+use crate::model::storage::content::{DeviceContent, PartitionTable};
 use crate::parse::sfdisk::unescape;
 use crate::rebuild::error::RebuildError;
 use crate::rebuild::layout::{first_usable, partitions};
-use crate::rebuild::request::{Mapped, Rebuild};
-use crate::rebuild::stack::Stack;
+use crate::rebuild::request::{DiskMapping, RebuildPlan};
+use crate::rebuild::stack::DeviceStack;
 use crate::script;
 
 /// Waits for the nodes of the disk `$0`. udev reads a table again once its writer has closed it, which removes them for a moment,
 /// and `udevadm settle` may return before that. So they must be there twice in a row.
 const SETTLE: &str = script!("partitions/settle.sh");
 
-pub(super) fn plan(stack: &Stack<'_>, rebuild: &mut Rebuild) -> Result<(), RebuildError> {
+pub(super) fn plan(stack: &DeviceStack<'_>, rebuild: &mut RebuildPlan) -> Result<(), RebuildError> {
     for device in stack.devices() {
         let Some(mapped) = stack.mapping.get(device.key.as_str()) else { continue };
         rebuild.actions.push(attach(mapped));
-        if let Some(Content::PartitionTable(table)) = &device.content {
+        if let Some(DeviceContent::PartitionTable(table)) = &device.content {
             rebuild.actions.push(partition(stack, device, table, mapped)?);
         }
     }
     Ok(())
 }
 
-fn attach(mapped: &Mapped) -> Action {
+fn attach(mapped: &DiskMapping) -> PlanAction {
     let title = format!("use {} as {}", mapped.to.place, mapped.to.name);
-    let operation = Operation::Attach(mapped.to.clone());
-    Action {
+    let operation = ActionOperation::Attach(mapped.to.clone());
+    PlanAction {
         volatile: true,
-        ..Action::new(format!("attach:{}", mapped.to.name), title, Stage::Disks, operation)
+        ..PlanAction::new(format!("attach:{}", mapped.to.name), title, RestoreStage::Disks, operation)
     }
 }
 
 fn partition(
-    stack: &Stack<'_>,
-    device: &Device,
+    stack: &DeviceStack<'_>,
+    device: &StorageDevice,
     table: &PartitionTable,
-    mapped: &Mapped,
-) -> Result<Action, RebuildError> {
-    let node = disk(&mapped.to.name);
+    mapped: &DiskMapping,
+) -> Result<PlanAction, RebuildError> {
+    let node = disk_placeholder(&mapped.to.name);
     let sfdisk = CommandLine::new(["sfdisk", "--quiet", "--wipe=always", "--wipe-partitions=always", &node]);
     let parts = partitions(stack, device).map(|(part, _)| stack.node(part));
     let commands = vec![
         CommandLine::new(["wipefs", "--quiet", "--all", "--force", &node]),
-        sfdisk.reads(script(stack, device, table, mapped)?),
+        sfdisk.with_stdin(script(stack, device, table, mapped)?),
         CommandLine::new(["partx", "--update", &node]),
         // `--update` stops at a gap in the numbers, as before logical partitions. `--add` fails for partitions that
         // already exist.
-        CommandLine::new(["partx", "--add", &node]).accepts(&[1]),
+        CommandLine::new(["partx", "--add", &node]).with_accepted_statuses(&[1]),
         CommandLine::new(["sh", "-c", SETTLE, &node].map(str::to_owned).into_iter().chain(parts)),
     ];
     let name = &mapped.to.name;
     let title = format!("partition {name} like {}", device.name);
-    Ok(Action {
+    Ok(PlanAction {
         destroys: vec![name.clone()],
         needs: vec![format!("attach:{name}")],
-        ..Action::new(format!("partition:{name}"), title, Stage::Disks, commands)
+        ..PlanAction::new(format!("partition:{name}"), title, RestoreStage::Disks, commands)
     })
 }
 
 /// The input for `sfdisk`.
 fn script(
-    stack: &Stack<'_>,
-    device: &Device,
+    stack: &DeviceStack<'_>,
+    device: &StorageDevice,
     table: &PartitionTable,
-    mapped: &Mapped,
+    mapped: &DiskMapping,
 ) -> Result<String, RebuildError> {
-    let hostile = |what, name: &str| Err(RebuildError::Hostile { what, name: name.to_owned() });
+    let hostile = |what, name: &str| Err(RebuildError::InvalidName { what, name: name.to_owned() });
     if !matches!(table.label.as_str(), "gpt" | "dos") {
         let what = format!("a partition table of the type {}", table.label);
-        return Err(RebuildError::Unknown { device: device.name.clone(), what });
+        return Err(RebuildError::Unsupported { device: device.name.clone(), what });
     }
     let sector = u64::from(mapped.sector_bytes.max(512));
     let mut text = format!("label: {}\n", table.label);
@@ -97,7 +97,7 @@ fn script(
         }
     }
     for (child, part) in partitions(stack, device) {
-        let Some(place) = stack.places.get(child.key.as_str()) else { continue };
+        let Some(place) = stack.extents.get(child.key.as_str()) else { continue };
         let words = [Some(&part.partition_type), part.uuid.as_ref()];
         if let Some(word) = words.into_iter().flatten().find(|word| !is_word(word)) {
             return hostile("partition's type or UUID", word);

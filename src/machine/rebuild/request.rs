@@ -1,13 +1,13 @@
 //! A request to rebuild a machine on empty disks, and the resulting plan.
 
-use crate::action::{Action, DiskIdentity, TargetDisk};
+use crate::action::{DiskIdentity, PlanAction, TargetDisk};
 use crate::model::SystemState;
 use crate::model::boot::Firmware;
-use crate::rebuild::hardware::{Comparison, Present};
+use crate::rebuild::hardware::{HardwareComparison, TargetMachine};
 
 /// A captured disk and its replacement.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Mapped {
+pub struct DiskMapping {
     /// Key of the captured disk; see `bare_metal::captured_disk`.
     pub from: String,
     pub to: TargetDisk,
@@ -16,33 +16,33 @@ pub struct Mapped {
 }
 
 /// A machine to rebuild, with its target disks.
-pub struct BareMetal<'a> {
+pub struct BareMetalRequest<'a> {
     pub state: &'a SystemState,
-    pub disks: &'a [Mapped],
+    pub disks: &'a [DiskMapping],
     /// The directory below which the new machine is assembled.
     pub root: &'a str,
-    pub options: &'a Options,
+    pub options: &'a RebuildOptions,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Options {
-    pub room: Room,
+pub struct RebuildOptions {
+    pub resize: ResizePolicy,
     /// The firmware of the machine running the rebuild. Boot entries can only be created there.
     pub firmware: Firmware,
     /// True if the hardware matches the captured machine's, so the captured initial RAM disk will work.
     pub is_same_hardware: bool,
-    pub identity: Identity,
+    pub identity: IdentityChanges,
     /// Maps this machine's MAC addresses to captured interface names. `cards` chooses for the others.
-    pub interfaces: Vec<InterfaceHere>,
+    pub interfaces: Vec<InterfaceMapping>,
     pub protected: Vec<DiskIdentity>,
-    pub present: Present,
+    pub machine: TargetMachine,
     /// The bind mounts of the captured machine.
-    pub binds: Vec<Bind>,
+    pub binds: Vec<BindMount>,
 }
 
 /// How partitions use a larger disk, or fit on a smaller one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Room {
+pub enum ResizePolicy {
     /// Partitions keep their sizes.
     Keep,
     /// The partition that contains `/` (or else the largest suitable one) takes the remaining space.
@@ -53,7 +53,7 @@ pub enum Room {
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Identity {
+pub struct IdentityChanges {
     /// Create a new `machine-id` at the first boot, for a copy that runs beside the original.
     pub new_machine_id: bool,
     pub new_ssh_host_keys: bool,
@@ -62,40 +62,40 @@ pub struct Identity {
 
 /// A bind mount of `source` at `target`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Bind {
+pub struct BindMount {
     pub source: String,
     pub target: String,
 }
 
 /// A network interface that keeps its captured name on other hardware.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct InterfaceHere {
+pub struct InterfaceMapping {
     /// The captured name, such as `enp3s0`.
     pub name: String,
     pub mac: String,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Rebuild {
+pub struct RebuildPlan {
     /// The actions, in dependency order. Files are restored after the `Disks` and `FileSystems` stages and
     /// before `Boot`; the executor adds that dependency.
-    pub actions: Vec<Action>,
+    pub actions: Vec<PlanAction>,
     /// Human-readable warnings about differences from the captured machine.
     pub warnings: Vec<String>,
     /// Ids of the actions that mount file systems: restoring files needs all of them.
     pub mounts: Vec<String>,
     /// The mount points of those, as the rebuilt machine has them.
-    pub points: Vec<String>,
+    pub mount_points: Vec<String>,
     /// Ids of the actions that give the new root /dev, /proc and the like: its own programs need all of them.
     pub binds: Vec<String>,
-    pub hardware: Comparison,
+    pub hardware: HardwareComparison,
     /// The partitions and volumes that are made, and that no file is restored to.
-    pub unmounted: Vec<Unmounted>,
+    pub unmounted: Vec<UnmountedDevice>,
 }
 
 /// A device that the machine had not mounted, such as a guest's volume.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Unmounted {
+pub struct UnmountedDevice {
     /// The paths that it had; the kernel's comes first.
     pub names: Vec<String>,
     /// Its node during the rebuild.

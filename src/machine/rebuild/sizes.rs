@@ -3,25 +3,25 @@
 //! Each file system gives up the same share of its free space, so none ends up full while another is empty. In a volume group, the
 //! unallocated space goes first. Swap and /boot shrink last. What was not mounted never shrinks: nobody knows how full it is.
 
-use crate::model::storage::content::{Content, PhysicalVolume, VolumeGroup};
-use crate::model::storage::{Device, DeviceKind};
+use crate::model::storage::content::{DeviceContent, PhysicalVolume, VolumeGroup};
+use crate::model::storage::{DeviceKind, StorageDevice};
 use crate::rebuild::error::RebuildError;
-use crate::rebuild::request::Room;
-use crate::rebuild::stack::Stack;
+use crate::rebuild::request::ResizePolicy;
+use crate::rebuild::stack::DeviceStack;
 
 /// Allowance for file system overhead, in addition to a tenth of the used space.
-const SPARE_BYTES: u64 = 64 << 20;
+const OVERHEAD_BYTES: u64 = 64 << 20;
 /// mkfs.xfs refuses less, and btrfs needs nearly as much for itself.
-const LEAST_BYTES: u64 = 304 << 20;
+const FILE_SYSTEM_MIN_BYTES: u64 = 304 << 20;
 /// A malicious document may contain cycles; no real stack is that deep.
 const DEPTH_MAX: usize = 8;
 
 /// How far things may shrink.
 #[derive(Clone, Copy)]
-struct Squeeze<'a> {
-    stack: &'a Stack<'a>,
+struct ShrinkLimits<'a> {
+    stack: &'a DeviceStack<'a>,
     /// Whether swap and /boot may shrink too.
-    is_hard: bool,
+    is_aggressive: bool,
     depth: usize,
 }
 
@@ -38,14 +38,14 @@ pub(super) fn data_members(level: &str, members: u32) -> u32 {
 
 /// How much each of `devices` shrinks, in multiples of `unit_bytes`, to save `wanted_bytes`. The error has the bytes
 /// that are missing.
-pub(super) fn cuts(
-    stack: &Stack<'_>,
-    devices: &[&Device],
+pub(super) fn distribute_shrinkage(
+    stack: &DeviceStack<'_>,
+    devices: &[&StorageDevice],
     wanted_bytes: u64,
     unit_bytes: u64,
 ) -> Result<Vec<u64>, u64> {
-    let slack = |is_hard| {
-        let squeeze = Squeeze { stack, is_hard, depth: 0 };
+    let slack = |is_aggressive| {
+        let squeeze = ShrinkLimits { stack, is_aggressive, depth: 0 };
         Vec::from_iter(devices.iter().map(|device| u128::from(squeeze.slack(device) / unit_bytes)))
     };
     let mut wanted = u128::from(wanted_bytes.div_ceil(unit_bytes));
@@ -65,21 +65,25 @@ pub(super) fn cuts(
 }
 
 /// The new size of the volume `device`, once the physical volumes of its group have theirs.
-pub(super) fn of_volume(
-    stack: &Stack<'_>,
-    device: &Device,
+pub(super) fn volume_size(
+    stack: &DeviceStack<'_>,
+    device: &StorageDevice,
     group: &VolumeGroup,
 ) -> Result<u64, RebuildError> {
-    let own: Vec<&Device> = resizable(stack, group);
+    let own: Vec<&StorageDevice> = resizable(stack, group);
     let short = -gain_bytes(stack, group) - i128::from(group.free_bytes);
-    let cuts = cuts(stack, &own, u64::try_from(short).unwrap_or(0), group.extent_bytes.max(1))
-        .map_err(|missing_bytes| RebuildError::SmallGroup { group: group.name.clone(), missing_bytes })?;
+    let cuts =
+        distribute_shrinkage(stack, &own, u64::try_from(short).unwrap_or(0), group.extent_bytes.max(1))
+            .map_err(|missing_bytes| RebuildError::GroupTooSmall {
+                group: group.name.clone(),
+                missing_bytes,
+            })?;
     Ok(device.size_bytes
         - own.iter().zip(cuts).find(|(one, _)| one.key == device.key).map_or(0, |(_, cut)| cut))
 }
 
 /// What `group` gains on the new disks at least, in whole extents; negative if it loses.
-pub(super) fn gain_bytes(stack: &Stack<'_>, group: &VolumeGroup) -> i128 {
+pub(super) fn gain_bytes(stack: &DeviceStack<'_>, group: &VolumeGroup) -> i128 {
     let extent = i128::from(group.extent_bytes.max(1));
     let physical = group.devices.iter().filter_map(|key| stack.storage().device(key));
     let changes = physical.map(|device| i128::from(stack.size(&device.key)) - i128::from(device.size_bytes));
@@ -88,7 +92,7 @@ pub(super) fn gain_bytes(stack: &Stack<'_>, group: &VolumeGroup) -> i128 {
 }
 
 /// The volumes whose size equals the space that they occupy in `group`.
-fn resizable<'a>(stack: &Stack<'a>, group: &VolumeGroup) -> Vec<&'a Device> {
+fn resizable<'a>(stack: &DeviceStack<'a>, group: &VolumeGroup) -> Vec<&'a StorageDevice> {
     let volumes = stack.volumes(&group.name).into_iter();
     volumes
         .filter(|(device, volume)| volume.segment_type == "linear" || device.is_thin_pool())
@@ -96,45 +100,49 @@ fn resizable<'a>(stack: &Stack<'a>, group: &VolumeGroup) -> Vec<&'a Device> {
         .collect()
 }
 
-impl Squeeze<'_> {
+impl ShrinkLimits<'_> {
     /// The bytes that `device` can do without.
-    fn slack(self, device: &Device) -> u64 {
-        if self.stack.options.room != Room::Fit || self.depth > DEPTH_MAX {
+    fn slack(self, device: &StorageDevice) -> u64 {
+        if self.stack.options.resize != ResizePolicy::Fit || self.depth > DEPTH_MAX {
             return 0;
         }
         let above = Self { depth: self.depth + 1, ..self };
         let beyond = |used: Option<u64>, least: u64| {
             let needed =
-                used.map(|used| used.saturating_add(used / 10).saturating_add(SPARE_BYTES).max(least));
+                used.map(|used| used.saturating_add(used / 10).saturating_add(OVERHEAD_BYTES).max(least));
             needed.map_or(0, |needed| device.size_bytes.saturating_sub(needed))
         };
         let child = self.stack.storage().children(&device.key).next();
         let slack = match (&device.kind, &device.content, child) {
             (DeviceKind::Volume(pool), ..) if device.is_thin_pool() => beyond(pool.used_bytes, 0),
-            (_, Some(Content::Swap(_)), _) if self.is_hard => beyond(Some(0), LEAST_BYTES),
-            (_, Some(Content::FileSystem(fs)), _) => match (fs.fs_type.as_str(), self.stack.title(device)) {
-                ("vfat", _) => 0,
-                // An initial RAM disk is written beside the one that it replaces.
-                (_, "/boot") => beyond(
-                    fs.used_bytes.filter(|_| self.is_hard).map(|used| used.saturating_mul(2)),
-                    LEAST_BYTES,
-                ),
-                ("xfs" | "btrfs", _) => beyond(fs.used_bytes, LEAST_BYTES),
-                _ => beyond(fs.used_bytes, 0),
-            },
-            (_, Some(Content::Luks(_)), Some(opened)) => above.slack(opened),
+            (_, Some(DeviceContent::Swap(_)), _) if self.is_aggressive => {
+                beyond(Some(0), FILE_SYSTEM_MIN_BYTES)
+            }
+            (_, Some(DeviceContent::FileSystem(fs)), _) => {
+                match (fs.fs_type.as_str(), self.stack.title(device)) {
+                    ("vfat", _) => 0,
+                    // An initial RAM disk is written beside the one that it replaces.
+                    (_, "/boot") => beyond(
+                        fs.used_bytes.filter(|_| self.is_aggressive).map(|used| used.saturating_mul(2)),
+                        FILE_SYSTEM_MIN_BYTES,
+                    ),
+                    ("xfs" | "btrfs", _) => beyond(fs.used_bytes, FILE_SYSTEM_MIN_BYTES),
+                    _ => beyond(fs.used_bytes, 0),
+                }
+            }
+            (_, Some(DeviceContent::Luks(_)), Some(opened)) => above.slack(opened),
             (
                 _,
-                Some(Content::RaidMember { .. }),
-                Some(array @ Device { kind: DeviceKind::Raid(raid), .. }),
+                Some(DeviceContent::RaidMember { .. }),
+                Some(array @ StorageDevice { kind: DeviceKind::Raid(raid), .. }),
             ) => above.slack(array) / u64::from(data_members(&raid.level, raid.devices).max(1)),
-            (_, Some(Content::PhysicalVolume(physical)), _) => above.slack_of_group(physical),
+            (_, Some(DeviceContent::PhysicalVolume(physical)), _) => above.slack_of_group(physical),
             _ => 0,
         };
-        slack.min(device.size_bytes.saturating_sub(SPARE_BYTES))
+        slack.min(device.size_bytes.saturating_sub(OVERHEAD_BYTES))
     }
 
-    /// Each physical volume may use the slack of its whole group; `of_volume` fails if together they shrink too much.
+    /// Each physical volume may use the slack of its whole group; `volume_size` fails if together they shrink too much.
     fn slack_of_group(self, physical: &PhysicalVolume) -> u64 {
         let mut groups = self.stack.storage().volume_groups.iter();
         let Some(group) = groups.find(|group| Some(&group.name) == physical.group.as_ref()) else { return 0 };

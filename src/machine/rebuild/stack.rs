@@ -2,79 +2,79 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::action::{Place, disk, partition};
+use crate::action::{DiskLocation, disk_placeholder, partition_placeholder};
 use crate::model::SystemState;
-use crate::model::storage::content::Content;
-use crate::model::storage::{Device, DeviceKind, LogicalVolume, Storage};
+use crate::model::storage::content::DeviceContent;
+use crate::model::storage::{DeviceKind, LogicalVolume, StorageDevice, StorageLayout};
 use crate::parse::lvm::mapper_name;
 use crate::rebuild::error::RebuildError;
-use crate::rebuild::request::{BareMetal, Mapped, Options};
+use crate::rebuild::request::{BareMetalRequest, DiskMapping, RebuildOptions};
 use crate::rebuild::survivors::{self, can_run};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Placed {
+pub(super) struct PartitionExtent {
     pub start_bytes: u64,
     pub size_bytes: u64,
 }
 
-impl Placed {
+impl PartitionExtent {
     pub fn end_bytes(self) -> u64 {
         self.start_bytes.saturating_add(self.size_bytes)
     }
 }
 
 /// The devices of the captured machine that are rebuilt.
-pub(super) struct Stack<'a> {
+pub(super) struct DeviceStack<'a> {
     pub state: &'a SystemState,
-    pub options: &'a Options,
+    pub options: &'a RebuildOptions,
     /// The directory below which the new machine is assembled.
     pub root: &'a str,
     /// The target of each disk, by the captured disk's key.
-    pub mapping: BTreeMap<&'a str, &'a Mapped>,
+    pub mapping: BTreeMap<&'a str, &'a DiskMapping>,
     /// The new position of each partition, by key.
-    pub places: BTreeMap<&'a str, Placed>,
+    pub extents: BTreeMap<&'a str, PartitionExtent>,
     /// Keys of the devices that are rebuilt.
-    kept: BTreeSet<&'a str>,
+    rebuilt: BTreeSet<&'a str>,
     /// The devices that have survived, by key, each with a disk of this machine that has it.
     pub survivors: BTreeMap<&'a str, &'a str>,
     /// The new size of each rebuilt device, in bytes.
     pub sizes: BTreeMap<&'a str, u64>,
 }
 
-impl<'a> Stack<'a> {
+impl<'a> DeviceStack<'a> {
     /// Decides which devices are rebuilt.
-    pub fn new(asked: &BareMetal<'a>, warnings: &mut Vec<String>) -> Result<Self, RebuildError> {
-        let mut stack = Stack {
-            state: asked.state,
-            options: asked.options,
-            root: asked.root,
-            mapping: asked.disks.iter().map(|mapped| (mapped.from.as_str(), mapped)).collect(),
-            places: BTreeMap::new(),
-            kept: BTreeSet::new(),
+    pub fn new(request: &BareMetalRequest<'a>, warnings: &mut Vec<String>) -> Result<Self, RebuildError> {
+        let mut stack = DeviceStack {
+            state: request.state,
+            options: request.options,
+            root: request.root,
+            mapping: request.disks.iter().map(|mapped| (mapped.from.as_str(), mapped)).collect(),
+            extents: BTreeMap::new(),
+            rebuilt: BTreeSet::new(),
             survivors: BTreeMap::new(),
             sizes: BTreeMap::new(),
         };
         stack.check_names()?;
-        stack.keep(warnings);
-        let is_replaced = |disk: &str| stack.mapping.contains_key(disk) || stack.carries_root(disk);
-        stack.survivors = survivors::find(stack.storage(), &asked.options.present.contents, is_replaced);
-        stack.survivors.retain(|key, _| !stack.kept.contains(key));
+        stack.select_devices(warnings);
+        let is_replaced = |disk: &str| stack.mapping.contains_key(disk) || stack.holds_root(disk);
+        stack.survivors = survivors::find(stack.storage(), &request.options.machine.signatures, is_replaced);
+        stack.survivors.retain(|key, _| !stack.rebuilt.contains(key));
         stack.check_left_out(warnings)?;
         Ok(stack)
     }
 
-    pub fn storage(&self) -> &'a Storage {
+    pub fn storage(&self) -> &'a StorageLayout {
         &self.state.storage
     }
 
     /// The devices that are rebuilt, parents first.
-    pub fn devices(&self) -> impl Iterator<Item = &'a Device> + '_ {
+    pub fn devices(&self) -> impl Iterator<Item = &'a StorageDevice> + '_ {
         self.storage().devices.iter().filter(|device| self.is_rebuilt(&device.key))
     }
 
     /// True if the device `key` is rebuilt.
     pub fn is_rebuilt(&self, key: &str) -> bool {
-        self.kept.contains(key)
+        self.rebuilt.contains(key)
     }
 
     pub fn has_survived(&self, key: &str) -> bool {
@@ -91,8 +91,8 @@ impl<'a> Stack<'a> {
     }
 
     /// The rebuilt volumes of `group`.
-    pub fn volumes(&self, group: &str) -> Vec<(&'a Device, &'a LogicalVolume)> {
-        let own = |device: &'a Device| match &device.kind {
+    pub fn volumes(&self, group: &str) -> Vec<(&'a StorageDevice, &'a LogicalVolume)> {
+        let own = |device: &'a StorageDevice| match &device.kind {
             DeviceKind::Volume(volume) if volume.group == group => Some((device, volume)),
             _ => None,
         };
@@ -100,8 +100,8 @@ impl<'a> Stack<'a> {
     }
 
     /// True if the machine will run on other hardware than that which rebuilds it.
-    pub fn is_in_images(&self) -> bool {
-        self.mapping.values().all(|mapped| matches!(mapped.to.place, Place::Image { .. }))
+    pub fn targets_only_images(&self) -> bool {
+        self.mapping.values().all(|mapped| matches!(mapped.to.place, DiskLocation::Image { .. }))
     }
 
     pub fn size(&self, key: &str) -> u64 {
@@ -109,14 +109,16 @@ impl<'a> Stack<'a> {
     }
 
     /// The device's node while the machine is rebuilt.
-    pub fn node(&self, device: &Device) -> String {
+    pub fn node(&self, device: &StorageDevice) -> String {
         match &device.kind {
-            DeviceKind::Disk(_) | DeviceKind::Loop(_) | DeviceKind::Multipath { .. } => {
-                self.mapping.get(device.key.as_str()).map(|mapped| disk(&mapped.to.name)).unwrap_or_default()
-            }
+            DeviceKind::Disk(_) | DeviceKind::Loop(_) | DeviceKind::Multipath { .. } => self
+                .mapping
+                .get(device.key.as_str())
+                .map(|mapped| disk_placeholder(&mapped.to.name))
+                .unwrap_or_default(),
             DeviceKind::Partition(part) => {
                 let parent = device.parents.first().and_then(|key| self.mapping.get(key.as_str()));
-                parent.map(|mapped| partition(&mapped.to.name, part.number)).unwrap_or_default()
+                parent.map(|mapped| partition_placeholder(&mapped.to.name, part.number)).unwrap_or_default()
             }
             DeviceKind::Opened(opened) => format!("/dev/mapper/{}", opened.name),
             DeviceKind::Volume(volume) => {
@@ -127,7 +129,7 @@ impl<'a> Stack<'a> {
     }
 
     /// The id of the action that makes the node of the device available.
-    pub fn ready(&self, key: &str) -> String {
+    pub fn ready_action_id(&self, key: &str) -> String {
         let Some(device) = self.storage().device(key) else { return String::new() };
         let target =
             |key: &str| self.mapping.get(key).map(|mapped| mapped.to.name.clone()).unwrap_or_default();
@@ -167,11 +169,11 @@ impl<'a> Stack<'a> {
     }
 
     /// A device's display name: its mount point, or else its captured name.
-    pub fn title(&self, device: &'a Device) -> &'a str {
+    pub fn title(&self, device: &'a StorageDevice) -> &'a str {
         self.mounted_at(&device.key).unwrap_or(&device.name)
     }
 
-    pub fn carries_root(&self, key: &str) -> bool {
+    pub fn holds_root(&self, key: &str) -> bool {
         let mut open = vec![key];
         let mut seen = BTreeSet::new();
         while let Some(key) = open.pop() {
@@ -194,7 +196,7 @@ impl<'a> Stack<'a> {
             if !name.is_empty() && !name.starts_with(['-', '.']) && name.chars().all(is_plain) {
                 Ok(())
             } else {
-                Err(RebuildError::Hostile { what, name: name.to_owned() })
+                Err(RebuildError::InvalidName { what, name: name.to_owned() })
             }
         };
         for device in &self.storage().devices {
@@ -210,7 +212,7 @@ impl<'a> Stack<'a> {
                 }
                 _ => {}
             }
-            if let Some(Content::FileSystem(fs)) = &device.content {
+            if let Some(DeviceContent::FileSystem(fs)) = &device.content {
                 plain("file system type", &fs.fs_type)?;
                 fs.uuid.as_deref().map_or(Ok(()), |uuid| plain("UUID", uuid))?;
             }
@@ -218,20 +220,20 @@ impl<'a> Stack<'a> {
         let targets = self.storage().fstab.iter().map(|entry| &entry.target);
         for target in targets.chain(self.storage().mounts.iter().map(|mount| &mount.target)) {
             if target.split('/').any(|part| part == "..") {
-                return Err(RebuildError::Hostile { what: "mount point", name: target.clone() });
+                return Err(RebuildError::InvalidName { what: "mount point", name: target.clone() });
             }
         }
         Ok(())
     }
 
     /// Selects the devices to rebuild: those entirely on mapped disks, plus arrays that can run degraded.
-    fn keep(&mut self, warnings: &mut Vec<String>) {
+    fn select_devices(&mut self, warnings: &mut Vec<String>) {
         for device in &self.storage().devices {
             let kept = device.parents.iter().filter(|parent| self.is_rebuilt(parent)).count();
             let all = device.parents.len();
             let comes_back = match &device.kind {
                 _ if self.mapping.contains_key(device.key.as_str()) => true,
-                _ if self.is_spare_snapshot(device) => {
+                _ if self.is_unused_snapshot(device) => {
                     warnings.push(format!("the LVM snapshot {} is not recreated", device.name));
                     false
                 }
@@ -250,20 +252,20 @@ impl<'a> Stack<'a> {
                 _ => all > 0 && kept == all,
             };
             if comes_back {
-                self.kept.insert(&device.key);
+                self.rebuilt.insert(&device.key);
             }
         }
     }
 
     /// True for an LVM snapshot that is not used at boot. Other snapshots are rebuilt as ordinary volumes.
-    fn is_spare_snapshot(&self, device: &Device) -> bool {
+    fn is_unused_snapshot(&self, device: &StorageDevice) -> bool {
         let fstab = self.storage().fstab.iter().flat_map(|entry| &entry.device);
         let mut used = fstab.chain(self.storage().crypttab.iter().flat_map(|entry| &entry.device));
-        device.is_snapshot() && !used.any(|key| *key == device.key) && !self.carries_root(&device.key)
+        device.is_snapshot() && !used.any(|key| *key == device.key) && !self.holds_root(&device.key)
     }
 
     /// True for an internal device that LVM creates for a volume, such as `vg-root-real` or `vg-pool_tdata`.
-    fn is_part_of_volume(&self, device: &Device) -> bool {
+    fn is_part_of_volume(&self, device: &StorageDevice) -> bool {
         let volumes = self.storage().devices.iter().filter(|one| matches!(one.kind, DeviceKind::Volume(_)));
         let mut suffixes = volumes.filter_map(|volume| device.name.strip_prefix(&self.node(volume)));
         suffixes.any(|suffix| suffix.starts_with(['-', '_']))
@@ -271,7 +273,7 @@ impl<'a> Stack<'a> {
 
     /// Fails if a device needed for booting is left out. Warns about other omitted devices.
     fn check_left_out(&self, warnings: &mut Vec<String>) -> Result<(), RebuildError> {
-        if !self.storage().devices.iter().any(|device| self.carries_root(&device.key)) {
+        if !self.storage().devices.iter().any(|device| self.holds_root(&device.key)) {
             let report = self.state.collectors.iter().find(|report| report.name == "storage");
             let why = report.and_then(|report| report.warnings.first().cloned());
             let why = why.unwrap_or_else(|| "no device is mounted at /; capture the state as root".into());
@@ -292,7 +294,7 @@ impl<'a> Stack<'a> {
             if is_needed_now || target == "/var" {
                 return Err(RebuildError::Unmapped { what: target.to_owned(), disk });
             }
-            if self.is_spare_snapshot(device) {
+            if self.is_unused_snapshot(device) {
                 continue;
             }
             warnings.push(format!(

@@ -5,19 +5,19 @@
 
 use std::collections::BTreeMap;
 
-use crate::model::storage::{Device, DeviceKind, Raid, Storage};
+use crate::model::storage::{DeviceKind, Raid, StorageDevice, StorageLayout};
 
 /// A file system, or the header of an array, container or volume group, on this machine.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Signature {
+pub struct DeviceSignature {
     /// The node of the whole disk.
     pub disk: String,
     pub serial: Option<String>,
     pub uuid: String,
 }
 
-impl Signature {
-    pub fn is_of(&self, device: &Device) -> bool {
+impl DeviceSignature {
+    pub fn matches(&self, device: &StorageDevice) -> bool {
         // mdadm and blkid group the digits differently.
         let digits = |uuid: &str| uuid.to_lowercase().replace(['-', ':'], "");
         device.uuid().is_some_and(|own| digits(own) == digits(&self.uuid))
@@ -38,8 +38,8 @@ pub(super) fn can_run(raid: &Raid, some: usize, all: usize) -> bool {
 /// The keys of the devices that can be used as they are, each with a disk here that has it. Nothing survives on an old disk
 /// that `is_replaced`.
 pub fn find<'a>(
-    storage: &'a Storage,
-    here: &'a [Signature],
+    storage: &'a StorageLayout,
+    here: &'a [DeviceSignature],
     is_replaced: impl Fn(&str) -> bool,
 ) -> BTreeMap<&'a str, &'a str> {
     let (mut found, mut unclaimed) = (BTreeMap::new(), Vec::from_iter(here));
@@ -52,7 +52,7 @@ pub fn find<'a>(
                 // The members of an array have one UUID, so each signature counts once.
                 unclaimed
                     .iter()
-                    .position(|one| is_free && one.is_of(device))
+                    .position(|one| is_free && one.matches(device))
                     .map(|at| unclaimed.remove(at).disk.as_str())
             }
             DeviceKind::Raid(raid) => {
@@ -69,7 +69,7 @@ pub fn find<'a>(
 }
 
 /// Whether every file system that the machine had mounted from the old `disk` is among the `survivors`.
-pub fn has_all(storage: &Storage, survivors: &BTreeMap<&str, &str>, disk: &str) -> bool {
+pub fn has_fully_survived(storage: &StorageLayout, survivors: &BTreeMap<&str, &str>, disk: &str) -> bool {
     let used = storage
         .fstab
         .iter()

@@ -2,20 +2,26 @@
 
 mod other_hardware;
 
-use crate::action::{Action, DiskIdentity, Operation, Stage};
-use crate::model::boot::{Firmware, Loader};
+use crate::action::{ActionOperation, DiskIdentity, PlanAction, RestoreStage};
+use crate::model::boot::{BootLoader, Firmware};
 use crate::model::storage::DeviceKind;
-use crate::model::storage::mounts::Mount;
-use crate::rebuild::bare_metal::{captured_disk, obstacle, plan};
+use crate::model::storage::mounts::CapturedMount;
+use crate::rebuild::bare_metal::{captured_disk, plan, rebuild_blocker};
 use crate::rebuild::error::RebuildError;
 use crate::rebuild::fixture::{Machine, fed, fs, layered, shown, small, swap, to_device, to_image};
-use crate::rebuild::request::{BareMetal, InterfaceHere, Mapped, Options, Rebuild, Room};
+use crate::rebuild::request::{
+    BareMetalRequest, DiskMapping, InterfaceMapping, RebuildOptions, RebuildPlan, ResizePolicy,
+};
 
 const SDA: &str = "disk:serial-S-sda";
 const SDB: &str = "disk:serial-S-sdb";
 
-fn try_plan(machine: &Machine, disks: &[Mapped], options: &Options) -> Result<Rebuild, RebuildError> {
-    let rebuild = plan(&BareMetal { state: &machine.state, disks, root: "/mnt/new", options })?;
+fn try_plan(
+    machine: &Machine,
+    disks: &[DiskMapping],
+    options: &RebuildOptions,
+) -> Result<RebuildPlan, RebuildError> {
+    let rebuild = plan(&BareMetalRequest { state: &machine.state, disks, root: "/mnt/new", options })?;
     // All plans can be put in order, and declare the disks that they overwrite.
     let mut before = Vec::new();
     for action in &rebuild.actions {
@@ -35,19 +41,19 @@ fn try_plan(machine: &Machine, disks: &[Mapped], options: &Options) -> Result<Re
     Ok(rebuild)
 }
 
-fn planned(machine: &Machine, disks: &[Mapped], options: &Options) -> Rebuild {
+fn planned(machine: &Machine, disks: &[DiskMapping], options: &RebuildOptions) -> RebuildPlan {
     try_plan(machine, disks, options).unwrap()
 }
 
-fn refused(machine: &Machine, disks: &[Mapped], options: &Options) -> String {
+fn refused(machine: &Machine, disks: &[DiskMapping], options: &RebuildOptions) -> String {
     try_plan(machine, disks, options).unwrap_err().to_string()
 }
 
-fn with(room: Room) -> Options {
-    Options { room, ..Options::default() }
+fn with(room: ResizePolicy) -> RebuildOptions {
+    RebuildOptions { resize: room, ..RebuildOptions::default() }
 }
 
-fn ids(actions: &[Action]) -> Vec<&str> {
+fn ids(actions: &[PlanAction]) -> Vec<&str> {
     actions.iter().map(|action| action.id.as_str()).collect()
 }
 
@@ -65,7 +71,7 @@ fn places(script: &str) -> Vec<(u32, u64, u64)> {
 #[test]
 fn on_a_larger_disk_the_root_grows_and_what_lies_behind_moves() {
     let machine = small();
-    let rebuild = planned(&machine, &[to_image(SDA, "disk0", 20_000)], &with(Room::Grow));
+    let rebuild = planned(&machine, &[to_image(SDA, "disk0", 20_000)], &with(ResizePolicy::Grow));
     let script = fed(&rebuild.actions, "partition:disk0");
     // 20,000 MiB less the copy of the table, down to whole megabytes: 10,997 more than the 9,002 in use.
     let mib = 2048;
@@ -82,7 +88,7 @@ fn on_a_larger_disk_the_root_grows_and_what_lies_behind_moves() {
 
 #[test]
 fn sizes_stay_where_that_is_asked_for() {
-    let rebuild = planned(&small(), &[to_image(SDA, "disk0", 20_000)], &with(Room::Keep));
+    let rebuild = planned(&small(), &[to_image(SDA, "disk0", 20_000)], &with(ResizePolicy::Keep));
     let sizes: Vec<u64> =
         places(&fed(&rebuild.actions, "partition:disk0")).iter().map(|(_, _, size)| size / 2048).collect();
     assert_eq!(sizes, [1, 8000, 1000]);
@@ -91,16 +97,16 @@ fn sizes_stay_where_that_is_asked_for() {
 #[test]
 fn a_smaller_disk_is_refused_with_the_bytes_it_lacks_unless_things_may_shrink_and_fit() {
     let disks = [to_device(SDA, "disk0", "NEW", 6000)];
-    let message = refused(&small(), &disks, &with(Room::Grow));
+    let message = refused(&small(), &disks, &with(ResizePolicy::Grow));
     assert!(message.contains("serial NEW is too small"), "{message}");
     assert!(message.contains("it has 5.9 GiB, and 2.9 GiB more are needed"), "{message}");
-    let image = refused(&small(), &[to_image(SDA, "disk0", 6000)], &with(Room::Grow));
+    let image = refused(&small(), &[to_image(SDA, "disk0", 6000)], &with(ResizePolicy::Grow));
     assert!(image.contains("set `size = \"9G\"`"), "{image}");
     assert!(message.contains("room = \"fit\""), "{message}");
-    let rebuild = planned(&small(), &disks, &with(Room::Fit));
+    let rebuild = planned(&small(), &disks, &with(ResizePolicy::Fit));
     let (_, start, size) = places(&fed(&rebuild.actions, "partition:disk0"))[2];
     assert!((start + size) * 512 <= 6000 * (1 << 20) - 33 * 512);
-    let message = refused(&small(), &[to_device(SDA, "disk0", "NEW", 3600)], &with(Room::Fit));
+    let message = refused(&small(), &[to_device(SDA, "disk0", "NEW", 3600)], &with(ResizePolicy::Fit));
     assert!(message.contains("even with its file systems made smaller"), "{message}");
 }
 
@@ -118,7 +124,7 @@ fn an_extended_partition_grows_with_the_logical_one_in_it() {
         }
     }
     machine.fstab("UUID=r", "/", &root);
-    let rebuild = planned(&machine, &[to_image(&disk, "disk0", 2000)], &with(Room::Grow));
+    let rebuild = planned(&machine, &[to_image(&disk, "disk0", 2000)], &with(ResizePolicy::Grow));
     let places: Vec<_> = places(&fed(&rebuild.actions, "partition:disk0"))
         .into_iter()
         .map(|(number, start, size)| (number, start / 2048, size / 2048))
@@ -129,8 +135,9 @@ fn an_extended_partition_grows_with_the_logical_one_in_it() {
 #[test]
 fn everything_is_made_in_the_order_in_which_it_rests_on_each_other() {
     let disks = [to_device(SDA, "disk0", "A", 10_000), to_device(SDB, "disk1", "B", 10_000)];
-    let rebuild = planned(&layered(), &disks, &with(Room::Keep));
-    let before: Vec<&Action> = rebuild.actions.iter().filter(|action| action.stage < Stage::Boot).collect();
+    let rebuild = planned(&layered(), &disks, &with(ResizePolicy::Keep));
+    let before: Vec<&PlanAction> =
+        rebuild.actions.iter().filter(|action| action.stage < RestoreStage::Boot).collect();
     let before: Vec<&str> = before.iter().map(|action| action.id.as_str()).collect();
     assert_eq!(
         before,
@@ -173,7 +180,7 @@ fn everything_is_made_in_the_order_in_which_it_rests_on_each_other() {
 #[test]
 fn room_that_a_group_gains_goes_to_the_root_and_what_was_free_stays_free() {
     let disks = [to_image(SDA, "disk0", 12_000), to_image(SDB, "disk1", 11_000)];
-    let rebuild = planned(&layered(), &disks, &with(Room::Grow));
+    let rebuild = planned(&layered(), &disks, &with(ResizePolicy::Grow));
     // The second disk gains less: 11,000 MiB less 9,501 in use and the table's copy.
     let lines = shown(&rebuild.actions);
     let extend = lines.iter().find(|line| line.contains("lvextend")).unwrap();
@@ -184,15 +191,15 @@ fn room_that_a_group_gains_goes_to_the_root_and_what_was_free_stays_free() {
 fn what_would_stop_a_rebuild_is_known_at_the_backup() {
     let mut state = layered().state;
     let device = state.storage.fstab.iter().find(|entry| entry.target == "/").unwrap().device.clone();
-    state.storage.mounts.push(Mount { target: "/".into(), device, ..Mount::default() });
-    assert!(obstacle(&state).is_none());
+    state.storage.mounts.push(CapturedMount { target: "/".into(), device, ..CapturedMount::default() });
+    assert!(rebuild_blocker(&state).is_none());
     state.storage.volume_groups[0].devices.clear();
-    assert!(matches!(obstacle(&state), Some(RebuildError::NotCaptured { .. })));
+    assert!(matches!(rebuild_blocker(&state), Some(RebuildError::NotCaptured { .. })));
 }
 
 #[test]
 fn a_mirror_comes_back_on_one_disk() {
-    let rebuild = planned(&layered(), &[to_device(SDA, "disk0", "A", 10_000)], &with(Room::Keep));
+    let rebuild = planned(&layered(), &[to_device(SDA, "disk0", "A", 10_000)], &with(ResizePolicy::Keep));
     assert!(shown(&rebuild.actions).iter().any(|line| line.ends_with(" %{disk0:2} missing")));
     assert!(rebuild.warnings.iter().any(|warning| warning.contains("1 of its 2 members")));
 }
@@ -203,13 +210,13 @@ fn a_disk_that_is_needed_must_be_replaced_and_another_may_be_left_out() {
     let data = machine.disk("sdb", 1000, "gpt");
     let srv = machine.part(&data, 1, 1, 900, fs("zfs", "3", 1));
     machine.fstab("UUID=3", "/srv", &srv);
-    let message = refused(&machine, &[to_image(SDB, "disk0", 2000)], &Options::default());
+    let message = refused(&machine, &[to_image(SDB, "disk0", 2000)], &RebuildOptions::default());
     assert!(message.starts_with("/ was on the disk /dev/sda, which no entry"), "{message}");
-    let rebuild = planned(&machine, &[to_image(SDA, "disk0", 20_000)], &Options::default());
+    let rebuild = planned(&machine, &[to_image(SDA, "disk0", 20_000)], &RebuildOptions::default());
     assert!(ids(&rebuild.actions).contains(&"fstab:left-out"));
     assert!(rebuild.warnings.iter().any(|warning| warning.starts_with("/srv was on the disk")));
     let both = [to_image(SDA, "disk0", 20_000), to_image(SDB, "disk1", 2000)];
-    let message = refused(&machine, &both, &Options::default());
+    let message = refused(&machine, &both, &RebuildOptions::default());
     assert!(message.starts_with("/srv held a file system of the type zfs"), "{message}");
 }
 
@@ -217,13 +224,13 @@ fn a_disk_that_is_needed_must_be_replaced_and_another_may_be_left_out() {
 fn no_disk_is_taken_twice_or_against_its_protection() {
     let machine = layered();
     let twice = [to_device(SDA, "disk0", "A", 10_000), to_device(SDB, "disk1", "A", 10_000)];
-    assert!(refused(&machine, &twice, &Options::default()).contains("appears twice"));
+    assert!(refused(&machine, &twice, &RebuildOptions::default()).contains("appears twice"));
     let protected = vec![DiskIdentity { serial: Some("A".into()), ..DiskIdentity::default() }];
-    let options = Options { protected, ..Options::default() };
+    let options = RebuildOptions { protected, ..RebuildOptions::default() };
     let message = refused(&machine, &twice[..1], &options);
     assert!(message.starts_with("serial A is protected"), "{message}");
     let unknown = [to_device("disk:serial-other", "disk0", "A", 10_000)];
-    assert!(refused(&machine, &unknown, &Options::default()).contains("had no disk"));
+    assert!(refused(&machine, &unknown, &RebuildOptions::default()).contains("had no disk"));
 }
 
 #[test]
@@ -258,8 +265,8 @@ fn names_that_could_be_taken_for_something_else_are_refused() {
     ] {
         let mut machine = small();
         tamper(&mut machine);
-        match try_plan(&machine, &[to_image(SDA, "disk0", 20_000)], &Options::default()) {
-            Err(RebuildError::Hostile { what: found, .. }) => assert_eq!(found, what),
+        match try_plan(&machine, &[to_image(SDA, "disk0", 20_000)], &RebuildOptions::default()) {
+            Err(RebuildError::InvalidName { what: found, .. }) => assert_eq!(found, what),
             other => assert!(what.is_empty(), "{what}: {other:?}"),
         }
     }
@@ -267,9 +274,9 @@ fn names_that_could_be_taken_for_something_else_are_refused() {
 
 #[test]
 fn fstab_names_no_kernel_names_afterwards() {
-    let rebuild = planned(&small(), &[to_image(SDA, "disk0", 20_000)], &Options::default());
+    let rebuild = planned(&small(), &[to_image(SDA, "disk0", 20_000)], &RebuildOptions::default());
     let fstab = rebuild.actions.iter().find(|action| action.id == "fstab").unwrap();
-    let Operation::RewriteFile { rewrite, .. } = &fstab.operation else { panic!() };
+    let ActionOperation::RewriteFile { rewrite, .. } = &fstab.operation else { panic!() };
     let new = rewrite.apply(b"/dev/sda2 / ext4 defaults 0 1\nUUID=2222-swap none swap sw 0 0\n");
     assert_eq!(new, b"UUID=1111-root / ext4 defaults 0 1\nUUID=2222-swap none swap sw 0 0\n");
 }
@@ -279,10 +286,14 @@ fn fstab_names_no_subvolume_by_its_number_afterwards() {
     let mut machine = small();
     let storage = &mut machine.state.storage;
     storage.fstab[0].options = vec!["noatime".into(), "subvolid=257".into()];
-    storage.mounts.push(Mount { target: "/".into(), fs_root: "/@".into(), ..Mount::default() });
-    let rebuild = planned(&machine, &[to_image(SDA, "disk0", 20_000)], &Options::default());
+    storage.mounts.push(CapturedMount {
+        target: "/".into(),
+        fs_root: "/@".into(),
+        ..CapturedMount::default()
+    });
+    let rebuild = planned(&machine, &[to_image(SDA, "disk0", 20_000)], &RebuildOptions::default());
     let fstab = rebuild.actions.iter().find(|action| action.id == "fstab:subvolumes").unwrap();
-    let Operation::RewriteFile { rewrite, .. } = &fstab.operation else { panic!() };
+    let ActionOperation::RewriteFile { rewrite, .. } = &fstab.operation else { panic!() };
     assert_eq!(
         rewrite.apply(b"UUID=1 / btrfs noatime,subvolid=257 0 0\n"),
         b"UUID=1 / btrfs noatime,subvol=/@ 0 0\n"
@@ -292,13 +303,16 @@ fn fstab_names_no_subvolume_by_its_number_afterwards() {
 #[test]
 fn boot_loaders_are_installed_where_they_were_and_at_the_removable_path() {
     let mut machine = small();
-    let loader =
-        |platform: &str| Loader { name: "grub".into(), platform: platform.into(), ..Loader::default() };
+    let loader = |platform: &str| BootLoader {
+        name: "grub".into(),
+        platform: platform.into(),
+        ..BootLoader::default()
+    };
     machine.state.boot.loaders = vec![loader("bios"), loader("efi")];
     machine.state.host.os.id = "debian".into();
     machine.state.boot.initramfs = Some(Default::default());
     machine.state.boot.initramfs.as_mut().unwrap().tool = "initramfs-tools".into();
-    let options = Options { firmware: Firmware::Uefi, ..Options::default() };
+    let options = RebuildOptions { firmware: Firmware::Uefi, ..RebuildOptions::default() };
     let lines = shown(&planned(&machine, &[to_device(SDA, "disk0", "A", 20_000)], &options).actions);
     for expected in [
         "chroot /mnt/new grub-install --target=i386-pc --no-floppy %{disk0}",
@@ -308,24 +322,24 @@ fn boot_loaders_are_installed_where_they_were_and_at_the_removable_path() {
     ] {
         assert!(lines.iter().any(|line| line == expected), "{expected}\n{}", lines.join("\n"));
     }
-    let same = Options { is_same_hardware: true, ..Options::default() };
+    let same = RebuildOptions { is_same_hardware: true, ..RebuildOptions::default() };
     let rebuild = planned(&machine, &[to_device(SDA, "disk0", "A", 20_000)], &same);
     assert!(!ids(&rebuild.actions).contains(&"initramfs"));
 }
 
 #[test]
 fn an_interface_keeps_its_name_on_another_card() {
-    let interfaces = vec![InterfaceHere { name: "enp3s0".into(), mac: "52:54:00:00:00:01".into() }];
-    let options = Options { interfaces, ..Options::default() };
+    let interfaces = vec![InterfaceMapping { name: "enp3s0".into(), mac: "52:54:00:00:00:01".into() }];
+    let options = RebuildOptions { interfaces, ..RebuildOptions::default() };
     let rebuild = planned(&small(), &[to_image(SDA, "disk0", 20_000)], &options);
     let action = rebuild.actions.iter().find(|action| action.id == "network:enp3s0").unwrap();
-    let Operation::WriteFile { contents, path, .. } = &action.operation else { panic!() };
+    let ActionOperation::WriteFile { contents, path, .. } = &action.operation else { panic!() };
     assert_eq!(path, "/etc/systemd/network/10-lifeboat-enp3s0.link");
     assert_eq!(contents, "[Match]\nMACAddress=52:54:00:00:00:01\nPath=*\n\n[Link]\nName=enp3s0\n");
 }
 
 /// Whether the release of `action` has an effect if the machine's tools print `says`.
-fn is_taken_down(action: &Action, tool: &str, says: &str, down: &str) -> bool {
+fn is_taken_down(action: &PlanAction, tool: &str, says: &str, down: &str) -> bool {
     use std::os::unix::fs::PermissionsExt as _;
     let dir = tempfile::tempdir().unwrap();
     let mark = dir.path().join("down");
@@ -342,10 +356,10 @@ fn is_taken_down(action: &Action, tool: &str, says: &str, down: &str) -> bool {
         tool,
         if tool == down { format!("case \"$1\" in {word}) {touch};; *) {tell}\n;; esac") } else { tell },
     );
-    let mut bindings = crate::action::Bindings::default();
+    let mut bindings = crate::action::DiskBindings::default();
     bindings.bind("disk0", "/dev/target0");
     bindings.bind("disk1", "/dev/target1");
-    let command = bindings.command(&action.release[0]).unwrap();
+    let command = bindings.resolve_command(&action.release[0]).unwrap();
     let with = "PATH=$0:$PATH; export PATH; exec \"$@\"";
     let status =
         std::process::Command::new("sh").args(["-c", with]).arg(dir.path()).args(&command.argv).status();
@@ -356,7 +370,7 @@ fn is_taken_down(action: &Action, tool: &str, says: &str, down: &str) -> bool {
 #[test]
 fn what_the_running_machine_has_of_the_same_name_is_neither_taken_nor_taken_down() {
     let disks = [to_device(SDA, "disk0", "A", 10_000), to_device(SDB, "disk1", "B", 10_000)];
-    let rebuild = planned(&layered(), &disks, &with(Room::Keep));
+    let rebuild = planned(&layered(), &disks, &with(ResizePolicy::Keep));
     let array = "MD_LEVEL=raid1\nMD_UUID=aa:bb\nMD_DEVICE_dev_a_ROLE=0\nMD_DEVICE_dev_a_DEV=";
     for (id, tool, down, own, foreign) in [
         (
@@ -378,7 +392,7 @@ fn what_the_running_machine_has_of_the_same_name_is_neither_taken_nor_taken_down
         let own = if tool == "mdadm" { "/dev/target0p2" } else { own };
         assert!(is_taken_down(action, tool, &told(own), down), "{id}: {own}");
         assert!(!is_taken_down(action, tool, &told(foreign), down), "{id}: {foreign}");
-        let Some(crate::action::Check::Succeeds(check)) = &action.check else { panic!("{id}") };
+        let Some(crate::action::DoneCheck::Succeeds(check)) = &action.check else { panic!("{id}") };
         let test = &check.argv[2];
         assert!(
             action.release[0].argv[2].contains(test) || test.contains("VOLUMES"),
@@ -388,10 +402,10 @@ fn what_the_running_machine_has_of_the_same_name_is_neither_taken_nor_taken_down
 }
 
 /// The plan for `machine`, a variant of `layered`, after `change` was applied to each device.
-fn changed(mut machine: Machine, change: impl Fn(&mut DeviceKind)) -> Rebuild {
+fn changed(mut machine: Machine, change: impl Fn(&mut DeviceKind)) -> RebuildPlan {
     machine.state.storage.devices.iter_mut().for_each(|device| change(&mut device.kind));
     let disks = [to_image(SDA, "disk0", 10_000), to_image(SDB, "disk1", 10_000)];
-    planned(&machine, &disks, &with(Room::Keep))
+    planned(&machine, &disks, &with(ResizePolicy::Keep))
 }
 
 #[test]

@@ -4,9 +4,9 @@
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
-use engine::sys::mounts::Mounts;
+use engine::sys::mounts::MountTable;
 
-use crate::volume::{NAME, Planned, Removal, Runner, VolumeError, text};
+use crate::volume::{NAME, RemovalCommand, VolumeError, VolumeSnapshotPlan, VolumeToolRunner, text};
 
 /// The inode number of every subvolume's root directory.
 const TOP_INODE: u64 = 256;
@@ -14,11 +14,11 @@ const TOP_INODE: u64 = 256;
 pub(super) fn plan(
     source: &Path,
     name: &str,
-    mounts: &Mounts,
-    runner: &dyn Runner,
-) -> Result<Planned, VolumeError> {
-    let unfit = |why: &str| VolumeError::Unfit { path: source.to_owned(), why: why.to_owned() };
-    let mount = mounts.of(source).ok_or_else(|| unfit("it is not on a mounted file system"))?;
+    mounts: &MountTable,
+    runner: &dyn VolumeToolRunner,
+) -> Result<VolumeSnapshotPlan, VolumeError> {
+    let unfit = |why: &str| VolumeError::Unsupported { path: source.to_owned(), why: why.to_owned() };
+    let mount = mounts.containing(source).ok_or_else(|| unfit("it is not on a mounted file system"))?;
     if mount.kind != "btrfs" {
         return Err(unfit(&format!("it is on {}, not on btrfs", mount.kind)));
     }
@@ -31,17 +31,21 @@ pub(super) fn plan(
     let (from, to) = (text(origin)?, text(&place)?);
     let command =
         |words: &[&str]| ["btrfs", "subvolume"].iter().chain(words).map(|word| (*word).to_owned()).collect();
-    Ok(Planned {
+    Ok(VolumeSnapshotPlan {
         origin: origin.to_owned(),
         create: vec![command(&["snapshot", "-r", &from, &to])],
-        remove: vec![Removal::if_there(&place, command(&["delete", &to]))],
-        place,
+        remove: vec![RemovalCommand::if_exists(&place, command(&["delete", &to]))],
+        snapshot_path: place,
         missing: nested(origin, &from, runner)?,
     })
 }
 
 /// Subvolumes directly below `origin`.
-fn nested(origin: &Path, from: &str, runner: &dyn Runner) -> Result<Vec<(PathBuf, String)>, VolumeError> {
+fn nested(
+    origin: &Path,
+    from: &str,
+    runner: &dyn VolumeToolRunner,
+) -> Result<Vec<(PathBuf, String)>, VolumeError> {
     let shown = runner.run(&["btrfs", "subvolume", "show", from])?;
     let listed = runner.run(&["btrfs", "subvolume", "list", "-o", from])?;
     let below = names_below(&shown, &listed);

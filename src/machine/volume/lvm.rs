@@ -7,23 +7,23 @@
 use std::path::{Path, PathBuf};
 
 use engine::sys::block::is_block_device;
-use engine::sys::mounts::Mounts;
+use engine::sys::mounts::MountTable;
 use serde::Deserialize;
 
-use crate::volume::{Planned, Removal, Runner, VolumeError, text};
+use crate::volume::{RemovalCommand, VolumeError, VolumeSnapshotPlan, VolumeToolRunner, text};
 
 #[derive(Deserialize)]
-struct Report {
-    report: Vec<Rows>,
+struct LvsOutput {
+    report: Vec<LvsReport>,
 }
 
 #[derive(Deserialize)]
-struct Rows {
-    lv: Vec<Volume>,
+struct LvsReport {
+    lv: Vec<LvsRow>,
 }
 
 #[derive(Debug, Deserialize)]
-struct Volume {
+struct LvsRow {
     vg_name: String,
     lv_name: String,
     #[serde(default)]
@@ -35,22 +35,23 @@ pub(super) fn plan(
     name: &str,
     size: &str,
     mount_point: &Path,
-    mounts: &Mounts,
-    runner: &dyn Runner,
-) -> Result<Planned, VolumeError> {
+    mounts: &MountTable,
+    runner: &dyn VolumeToolRunner,
+) -> Result<VolumeSnapshotPlan, VolumeError> {
     if is_block_device(source) {
-        return of_device(source, name, size, runner);
+        return plan_device(source, name, size, runner);
     }
-    let unfit = |why: String| VolumeError::Unfit { path: source.to_owned(), why };
-    let mount = mounts.of(source).ok_or_else(|| unfit("it is not on a mounted file system".into()))?;
+    let unfit = |why: String| VolumeError::Unsupported { path: source.to_owned(), why };
+    let mount =
+        mounts.containing(source).ok_or_else(|| unfit("it is not on a mounted file system".into()))?;
     if !mount.source.starts_with("/dev/") {
         return Err(unfit(format!("it is on {}, not on a logical volume", mount.source)));
     }
     if mount.point.is_file() {
         return Err(unfit("it is a bind mount of a single file".into()));
     }
-    let mut snapshot = of_device(Path::new(&mount.source), name, size, runner)?;
-    let device = text(&snapshot.place)?;
+    let mut snapshot = plan_device(Path::new(&mount.source), name, size, runner)?;
+    let device = text(&snapshot.snapshot_path)?;
     let place = mount_point.join(device.trim_start_matches("/dev/").replace('/', "-"));
     let point = text(&place)?;
     // A snapshot of a mounted file system looks crashed. It is writable, so its journal can be replayed.
@@ -60,7 +61,7 @@ pub(super) fn plan(
         "btrfs" => "ro,subvolid=5",
         _ => "ro",
     };
-    Ok(Planned {
+    Ok(VolumeSnapshotPlan {
         origin: mount.point.clone(),
         create: vec![
             snapshot.create.remove(0),
@@ -68,23 +69,28 @@ pub(super) fn plan(
             command(&["mount", "-t", &mount.kind, "-o", options, &device, &point]),
         ],
         remove: vec![
-            Removal {
+            RemovalCommand {
                 while_there: None,
                 while_mounted: Some(place.clone()),
                 argv: command(&["umount", &point]),
             },
             snapshot.remove.remove(0),
-            Removal::if_there(&place, command(&["rmdir", &point])),
+            RemovalCommand::if_exists(&place, command(&["rmdir", &point])),
         ],
         // A bind mount shows only one directory of the volume.
-        place: place.components().chain(mount.root.components().skip(1)).collect(),
+        snapshot_path: place.components().chain(mount.root.components().skip(1)).collect(),
         missing: Vec::new(),
     })
 }
 
 /// The snapshot of the volume `device` as a device of its own, by one command to create it and one to remove
 /// it.
-fn of_device(device: &Path, name: &str, size: &str, runner: &dyn Runner) -> Result<Planned, VolumeError> {
+fn plan_device(
+    device: &Path,
+    name: &str,
+    size: &str,
+    runner: &dyn VolumeToolRunner,
+) -> Result<VolumeSnapshotPlan, VolumeError> {
     let listed =
         runner.run(&["lvs", "--reportformat", "json", "-o", "vg_name,lv_name,pool_lv", &text(device)?])?;
     let volume = volume(&listed)?;
@@ -100,11 +106,11 @@ fn of_device(device: &Path, name: &str, size: &str, runner: &dyn Runner) -> Resu
     create.push(&origin);
     let place = PathBuf::from(format!("/dev/{group}/{own}"));
     let argv = command(&["lvremove", "--yes", &format!("{group}/{own}")]);
-    Ok(Planned {
+    Ok(VolumeSnapshotPlan {
         origin: device.to_owned(),
         create: vec![command(&create)],
-        remove: vec![Removal::if_there(&place, argv)],
-        place,
+        remove: vec![RemovalCommand::if_exists(&place, argv)],
+        snapshot_path: place,
         missing: Vec::new(),
     })
 }
@@ -113,10 +119,10 @@ fn command(words: &[&str]) -> Vec<String> {
     words.iter().map(|word| (*word).to_owned()).collect()
 }
 
-fn volume(listed: &str) -> Result<Volume, VolumeError> {
+fn volume(listed: &str) -> Result<LvsRow, VolumeError> {
     let wrong = |what: String| VolumeError::Output { program: "lvs", what };
-    let report: Report = serde_json::from_str(listed).map_err(|error| wrong(error.to_string()))?;
-    let mut rows: Vec<Volume> = report.report.into_iter().flat_map(|rows| rows.lv).collect();
+    let report: LvsOutput = serde_json::from_str(listed).map_err(|error| wrong(error.to_string()))?;
+    let mut rows: Vec<LvsRow> = report.report.into_iter().flat_map(|rows| rows.lv).collect();
     match rows.len() {
         1 => Ok(rows.remove(0)),
         count => Err(wrong(format!("it lists {count} logical volumes"))),

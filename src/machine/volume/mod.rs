@@ -1,15 +1,15 @@
 //! File system snapshots as backup sources: created read-only, read under the original paths, then removed.
 //!
-//! A plan ([`Planned`]) describes how a snapshot is created, found and removed. Before any snapshot is
+//! A plan ([`VolumeSnapshotPlan`]) describes how a snapshot is created, found and removed. Before any snapshot is
 //! created, a record of how to remove them all is written to the state directory. If a run is killed, the
 //! record remains, and the job's next run first removes everything listed there. `btrfs`, `lvm` and `zfs`
-//! build their plans from their tools' output, through a [`Runner`] so that tests can use recorded output.
+//! build their plans from their tools' output, through a [`VolumeToolRunner`] so that tests can use recorded output.
 //!
 //! The walk reads contents from the snapshot, but paths, patterns and the files cache use the original names. A btrfs
 //! snapshot keeps inode numbers and change times, so unchanged files are not read again.
 //!
 //! A snapshot contains one file system, subvolume or dataset: other file systems mounted below it are not
-//! included. Those that are sources get their own snapshots; the others are listed in [`Planned::missing`].
+//! included. Those that are sources get their own snapshots; the others are listed in [`VolumeSnapshotPlan::missing`].
 
 mod btrfs;
 mod lvm;
@@ -20,10 +20,10 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use engine::base::monitor::Interrupt;
-use engine::sys::command::{Input, Invocation};
+use engine::sys::command::{ChildInput, Invocation};
 use engine::sys::error::SysError;
 use engine::sys::file::{atomic_write, create_private_dir, read_bounded, remove_if_present};
-use engine::sys::mounts::Mounts;
+use engine::sys::mounts::MountTable;
 use serde::{Deserialize, Serialize};
 
 const COMMAND_LIMIT: Duration = Duration::from_secs(600);
@@ -31,7 +31,7 @@ const RECORD_MAX_BYTES: u64 = 1 << 20;
 pub const NAME: &str = "lifeboat";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Method {
+pub enum SnapshotMethod {
     Btrfs,
     Zfs,
     Lvm {
@@ -50,19 +50,19 @@ pub enum Method {
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Planned {
+pub struct VolumeSnapshotPlan {
     /// The original directory that the snapshot covers.
     pub origin: PathBuf,
     /// Where the contents of `origin` appear in the snapshot.
-    pub place: PathBuf,
+    pub snapshot_path: PathBuf,
     pub create: Vec<Vec<String>>,
-    pub remove: Vec<Removal>,
+    pub remove: Vec<RemovalCommand>,
     /// Paths below `origin` that the snapshot does not include, each with the reason.
     pub missing: Vec<(PathBuf, String)>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Removal {
+pub struct RemovalCommand {
     /// Run only if this path exists; always if `None`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub while_there: Option<PathBuf>,
@@ -72,8 +72,8 @@ pub struct Removal {
     pub argv: Vec<String>,
 }
 
-impl Removal {
-    fn if_there(place: &Path, argv: Vec<String>) -> Self {
+impl RemovalCommand {
+    fn if_exists(place: &Path, argv: Vec<String>) -> Self {
         Self { while_there: Some(place.to_owned()), while_mounted: None, argv }
     }
 }
@@ -83,7 +83,7 @@ impl Removal {
 pub enum VolumeError {
     /// A source is not on a file system that this method supports.
     #[error("{path:?} cannot be backed up from a snapshot: {why}")]
-    Unfit { path: PathBuf, why: String },
+    Unsupported { path: PathBuf, why: String },
     #[error("`{command}` {how}")]
     Command { command: String, how: String },
     /// A program's output has an unknown format.
@@ -100,29 +100,29 @@ pub enum VolumeError {
     Record { path: PathBuf, source: io::Error },
 }
 
-pub trait Runner {
+pub trait VolumeToolRunner {
     /// Runs `argv` and returns its output; fails if the program does.
     fn run(&self, argv: &[&str]) -> Result<String, VolumeError>;
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct System {
+pub struct ProcessToolRunner {
     pub variables: Vec<(String, String)>,
     /// Stops running commands when set. Not used while snapshots are being removed.
     pub interrupt: Option<Interrupt>,
 }
 
-impl Runner for System {
+impl VolumeToolRunner for ProcessToolRunner {
     fn run(&self, argv: &[&str]) -> Result<String, VolumeError> {
         let (program, words) = argv.split_first().unwrap_or((&"", &[]));
-        let mut invocation = Invocation::new(*program, words.iter().copied()).within(COMMAND_LIMIT);
+        let mut invocation = Invocation::new(*program, words.iter().copied()).with_timeout(COMMAND_LIMIT);
         invocation = invocation.variable("LC_ALL", "C").without_secrets();
         for (name, value) in &self.variables {
             invocation = invocation.variable(name, value);
         }
         let failed = |how: String| VolumeError::Command { command: invocation.display(), how };
         let finished = invocation
-            .run(Input::Nothing, self.interrupt.as_ref())
+            .run(ChildInput::Nothing, self.interrupt.as_ref())
             .map_err(|error| failed(format!("cannot be run: {}", error.source)))?;
         if finished.is_success() { Ok(finished.text()) } else { Err(failed(finished.describe())) }
     }
@@ -130,39 +130,39 @@ impl Runner for System {
 
 /// Plans snapshots that contain all of `sources`, for `job`, with mount points below `mount_dir`.
 pub fn plan(
-    method: &Method,
+    method: &SnapshotMethod,
     sources: &[PathBuf],
     job: &str,
     mount_dir: &Path,
-    mounts: &Mounts,
-    runner: &dyn Runner,
-) -> Result<Vec<Planned>, VolumeError> {
-    let name = format!("{NAME}-{}", plain(job));
-    let mut planned: Vec<Planned> = Vec::new();
+    mounts: &MountTable,
+    runner: &dyn VolumeToolRunner,
+) -> Result<Vec<VolumeSnapshotPlan>, VolumeError> {
+    let name = format!("{NAME}-{}", sanitize(job));
+    let mut planned: Vec<VolumeSnapshotPlan> = Vec::new();
     for source in sources {
         let one = match method {
-            Method::Btrfs => btrfs::plan(source, &name, mounts, runner),
-            Method::Zfs => zfs::plan(source, &name, runner),
-            Method::Lvm { size } => {
-                lvm::plan(source, &name, size, &mount_dir.join(plain(job)), mounts, runner)
+            SnapshotMethod::Btrfs => btrfs::plan(source, &name, mounts, runner),
+            SnapshotMethod::Zfs => zfs::plan(source, &name, runner),
+            SnapshotMethod::Lvm { size } => {
+                lvm::plan(source, &name, size, &mount_dir.join(sanitize(job)), mounts, runner)
             }
-            Method::Commands { of, create, path, remove } => {
+            SnapshotMethod::Commands { of, create, path, remove } => {
                 if !source.starts_with(of) {
                     let why = format!("it is not below {}, which `of` names", of.display());
-                    return Err(VolumeError::Unfit { path: source.clone(), why });
+                    return Err(VolumeError::Unsupported { path: source.clone(), why });
                 }
                 let shell = |script: &String| vec!["sh".into(), "-c".into(), script.clone()];
-                let always = |argv| Removal { while_there: None, while_mounted: None, argv };
-                Ok(Planned {
+                let always = |argv| RemovalCommand { while_there: None, while_mounted: None, argv };
+                Ok(VolumeSnapshotPlan {
                     origin: of.clone(),
-                    place: path.clone(),
+                    snapshot_path: path.clone(),
                     create: create.iter().map(shell).collect(),
                     remove: remove.iter().map(shell).map(always).collect(),
                     missing: Vec::new(),
                 })
             }
         };
-        let mut one = match (one, holder(&mut planned, source)) {
+        let mut one = match (one, enclosing_snapshot(&mut planned, source)) {
             (Ok(one), _) => one,
             // For example `/boot` on a plain partition, which must not prevent the backup of `/`.
             (Err(_), Some(outer)) if outer.why_missing(source).is_some() => continue,
@@ -183,22 +183,27 @@ pub fn plan(
     Ok(planned)
 }
 
-impl Planned {
+impl VolumeSnapshotPlan {
     fn why_missing(&self, path: &Path) -> Option<&String> {
         self.missing.iter().find(|(gap, _)| path.starts_with(gap)).map(|(_, why)| why)
     }
 }
 
 /// The innermost snapshot above `path`, from which the walk reads that path.
-fn holder<'p>(planned: &'p mut [Planned], path: &Path) -> Option<&'p mut Planned> {
+fn enclosing_snapshot<'p>(
+    planned: &'p mut [VolumeSnapshotPlan],
+    path: &Path,
+) -> Option<&'p mut VolumeSnapshotPlan> {
     let above = planned.iter_mut().filter(|one| path.starts_with(&one.origin));
     above.max_by_key(|one| one.origin.as_os_str().len())
 }
 
 /// Reduces each snapshot's missing paths to those that affect the sources read from that snapshot.
-fn narrow_missing(planned: &mut [Planned], sources: &[PathBuf]) {
-    let origins: Vec<_> =
-        sources.iter().map(|source| holder(planned, source).map(|one| one.origin.clone())).collect();
+fn narrow_missing(planned: &mut [VolumeSnapshotPlan], sources: &[PathBuf]) {
+    let origins: Vec<_> = sources
+        .iter()
+        .map(|source| enclosing_snapshot(planned, source).map(|one| one.origin.clone()))
+        .collect();
     for one in planned {
         let own: Vec<&PathBuf> = sources
             .iter()
@@ -221,12 +226,12 @@ fn narrow_missing(planned: &mut [Planned], sources: &[PathBuf]) {
 /// Paths that the job includes but the snapshots do not. With `one_file_system`, the job excludes mounts
 /// that are not sources, but still includes subvolumes that are not mounted separately.
 pub fn missing(
-    planned: Vec<Planned>,
+    planned: Vec<VolumeSnapshotPlan>,
     sources: &[PathBuf],
-    mounts: &Mounts,
+    mounts: &MountTable,
     one_file_system: bool,
 ) -> Vec<(PathBuf, String)> {
-    let point = |path: &Path| mounts.of(path).map(|mount| &mount.point);
+    let point = |path: &Path| mounts.containing(path).map(|mount| &mount.point);
     let mut missing = Vec::new();
     for one in planned {
         let is_wanted =
@@ -237,15 +242,15 @@ pub fn missing(
 }
 
 /// Sanitises `job` for use in a snapshot name.
-fn plain(job: &str) -> String {
+fn sanitize(job: &str) -> String {
     let clean = |c: char| if c.is_ascii_alphanumeric() || "._-".contains(c) { c } else { '_' };
     job.chars().map(clean).collect()
 }
 
 /// The record of everything that must be removed.
 #[derive(Debug, Serialize, Deserialize)]
-struct Record {
-    removals: Vec<Removal>,
+struct RemovalRecord {
+    removals: Vec<RemovalCommand>,
 }
 
 /// Snapshots that have been created. Dropping this value removes them on a best-effort basis.
@@ -253,41 +258,44 @@ pub struct VolumeSnapshots<'r> {
     /// Pairs of an original directory and the snapshot directory to read instead.
     pub redirects: Vec<(PathBuf, PathBuf)>,
     record: PathBuf,
-    removals: Vec<Removal>,
-    runner: &'r dyn Runner,
+    removals: Vec<RemovalCommand>,
+    runner: &'r dyn VolumeToolRunner,
     is_removed: bool,
 }
 
 /// Removes a killed run's leftovers, as listed in `record`. Returns the number of commands run.
-pub fn clean(record: &Path, runner: &dyn Runner) -> Result<usize, VolumeError> {
+pub fn clean(record: &Path, runner: &dyn VolumeToolRunner) -> Result<usize, VolumeError> {
     let text = match read_bounded(record, RECORD_MAX_BYTES) {
         Ok(text) => text,
         Err(error) if error.is_not_found() => return Ok(0),
-        Err(source) => return Err(local("the record of snapshots cannot be read", source)),
+        Err(source) => return Err(local_error("the record of snapshots cannot be read", source)),
     };
-    let old: Record = serde_json::from_slice(&text)
+    let old: RemovalRecord = serde_json::from_slice(&text)
         .map_err(|error| VolumeError::Record { path: record.to_owned(), source: error.into() })?;
     let count = remove_all(&old.removals, runner)?;
-    remove_if_present(record).map_err(|source| local("the record of snapshots cannot be removed", source))?;
+    remove_if_present(record)
+        .map_err(|source| local_error("the record of snapshots cannot be removed", source))?;
     Ok(count)
 }
 
 /// Writes the removal commands to `record`, then creates the snapshots in `planned`.
 pub fn make<'r>(
-    planned: &[Planned],
+    planned: &[VolumeSnapshotPlan],
     record: &Path,
-    runner: &'r dyn Runner,
-    remover: &'r dyn Runner,
+    runner: &'r dyn VolumeToolRunner,
+    remover: &'r dyn VolumeToolRunner,
 ) -> Result<VolumeSnapshots<'r>, VolumeError> {
-    let removals: Vec<Removal> = planned.iter().rev().flat_map(|one| one.remove.iter().cloned()).collect();
-    let text = serde_json::to_vec_pretty(&Record { removals: removals.clone() })
+    let removals: Vec<RemovalCommand> =
+        planned.iter().rev().flat_map(|one| one.remove.iter().cloned()).collect();
+    let text = serde_json::to_vec_pretty(&RemovalRecord { removals: removals.clone() })
         .map_err(|error| VolumeError::Record { path: record.to_owned(), source: error.into() })?;
     if let Some(dir) = record.parent() {
-        create_private_dir(dir).map_err(|source| local("the state directory cannot be made", source))?;
+        create_private_dir(dir)
+            .map_err(|source| local_error("the state directory cannot be made", source))?;
     }
     atomic_write(record, &text)
-        .map_err(|source| local("the record of snapshots cannot be written", source))?;
-    let redirects = planned.iter().map(|one| (one.origin.clone(), one.place.clone())).collect();
+        .map_err(|source| local_error("the record of snapshots cannot be written", source))?;
+    let redirects = planned.iter().map(|one| (one.origin.clone(), one.snapshot_path.clone())).collect();
     let made = VolumeSnapshots {
         redirects,
         record: record.to_owned(),
@@ -307,7 +315,7 @@ impl VolumeSnapshots<'_> {
         self.is_removed = true;
         remove_all(&self.removals, self.runner)?;
         remove_if_present(&self.record)
-            .map_err(|source| local("the record of snapshots cannot be removed", source))
+            .map_err(|source| local_error("the record of snapshots cannot be removed", source))
     }
 }
 
@@ -321,7 +329,7 @@ impl Drop for VolumeSnapshots<'_> {
 }
 
 /// Runs the removals that are still needed. Continues after a failure, and returns the first error.
-fn remove_all(removals: &[Removal], runner: &dyn Runner) -> Result<usize, VolumeError> {
+fn remove_all(removals: &[RemovalCommand], runner: &dyn VolumeToolRunner) -> Result<usize, VolumeError> {
     let mut first = None;
     let mut count = 0;
     for removal in removals {
@@ -329,7 +337,7 @@ fn remove_all(removals: &[Removal], runner: &dyn Runner) -> Result<usize, Volume
         let is_mounted = removal
             .while_mounted
             .as_ref()
-            .is_none_or(|path| Mounts::of_system().is_ok_and(|mounts| mounts.has(path)));
+            .is_none_or(|path| MountTable::read().is_ok_and(|mounts| mounts.is_mount_point(path)));
         if !is_there || !is_mounted {
             continue;
         }
@@ -345,13 +353,13 @@ fn words(argv: &[String]) -> Vec<&str> {
     argv.iter().map(String::as_str).collect()
 }
 
-fn local(what: &str, source: SysError) -> VolumeError {
+fn local_error(what: &str, source: SysError) -> VolumeError {
     VolumeError::Local { what: what.to_owned(), source }
 }
 
 /// `path` as text, for the arguments of commands.
 fn text(path: &Path) -> Result<String, VolumeError> {
-    let not_text = || VolumeError::Unfit { path: path.to_owned(), why: "its path is not UTF-8".into() };
+    let not_text = || VolumeError::Unsupported { path: path.to_owned(), why: "its path is not UTF-8".into() };
     path.to_str().map(str::to_owned).ok_or_else(not_text)
 }
 

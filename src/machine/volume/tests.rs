@@ -12,7 +12,7 @@ struct Recorded {
     ran: RefCell<Vec<String>>,
 }
 
-impl Runner for Recorded {
+impl VolumeToolRunner for Recorded {
     fn run(&self, argv: &[&str]) -> Result<String, VolumeError> {
         let line = argv.join(" ");
         self.ran.borrow_mut().push(line.clone());
@@ -32,8 +32,12 @@ const MOUNTINFO: &[u8] = b"\
 32 22 254:2 /www /var/www rw - xfs /dev/mapper/vg0-srv rw\n\
 35 22 0:40 / /tank rw shared:7 - zfs tank rw,xattr\n";
 
-fn plan_for(method: Method, source: &str, runner: &Recorded) -> Result<Planned, VolumeError> {
-    let mounts = Mounts::parse(MOUNTINFO);
+fn plan_for(
+    method: SnapshotMethod,
+    source: &str,
+    runner: &Recorded,
+) -> Result<VolumeSnapshotPlan, VolumeError> {
+    let mounts = MountTable::parse(MOUNTINFO);
     let planned = plan(&method, &[source.into()], "night ly", Path::new("/state/mounts"), &mounts, runner)?;
     Ok(planned.into_iter().next().unwrap())
 }
@@ -44,9 +48,9 @@ fn lines(commands: &[Vec<String>]) -> Vec<String> {
 
 #[test]
 fn mounts_are_read_with_odd_names_and_the_longest_counts() {
-    let mounts = Mounts::parse(MOUNTINFO);
-    assert_eq!(mounts.of(Path::new("/srv/my files/x")).unwrap().source, "/dev/mapper/vg0-more");
-    assert_eq!(mounts.of(Path::new("/srvx")).unwrap().point, Path::new("/"));
+    let mounts = MountTable::parse(MOUNTINFO);
+    assert_eq!(mounts.containing(Path::new("/srv/my files/x")).unwrap().source, "/dev/mapper/vg0-more");
+    assert_eq!(mounts.containing(Path::new("/srvx")).unwrap().point, Path::new("/"));
     assert_eq!(mounts.below(Path::new("/srv")).collect::<Vec<_>>(), [Path::new("/srv/my files")]);
 }
 
@@ -54,7 +58,7 @@ fn mounts_are_read_with_odd_names_and_the_longest_counts() {
 fn a_logical_volume_is_snapshotted_mounted_and_removed_in_order() {
     let thick = r#"{"report":[{"lv":[{"vg_name":"vg0","lv_name":"srv","pool_lv":""}]}]}"#;
     let runner = Recorded { answers: vec![("lvs", thick)], ..Recorded::default() };
-    let planned = plan_for(Method::Lvm { size: "10%ORIGIN".into() }, "/srv/www", &runner).unwrap();
+    let planned = plan_for(SnapshotMethod::Lvm { size: "10%ORIGIN".into() }, "/srv/www", &runner).unwrap();
     assert_eq!(
         lines(&planned.create),
         [
@@ -68,23 +72,24 @@ fn a_logical_volume_is_snapshotted_mounted_and_removed_in_order() {
     assert_eq!(lines(&removals)[1], "lvremove --yes vg0/lifeboat-night_ly-srv");
     assert_eq!(planned.origin, Path::new("/srv"));
     assert!(planned.missing.is_empty(), "the mount below lies in no source");
-    let whole = plan_for(Method::Lvm { size: "5G".into() }, "/srv", &runner).unwrap();
+    let whole = plan_for(SnapshotMethod::Lvm { size: "5G".into() }, "/srv", &runner).unwrap();
     assert_eq!(whole.missing.len(), 1, "{:?}", whole.missing);
     let thin = r#"{"report":[{"lv":[{"vg_name":"vg0","lv_name":"root","pool_lv":"pool"}]}]}"#;
     let runner = Recorded { answers: vec![("lvs", thin)], ..Recorded::default() };
-    let planned = plan_for(Method::Lvm { size: "5G".into() }, "/etc", &runner).unwrap();
+    let planned = plan_for(SnapshotMethod::Lvm { size: "5G".into() }, "/etc", &runner).unwrap();
     assert!(lines(&planned.create)[0].ends_with("--setactivationskip n vg0/root"), "{:?}", planned.create);
-    let error = plan_for(Method::Lvm { size: "5G".into() }, "/tank/a", &Recorded::default()).unwrap_err();
+    let error =
+        plan_for(SnapshotMethod::Lvm { size: "5G".into() }, "/tank/a", &Recorded::default()).unwrap_err();
     assert!(error.to_string().contains("not on a logical volume"), "{error}");
 }
 
 #[test]
 fn on_one_file_system_only_what_is_mounted_by_itself_is_not_missed() {
-    let mounts = Mounts::parse(MOUNTINFO);
+    let mounts = MountTable::parse(MOUNTINFO);
     let places = ["/srv/my files", "/srv/my files/inner", "/srv/www/inner"];
     let planned = || {
         let missing = places.map(|place| (place.into(), String::new())).to_vec();
-        vec![Planned { origin: "/srv".into(), missing, ..Planned::default() }]
+        vec![VolumeSnapshotPlan { origin: "/srv".into(), missing, ..VolumeSnapshotPlan::default() }]
     };
     let missed =
         |one| missing(planned(), &[], &mounts, one).into_iter().map(|(path, _)| path).collect::<Vec<_>>();
@@ -97,17 +102,17 @@ fn a_dataset_is_found_by_the_longest_mount_point() {
     let listed = "rpool\t/rpool\tyes\ntank\t/tank\tyes\ntank/home\t/tank/home\tyes\n\
                   tank/off\t/tank/home/x\tno\n";
     let runner = Recorded { answers: vec![("zfs list", listed)], ..Recorded::default() };
-    let planned = plan_for(Method::Zfs, "/tank/home/x/y", &runner).unwrap();
+    let planned = plan_for(SnapshotMethod::Zfs, "/tank/home/x/y", &runner).unwrap();
     assert_eq!(lines(&planned.create), ["zfs snapshot tank/home@lifeboat-night_ly"]);
-    assert_eq!(planned.place, Path::new("/tank/home/.zfs/snapshot/lifeboat-night_ly"));
+    assert_eq!(planned.snapshot_path, Path::new("/tank/home/.zfs/snapshot/lifeboat-night_ly"));
     assert_eq!(planned.remove[0].argv.join(" "), "zfs destroy tank/home@lifeboat-night_ly");
-    assert!(plan_for(Method::Zfs, "/srv", &runner).is_err());
-    let error = plan_for(Method::Btrfs, "/srv/www", &runner).unwrap_err();
+    assert!(plan_for(SnapshotMethod::Zfs, "/srv", &runner).is_err());
+    let error = plan_for(SnapshotMethod::Btrfs, "/srv/www", &runner).unwrap_err();
     assert!(error.to_string().contains("on xfs, not on btrfs"), "{error}");
 }
 
-fn commands(of: &str) -> Method {
-    Method::Commands {
+fn commands(of: &str) -> SnapshotMethod {
+    SnapshotMethod::Commands {
         of: of.into(),
         create: vec!["make it".into()],
         path: "/snap".into(),
@@ -152,11 +157,11 @@ fn snapshots_are_removed_whatever_happens_and_a_killed_run_leaves_a_record() {
     assert!(plan_for(commands("/other"), "/srv", &runner).is_err());
 }
 
-fn on_lvm(sources: &[PathBuf]) -> Vec<Planned> {
+fn on_lvm(sources: &[PathBuf]) -> Vec<VolumeSnapshotPlan> {
     let listed = r#"{"report":[{"lv":[{"vg_name":"vg0","lv_name":"lv"}]}]}"#;
     let runner = Recorded { answers: vec![("lvs", listed)], ..Recorded::default() };
-    let method = Method::Lvm { size: "5G".into() };
-    plan(&method, sources, "job", Path::new("/state"), &Mounts::parse(MOUNTINFO), &runner).unwrap()
+    let method = SnapshotMethod::Lvm { size: "5G".into() };
+    plan(&method, sources, "job", Path::new("/state"), &MountTable::parse(MOUNTINFO), &runner).unwrap()
 }
 
 #[test]
@@ -165,7 +170,7 @@ fn a_source_on_another_volume_gets_a_snapshot_or_is_reported() {
         let sources = ["/", "/etc", "/srv", unfit].map(PathBuf::from);
         let planned = on_lvm(&sources);
         assert_eq!(planned.iter().map(|one| &one.origin).collect::<Vec<_>>(), [&sources[0], &sources[2]]);
-        let missed = missing(planned, &sources, &Mounts::parse(MOUNTINFO), true);
+        let missed = missing(planned, &sources, &MountTable::parse(MOUNTINFO), true);
         assert_eq!(missed, [(unfit.into(), "it is on a separate mount".into())]);
     }
 }
@@ -173,6 +178,6 @@ fn a_source_on_another_volume_gets_a_snapshot_or_is_reported() {
 #[test]
 fn a_bind_mount_is_read_from_its_own_directory_of_a_shared_snapshot() {
     let planned = on_lvm(&["/srv".into(), "/var/www".into()]);
-    assert_eq!(planned[1].place, planned[0].place.join("www"));
+    assert_eq!(planned[1].snapshot_path, planned[0].snapshot_path.join("www"));
     assert!(planned[1].create.is_empty() && planned[1].remove.is_empty());
 }

@@ -2,14 +2,18 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::volume::{Planned, Removal, Runner, VolumeError};
+use crate::volume::{RemovalCommand, VolumeError, VolumeSnapshotPlan, VolumeToolRunner};
 
-pub(super) fn plan(source: &Path, name: &str, runner: &dyn Runner) -> Result<Planned, VolumeError> {
+pub(super) fn plan(
+    source: &Path,
+    name: &str,
+    runner: &dyn VolumeToolRunner,
+) -> Result<VolumeSnapshotPlan, VolumeError> {
     let listed = runner.run(&["zfs", "list", "-H", "-t", "filesystem", "-o", "name,mountpoint,mounted"])?;
     let datasets = datasets(&listed);
     let own = datasets.iter().filter(|(_, point)| source.starts_with(point));
     let Some((dataset, point)) = own.max_by_key(|(_, point)| point.as_os_str().len()) else {
-        return Err(VolumeError::Unfit {
+        return Err(VolumeError::Unsupported {
             path: source.to_owned(),
             why: "it is not in a mounted ZFS dataset".into(),
         });
@@ -17,11 +21,11 @@ pub(super) fn plan(source: &Path, name: &str, runner: &dyn Runner) -> Result<Pla
     let snapshot = format!("{dataset}@{name}");
     let place = point.join(".zfs/snapshot").join(name);
     let command = |words: &[&str]| words.iter().map(|word| (*word).to_owned()).collect();
-    Ok(Planned {
+    Ok(VolumeSnapshotPlan {
         origin: point.clone(),
         create: vec![command(&["zfs", "snapshot", &snapshot])],
-        remove: vec![Removal::if_there(&place, command(&["zfs", "destroy", &snapshot]))],
-        place,
+        remove: vec![RemovalCommand::if_exists(&place, command(&["zfs", "destroy", &snapshot]))],
+        snapshot_path: place,
         missing: Vec::new(),
     })
 }

@@ -8,28 +8,28 @@ use engine::sys::file::{read_json, write_json};
 
 const FILE: &str = "acknowledged.json";
 const FILE_MAX_BYTES: u64 = 1 << 20;
-const KEPT_MAX: usize = 10_000;
+const ENTRIES_MAX: usize = 10_000;
 
 /// Hashes of the occurrence keys, the newest first.
 #[derive(Clone, Debug, Default)]
-pub struct Acknowledged(Vec<String>);
+pub struct AcknowledgedProblems(Vec<String>);
 
-impl Acknowledged {
+impl AcknowledgedProblems {
     pub fn load(state: &Path) -> Self {
         Self(read_json(&state.join(FILE), FILE_MAX_BYTES).unwrap_or_default())
     }
 
-    pub fn has(&self, occasion: &str) -> bool {
-        self.0.contains(&hash(occasion))
+    pub fn has(&self, occurrence: &str) -> bool {
+        self.0.contains(&hash(occurrence))
     }
 
-    pub fn add(state: &Path, occasion: &str) -> SysResult<()> {
+    pub fn add(state: &Path, occurrence: &str) -> SysResult<()> {
         let all: Vec<String> =
-            [hash(occasion)].into_iter().chain(Self::load(state).0).take(KEPT_MAX).collect();
+            [hash(occurrence)].into_iter().chain(Self::load(state).0).take(ENTRIES_MAX).collect();
         write_json(&state.join(FILE), &all)
     }
 }
 
-fn hash(occasion: &str) -> String {
-    blake3::hash(occasion.as_bytes()).to_hex()[..32].to_owned()
+fn hash(occurrence: &str) -> String {
+    blake3::hash(occurrence.as_bytes()).to_hex()[..32].to_owned()
 }

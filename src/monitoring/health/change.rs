@@ -4,19 +4,19 @@
 //! and the last snapshot before it is retained, until somebody acknowledges it.
 
 mod area;
+mod classify;
 mod compare;
 mod dumps;
-mod fate;
+pub mod history;
 mod names;
-pub mod trail;
 
-use engine::repo::snapshot::{Snapshot, Statistics, Suspicion};
+use engine::repo::snapshot::{Snapshot, SnapshotStats, Suspicion};
 use engine::sys::error::show_path;
 use engine::text::format;
 
-use crate::health::change::area::{Amount, Area};
-use crate::health::change::compare::Comparison;
-use crate::health::record::{Figures, Record};
+use crate::health::change::area::{AreaChanges, FileTally};
+use crate::health::change::compare::BackupDiff;
+use crate::health::record::{RunMetrics, TaskHistory};
 
 /// With fewer new bytes, headers and padding say more about the stored size than the contents do.
 const COMPRESSED_MIN_BYTES: u64 = 512 << 10;
@@ -31,11 +31,11 @@ const DELETED_MANY: u64 = 200;
 const LARGE_BYTES: u64 = 1 << 20;
 
 /// The change metrics of a backup, for monitoring. `before` has the job's earlier backups.
-pub fn measure(before: Option<&Record>, counts: &Statistics) -> Figures {
+pub fn measure(before: Option<&TaskHistory>, counts: &SnapshotStats) -> RunMetrics {
     let changed = counts.files_new + counts.files_changed;
     let bytes_before = before.and_then(|before| before.done.as_ref()?.figures.source_bytes);
     let replaced = |before: u64| counts.new_bytes.saturating_sub(counts.total_bytes.saturating_sub(before));
-    Figures {
+    RunMetrics {
         source_bytes: Some(counts.total_bytes),
         source_files: Some(changed + counts.files_unmodified),
         changed_files: Some(changed),
@@ -47,23 +47,23 @@ pub fn measure(before: Option<&Record>, counts: &Statistics) -> Figures {
             .then(|| counts.stored_bytes.saturating_mul(100) / counts.new_bytes),
         stored_bytes: Some(counts.stored_bytes),
         disguised_files: Some(counts.files_disguised).filter(|count| *count > 0),
-        ..Figures::default()
+        ..RunMetrics::default()
     }
 }
 
 /// The kind of suspected loss, and a description with the numbers.
-type Loss = (Suspicion, String);
+type SuspectedLoss = (Suspicion, String);
 
 /// The loss among the files of `snapshot`, if any, and how many were replaced by high-entropy data. The pair counts
 /// such files in recent backups: those that raised no alarm, and those that did.
-fn of_files(
+fn detect_file_loss(
     snapshot: &Snapshot,
-    mut comparison: Comparison<'_>,
-    (earlier, spoiled): (u64, u64),
-) -> (Option<Loss>, u64) {
+    mut comparison: BackupDiff<'_>,
+    (earlier, already_reported): (u64, u64),
+) -> (Option<SuspectedLoss>, u64) {
     let areas = comparison.areas();
     let of_dump = comparison.shrunk.take().map(|text| (Suspicion::Shrunk, text));
-    let is_touched = |area: &Area| {
+    let is_touched = |area: &AreaChanges| {
         area.encrypted.files + area.overwritten.files > 0 || area.deleted.files > area.added.files
     };
     if !areas.iter().any(is_touched) {
@@ -72,57 +72,58 @@ fn of_files(
     comparison.count_before();
     let example =
         comparison.example.as_ref().map(|path| format!(" (see {})", show_path(path))).unwrap_or_default();
-    let judge = |areas: Vec<Area>| {
+    let classify = |areas: Vec<AreaChanges>| {
         let (all, parts) = areas.split_first()?;
-        if let Some(text) = encrypted(all, earlier) {
+        if let Some(text) = describe_encrypted(all, earlier) {
             let is_disguised = snapshot.statistics.files_disguised * 2 > all.encrypted.files;
             return Some((
                 if is_disguised { Suspicion::Disguised } else { Suspicion::Incompressible },
                 text + &example,
             ));
         }
-        if let Some(text) = areas.iter().find_map(overwritten) {
+        if let Some(text) = areas.iter().find_map(describe_overwritten) {
             return Some((Suspicion::ManyFiles, text + &example));
         }
-        let of_part =
-            |area: &Area| Some(format!("in {}, {}", show_path(&area.path), deleted(area, 50, spoiled)?));
-        let text = parts.iter().find_map(linked).or_else(|| parts.iter().find_map(of_part));
-        Some((Suspicion::Shrunk, text.or_else(|| deleted(all, 10, spoiled))?))
+        let of_part = |area: &AreaChanges| {
+            Some(format!("in {}, {}", show_path(&area.path), describe_deleted(area, 50, already_reported)?))
+        };
+        let text = parts.iter().find_map(describe_symlinked).or_else(|| parts.iter().find_map(of_part));
+        Some((Suspicion::Shrunk, text.or_else(|| describe_deleted(all, 10, already_reported))?))
     };
-    let loss = judge(comparison.areas()).and_then(|_| {
+    let loss = classify(comparison.areas()).and_then(|_| {
         comparison.find_duplicates();
-        judge(comparison.areas())
+        classify(comparison.areas())
     });
     (loss.or(of_dump), areas[0].encrypted.files)
 }
 
-fn encrypted(area: &Area, earlier: u64) -> Option<String> {
-    let Amount { files, bytes } = area.encrypted;
+fn describe_encrypted(area: &AreaChanges, earlier: u64) -> Option<String> {
+    let FileTally { files, bytes } = area.encrypted;
     let is_much = files >= 3 && files * 5 >= area.before.files
         || files >= 2 && bytes >= LARGE_BYTES.max(area.before.bytes / 4);
     (files >= ENCRYPTED_MIN || files > 0 && files + earlier >= 2 * ENCRYPTED_MIN || is_much)
         .then(|| format!("{} files were replaced by noise, as if encrypted", format::count(files + earlier)))
 }
 
-fn linked(area: &Area) -> Option<String> {
+fn describe_symlinked(area: &AreaChanges) -> Option<String> {
     (area.is_link && area.deleted.files * 2 > area.before.files).then(|| {
         let (path, files) = (show_path(&area.path), format::counted(area.deleted.files, "file", "files"));
         format!("{path}, which had {files}, is a link now; add its destination to `sources`, or it is not backed up")
     })
 }
 
-fn overwritten(area: &Area) -> Option<String> {
-    let Amount { files, bytes } = area.overwritten;
+fn describe_overwritten(area: &AreaChanges) -> Option<String> {
+    let FileTally { files, bytes } = area.overwritten;
     (files >= (area.before.files / 10).clamp(20, 200) || bytes > LARGE_BYTES.max(area.before.bytes / 2))
         .then(|| format!("{} emptied or made unreadable", format::counted(files, "file was", "files were")))
 }
 
 /// Areas with fewer than `files_min` files often shrink by half in normal use. Deleting files that were already
 /// reported as encrypted is not a new loss.
-fn deleted(area: &Area, files_min: u64, spoiled: u64) -> Option<String> {
-    let Area { before, deleted, added, .. } = area;
+fn describe_deleted(area: &AreaChanges, files_min: u64, already_reported: u64) -> Option<String> {
+    let AreaChanges { before, deleted, added, .. } = area;
     let (files, bytes) = (
-        deleted.files.saturating_sub(added.files + spoiled.min(area.deleted_noise)),
+        deleted.files.saturating_sub(added.files + already_reported.min(area.deleted_high_entropy)),
         deleted.bytes.saturating_sub(added.bytes),
     );
     let is_large = bytes > LARGE_BYTES.max(before.bytes / 2) && files >= 2;
@@ -137,15 +138,19 @@ fn deleted(area: &Area, files_min: u64, spoiled: u64) -> Option<String> {
 
 /// Detects a loss inside disk images, streams and other files that cannot be classified from their first and last
 /// bytes: a quarter of the job's data has become incompressible.
-fn of_opaque(before: &Record, counts: &Statistics, understood_bytes: u64) -> Option<Loss> {
+fn detect_opaque_loss(
+    before: &TaskHistory,
+    counts: &SnapshotStats,
+    classified_bytes: u64,
+) -> Option<SuspectedLoss> {
     let now = measure(Some(before), counts);
     let mut percents: Vec<u64> =
         before.days.iter().rev().filter_map(|day| day.stored_percent).take(30).collect();
     percents.sort_unstable();
     let (usual, bytes) =
-        (*percents.get(percents.len() / 2)?, now.replaced_bytes?.saturating_sub(understood_bytes));
-    let is_noise = usual <= STORED_PERCENT.0 && now.stored_percent? >= STORED_PERCENT.1;
-    (is_noise && bytes >= LARGE_BYTES.max(counts.total_bytes / 4)).then(|| {
+        (*percents.get(percents.len() / 2)?, now.replaced_bytes?.saturating_sub(classified_bytes));
+    let is_high_entropy = usual <= STORED_PERCENT.0 && now.stored_percent? >= STORED_PERCENT.1;
+    (is_high_entropy && bytes >= LARGE_BYTES.max(counts.total_bytes / 4)).then(|| {
         let text = format!(
             "{} were replaced by contents that do not compress, as if encrypted",
             format::size(bytes)

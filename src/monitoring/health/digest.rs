@@ -3,21 +3,21 @@
 
 use engine::text::format;
 
-use crate::health::overview::{Subjects, hosts, verdict};
-use crate::health::picture::{Health, ago, title};
-use crate::health::roster::State;
-use crate::health::screen::knowledge;
+use crate::health::host_list::MuteKind;
+use crate::health::overview::{ProblemSubjects, hosts, verdict};
+use crate::health::report::{HealthReport, ago, title};
+use crate::health::screen::data_source;
 use crate::notify::digest::KIND;
-use crate::notify::entry::Entry;
-use crate::notify::event::{Event, Outcome};
+use crate::notify::entry::OutboxEntry;
+use crate::notify::event::{EventOutcome, NotifyEvent};
 
 /// The digest lists at most this many problems.
 const LISTED_MAX: usize = 50;
 
 /// The digest as an event. `open` has the unresolved alarms.
-pub fn digest(health: &Health, open: &[Entry]) -> Event {
+pub fn digest(health: &HealthReport, open: &[OutboxEntry]) -> NotifyEvent {
     let hosts = hosts(health);
-    let subjects = Subjects::of(health);
+    let subjects = ProblemSubjects::of(health);
     let problems = hosts.iter().flat_map(|host| &host.problems).take(LISTED_MAX);
     let mut parts: Vec<String> =
         problems.map(|one| format!("{}: {}\n    {}", subjects.title(one), one.text, one.command)).collect();
@@ -29,19 +29,19 @@ pub fn digest(health: &Health, open: &[Entry]) -> Event {
         let state = by.or_else(|| entry.is_flapping().then(|| "Coming and going".to_owned()));
         parts.extend(state.map(|state| format!("{state}: {}", entry.event.title)));
     }
-    let well: Vec<_> = hosts.iter().filter(|host| host.problems.is_empty() && !host.is_unknown).collect();
-    let jobs = well.iter().flat_map(|host| &host.jobs);
+    let healthy: Vec<_> = hosts.iter().filter(|host| host.problems.is_empty() && !host.is_stale).collect();
+    let jobs = healthy.iter().flat_map(|host| &host.jobs);
     if let Some((time, job)) =
         jobs.filter_map(|job| Some((job.backed_up?, job))).min_by_key(|(time, _)| *time)
     {
-        let count = format::counted(well.len() as u64, "host has", "hosts have");
+        let count = format::counted(healthy.len() as u64, "host has", "hosts have");
         let age = ago(time, health.time);
         parts.push(format!("{count} no problem. The oldest backup there, of {}, is {age} old.", job.title()));
     }
-    let paused = health.resting.iter().filter(|one| one.rest.state == State::Paused).take(LISTED_MAX);
+    let paused = health.resting.iter().filter(|one| one.rest.state == MuteKind::Paused).take(LISTED_MAX);
     parts.extend(paused.map(|one| format!("{}: {}", title(&one.host, &one.job), one.rest)));
-    parts.push(knowledge(health));
+    parts.push(data_source(health));
     let subject = format!("Backups today: {}", verdict(health, &hosts).1);
-    Event::new(health.time, &health.host, KIND, Outcome::Notice, "daily", subject)
+    NotifyEvent::new(health.time, &health.host, KIND, EventOutcome::Notice, "daily", subject)
         .with_text(parts.join("\n\n"))
 }

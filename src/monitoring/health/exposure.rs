@@ -6,7 +6,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use engine::base::duration::spell;
+use engine::base::duration::format_duration;
 use engine::base::role::Role;
 use engine::sys::error::SysError;
 use engine::sys::file::{read_json, write_json};
@@ -18,7 +18,7 @@ const FILE_MAX_BYTES: u64 = 1 << 20;
 /// What the store does when this machine tries to delete backups.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Guard {
+pub enum DeleteProtection {
     /// The store deletes them, as a local directory does.
     Nothing,
     /// It depends on a bucket policy that `setup` has not tested.
@@ -39,13 +39,13 @@ pub enum Guard {
 pub struct Exposure {
     pub repository: String,
     pub role: Role,
-    pub guard: Guard,
+    pub guard: DeleteProtection,
     /// One sentence for people.
     pub text: String,
 }
 
 impl Exposure {
-    pub fn new(repository: &str, role: Role, guard: Guard) -> Self {
+    pub fn new(repository: &str, role: Role, guard: DeleteProtection) -> Self {
         let all = format!("the backups of all hosts in {repository}");
         let reads = match role {
             Role::Writer => format!("could not read any backups in {repository}"),
@@ -55,23 +55,34 @@ impl Exposure {
         let is_writer = role == Role::Writer;
         let (yet, nor) = if is_writer { (", but could", ", nor") } else { (", and", ", but not") };
         let deletes = match guard {
-            Guard::Nothing => format!("{yet} delete them"),
-            Guard::Unknown => format!("{yet} delete them unless the bucket's policy forbids it"),
-            Guard::Overwrites => format!("{yet} destroy them by overwriting"),
-            Guard::Bypassed => {
+            DeleteProtection::Nothing => format!("{yet} delete them"),
+            DeleteProtection::Unknown => format!("{yet} delete them unless the bucket's policy forbids it"),
+            DeleteProtection::Overwrites => format!("{yet} destroy them by overwriting"),
+            DeleteProtection::Bypassed => {
                 format!("{yet} delete them, because the locks do not hold against this access key")
             }
-            Guard::Versions => {
+            DeleteProtection::Versions => {
                 format!("{nor} destroy them: the bucket keeps versions for `lifeboat recover`")
             }
-            Guard::Refusal => format!("{nor} delete them"),
-            Guard::Locks(seconds) => {
-                format!("{nor} destroy them while they are locked ({})", spell(Duration::from_secs(seconds)))
+            DeleteProtection::Refusal => format!("{nor} delete them"),
+            DeleteProtection::Locks(seconds) => {
+                format!(
+                    "{nor} destroy them while they are locked ({})",
+                    format_duration(Duration::from_secs(seconds))
+                )
             }
         };
-        let way = match (is_writer, matches!(guard, Guard::Refusal | Guard::Versions | Guard::Locks(_))) {
-            _ if guard == Guard::Overwrites => "; switch on the bucket's versioning: lifeboat man stores",
-            _ if guard == Guard::Bypassed => {
+        let remedy = match (
+            is_writer,
+            matches!(
+                guard,
+                DeleteProtection::Refusal | DeleteProtection::Versions | DeleteProtection::Locks(_)
+            ),
+        ) {
+            _ if guard == DeleteProtection::Overwrites => {
+                "; switch on the bucket's versioning: lifeboat man stores"
+            }
+            _ if guard == DeleteProtection::Bypassed => {
                 "; compliance mode, or a key with fewer rights, prevents that: lifeboat man stores"
             }
             (true, true) => "",
@@ -81,7 +92,7 @@ impl Exposure {
                 "; a writer's key and a store that refuses deletes prevent that: lifeboat man fleet"
             }
         };
-        let text = format!("A thief of this machine {reads}{deletes}{way}");
+        let text = format!("A thief of this machine {reads}{deletes}{remedy}");
         Self { repository: repository.to_owned(), role, guard, text }
     }
 

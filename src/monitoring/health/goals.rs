@@ -6,15 +6,15 @@ use engine::base::time::Timestamp;
 use engine::text::escape::shell;
 use engine::text::figure;
 
-use crate::health::picture::{Goal, JobHealth, RepositoryHealth, ago, span};
-use crate::health::record::{Attempt, Record};
-use crate::health::seen::NO_JOB;
-use crate::notify::alarm::{Lapse, advice};
-use crate::notify::event::{Event, Outcome};
+use crate::health::record::{TaskHistory, TaskRun};
+use crate::health::report::{HealthGoal, JobHealth, RepositoryHealth, ago, format_span};
+use crate::health::view::NO_JOB;
+use crate::notify::alarm::{OverdueTask, alarm_body};
+use crate::notify::event::{EventOutcome, NotifyEvent};
 
 const DAY_SECONDS: i64 = 86_400;
 
-impl Goal {
+impl HealthGoal {
     /// True if an alert is due. A task that has never run is reported only once it is overdue.
     pub fn is_alarming(&self, now: Timestamp) -> bool {
         self.is_missed && !self.is_excused && self.due.is_none_or(|due| now.seconds > due)
@@ -22,34 +22,35 @@ impl Goal {
 
     /// The problem's key. A failed task and an overdue one share a key, so they are resolved together.
     pub fn key(&self) -> String {
-        key(&self.kind, &self.host, &self.name)
+        problem_key(&self.kind, &self.host, &self.name)
     }
 
     /// The event for a missed goal, or for one that is met again.
-    pub fn event(&self, now: Timestamp) -> Event {
-        let Goal { kind, name, host, is_missed, .. } = self;
+    pub fn event(&self, now: Timestamp) -> NotifyEvent {
+        let HealthGoal { kind, name, host, is_missed, .. } = self;
         let (outcome, how) = if *is_missed {
-            (Outcome::Missed, "misses its objective")
+            (EventOutcome::Missed, "misses its objective")
         } else {
-            (Outcome::Ok, "meets its objective again")
+            (EventOutcome::Ok, "meets its objective again")
         };
         let title = match self.recurrence.as_ref().filter(|_| *is_missed) {
             Some((host, last, limit)) => {
                 let name = name.strip_prefix(&format!("{host}/")).unwrap_or(name).trim_end_matches('/');
-                Lapse { host, name: subject(name), noun: kind, last: *last, limit: Some(*limit) }.title(now)
+                OverdueTask { host, name: subject(name), noun: kind, last: *last, limit: Some(*limit) }
+                    .title(now)
             }
             None => format!("{host}: {kind} of {} {how}", subject(name)),
         };
-        let mut event = Event::new(now, host, kind, outcome, name, title);
+        let mut event = NotifyEvent::new(now, host, kind, outcome, name, title);
         if *is_missed {
-            event.text = advice(&self.text, &self.command);
+            event.text = alarm_body(&self.text, &self.command);
         }
-        event.job = (self.is_of_job() && name != NO_JOB).then(|| name.clone());
+        event.job = (self.is_for_job() && name != NO_JOB).then(|| name.clone());
         event
     }
 
     /// True if the goal concerns a job rather than its repository.
-    pub fn is_of_job(&self) -> bool {
+    pub fn is_for_job(&self) -> bool {
         matches!(self.kind.as_str(), "backup" | "drill" | "recovery" | "wal")
     }
 }
@@ -69,7 +70,7 @@ pub fn remote_command(job: &JobHealth) -> String {
     format!("{command}  # on {}", job.host)
 }
 
-pub fn key(kind: &str, host: &str, name: &str) -> String {
+pub fn problem_key(kind: &str, host: &str, name: &str) -> String {
     format!("{kind}/{host}/{name}")
 }
 
@@ -94,35 +95,35 @@ struct RecurringTask<'a> {
     name: String,
     /// `host` runs the task; `of` is the host that owns the data.
     host: &'a str,
-    of: &'a str,
+    owner: &'a str,
     every: Option<Duration>,
     last: Option<Timestamp>,
     /// Start of the first interval, used until the task has succeeded once.
     since: Timestamp,
-    attempt: Option<&'a Attempt>,
+    attempt: Option<&'a TaskRun>,
     command: String,
 }
 
 impl RecurringTask<'_> {
-    fn goal(self, noun: &str, now: Timestamp) -> Option<Goal> {
+    fn goal(self, noun: &str, now: Timestamp) -> Option<HealthGoal> {
         let every = i64::try_from(self.every?.as_secs()).unwrap_or(i64::MAX);
         let due = self.last.unwrap_or(self.since).seconds.saturating_add(every);
         // Without any backup there is nothing to restore, so the goal is missed from the start.
         let is_missed = now.seconds > due || self.last.is_none() && self.kind == "backup";
         let mut text = match self.last {
             Some(last) => {
-                format!("the last {noun} is {} old; the limit is {}", ago(last, now), span(every))
+                format!("the last {noun} is {} old; the limit is {}", ago(last, now), format_span(every))
             }
-            None => format!("there is no {noun} yet; the limit is {}", span(every)),
+            None => format!("there is no {noun} yet; the limit is {}", format_span(every)),
         };
-        if let Some(failed) = self.attempt.and_then(|attempt| attempt.complaint("attempt", now)) {
+        if let Some(failed) = self.attempt.and_then(|attempt| attempt.describe_failure("attempt", now)) {
             text.push_str(&format!("; {failed}"));
         }
-        let recurrence = Some((self.of.to_owned(), self.last, self.every?));
+        let recurrence = Some((self.owner.to_owned(), self.last, self.every?));
         let RecurringTask { kind, name, host, command, attempt, .. } = self;
         let (kind, host, due) = (kind.to_owned(), host.to_owned(), Some(due));
         let last_outcome = attempt.map(|attempt| attempt.outcome);
-        Some(Goal {
+        Some(HealthGoal {
             kind,
             name,
             host,
@@ -132,19 +133,19 @@ impl RecurringTask<'_> {
             command,
             recurrence,
             last_outcome,
-            ..Goal::default()
+            ..HealthGoal::default()
         })
     }
 }
 
 /// The goal that the machine `here` does a task of this `kind` for `name` at least once in `every`.
-pub fn recurring(
+pub fn recurring_goal(
     (kind, name): (&str, &str),
     every: Duration,
-    record: Option<&Record>,
+    record: Option<&TaskHistory>,
     here: &str,
     now: Timestamp,
-) -> Option<Goal> {
+) -> Option<HealthGoal> {
     let command = match kind {
         "backup" => backup_command(name),
         "drill" => drill_command(name),
@@ -158,9 +159,9 @@ pub fn recurring(
         kind,
         name: name.to_owned(),
         host: here,
-        of: here,
+        owner: here,
         every: Some(every),
-        last: record.and_then(Record::done_at),
+        last: record.and_then(TaskHistory::done_at),
         since: record.map_or(now, |record| record.known_since),
         attempt: record.and_then(|record| record.last.as_ref()),
         command,
@@ -169,13 +170,13 @@ pub fn recurring(
 }
 
 /// The goals of `job` and its `repository`, as seen from the machine `here`.
-pub fn goals(job: &JobHealth, repository: &RepositoryHealth, here: &str, now: Timestamp) -> Vec<Goal> {
+pub fn goals(job: &JobHealth, repository: &RepositoryHealth, here: &str, now: Timestamp) -> Vec<HealthGoal> {
     let wanted = &job.objectives;
     let backup = RecurringTask {
         kind: "backup",
         name: job.job.clone(),
         host: if job.is_remote { &job.host } else { here },
-        of: &job.host,
+        owner: &job.host,
         every: wanted.rpo,
         last: job.backed_up,
         since: job.known_since,
@@ -192,27 +193,32 @@ pub fn goals(job: &JobHealth, repository: &RepositoryHealth, here: &str, now: Ti
         kind: "drill",
         name: job.title(),
         host: here,
-        of: &job.host,
+        owner: &job.host,
         every: wanted.drill_every,
         last: job.drilled,
         since: job.known_since,
         attempt: job.last_drill.as_ref(),
         command: drill_command(&job.title()),
     };
-    let own = [backup, drill.goal("successful drill", now), recovery(job, here)].into_iter().flatten();
+    let own = [backup, drill.goal("successful drill", now), recovery_goal(job, here)].into_iter().flatten();
     if job.is_remote {
-        return own.map(|goal| Goal { other: Some((job.host.clone(), job.title())), ..goal }).collect();
+        return own.map(|goal| HealthGoal { other: Some((job.host.clone(), job.title())), ..goal }).collect();
     }
-    own.chain(of_repository(job, repository, here, now).into_iter().flatten()).collect()
+    own.chain(repository_goals(job, repository, here, now).into_iter().flatten()).collect()
 }
 
 /// The goal that the view of other hosts is recent. `since` is when this machine began to watch them.
-pub fn of_view(repository: &RepositoryHealth, since: Timestamp, here: &str, now: Timestamp) -> Option<Goal> {
+pub fn view_goal(
+    repository: &RepositoryHealth,
+    since: Timestamp,
+    here: &str,
+    now: Timestamp,
+) -> Option<HealthGoal> {
     let task = RecurringTask {
         kind: "refresh",
         name: repository.repository.clone(),
         host: here,
-        of: here,
+        owner: here,
         every: repository.view_limit_seconds.map(Duration::from_secs),
         last: repository.asked,
         since,
@@ -220,37 +226,37 @@ pub fn of_view(repository: &RepositoryHealth, since: Timestamp, here: &str, now:
         command: "lifeboat status --refresh".into(),
     };
     let goal = task.goal("view of the other hosts", now)?;
-    Some(Goal { is_missed: goal.is_missed || repository.asked.is_none(), ..goal })
+    Some(HealthGoal { is_missed: goal.is_missed || repository.asked.is_none(), ..goal })
 }
 
-fn recovery(job: &JobHealth, here: &str) -> Option<Goal> {
+fn recovery_goal(job: &JobHealth, here: &str) -> Option<HealthGoal> {
     let limit = job.objectives.rto?.as_secs_f64();
     let took = job.recovery_seconds?;
-    Some(Goal {
+    Some(HealthGoal {
         kind: "recovery".into(),
         name: job.title(),
         host: here.to_owned(),
         is_missed: took > limit,
         text: format!("the last drill took {}; the limit is {}", figure::time(took), figure::time(limit)),
         command: drill_command(&job.title()),
-        ..Goal::default()
+        ..HealthGoal::default()
     })
 }
 
 /// The goals that the objectives of `job` set for its repository.
-pub fn of_repository(
+pub fn repository_goals(
     job: &JobHealth,
     repository: &RepositoryHealth,
     here: &str,
     now: Timestamp,
-) -> [Option<Goal>; 4] {
+) -> [Option<HealthGoal>; 4] {
     let wanted = &job.objectives;
     let name = &repository.repository;
     let check = |data: &str, every, last, option: &str| RecurringTask {
         kind: "check",
         name: format!("{name}{data}"),
         host: here,
-        of: here,
+        owner: here,
         every,
         last,
         since: job.known_since,
@@ -259,19 +265,19 @@ pub fn of_repository(
     };
     let checked = check("", wanted.check_every, repository.checked, "");
     let read = check("/data", wanted.verified_within, repository.all_read_since, " --read-data");
-    let standing = |kind: &str, is_missed, text, command: &str| Goal {
+    let state_goal = |kind: &str, is_missed, text, command: &str| HealthGoal {
         kind: kind.to_owned(),
         name: name.clone(),
         host: here.to_owned(),
         is_missed,
         text,
         command: format!("lifeboat {command} --repo {}", shell(name)),
-        ..Goal::default()
+        ..HealthGoal::default()
     };
     let replicas = wanted.replicas.zip(repository.complete_replicas()).map(|(limit, complete)| {
         let stores = repository.replicas.as_ref().map_or(0, Vec::len).max(1) as u64;
         let text = format!("{complete} of {stores} stores have everything; the objective is {limit}");
-        let mut goal = standing("replica", complete < limit, text, "replica sync");
+        let mut goal = state_goal("replica", complete < limit, text, "replica sync");
         if stores < limit {
             goal.command = "lifeboat man replicas".into();
         }
@@ -282,7 +288,11 @@ pub fn of_repository(
         let left = repository.lock_expiry.map(|expiry| expiry.saturating_sub(now.seconds));
         let text = match left {
             Some(left) => {
-                format!("the first lock ends in {}; the limit is {}", span(left.max(0)), span(limit))
+                format!(
+                    "the first lock ends in {}; the limit is {}",
+                    format_span(left.max(0)),
+                    format_span(limit)
+                )
             }
             None => "it is not known when the first lock ends".to_owned(),
         };
@@ -290,7 +300,7 @@ pub fn of_repository(
         let is_fresh =
             repository.locks_audited.is_some_and(|audited| now.seconds - audited.seconds < DAY_SECONDS);
         let command = if is_fresh { "lock extend" } else { "lock audit" };
-        standing("lock-audit", left.is_none_or(|left| left < limit), text, command)
+        state_goal("lock-audit", left.is_none_or(|left| left < limit), text, command)
     });
     [checked.goal("check", now), read.goal("reading of all packs", now), replicas, locks]
 }

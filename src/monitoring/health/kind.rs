@@ -8,17 +8,17 @@ use serde::{Serialize, Serializer};
 macro_rules! kinds {
     ($($kind:ident $word:literal $says:literal,)*) => {
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-        pub enum Kind {
+        pub enum ProblemKind {
             $(#[doc = $says] $kind,)*
         }
 
-        impl Kind {
-            pub const ALL: &'static [Kind] = &[$(Kind::$kind,)*];
+        impl ProblemKind {
+            pub const ALL: &'static [ProblemKind] = &[$(ProblemKind::$kind,)*];
 
             /// The kind's label in JSON and metrics, the name of its alert, and what it means.
             pub fn names(self) -> (&'static str, &'static str, &'static str) {
                 match self {
-                    $(Kind::$kind => ($word, stringify!($kind), $says),)*
+                    $(ProblemKind::$kind => ($word, stringify!($kind), $says),)*
                 }
             }
         }
@@ -50,71 +50,79 @@ kinds! {
     Other "other" "Something needs attention",
 }
 
-impl Kind {
+impl ProblemKind {
     /// The kind of a missed objective for a task, named as in events.
     pub fn of_missed(task: &str) -> Self {
         match task {
-            "backup" => Kind::BackupOverdue,
-            "check" => Kind::CheckOverdue,
-            "drill" => Kind::DrillOverdue,
-            "recovery" => Kind::RecoverySlow,
-            "replica" | "replica-sync" => Kind::Replicas,
-            "lock-audit" | "lock-extend" => Kind::Locks,
-            "wal" => Kind::LogArchive,
-            "refresh" => Kind::ViewStale,
-            _ => Kind::TaskOverdue,
+            "backup" => ProblemKind::BackupOverdue,
+            "check" => ProblemKind::CheckOverdue,
+            "drill" => ProblemKind::DrillOverdue,
+            "recovery" => ProblemKind::RecoverySlow,
+            "replica" | "replica-sync" => ProblemKind::Replicas,
+            "lock-audit" | "lock-extend" => ProblemKind::Locks,
+            "wal" => ProblemKind::LogArchive,
+            "refresh" => ProblemKind::ViewStale,
+            _ => ProblemKind::TaskOverdue,
         }
     }
 
     /// The kind of a task's failure.
     pub fn of_failed(task: &str) -> Self {
         match task {
-            "backup" => Kind::BackupFailed,
-            "check" => Kind::CheckFailed,
-            "prune" => Kind::PruneFailed,
-            "drill" | "boot" => Kind::DrillFailed,
-            "lock-audit" | "lock-extend" => Kind::Locks,
-            "replica" | "replica-sync" => Kind::Replicas,
-            _ => Kind::Other,
+            "backup" => ProblemKind::BackupFailed,
+            "check" => ProblemKind::CheckFailed,
+            "prune" => ProblemKind::PruneFailed,
+            "drill" | "boot" => ProblemKind::DrillFailed,
+            "lock-audit" | "lock-extend" => ProblemKind::Locks,
+            "replica" | "replica-sync" => ProblemKind::Replicas,
+            _ => ProblemKind::Other,
         }
     }
 
     /// What resolves such a problem, as a clause that follows "until".
-    pub fn ends(self) -> &'static str {
+    pub fn resolved_when(self) -> &'static str {
         match self {
-            Kind::BackupOverdue | Kind::BackupFailed => "a backup succeeds",
-            Kind::MassChange => "somebody acknowledges it",
-            Kind::LogArchive => "the WAL is whole and up to date",
-            Kind::CheckOverdue | Kind::CheckFailed => "a check passes",
-            Kind::DiskFailing => "the objects are repaired, and somebody acknowledges it",
-            Kind::DrillOverdue | Kind::DrillFailed | Kind::RecoverySlow => "a drill passes in time",
-            Kind::DiskDue => "that is done, or `lifeboat disk remove` gives the disk up",
-            Kind::Replicas => "the replicas have everything",
-            Kind::Locks => "the locks are renewed",
-            Kind::ViewStale => "the repository answers",
-            Kind::ScheduleInactive | Kind::ScheduleOutdated => "the schedule is installed",
-            Kind::NotificationsFail => "messages are delivered",
-            Kind::KitOutdated => "a new kit is made",
-            Kind::PruneFailed | Kind::TaskOverdue | Kind::RunUnfinished | Kind::Other => {
-                "its command succeeds"
+            ProblemKind::BackupOverdue | ProblemKind::BackupFailed => "a backup succeeds",
+            ProblemKind::MassChange => "somebody acknowledges it",
+            ProblemKind::LogArchive => "the WAL is whole and up to date",
+            ProblemKind::CheckOverdue | ProblemKind::CheckFailed => "a check passes",
+            ProblemKind::DiskFailing => "the objects are repaired, and somebody acknowledges it",
+            ProblemKind::DrillOverdue | ProblemKind::DrillFailed | ProblemKind::RecoverySlow => {
+                "a drill passes in time"
             }
+            ProblemKind::DiskDue => "that is done, or `lifeboat disk remove` gives the disk up",
+            ProblemKind::Replicas => "the replicas have everything",
+            ProblemKind::Locks => "the locks are renewed",
+            ProblemKind::ViewStale => "the repository answers",
+            ProblemKind::ScheduleInactive | ProblemKind::ScheduleOutdated => "the schedule is installed",
+            ProblemKind::NotificationsFail => "messages are delivered",
+            ProblemKind::KitOutdated => "a new kit is made",
+            ProblemKind::PruneFailed
+            | ProblemKind::TaskOverdue
+            | ProblemKind::RunUnfinished
+            | ProblemKind::Other => "its command succeeds",
         }
     }
 
-    pub fn word(self) -> &'static str {
+    pub fn as_str(self) -> &'static str {
         self.names().0
     }
 
     /// Whether the subject of such a problem may be a job.
-    pub fn is_of_job(self) -> bool {
-        let of_backups = [Kind::BackupOverdue, Kind::BackupFailed, Kind::MassChange, Kind::LogArchive];
-        let of_drills = [Kind::DrillOverdue, Kind::DrillFailed, Kind::RecoverySlow];
+    pub fn is_for_job(self) -> bool {
+        let of_backups = [
+            ProblemKind::BackupOverdue,
+            ProblemKind::BackupFailed,
+            ProblemKind::MassChange,
+            ProblemKind::LogArchive,
+        ];
+        let of_drills = [ProblemKind::DrillOverdue, ProblemKind::DrillFailed, ProblemKind::RecoverySlow];
         of_backups.contains(&self) || of_drills.contains(&self)
     }
 }
 
-impl Serialize for Kind {
+impl Serialize for ProblemKind {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_str(self.word())
+        serializer.serialize_str(self.as_str())
     }
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde::{Serialize, Serializer};
 use support::keys;
-use support::schema::Kind;
+use support::schema::ValueKind;
 
 keys! {
     /// `[objectives]`, or the objectives of a job.
@@ -25,7 +25,7 @@ keys! {
         verified_within: Option<Duration>
             => #[serde(serialize_with = "seconds", rename(serialize = "verified_within_seconds"))],
         /// How many stores must have everything.
-        replicas: Option<u64> = Kind::Integer(1, 100),
+        replicas: Option<u64> = ValueKind::Integer(1, 100),
         /// How long a finished segment of a database's log may wait to be archived (default: "15m").
         log_lag: Option<Duration>
             => #[serde(serialize_with = "seconds", rename(serialize = "log_lag_seconds"))],

@@ -6,77 +6,79 @@ use engine::text::figure::Tone;
 use engine::text::format;
 use serde::Serialize;
 
-use crate::health::kind::Kind;
-use crate::health::picture::{Health, JobHealth, Problem};
+use crate::health::kind::ProblemKind;
+use crate::health::report::{HealthProblem, HealthReport, JobHealth};
 
 /// A sentence names at most this many hosts.
 const NAMED_MAX: usize = 5;
 
 #[derive(Debug, Default)]
-pub struct Host<'a> {
+pub struct HostHealth<'a> {
     pub name: &'a str,
     pub jobs: Vec<&'a JobHealth>,
     /// The critical ones first.
-    pub problems: Vec<&'a Problem>,
+    pub problems: Vec<&'a HealthProblem>,
     /// True if the host's data comes from a stale repository view.
-    pub is_unknown: bool,
+    pub is_stale: bool,
 }
 
-impl Host<'_> {
+impl HostHealth<'_> {
     pub fn tone(&self) -> Tone {
         match self.problems.first() {
             Some(problem) if problem.is_critical => Tone::Bad,
             Some(_) => Tone::Warn,
-            None if self.is_unknown || self.jobs.iter().all(|job| job.goals.is_empty()) => Tone::Dim,
+            None if self.is_stale || self.jobs.iter().all(|job| job.goals.is_empty()) => Tone::Dim,
             None => Tone::Good,
         }
     }
 }
 
 /// Maps problems to their jobs and hosts.
-pub struct Subjects<'a> {
+pub struct ProblemSubjects<'a> {
     here: &'a str,
     jobs: BTreeMap<String, &'a JobHealth>,
 }
 
-impl<'a> Subjects<'a> {
-    pub fn of(health: &'a Health) -> Self {
+impl<'a> ProblemSubjects<'a> {
+    pub fn of(health: &'a HealthReport) -> Self {
         Self { here: &health.host, jobs: health.jobs.iter().map(|job| (job.title(), job)).collect() }
     }
 
-    pub fn job(&self, problem: &Problem) -> Option<&'a JobHealth> {
-        self.jobs.get(&problem.about).copied().filter(|_| problem.kind.is_of_job())
+    pub fn job(&self, problem: &HealthProblem) -> Option<&'a JobHealth> {
+        self.jobs.get(&problem.about).copied().filter(|_| problem.kind.is_for_job())
     }
 
     /// The host of the problem's job. Repository problems belong to this machine, which monitors them.
-    pub fn host(&self, problem: &'a Problem) -> &'a str {
+    pub fn host(&self, problem: &'a HealthProblem) -> &'a str {
         problem.host.as_deref().or(self.job(problem).map(|job| job.host.as_str())).unwrap_or(self.here)
     }
 
     /// The problem's subject, prefixed with its host.
-    pub fn title(&self, problem: &'a Problem) -> String {
+    pub fn title(&self, problem: &'a HealthProblem) -> String {
         let about = &problem.about;
         if problem.host.is_some() { about.clone() } else { format!("{}/{about}", self.host(problem)) }
     }
 }
 
 /// Every host that has a job or a problem: the worst first, then by name.
-pub fn hosts(health: &Health) -> Vec<Host<'_>> {
-    let stale: Vec<&Problem> = health.problems.iter().filter(|one| one.kind == Kind::ViewStale).collect();
+pub fn hosts(health: &HealthReport) -> Vec<HostHealth<'_>> {
+    let stale: Vec<&HealthProblem> =
+        health.problems.iter().filter(|one| one.kind == ProblemKind::ViewStale).collect();
     let is_stale = |job: &JobHealth| {
         stale.iter().any(|one| one.about == job.repository || health.repository(&one.about).is_none())
     };
-    let mut hosts: BTreeMap<&str, Host<'_>> = BTreeMap::new();
+    let mut hosts: BTreeMap<&str, HostHealth<'_>> = BTreeMap::new();
     for job in &health.jobs {
         let host = hosts.entry(&job.host).or_default();
         host.jobs.push(job);
-        host.is_unknown |= job.is_remote && is_stale(job);
+        host.is_stale |= job.is_remote && is_stale(job);
     }
-    let subjects = Subjects::of(health);
+    let subjects = ProblemSubjects::of(health);
     for problem in &health.problems {
         hosts.entry(subjects.host(problem)).or_default().problems.push(problem);
     }
-    let mut hosts: Vec<Host<'_>> = hosts.into_iter().map(|(name, host)| Host { name, ..host }).collect();
+    let mut hosts: Vec<HostHealth<'_>> =
+        hosts.into_iter().map(|(name, host)| HostHealth { name, ..host }).collect();
     hosts.iter_mut().for_each(|host| host.problems.sort_by_key(|problem| !problem.is_critical));
     hosts.sort_by_cached_key(|host| {
         // So that web2 comes before web10.
@@ -87,16 +89,16 @@ pub fn hosts(health: &Health) -> Vec<Host<'_>> {
 }
 
 /// The verdict on all hosts, in a few words.
-pub fn verdict(health: &Health, hosts: &[Host<'_>]) -> (Tone, String) {
+pub fn verdict(health: &HealthReport, hosts: &[HostHealth<'_>]) -> (Tone, String) {
     let count = |tone: Tone| hosts.iter().filter(|host| host.tone() == tone).count();
     let some = |count: usize, one: &str, many: &str| match hosts {
         [only] => format!("{} {one}", only.name),
         _ if count == hosts.len() => format!("All {} hosts {many}", format::count(count as u64)),
         _ => format!("{count} of {} hosts {}", hosts.len(), if count == 1 { one } else { many }),
     };
-    if hosts.iter().any(|host| host.is_unknown) {
+    if hosts.iter().any(|host| host.is_stale) {
         let tone = if count(Tone::Bad) > 0 { Tone::Bad } else { Tone::Warn };
-        return (tone, Kind::ViewStale.names().2.into());
+        return (tone, ProblemKind::ViewStale.names().2.into());
     }
     match (count(Tone::Bad), count(Tone::Warn), count(Tone::Good)) {
         (0, 0, _) if health.jobs.is_empty() => (Tone::Dim, "Nothing has been backed up".into()),
@@ -108,7 +110,7 @@ pub fn verdict(health: &Health, hosts: &[Host<'_>]) -> (Tone, String) {
 }
 
 /// The hosts of this `tone`: `db1, web2 and 3 more`; `None` if there are none.
-pub fn names(hosts: &[Host<'_>], tone: Tone) -> Option<String> {
+pub fn names(hosts: &[HostHealth<'_>], tone: Tone) -> Option<String> {
     let all: Vec<&str> = hosts.iter().filter(|host| host.tone() == tone).map(|host| host.name).collect();
     let (named, others) = all.split_at(all.len().min(NAMED_MAX));
     let more = if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
@@ -116,7 +118,7 @@ pub fn names(hosts: &[Host<'_>], tone: Tone) -> Option<String> {
 }
 
 /// The document of `status --json`, which Zabbix gets too.
-pub fn document(health: &Health) -> impl Serialize {
+pub fn document(health: &HealthReport) -> impl Serialize {
     #[derive(Serialize)]
     struct Row<'a> {
         host: &'a str,
@@ -127,7 +129,7 @@ pub fn document(health: &Health) -> impl Serialize {
     #[derive(Serialize)]
     struct Document<'a> {
         #[serde(flatten)]
-        health: &'a Health,
+        health: &'a HealthReport,
         hosts: Vec<Row<'a>>,
     }
     let rows = hosts(health).into_iter().map(|host| {

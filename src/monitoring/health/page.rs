@@ -2,27 +2,28 @@
 
 mod year;
 
-use engine::text::figure::{self, Card, Gauge, Tone};
+use engine::text::figure::{self, Gauge, StatusCard, Tone};
 use engine::text::format;
 use engine::text::html::escape;
-use engine::text::report::{Body, Report};
+use engine::text::report::{ReportDocument, SectionBody};
 
-use crate::health::overview::{Host, Subjects, hosts, names, verdict};
-use crate::health::picture::{Health, JobHealth, Problem, Resting, span, title};
-use crate::health::screen::{cells_of, kept, knowledge};
+use crate::health::overview::{HostHealth, ProblemSubjects, hosts, names, verdict};
+use crate::health::report::{HealthProblem, HealthReport, JobHealth, MutedJob, format_span, title};
+use crate::health::screen::{cells_of, data_source, retention_cell};
 
 /// Problems beyond this many are collapsed on screen, so that the hosts stay visible.
-const UNFOLDED_MAX: usize = 6;
+const EXPANDED_MAX: usize = 6;
 
-pub fn page(health: &Health) -> String {
+pub fn page(health: &HealthReport) -> String {
     let hosts = hosts(health);
     let whose = if hosts.len() > 1 { format!("{} hosts", hosts.len()) } else { health.host.clone() };
     let time = format::utc(health.time).replace('T', " ");
-    let mut report = Report::new(format!("Backups of {whose}, {} UTC", time.get(..16).unwrap_or(&time)));
+    let mut report =
+        ReportDocument::new(format!("Backups of {whose}, {} UTC", time.get(..16).unwrap_or(&time)));
     let (tone, headline) = verdict(health, &hosts);
     report.verdict(tone, &headline, &detail(health, &hosts));
     if !health.jobs.is_empty() {
-        report.figure(None, &numbers(health, &hosts));
+        report.figure(None, &key_metrics(health, &hosts));
     }
     if !health.problems.is_empty() {
         report.figure(Some("To do"), &to_do(health, hosts.len() > 1));
@@ -32,8 +33,8 @@ pub fn page(health: &Health) -> String {
         report.add("Jobs", jobs(health, &hosts));
     }
     if !health.resting.is_empty() {
-        let pair = |one: &Resting| (title(&one.host, &one.job), one.rest.to_string());
-        report.add("Not watched", Body::Pairs(health.resting.iter().map(pair).collect()));
+        let pair = |one: &MutedJob| (title(&one.host, &one.job), one.rest.to_string());
+        report.add("Not watched", SectionBody::Pairs(health.resting.iter().map(pair).collect()));
     }
     if !health.disks.is_empty() {
         let pairs = health.disks.iter().map(|disk| {
@@ -43,26 +44,26 @@ pub fn page(health: &Health) -> String {
                 .unwrap_or_default();
             (format!("{} of {}", disk.name, disk.repository), format!("{}{age}", disk.state()))
         });
-        report.add("Disks", Body::Pairs(pairs.collect()));
+        report.add("Disks", SectionBody::Pairs(pairs.collect()));
     }
     if !health.logs.is_empty() {
         report.add(
             "Points in time",
-            Body::Lines(health.logs.iter().map(|log| log.sentence(health.time)).collect()),
+            SectionBody::Lines(health.logs.iter().map(|log| log.summary(health.time)).collect()),
         );
     }
     for job in health.jobs.iter().filter(|job| !job.days.is_empty()) {
-        let drawing = Body::Drawing { html: year::year(job, health.time), text: String::new() };
+        let drawing = SectionBody::Drawing { html: year::year(job, health.time), text: String::new() };
         report.add(format!("A year of {}", job.job), drawing);
     }
-    let mut source = format!("Made on {}. {}", health.host, knowledge(health));
+    let mut source = format!("Made on {}. {}", health.host, data_source(health));
     source.extend(health.exposures.iter().map(|exposure| format!(" {}", exposure.text)));
-    report.more(Body::Drawing { html: figure::note(&source), text: String::new() });
+    report.continue_section(SectionBody::Drawing { html: figure::note(&source), text: String::new() });
     report.html()
 }
 
 /// The verdict, the hosts and what to do, as a part of another page. `heading` turns a host's name into HTML.
-pub fn summary(health: &Health, heading: impl Fn(&str) -> String) -> String {
+pub fn summary(health: &HealthReport, heading: impl Fn(&str) -> String) -> String {
     let hosts = hosts(health);
     let (tone, headline) = verdict(health, &hosts);
     let mut html = figure::verdict(tone, &headline, &detail(health, &hosts));
@@ -74,7 +75,7 @@ pub fn summary(health: &Health, heading: impl Fn(&str) -> String) -> String {
 }
 
 /// The sentences below the verdict.
-fn detail(health: &Health, hosts: &[Host<'_>]) -> String {
+fn detail(health: &HealthReport, hosts: &[HostHealth<'_>]) -> String {
     let objectives = match (health.has_objectives, health.is_met) {
         (false, _) => "[objectives] in lifeboat.toml says how old a backup may get.",
         (true, true) => "All objectives are met.",
@@ -86,15 +87,15 @@ fn detail(health: &Health, hosts: &[Host<'_>]) -> String {
     named.into_iter().flatten().fold(objectives.to_owned(), |text, more| text + &more)
 }
 
-fn age(job: &JobHealth, health: &Health) -> Option<f64> {
+fn age(job: &JobHealth, health: &HealthReport) -> Option<f64> {
     Some(health.time.seconds.saturating_sub(job.backed_up?.seconds).max(0) as f64)
 }
 
 /// A duration in one unit. A few hours have a decimal, so that 4.8 h does not look like its limit of 4 h.
-fn spell(seconds: f64) -> String {
+fn format_duration(seconds: f64) -> String {
     match seconds as i64 {
         3600..36_000 => format!("{} h", (seconds / 360.0).round() / 10.0),
-        whole => span(whole),
+        whole => format_span(whole),
     }
 }
 
@@ -102,30 +103,30 @@ fn is_missed(job: &JobHealth, kind: &str) -> bool {
     job.goals.iter().any(|goal| goal.is_missed && goal.kind == kind)
 }
 
-fn numbers(health: &Health, hosts: &[Host<'_>]) -> String {
+fn key_metrics(health: &HealthReport, hosts: &[HostHealth<'_>]) -> String {
     let jobs = &health.jobs;
     let tone = |kind| if jobs.iter().any(|job| is_missed(job, kind)) { Tone::Bad } else { Tone::Dim };
-    let well = hosts.iter().filter(|host| host.problems.is_empty() && !host.is_unknown).count();
+    let healthy = hosts.iter().filter(|host| host.problems.is_empty() && !host.is_stale).count();
     let oldest = jobs.iter().filter_map(|job| age(job, health)).reduce(f64::max);
     let slowest = jobs.iter().filter_map(|job| job.recovery_seconds).reduce(f64::max);
     let bytes = jobs.iter().filter_map(|job| job.figures.source_bytes).fold(0, u64::saturating_add);
     let first = match hosts {
         [_] => (Tone::Dim, jobs.len().to_string(), if jobs.len() == 1 { "job" } else { "jobs" }),
-        _ => (Tone::Dim, format!("{well} of {}", hosts.len()), "hosts are well"),
+        _ => (Tone::Dim, format!("{healthy} of {}", hosts.len()), "hosts are well"),
     };
     figure::numbers(&[
         first,
-        (tone("backup"), oldest.map_or("none".into(), spell), "oldest data"),
-        (tone("recovery"), slowest.map_or("not drilled".into(), spell), "slowest recovery"),
+        (tone("backup"), oldest.map_or("none".into(), format_duration), "oldest data"),
+        (tone("recovery"), slowest.map_or("not drilled".into(), format_duration), "slowest recovery"),
         (Tone::Dim, format::size(bytes), "backed up"),
     ])
 }
 
-fn to_do(health: &Health, names_hosts: bool) -> String {
-    let subjects = Subjects::of(health);
-    let mut all: Vec<&Problem> = health.problems.iter().collect();
+fn to_do(health: &HealthReport, names_hosts: bool) -> String {
+    let subjects = ProblemSubjects::of(health);
+    let mut all: Vec<&HealthProblem> = health.problems.iter().collect();
     all.sort_by_key(|problem| !problem.is_critical);
-    let item = |problem: &&Problem| {
+    let item = |problem: &&HealthProblem| {
         let tone = if problem.is_critical { Tone::Bad } else { Tone::Warn };
         let who = if names_hosts { subjects.title(problem) } else { problem.about.clone() };
         format!(
@@ -136,7 +137,7 @@ fn to_do(health: &Health, names_hosts: bool) -> String {
             escape(&problem.command)
         )
     };
-    let (first, rest) = all.split_at(all.len().min(UNFOLDED_MAX));
+    let (first, rest) = all.split_at(all.len().min(EXPANDED_MAX));
     let mut html: String = first.iter().map(item).collect();
     if !rest.is_empty() {
         let items: String = rest.iter().map(item).collect();
@@ -146,23 +147,23 @@ fn to_do(health: &Health, names_hosts: bool) -> String {
 }
 
 /// The age of a job's data and the time of its last recovery, if it was drilled.
-fn gauges(job: &JobHealth, health: &Health) -> [Option<Gauge>; 2] {
+fn gauges(job: &JobHealth, health: &HealthReport) -> [Option<Gauge>; 2] {
     let limit = |limit: Option<std::time::Duration>| limit.map(|limit| limit.as_secs_f64());
-    let mut data = Gauge::new("Data age", age(job, health), limit(job.objectives.rpo), spell);
+    let mut data = Gauge::new("Data age", age(job, health), limit(job.objectives.rpo), format_duration);
     // The goal decides: another host may have made a backup since the repository was read.
     data.tone = match data.tone {
         _ if is_missed(job, "backup") => Tone::Bad,
         Tone::Bad => Tone::Dim,
         tone => tone,
     };
-    let recovery = Gauge::new("Recovery", job.recovery_seconds, limit(job.objectives.rto), spell);
+    let recovery = Gauge::new("Recovery", job.recovery_seconds, limit(job.objectives.rto), format_duration);
     [Some(data), Some(recovery).filter(|gauge| gauge.value.is_some() || gauge.limit.is_some())]
 }
 
 /// One card for each host, with the gauges of its worst jobs; among equals, the oldest data first.
-fn cards(health: &Health, hosts: &[Host<'_>]) -> Vec<Card> {
-    let share = |gauge: &Gauge| gauge.share().unwrap_or(if gauge.tone == Tone::Bad { f64::MAX } else { 0.0 });
-    let card = |host: &Host<'_>| {
+fn cards(health: &HealthReport, hosts: &[HostHealth<'_>]) -> Vec<StatusCard> {
+    let share = |gauge: &Gauge| gauge.ratio().unwrap_or(if gauge.tone == Tone::Bad { f64::MAX } else { 0.0 });
+    let card = |host: &HostHealth<'_>| {
         let worst = |at: usize| {
             let all = host.jobs.iter().filter_map(|job| gauges(job, health)[at].take());
             all.max_by(|one, other| share(one).total_cmp(&share(other)))
@@ -170,33 +171,34 @@ fn cards(health: &Health, hosts: &[Host<'_>]) -> Vec<Card> {
         let state = match host.tone() {
             Tone::Bad => "at risk",
             Tone::Warn => "warning",
-            Tone::Dim if host.is_unknown => "not known",
+            Tone::Dim if host.is_stale => "not known",
             Tone::Dim => "not judged",
             Tone::Good => "protected",
         };
         let mut gauges: Vec<Gauge> = [worst(0), worst(1)].into_iter().flatten().collect();
-        for gauge in gauges.iter_mut().filter(|gauge| host.is_unknown && gauge.tone == Tone::Good) {
+        for gauge in gauges.iter_mut().filter(|gauge| host.is_stale && gauge.tone == Tone::Good) {
             gauge.tone = Tone::Dim;
         }
-        Card { tone: host.tone(), title: host.name.to_owned(), state: state.into(), gauges }
+        StatusCard { tone: host.tone(), title: host.name.to_owned(), state: state.into(), gauges }
     };
-    let mut cards: Vec<Card> = hosts.iter().map(card).collect();
+    let mut cards: Vec<StatusCard> = hosts.iter().map(card).collect();
     // Healthy hosts stay sorted by name, where people look for them.
-    let lateness = |card: &Card| card.gauges.first().filter(|_| card.tone == Tone::Bad).map_or(0.0, share);
+    let lateness =
+        |card: &StatusCard| card.gauges.first().filter(|_| card.tone == Tone::Bad).map_or(0.0, share);
     cards.sort_by(|one, other| lateness(other).total_cmp(&lateness(one)));
     cards
 }
 
 /// A table of all jobs, without the columns that none of them fills.
-fn jobs(health: &Health, hosts: &[Host<'_>]) -> Body {
-    let row = |host: &Host<'_>, job: &JobHealth| -> Vec<String> {
+fn jobs(health: &HealthReport, hosts: &[HostHealth<'_>]) -> SectionBody {
+    let row = |host: &HostHealth<'_>, job: &JobHealth| -> Vec<String> {
         let state = match job.goals.iter().any(|goal| goal.is_missed) {
             true => "missed",
-            false if job.goals.is_empty() || host.is_unknown => "–",
+            false if job.goals.is_empty() || host.is_stale => "–",
             false => "met",
         };
         let cells = [state, &job.host, &job.job].map(str::to_owned);
-        cells.into_iter().chain(cells_of(job, health)).chain([kept(job)]).collect()
+        cells.into_iter().chain(cells_of(job, health)).chain([retention_cell(job)]).collect()
     };
     let mut rows: Vec<Vec<String>> =
         hosts.iter().flat_map(|host| host.jobs.iter().map(move |job| row(host, job))).collect();
@@ -218,5 +220,5 @@ fn jobs(health: &Health, hosts: &[Host<'_>]) -> Body {
             rows.iter_mut().for_each(|row| drop(row.remove(column)));
         }
     }
-    Body::Rows { titles, rows }
+    SectionBody::Rows { titles, rows }
 }

@@ -7,30 +7,30 @@ use engine::text::format;
 
 use crate::health::exposure::Exposure;
 use crate::health::goals::{backup_command, remote_command};
-use crate::health::kind::Kind;
-use crate::health::knowledge::Knowledge;
-use crate::health::picture::{Cadence, Goal, Health, JobHealth, Problem, ago, title};
-use crate::health::record::{Attempt, Record};
-use crate::health::roster::host_name;
-use crate::health::wear::WearNote;
-use crate::notify::event::Outcome;
+use crate::health::host_list::host_name;
+use crate::health::inputs::HealthInputs;
+use crate::health::kind::ProblemKind;
+use crate::health::record::{TaskHistory, TaskRun};
+use crate::health::report::{AlarmCadence, HealthGoal, HealthProblem, HealthReport, JobHealth, ago, title};
+use crate::health::wear::StoredRepairLog;
+use crate::notify::event::EventOutcome;
 
 /// Data about the hosts of a repository that `watch` does not query is stale after this many seconds.
-const SEEN_FRESH_SECONDS: i64 = 86_400;
+const VIEW_FRESH_SECONDS: i64 = 86_400;
 
-impl Health {
+impl HealthReport {
     /// All problems, missed objectives first.
-    pub fn find_problems(&self, knowledge: &Knowledge) -> Vec<Problem> {
-        let missed: Vec<&Goal> = self.goals().into_iter().filter(|goal| goal.is_missed).collect();
-        let mut problems: Vec<Problem> = missed.iter().map(|goal| self.missed(goal, knowledge)).collect();
-        let is_told = |kind: &str, name: &str| {
+    pub fn find_problems(&self, inputs: &HealthInputs) -> Vec<HealthProblem> {
+        let missed: Vec<&HealthGoal> = self.goals().into_iter().filter(|goal| goal.is_missed).collect();
+        let mut problems: Vec<HealthProblem> =
+            missed.iter().map(|goal| self.missed_goal_problem(goal, inputs)).collect();
+        let is_reported = |kind: &str, name: &str| {
             missed.iter().any(|goal| (&*goal.kind, &*goal.name, &goal.host) == (kind, name, &self.host))
         };
-        for record in &knowledge.records {
-            if !is_told(&record.kind, &record.name) && !self.is_resting(&record.name) {
+        for record in &inputs.records {
+            if !is_reported(&record.kind, &record.name) && !self.is_muted(&record.name) {
                 problems.extend(
-                    self.failure(record, knowledge)
-                        .map(|problem| self.with_alarm(problem, record, knowledge)),
+                    self.failure(record, inputs).map(|problem| self.with_alarm(problem, record, inputs)),
                 );
             }
         }
@@ -40,121 +40,134 @@ impl Health {
             self.jobs.iter().filter(|job| !is_overdue(job)).filter_map(|job| self.remote_failure(job)),
         );
         for job in &self.jobs {
-            problems.extend(self.logs.iter().filter(|log| log.is_of(job)).filter_map(|log| log.problem(job)));
+            problems.extend(
+                self.logs.iter().filter(|log| log.belongs_to(job)).filter_map(|log| log.problem(job)),
+            );
             if let Some(text) = &job.figures.suspicion {
-                let command = match knowledge.losses.get(&job.title()) {
+                let command = match inputs.losses.get(&job.title()) {
                     Some(open) => {
-                        let is_blind =
+                        let is_write_only =
                             |key: &Exposure| key.repository == job.repository && key.role == Role::Writer;
-                        let place = if knowledge.exposures.iter().any(is_blind) {
+                        let suffix = if inputs.exposures.iter().any(is_write_only) {
                             "  # on the maintaining machine"
                         } else {
                             ""
                         };
-                        format!("lifeboat diff {} {}{place}", open.sound.id.short(), open.marked.short())
+                        format!("lifeboat diff {} {}{suffix}", open.sound.id.short(), open.marked.short())
                     }
                     None => format!("lifeboat snapshots --host {}", shell(host_name(&job.host))),
                 };
-                problems.push(job.problem(text.clone(), command).of_kind(Kind::MassChange).for_a_person());
+                problems.push(
+                    job.problem(text.clone(), command).of_kind(ProblemKind::MassChange).acknowledgeable(),
+                );
             }
         }
         for one in &self.repositories {
             let behind = one.replicas.iter().flatten().filter(|one| !one.is_up || one.missing_objects > 0);
             let names: Vec<&str> = behind.map(|one| one.name.as_str()).collect();
-            if !names.is_empty() && !is_told("replica", &one.repository) {
+            if !names.is_empty() && !is_reported("replica", &one.repository) {
                 let text = format!("replicas are down or behind: {}", names.join(", "));
                 let command = format!("lifeboat replica sync --repo {}", shell(&one.repository));
-                problems.push(Problem::new(&one.repository, text, command).of_kind(Kind::Replicas));
+                problems
+                    .push(HealthProblem::new(&one.repository, text, command).of_kind(ProblemKind::Replicas));
             }
         }
-        for turns in &knowledge.turns {
-            let check = self.repository(&turns.repository).and_then(|one| one.last_check.as_ref());
+        for rotation in &inputs.rotations {
+            let check = self.repository(&rotation.repository).and_then(|one| one.last_check.as_ref());
             problems.extend(
-                turns.problem(check.is_some_and(|check| check.outcome == Outcome::Damage), self.time),
+                rotation.problem(check.is_some_and(|check| check.outcome == EventOutcome::Damage), self.time),
             );
         }
-        problems.extend(knowledge.wear.iter().filter_map(WearNote::problem));
-        problems.extend(knowledge.others.iter().cloned());
+        problems.extend(inputs.wear.iter().filter_map(StoredRepairLog::problem));
+        problems.extend(inputs.other_problems.iter().cloned());
         if self.undelivered > 0 {
             let count = format::counted(self.undelivered, "message", "messages");
             problems.push(
-                Problem::new(
+                HealthProblem::new(
                     "notifications",
                     format!("{count} not delivered"),
                     "lifeboat notify outbox".into(),
                 )
-                .of_kind(Kind::NotificationsFail),
+                .of_kind(ProblemKind::NotificationsFail),
             );
         }
         let others =
-            self.jobs.iter().filter(|job| job.is_remote && !knowledge.watched.contains(&job.repository));
+            self.jobs.iter().filter(|job| job.is_remote && !inputs.watched.contains(&job.repository));
         if let Some(asked) = others.map(|job| job.known_at).min()
-            && self.time.seconds - asked.seconds > SEEN_FRESH_SECONDS
+            && self.time.seconds - asked.seconds > VIEW_FRESH_SECONDS
         {
             let text = format!("their status was last refreshed {} ago", ago(asked, self.time));
             problems.push(
-                Problem::new("other hosts", text, "lifeboat status --refresh".into())
-                    .of_kind(Kind::ViewStale),
+                HealthProblem::new("other hosts", text, "lifeboat status --refresh".into())
+                    .of_kind(ProblemKind::ViewStale),
             );
         }
-        self.complete(problems, knowledge)
+        self.finish_problems(problems, inputs)
     }
 
     /// Adds the remaining alarms and the failures that runs reported, and removes acknowledged problems.
-    fn complete(&self, mut problems: Vec<Problem>, knowledge: &Knowledge) -> Vec<Problem> {
+    fn finish_problems(&self, mut problems: Vec<HealthProblem>, inputs: &HealthInputs) -> Vec<HealthProblem> {
         for problem in problems.iter_mut().filter(|one| one.alarms.is_empty() && !one.is_critical) {
-            problem.alarms.extend(self.alarm_of_state(problem, knowledge));
+            problem.alarms.extend(self.alarm_of_state(problem, inputs));
         }
         // A pause does not silence a host's own channels.
         for reported in
-            knowledge.reported.iter().filter(|one| one.event.kind == "backup" || !self.is_resting(&one.about))
+            inputs.reported.iter().filter(|one| one.event.kind == "backup" || !self.is_muted(&one.about))
         {
             self.add_reported(reported, &mut problems);
         }
         problems.retain(|one| {
-            !one.occasion.as_ref().is_some_and(|occasion| knowledge.acknowledged.has(occasion))
+            !one.occasion.as_ref().is_some_and(|occurrence| inputs.acknowledged.has(occurrence))
         });
         problems
     }
 
-    fn missed(&self, goal: &Goal, knowledge: &Knowledge) -> Problem {
+    fn missed_goal_problem(&self, goal: &HealthGoal, inputs: &HealthInputs) -> HealthProblem {
         // A backup that waits for its disk leaves no attempt that would say so.
-        let waits =
-            |job: &JobHealth| job.goals.contains(goal) && knowledge.unmounted.contains(&job.repository);
-        let has_failed = goal.last_outcome.is_some_and(Outcome::is_bad);
+        let waits = |job: &JobHealth| job.goals.contains(goal) && inputs.unmounted.contains(&job.repository);
+        let has_failed = goal.last_outcome.is_some_and(EventOutcome::is_bad);
         let cause = if goal.other.is_none() && !has_failed && self.jobs.iter().any(waits) {
             "; the repository's disk is not mounted"
         } else {
             ""
         };
-        let goal = &Goal { text: format!("{}{cause}", goal.text), ..goal.clone() };
+        let goal = &HealthGoal { text: format!("{}{cause}", goal.text), ..goal.clone() };
         let is_early = goal.other.is_some() && !goal.is_alarming(self.time) && !goal.is_excused;
         let alarms = match self.jobs.iter().find(|job| is_early && job.goals.contains(goal)) {
             // Another host's first backup is not due yet, but may have failed.
             Some(job) => self.remote_failure(job).map(|failure| failure.alarms).unwrap_or_default(),
             None => vec![self.alarm_of_goal(goal)],
         };
-        Problem { alarms, ..goal.into() }
+        HealthProblem { alarms, ..goal.into() }
     }
 
-    fn remote_failure(&self, job: &JobHealth) -> Option<Problem> {
+    fn remote_failure(&self, job: &JobHealth) -> Option<HealthProblem> {
         let problem = job.remote_failure(self.time)?;
-        Some(Problem { alarms: Vec::from_iter(self.alarm_of_other_host(job, &problem)), ..problem })
+        Some(HealthProblem { alarms: Vec::from_iter(self.alarm_of_other_host(job, &problem)), ..problem })
     }
 
     /// Adds the alarm for the last run of `record` to `problem`. If the job or repository is unknown, no scheduled run
     /// can resolve the problem, so it is made acknowledgeable instead.
-    fn with_alarm(&self, problem: Problem, record: &Record, knowledge: &Knowledge) -> Problem {
+    fn with_alarm(
+        &self,
+        problem: HealthProblem,
+        record: &TaskHistory,
+        inputs: &HealthInputs,
+    ) -> HealthProblem {
         if self.repository(&record.name).is_none() && self.jobs.iter().all(|job| job.title() != record.name) {
-            let occasion = record.last.as_ref().map(|last| format!("{} {:?}", record.name, last.ended));
-            return Problem { occasion, ..problem };
+            let occurrence = record.last.as_ref().map(|last| format!("{} {:?}", record.name, last.ended));
+            return HealthProblem { occasion: occurrence, ..problem };
         }
-        let cadence = if record.will_continue(&knowledge.awake) { Cadence::Waiting } else { Cadence::Once };
-        Problem { alarms: Vec::from_iter(self.alarm_of_run(record, &problem, cadence)), ..problem }
+        let cadence = if record.will_continue(&inputs.wake_history) {
+            AlarmCadence::Deferred
+        } else {
+            AlarmCadence::Once
+        };
+        HealthProblem { alarms: Vec::from_iter(self.alarm_of_run(record, &problem, cadence)), ..problem }
     }
 
     /// Whether the records under `name` belong to a job that raises no alarms.
-    fn is_resting(&self, name: &str) -> bool {
+    fn is_muted(&self, name: &str) -> bool {
         self.resting
             .iter()
             .any(|one| title(&one.host, &one.job) == name || one.host == self.host && one.job == name)
@@ -165,12 +178,12 @@ impl Health {
     }
 
     /// Returns a problem if the last run in `record` failed.
-    fn failure(&self, record: &Record, knowledge: &Knowledge) -> Option<Problem> {
+    fn failure(&self, record: &TaskHistory, inputs: &HealthInputs) -> Option<HealthProblem> {
         // Skip degraded runs: lagging replicas are reported separately, and may have caught up since.
-        let last = record.last.as_ref().filter(|last| last.outcome != Outcome::Degraded)?;
-        let text = last.complaint(&record.kind, self.time)?;
+        let last = record.last.as_ref().filter(|last| last.outcome != EventOutcome::Degraded)?;
+        let text = last.describe_failure(&record.kind, self.time)?;
         let name = shell(&record.name);
-        let boot = knowledge.record("boot", &record.name).and_then(|boot| boot.last.as_ref());
+        let boot = inputs.record("boot", &record.name).and_then(|boot| boot.last.as_ref());
         let command = match record.kind.as_str() {
             "backup" if self.jobs.iter().any(|job| !job.is_remote && job.job == record.name) => {
                 backup_command(&record.name)
@@ -201,7 +214,7 @@ impl Health {
                 let check = self.repository(&record.name).and_then(|one| one.last_check.as_ref());
                 let newest = check.filter(|check| check.ended > last.ended).unwrap_or(last);
                 match &newest.figures.remedy {
-                    Some(remedy) => remedy.harmless_line(Some(&record.name)),
+                    Some(remedy) => remedy.safe_command_line(Some(&record.name)),
                     None => format!("lifeboat {} --repo {name}", record.kind),
                 }
             }
@@ -209,42 +222,42 @@ impl Health {
             // Other failures are not reported, as a later run of a different kind may have fixed them.
             _ => return None,
         };
-        let is_critical = last.outcome == Outcome::Damage;
+        let is_critical = last.outcome == EventOutcome::Damage;
         let other = self.jobs.iter().find(|job| job.is_remote && job.title() == record.name);
         let host = other.map(|job| job.host.clone());
-        Some(Problem {
+        Some(HealthProblem {
             is_critical,
             host,
-            ..Problem::new(&record.name, text, command).of_kind(Kind::of_failed(&record.kind))
+            ..HealthProblem::new(&record.name, text, command).of_kind(ProblemKind::of_failed(&record.kind))
         })
     }
 }
 
 impl JobHealth {
-    fn problem(&self, text: String, command: String) -> Problem {
-        Problem {
+    fn problem(&self, text: String, command: String) -> HealthProblem {
+        HealthProblem {
             host: self.is_remote.then(|| self.host.clone()),
-            ..Problem::new(&self.title(), text, command)
+            ..HealthProblem::new(&self.title(), text, command)
         }
     }
 
     /// The problem with the last backup of another host's job, if it went wrong.
-    pub fn remote_failure(&self, now: Timestamp) -> Option<Problem> {
-        let text = self.last_attempt.as_ref().filter(|_| self.is_remote)?.complaint("backup", now)?;
-        Some(self.problem(text, remote_command(self)).of_kind(Kind::BackupFailed))
+    pub fn remote_failure(&self, now: Timestamp) -> Option<HealthProblem> {
+        let text = self.last_attempt.as_ref().filter(|_| self.is_remote)?.describe_failure("backup", now)?;
+        Some(self.problem(text, remote_command(self)).of_kind(ProblemKind::BackupFailed))
     }
 }
 
-impl Attempt {
+impl TaskRun {
     /// Describes this run's failure, if any: `the last backup, 3 h ago, failed: no space`.
-    pub fn complaint(&self, noun: &str, now: Timestamp) -> Option<String> {
+    pub fn describe_failure(&self, noun: &str, now: Timestamp) -> Option<String> {
         let how = match self.outcome {
-            Outcome::Degraded => "did not reach all replicas",
-            Outcome::Partial => "was incomplete",
-            Outcome::Damage => "found damage",
-            Outcome::Missed => "missed an objective",
-            Outcome::Failed => "failed",
-            Outcome::Ok | Outcome::Started | Outcome::Notice => return None,
+            EventOutcome::Degraded => "did not reach all replicas",
+            EventOutcome::Partial => "was incomplete",
+            EventOutcome::Damage => "found damage",
+            EventOutcome::Missed => "missed an objective",
+            EventOutcome::Failed => "failed",
+            EventOutcome::Ok | EventOutcome::Started | EventOutcome::Notice => return None,
         };
         let first_line = self.message.lines().next().map(|line| format!(": {line}")).unwrap_or_default();
         Some(format!("the last {noun}, {} ago, {how}{first_line}", ago(self.ended, now)))

@@ -1,26 +1,26 @@
 //! Records of runs: one small file for each kind of run and its subject, in the state directory.
 //!
 //! After every attempt, a command puts its metrics in `Activity::figures`, then writes its record through
-//! `notifying::ended`. Read one record with `Records::load("drill", "home")`, or all with `Records::list`. The last
+//! `notifying::ended`. Read one record with `TaskHistoryStore::load("drill", "home")`, or all with `TaskHistoryStore::list`. The last
 //! success and its metrics survive later failures. Daily summaries are kept for a year.
 
-mod early;
+mod legacy;
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use engine::base::error_kind::ErrorKind;
-use engine::base::hex::percent;
+use engine::base::hex::percent_encode_component;
 use engine::base::time::Timestamp;
-use engine::repo::remedy::Step;
+use engine::repo::remedy::RemedyCommand;
 use engine::store::replicas::status::ReplicaState;
 use engine::sys::error::SysError;
-use engine::sys::file::{fitting_name, read_bounded, read_json, read_json_files, write_json};
-use engine::sys::lock::{Lock, acquire_waiting};
+use engine::sys::file::{bounded_file_name, read_bounded, read_json, read_json_files, write_json};
+use engine::sys::lock::{FileLock, acquire_waiting};
 use serde::{Deserialize, Serialize};
 
-use crate::health::awake::Awake;
-use crate::notify::event::Outcome;
+use crate::health::uptime::WakeHistory;
+use crate::notify::event::EventOutcome;
 
 const RECORD_MAX_BYTES: u64 = 1 << 20;
 const MESSAGE_MAX_CHARS: usize = 4000;
@@ -30,7 +30,7 @@ const DAY_SECONDS: i64 = 86_400;
 
 /// One store of a repository that has several.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Replica {
+pub struct ReplicaHealth {
     pub name: String,
     pub is_up: bool,
     pub missing_objects: u64,
@@ -39,7 +39,7 @@ pub struct Replica {
 /// The measurements of a run. A field is `None` if it is unknown or does not apply.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Figures {
+pub struct RunMetrics {
     /// Total length of all files to be backed up.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub source_bytes: Option<u64>,
@@ -80,12 +80,12 @@ pub struct Figures {
     pub is_sample: bool,
     /// The stores of the repository; empty if there is only one.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub replicas: Option<Vec<Replica>>,
+    pub replicas: Option<Vec<ReplicaHealth>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub damaged_objects: Option<u64>,
     /// The next step to repair the damage that the run found.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub remedy: Option<Step>,
+    pub remedy: Option<RemedyCommand>,
     /// The subset of packs that a check read, as `(part, parts)`; `(1, 1)` means all packs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub read_part: Option<(u32, u32)>,
@@ -104,7 +104,7 @@ pub struct Figures {
     pub suspicion: Option<String>,
 }
 
-impl From<&ReplicaState> for Replica {
+impl From<&ReplicaState> for ReplicaHealth {
     fn from(state: &ReplicaState) -> Self {
         Self { name: state.name.clone(), is_up: state.is_reachable, missing_objects: state.queued_objects }
     }
@@ -112,29 +112,29 @@ impl From<&ReplicaState> for Replica {
 
 /// The result of one run. A drill has passed if its outcome is `ok`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Attempt {
+pub struct TaskRun {
     pub host: String,
     pub began: Timestamp,
     pub ended: Timestamp,
-    pub outcome: Outcome,
+    pub outcome: EventOutcome,
     pub exit_status: u8,
     /// The run's report; may be empty.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub message: String,
     #[serde(default)]
-    pub figures: Figures,
+    pub figures: RunMetrics,
 }
 
-impl Attempt {
+impl TaskRun {
     /// True if the run succeeded, at least in part.
     pub fn is_done(&self) -> bool {
-        matches!(self.outcome, Outcome::Ok | Outcome::Degraded | Outcome::Partial)
+        matches!(self.outcome, EventOutcome::Ok | EventOutcome::Degraded | EventOutcome::Partial)
     }
 }
 
 /// All runs of one day (UTC).
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct Day {
+pub struct DailySummary {
     /// Days since 1970.
     pub day: i64,
     pub ok: u32,
@@ -155,16 +155,16 @@ pub struct Day {
 
 /// All runs of one kind for one job, repository or runbook.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct Record {
+pub struct TaskHistory {
     /// `backup`, `check`, `drill`, `prune`, `replica-sync`, `restore`, …
     pub kind: String,
     /// The name of the job, the repository or the runbook.
     pub name: String,
     /// When the first run began, or when runs were first expected.
     pub known_since: Timestamp,
-    pub last: Option<Attempt>,
+    pub last: Option<TaskRun>,
     /// The last run that succeeded, at least in part, with its metrics.
-    pub done: Option<Attempt>,
+    pub done: Option<TaskRun>,
     /// When the last run without any problem began.
     pub ok: Option<Timestamp>,
     /// If `done` lacks a source: when the last run began that lacked none.
@@ -176,10 +176,10 @@ pub struct Record {
     pub read: Vec<((u32, u32), Timestamp)>,
     /// The days with runs, oldest first.
     #[serde(default)]
-    pub days: Vec<Day>,
+    pub days: Vec<DailySummary>,
 }
 
-impl Record {
+impl TaskHistory {
     pub fn new(kind: &str, name: &str, known_since: Timestamp) -> Self {
         Self { kind: kind.to_owned(), name: name.to_owned(), known_since, ..Self::default() }
     }
@@ -190,15 +190,15 @@ impl Record {
     }
 
     /// When the last backup began that lacked no source. A few unreadable files do not count as a lack.
-    pub fn whole_at(&self) -> Option<Timestamp> {
+    pub fn last_complete_at(&self) -> Option<Timestamp> {
         let whole = self.done.as_ref().filter(|done| !done.figures.lacks_source);
         whole.map(|done| done.began).or(self.whole_before)
     }
 
     /// Whether the last run was only interrupted, so that the next one can finish its work. False if runs keep being
     /// killed.
-    pub fn will_continue(&self, awake: &Awake) -> bool {
-        let allowed = |last: &Attempt| if awake.has_returned_since(last.began) { 3 } else { 1 };
+    pub fn will_continue(&self, wake_history: &WakeHistory) -> bool {
+        let allowed = |last: &TaskRun| if wake_history.has_woken_since(last.began) { 3 } else { 1 };
         self.last.as_ref().is_some_and(|last| last.figures.is_cut_off && self.failures <= allowed(last))
     }
 
@@ -211,36 +211,36 @@ impl Record {
         all.max()
     }
 
-    pub fn add(&mut self, attempt: Attempt) {
+    pub fn add(&mut self, attempt: TaskRun) {
         self.add_to_day(&attempt);
-        if let Some(part) = attempt.figures.read_part.filter(|_| attempt.outcome == Outcome::Ok) {
+        if let Some(part) = attempt.figures.read_part.filter(|_| attempt.outcome == EventOutcome::Ok) {
             self.read.retain(|(one, _)| *one != part);
             self.read.push((part, attempt.began));
         }
-        if attempt.outcome == Outcome::Ok {
+        if attempt.outcome == EventOutcome::Ok {
             self.ok = Some(attempt.began);
         }
         self.failures = if attempt.is_done() { 0 } else { self.failures + 1 };
         if attempt.is_done() {
-            self.whole_before = self.whole_at().filter(|_| attempt.figures.lacks_source);
-            self.done = Some(Attempt { message: String::new(), ..attempt.clone() });
+            self.whole_before = self.last_complete_at().filter(|_| attempt.figures.lacks_source);
+            self.done = Some(TaskRun { message: String::new(), ..attempt.clone() });
         }
         self.last = Some(attempt);
     }
 
-    fn add_to_day(&mut self, attempt: &Attempt) {
+    fn add_to_day(&mut self, attempt: &TaskRun) {
         let number = attempt.began.seconds.div_euclid(DAY_SECONDS);
         let at = match self.days.binary_search_by_key(&number, |day| day.day) {
             Ok(at) => at,
             Err(at) => {
                 // Carry the previous source size forward, in case every run on this day fails.
                 let source_bytes = at.checked_sub(1).map_or(0, |before| self.days[before].source_bytes);
-                self.days.insert(at, Day { day: number, source_bytes, ..Day::default() });
+                self.days.insert(at, DailySummary { day: number, source_bytes, ..DailySummary::default() });
                 at
             }
         };
         let (day, figures) = (&mut self.days[at], &attempt.figures);
-        if attempt.outcome == Outcome::Ok {
+        if attempt.outcome == EventOutcome::Ok {
             day.ok += 1
         } else {
             day.bad += 1
@@ -273,12 +273,12 @@ impl Record {
 
 /// Marks a run as in progress. The marker file holds the failure to report if the process dies: the kernel
 /// then releases the lock, but nothing empties the file.
-pub struct Running {
+pub struct RunMarker {
     path: PathBuf,
-    _lock: Lock,
+    _lock: FileLock,
 }
 
-impl Drop for Running {
+impl Drop for RunMarker {
     fn drop(&mut self) {
         if !std::thread::panicking() {
             // If this fails, the run is reported as killed, which errs on the safe side.
@@ -288,11 +288,11 @@ impl Drop for Running {
 }
 
 #[derive(Clone, Debug)]
-pub struct Records {
+pub struct TaskHistoryStore {
     dir: PathBuf,
 }
 
-impl Records {
+impl TaskHistoryStore {
     /// The records in the state directory `state`. Nothing is created until a record is written.
     pub fn open(state: &Path) -> Self {
         Self { dir: state.join("records") }
@@ -307,26 +307,29 @@ impl Records {
     }
 
     fn file(&self, kind: &str, name: &str, extension: &str) -> PathBuf {
-        self.dir.join(fitting_name(&format!("{}@{}", percent(kind), percent(name)), extension))
+        self.dir.join(bounded_file_name(
+            &format!("{}@{}", percent_encode_component(kind), percent_encode_component(name)),
+            extension,
+        ))
     }
 
     /// Marks a run as in progress; `None` if the state directory is not writable. The caller must prevent
     /// concurrent runs.
-    pub fn begin(&self, kind: &str, name: &str, host: String, now: Timestamp) -> Option<Running> {
-        self.expected(kind, name, now).ok()?;
-        if let Some(previous) = self.killed(kind, name) {
-            self.note(kind, name, previous).ok()?;
+    pub fn begin(&self, kind: &str, name: &str, host: String, now: Timestamp) -> Option<RunMarker> {
+        self.load_or_create(kind, name, now).ok()?;
+        if let Some(previous) = self.killed_run(kind, name) {
+            self.append(kind, name, previous).ok()?;
         }
         let path = self.marker(kind, name);
-        let running = Running { _lock: acquire_waiting(&path).ok()?, path };
-        let attempt = Attempt {
+        let running = RunMarker { _lock: acquire_waiting(&path).ok()?, path };
+        let attempt = TaskRun {
             host,
             began: now,
             ended: now,
-            outcome: Outcome::Failed,
+            outcome: EventOutcome::Failed,
             exit_status: ErrorKind::Failed.exit_status(),
             message: "the process was killed, or the machine went down".into(),
-            figures: Figures { is_cut_off: true, ..Figures::default() },
+            figures: RunMetrics { is_cut_off: true, ..RunMetrics::default() },
         };
         fs::write(&running.path, serde_json::to_vec(&attempt).ok()?).ok()?;
         Some(running)
@@ -338,7 +341,7 @@ impl Records {
     }
 
     /// The last run, if its process died before recording a result.
-    fn killed(&self, kind: &str, name: &str) -> Option<Attempt> {
+    fn killed_run(&self, kind: &str, name: &str) -> Option<TaskRun> {
         let path = self.marker(kind, name);
         let file = fs::File::open(&path).ok()?;
         file.try_lock_shared().ok()?;
@@ -346,45 +349,45 @@ impl Records {
     }
 
     /// Loads one record. A damaged record is treated as missing.
-    pub fn load(&self, kind: &str, name: &str) -> Option<Record> {
+    pub fn load(&self, kind: &str, name: &str) -> Option<TaskHistory> {
         let path = self.path(kind, name);
         match read_bounded(&path, RECORD_MAX_BYTES) {
             Ok(bytes) => serde_json::from_slice(&bytes).ok(),
-            Err(_) => early::read(&self.dir.with_file_name(early::DIRECTORY).join(path.file_name()?)),
+            Err(_) => legacy::read(&self.dir.with_file_name(legacy::DIRECTORY).join(path.file_name()?)),
         }
     }
 
-    pub fn note(&self, kind: &str, name: &str, mut attempt: Attempt) -> Result<(), SysError> {
+    pub fn append(&self, kind: &str, name: &str, mut attempt: TaskRun) -> Result<(), SysError> {
         attempt.message = attempt.message.chars().take(MESSAGE_MAX_CHARS).collect();
-        let mut record = self.load(kind, name).unwrap_or_else(|| Record::new(kind, name, attempt.began));
+        let mut record = self.load(kind, name).unwrap_or_else(|| TaskHistory::new(kind, name, attempt.began));
         record.add(attempt);
         self.save(&record)
     }
 
     /// Loads a record, or creates an empty one to mark that runs are expected from `now` on.
-    pub fn expected(&self, kind: &str, name: &str, now: Timestamp) -> Result<Record, SysError> {
+    pub fn load_or_create(&self, kind: &str, name: &str, now: Timestamp) -> Result<TaskHistory, SysError> {
         let loaded = self.load(kind, name);
         let is_new = loaded.is_none();
-        let mut record = loaded.unwrap_or_else(|| Record::new(kind, name, now));
+        let mut record = loaded.unwrap_or_else(|| TaskHistory::new(kind, name, now));
         if record.correct_clock(now) || is_new {
             self.save(&record)?;
         }
         Ok(record)
     }
 
-    fn save(&self, record: &Record) -> Result<(), SysError> {
+    fn save(&self, record: &TaskHistory) -> Result<(), SysError> {
         write_json(&self.path(&record.kind, &record.name), record)
     }
 
-    /// Like [`Records::list`], but includes killed runs, and permanently clamps future times to `now`.
-    pub fn as_of(&self, now: Timestamp) -> Vec<Record> {
+    /// Like [`TaskHistoryStore::list`], but includes killed runs, and permanently clamps future times to `now`.
+    pub fn as_of(&self, now: Timestamp) -> Vec<TaskHistory> {
         let mut records = self.list();
         for record in &mut records {
             if record.correct_clock(now) {
                 // If saving fails, the next call repeats the correction.
                 let _ = self.save(record);
             }
-            if let Some(attempt) = self.killed(&record.kind, &record.name) {
+            if let Some(attempt) = self.killed_run(&record.kind, &record.name) {
                 record.add(attempt);
             }
         }
@@ -392,11 +395,11 @@ impl Records {
     }
 
     /// All records, sorted by kind and name. Damaged records are skipped.
-    pub fn list(&self) -> Vec<Record> {
-        let mut records: Vec<Record> = read_json_files(&self.dir, RECORD_MAX_BYTES);
-        let early = fs::read_dir(self.dir.with_file_name(early::DIRECTORY)).into_iter().flatten().flatten();
+    pub fn list(&self) -> Vec<TaskHistory> {
+        let mut records: Vec<TaskHistory> = read_json_files(&self.dir, RECORD_MAX_BYTES);
+        let early = fs::read_dir(self.dir.with_file_name(legacy::DIRECTORY)).into_iter().flatten().flatten();
         let early = early.filter(|file| !self.dir.join(file.file_name()).exists());
-        records.extend(early.filter_map(|file| early::read(&file.path())));
+        records.extend(early.filter_map(|file| legacy::read(&file.path())));
         records.sort_by(|left, right| (&left.kind, &left.name).cmp(&(&right.kind, &right.name)));
         records
     }
@@ -411,28 +414,31 @@ pub mod tests {
     }
 
     /// A run that took a minute.
-    pub fn attempt(began: i64, outcome: Outcome) -> Attempt {
-        Attempt {
+    pub fn attempt(began: i64, outcome: EventOutcome) -> TaskRun {
+        TaskRun {
             host: "web1".into(),
             began: time(began),
             ended: time(began + 60),
             outcome,
-            exit_status: if outcome == Outcome::Ok { 0 } else { 1 },
+            exit_status: if outcome == EventOutcome::Ok { 0 } else { 1 },
             message: "said".into(),
-            figures: Figures::default(),
+            figures: RunMetrics::default(),
         }
     }
 
     #[test]
     fn what_was_done_last_outlives_failures_and_they_are_counted() {
         let state = tempfile::tempdir().unwrap();
-        let records = Records::open(state.path());
+        let records = TaskHistoryStore::open(state.path());
         assert!(records.list().is_empty());
-        assert_eq!(records.expected("backup", "a/b ü", time(5)).unwrap().known_since, time(5));
-        for (began, outcome) in
-            [(10, Outcome::Ok), (20, Outcome::Partial), (30, Outcome::Failed), (40, Outcome::Failed)]
-        {
-            records.note("backup", "a/b ü", attempt(began, outcome)).unwrap();
+        assert_eq!(records.load_or_create("backup", "a/b ü", time(5)).unwrap().known_since, time(5));
+        for (began, outcome) in [
+            (10, EventOutcome::Ok),
+            (20, EventOutcome::Partial),
+            (30, EventOutcome::Failed),
+            (40, EventOutcome::Failed),
+        ] {
+            records.append("backup", "a/b ü", attempt(began, outcome)).unwrap();
         }
         let record = records.load("backup", "a/b ü").unwrap();
         assert_eq!((record.ok, record.done_at(), record.failures), (Some(time(10)), Some(time(20)), 2));
@@ -444,11 +450,11 @@ pub mod tests {
     #[test]
     fn names_of_any_length_are_kept_apart_and_those_that_fit_keep_their_files() {
         let state = tempfile::tempdir().unwrap();
-        let records = Records::open(state.path());
+        let records = TaskHistoryStore::open(state.path());
         let names = [244, 245, 246, 2000].map(|length| "n".repeat(length));
         for name in &names {
             assert!(records.begin("drill", name, "host".into(), time(5)).is_some());
-            records.note("drill", name, attempt(10, Outcome::Ok)).unwrap();
+            records.append("drill", name, attempt(10, EventOutcome::Ok)).unwrap();
             assert_eq!(records.load("drill", name).unwrap().name, *name);
         }
         assert_eq!(records.list().len(), names.len());
@@ -458,9 +464,9 @@ pub mod tests {
     #[test]
     fn days_are_kept_for_a_year() {
         let state = tempfile::tempdir().unwrap();
-        let records = Records::open(state.path());
-        let mut record = Record::new("backup", "home", time(0));
-        (0..1000).for_each(|day| record.add(attempt(day * DAY_SECONDS, Outcome::Ok)));
+        let records = TaskHistoryStore::open(state.path());
+        let mut record = TaskHistory::new("backup", "home", time(0));
+        (0..1000).for_each(|day| record.add(attempt(day * DAY_SECONDS, EventOutcome::Ok)));
         assert_eq!((record.days.len(), record.days.last().unwrap().day), (DAYS_MAX, 999));
         records.save(&record).unwrap();
         assert_eq!(records.load("backup", "home"), Some(record));
@@ -468,35 +474,35 @@ pub mod tests {
 
     #[test]
     fn everything_is_read_once_all_parts_were() {
-        let mut record = Record::new("check", "main", time(0));
+        let mut record = TaskHistory::new("check", "main", time(0));
         let mut read = |at, part, outcome| {
-            let figures = Figures { read_part: Some(part), ..Figures::default() };
-            record.add(Attempt { figures, ..attempt(at, outcome) });
+            let figures = RunMetrics { read_part: Some(part), ..RunMetrics::default() };
+            record.add(TaskRun { figures, ..attempt(at, outcome) });
             record.all_read_since()
         };
-        assert_eq!(read(10, (1, 2), Outcome::Ok), None);
-        assert_eq!(read(20, (2, 2), Outcome::Damage), None);
-        assert_eq!(read(30, (2, 2), Outcome::Ok), Some(time(10)));
-        assert_eq!(read(40, (1, 2), Outcome::Ok), Some(time(30)));
-        assert_eq!(read(50, (1, 1), Outcome::Ok), Some(time(50)));
+        assert_eq!(read(10, (1, 2), EventOutcome::Ok), None);
+        assert_eq!(read(20, (2, 2), EventOutcome::Damage), None);
+        assert_eq!(read(30, (2, 2), EventOutcome::Ok), Some(time(10)));
+        assert_eq!(read(40, (1, 2), EventOutcome::Ok), Some(time(30)));
+        assert_eq!(read(50, (1, 1), EventOutcome::Ok), Some(time(50)));
     }
 
     #[test]
     fn a_record_from_the_future_counts_from_now() {
         let state = tempfile::tempdir().unwrap();
-        let records = Records::open(state.path());
-        records.note("backup", "home", attempt(4_080_000_000, Outcome::Ok)).unwrap();
+        let records = TaskHistoryStore::open(state.path());
+        records.append("backup", "home", attempt(4_080_000_000, EventOutcome::Ok)).unwrap();
         assert_eq!(records.as_of(time(100))[0].done_at(), Some(time(100)));
-        assert_eq!(records.expected("backup", "home", time(200)).unwrap().done_at(), Some(time(100)));
+        assert_eq!(records.load_or_create("backup", "home", time(200)).unwrap().done_at(), Some(time(100)));
     }
 
     #[test]
     fn a_damaged_record_is_replaced() {
         let state = tempfile::tempdir().unwrap();
-        let records = Records::open(state.path());
-        records.expected("check", "main", time(7)).unwrap();
+        let records = TaskHistoryStore::open(state.path());
+        records.load_or_create("check", "main", time(7)).unwrap();
         std::fs::write(records.path("check", "main"), "{").unwrap();
         assert!(records.load("check", "main").is_none() && records.list().is_empty());
-        assert_eq!(records.expected("check", "main", time(8)).unwrap().known_since, time(8));
+        assert_eq!(records.load_or_create("check", "main", time(8)).unwrap().known_since, time(8));
     }
 }

@@ -9,13 +9,13 @@ use engine::sys::error::SysResult;
 use engine::sys::file::{read_json_files, remove_if_present, write_json};
 use serde::{Deserialize, Serialize};
 
-use crate::notify::event::Event;
+use crate::notify::event::NotifyEvent;
 
 const FILE_MAX_BYTES: u64 = 4 << 20;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Reported {
-    pub event: Event,
+pub struct ReportedFailure {
+    pub event: NotifyEvent,
     /// The job or the repository.
     pub about: String,
     /// The repository, if it has a name in the configuration.
@@ -25,24 +25,24 @@ pub struct Reported {
 }
 
 /// The reported failures of one configuration.
-pub struct Reports(PathBuf);
+pub struct ReportedFailures(PathBuf);
 
-impl Reports {
+impl ReportedFailures {
     pub fn open(state: &Path, origin: &str) -> Self {
         Self(state.join("reported").join(origin))
     }
 
-    pub fn list(&self) -> Vec<Reported> {
-        let mut all: Vec<Reported> = read_json_files(&self.0, FILE_MAX_BYTES);
+    pub fn list(&self) -> Vec<ReportedFailure> {
+        let mut all: Vec<ReportedFailure> = read_json_files(&self.0, FILE_MAX_BYTES);
         all.sort_by_key(|one| one.event.time);
         all
     }
 
-    pub fn put(&self, reported: &Reported) -> SysResult<()> {
+    pub fn put(&self, reported: &ReportedFailure) -> SysResult<()> {
         write_json(&self.path(&reported.event.key), reported)
     }
 
-    pub fn end(&self, key: &str) -> SysResult<()> {
+    pub fn resolve(&self, key: &str) -> SysResult<()> {
         remove_if_present(&self.path(key)).map(drop)
     }
 

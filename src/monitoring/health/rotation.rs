@@ -9,19 +9,19 @@ use engine::repo::config::disk::{DiskId, DiskLabel};
 use engine::text::escape::shell;
 use serde::{Deserialize, Serialize};
 
-use crate::health::kind::Kind;
-use crate::health::picture::{DiskHealth, Problem, ago, span};
+use crate::health::kind::ProblemKind;
+use crate::health::report::{DiskHealth, HealthProblem, ago, format_span};
 
 /// The prefix of disk names, except for the disks of a replica.
-pub const STEM: &str = "disk";
+pub const NAME_PREFIX: &str = "disk";
 /// The name of the disk that has no label.
-pub const FIRST: &str = "disk-1";
+pub const UNLABELLED_NAME: &str = "disk-1";
 /// The default of `swap_within`, which lets a monthly swap be a week late.
 const SWAP_WITHIN: Duration = Duration::from_secs(40 * 86_400);
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Disk {
+pub struct RotatingDisk {
     pub id: DiskId,
     pub name: String,
     /// True after `disk remove`.
@@ -42,57 +42,63 @@ pub struct Disk {
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Rotation {
+pub struct DiskRotation {
     pub repository: Option<RepositoryId>,
     /// In the order in which they were last seen.
-    pub disks: Vec<Disk>,
+    pub disks: Vec<RotatingDisk>,
     /// When the current disk was swapped in.
     pub since: Timestamp,
     /// True once an earlier disk has been reconnected. Until then, a new one may only have replaced a broken one.
     pub has_turned: bool,
 }
 
-impl Rotation {
+impl DiskRotation {
     /// Records that the disk `label` of `repository` is connected at `now`.
-    pub fn arrive(&mut self, repository: RepositoryId, label: DiskLabel, now: Timestamp) -> &mut Disk {
+    pub fn record_connected(
+        &mut self,
+        repository: RepositoryId,
+        label: DiskLabel,
+        now: Timestamp,
+    ) -> &mut RotatingDisk {
         if self.repository != Some(repository) {
             *self = Self { repository: Some(repository), ..Self::default() };
         }
         if self.disks.last().is_none_or(|last| last.id != label.id) {
             let known = self.disks.extract_if(.., |disk| disk.id == label.id).next();
             (self.since, self.has_turned) = (now, self.has_turned || known.is_some());
-            let name = if self.named(&label.name).is_some() { self.free_name(STEM) } else { label.name };
-            self.disks.push(known.unwrap_or(Disk { id: label.id, name, ..Disk::default() }));
+            let name =
+                if self.named(&label.name).is_some() { self.free_name(NAME_PREFIX) } else { label.name };
+            self.disks.push(known.unwrap_or(RotatingDisk { id: label.id, name, ..RotatingDisk::default() }));
         }
         let last = self.disks.len() - 1;
         &mut self.disks[last]
     }
 
-    pub fn named(&self, name: &str) -> Option<&Disk> {
+    pub fn named(&self, name: &str) -> Option<&RotatingDisk> {
         self.in_use().find(|disk| disk.name == name)
     }
 
     /// A name with a higher number than any so far.
-    pub fn free_name(&self, stem: &str) -> String {
+    pub fn free_name(&self, prefix: &str) -> String {
         let numbers = self
             .disks
             .iter()
-            .filter_map(|disk| disk.name.strip_prefix(stem)?.strip_prefix('-')?.parse().ok());
-        format!("{stem}-{}", numbers.fold(self.disks.len(), usize::max).saturating_add(1))
+            .filter_map(|disk| disk.name.strip_prefix(prefix)?.strip_prefix('-')?.parse().ok());
+        format!("{prefix}-{}", numbers.fold(self.disks.len(), usize::max).saturating_add(1))
     }
 
-    pub fn in_use(&self) -> impl Iterator<Item = &Disk> {
+    pub fn in_use(&self) -> impl Iterator<Item = &RotatingDisk> {
         self.disks.iter().filter(|disk| !disk.is_removed)
     }
 
-    pub fn away(&self) -> impl Iterator<Item = &Disk> {
+    pub fn disconnected(&self) -> impl Iterator<Item = &RotatingDisk> {
         self.in_use().filter(|disk| Some(*disk) != self.disks.last())
     }
 
     /// The disk that has the newest backup, if it is disconnected.
-    pub fn newer(&self) -> Option<&Disk> {
+    pub fn newer(&self) -> Option<&RotatingDisk> {
         let here = self.disks.last()?;
-        self.away().max_by_key(|disk| disk.backed_up).filter(|disk| disk.backed_up > here.backed_up)
+        self.disconnected().max_by_key(|disk| disk.backed_up).filter(|disk| disk.backed_up > here.backed_up)
     }
 
     /// Whether the last backup of `HOST/JOB` has gone to a disk other than the connected one.
@@ -113,14 +119,14 @@ impl Rotation {
     }
 
     /// The disk to connect next.
-    fn due(&self) -> Option<&Disk> {
-        self.away().min_by_key(|disk| disk.backed_up)
+    fn next_due(&self) -> Option<&RotatingDisk> {
+        self.disconnected().min_by_key(|disk| disk.backed_up)
     }
 }
 
 /// The disks at one address of a repository.
 #[derive(Clone, Debug)]
-pub struct Turns {
+pub struct RotationStatus {
     /// The repository's title.
     pub repository: String,
     pub replica: Option<String>,
@@ -129,12 +135,12 @@ pub struct Turns {
     /// The name under which `rotation` is stored.
     pub location: String,
     pub swap_within: Option<Duration>,
-    pub rotation: Rotation,
+    pub rotation: DiskRotation,
 }
 
-impl Turns {
+impl RotationStatus {
     /// False for an address with one disk that stays, and for a replica whose disk has only been replaced.
-    pub fn matters(&self) -> bool {
+    pub fn is_rotating(&self) -> bool {
         self.rotation.in_use().count() > 1
             || self.swap_within.is_some() && !self.is_required
             || self.replica.is_none() && self.rotation.disks.iter().any(|disk| disk.is_removed)
@@ -143,14 +149,14 @@ impl Turns {
     /// The disks in use, by name.
     pub fn rows(&self) -> Vec<DiskHealth> {
         let here = self.rotation.disks.last();
-        let row = |disk: &Disk| DiskHealth {
+        let row = |disk: &RotatingDisk| DiskHealth {
             name: disk.name.clone(),
             repository: self.repository.clone(),
             replica: self.replica.clone(),
             backed_up: disk.backed_up,
             checked: disk.checked,
             is_in_use: Some(disk) == here,
-            is_due: Some(disk) == self.rotation.due(),
+            is_due: Some(disk) == self.rotation.next_due(),
             is_damaged: disk.is_damaged,
             has_old_keys: here
                 .is_some_and(|here| !disk.slots.is_empty() && !here.slots.is_subset(&disk.slots)),
@@ -161,17 +167,18 @@ impl Turns {
     }
 
     /// Reports damage that checking another disk would hide, unless it is already reported; otherwise an overdue swap.
-    pub fn problem(&self, is_told: bool, now: Timestamp) -> Option<Problem> {
+    pub fn problem(&self, is_damage_reported: bool, now: Timestamp) -> Option<HealthProblem> {
         let Self { rotation, repository, .. } = self;
-        let (text, command) = match rotation.in_use().find(|disk| disk.is_damaged && !is_told) {
+        let (text, command) = match rotation.in_use().find(|disk| disk.is_damaged && !is_damage_reported) {
             Some(disk) => (
                 format!("the last check of {} found damage; connect it, and check again", disk.name),
                 "check",
             ),
             None => {
                 let limit = self.swap_within.or(rotation.has_turned.then_some(SWAP_WITHIN))?;
-                let due = rotation.due().filter(|_| !limit.is_zero() && rotation.since.plus(limit) < now)?;
-                let (age, limit) = (ago(rotation.since, now), span(limit.as_secs() as i64));
+                let due =
+                    rotation.next_due().filter(|_| !limit.is_zero() && rotation.since.plus(limit) < now)?;
+                let (age, limit) = (ago(rotation.since, now), format_span(limit.as_secs() as i64));
                 (
                     format!(
                         "the disks have not been swapped for {age}; the limit is {limit}; connect {}",
@@ -182,7 +189,7 @@ impl Turns {
             }
         };
         let command = format!("lifeboat {command} --repo {}", shell(repository));
-        Some(Problem::new(repository, text, command).of_kind(Kind::DiskDue))
+        Some(HealthProblem::new(repository, text, command).of_kind(ProblemKind::DiskDue))
     }
 }
 
@@ -192,17 +199,17 @@ mod tests {
     use engine::repo::config::RepositoryId;
     use engine::repo::config::disk::{DiskId, DiskLabel};
 
-    use super::{Rotation, Turns};
+    use super::{DiskRotation, RotationStatus};
 
     /// The problem on `day`, after each of `disks` has had one day.
     fn problem(disks: &[u8], day: i64) -> Option<String> {
         let (time, mut rotation) =
-            (|day: i64| Timestamp { seconds: day * 86_400, nanos: 0 }, Rotation::default());
+            (|day: i64| Timestamp { seconds: day * 86_400, nanos: 0 }, DiskRotation::default());
         for (disk, day) in disks.iter().zip(0..) {
             let label = DiskLabel { id: DiskId([*disk; 8]), name: format!("disk-{disk}") };
-            rotation.arrive(RepositoryId([1; 16]), label, time(day)).backed_up = Some(time(day));
+            rotation.record_connected(RepositoryId([1; 16]), label, time(day)).backed_up = Some(time(day));
         }
-        let turns = Turns {
+        let turns = RotationStatus {
             repository: "main".into(),
             replica: None,
             is_required: false,

@@ -2,20 +2,20 @@
 
 use engine::base::time::Timestamp;
 use engine::text::style::Style;
-use engine::text::table::{Shrink, Table};
+use engine::text::table::{TextTable, Truncation};
 use engine::text::{escape, format};
 use unicode_width::UnicodeWidthStr as _;
 
-use crate::health::picture::DiskHealth;
-use crate::health::picture::{Health, JobHealth, Problem, ago, span, title};
-use crate::health::roster::State;
+use crate::health::host_list::MuteKind;
+use crate::health::report::DiskHealth;
+use crate::health::report::{HealthProblem, HealthReport, JobHealth, ago, format_span, title};
 
 /// The number of columns to assume if the terminal's width is unknown.
 const WIDTH_DEFAULT: usize = 80;
 /// How many jobs a remark names.
 const NAMED_MAX: usize = 10;
 
-pub fn screen(health: &Health, width: Option<usize>, style: Style) -> String {
+pub fn screen(health: &HealthReport, width: Option<usize>, style: Style) -> String {
     let mut text = String::new();
     if !health.jobs.is_empty() {
         text.push_str(&jobs(health).render(width, style));
@@ -25,7 +25,7 @@ pub fn screen(health: &Health, width: Option<usize>, style: Style) -> String {
         text.push_str(&format!("{}\n", disks(&health.disks, health.time).render(width, style)));
     }
     for log in &health.logs {
-        let sentence = escape::text(&log.sentence(health.time)).into_owned();
+        let sentence = escape::text(&log.summary(health.time)).into_owned();
         text.push_str(&format!("{}\n\n", wrap(&sentence, width.unwrap_or(WIDTH_DEFAULT), 0)));
     }
     text.push_str(&problems(&health.problems, width, style));
@@ -51,7 +51,7 @@ pub fn screen(health: &Health, width: Option<usize>, style: Style) -> String {
             style.red(&format!("{} missed.", format::counted(count, "objective is", "objectives are")))
         }
     };
-    text.push_str(&format!("{verdict}\n{}\n", style.dim(&knowledge(health))));
+    text.push_str(&format!("{verdict}\n{}\n", style.dim(&data_source(health))));
     for exposure in &health.exposures {
         let line = escape::text(&exposure.text).into_owned();
         text.push_str(&format!("{}\n", width.map_or(line.clone(), |width| wrap(&line, width, 0))));
@@ -60,7 +60,7 @@ pub fn screen(health: &Health, width: Option<usize>, style: Style) -> String {
 }
 
 /// Informational notes about other hosts: pauses, and jobs that no retention policy covers.
-fn remarks(health: &Health, width: usize) -> String {
+fn remarks(health: &HealthReport, width: usize) -> String {
     let named = |mut names: Vec<String>| {
         let more = names.len().saturating_sub(NAMED_MAX);
         names.truncate(NAMED_MAX);
@@ -68,7 +68,7 @@ fn remarks(health: &Health, width: usize) -> String {
         wrap(&escape::text(&names.join(", ")), width, 32)
     };
     let mut text = String::new();
-    let paused = health.resting.iter().filter(|one| one.rest.state == State::Paused);
+    let paused = health.resting.iter().filter(|one| one.rest.state == MuteKind::Paused);
     let paused: Vec<String> =
         paused.map(|one| format!("{} ({})", title(&one.host, &one.job), one.rest)).collect();
     if !paused.is_empty() {
@@ -86,7 +86,7 @@ fn remarks(health: &Health, width: usize) -> String {
 }
 
 /// A sentence that says where the data came from and how old it is.
-pub fn knowledge(health: &Health) -> String {
+pub fn data_source(health: &HealthReport) -> String {
     let oldest = health.repositories.iter().map(|one| one.asked).min().flatten();
     match oldest {
         Some(asked) if (0..=1).contains(&(health.time.seconds - asked.seconds)) => {
@@ -102,9 +102,9 @@ pub fn knowledge(health: &Health) -> String {
     }
 }
 
-pub fn disks(disks: &[DiskHealth], now: Timestamp) -> Table {
+pub fn disks(disks: &[DiskHealth], now: Timestamp) -> TextTable {
     let since = |time: Option<Timestamp>| time.map_or("-".to_owned(), |time| ago(time, now));
-    let mut table = Table::of("DISK  OF  AGE  CHECKED  STATE…");
+    let mut table = TextTable::from_header("DISK  OF  AGE  CHECKED  STATE…");
     for disk in disks {
         let of = disk
             .replica
@@ -115,22 +115,22 @@ pub fn disks(disks: &[DiskHealth], now: Timestamp) -> Table {
     table
 }
 
-fn jobs(health: &Health) -> Table {
+fn jobs(health: &HealthReport) -> TextTable {
     let has_hosts = health.jobs.iter().any(|job| job.host != health.host);
-    let mut table = Table::new().words("", Shrink::Never).words("JOB", Shrink::End);
+    let mut table = TextTable::new().text_column("", Truncation::Never).text_column("JOB", Truncation::End);
     if has_hosts {
-        table = table.words("HOST", Shrink::End);
+        table = table.text_column("HOST", Truncation::End);
     }
     table = table
-        .words("AGE / LIMIT", Shrink::Never)
-        .numbers("SIZE")
-        .numbers("GROWTH")
-        .words("CHECKED", Shrink::Never)
-        .words("DRILLED", Shrink::Never)
-        .words("COPIES", Shrink::Never);
+        .text_column("AGE / LIMIT", Truncation::Never)
+        .number_column("SIZE")
+        .number_column("GROWTH")
+        .text_column("CHECKED", Truncation::Never)
+        .text_column("DRILLED", Truncation::Never)
+        .text_column("COPIES", Truncation::Never);
     let has_policies = health.jobs.iter().any(|job| job.retention.is_some());
     if has_policies {
-        table = table.words("KEPT", Shrink::End);
+        table = table.text_column("KEPT", Truncation::End);
     }
     for job in &health.jobs {
         let mark = if job.figures.suspicion.is_some() || job.goals.iter().any(|goal| goal.is_missed) {
@@ -140,13 +140,13 @@ fn jobs(health: &Health) -> Table {
         };
         let host = has_hosts.then(|| job.host.clone());
         let cells = [mark.to_owned(), job.job.clone()].into_iter().chain(host);
-        table.row(cells.chain(cells_of(job, health)).chain(has_policies.then(|| kept(job))));
+        table.row(cells.chain(cells_of(job, health)).chain(has_policies.then(|| retention_cell(job))));
     }
     table
 }
 
 /// How many snapshots another host's job has, and whose policy keeps them.
-pub fn kept(job: &JobHealth) -> String {
+pub fn retention_cell(job: &JobHealth) -> String {
     match (job.snapshots, &job.retention) {
         (Some(count), Some(policy)) => format!("{count} (policy: {policy})"),
         (Some(count), None) => format!("{count}, no policy"),
@@ -155,11 +155,11 @@ pub fn kept(job: &JobHealth) -> String {
 }
 
 /// A job's table cells, shared by the terminal screen and the HTML page.
-pub fn cells_of(job: &JobHealth, health: &Health) -> [String; 6] {
+pub fn cells_of(job: &JobHealth, health: &HealthReport) -> [String; 6] {
     let since = |time: Option<Timestamp>| time.map_or("never".to_owned(), |time| ago(time, health.time));
     let backup = match job.objectives.rpo {
         Some(rpo) if job.backed_up.is_some() => {
-            format!("{} / {}", since(job.backed_up), span(rpo.as_secs() as i64))
+            format!("{} / {}", since(job.backed_up), format_span(rpo.as_secs() as i64))
         }
         _ => since(job.backed_up),
     };
@@ -173,7 +173,7 @@ pub fn cells_of(job: &JobHealth, health: &Health) -> [String; 6] {
         Some(format!("{} of {all}", one.complete_replicas()?))
     });
     let drilled = match job.drilled.and(job.recovery_seconds) {
-        Some(took) => format!("{} (took {})", since(job.drilled), span((took as i64).max(1))),
+        Some(took) => format!("{} (took {})", since(job.drilled), format_span((took as i64).max(1))),
         None => since(job.drilled),
     };
     let drilled =
@@ -188,16 +188,16 @@ pub fn cells_of(job: &JobHealth, health: &Health) -> [String; 6] {
     ]
 }
 
-pub fn problems(problems: &[Problem], width: Option<usize>, style: Style) -> String {
+pub fn problems(problems: &[HealthProblem], width: Option<usize>, style: Style) -> String {
     let mut text = String::new();
     for problem in problems {
         let about = escape::text(&problem.about);
         let about = if problem.is_critical { style.red(&about) } else { style.yellow(&about) };
-        let said =
+        let wrapped_text =
             wrap(&escape::text(&problem.text), width.unwrap_or(WIDTH_DEFAULT), problem.about.width() + 2);
-        text.push_str(&format!("{about}: {said}\n    {}\n", escape::text(&problem.command)));
+        text.push_str(&format!("{about}: {wrapped_text}\n    {}\n", escape::text(&problem.command)));
         text.extend(
-            problem.acknowledgement().map(|command| format!("  to close it: {}\n", escape::text(&command))),
+            problem.ack_command().map(|command| format!("  to close it: {}\n", escape::text(&command))),
         );
     }
     if !text.is_empty() {

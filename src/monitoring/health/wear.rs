@@ -2,21 +2,21 @@
 
 use std::path::{Path, PathBuf};
 
-use engine::repo::read::wear::{COUNTED_DAYS, Wear};
+use engine::repo::read::repair_log::{COUNTED_DAYS, RepairLog};
 use engine::sys::error::SysResult;
 use engine::sys::file::{read_json, read_json_files, remove_if_present, write_json};
 use engine::text::escape::shell;
 use engine::text::format;
 use serde::{Deserialize, Serialize};
 
-use crate::health::kind::Kind;
-use crate::health::picture::Problem;
+use crate::health::kind::ProblemKind;
+use crate::health::report::HealthProblem;
 
 const FOLDER: &str = "mended";
 const FILE_MAX_BYTES: u64 = 16 << 20;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct WearNote {
+pub struct StoredRepairLog {
     /// The repository's title.
     pub repository: String,
     /// Its address, with a directory as an absolute path. The title does not identify a repository uniquely.
@@ -24,14 +24,15 @@ pub struct WearNote {
     /// The name of the disk, if disks are rotated.
     #[serde(skip)]
     pub disk: Option<String>,
-    pub wear: Wear,
+    pub wear: RepairLog,
 }
 
-impl WearNote {
-    pub fn load(state: &Path, repository: String, place: String) -> Self {
-        let wear =
-            read_json(&path(state, &place), FILE_MAX_BYTES).map(|note: Self| note.wear).unwrap_or_default();
-        Self { repository, place, disk: None, wear }
+impl StoredRepairLog {
+    pub fn load(state: &Path, repository: String, location: String) -> Self {
+        let wear = read_json(&path(state, &location), FILE_MAX_BYTES)
+            .map(|note: Self| note.wear)
+            .unwrap_or_default();
+        Self { repository, place: location, disk: None, wear }
     }
 
     /// All records. Damaged files are skipped.
@@ -46,11 +47,11 @@ impl WearNote {
         write_json(&path(state, &self.place), self)
     }
 
-    pub fn problem(&self) -> Option<Problem> {
+    pub fn problem(&self) -> Option<HealthProblem> {
         let count = format::counted(self.wear.len() as u64, "object has", "objects have");
         let text =
             format!("{} may be failing: {count} needed mending", self.disk.as_deref().unwrap_or("its disk"));
-        let (text, command) = match self.wear.waiting().count() {
+        let (text, command) = match self.wear.unrepaired().count() {
             0 => {
                 (format!("{text} within {COUNTED_DAYS} days; replace the disk"), "lifeboat man parity".into())
             }
@@ -59,12 +60,15 @@ impl WearNote {
                 format!("lifeboat repair --repo {}", shell(&self.repository)),
             ),
         };
-        let occasion = Some(format!("{} {:?}", self.place, self.wear.newest()?));
-        let occasion = occasion.filter(|_| self.wear.waiting().next().is_none());
-        Some(Problem { occasion, ..Problem::new(&self.repository, text, command).of_kind(Kind::DiskFailing) })
+        let occurrence = Some(format!("{} {:?}", self.place, self.wear.newest()?));
+        let occurrence = occurrence.filter(|_| self.wear.unrepaired().next().is_none());
+        Some(HealthProblem {
+            occasion: occurrence,
+            ..HealthProblem::new(&self.repository, text, command).of_kind(ProblemKind::DiskFailing)
+        })
     }
 }
 
-fn path(state: &Path, place: &str) -> PathBuf {
-    state.join(FOLDER).join(format!("{}.json", &blake3::hash(place.as_bytes()).to_hex()[..16]))
+fn path(state: &Path, location: &str) -> PathBuf {
+    state.join(FOLDER).join(format!("{}.json", &blake3::hash(location.as_bytes()).to_hex()[..16]))
 }

@@ -6,7 +6,7 @@ use engine::base::time::Timestamp;
 use engine::text::format::{count, weekday};
 
 /// A recurring task that is overdue.
-pub struct Lapse<'a> {
+pub struct OverdueTask<'a> {
     pub host: &'a str,
     /// The job or repository.
     pub name: &'a str,
@@ -17,26 +17,28 @@ pub struct Lapse<'a> {
     pub limit: Option<Duration>,
 }
 
-impl Lapse<'_> {
+impl OverdueTask<'_> {
     /// The subject for a run that has just failed. It reports the task as overdue only if the limit has passed.
     pub fn failure_title(&self, now: Timestamp) -> String {
-        let Lapse { host, name, noun, last, limit } = self;
+        let OverdueTask { host, name, noun, last, limit } = self;
         let age = last.map(|last| now.seconds.saturating_sub(last.seconds).max(0));
         match age.filter(|age| limit.is_none_or(|limit| age.unsigned_abs() <= limit.as_secs())) {
-            Some(age) => format!("{host}: {noun} of {name} failed; the last good one is {} old", span(age)),
+            Some(age) => {
+                format!("{host}: {noun} of {name} failed; the last good one is {} old", format_age(age))
+            }
             None => self.title(now),
         }
     }
 
     /// The subject: `web1: no successful backup of home since Tuesday 02:17 (31 h; the limit is 26 h)`.
     pub fn title(&self, now: Timestamp) -> String {
-        let Lapse { host, name, noun, last, limit } = self;
+        let OverdueTask { host, name, noun, last, limit } = self;
         let allowed = limit.map(|limit| {
-            let limit = span(i64::try_from(limit.as_secs()).unwrap_or(i64::MAX));
+            let limit = format_age(i64::try_from(limit.as_secs()).unwrap_or(i64::MAX));
             format!("the limit is {limit}")
         });
         let since = last.map(|last| format!(" since {}", weekday(last, now)));
-        let age = last.map(|last| span(now.seconds.saturating_sub(last.seconds)));
+        let age = last.map(|last| format_age(now.seconds.saturating_sub(last.seconds)));
         let facts: Vec<String> = age.into_iter().chain(allowed).collect();
         let facts = if facts.is_empty() { String::new() } else { format!(" ({})", facts.join("; ")) };
         format!("{host}: no successful {noun} of {name}{}{facts}", since.unwrap_or_else(|| " yet".into()))
@@ -44,7 +46,7 @@ impl Lapse<'_> {
 }
 
 /// The message body. The command follows the first line of `tried`, because SMS texts get truncated.
-pub fn advice(tried: &str, command: &str) -> String {
+pub fn alarm_body(tried: &str, command: &str) -> String {
     // Programs such as psql continue a message on a line that begins with a tab, which may be escaped.
     let tried = tried.replace("\n\t", " ").replace("\n\\t", " ");
     let (first, rest) = tried.trim().split_once('\n').unwrap_or((tried.trim(), ""));
@@ -53,7 +55,7 @@ pub fn advice(tried: &str, command: &str) -> String {
 }
 
 /// A duration in minutes, then hours up to three days, then days.
-fn span(seconds: i64) -> String {
+fn format_age(seconds: i64) -> String {
     let minutes = u64::try_from(seconds).unwrap_or(0) / 60;
     match minutes {
         0..120 => format!("{minutes} min"),
@@ -70,7 +72,8 @@ mod tests {
     fn the_subject_says_what_is_unprotected_since_when_and_how_long_that_may_be() {
         let now = Timestamp { seconds: 1_767_312_000, nanos: 0 };
         let last = Timestamp { seconds: now.seconds - 31 * 3600, nanos: 0 };
-        let mut lapse = Lapse { host: "web1", name: "home", noun: "backup", last: Some(last), limit: None };
+        let mut lapse =
+            OverdueTask { host: "web1", name: "home", noun: "backup", last: Some(last), limit: None };
         lapse.limit = Some(Duration::from_secs(26 * 3600));
         let title = lapse.title(now);
         let day = weekday(last, now);

@@ -11,24 +11,24 @@ use std::sync::PoisonError;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use engine::base::hex::percent;
+use engine::base::hex::percent_encode_component;
 use engine::base::time::Timestamp;
 use engine::sys::parallel::lock;
 use engine::sys::process;
 use engine::text::escape;
 
-use crate::notify::channel::{Attempt, Message, Verdict};
-use crate::notify::disabled::{Disabled, fingerprint};
-use crate::notify::entry::{Claim, Delivery, Entry, State};
+use crate::notify::channel::{ChannelMessage, SendAttempt, SendResult};
+use crate::notify::disabled::{DisabledChannel, fingerprint};
+use crate::notify::entry::{Delivery, DeliveryClaim, DeliveryState, OutboxEntry};
 use crate::notify::error::NotifyError;
-use crate::notify::event::{Action, EventId, Outcome};
-use crate::notify::model::{Channel, ChannelKind, Contact};
+use crate::notify::event::{AlertAction, EventId, EventOutcome};
+use crate::notify::model::{ChannelKind, Contact, NotifyChannel};
 use crate::notify::notifier::Notifier;
 use crate::notify::route::seconds;
-use crate::notify::template::words;
+use crate::notify::template::render_message;
 
 /// Maximum channels used concurrently.
-const LANES_MAX: usize = 8;
+const CONCURRENCY_MAX: usize = 8;
 /// A claim older than this is considered abandoned, even if a process with its PID exists.
 const CLAIM_MAX_SECONDS: i64 = 15 * 60;
 /// The longest retry delay that a channel may request before the next channel is used instead.
@@ -42,7 +42,7 @@ const ATTEMPT_MIN: Duration = Duration::from_millis(500);
 
 /// The result of a round of deliveries.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Delivered {
+pub struct DeliveryStats {
     pub delivered: usize,
     /// Messages that no channel accepted.
     pub failed: usize,
@@ -51,27 +51,27 @@ pub struct Delivered {
     /// Messages that are still to be delivered.
     pub pending: usize,
     /// Human-readable descriptions of failures.
-    pub troubles: Vec<String>,
+    pub errors: Vec<String>,
 }
 
-type Item = (EventId, usize);
+type DeliveryRef = (EventId, usize);
 
 impl Notifier<'_> {
     /// Delivers everything that is due, stopping after roughly `budget`.
-    pub fn deliver(&self, budget: Duration) -> Result<Delivered, NotifyError> {
+    pub fn deliver(&self, budget: Duration) -> Result<DeliveryStats, NotifyError> {
         let until = self.clock.elapsed() + budget;
-        let result = Mutex::new(Delivered::default());
+        let result = Mutex::new(DeliveryStats::default());
         // The second round delivers events and escalations that became due during the first.
         for _ in 0..2 {
-            let lanes = Mutex::new(self.lanes()?);
-            let count = lock(&lanes).len().min(LANES_MAX);
+            let queues = Mutex::new(self.due_by_channel()?);
+            let count = lock(&queues).len().min(CONCURRENCY_MAX);
             if count == 0 {
                 break;
             }
             thread::scope(|scope| {
                 for _ in 0..count {
                     scope.spawn(|| {
-                        while let Some((_, items)) = { lock(&lanes).pop_first() } {
+                        while let Some((_, items)) = { lock(&queues).pop_first() } {
                             for item in items {
                                 self.try_channels(&item, until, &result);
                             }
@@ -86,31 +86,31 @@ impl Notifier<'_> {
         let mut delivered = result.into_inner().unwrap_or_else(PoisonError::into_inner);
         let found = self.outbox.list()?;
         let all = found.entries.iter().flat_map(|entry| &entry.deliveries);
-        delivered.pending = all.filter(|one| one.state == State::Pending).count();
+        delivered.pending = all.filter(|one| one.state == DeliveryState::Pending).count();
         for (_, why) in found.damaged {
-            delivered.troubles.push(why);
+            delivered.errors.push(why);
         }
         Ok(delivered)
     }
 
     /// Groups the due deliveries by channel. Each channel's messages are sent sequentially.
-    fn lanes(&self) -> Result<BTreeMap<String, Vec<Item>>, NotifyError> {
+    fn due_by_channel(&self) -> Result<BTreeMap<String, Vec<DeliveryRef>>, NotifyError> {
         let now = self.now().seconds;
-        let mut lanes: BTreeMap<String, Vec<Item>> = BTreeMap::new();
+        let mut queues: BTreeMap<String, Vec<DeliveryRef>> = BTreeMap::new();
         for entry in self.outbox.list()?.entries {
             for (index, one) in entry.deliveries.iter().enumerate() {
-                if one.state == State::Pending && one.due <= now {
+                if one.state == DeliveryState::Pending && one.due <= now {
                     let first = one.route.iter().skip(one.next).find(|hop| hop.refused.is_none());
-                    let lane = first.map_or(String::new(), |hop| hop.channel.clone());
-                    lanes.entry(lane).or_default().push((entry.event.id.clone(), index));
+                    let queue = first.map_or(String::new(), |hop| hop.channel.clone());
+                    queues.entry(queue).or_default().push((entry.event.id.clone(), index));
                 }
             }
         }
-        Ok(lanes)
+        Ok(queues)
     }
 
     /// Tries one message's channels until one accepts it or all have failed for now.
-    fn try_channels(&self, item: &Item, until: Duration, result: &Mutex<Delivered>) {
+    fn try_channels(&self, item: &DeliveryRef, until: Duration, result: &Mutex<DeliveryStats>) {
         loop {
             let left = until.saturating_sub(self.clock.elapsed());
             if left < ATTEMPT_MIN {
@@ -125,24 +125,26 @@ impl Notifier<'_> {
             match step {
                 Ok(Some(state)) => {
                     match state.state {
-                        State::Delivered => result.delivered += 1,
-                        State::Failed => result.failed += 1,
-                        State::InDoubt => result.in_doubt += 1,
-                        State::Pending | State::Dropped => {}
+                        DeliveryState::Delivered => result.delivered += 1,
+                        DeliveryState::Failed => result.failed += 1,
+                        DeliveryState::InDoubt => result.in_doubt += 1,
+                        DeliveryState::Pending | DeliveryState::Dropped => {}
                     }
-                    if let Some(error) = state.error.as_ref().filter(|_| state.state != State::Delivered) {
-                        result.troubles.push(format!("{} was not notified {error}", state.recipient()));
+                    if let Some(error) =
+                        state.error.as_ref().filter(|_| state.state != DeliveryState::Delivered)
+                    {
+                        result.errors.push(format!("{} was not notified {error}", state.recipient()));
                     }
-                    if let Some(why) = state.left_out() {
-                        result.troubles.push(format!("{} did not reach everybody: {why}", state.recipient()));
+                    if let Some(why) = state.rejected_addresses() {
+                        result.errors.push(format!("{} did not reach everybody: {why}", state.recipient()));
                     }
-                    if state.state != State::Pending || state.due > self.now().seconds {
+                    if state.state != DeliveryState::Pending || state.due > self.now().seconds {
                         return;
                     }
                 }
                 Ok(None) => return,
                 Err(error) => {
-                    result.troubles.push(error.to_string());
+                    result.errors.push(error.to_string());
                     return;
                 }
             }
@@ -150,7 +152,7 @@ impl Notifier<'_> {
     }
 
     /// Claims a message for this process, and returns the channel to use; `None` if there is nothing to do.
-    fn claim(&self, item: &Item) -> Result<Option<(Entry, usize)>, NotifyError> {
+    fn claim(&self, item: &DeliveryRef) -> Result<Option<(OutboxEntry, usize)>, NotifyError> {
         let (id, index) = item;
         let now = self.now();
         let mut hop = None;
@@ -164,28 +166,34 @@ impl Notifier<'_> {
         let is_due = entry
             .deliveries
             .get(*index)
-            .is_some_and(|one| one.state == State::Pending && one.due <= now.seconds && !waits);
+            .is_some_and(|one| one.state == DeliveryState::Pending && one.due <= now.seconds && !waits);
         if is_due {
-            let drops = entry.event.outcome == Outcome::Started;
+            let is_start_message = entry.event.outcome == EventOutcome::Started;
             let delivery = &mut entry.deliveries[*index];
             match delivery.claim.take() {
                 Some(claim) if is_alive(&claim, now) => return Ok(None),
                 Some(claim) => {
                     let why = "the sending process ended before it knew the result".to_owned();
-                    self.judge(delivery, claim.channel, Verdict::InDoubt(why), now, drops);
+                    self.apply_result(
+                        delivery,
+                        claim.channel,
+                        SendResult::InDoubt(why),
+                        now,
+                        is_start_message,
+                    );
                 }
                 None => {}
             }
-            if delivery.state == State::Pending && delivery.due <= now.seconds {
+            if delivery.state == DeliveryState::Pending && delivery.due <= now.seconds {
                 hop = self.next_hop(delivery);
                 match hop {
                     Some(channel) => {
                         delivery.next = channel;
                         delivery.route[channel].attempts += 1;
                         let boot = process::boot_id().unwrap_or_default();
-                        delivery.claim = Some(Claim { channel, time: now, pid: process::id(), boot });
+                        delivery.claim = Some(DeliveryClaim { channel, time: now, pid: process::id(), boot });
                     }
-                    None => self.exhaust(delivery, now.seconds),
+                    None => self.schedule_next_round(delivery, now.seconds),
                 }
             }
         }
@@ -197,12 +205,14 @@ impl Notifier<'_> {
     }
 
     /// Whether this delivery must wait because the original alert to the same recipient is still pending.
-    fn waits_for_trigger(&self, entry: &Entry, index: usize) -> Result<bool, NotifyError> {
+    fn waits_for_trigger(&self, entry: &OutboxEntry, index: usize) -> Result<bool, NotifyError> {
         let answers = entry.deliveries.get(index).and_then(|one| one.answers.as_ref());
         let Some((id, first)) = answers.and_then(|key| key.split_once('.')) else { return Ok(false) };
         let (Some(id), Ok(first)) = (EventId::parse(id), first.parse::<usize>()) else { return Ok(false) };
         match self.outbox.load(&id) {
-            Ok(trigger) => Ok(trigger.deliveries.get(first).is_some_and(|one| one.state == State::Pending)),
+            Ok(trigger) => {
+                Ok(trigger.deliveries.get(first).is_some_and(|one| one.state == DeliveryState::Pending))
+            }
             Err(NotifyError::NoEvent(_)) => Ok(false),
             Err(error) => Err(error),
         }
@@ -214,43 +224,48 @@ impl Notifier<'_> {
         left.filter(|(_, hop)| hop.refused.is_none()).map(|(index, _)| index).next()
     }
 
-    fn attempt(&self, entry: &Entry, index: usize, hop: usize, left: Duration) -> Verdict {
+    fn attempt(&self, entry: &OutboxEntry, index: usize, hop: usize, left: Duration) -> SendResult {
         let delivery = &entry.deliveries[index];
         let name = &delivery.route[hop].channel;
-        let Some(channel) = self.directory.channels.get(name) else {
-            return Verdict::Refused(format!("[channel.{name}] is no longer in the configuration"));
+        let Some(channel) = self.config.channels.get(name) else {
+            return SendResult::Refused(format!("[channel.{name}] is no longer in the configuration"));
         };
         let contact = match &delivery.contact {
-            Some(name) => match self.directory.contacts.get(name) {
+            Some(name) => match self.config.contacts.get(name) {
                 Some(contact) => Some(contact),
                 None => {
-                    return Verdict::Refused(format!("[contact.{name}] is no longer in the configuration"));
+                    return SendResult::Refused(format!(
+                        "[contact.{name}] is no longer in the configuration"
+                    ));
                 }
             },
             None => None,
         };
         if let Some(disabled) = self.disabled.get(name, channel, self.secrets) {
-            return Verdict::Refused(format!(
+            return SendResult::Refused(format!(
                 "it is disabled because it {}; `lifeboat notify test {}` enables it again",
                 disabled.why,
                 escape::shell(name)
             ));
         }
-        let Some(left) = self.await_turn(name, channel, left) else {
-            return Verdict::Later(Some(channel.kind.pace()), "queued behind earlier messages".into());
+        let Some(left) = self.wait_for_rate_limit(name, channel, left) else {
+            return SendResult::Retry(
+                Some(channel.kind.min_interval()),
+                "queued behind earlier messages".into(),
+            );
         };
         let reached = &delivery.route[hop].reached;
-        let message = Message { reached, ..self.message(entry, index, channel, contact) };
+        let message = ChannelMessage { reached, ..self.message(entry, index, channel, contact) };
         let verdict =
-            Attempt { channel, secrets: self.secrets, limit: channel.timeout.min(left) }.send(&message);
+            SendAttempt { channel, secrets: self.secrets, timeout: channel.timeout.min(left) }.send(&message);
         match verdict {
-            Verdict::Gone(why) => Verdict::Refused(self.disable(name, channel, &why)),
+            SendResult::Gone(why) => SendResult::Refused(self.disable(name, channel, &why)),
             verdict => verdict,
         }
     }
 
     /// Disables a channel until its configuration changes. Returns the explanation to report.
-    fn disable(&self, name: &str, channel: &Channel, why: &str) -> String {
+    fn disable(&self, name: &str, channel: &NotifyChannel, why: &str) -> String {
         match self.disable_channel(name, channel, why) {
             Ok(()) => format!(
                 "{why}; it is disabled until its configuration changes or `lifeboat notify test {}` \
@@ -263,21 +278,21 @@ impl Notifier<'_> {
     }
 
     /// Records that a channel's receiver wants no more messages.
-    pub fn disable_channel(&self, name: &str, channel: &Channel, why: &str) -> Result<(), NotifyError> {
+    pub fn disable_channel(&self, name: &str, channel: &NotifyChannel, why: &str) -> Result<(), NotifyError> {
         let Some(fingerprint) = fingerprint(channel, self.secrets) else { return Ok(()) };
         let (channel, why) = (name.to_owned(), why.to_owned());
-        self.disabled.put(&Disabled { channel, since: self.now(), why, fingerprint })
+        self.disabled.put(&DisabledChannel { channel, since: self.now(), why, fingerprint })
     }
 
     /// Waits for a channel's rate limit. Returns the time left, or `None` if too little would remain.
-    fn await_turn(&self, name: &str, channel: &Channel, left: Duration) -> Option<Duration> {
-        let pace = channel.kind.pace();
+    fn wait_for_rate_limit(&self, name: &str, channel: &NotifyChannel, left: Duration) -> Option<Duration> {
+        let pace = channel.kind.min_interval();
         if pace.is_zero() {
             return Some(left);
         }
         let now = Instant::now();
         let wait = {
-            let mut turns = lock(&self.turns);
+            let mut turns = lock(&self.next_send_at);
             let turn = turns.get(name).copied().unwrap_or(now).max(now);
             let wait = turn - now;
             if wait + ATTEMPT_MIN > left {
@@ -292,31 +307,34 @@ impl Notifier<'_> {
 
     fn message<'m>(
         &self,
-        entry: &'m Entry,
+        entry: &'m OutboxEntry,
         index: usize,
-        channel: &Channel,
+        channel: &NotifyChannel,
         contact: Option<&'m Contact>,
-    ) -> Message<'m> {
+    ) -> ChannelMessage<'m> {
         let delivery = &entry.deliveries[index];
         let audience = contact.map_or(channel.audience, |contact| contact.audience);
         let zone = contact.map(|contact| contact.zone).unwrap_or_default();
-        let opened = entry.trigger.as_ref().filter(|_| entry.action == Action::Resolve);
+        let opened = entry.trigger.as_ref().filter(|_| entry.action == AlertAction::Resolve);
         // `setup` creates two channels for one Healthchecks check, so do not list them as other recipients.
         let is_check = matches!(channel.kind, ChannelKind::Healthchecks { .. });
-        let (others, own) =
-            (if is_check { String::new() } else { entry.others(index) }, &self.directory.templates);
-        let words = words(own, &entry.event, delivery.action, opened, &others, audience, &zone);
-        let can_ack = delivery.action == Action::Trigger && entry.action == Action::Trigger;
-        let ack_url = self.directory.ack_url.as_ref().filter(|_| can_ack).map(|url| {
-            url.replace("{id}", entry.event.id.as_str()).replace("{token}", &percent(&entry.token))
+        let (others, own) = (
+            if is_check { String::new() } else { entry.describe_other_recipients(index) },
+            &self.config.templates,
+        );
+        let words = render_message(own, &entry.event, delivery.action, opened, &others, audience, &zone);
+        let can_ack = delivery.action == AlertAction::Trigger && entry.action == AlertAction::Trigger;
+        let ack_url = self.config.ack_url.as_ref().filter(|_| can_ack).map(|url| {
+            url.replace("{id}", entry.event.id.as_str())
+                .replace("{token}", &percent_encode_component(&entry.token))
         });
-        Message {
+        ChannelMessage {
             event: &entry.event,
             trigger: entry.trigger.as_ref(),
             action: delivery.action,
-            words,
+            content: words,
             key: entry.message_key(index),
-            answers: delivery.answers.as_deref(),
+            in_reply_to: delivery.answers.as_deref(),
             ack_url,
             token: &entry.token,
             contact,
@@ -327,56 +345,64 @@ impl Notifier<'_> {
     }
 
     /// Replaces the claim with the result.
-    fn record(&self, item: &Item, hop: usize, verdict: Verdict) -> Result<Delivery, NotifyError> {
+    fn record(&self, item: &DeliveryRef, hop: usize, verdict: SendResult) -> Result<Delivery, NotifyError> {
         let now = self.now();
-        let entry = self.outbox.change(&item.0, |entry| {
-            let drops = entry.event.outcome == Outcome::Started;
+        let entry = self.outbox.update(&item.0, |entry| {
+            let is_start_message = entry.event.outcome == EventOutcome::Started;
             let delivery = &mut entry.deliveries[item.1];
             delivery.claim = None;
-            self.judge(delivery, hop, verdict, now, drops);
+            self.apply_result(delivery, hop, verdict, now, is_start_message);
         })?;
         Ok(entry.deliveries[item.1].clone())
     }
 
     /// Applies the result of an attempt: the delivery is done, waits, or moves on to its next channel.
-    fn judge(&self, delivery: &mut Delivery, hop: usize, verdict: Verdict, now: Timestamp, drops: bool) {
+    fn apply_result(
+        &self,
+        delivery: &mut Delivery,
+        hop: usize,
+        verdict: SendResult,
+        now: Timestamp,
+        is_start_message: bool,
+    ) {
         let Some(at) = delivery.route.get_mut(hop) else { return };
-        let channel = self.directory.channels.get(&at.channel);
+        let channel = self.config.channels.get(&at.channel);
         let may_repeat =
             channel.is_some_and(|channel| channel.kind.deduplicates() || channel.repeat_in_doubt);
         let named = |why: &str| format!("by {}: {why}", at.channel);
         match verdict {
-            Verdict::Delivered(receipt) => {
+            SendResult::Delivered(receipt) => {
                 delivery.by = Some(at.channel.clone());
-                (delivery.state, delivery.at, delivery.receipt) = (State::Delivered, Some(now), receipt);
+                (delivery.state, delivery.at, delivery.receipt) =
+                    (DeliveryState::Delivered, Some(now), receipt);
                 return;
             }
-            Verdict::Partly { reached, why, is_final } => {
+            SendResult::Partial { reached, why, is_final } => {
                 delivery.error = Some(named(&why));
                 at.reached = reached;
                 if is_final {
                     (at.refused, delivery.by) = (Some(why), Some(at.channel.clone()));
-                    (delivery.state, delivery.at) = (State::Delivered, Some(now));
+                    (delivery.state, delivery.at) = (DeliveryState::Delivered, Some(now));
                     return;
                 }
                 delivery.next = hop + 1;
             }
-            Verdict::Refused(why) | Verdict::Gone(why) => {
+            SendResult::Refused(why) | SendResult::Gone(why) => {
                 delivery.error = Some(named(&why));
                 at.refused = Some(why);
                 delivery.next = hop + 1;
             }
-            Verdict::InDoubt(why) if !may_repeat => {
+            SendResult::InDoubt(why) if !may_repeat => {
                 let why = format!("it may have arrived, so it is not sent again: {why}");
                 delivery.error = Some(named(&why));
                 (at.refused, at.in_doubt) = (Some(why), true);
                 delivery.next = hop + 1;
             }
-            Verdict::InDoubt(why) => {
+            SendResult::InDoubt(why) => {
                 delivery.error = Some(named(&why));
                 delivery.next = hop + 1;
             }
-            Verdict::Later(after, why) => {
+            SendResult::Retry(after, why) => {
                 delivery.error = Some(named(&why));
                 let attempts = at.attempts;
                 let others = delivery.route.iter().skip(hop + 1).any(|hop| hop.refused.is_none());
@@ -388,26 +414,26 @@ impl Notifier<'_> {
                         delivery.rounds += 1;
                         delivery.next = 0;
                         delivery.due = now.seconds.saturating_add(seconds(after).clamp(1, 24 * 3600));
-                        self.give_up(delivery, now.seconds);
+                        self.give_up_if_expired(delivery, now.seconds);
                     }
                     _ => delivery.next = hop + 1,
                 }
             }
         }
-        if drops {
+        if is_start_message {
             // Start messages are not retried: they are useless once the run has ended.
-            delivery.state = State::Dropped;
-        } else if delivery.state == State::Pending && self.next_hop(delivery).is_none() {
-            self.exhaust(delivery, now.seconds);
+            delivery.state = DeliveryState::Dropped;
+        } else if delivery.state == DeliveryState::Pending && self.next_hop(delivery).is_none() {
+            self.schedule_next_round(delivery, now.seconds);
         }
     }
 
     /// After all channels have failed, schedules another round unless none is usable or time has run out.
-    fn exhaust(&self, delivery: &mut Delivery, now: i64) {
+    fn schedule_next_round(&self, delivery: &mut Delivery, now: i64) {
         delivery.next = 0;
         if delivery.route.iter().all(|hop| hop.refused.is_some()) {
             let in_doubt = delivery.route.iter().any(|hop| hop.in_doubt);
-            delivery.state = if in_doubt { State::InDoubt } else { State::Failed };
+            delivery.state = if in_doubt { DeliveryState::InDoubt } else { DeliveryState::Failed };
             if delivery.route.is_empty() {
                 delivery.error = Some("there is no channel to use".into());
             }
@@ -416,23 +442,23 @@ impl Notifier<'_> {
         let at = usize::try_from(delivery.rounds).unwrap_or(usize::MAX).min(BACK_OFF.len() - 1);
         delivery.rounds += 1;
         delivery.due = now.saturating_add(BACK_OFF[at]);
-        self.give_up(delivery, now);
+        self.give_up_if_expired(delivery, now);
     }
 
     /// Abandons the delivery if it has been retried for too long.
-    fn give_up(&self, delivery: &mut Delivery, now: i64) {
-        let channels = delivery.route.iter().filter_map(|hop| self.directory.channels.get(&hop.channel));
+    fn give_up_if_expired(&self, delivery: &mut Delivery, now: i64) {
+        let channels = delivery.route.iter().filter_map(|hop| self.config.channels.get(&hop.channel));
         let limit = channels.map(|channel| seconds(channel.give_up_after)).max().unwrap_or(0);
         // Require two rounds, because quiet hours may have used up the limit before the first attempt.
         if now.saturating_sub(delivery.made) >= limit && delivery.rounds > 1 {
             let in_doubt = delivery.route.iter().any(|hop| hop.in_doubt);
-            delivery.state = if in_doubt { State::InDoubt } else { State::Failed };
+            delivery.state = if in_doubt { DeliveryState::InDoubt } else { DeliveryState::Failed };
         }
     }
 }
 
 /// Whether the process that made a claim is still working on it.
-fn is_alive(claim: &Claim, now: Timestamp) -> bool {
+fn is_alive(claim: &DeliveryClaim, now: Timestamp) -> bool {
     let age = now.seconds.saturating_sub(claim.time.seconds);
     let same_boot = process::boot_id().unwrap_or_default() == claim.boot;
     same_boot && (0..CLAIM_MAX_SECONDS).contains(&age) && process::is_alive(claim.pid)
@@ -441,9 +467,9 @@ fn is_alive(claim: &Claim, now: Timestamp) -> bool {
 #[cfg(test)]
 impl Notifier<'_> {
     /// Like `deliver`, but on this thread only, so that a test may crash in it.
-    pub fn deliver_here(&self, budget: Duration) -> Result<(), NotifyError> {
-        let result = Mutex::new(Delivered::default());
-        for items in self.lanes()?.into_values() {
+    pub fn deliver_on_this_thread(&self, budget: Duration) -> Result<(), NotifyError> {
+        let result = Mutex::new(DeliveryStats::default());
+        for items in self.due_by_channel()?.into_values() {
             for item in items {
                 self.try_channels(&item, self.clock.elapsed() + budget, &result);
             }

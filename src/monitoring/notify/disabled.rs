@@ -7,15 +7,15 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use engine::base::hex::percent;
+use engine::base::hex::percent_encode_component;
 use engine::base::time::Timestamp;
 use engine::sys::error::SysError;
 use engine::sys::file::{read_json, remove_if_present, sync_dir, write_json};
 use serde::{Deserialize, Serialize};
 
-use crate::notify::channel::Secrets;
+use crate::notify::channel::SecretResolver;
 use crate::notify::error::NotifyError;
-use crate::notify::model::{Channel, ChannelKind};
+use crate::notify::model::{ChannelKind, NotifyChannel};
 
 const FILE_MAX_BYTES: u64 = 64 << 10;
 /// Domain separation for the fingerprint hash.
@@ -23,7 +23,7 @@ const CONTEXT: &str = "lifeboat 2026 notify disabled channel";
 
 /// The record of a disabled channel.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Disabled {
+pub struct DisabledChannel {
     pub channel: String,
     pub since: Timestamp,
     /// The receiver's response.
@@ -44,18 +44,23 @@ impl DisabledChannels {
     }
 
     fn path(&self, name: &str) -> PathBuf {
-        self.dir.join(format!("{}.json", percent(name)))
+        self.dir.join(format!("{}.json", percent_encode_component(name)))
     }
 
     /// Disables a channel. The record is durable when this returns.
-    pub fn put(&self, disabled: &Disabled) -> Result<(), NotifyError> {
+    pub fn put(&self, disabled: &DisabledChannel) -> Result<(), NotifyError> {
         Ok(write_json(&self.path(&disabled.channel), disabled)?)
     }
 
     /// Returns the record if the channel, as now configured, is disabled. If in doubt, returns `None`: a
     /// wasted attempt is better than a lost message.
-    pub fn get(&self, name: &str, channel: &Channel, secrets: &dyn Secrets) -> Option<Disabled> {
-        let found: Disabled = read_json(&self.path(name), FILE_MAX_BYTES)?;
+    pub fn get(
+        &self,
+        name: &str,
+        channel: &NotifyChannel,
+        secrets: &dyn SecretResolver,
+    ) -> Option<DisabledChannel> {
+        let found: DisabledChannel = read_json(&self.path(name), FILE_MAX_BYTES)?;
         (found.channel == name && found.fingerprint == fingerprint(channel, secrets)?).then_some(found)
     }
 
@@ -81,7 +86,7 @@ impl DisabledChannels {
         let mut names = Vec::new();
         for item in listed {
             let path = item.map_err(failed)?.path();
-            names.extend(read_json::<Disabled>(&path, FILE_MAX_BYTES).map(|one| one.channel));
+            names.extend(read_json::<DisabledChannel>(&path, FILE_MAX_BYTES).map(|one| one.channel));
         }
         names.sort();
         Ok(names)
@@ -89,11 +94,26 @@ impl DisabledChannels {
 }
 
 /// A hash of a webhook's configuration and address; `None` for other channels or an unreadable address.
-pub fn fingerprint(channel: &Channel, secrets: &dyn Secrets) -> Option<String> {
+pub fn fingerprint(channel: &NotifyChannel, secrets: &dyn SecretResolver) -> Option<String> {
     let ChannelKind::Webhook { url, .. } = &channel.kind else { return None };
     let address = secrets.read(url).ok()?;
     let mut hasher = blake3::Hasher::new_derive_key(CONTEXT);
-    hasher.update(format!("{channel:?}").as_bytes()).update(&[0]).update(address.expose().as_bytes());
+    // State directories hold hashes of this text, so it keeps the names that they were made with.
+    let NotifyChannel {
+        kind,
+        receives_all,
+        timeout,
+        give_up_after,
+        ca_file,
+        proxy,
+        repeat_in_doubt,
+        audience,
+    } = channel;
+    let text = format!(
+        "Channel {{ kind: {kind:?}, every: {receives_all}, timeout: {timeout:?}, give_up_after: {give_up_after:?}, \
+         ca_file: {ca_file:?}, proxy: {proxy:?}, repeat_in_doubt: {repeat_in_doubt}, audience: {audience:?} }}"
+    );
+    hasher.update(text.as_bytes()).update(&[0]).update(address.expose().as_bytes());
     Some(hasher.finalize().to_hex().to_string())
 }
 
@@ -101,8 +121,18 @@ pub fn fingerprint(channel: &Channel, secrets: &dyn Secrets) -> Option<String> {
 mod tests {
     use engine::base::time::Timestamp;
 
-    use super::{Disabled, DisabledChannels, fingerprint};
+    use super::{CONTEXT, DisabledChannel, DisabledChannels, fingerprint};
     use crate::notify::fixture::{Open, hook};
+
+    /// Renaming a type or field of a channel would enable every disabled one.
+    #[test]
+    fn the_fingerprint_is_that_of_release_0_3() {
+        let text = "Channel { kind: Webhook { url: Plain(\"http://a/\"), key: None, token: None }, every: false, \
+                    timeout: 5s, give_up_after: 86400s, ca_file: None, proxy: None, repeat_in_doubt: false, \
+                    audience: Personnel }\0http://a/";
+        let expected = blake3::Hash::from(blake3::derive_key(CONTEXT, text.as_bytes()));
+        assert_eq!(fingerprint(&hook("http://a/"), &Open), Some(expected.to_hex().to_string()));
+    }
 
     #[test]
     fn a_channel_is_disabled_until_it_is_another_one() {
@@ -110,7 +140,7 @@ mod tests {
         let channels = DisabledChannels::of(state.path());
         let channel = hook("http://127.0.0.1:1/a");
         assert_eq!((channels.get("hook", &channel, &Open), channels.names().unwrap()), (None, vec![]));
-        let disabled = Disabled {
+        let disabled = DisabledChannel {
             channel: "hook".into(),
             since: Timestamp { seconds: 7, nanos: 0 },
             why: "answered 410".into(),

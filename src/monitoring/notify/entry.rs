@@ -8,11 +8,11 @@ use engine::base::time::Timestamp;
 use engine::crypto::derive::random_bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::notify::event::{Action, Event, EventId};
+use crate::notify::event::{AlertAction, EventId, NotifyEvent};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum State {
+pub enum DeliveryState {
     Pending,
     /// A channel accepted the message.
     Delivered,
@@ -24,21 +24,21 @@ pub enum State {
     Dropped,
 }
 
-impl State {
+impl DeliveryState {
     pub fn as_str(self) -> &'static str {
         match self {
-            State::Pending => "pending",
-            State::Delivered => "delivered",
-            State::InDoubt => "in-doubt",
-            State::Failed => "failed",
-            State::Dropped => "dropped",
+            DeliveryState::Pending => "pending",
+            DeliveryState::Delivered => "delivered",
+            DeliveryState::InDoubt => "in-doubt",
+            DeliveryState::Failed => "failed",
+            DeliveryState::Dropped => "dropped",
         }
     }
 }
 
 /// Identifies the process that is currently sending a message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Claim {
+pub struct DeliveryClaim {
     /// The channel: an index into the route.
     pub channel: usize,
     pub time: Timestamp,
@@ -49,7 +49,7 @@ pub struct Claim {
 
 /// A channel on a recipient's route.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Hop {
+pub struct RouteHop {
     pub channel: String,
     #[serde(default)]
     pub attempts: u32,
@@ -71,10 +71,10 @@ pub struct Delivery {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub contact: Option<String>,
     /// Whether the message reports a problem, resolves one, or neither.
-    pub action: Action,
+    pub action: AlertAction,
     /// Channels, in order of preference.
-    pub route: Vec<Hop>,
-    pub state: State,
+    pub route: Vec<RouteHop>,
+    pub state: DeliveryState,
     /// When the next attempt is due: seconds since 1970.
     pub due: i64,
     pub made: i64,
@@ -102,18 +102,18 @@ pub struct Delivery {
     pub answers: Option<String>,
     /// The process that is sending now.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub claim: Option<Claim>,
+    pub claim: Option<DeliveryClaim>,
 }
 
 impl Delivery {
     /// A delivery that will be due at `due`.
-    pub fn new(contact: Option<&str>, action: Action, channels: &[String], now: i64, due: i64) -> Self {
-        let hop = |name: &String| Hop { channel: name.clone(), ..Hop::default() };
+    pub fn new(contact: Option<&str>, action: AlertAction, channels: &[String], now: i64, due: i64) -> Self {
+        let hop = |name: &String| RouteHop { channel: name.clone(), ..RouteHop::default() };
         Self {
             contact: contact.map(str::to_owned),
             action,
             route: channels.iter().map(hop).collect(),
-            state: State::Pending,
+            state: DeliveryState::Pending,
             due,
             made: now,
             step: 0,
@@ -129,12 +129,12 @@ impl Delivery {
     }
 
     /// Whether all attempts have ended without a channel confirming the message.
-    pub fn is_lost(&self) -> bool {
-        matches!(self.state, State::Failed | State::InDoubt)
+    pub fn is_undelivered(&self) -> bool {
+        matches!(self.state, DeliveryState::Failed | DeliveryState::InDoubt)
     }
 
     /// The addresses that were refused although others got the message, with the reasons.
-    pub fn left_out(&self) -> Option<&str> {
+    pub fn rejected_addresses(&self) -> Option<&str> {
         self.route.iter().find(|hop| Some(&hop.channel) == self.by.as_ref())?.refused.as_deref()
     }
 
@@ -149,14 +149,14 @@ impl Delivery {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EscalationState {
     /// The steps after the first.
-    pub steps: Vec<LadderStep>,
+    pub steps: Vec<QueuedEscalationStep>,
     pub next: usize,
     /// When the next step is due, in seconds since 1970.
     pub due: i64,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LadderStep {
+pub struct QueuedEscalationStep {
     /// Names of contacts and channels.
     pub to: Vec<String>,
     /// How long the recipients have to acknowledge, in seconds.
@@ -175,14 +175,14 @@ pub struct Acknowledgement {
 
 /// One event with everything known about it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Entry {
+pub struct OutboxEntry {
     pub version: u32,
-    pub event: Event,
+    pub event: NotifyEvent,
     /// Whether the event reported a problem, resolved one, or neither.
-    pub action: Action,
+    pub action: AlertAction,
     /// The event that reported the problem, if this one resolves it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub trigger: Option<Event>,
+    pub trigger: Option<NotifyEvent>,
     /// Earlier events about the same problem, which this event resolves or replaces.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub closes: Vec<EventId>,
@@ -220,9 +220,9 @@ const DUE_MAX_SECONDS: i64 = 31 * 86_400;
 /// The only version of the format.
 pub const VERSION: u32 = 1;
 
-impl Entry {
+impl OutboxEntry {
     /// An entry without recipients.
-    pub fn new(event: Event, action: Action) -> Self {
+    pub fn new(event: NotifyEvent, action: AlertAction) -> Self {
         let token: [u8; 12] = random_bytes();
         Self {
             version: VERSION,
@@ -249,17 +249,16 @@ impl Entry {
     }
 
     /// Describes who else was notified of the problem, before or together with delivery `index`.
-    pub fn others(&self, index: usize) -> String {
+    pub fn describe_other_recipients(&self, index: usize) -> String {
         let own = &self.deliveries[index];
-        if own.action != Action::Trigger {
+        if own.action != AlertAction::Trigger {
             return String::new();
         }
-        let others =
-            self.deliveries.iter().enumerate().filter(|(other, one)| {
-                *other != index && one.action == Action::Trigger && one.step <= own.step
-            });
+        let others = self.deliveries.iter().enumerate().filter(|(other, one)| {
+            *other != index && one.action == AlertAction::Trigger && one.step <= own.step
+        });
         let describe = |one: &Delivery| match (one.state, one.step < own.step) {
-            (State::Failed, _) => format!("{} could not be reached.\n", one.recipient()),
+            (DeliveryState::Failed, _) => format!("{} could not be reached.\n", one.recipient()),
             (_, true) => {
                 format!("{} did not answer within {} min.\n", one.recipient(), (own.made - one.made) / 60)
             }
@@ -271,7 +270,7 @@ impl Entry {
 
     /// Whether this entry reports an unresolved problem.
     pub fn is_open(&self) -> bool {
-        self.action == Action::Trigger && self.resolved.is_none()
+        self.action == AlertAction::Trigger && self.resolved.is_none()
     }
 
     /// Corrects times written while the clock was ahead, which would delay messages; true if there were any.
@@ -282,7 +281,7 @@ impl Entry {
                 (*time, is_changed) = (now, true);
             }
         }
-        let pending = self.deliveries.iter_mut().filter(|one| one.state == State::Pending);
+        let pending = self.deliveries.iter_mut().filter(|one| one.state == DeliveryState::Pending);
         let dues = pending
             .map(|one| &mut one.due)
             .chain(self.ladders.iter_mut().map(|escalation_state| &mut escalation_state.due))
@@ -296,7 +295,7 @@ impl Entry {
     }
 
     pub fn is_pending(&self) -> bool {
-        self.deliveries.iter().any(|one| one.state == State::Pending) || self.next_step().is_some()
+        self.deliveries.iter().any(|one| one.state == DeliveryState::Pending) || self.next_step().is_some()
     }
 
     /// The index and due time of the escalation whose next step comes first.

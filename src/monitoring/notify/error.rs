@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use engine::base::error_kind::ErrorKind;
 use engine::sys::error::{SysError, show_path};
-use engine::sys::lock::LockError;
+use engine::sys::lock::FileLockError;
 
 #[derive(Debug, thiserror::Error)]
 pub enum NotifyError {
@@ -12,7 +12,7 @@ pub enum NotifyError {
     #[error("cannot use the outbox")]
     Sys(#[from] SysError),
     #[error("cannot lock the outbox")]
-    Lock(#[source] LockError),
+    Lock(#[source] FileLockError),
     /// A file in the outbox is not a valid entry.
     #[error("{} is not an event of the outbox: {why}", show_path(path.as_os_str().as_encoded_bytes()))]
     Damaged { path: PathBuf, why: String },
@@ -21,7 +21,7 @@ pub enum NotifyError {
     #[error("several events in the outbox begin with {0}")]
     Ambiguous(String),
     #[error("there is no contact, group or channel named {0}")]
-    Nobody(String),
+    NoRecipient(String),
     #[error("there is no escalation named {0}")]
     NoEscalation(String),
 }
@@ -32,7 +32,7 @@ impl NotifyError {
         match self {
             NotifyError::NoEvent(_)
             | NotifyError::Ambiguous(_)
-            | NotifyError::Nobody(_)
+            | NotifyError::NoRecipient(_)
             | NotifyError::NoEscalation(_) => ErrorKind::Usage,
             _ => ErrorKind::Failed,
         }

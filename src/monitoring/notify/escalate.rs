@@ -2,21 +2,21 @@
 
 use std::time::Duration;
 
-use crate::notify::channel::{Attempt, ntfy};
-use crate::notify::deliver::Delivered;
-use crate::notify::entry::{Acknowledgement, Delivery, Entry};
+use crate::notify::channel::{SendAttempt, ntfy};
+use crate::notify::deliver::DeliveryStats;
+use crate::notify::entry::{Acknowledgement, Delivery, OutboxEntry};
 use crate::notify::error::NotifyError;
-use crate::notify::event::{Action, EventId};
+use crate::notify::event::{AlertAction, EventId};
 use crate::notify::model::ChannelKind;
 use crate::notify::notifier::Notifier;
-use crate::notify::route::{Route, RoutingKey, seconds};
+use crate::notify::route::{DeliveryPlan, RoutingKey, seconds};
 
 impl Notifier<'_> {
     /// Does everything that is due: acknowledgements, escalations, deliveries, and removing old entries.
-    pub fn run(&self, budget: Duration) -> Result<Delivered, NotifyError> {
+    pub fn run(&self, budget: Duration) -> Result<DeliveryStats, NotifyError> {
         let until = self.clock.elapsed() + budget;
         self.outbox.correct_clock(self.now())?;
-        let mut troubles = self.fetch_acks(budget / 3)?;
+        let mut errors = self.fetch_acks(budget / 3)?;
         self.escalate()?;
         let mut delivered = self.deliver(until.saturating_sub(self.clock.elapsed()))?;
         // If nobody in a step could be reached, escalate to the next step at once.
@@ -26,12 +26,12 @@ impl Notifier<'_> {
             delivered.failed += more.failed;
             delivered.in_doubt += more.in_doubt;
             delivered.pending = more.pending;
-            troubles.extend(more.troubles);
+            errors.extend(more.errors);
         }
-        delivered.troubles.splice(0..0, troubles);
+        delivered.errors.splice(0..0, errors);
         // Without today's digest in the outbox, it would be sent again.
-        let keep_min = if self.directory.digest.is_some() { 25 * 3600 } else { 0 };
-        self.outbox.tidy(self.now().seconds, seconds(self.directory.keep).max(keep_min))?;
+        let keep_min = if self.config.digest.is_some() { 25 * 3600 } else { 0 };
+        self.outbox.remove_expired(self.now().seconds, seconds(self.config.keep).max(keep_min))?;
         Ok(delivered)
     }
 
@@ -43,9 +43,9 @@ impl Notifier<'_> {
             if due_escalation(&entry, now).is_none() {
                 continue;
             }
-            self.outbox.change(&entry.event.id, |entry| {
+            self.outbox.update(&entry.event.id, |entry| {
                 while let Some(index) = due_escalation(entry, now) {
-                    self.step(entry, index, now);
+                    self.run_escalation_step(entry, index, now);
                     count += 1;
                 }
             })?;
@@ -53,17 +53,17 @@ impl Notifier<'_> {
         Ok(count)
     }
 
-    fn step(&self, entry: &mut Entry, index: usize, now: i64) {
+    fn run_escalation_step(&self, entry: &mut OutboxEntry, index: usize, now: i64) {
         let escalation_state = &mut entry.ladders[index];
         let step = escalation_state.steps[escalation_state.next].clone();
         escalation_state.next += 1;
         let number = latest_step(entry) + 1;
-        let routing_key = RoutingKey { action: Action::Trigger, severity: entry.event.severity, now };
-        let mut route = Route::default();
-        step.to.iter().for_each(|name| route.add(self.directory, name, routing_key));
+        let routing_key = RoutingKey { action: AlertAction::Trigger, severity: entry.event.severity, now };
+        let mut route = DeliveryPlan::default();
+        step.to.iter().for_each(|name| route.add(self.config, name, routing_key));
         let due = route.deliveries.iter().map(|one| one.due).max().unwrap_or(now);
         entry.ladders[index].due = due.saturating_add(step.ack_within);
-        entry.ladders.extend(route.ladders);
+        entry.ladders.extend(route.escalations);
         for mut one in route.deliveries {
             one.step = number;
             entry.deliveries.push(one);
@@ -72,42 +72,43 @@ impl Notifier<'_> {
 
     /// Fetches acknowledgements sent with ntfy buttons. Returns a message for each channel that failed.
     fn fetch_acks(&self, budget: Duration) -> Result<Vec<String>, NotifyError> {
-        let mut troubles = Vec::new();
+        let mut errors = Vec::new();
         let entries = self.outbox.list()?.entries;
-        let waiting: Vec<&Entry> =
+        let waiting: Vec<&OutboxEntry> =
             entries.iter().filter(|entry| entry.is_open() && entry.acknowledged.is_empty()).collect();
         let Some(since) = waiting.iter().map(|entry| entry.event.time.seconds).min() else {
-            return Ok(troubles);
+            return Ok(errors);
         };
-        for (name, channel) in &self.directory.channels {
+        for (name, channel) in &self.config.channels {
             if !matches!(channel.kind, ChannelKind::Ntfy { ack_topic: Some(_), .. }) {
                 continue;
             }
-            let attempt = Attempt { channel, secrets: self.secrets, limit: channel.timeout.min(budget) };
-            match ntfy::acks(&attempt, since.saturating_sub(60)) {
+            let attempt =
+                SendAttempt { channel, secrets: self.secrets, timeout: channel.timeout.min(budget) };
+            match ntfy::fetch_acks(&attempt, since.saturating_sub(60)) {
                 Ok(acks) => {
                     for ack in acks {
-                        self.take_ack(&waiting, ack)?;
+                        self.apply_ack(&waiting, ack)?;
                     }
                 }
-                Err(verdict) => troubles.extend(
-                    verdict.trouble().map(|why| format!("cannot fetch acknowledgements from {name}: {why}")),
+                Err(verdict) => errors.extend(
+                    verdict.error().map(|why| format!("cannot fetch acknowledgements from {name}: {why}")),
                 ),
             }
         }
-        Ok(troubles)
+        Ok(errors)
     }
 
-    fn take_ack(&self, waiting: &[&Entry], ack: ntfy::Ack) -> Result<(), NotifyError> {
-        let fits = |entry: &&&Entry| entry.event.id.as_str() == ack.id;
+    fn apply_ack(&self, waiting: &[&OutboxEntry], ack: ntfy::NtfyAck) -> Result<(), NotifyError> {
+        let fits = |entry: &&&OutboxEntry| entry.event.id.as_str() == ack.id;
         if let Some(entry) = waiting.iter().find(fits) {
-            self.acknowledge_with(&entry.event.id, &ack.token, ack.by.as_deref(), "ntfy")?;
+            self.acknowledge_with_token(&entry.event.id, &ack.token, ack.by.as_deref(), "ntfy")?;
         }
         Ok(())
     }
 
     /// Acknowledges an event for somebody who has its token; `false` if the token is wrong.
-    pub fn acknowledge_with(
+    pub fn acknowledge_with_token(
         &self,
         id: &EventId,
         token: &str,
@@ -126,17 +127,18 @@ impl Notifier<'_> {
 }
 
 /// The escalation to advance, because its current step timed out or reached nobody.
-fn due_escalation(entry: &Entry, now: i64) -> Option<usize> {
+fn due_escalation(entry: &OutboxEntry, now: i64) -> Option<usize> {
     let (index, due) = entry.next_step()?;
     if due <= now {
         return Some(index);
     }
     let last = latest_step(entry);
-    let mut before = entry.deliveries.iter().filter(|one| one.step == last && one.action == Action::Trigger);
-    (before.clone().count() > 0 && before.all(Delivery::is_lost)).then_some(index)
+    let mut before =
+        entry.deliveries.iter().filter(|one| one.step == last && one.action == AlertAction::Trigger);
+    (before.clone().count() > 0 && before.all(Delivery::is_undelivered)).then_some(index)
 }
 
 /// The number of the latest step. Steps are numbered across all of an event's escalations.
-fn latest_step(entry: &Entry) -> usize {
+fn latest_step(entry: &OutboxEntry) -> usize {
     entry.deliveries.iter().map(|one| one.step).max().unwrap_or(0)
 }

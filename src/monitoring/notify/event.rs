@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Severity {
+pub enum EventSeverity {
     Info,
     /// Needs attention, but is not urgent.
     Warning,
@@ -20,9 +20,10 @@ pub enum Severity {
     Critical,
 }
 
-impl Severity {
+impl EventSeverity {
     /// All severities, least urgent first.
-    pub const ALL: [Severity; 4] = [Severity::Info, Severity::Warning, Severity::Error, Severity::Critical];
+    pub const ALL: [EventSeverity; 4] =
+        [EventSeverity::Info, EventSeverity::Warning, EventSeverity::Error, EventSeverity::Critical];
     pub const WORDS: &'static [&'static str] = &["info", "warning", "error", "critical"];
 
     pub fn as_str(self) -> &'static str {
@@ -36,7 +37,7 @@ impl Severity {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Outcome {
+pub enum EventOutcome {
     Started,
     Ok,
     /// The run succeeded, but not on all replicas.
@@ -51,16 +52,16 @@ pub enum Outcome {
     Notice,
 }
 
-impl Outcome {
-    pub const ALL: [Outcome; 8] = [
-        Outcome::Started,
-        Outcome::Ok,
-        Outcome::Degraded,
-        Outcome::Partial,
-        Outcome::Failed,
-        Outcome::Missed,
-        Outcome::Damage,
-        Outcome::Notice,
+impl EventOutcome {
+    pub const ALL: [EventOutcome; 8] = [
+        EventOutcome::Started,
+        EventOutcome::Ok,
+        EventOutcome::Degraded,
+        EventOutcome::Partial,
+        EventOutcome::Failed,
+        EventOutcome::Missed,
+        EventOutcome::Damage,
+        EventOutcome::Notice,
     ];
     pub const WORDS: &'static [&'static str] =
         &["started", "ok", "degraded", "partial", "failed", "missed", "damage", "notice"];
@@ -74,16 +75,16 @@ impl Outcome {
     }
 
     pub fn is_bad(self) -> bool {
-        !matches!(self, Outcome::Started | Outcome::Ok | Outcome::Notice)
+        !matches!(self, EventOutcome::Started | EventOutcome::Ok | EventOutcome::Notice)
     }
 
     /// The default severity of this outcome.
-    pub fn severity(self) -> Severity {
+    pub fn severity(self) -> EventSeverity {
         match self {
-            Outcome::Started | Outcome::Ok | Outcome::Notice => Severity::Info,
-            Outcome::Degraded | Outcome::Partial => Severity::Warning,
-            Outcome::Failed | Outcome::Missed => Severity::Error,
-            Outcome::Damage => Severity::Critical,
+            EventOutcome::Started | EventOutcome::Ok | EventOutcome::Notice => EventSeverity::Info,
+            EventOutcome::Degraded | EventOutcome::Partial => EventSeverity::Warning,
+            EventOutcome::Failed | EventOutcome::Missed => EventSeverity::Error,
+            EventOutcome::Damage => EventSeverity::Critical,
         }
     }
 }
@@ -91,7 +92,7 @@ impl Outcome {
 /// The effect of an event on a problem. A problem and its resolution are each reported once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Action {
+pub enum AlertAction {
     /// Reports a problem, for the first time or as a reminder.
     Trigger,
     /// Somebody is dealing with the problem.
@@ -101,13 +102,13 @@ pub enum Action {
     Notice,
 }
 
-impl Action {
+impl AlertAction {
     pub fn as_str(self) -> &'static str {
         match self {
-            Action::Trigger => "trigger",
-            Action::Acknowledge => "acknowledge",
-            Action::Resolve => "resolve",
-            Action::Notice => "notice",
+            AlertAction::Trigger => "trigger",
+            AlertAction::Acknowledge => "acknowledge",
+            AlertAction::Resolve => "resolve",
+            AlertAction::Notice => "notice",
         }
     }
 }
@@ -150,7 +151,7 @@ impl fmt::Display for EventId {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Event {
+pub struct NotifyEvent {
     pub id: EventId,
     pub time: Timestamp,
     /// The run's start time, if this event reports the end of a run.
@@ -158,8 +159,8 @@ pub struct Event {
     pub began: Option<Timestamp>,
     /// `backup`, `check`, `restore`, `replica`, `runbook`, `test`, …
     pub kind: String,
-    pub outcome: Outcome,
-    pub severity: Severity,
+    pub outcome: EventOutcome,
+    pub severity: EventSeverity,
     /// The key of the problem: a report and its resolution share it.
     pub key: String,
     pub host: String,
@@ -178,14 +179,14 @@ pub struct Event {
     pub is_lasting: bool,
     /// Signed links for answering a question. Answers are submitted by POST.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub links: Vec<Link>,
+    pub links: Vec<AnswerLink>,
 }
 
 /// The key in `details` that names the last good snapshot before a mass change.
-pub const LAST_SOUND: &str = "sound_snapshot";
+pub const LAST_GOOD_SNAPSHOT: &str = "sound_snapshot";
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Link {
+pub struct AnswerLink {
     /// The button's text: a word or two.
     pub label: String,
     pub url: String,
@@ -194,14 +195,14 @@ pub struct Link {
     pub opens: bool,
 }
 
-impl Event {
+impl NotifyEvent {
     /// Creates an event whose problem key is `kind/host/subject`.
     pub fn new(
         time: Timestamp,
         host: &str,
         kind: &str,
-        outcome: Outcome,
-        matter: &str,
+        outcome: EventOutcome,
+        subject: &str,
         title: impl Into<String>,
     ) -> Self {
         Self {
@@ -211,7 +212,7 @@ impl Event {
             kind: kind.to_owned(),
             outcome,
             severity: outcome.severity(),
-            key: format!("{kind}/{host}/{matter}"),
+            key: format!("{kind}/{host}/{subject}"),
             host: host.to_owned(),
             job: None,
             title: title.into(),
@@ -228,8 +229,10 @@ impl Event {
     }
 
     /// Whether this event reports a different data loss than an earlier event with the same key.
-    pub fn is_news_after(&self, told: &Event) -> bool {
-        self.details.get(LAST_SOUND).is_some_and(|own| told.details.get(LAST_SOUND) != Some(own))
+    pub fn is_new_loss_since(&self, earlier: &NotifyEvent) -> bool {
+        self.details
+            .get(LAST_GOOD_SNAPSHOT)
+            .is_some_and(|own| earlier.details.get(LAST_GOOD_SNAPSHOT) != Some(own))
     }
 
     /// Whether the event concerns a one-off operation, whose failure no later run would resolve.
@@ -250,7 +253,7 @@ impl Event {
 }
 
 #[cfg(test)]
-impl Event {
+impl NotifyEvent {
     pub fn with_detail(mut self, name: &str, value: impl fmt::Display) -> Self {
         self.details.insert(name.to_owned(), value.to_string());
         self
@@ -263,12 +266,12 @@ mod tests {
 
     #[test]
     fn names_are_of_their_values_and_ids_are_checked() {
-        for severity in Severity::ALL {
-            assert_eq!(Severity::parse(severity.as_str()), Some(severity));
+        for severity in EventSeverity::ALL {
+            assert_eq!(EventSeverity::parse(severity.as_str()), Some(severity));
             assert_eq!(serde_json::to_value(severity).unwrap(), severity.as_str());
         }
-        for outcome in Outcome::ALL {
-            assert_eq!(Outcome::parse(outcome.as_str()), Some(outcome));
+        for outcome in EventOutcome::ALL {
+            assert_eq!(EventOutcome::parse(outcome.as_str()), Some(outcome));
             assert_eq!(serde_json::to_value(outcome).unwrap(), outcome.as_str());
         }
         let id = EventId::random();

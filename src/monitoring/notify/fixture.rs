@@ -8,10 +8,11 @@ use std::time::Duration;
 use engine::base::secret::SecretText;
 use engine::base::time::{Clock, Timestamp};
 
-use crate::notify::channel::Secrets;
-use crate::notify::event::{Event, Outcome};
+use crate::notify::channel::SecretResolver;
+use crate::notify::event::{EventOutcome, NotifyEvent};
 use crate::notify::model::{
-    Audience, Channel, ChannelKind, Contact, Directory, Escalation, EscalationStep, Group, Rule, SecretSource,
+    ChannelKind, Contact, ContactGroup, Escalation, EscalationStep, MessageAudience, NotifyChannel,
+    NotifyConfig, NotifyRule, SecretSource,
 };
 use crate::notify::notifier::Notifier;
 
@@ -44,7 +45,7 @@ impl Clock for Stopped {
 /// Secrets that stand in the test: `env:NAME` is `secret-NAME`, and what is plain is itself.
 pub struct Open;
 
-impl Secrets for Open {
+impl SecretResolver for Open {
     fn read(&self, source: &SecretSource) -> Result<SecretText, String> {
         match source {
             SecretSource::Plain(text) => Ok(SecretText::new(text.clone())),
@@ -59,31 +60,31 @@ pub fn plain(text: &str) -> SecretSource {
     SecretSource::Plain(text.to_owned())
 }
 
-pub fn channel(kind: ChannelKind) -> Channel {
-    Channel {
-        every: kind.is_monitor(),
+pub fn channel(kind: ChannelKind) -> NotifyChannel {
+    NotifyChannel {
+        receives_all: kind.is_monitor(),
         kind,
         timeout: Duration::from_secs(5),
         give_up_after: Duration::from_secs(24 * 3600),
         ca_file: None,
         proxy: None,
         repeat_in_doubt: false,
-        audience: Audience::Personnel,
+        audience: MessageAudience::Personnel,
     }
 }
 
 /// A web hook: recognises repetitions.
-pub fn hook(url: &str) -> Channel {
+pub fn hook(url: &str) -> NotifyChannel {
     channel(ChannelKind::Webhook { url: plain(url), key: None, token: None })
 }
 
 /// A chat: recognises none.
-pub fn chat(url: &str) -> Channel {
+pub fn chat(url: &str) -> NotifyChannel {
     channel(ChannelKind::Slack { url: plain(url) })
 }
 
 /// Channels `hook` and `backup`, contacts, groups and an escalation that use them.
-pub fn directory_with(hook: Channel, backup: Channel) -> Directory {
+pub fn directory_with(hook: NotifyChannel, backup: NotifyChannel) -> NotifyConfig {
     let names = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect::<Vec<_>>();
     let contact = |channels: &[&str], all_channels| Contact {
         channels: names(channels),
@@ -95,42 +96,42 @@ pub fn directory_with(hook: Channel, backup: Channel) -> Directory {
         ("ben", contact(&["backup"], false)),
         ("cleo", contact(&["hook", "backup"], true)),
     ];
-    let on_call = Group {
+    let on_call = ContactGroup {
         members: names(&["anna", "ben", "cleo"]),
         on_call: true,
         ack_within: Some(Duration::from_secs(600)),
-        ..Group::default()
+        ..ContactGroup::default()
     };
-    let groups = [("all", Group { on_call: false, ..on_call.clone() }), ("oncall", on_call)];
+    let groups = [("all", ContactGroup { on_call: false, ..on_call.clone() }), ("oncall", on_call)];
     let step = |to: &str, minutes: u64| EscalationStep {
         to: names(&[to]),
         ack_within: Duration::from_secs(minutes * 60),
     };
     let site = Escalation { steps: vec![step("anna", 5), step("ben", 10)], repeat: 1 };
-    Directory {
+    NotifyConfig {
         channels: BTreeMap::from([("hook".to_owned(), hook), ("backup".to_owned(), backup)]),
         contacts: contacts.map(|(name, contact)| (name.to_owned(), contact)).into_iter().collect(),
         groups: groups.map(|(name, group)| (name.to_owned(), group)).into_iter().collect(),
         escalations: BTreeMap::from([("site".to_owned(), site)]),
-        ..Directory::default()
+        ..NotifyConfig::default()
     }
 }
 
-pub fn directory() -> Directory {
+pub fn directory() -> NotifyConfig {
     directory_with(hook("http://127.0.0.1:1/hook"), hook("http://127.0.0.1:1/backup"))
 }
 
-pub fn notifier<'a>(state: &Path, directory: &'a Directory, clock: &'a Stopped) -> Notifier<'a> {
+pub fn notifier<'a>(state: &Path, directory: &'a NotifyConfig, clock: &'a Stopped) -> Notifier<'a> {
     Notifier::open(state, directory, clock, &Open).unwrap()
 }
 
-pub fn event(clock: &Stopped, outcome: Outcome) -> Event {
+pub fn event(clock: &Stopped, outcome: EventOutcome) -> NotifyEvent {
     let title = format!("backup home on web1: {}", outcome.as_str());
-    let mut event = Event::new(clock.now(), "web1", "backup", outcome, "home", title);
+    let mut event = NotifyEvent::new(clock.now(), "web1", "backup", outcome, "home", title);
     event.job = Some("home".into());
     event
 }
 
-pub fn rule(to: &[&str]) -> Rule {
-    Rule::to(to.iter().map(|name| (*name).to_owned()).collect())
+pub fn rule(to: &[&str]) -> NotifyRule {
+    NotifyRule::to(to.iter().map(|name| (*name).to_owned()).collect())
 }

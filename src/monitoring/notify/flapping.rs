@@ -6,31 +6,32 @@
 
 use engine::text::format;
 
-use crate::notify::entry::{Entry, State};
+use crate::notify::entry::{DeliveryState, OutboxEntry};
 use crate::notify::error::NotifyError;
-use crate::notify::event::Action;
+use crate::notify::event::AlertAction;
 use crate::notify::notifier::Notifier;
 use crate::notify::route::seconds;
 
 /// A single recurrence may mean a bad fix, so both the alert and the resolution are still sent.
-const RETURNS_MIN: u32 = 2;
+const RECURRENCES_MIN: u32 = 2;
 
-impl Entry {
+impl OutboxEntry {
     pub fn is_flapping(&self) -> bool {
-        self.returns >= RETURNS_MIN
+        self.returns >= RECURRENCES_MIN
     }
 
     /// Whether this entry is a resolution that is still held back.
-    pub fn is_calming(&self, now: i64) -> bool {
+    pub fn is_held_resolution(&self, now: i64) -> bool {
         self.calm_at.is_some_and(|calm| now < calm)
     }
 }
 
 impl Notifier<'_> {
     /// Withdraws the held resolution of the problem `key`, if there is one. The caller holds the outbox's lock.
-    pub(super) fn reopen(&self, entries: &mut [Entry], key: &str) -> Result<(), NotifyError> {
+    pub(super) fn reopen(&self, entries: &mut [OutboxEntry], key: &str) -> Result<(), NotifyError> {
         let now = self.now().seconds;
-        let Some(at) = entries.iter().position(|one| one.event.key == key && one.is_calming(now)) else {
+        let Some(at) = entries.iter().position(|one| one.event.key == key && one.is_held_resolution(now))
+        else {
             return Ok(());
         };
         // The problem stays closed until the last write, which empties `closes`.
@@ -41,23 +42,30 @@ impl Notifier<'_> {
         }
         let end = &mut entries[at];
         end.calm_at = None;
-        let held = end.deliveries.iter_mut().filter(|one| one.state == State::Pending && one.due > now);
-        held.for_each(|one| one.state = State::Dropped);
+        let held =
+            end.deliveries.iter_mut().filter(|one| one.state == DeliveryState::Pending && one.due > now);
+        held.for_each(|one| one.state = DeliveryState::Dropped);
         self.outbox.save(end)
     }
 
     /// Counts the recurrences of the problem in `entry`, and holds back its resolution if it is flapping. `open` is the
     /// entry that has reported the problem, if it is not new.
-    pub(super) fn damp(&self, entry: &mut Entry, open: Option<&Entry>, entries: &[Entry]) {
-        let (now, calm) = (self.now().seconds, seconds(self.directory.calm_after));
-        let is_its_end = |one: &&Entry| one.event.key == entry.event.key && one.action == Action::Resolve;
+    pub(super) fn damp_flapping(
+        &self,
+        entry: &mut OutboxEntry,
+        open: Option<&OutboxEntry>,
+        entries: &[OutboxEntry],
+    ) {
+        let (now, calm) = (self.now().seconds, seconds(self.config.calm_after));
+        let is_its_end =
+            |one: &&OutboxEntry| one.event.key == entry.event.key && one.action == AlertAction::Resolve;
         let recent = entries.iter().filter(is_its_end).filter(|end| now - end.event.time.seconds < calm);
         let returns = recent.map(|end| end.returns.saturating_add(1)).max();
         entry.returns = open.map(|open| open.returns).or(returns).unwrap_or(0);
         match entry.action {
-            Action::Resolve if entry.is_flapping() => entry.calm_at = Some(now.saturating_add(calm)),
-            Action::Trigger if entry.is_flapping() => {
-                let calm = format::duration(self.directory.calm_after);
+            AlertAction::Resolve if entry.is_flapping() => entry.calm_at = Some(now.saturating_add(calm)),
+            AlertAction::Trigger if entry.is_flapping() => {
+                let calm = format::duration(self.config.calm_after);
                 let text = &mut entry.event.text;
                 text.push_str(if text.is_empty() { "" } else { "\n\n" });
                 text.push_str(&format!(
@@ -69,9 +77,9 @@ impl Notifier<'_> {
     }
 
     /// The problems that are open, or whose resolution is still held back.
-    pub fn unsettled(&self) -> Result<Vec<Entry>, NotifyError> {
+    pub fn unresolved(&self) -> Result<Vec<OutboxEntry>, NotifyError> {
         let (now, mut entries) = (self.now().seconds, self.outbox.list()?.entries);
-        let calming = entries.iter().filter(|one| one.is_calming(now));
+        let calming = entries.iter().filter(|one| one.is_held_resolution(now));
         let closed: Vec<_> = calming.flat_map(|end| end.closes.clone()).collect();
         entries.retain(|one| one.is_open() || closed.contains(&one.event.id));
         Ok(entries)

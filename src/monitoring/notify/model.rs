@@ -1,6 +1,6 @@
 //! The data model of the notification settings: channels, contacts, groups, escalations and rules.
 //!
-//! They refer to each other by name; `Directory::find` resolves a name.
+//! They refer to each other by name; `NotifyConfig::find` resolves a name.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -9,7 +9,7 @@ use std::time::Duration;
 use chrono::NaiveTime;
 use engine::text::zone::Zone;
 
-use crate::notify::event::{Outcome, Severity};
+use crate::notify::event::{EventOutcome, EventSeverity};
 use crate::notify::quiet::QuietHours;
 
 /// The source of a secret, which is read only when needed, and never stored.
@@ -51,7 +51,7 @@ impl SecretSource {
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Audience {
+pub enum MessageAudience {
     /// People who respond to problems.
     #[default]
     Personnel,
@@ -59,7 +59,7 @@ pub enum Audience {
     Stakeholder,
 }
 
-impl Audience {
+impl MessageAudience {
     pub const WORDS: &'static [&'static str] = &["personnel", "stakeholder"];
 
     pub fn parse(word: &str) -> Option<Self> {
@@ -73,10 +73,10 @@ impl Audience {
 
 /// A way to notify people.
 #[derive(Clone, Debug)]
-pub struct Channel {
+pub struct NotifyChannel {
     pub kind: ChannelKind,
     /// Whether the channel receives every event, including successes and repeats.
-    pub every: bool,
+    pub receives_all: bool,
     /// How long one attempt may take.
     pub timeout: Duration,
     /// How long to keep retrying.
@@ -87,7 +87,7 @@ pub struct Channel {
     /// Whether to resend messages that may have arrived, at the risk of duplicates.
     pub repeat_in_doubt: bool,
     /// The audience, if the channel itself is the recipient.
-    pub audience: Audience,
+    pub audience: MessageAudience,
 }
 
 /// The kinds of channels, with the settings of each.
@@ -205,7 +205,7 @@ impl ChannelKind {
     }
 
     /// The minimum interval between messages. Slack: <https://docs.slack.dev/apis/web-api/rate-limits>.
-    pub fn pace(&self) -> Duration {
+    pub fn min_interval(&self) -> Duration {
         match self {
             Self::Slack { .. } => Duration::from_secs(1),
             _ => Duration::ZERO,
@@ -266,13 +266,13 @@ pub struct Contact {
     pub channels: Vec<String>,
     /// Whether to use all channels, not only the first that works.
     pub all_channels: bool,
-    pub audience: Audience,
+    pub audience: MessageAudience,
     pub zone: Zone,
     pub quiet: Vec<QuietHours>,
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct Group {
+pub struct ContactGroup {
     /// Contact names, in order.
     pub members: Vec<String>,
     /// Whether members are notified one after the other instead of all at once.
@@ -303,36 +303,36 @@ pub struct EscalationStep {
 
 /// Who is notified of which events.
 #[derive(Clone, Debug)]
-pub struct Rule {
+pub struct NotifyRule {
     /// The event kinds to match; empty matches all.
     pub events: Vec<String>,
-    pub on: Vec<Outcome>,
-    pub min_severity: Severity,
+    pub on: Vec<EventOutcome>,
+    pub min_severity: EventSeverity,
     /// Names of contacts, groups and channels.
     pub to: Vec<String>,
     /// The escalation to follow if nobody acknowledges.
     pub escalation: Option<String>,
     /// Overrides the event's severity for these recipients.
-    pub severity: Option<Severity>,
+    pub severity: Option<EventSeverity>,
 }
 
-impl Rule {
+impl NotifyRule {
     /// The outcomes reported by default: every bad outcome, plus notices.
-    pub const USUAL: [Outcome; 6] = [
-        Outcome::Degraded,
-        Outcome::Partial,
-        Outcome::Failed,
-        Outcome::Missed,
-        Outcome::Damage,
-        Outcome::Notice,
+    pub const DEFAULT_OUTCOMES: [EventOutcome; 6] = [
+        EventOutcome::Degraded,
+        EventOutcome::Partial,
+        EventOutcome::Failed,
+        EventOutcome::Missed,
+        EventOutcome::Damage,
+        EventOutcome::Notice,
     ];
 
     /// A rule that reports the default outcomes to `names`.
     pub fn to(names: Vec<String>) -> Self {
         Self {
             events: Vec::new(),
-            on: Self::USUAL.to_vec(),
-            min_severity: Severity::Info,
+            on: Self::DEFAULT_OUTCOMES.to_vec(),
+            min_severity: EventSeverity::Info,
             to: names,
             escalation: None,
             severity: None,
@@ -342,13 +342,13 @@ impl Rule {
 
 /// A custom message template.
 #[derive(Clone, Debug, Default)]
-pub struct Template {
+pub struct MessageTemplate {
     /// The event kinds to match; empty matches all.
     pub events: Vec<String>,
     /// The outcomes to match; empty matches all.
-    pub on: Vec<Outcome>,
+    pub on: Vec<EventOutcome>,
     /// The audience to match; `None` matches all.
-    pub audience: Option<Audience>,
+    pub audience: Option<MessageAudience>,
     /// The subject, in one line.
     pub title: Option<String>,
     /// The text below the title.
@@ -357,7 +357,7 @@ pub struct Template {
 
 /// Who gets the daily summary, and when.
 #[derive(Clone, Debug)]
-pub struct Digest {
+pub struct DigestSchedule {
     /// Names of contacts, groups and channels.
     pub to: Vec<String>,
     pub at: NaiveTime,
@@ -365,29 +365,29 @@ pub struct Digest {
 }
 
 #[derive(Clone, Debug)]
-pub struct Directory {
-    pub channels: BTreeMap<String, Channel>,
+pub struct NotifyConfig {
+    pub channels: BTreeMap<String, NotifyChannel>,
     pub contacts: BTreeMap<String, Contact>,
-    pub groups: BTreeMap<String, Group>,
+    pub groups: BTreeMap<String, ContactGroup>,
     pub escalations: BTreeMap<String, Escalation>,
     /// Custom message templates; the first match is used.
-    pub templates: Vec<Template>,
+    pub templates: Vec<MessageTemplate>,
     /// Rules that apply to every event.
-    pub rules: Vec<Rule>,
+    pub rules: Vec<NotifyRule>,
     /// How long a command waits for deliveries before exiting.
     pub wait: Duration,
     /// The time after which an unresolved problem is reported again.
     pub repeat_after: Duration,
     /// How long a flapping problem must be absent to count as resolved.
     pub calm_after: Duration,
-    pub digest: Option<Digest>,
+    pub digest: Option<DigestSchedule>,
     /// How long finished events are kept.
     pub keep: Duration,
     /// The URL of a page for acknowledging events, with `{id}` and `{token}` as placeholders.
     pub ack_url: Option<String>,
 }
 
-impl Default for Directory {
+impl Default for NotifyConfig {
     fn default() -> Self {
         Self {
             channels: BTreeMap::new(),
@@ -408,23 +408,23 @@ impl Default for Directory {
 
 /// A contact, group or channel.
 #[derive(Clone, Copy, Debug)]
-pub enum Named<'a> {
+pub enum NamedRecipient<'a> {
     Contact(&'a Contact),
-    Group(&'a Group),
+    Group(&'a ContactGroup),
     /// A channel that is itself the recipient.
-    Channel(&'a Channel),
+    Channel(&'a NotifyChannel),
 }
 
-impl Directory {
+impl NotifyConfig {
     /// The contact, group or channel called `name`.
-    pub fn find(&self, name: &str) -> Option<Named<'_>> {
-        let contact = self.contacts.get(name).map(Named::Contact);
-        let group = || self.groups.get(name).map(Named::Group);
-        contact.or_else(group).or_else(|| self.channels.get(name).map(Named::Channel))
+    pub fn find(&self, name: &str) -> Option<NamedRecipient<'_>> {
+        let contact = self.contacts.get(name).map(NamedRecipient::Contact);
+        let group = || self.groups.get(name).map(NamedRecipient::Group);
+        contact.or_else(group).or_else(|| self.channels.get(name).map(NamedRecipient::Channel))
     }
 
     /// The recipients among `names` that do not exist.
-    pub fn unknown<'n>(&self, names: &'n [String]) -> Vec<&'n str> {
+    pub fn unknown_recipients<'n>(&self, names: &'n [String]) -> Vec<&'n str> {
         names.iter().map(String::as_str).filter(|name| self.find(name).is_none()).collect()
     }
 

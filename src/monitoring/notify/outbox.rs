@@ -10,9 +10,9 @@ use std::path::{Path, PathBuf};
 use engine::base::time::Timestamp;
 use engine::sys::error::SysError;
 use engine::sys::file::{atomic_write, create_private_dir, read_bounded, remove_if_present, sync_dir};
-use engine::sys::lock::{Lock, acquire_waiting};
+use engine::sys::lock::{FileLock, acquire_waiting};
 
-use crate::notify::entry::{Entry, VERSION};
+use crate::notify::entry::{OutboxEntry, VERSION};
 use crate::notify::error::NotifyError;
 use crate::notify::event::EventId;
 
@@ -27,9 +27,9 @@ pub struct Outbox {
 }
 
 #[derive(Debug, Default)]
-pub struct Found {
+pub struct OutboxListing {
     /// Entries, the oldest event first.
-    pub entries: Vec<Entry>,
+    pub entries: Vec<OutboxEntry>,
     /// Invalid files, with the reason.
     pub damaged: Vec<(PathBuf, String)>,
 }
@@ -43,7 +43,7 @@ impl Outbox {
     }
 
     /// Locks out other processes that change entries.
-    pub fn lock(&self) -> Result<Lock, NotifyError> {
+    pub fn lock(&self) -> Result<FileLock, NotifyError> {
         acquire_waiting(&self.dir.join("lock")).map_err(NotifyError::Lock)
     }
 
@@ -52,7 +52,7 @@ impl Outbox {
     }
 
     /// Writes an entry, new or changed. It is durable when this returns.
-    pub fn save(&self, entry: &Entry) -> Result<(), NotifyError> {
+    pub fn save(&self, entry: &OutboxEntry) -> Result<(), NotifyError> {
         let mut bytes = serde_json::to_vec_pretty(entry).map_err(|error| NotifyError::Damaged {
             path: self.path(&entry.event.id),
             why: error.to_string(),
@@ -66,12 +66,16 @@ impl Outbox {
         Ok(())
     }
 
-    pub fn load(&self, id: &EventId) -> Result<Entry, NotifyError> {
+    pub fn load(&self, id: &EventId) -> Result<OutboxEntry, NotifyError> {
         read(&self.path(id))
     }
 
     /// Changes an entry, if it exists, and returns it.
-    pub fn change(&self, id: &EventId, change: impl FnOnce(&mut Entry)) -> Result<Entry, NotifyError> {
+    pub fn update(
+        &self,
+        id: &EventId,
+        change: impl FnOnce(&mut OutboxEntry),
+    ) -> Result<OutboxEntry, NotifyError> {
         let _lock = self.lock()?;
         let mut entry = self.load(id)?;
         let before = entry.clone();
@@ -82,8 +86,8 @@ impl Outbox {
         Ok(entry)
     }
 
-    pub fn list(&self) -> Result<Found, NotifyError> {
-        let mut found = Found::default();
+    pub fn list(&self) -> Result<OutboxListing, NotifyError> {
+        let mut found = OutboxListing::default();
         let failed = |error| NotifyError::Sys(SysError::at("list", &self.dir, error));
         for item in fs::read_dir(&self.dir).map_err(failed)? {
             let path = item.map_err(failed)?.path();
@@ -103,7 +107,7 @@ impl Outbox {
         Ok(found)
     }
 
-    pub fn find(&self, prefix: &str) -> Result<Entry, NotifyError> {
+    pub fn find(&self, prefix: &str) -> Result<OutboxEntry, NotifyError> {
         let wanted = EventId::parse_prefix(prefix).ok_or_else(|| NotifyError::NoEvent(prefix.to_owned()))?;
         let entries = self.list()?.entries;
         let mut fitting = entries.into_iter().filter(|entry| entry.event.id.as_str().starts_with(wanted));
@@ -131,7 +135,7 @@ impl Outbox {
     }
 
     /// Removes finished entries older than `keep_seconds`, and the oldest if there are too many.
-    pub fn tidy(&self, now: i64, keep_seconds: i64) -> Result<(), NotifyError> {
+    pub fn remove_expired(&self, now: i64, keep_seconds: i64) -> Result<(), NotifyError> {
         let _lock = self.lock()?;
         let entries = self.list()?.entries;
         let mut excess = entries.len().saturating_sub(ENTRIES_MAX);
@@ -149,7 +153,7 @@ impl Outbox {
     }
 }
 
-fn read(path: &Path) -> Result<Entry, NotifyError> {
+fn read(path: &Path) -> Result<OutboxEntry, NotifyError> {
     let damaged = |why: String| NotifyError::Damaged { path: path.to_owned(), why };
     let bytes = read_bounded(path, ENTRY_MAX_BYTES).map_err(|error| {
         if error.is_not_found() {
@@ -158,7 +162,7 @@ fn read(path: &Path) -> Result<Entry, NotifyError> {
             NotifyError::Sys(error)
         }
     })?;
-    let entry: Entry = serde_json::from_slice(&bytes).map_err(|error| damaged(error.to_string()))?;
+    let entry: OutboxEntry = serde_json::from_slice(&bytes).map_err(|error| damaged(error.to_string()))?;
     match entry.version {
         VERSION => Ok(entry),
         other => Err(damaged(format!("it is of version {other}, which this lifeboat does not know"))),

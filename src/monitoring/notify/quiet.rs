@@ -3,10 +3,10 @@
 //! Messages that are not urgent enough wait until the quiet hours end.
 
 use chrono::{NaiveTime, Weekday};
-use engine::text::window::Window;
+use engine::text::window::TimeWindow;
 use engine::text::zone::Zone;
 
-use crate::notify::event::Severity;
+use crate::notify::event::EventSeverity;
 
 const WINDOWS_MAX: usize = 32;
 
@@ -19,7 +19,7 @@ pub struct QuietHours {
     /// The days on which the window starts; empty means every day.
     pub days: Vec<Weekday>,
     /// Messages of this severity or higher are sent anyway.
-    pub below: Severity,
+    pub below: EventSeverity,
 }
 
 /// Names of days, Monday first.
@@ -42,12 +42,12 @@ pub fn parse_time_of_day(text: &str) -> Option<NaiveTime> {
 impl QuietHours {
     /// The end of the window if `now` is within it; both in seconds since 1970.
     fn end(&self, zone: Zone, now: i64) -> Option<i64> {
-        Window { from: self.from, until: self.until, days: &self.days }.end(zone, now)
+        TimeWindow { from: self.from, until: self.until, days: &self.days }.end(zone, now)
     }
 }
 
 /// The earliest Unix time, at or after `now`, when a message of this severity may be sent.
-pub fn not_before(windows: &[QuietHours], zone: Zone, severity: Severity, now: i64) -> i64 {
+pub fn not_before(windows: &[QuietHours], zone: Zone, severity: EventSeverity, now: i64) -> i64 {
     let mut at = now;
     for _ in 0..WINDOWS_MAX {
         let ends =
@@ -71,7 +71,7 @@ mod tests {
             from: parse_time_of_day(from).unwrap(),
             until: parse_time_of_day(until).unwrap(),
             days: days.iter().map(|day| parse_day(day).unwrap()).collect(),
-            below: Severity::Critical,
+            below: EventSeverity::Critical,
         }
     }
 
@@ -82,7 +82,7 @@ mod tests {
     /// The time at which a warning raised at `now` may be sent, in Berlin.
     fn told(windows: &[QuietHours], now: &str) -> String {
         let zone = Zone::parse("Europe/Berlin").unwrap();
-        let at = not_before(windows, zone, Severity::Warning, seconds(now));
+        let at = not_before(windows, zone, EventSeverity::Warning, seconds(now));
         DateTime::from_timestamp(at, 0).unwrap().to_rfc3339_opts(chrono::SecondsFormat::Secs, true)
     }
 
@@ -122,8 +122,8 @@ mod tests {
         let zone = Zone::parse("Asia/Kolkata").unwrap();
         let night = [window("22:00", "07:00", &[])];
         let now = seconds("2026-01-10T18:00:00Z");
-        assert_eq!(not_before(&night, zone, Severity::Critical, now), now);
-        assert_eq!(not_before(&night, zone, Severity::Error, now), seconds("2026-01-11T01:30:00Z"));
+        assert_eq!(not_before(&night, zone, EventSeverity::Critical, now), now);
+        assert_eq!(not_before(&night, zone, EventSeverity::Error, now), seconds("2026-01-11T01:30:00Z"));
     }
 
     #[test]

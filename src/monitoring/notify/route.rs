@@ -5,13 +5,13 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::notify::entry::{Delivery, EscalationState, LadderStep};
-use crate::notify::event::{Action, Severity};
-use crate::notify::model::{Contact, Directory, Escalation, Group, Named};
+use crate::notify::entry::{Delivery, EscalationState, QueuedEscalationStep};
+use crate::notify::event::{AlertAction, EventSeverity};
+use crate::notify::model::{Contact, ContactGroup, Escalation, NamedRecipient, NotifyConfig};
 use crate::notify::quiet::not_before;
 
 /// The default time for a person on call to acknowledge.
-pub const ACK_WITHIN: Duration = Duration::from_secs(15 * 60);
+pub const DEFAULT_ACK_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 /// Maximum steps in an escalation, including repeats.
 const STEPS_MAX: usize = 1000;
 
@@ -19,21 +19,21 @@ const STEPS_MAX: usize = 1000;
 #[derive(Clone, Copy, Debug)]
 pub struct RoutingKey {
     /// Whether the event reports a problem, resolves one, or neither.
-    pub action: Action,
-    pub severity: Severity,
+    pub action: AlertAction,
+    pub severity: EventSeverity,
     /// Seconds since 1970.
     pub now: i64,
 }
 
 /// A list of deliveries without duplicate recipients.
 #[derive(Debug, Default)]
-pub struct Route {
+pub struct DeliveryPlan {
     pub deliveries: Vec<Delivery>,
-    pub ladders: Vec<EscalationState>,
+    pub escalations: Vec<EscalationState>,
     seen: BTreeSet<String>,
 }
 
-impl Route {
+impl DeliveryPlan {
     /// An empty plan that skips anyone who is already a recipient in `deliveries`.
     pub fn skipping_recipients(deliveries: &[Delivery]) -> Self {
         let seen = deliveries.iter().map(|one| one.recipient().to_owned()).collect();
@@ -41,20 +41,20 @@ impl Route {
     }
 
     /// Adds the recipients that `name` refers to. An unknown name is ignored.
-    pub fn add(&mut self, directory: &Directory, name: &str, routing_key: RoutingKey) {
-        match directory.find(name) {
-            Some(Named::Contact(contact)) => self.contact(name, contact, routing_key),
-            Some(Named::Channel(_)) => self.channel(name, routing_key),
-            Some(Named::Group(group)) if group.on_call => self.on_call(directory, group, routing_key),
-            Some(Named::Group(group)) => {
-                group.members.iter().for_each(|member| self.add_contact(directory, member, routing_key));
+    pub fn add(&mut self, config: &NotifyConfig, name: &str, routing_key: RoutingKey) {
+        match config.find(name) {
+            Some(NamedRecipient::Contact(contact)) => self.contact(name, contact, routing_key),
+            Some(NamedRecipient::Channel(_)) => self.channel(name, routing_key),
+            Some(NamedRecipient::Group(group)) if group.on_call => self.on_call(config, group, routing_key),
+            Some(NamedRecipient::Group(group)) => {
+                group.members.iter().for_each(|member| self.add_contact(config, member, routing_key));
             }
             None => {}
         }
     }
 
-    fn add_contact(&mut self, directory: &Directory, name: &str, routing_key: RoutingKey) {
-        if let Some(contact) = directory.contacts.get(name) {
+    fn add_contact(&mut self, config: &NotifyConfig, name: &str, routing_key: RoutingKey) {
+        if let Some(contact) = config.contacts.get(name) {
             self.contact(name, contact, routing_key);
         }
     }
@@ -90,46 +90,46 @@ impl Route {
     }
 
     /// Adds the contact currently on call, with the other members as escalation steps.
-    fn on_call(&mut self, directory: &Directory, group: &Group, routing_key: RoutingKey) {
+    fn on_call(&mut self, config: &NotifyConfig, group: &ContactGroup, routing_key: RoutingKey) {
         let order = call_order(group, routing_key.now);
         let Some((first, others)) = order.split_first() else { return };
         let before = self.deliveries.len();
-        self.add_contact(directory, first, routing_key);
-        let ack_within = seconds(group.ack_within.unwrap_or(ACK_WITHIN));
-        let steps = others.iter().map(|name| LadderStep { to: vec![name.clone()], ack_within });
+        self.add_contact(config, first, routing_key);
+        let ack_within = seconds(group.ack_within.unwrap_or(DEFAULT_ACK_TIMEOUT));
+        let steps = others.iter().map(|name| QueuedEscalationStep { to: vec![name.clone()], ack_within });
         self.start_escalation(steps.collect(), ack_within, before, routing_key);
     }
 
     /// Adds the first step of an escalation, and keeps the others for later.
-    pub fn escalation(&mut self, directory: &Directory, escalation: &Escalation, routing_key: RoutingKey) {
+    pub fn escalation(&mut self, config: &NotifyConfig, escalation: &Escalation, routing_key: RoutingKey) {
         let rounds = usize::try_from(escalation.repeat).unwrap_or(0) + 1;
         let all = escalation.steps.iter().cycle().take(escalation.steps.len() * rounds);
         let mut steps = all.take(STEPS_MAX);
         let Some(first) = steps.next() else { return };
         let before = self.deliveries.len();
-        first.to.iter().for_each(|name| self.add(directory, name, routing_key));
-        let steps =
-            steps.map(|step| LadderStep { to: step.to.clone(), ack_within: seconds(step.ack_within) });
+        first.to.iter().for_each(|name| self.add(config, name, routing_key));
+        let steps = steps
+            .map(|step| QueuedEscalationStep { to: step.to.clone(), ack_within: seconds(step.ack_within) });
         self.start_escalation(steps.collect(), seconds(first.ack_within), before, routing_key);
     }
 
     fn start_escalation(
         &mut self,
-        steps: Vec<LadderStep>,
+        steps: Vec<QueuedEscalationStep>,
         ack_within: i64,
         before: usize,
         routing_key: RoutingKey,
     ) {
-        if routing_key.action == Action::Trigger && !steps.is_empty() {
+        if routing_key.action == AlertAction::Trigger && !steps.is_empty() {
             // The acknowledgement timeout starts when quiet hours end.
             let due = self.deliveries[before..].iter().map(|one| one.due).max().unwrap_or(routing_key.now);
-            self.ladders.push(EscalationState { steps, next: 0, due: due.saturating_add(ack_within) });
+            self.escalations.push(EscalationState { steps, next: 0, due: due.saturating_add(ack_within) });
         }
     }
 }
 
 /// The members of a group, beginning with the one on call at `now`.
-pub fn call_order(group: &Group, now: i64) -> Vec<String> {
+pub fn call_order(group: &ContactGroup, now: i64) -> Vec<String> {
     let mut order = group.members.clone();
     if let (Some(every), false) = (group.rotate_every, order.is_empty()) {
         let turns = now.saturating_sub(group.rotate_from).div_euclid(seconds(every).max(1));
@@ -149,9 +149,9 @@ mod tests {
     use crate::notify::fixture::directory;
 
     const NOW: RoutingKey =
-        RoutingKey { action: Action::Trigger, severity: Severity::Error, now: 1_767_312_000 };
+        RoutingKey { action: AlertAction::Trigger, severity: EventSeverity::Error, now: 1_767_312_000 };
 
-    fn told(route: &Route) -> Vec<(&str, Vec<&str>)> {
+    fn told(route: &DeliveryPlan) -> Vec<(&str, Vec<&str>)> {
         let names = |one: &'_ Delivery| one.route.len();
         assert!(route.deliveries.iter().all(|one| names(one) > 0));
         let channels = |one| -> Vec<&str> {
@@ -163,10 +163,10 @@ mod tests {
 
     #[test]
     fn names_stand_for_people_groups_and_channels_and_nobody_is_told_twice() {
-        let directory = directory();
-        let mut route = Route::default();
+        let config = directory();
+        let mut route = DeliveryPlan::default();
         for name in ["anna", "all", "hook", "hook", "nobody"] {
-            route.add(&directory, name, NOW);
+            route.add(&config, name, NOW);
         }
         let expected = vec![
             ("anna", vec!["hook", "backup"]),
@@ -176,23 +176,23 @@ mod tests {
             ("hook", vec!["hook"]),
         ];
         assert_eq!(told(&route), expected);
-        assert!(route.ladders.is_empty());
+        assert!(route.escalations.is_empty());
     }
 
     #[test]
     fn on_call_asks_one_after_the_other_and_turns_with_time() {
-        let directory = directory();
-        let mut route = Route::default();
-        route.add(&directory, "oncall", NOW);
+        let config = directory();
+        let mut route = DeliveryPlan::default();
+        route.add(&config, "oncall", NOW);
         assert_eq!(told(&route), [("anna", vec!["hook", "backup"])]);
-        assert_eq!(route.ladders[0].steps.len(), 2);
-        assert_eq!(route.ladders[0].due, NOW.now + 600);
+        assert_eq!(route.escalations[0].steps.len(), 2);
+        assert_eq!(route.escalations[0].due, NOW.now + 600);
         let week = 7 * 24 * 3600;
-        let group = Group {
+        let group = ContactGroup {
             members: vec!["a".into(), "b".into(), "c".into()],
             rotate_every: Some(Duration::from_secs(week)),
             rotate_from: 1000,
-            ..Group::default()
+            ..ContactGroup::default()
         };
         let week = week as i64;
         for (now, first) in
@@ -204,15 +204,15 @@ mod tests {
 
     #[test]
     fn escalations_go_on_step_by_step_and_begin_again_as_often_as_they_say() {
-        let directory = directory();
-        let mut route = Route::default();
-        route.escalation(&directory, &directory.escalations["site"], NOW);
+        let config = directory();
+        let mut route = DeliveryPlan::default();
+        route.escalation(&config, &config.escalations["site"], NOW);
         assert_eq!(told(&route), [("anna", vec!["hook", "backup"])]);
-        let steps: Vec<&str> = route.ladders[0].steps.iter().map(|step| step.to[0].as_str()).collect();
+        let steps: Vec<&str> = route.escalations[0].steps.iter().map(|step| step.to[0].as_str()).collect();
         assert_eq!(steps, ["ben", "anna", "ben"]);
-        let mut route = Route::default();
-        let notice = RoutingKey { action: Action::Notice, ..NOW };
-        route.escalation(&directory, &directory.escalations["site"], notice);
-        assert!(route.ladders.is_empty());
+        let mut route = DeliveryPlan::default();
+        let notice = RoutingKey { action: AlertAction::Notice, ..NOW };
+        route.escalation(&config, &config.escalations["site"], notice);
+        assert!(route.escalations.is_empty());
     }
 }

@@ -5,26 +5,26 @@
 use engine::base::time::Timestamp;
 use engine::text::zone::Zone;
 
-use crate::notify::event::{Action, Event};
-use crate::notify::model::{Audience, Template};
+use crate::notify::event::{AlertAction, NotifyEvent};
+use crate::notify::model::{MessageAudience, MessageTemplate};
 
 /// Valid placeholder names, in addition to `details.NAME`.
-pub const NAMES: &[&str] =
+pub const PLACEHOLDERS: &[&str] =
     &["title", "text", "kind", "outcome", "severity", "job", "host", "key", "id", "time", "details", "began"];
 
 /// The text of one message.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Words {
+pub struct MessageContent {
     pub title: String,
     /// The body, which may be empty or span several lines.
     pub text: String,
 }
 
 /// The first error in a template's text, if any.
-pub fn fault(text: &str) -> Option<String> {
+pub fn validation_error(text: &str) -> Option<String> {
     let mut wrong = None;
     fill(text, &mut |name| {
-        if !NAMES.contains(&name) && !name.starts_with("details.") {
+        if !PLACEHOLDERS.contains(&name) && !name.starts_with("details.") {
             wrong.get_or_insert(format!("there is no `{{{name}}}`"));
         }
         String::new()
@@ -34,39 +34,45 @@ pub fn fault(text: &str) -> Option<String> {
 
 /// Renders the message for `event`. `trigger` is the event that it resolves, if any, and `others` describes
 /// who else was notified.
-pub fn words(
-    templates: &[Template],
-    event: &Event,
-    action: Action,
-    trigger: Option<&Event>,
+pub fn render_message(
+    templates: &[MessageTemplate],
+    event: &NotifyEvent,
+    action: AlertAction,
+    trigger: Option<&NotifyEvent>,
     others: &str,
-    audience: Audience,
+    audience: MessageAudience,
     zone: &Zone,
-) -> Words {
+) -> MessageContent {
     let own = templates.iter().find(|template| {
         (template.events.is_empty() || template.events.contains(&event.kind))
             && (template.on.is_empty() || template.on.contains(&event.outcome))
             && template.audience.is_none_or(|wanted| wanted == audience)
     });
-    let usual = usual(event, action, trigger, others, audience, zone);
-    let value = |name: &str| value(name, event, trigger, &usual, zone);
-    let filled = |template: Option<&String>, usual: &str| {
-        template.map_or_else(|| usual.to_owned(), |text| fill(text, &mut |name| value(name)))
+    let default = default_content(event, action, trigger, others, audience, zone);
+    let value = |name: &str| value(name, event, trigger, &default, zone);
+    let filled = |template: Option<&String>, default: &str| {
+        template.map_or_else(|| default.to_owned(), |text| fill(text, &mut |name| value(name)))
     };
-    let mut title = filled(own.and_then(|own| own.title.as_ref()), &usual.title);
-    let text = filled(own.and_then(|own| own.text.as_ref()), &usual.text);
+    let mut title = filled(own.and_then(|own| own.title.as_ref()), &default.title);
+    let text = filled(own.and_then(|own| own.text.as_ref()), &default.text);
     if event.is_drill {
         title.insert_str(0, "[DRILL] ");
     }
     // A title is one line, whatever the values contain.
     let title = title.split(|c: char| c.is_control()).collect::<Vec<_>>().join(" ");
-    Words { title, text: text.trim().to_owned() }
+    MessageContent { title, text: text.trim().to_owned() }
 }
 
-fn value(name: &str, event: &Event, trigger: Option<&Event>, usual: &Words, zone: &Zone) -> String {
+fn value(
+    name: &str,
+    event: &NotifyEvent,
+    trigger: Option<&NotifyEvent>,
+    default: &MessageContent,
+    zone: &Zone,
+) -> String {
     match name {
-        "title" => usual.title.clone(),
-        "text" => usual.text.clone(),
+        "title" => default.title.clone(),
+        "text" => default.text.clone(),
         "kind" => event.kind.clone(),
         "outcome" => event.outcome.as_str().into(),
         "severity" => event.severity.as_str().into(),
@@ -84,35 +90,35 @@ fn value(name: &str, event: &Event, trigger: Option<&Event>, usual: &Words, zone
     }
 }
 
-fn details(event: &Event) -> String {
+fn details(event: &NotifyEvent) -> String {
     // Omit the ids meant for monitors. Where a reader needs one, it appears in the suggested command.
     let facts =
         event.details.iter().filter(|(name, _)| !["run", "runbook_run", "step"].contains(&name.as_str()));
     facts.map(|(name, value)| format!("{name}: {value}\n")).collect()
 }
 
-fn usual(
-    event: &Event,
-    action: Action,
-    trigger: Option<&Event>,
+fn default_content(
+    event: &NotifyEvent,
+    action: AlertAction,
+    trigger: Option<&NotifyEvent>,
     others: &str,
-    audience: Audience,
+    audience: MessageAudience,
     zone: &Zone,
-) -> Words {
+) -> MessageContent {
     let title = match action {
-        Action::Resolve => format!("Resolved: {}", event.title),
+        AlertAction::Resolve => format!("Resolved: {}", event.title),
         _ => event.title.clone(),
     };
-    if audience == Audience::Stakeholder {
+    if audience == MessageAudience::Stakeholder {
         let host = &event.host;
         let text = match action {
-            Action::Resolve => "This is resolved. You need not do anything.".to_owned(),
+            AlertAction::Resolve => "This is resolved. You need not do anything.".to_owned(),
             _ if event.is_problem() => {
                 format!("The people who look after {host} have been notified. You need not do anything.")
             }
             _ => event.text.clone(),
         };
-        return Words { title, text };
+        return MessageContent { title, text };
     }
     let mut text = String::new();
     if !event.text.is_empty() {
@@ -126,13 +132,13 @@ fn usual(
     text.push_str(&line("time", &zone.show(event.time.seconds)));
     if let Some(trigger) = trigger {
         text.push_str(&line("began", &zone.show(trigger.time.seconds)));
-        text.push_str(&line("lasted", &lasted(trigger.time, event.time)));
+        text.push_str(&line("lasted", &format_duration(trigger.time, event.time)));
     }
     text.push_str(&line("event", event.id.as_str()));
-    Words { title, text }
+    MessageContent { title, text }
 }
 
-fn lasted(from: Timestamp, until: Timestamp) -> String {
+fn format_duration(from: Timestamp, until: Timestamp) -> String {
     let minutes = until.seconds.saturating_sub(from.seconds).max(0) / 60;
     match minutes {
         0..60 => format!("{minutes} min"),
@@ -171,28 +177,33 @@ fn fill(template: &str, value: &mut dyn FnMut(&str) -> String) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::notify::event::Outcome;
+    use crate::notify::event::EventOutcome;
 
-    fn event() -> Event {
+    fn event() -> NotifyEvent {
         let time = Timestamp { seconds: 1_767_312_000, nanos: 0 };
-        Event::new(time, "web1", "backup", Outcome::Failed, "home", "backup home on web1 failed")
+        NotifyEvent::new(time, "web1", "backup", EventOutcome::Failed, "home", "backup home on web1 failed")
             .with_text("the disk is gone")
             .with_detail("read", "3 MiB")
     }
 
-    fn say(templates: &[Template], event: &Event, action: Action, audience: Audience) -> Words {
+    fn say(
+        templates: &[MessageTemplate],
+        event: &NotifyEvent,
+        action: AlertAction,
+        audience: MessageAudience,
+    ) -> MessageContent {
         let zone = Zone::parse("UTC").unwrap();
-        words(templates, event, action, None, "", audience, &zone)
+        render_message(templates, event, action, None, "", audience, &zone)
     }
 
     #[test]
     fn without_templates_everything_that_is_known_is_said_to_those_who_act() {
         let event = event();
-        let words = say(&[], &event, Action::Trigger, Audience::Personnel);
+        let words = say(&[], &event, AlertAction::Trigger, MessageAudience::Personnel);
         assert_eq!(words.title, "backup home on web1 failed");
         let text = "the disk is gone\n\nread: 3 MiB\nhost: web1\ntime: 2026-01-02 00:00 UTC\nevent: ";
         assert_eq!(words.text, format!("{text}{}", event.id));
-        let words = say(&[], &event, Action::Trigger, Audience::Stakeholder);
+        let words = say(&[], &event, AlertAction::Trigger, MessageAudience::Stakeholder);
         assert!(!words.text.contains("disk") && words.text.contains("You need not do anything"));
     }
 
@@ -202,32 +213,40 @@ mod tests {
         last.time.seconds += 7260;
         last.is_drill = true;
         let zone = Zone::parse("UTC").unwrap();
-        let words = words(&[], &last, Action::Resolve, Some(&first), "", Audience::Personnel, &zone);
+        let words = render_message(
+            &[],
+            &last,
+            AlertAction::Resolve,
+            Some(&first),
+            "",
+            MessageAudience::Personnel,
+            &zone,
+        );
         assert!(words.title.starts_with("[DRILL] Resolved: ") && words.text.contains("lasted: 2 h 1 min"));
     }
 
     #[test]
     fn the_first_template_that_fits_gives_the_words() {
-        let template = |audience, title: &str| Template {
+        let template = |audience, title: &str| MessageTemplate {
             events: vec!["backup".into()],
-            on: vec![Outcome::Failed],
+            on: vec![EventOutcome::Failed],
             audience,
             title: Some(title.into()),
             text: Some("{details.read}|{details.none}|{{x}|{job}{".into()),
         };
         let templates = [
-            template(Some(Audience::Stakeholder), "Störung auf {host}"),
+            template(Some(MessageAudience::Stakeholder), "Störung auf {host}"),
             template(None, "{severity}\n{kind}"),
         ];
-        let words = say(&templates, &event(), Action::Trigger, Audience::Stakeholder);
+        let words = say(&templates, &event(), AlertAction::Trigger, MessageAudience::Stakeholder);
         assert_eq!((words.title.as_str(), words.text.as_str()), ("Störung auf web1", "3 MiB||{x}|{"));
-        let words = say(&templates, &event(), Action::Trigger, Audience::Personnel);
+        let words = say(&templates, &event(), AlertAction::Trigger, MessageAudience::Personnel);
         assert_eq!(words.title, "error backup");
     }
 
     #[test]
     fn names_that_do_not_exist_are_found() {
-        assert_eq!(fault("{title} {details.x} {{no}"), None);
-        assert_eq!(fault("{hots}").as_deref(), Some("there is no `{hots}`"));
+        assert_eq!(validation_error("{title} {details.x} {{no}"), None);
+        assert_eq!(validation_error("{hots}").as_deref(), Some("there is no `{hots}`"));
     }
 }

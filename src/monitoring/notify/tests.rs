@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use engine::text::zone::Zone;
 
-use crate::notify::entry::{Acknowledgement, Entry, State};
-use crate::notify::event::{Action, Outcome, Severity};
+use crate::notify::entry::{Acknowledgement, DeliveryState, OutboxEntry};
+use crate::notify::event::{AlertAction, EventOutcome, EventSeverity};
 use crate::notify::fixture::*;
 use crate::notify::http_fixture::{Receiver, Reply};
-use crate::notify::model::Directory;
-use crate::notify::notifier::{Notifier, Raised};
+use crate::notify::model::NotifyConfig;
+use crate::notify::notifier::{Notifier, RaiseResult};
 use crate::notify::outbox::crash;
 use crate::notify::quiet::{QuietHours, parse_time_of_day};
 
@@ -22,12 +22,12 @@ fn titles(receiver: &Receiver) -> Vec<String> {
     receiver.asked().iter().map(|asked| asked.json()["subject"].as_str().unwrap().to_owned()).collect()
 }
 
-fn entry(notifier: &Notifier<'_>, raised: &Raised) -> Entry {
-    let Raised::Queued(id, _) = raised else { panic!("{raised:?}") };
+fn entry(notifier: &Notifier<'_>, raised: &RaiseResult) -> OutboxEntry {
+    let RaiseResult::Queued(id, _) = raised else { panic!("{raised:?}") };
     notifier.status(id.as_str()).unwrap()
 }
 
-fn states(entry: &Entry) -> Vec<(String, State, Option<String>)> {
+fn states(entry: &OutboxEntry) -> Vec<(String, DeliveryState, Option<String>)> {
     entry.deliveries.iter().map(|one| (one.recipient().to_owned(), one.state, one.by.clone())).collect()
 }
 
@@ -44,24 +44,24 @@ fn a_failure_is_told_once_and_its_end_once_to_those_who_were_told() {
         clock.advance(3600);
         raised
     };
-    assert_eq!(raise(Outcome::Ok), Raised::Nobody);
-    assert!(matches!(raise(Outcome::Failed), Raised::Queued(_, 1)));
+    assert_eq!(raise(EventOutcome::Ok), RaiseResult::NoRecipients);
+    assert!(matches!(raise(EventOutcome::Failed), RaiseResult::Queued(_, 1)));
     for _ in 0..3 {
-        assert!(matches!(raise(Outcome::Failed), Raised::Repeated(_)));
+        assert!(matches!(raise(EventOutcome::Failed), RaiseResult::Repeated(_)));
     }
     // It has become worse.
-    assert!(matches!(raise(Outcome::Damage), Raised::Queued(_, 1)));
-    assert!(matches!(raise(Outcome::Failed), Raised::Repeated(_)));
-    assert!(matches!(raise(Outcome::Ok), Raised::Queued(_, 1)));
-    assert_eq!(raise(Outcome::Ok), Raised::Nobody);
+    assert!(matches!(raise(EventOutcome::Damage), RaiseResult::Queued(_, 1)));
+    assert!(matches!(raise(EventOutcome::Failed), RaiseResult::Repeated(_)));
+    assert!(matches!(raise(EventOutcome::Ok), RaiseResult::Queued(_, 1)));
+    assert_eq!(raise(EventOutcome::Ok), RaiseResult::NoRecipients);
     let told =
         ["backup home on web1: failed", "backup home on web1: damage", "Resolved: backup home on web1: ok"];
     assert_eq!(titles(&receiver), told);
     // The same matter again is a new one.
-    assert!(matches!(raise(Outcome::Failed), Raised::Queued(_, 1)));
+    assert!(matches!(raise(EventOutcome::Failed), RaiseResult::Queued(_, 1)));
     // A day later it is told again.
     clock.advance(24 * 3600);
-    assert!(matches!(raise(Outcome::Failed), Raised::Queued(_, 1)));
+    assert!(matches!(raise(EventOutcome::Failed), RaiseResult::Queued(_, 1)));
 }
 
 #[test]
@@ -69,10 +69,16 @@ fn monitors_are_told_of_everything() {
     let (receiver, state, clock) =
         (Receiver::start([Reply::status(200)]), tempfile::tempdir().unwrap(), Stopped::new());
     let mut directory = directory_with(hook(&receiver.url("/")), hook(&receiver.url("/")));
-    directory.channels.get_mut("hook").unwrap().every = true;
+    directory.channels.get_mut("hook").unwrap().receives_all = true;
     let notifier = notifier(state.path(), &directory, &clock);
     let rule = rule(&["hook"]);
-    for outcome in [Outcome::Started, Outcome::Ok, Outcome::Failed, Outcome::Failed, Outcome::Ok] {
+    for outcome in [
+        EventOutcome::Started,
+        EventOutcome::Ok,
+        EventOutcome::Failed,
+        EventOutcome::Failed,
+        EventOutcome::Ok,
+    ] {
         notifier.raise(event(&clock, outcome), &[&rule]).unwrap();
         notifier.deliver(BUDGET).unwrap();
         clock.advance(1);
@@ -95,12 +101,12 @@ fn a_channel_that_is_down_falls_to_the_next_and_one_that_refuses_is_not_asked_ag
         let (state, clock) = (tempfile::tempdir().unwrap(), Stopped::new());
         let directory = directory_with(hook(&first.url("/")), hook(&second.url("/")));
         let notifier = notifier(state.path(), &directory, &clock);
-        let raised = notifier.raise(event(&clock, Outcome::Failed), &[&rule(&["anna"])]).unwrap();
+        let raised = notifier.raise(event(&clock, EventOutcome::Failed), &[&rule(&["anna"])]).unwrap();
         let delivered = notifier.deliver(BUDGET).unwrap();
         assert_eq!((delivered.delivered, delivered.pending), (1, 0), "{reply:?} {delivered:?}");
         assert_eq!((first.asked().len(), second.asked().len()), (attempts, 1), "{reply:?}");
         let entry = entry(&notifier, &raised);
-        assert_eq!(states(&entry), [("anna".into(), State::Delivered, Some("backup".into()))]);
+        assert_eq!(states(&entry), [("anna".into(), DeliveryState::Delivered, Some("backup".into()))]);
     }
 }
 
@@ -110,10 +116,10 @@ fn a_web_hook_that_is_gone_is_disabled_for_good_and_others_take_over_until_it_is
     let (first, second) = (Receiver::start([gone()]), Receiver::start([Reply::status(200)]));
     let (state, clock) = (tempfile::tempdir().unwrap(), Stopped::new());
     let mut directory = directory_with(hook(&first.url("/")), hook(&second.url("/")));
-    let tell = |directory: &Directory| {
+    let tell = |directory: &NotifyConfig| {
         // A notifier of its own each time, as each process has.
         let notifier = notifier(state.path(), directory, &clock);
-        notifier.raise(event(&clock, Outcome::Notice), &[&rule(&["anna"])]).unwrap();
+        notifier.raise(event(&clock, EventOutcome::Notice), &[&rule(&["anna"])]).unwrap();
         clock.advance(1);
         notifier.deliver(BUDGET).unwrap()
     };
@@ -122,10 +128,10 @@ fn a_web_hook_that_is_gone_is_disabled_for_good_and_others_take_over_until_it_is
     assert_eq!(tell(&directory).delivered, 1);
     assert_eq!((first.asked().len(), second.asked().len()), (1, 2), "it is not asked again");
     let notifier = notifier(state.path(), &directory, &clock);
-    notifier.raise(event(&clock, Outcome::Notice), &[&rule(&["hook"])]).unwrap();
+    notifier.raise(event(&clock, EventOutcome::Notice), &[&rule(&["hook"])]).unwrap();
     let refused = notifier.deliver(BUDGET).unwrap();
     assert_eq!((refused.failed, first.asked().len()), (1, 1), "{refused:?}");
-    assert!(refused.troubles[0].contains("disabled") && refused.troubles[0].contains("notify test hook"));
+    assert!(refused.errors[0].contains("disabled") && refused.errors[0].contains("notify test hook"));
     first.reply([Reply::status(200)]);
     directory.channels.insert("hook".into(), hook(&first.url("/new")));
     assert_eq!(tell(&directory).delivered, 1);
@@ -140,15 +146,15 @@ fn slack_is_not_hurried() {
     let notifier = notifier(state.path(), &directory, &clock);
     for _ in 0..3 {
         // One of them falls to the chat from another channel, on a lane of its own.
-        notifier.raise(event(&clock, Outcome::Notice), &[&rule(&["ben"])]).unwrap();
+        notifier.raise(event(&clock, EventOutcome::Notice), &[&rule(&["ben"])]).unwrap();
     }
-    notifier.raise(event(&clock, Outcome::Notice), &[&rule(&["anna"])]).unwrap();
+    notifier.raise(event(&clock, EventOutcome::Notice), &[&rule(&["anna"])]).unwrap();
     let begun = std::time::Instant::now();
     assert_eq!(notifier.deliver(BUDGET).unwrap().delivered, 4);
     assert!(begun.elapsed() >= Duration::from_secs(3), "{:?}", begun.elapsed());
     // What has no time to wait for its turn stays for the next.
     for _ in 0..3 {
-        notifier.raise(event(&clock, Outcome::Notice), &[&rule(&["ben"])]).unwrap();
+        notifier.raise(event(&clock, EventOutcome::Notice), &[&rule(&["ben"])]).unwrap();
     }
     let some = notifier.deliver(Duration::from_millis(1200)).unwrap();
     assert!(some.delivered < 3 && some.failed == 0 && some.pending == 3 - some.delivered, "{some:?}");
@@ -164,15 +170,15 @@ fn what_was_written_while_the_clock_was_ahead_silences_nothing() {
     let directory = directory_with(hook(&receiver.url("/a")), hook(&receiver.url("/b")));
     let (notifier, rule) = (notifier(state.path(), &directory, &clock), rule(&["anna"]));
     clock.advance(AHEAD);
-    notifier.raise(event(&clock, Outcome::Missed), &[&rule]).unwrap();
+    notifier.raise(event(&clock, EventOutcome::Missed), &[&rule]).unwrap();
     assert_eq!(notifier.run(BUDGET).unwrap().delivered, 0);
     clock.advance(3600 - AHEAD);
     receiver.reply([Reply::status(204)]);
     assert_eq!(notifier.run(BUDGET).unwrap().delivered, 1);
     clock.advance(25 * 3600);
     assert!(matches!(
-        notifier.raise(event(&clock, Outcome::Missed), &[&rule]).unwrap(),
-        Raised::Queued(_, 1)
+        notifier.raise(event(&clock, EventOutcome::Missed), &[&rule]).unwrap(),
+        RaiseResult::Queued(_, 1)
     ));
 }
 
@@ -182,7 +188,7 @@ fn nothing_is_lost_while_everything_is_down_and_attempts_become_rarer() {
         (Receiver::start([Reply::status(500)]), tempfile::tempdir().unwrap(), Stopped::new());
     let directory = directory_with(hook(&receiver.url("/a")), hook(&receiver.url("/b")));
     let notifier = notifier(state.path(), &directory, &clock);
-    notifier.raise(event(&clock, Outcome::Failed), &[&rule(&["anna"])]).unwrap();
+    notifier.raise(event(&clock, EventOutcome::Failed), &[&rule(&["anna"])]).unwrap();
     let mut times = Vec::new();
     for second in 0..4000 {
         let before = receiver.asked().len();
@@ -209,13 +215,13 @@ fn in_the_end_it_is_given_up_and_can_be_tried_again_by_hand() {
         (Receiver::start([Reply::status(500)]), tempfile::tempdir().unwrap(), Stopped::new());
     let directory = directory_with(hook(&receiver.url("/")), hook(&receiver.url("/")));
     let notifier = notifier(state.path(), &directory, &clock);
-    let raised = notifier.raise(event(&clock, Outcome::Failed), &[&rule(&["ben"])]).unwrap();
+    let raised = notifier.raise(event(&clock, EventOutcome::Failed), &[&rule(&["ben"])]).unwrap();
     for _ in 0..40 {
         notifier.deliver(BUDGET).unwrap();
         clock.advance(3600);
     }
     let failed = entry(&notifier, &raised);
-    assert_eq!(states(&failed)[0].1, State::Failed);
+    assert_eq!(states(&failed)[0].1, DeliveryState::Failed);
     assert!(failed.deliveries[0].error.as_ref().unwrap().contains("answered 500"));
     receiver.reply([Reply::status(200)]);
     assert_eq!(notifier.deliver(BUDGET).unwrap().delivered, 0);
@@ -230,13 +236,13 @@ fn a_lost_answer_is_repeated_only_where_repetitions_are_recognised() {
         let (state, clock) = (tempfile::tempdir().unwrap(), Stopped::new());
         let directory = directory_with(first(&receiver.url("/")), hook("http://127.0.0.1:1/"));
         let notifier = notifier(state.path(), &directory, &clock);
-        let raised = notifier.raise(event(&clock, Outcome::Failed), &[&rule(&["hook"])]).unwrap();
+        let raised = notifier.raise(event(&clock, EventOutcome::Failed), &[&rule(&["hook"])]).unwrap();
         notifier.deliver(BUDGET).unwrap();
         clock.advance(3600);
         notifier.deliver(BUDGET).unwrap();
         assert_eq!(receiver.asked().len(), again);
         let state = entry(&notifier, &raised).deliveries[0].state;
-        assert_eq!(state, if again == 2 { State::Delivered } else { State::InDoubt });
+        assert_eq!(state, if again == 2 { DeliveryState::Delivered } else { DeliveryState::InDoubt });
     }
 }
 
@@ -248,7 +254,7 @@ fn a_channel_that_asks_for_a_moment_gets_it() {
     let (state, clock) = (tempfile::tempdir().unwrap(), Stopped::new());
     let directory = directory_with(chat(&first.url("/")), hook(&second.url("/")));
     let notifier = notifier(state.path(), &directory, &clock);
-    notifier.raise(event(&clock, Outcome::Failed), &[&rule(&["anna"])]).unwrap();
+    notifier.raise(event(&clock, EventOutcome::Failed), &[&rule(&["anna"])]).unwrap();
     notifier.deliver(BUDGET).unwrap();
     clock.advance(6);
     notifier.deliver(BUDGET).unwrap();
@@ -258,7 +264,7 @@ fn a_channel_that_asks_for_a_moment_gets_it() {
     // One that asks for an hour is passed over while there is another.
     first.reply([wait("3600")]);
     clock.advance(60 * 60 * 25);
-    notifier.raise(event(&clock, Outcome::Failed), &[&rule(&["anna"])]).unwrap();
+    notifier.raise(event(&clock, EventOutcome::Failed), &[&rule(&["anna"])]).unwrap();
     notifier.deliver(BUDGET).unwrap();
     assert_eq!(second.asked().len(), 1);
 }
@@ -274,26 +280,26 @@ fn quiet_hours_hold_what_can_wait_and_what_is_over_by_then_is_not_told() {
         from: parse_time_of_day("22:00").unwrap(),
         until: parse_time_of_day("07:00").unwrap(),
         days: Vec::new(),
-        below: Severity::Critical,
+        below: EventSeverity::Critical,
     }];
     let notifier = notifier(state.path(), &directory, &clock);
     let (rule, other) = (rule(&["anna"]), rule(&["ben"]));
     let rules = [&rule, &other];
-    notifier.raise(event(&clock, Outcome::Failed), &rules).unwrap();
+    notifier.raise(event(&clock, EventOutcome::Failed), &rules).unwrap();
     assert_eq!(notifier.deliver(BUDGET).unwrap().pending, 1);
     clock.advance(3600);
-    notifier.raise(event(&clock, Outcome::Ok), &rules).unwrap();
+    notifier.raise(event(&clock, EventOutcome::Ok), &rules).unwrap();
     assert_eq!(notifier.deliver(BUDGET).unwrap().pending, 0);
     // Only ben heard of it, and of its end.
     assert_eq!(receiver.asked().len(), 2);
-    notifier.raise(event(&clock, Outcome::Partial), &rules).unwrap();
+    notifier.raise(event(&clock, EventOutcome::Partial), &rules).unwrap();
     notifier.deliver(BUDGET).unwrap();
     clock.advance(8 * 3600);
     notifier.deliver(BUDGET).unwrap();
     assert_eq!(receiver.asked().len(), 4);
     // What is critical comes at any time.
     clock.advance(16 * 3600);
-    notifier.raise(event(&clock, Outcome::Damage), &rules).unwrap();
+    notifier.raise(event(&clock, EventOutcome::Damage), &rules).unwrap();
     notifier.deliver(BUDGET).unwrap();
     assert_eq!(receiver.asked().len(), 6);
 }
@@ -305,10 +311,10 @@ fn an_end_waits_until_its_beginning_was_told() {
     let directory = directory_with(hook(&receiver.url("/")), hook(&receiver.url("/")));
     let notifier = notifier(state.path(), &directory, &clock);
     let rule = rule(&["ben"]);
-    notifier.raise(event(&clock, Outcome::Failed), &[&rule]).unwrap();
+    notifier.raise(event(&clock, EventOutcome::Failed), &[&rule]).unwrap();
     notifier.deliver(BUDGET).unwrap();
     clock.advance(5);
-    notifier.raise(event(&clock, Outcome::Ok), &[&rule]).unwrap();
+    notifier.raise(event(&clock, EventOutcome::Ok), &[&rule]).unwrap();
     receiver.reply([Reply::status(200)]);
     notifier.deliver(BUDGET).unwrap();
     assert_eq!(receiver.asked().len(), 1);
@@ -319,12 +325,12 @@ fn an_end_waits_until_its_beginning_was_told() {
     assert!(told[1].ends_with("failed") && told[2].starts_with("Resolved"), "{told:?}");
 }
 
-fn escalating(directory: &Directory, check: impl Fn(&Notifier<'_>, &Stopped, &Entry)) {
+fn escalating(directory: &NotifyConfig, check: impl Fn(&Notifier<'_>, &Stopped, &OutboxEntry)) {
     let (state, clock) = (tempfile::tempdir().unwrap(), Stopped::new());
     let notifier = notifier(state.path(), directory, &clock);
     let mut rule = rule(&[]);
     rule.escalation = Some("site".into());
-    let raised = notifier.raise(event(&clock, Outcome::Failed), &[&rule]).unwrap();
+    let raised = notifier.raise(event(&clock, EventOutcome::Failed), &[&rule]).unwrap();
     notifier.run(BUDGET).unwrap();
     check(&notifier, &clock, &entry(&notifier, &raised));
 }
@@ -349,8 +355,10 @@ fn where_nobody_acknowledges_the_next_is_told_until_somebody_does() {
         assert_eq!(recipient().len(), 4);
     });
     escalating(&directory, |notifier, clock, entry| {
-        assert!(!notifier.acknowledge_with(&entry.event.id, "guessed", None, "link").unwrap());
-        assert!(notifier.acknowledge_with(&entry.event.id, &entry.token, Some("Anna"), "link").unwrap());
+        assert!(!notifier.acknowledge_with_token(&entry.event.id, "guessed", None, "link").unwrap());
+        assert!(
+            notifier.acknowledge_with_token(&entry.event.id, &entry.token, Some("Anna"), "link").unwrap()
+        );
         clock.advance(100_000);
         notifier.run(BUDGET).unwrap();
         let entry = notifier.status(entry.event.id.as_str()).unwrap();
@@ -364,9 +372,9 @@ fn where_nobody_can_be_reached_the_next_is_told_at_once() {
     let mut directory = directory_with(hook(&down.url("/")), hook(&up.url("/")));
     directory.contacts.get_mut("anna").unwrap().channels = vec!["hook".into()];
     escalating(&directory, |_, _, entry| {
-        let told: BTreeMap<String, State> =
+        let told: BTreeMap<String, DeliveryState> =
             entry.deliveries.iter().map(|one| (one.recipient().to_owned(), one.state)).collect();
-        assert_eq!(told["ben"], State::Delivered, "{told:?}");
+        assert_eq!(told["ben"], DeliveryState::Delivered, "{told:?}");
     });
 }
 
@@ -375,7 +383,7 @@ fn an_end_also_ends_escalation() {
     let receiver = Receiver::start([Reply::status(200)]);
     let directory = directory_with(hook(&receiver.url("/")), hook(&receiver.url("/")));
     escalating(&directory, |notifier, clock, entry| {
-        notifier.raise(event(clock, Outcome::Ok), &[]).unwrap();
+        notifier.raise(event(clock, EventOutcome::Ok), &[]).unwrap();
         clock.advance(100_000);
         notifier.run(BUDGET).unwrap();
         assert_eq!(notifier.status(entry.event.id.as_str()).unwrap().deliveries.len(), 1);
@@ -389,15 +397,15 @@ fn what_is_sent_by_id_is_sent_once_and_to_nobody_unknown() {
         (Receiver::start([Reply::status(200)]), tempfile::tempdir().unwrap(), Stopped::new());
     let directory = directory_with(hook(&receiver.url("/")), hook(&receiver.url("/")));
     let notifier = notifier(state.path(), &directory, &clock);
-    let step = event(&clock, Outcome::Notice);
+    let step = event(&clock, EventOutcome::Notice);
     for _ in 0..2 {
-        let id = notifier.send(step.clone(), Action::Trigger, &["anna".into()], Some("site")).unwrap();
+        let id = notifier.send(step.clone(), AlertAction::Trigger, &["anna".into()], Some("site")).unwrap();
         assert_eq!(id, step.id);
         notifier.run(BUDGET).unwrap();
     }
     assert_eq!(receiver.asked().len(), 1);
-    let other = event(&clock, Outcome::Notice);
-    let error = notifier.send(other, Action::Notice, &["zoe".into()], None).unwrap_err();
+    let other = event(&clock, EventOutcome::Notice);
+    let error = notifier.send(other, AlertAction::Notice, &["zoe".into()], None).unwrap_err();
     assert_eq!(error.to_string(), "there is no contact, group or channel named zoe");
 }
 
@@ -405,8 +413,8 @@ fn what_is_sent_by_id_is_sent_once_and_to_nobody_unknown() {
 /// next commands would. Answers whether there was a crash.
 fn with_crash(
     count: u32,
-    make: fn(&str) -> crate::notify::model::Channel,
-) -> (bool, Vec<String>, Vec<State>) {
+    make: fn(&str) -> crate::notify::model::NotifyChannel,
+) -> (bool, Vec<String>, Vec<DeliveryState>) {
     let (receiver, state, clock) =
         (Receiver::start([Reply::status(200)]), tempfile::tempdir().unwrap(), Stopped::new());
     let directory = directory_with(make(&receiver.url("/")), make(&receiver.url("/")));
@@ -415,7 +423,7 @@ fn with_crash(
         let notifier = notifier(state.path(), &directory, &clock);
         notifier.raise(event(&clock, outcome), &[&rule]).unwrap();
         // Not by the threads of `deliver`: a crash is one of this thread.
-        notifier.deliver_here(BUDGET).unwrap();
+        notifier.deliver_on_this_thread(BUDGET).unwrap();
         let entries = notifier.outbox.list().unwrap().entries;
         for entry in entries.iter().filter(|entry| entry.is_open()) {
             let ack = Acknowledgement {
@@ -426,20 +434,20 @@ fn with_crash(
             };
             notifier.acknowledge(&entry.event.id, ack).unwrap();
         }
-        notifier.deliver_here(BUDGET).unwrap();
+        notifier.deliver_on_this_thread(BUDGET).unwrap();
     };
     crash::after(Some(count));
-    let first = catch_unwind(AssertUnwindSafe(|| act(Outcome::Failed)));
+    let first = catch_unwind(AssertUnwindSafe(|| act(EventOutcome::Failed)));
     let crashed = first.is_err();
     if crashed {
         // The dead process's claim is one of a process that is not there.
         forget_process(state.path());
-        act(Outcome::Failed);
+        act(EventOutcome::Failed);
     }
-    let second = catch_unwind(AssertUnwindSafe(|| act(Outcome::Ok)));
+    let second = catch_unwind(AssertUnwindSafe(|| act(EventOutcome::Ok)));
     if second.is_err() {
         forget_process(state.path());
-        act(Outcome::Ok);
+        act(EventOutcome::Ok);
     }
     crash::after(None);
     clock.advance(3600);
@@ -473,10 +481,10 @@ fn killed_at_any_write_nothing_is_lost_and_nothing_is_sent_twice_that_cannot_be_
             crashes += 1;
             let of = |word: &str| bodies.iter().filter(|body| body.contains(word)).count();
             let is_hook = bodies.iter().any(|body| body.contains("lifeboat.event/1"));
-            let doubts = states.iter().filter(|state| **state == State::InDoubt).count();
+            let doubts = states.iter().filter(|state| **state == DeliveryState::InDoubt).count();
             let (failed, ended) = (of("backup home on web1: failed"), of("Resolved"));
             assert!(
-                !states.contains(&State::Pending) && !states.contains(&State::Failed),
+                !states.contains(&DeliveryState::Pending) && !states.contains(&DeliveryState::Failed),
                 "{count} {states:?}"
             );
             if is_hook {

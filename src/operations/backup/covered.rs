@@ -5,17 +5,17 @@
 
 use std::path::{Path, PathBuf};
 
-use config::model::{Job, JobSettings};
+use config::model::{JobSettings, NamedJob};
 use context::Context;
 use context::exit::Failure;
 use database::resident::unusable_files;
 use database::running::servers;
-use engine::repo::tree::live_servers::Family;
+use engine::repo::tree::live_servers::ServerFamily;
 use engine::restore::options::literal_pattern;
-use machine::container::compose::Project;
-use machine::container::record::Record;
-use monitoring::health::record::{Record as Runs, Records};
-use support::schedule::calendar::Calendar;
+use machine::container::compose::ComposeProject;
+use machine::container::record::ProjectRecord;
+use monitoring::health::record::{TaskHistory, TaskHistoryStore};
+use support::schedule::calendar::CalendarSchedule;
 
 use crate::status::inventory::server;
 
@@ -24,8 +24,8 @@ const UNSCHEDULED_HOURS: u64 = 26;
 
 /// The patterns for those files among the sources of `job`, and in the folders of its `project`.
 pub(super) fn patterns(
-    (name, job): Job<'_>,
-    project: Option<&Record>,
+    (name, job): NamedJob<'_>,
+    project: Option<&ProjectRecord>,
     context: &Context,
 ) -> Result<Vec<String>, Failure> {
     let is_inside = |path: &Path| {
@@ -36,9 +36,9 @@ pub(super) fn patterns(
     let whole = job.database.iter().filter(|one| one.databases.is_empty() && one.exclude.is_empty());
     let dumped: Vec<_> = whole.filter(|one| one.required != Some(false)).filter_map(server).collect();
     let running = if dumped.is_empty() { Vec::new() } else { servers() };
-    for dump in dumped.iter().filter(|dump| Family::of_engine(dump.engine).is_some()) {
+    for dump in dumped.iter().filter(|dump| ServerFamily::of_engine(dump.engine).is_some()) {
         // With several, it is not known which one is dumped.
-        if let [one] = running.iter().filter(|one| dump.is(one)).collect::<Vec<_>>()[..] {
+        if let [one] = running.iter().filter(|one| dump.matches(one)).collect::<Vec<_>>()[..] {
             let directory = one.directory.as_deref().filter(|directory| is_inside(directory));
             patterns.extend(
                 directory.into_iter().flat_map(|directory| unusable_files(&literal_pattern(directory))),
@@ -47,11 +47,13 @@ pub(super) fn patterns(
     }
     for other in other_projects((name, job), context)? {
         // Mounting /srv or a home directory into a container does not make it part of the project.
-        let is_part = |path: &PathBuf| path.components().count() > 2 && !other.is_common(path);
+        let is_part = |path: &PathBuf| path.components().count() > 2 && !other.is_shared_directory(path);
         let paths: Vec<PathBuf> = match project {
             // Two projects that share a folder must not both exclude it.
-            Some(own) => other.own_data().into_iter().filter(|path| own.surrounds(path)).collect(),
-            None => other.written().into_iter().filter(|path| is_part(path) && is_inside(path)).collect(),
+            Some(own) => other.data_paths().into_iter().filter(|path| own.saves_incidentally(path)).collect(),
+            None => {
+                other.writable_paths().into_iter().filter(|path| is_part(path) && is_inside(path)).collect()
+            }
         };
         patterns.extend(paths.iter().map(literal_pattern));
     }
@@ -59,32 +61,32 @@ pub(super) fn patterns(
 }
 
 /// The projects that other jobs save in the repository of `job`.
-fn other_projects((name, job): Job<'_>, context: &Context) -> Result<Vec<Record>, Failure> {
-    let (settings, records) = (context.settings()?, Records::open(&context.state_dir()?));
+fn other_projects((name, job): NamedJob<'_>, context: &Context) -> Result<Vec<ProjectRecord>, Failure> {
+    let (settings, records) = (context.settings()?, TaskHistoryStore::open(&context.state_dir()?));
     let own = records.load("backup", name);
     let saved = |(name, other): (&String, &JobSettings)| {
         let is_beside =
             settings.repository_of(other) == settings.repository_of(job) && other.compose != job.compose;
         let compose = other.compose.as_ref().filter(|_| is_beside)?;
-        if lags(records.load("backup", name).as_ref(), other.schedule.as_deref(), own.as_ref()) {
+        if is_lagging(records.load("backup", name).as_ref(), other.schedule.as_deref(), own.as_ref()) {
             return None;
         }
         let rules = other.rules(&context.environment.home()).ok()?;
-        Some(Project::find(compose).ok()?.survey(&rules).ok()?.record)
+        Some(ComposeProject::find(compose).ok()?.scan(&rules).ok()?.record)
     };
     Ok(settings.job.iter().filter_map(saved).collect())
 }
 
 /// Whether the job with `runs` has only ever failed, or was overdue at the last success of the job with `own`.
 /// Comparing with the current time would be wrong: after a machine was off, all its jobs are overdue, and about to run.
-fn lags(runs: Option<&Runs>, schedule: Option<&str>, own: Option<&Runs>) -> bool {
+fn is_lagging(runs: Option<&TaskHistory>, schedule: Option<&str>, own: Option<&TaskHistory>) -> bool {
     if runs.is_some_and(|runs| runs.last.is_some() && runs.done.is_none()) {
         return true;
     }
-    let calendar = schedule.and_then(|text| Calendar::parse(text).ok());
+    let calendar = schedule.and_then(|text| CalendarSchedule::parse(text).ok());
     let allowed_seconds = calendar.map_or(UNSCHEDULED_HOURS, |calendar| calendar.overdue_hours()) * 3600;
-    let since = runs.and_then(Runs::done_at).or(runs.or(own).map(|runs| runs.known_since));
-    own.and_then(Runs::done_at)
+    let since = runs.and_then(TaskHistory::done_at).or(runs.or(own).map(|runs| runs.known_since));
+    own.and_then(TaskHistory::done_at)
         .zip(since)
         .is_some_and(|(own, since)| own.seconds - since.seconds > allowed_seconds as i64)
 }
@@ -92,30 +94,30 @@ fn lags(runs: Option<&Runs>, schedule: Option<&str>, own: Option<&Runs>) -> bool
 #[cfg(test)]
 mod tests {
     use engine::base::time::Timestamp;
-    use monitoring::health::record::{Attempt, Figures};
-    use monitoring::notify::event::Outcome;
+    use monitoring::health::record::{RunMetrics, TaskRun};
+    use monitoring::notify::event::EventOutcome;
 
     use super::*;
 
     /// A job that is known since day 0, and has last succeeded on `day`.
-    fn done_on(day: i64) -> Runs {
+    fn done_on(day: i64) -> TaskHistory {
         let [start, began] = [0, day].map(|day| Timestamp { seconds: day * 86_400, nanos: 0 });
-        let (host, message, figures) = (String::new(), String::new(), Figures::default());
-        let done = Some(Attempt {
+        let (host, message, figures) = (String::new(), String::new(), RunMetrics::default());
+        let done = Some(TaskRun {
             host,
             began,
             ended: began,
-            outcome: Outcome::Ok,
+            outcome: EventOutcome::Ok,
             exit_status: 0,
             message,
             figures,
         });
-        Runs { last: done.clone(), done, ..Runs::new("backup", "job", start) }
+        TaskHistory { last: done.clone(), done, ..TaskHistory::new("backup", "job", start) }
     }
 
     #[test]
     fn a_job_covers_its_project_only_while_it_keeps_to_its_schedule() {
-        let after = |day, schedule| lags(Some(&done_on(10)), schedule, Some(&done_on(day)));
+        let after = |day, schedule| is_lagging(Some(&done_on(10)), schedule, Some(&done_on(day)));
         assert_eq!([9, 11, 12].map(|day| after(day, Some("daily 02:17"))), [false, false, true]);
         assert_eq!([17, 18].map(|day| after(day, Some("sun 02:17"))), [false, true]);
         assert!(after(12, None));
@@ -123,8 +125,8 @@ mod tests {
 
     #[test]
     fn a_new_job_is_trusted_until_it_fails_or_stays_away() {
-        assert!(!lags(None, None, None));
-        assert!(lags(None, None, Some(&done_on(2))));
-        assert!(lags(Some(&Runs { done: None, ..done_on(0) }), None, None));
+        assert!(!is_lagging(None, None, None));
+        assert!(is_lagging(None, None, Some(&done_on(2))));
+        assert!(is_lagging(Some(&TaskHistory { done: None, ..done_on(0) }), None, None));
     }
 }

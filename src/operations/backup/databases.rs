@@ -5,18 +5,18 @@ use config::model::JobSettings;
 use context::Context;
 use context::exit::Failure;
 use context::passwords::password;
-use database::client::Source;
-use database::spec::{DatabaseSpec, Server};
+use database::client::DumpSource;
+use database::spec::{DatabaseSpec, ServerConnection};
 use engine::base::error_kind::ErrorKind;
 use engine::repo::snapshot::attachment::{Necessity, is_name};
-use engine::repo::snapshot::engine::Engine;
+use engine::repo::snapshot::engine::DatabaseEngine;
 use engine::sys::meta::owners::account;
-use machine::container::inside::{Found, Inside};
+use machine::container::exec::{ContainerExec, DatabaseContainer};
 
-use crate::backup::dumps::Dump;
+use crate::backup::dumps::JobDump;
 
-pub fn dumps(job: &JobSettings, context: &Context) -> Result<Vec<Dump>, Failure> {
-    let dump = |settings: &DatabaseSettings| -> Result<Dump, Failure> {
+pub fn dumps(job: &JobSettings, context: &Context) -> Result<Vec<JobDump>, Failure> {
+    let dump = |settings: &DatabaseSettings| -> Result<JobDump, Failure> {
         let engine = engine(settings)?;
         // The dump is optional if the database's files are backed up too: in a paused project, or with
         // `exclude_covered` if the server is stopped.
@@ -24,16 +24,16 @@ pub fn dumps(job: &JobSettings, context: &Context) -> Result<Vec<Dump>, Failure>
             !settings.required.unwrap_or(job.pause != Some(true) && job.exclude_covered != Some(true));
         match spec(settings, engine) {
             Ok(mut spec) => {
-                spec.necessity = if is_optional { Necessity::Wanted } else { Necessity::Required };
+                spec.necessity = if is_optional { Necessity::Expected } else { Necessity::Required };
                 spec.scratch = context.environment.path("TMPDIR").unwrap_or(spec.scratch);
                 if spec.point_in_time.is_some() {
                     spec.stores = context.repository(Some(job))?.urls().map(str::to_owned).collect();
                 }
-                Ok(Dump::Ready(Box::new(spec)))
+                Ok(JobDump::Ready(Box::new(spec)))
             }
             Err(failure) if is_optional && failure.kind() != ErrorKind::Interrupted => {
                 let attachment = Box::new(DatabaseSpec::new(&settings.name, engine).attachment());
-                Ok(Dump::Unreachable { attachment, why: failure.message().to_owned() })
+                Ok(JobDump::Unreachable { attachment, why: failure.message().to_owned() })
             }
             Err(failure) => Err(failure),
         }
@@ -42,11 +42,11 @@ pub fn dumps(job: &JobSettings, context: &Context) -> Result<Vec<Dump>, Failure>
 }
 
 /// The server of `settings`, for a command that talks to it.
-pub fn source(settings: &DatabaseSettings, context: &Context) -> Result<Source, Failure> {
-    Ok(Source { spec: spec(settings, engine(settings)?)?, interrupt: context.interrupt()?.clone() })
+pub fn source(settings: &DatabaseSettings, context: &Context) -> Result<DumpSource, Failure> {
+    Ok(DumpSource { spec: spec(settings, engine(settings)?)?, interrupt: context.interrupt()?.clone() })
 }
 
-fn engine(settings: &DatabaseSettings) -> Result<Engine, Failure> {
+fn engine(settings: &DatabaseSettings) -> Result<DatabaseEngine, Failure> {
     // The configuration was already checked; any remaining error is reported here.
     settings.engine().ok_or_else(|| {
         let (engine, name) = (&settings.engine, &settings.name);
@@ -54,7 +54,7 @@ fn engine(settings: &DatabaseSettings) -> Result<Engine, Failure> {
     })
 }
 
-fn spec(settings: &DatabaseSettings, engine: Engine) -> Result<DatabaseSpec, Failure> {
+fn spec(settings: &DatabaseSettings, engine: DatabaseEngine) -> Result<DatabaseSpec, Failure> {
     if let Some(file) = settings.file.as_ref().filter(|file| !is_name(file)) {
         return Err(Failure::usage(format!(
             "{file:?} is not a valid name for the dump of {}",
@@ -72,8 +72,8 @@ fn spec(settings: &DatabaseSettings, engine: Engine) -> Result<DatabaseSpec, Fai
     spec.path = settings.path.clone().unwrap_or_default();
     if let Some(found) = spec.server.container.take_if(|_| engine.is_embedded()) {
         // Few images have sqlite3, and its file locks work between the host and a container.
-        spec.path = found.container.path_outside(&spec.path).ok_or_else(|| {
-            let (path, name) = (spec.path.display(), &found.inside.name);
+        spec.path = found.container.host_path(&spec.path).ok_or_else(|| {
+            let (path, name) = (spec.path.display(), &found.exec.name);
             Failure::usage(format!("{path} lies in no volume or bind mount of the container {name}"))
         })?;
     }
@@ -84,8 +84,8 @@ fn spec(settings: &DatabaseSettings, engine: Engine) -> Result<DatabaseSpec, Fai
     Ok(spec)
 }
 
-fn server(settings: &DatabaseSettings) -> Result<Server, Failure> {
-    let find = |name: &String| Inside::find(name, settings.run_as.clone());
+fn server(settings: &DatabaseSettings) -> Result<ServerConnection, Failure> {
+    let find = |name: &String| ContainerExec::find(name, settings.run_as.clone());
     let container = settings.container.as_ref().map(find).transpose();
     // The reason of an optional dump is shown without a hint.
     let advice = format!("if it has another name now, change `container` of the database {}", settings.name);
@@ -101,7 +101,7 @@ fn server(settings: &DatabaseSettings) -> Result<Server, Failure> {
             Some((name.clone(), found))
         }
     };
-    Ok(Server {
+    Ok(ServerConnection {
         host: settings.host.clone(),
         socket: settings.socket.clone(),
         port: settings.port,
@@ -110,7 +110,7 @@ fn server(settings: &DatabaseSettings) -> Result<Server, Failure> {
         credentials_file: settings.credentials_file.clone(),
         run_as,
         bin_dir: settings.bin_dir.clone(),
-        container: container.map(|(inside, container)| Found { inside, container }),
+        container: container.map(|(inside, container)| DatabaseContainer { exec: inside, container }),
         options: settings.options.clone(),
     })
 }

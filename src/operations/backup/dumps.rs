@@ -2,9 +2,11 @@
 
 use database::spec::DatabaseSpec;
 use engine::base::monitor::Interrupt;
-use engine::repo::snapshot::attachment::{Attachment, ContributeError, Contributor, Necessity, Sink};
+use engine::repo::snapshot::attachment::{
+    Attachment, AttachmentSink, ContributeError, Contributor, Necessity,
+};
 
-pub enum Dump {
+pub enum JobDump {
     Ready(Box<DatabaseSpec>),
     /// A database that is not required, and whose password or account is missing. The backup goes on.
     Unreachable {
@@ -13,39 +15,39 @@ pub enum Dump {
     },
 }
 
-impl Dump {
+impl JobDump {
     pub(super) fn name(&self) -> &str {
         match self {
-            Dump::Ready(spec) => &spec.name,
-            Dump::Unreachable { attachment, .. } => &attachment.name,
+            JobDump::Ready(spec) => &spec.name,
+            JobDump::Unreachable { attachment, .. } => &attachment.name,
         }
     }
 
     pub(super) fn contributor(&self, interrupt: &Interrupt) -> Box<dyn Contributor> {
         match self {
-            Dump::Ready(spec) => database::contributor(spec, interrupt),
-            Dump::Unreachable { attachment, why } => {
-                Box::new(Unreachable { attachment: (**attachment).clone(), why: why.clone() })
+            JobDump::Ready(spec) => database::contributor(spec, interrupt),
+            JobDump::Unreachable { attachment, why } => {
+                Box::new(UnreachableDump { attachment: (**attachment).clone(), why: why.clone() })
             }
         }
     }
 }
 
-struct Unreachable {
+struct UnreachableDump {
     attachment: Attachment,
     why: String,
 }
 
-impl Contributor for Unreachable {
+impl Contributor for UnreachableDump {
     fn attachment(&self) -> Attachment {
         self.attachment.clone()
     }
 
     fn necessity(&self) -> Necessity {
-        Necessity::Wanted
+        Necessity::Expected
     }
 
-    fn contribute(&mut self, _: &mut Attachment, _: &mut dyn Sink) -> Result<(), ContributeError> {
+    fn contribute(&mut self, _: &mut Attachment, _: &mut dyn AttachmentSink) -> Result<(), ContributeError> {
         Err(ContributeError(self.why.clone()))
     }
 }

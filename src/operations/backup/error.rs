@@ -5,17 +5,17 @@ use std::fmt;
 use context::exit::Failure;
 use engine::base::error_kind::ErrorKind;
 use engine::sys::error::SysError;
-use engine::sys::lock::{LockError, holder};
+use engine::sys::lock::{FileLockError, describe_holder};
 use machine::container::ContainerError;
 use machine::freeze::FreezeError;
 use machine::volume::VolumeError;
 
 #[derive(Debug, thiserror::Error)]
 pub enum JobError {
-    #[error("job {name} is already running ({})", holder(*pid))]
+    #[error("job {name} is already running ({})", describe_holder(*pid))]
     Busy { name: String, pid: Option<u32> },
     #[error(transparent)]
-    Lock(#[from] LockError),
+    Lock(#[from] FileLockError),
     #[error(transparent)]
     Local(#[from] SysError),
     #[error("the hook `{hook}` of job {name} {ending}")]

@@ -1,21 +1,21 @@
 //! Runs one backup job, from its lock to what follows its snapshot.
 //!
-//! `watched` takes the lock and sends the notifications. `run` orders the steps between the `hooks`: it resolves the
+//! `supervise` takes the lock and sends the notifications. `run` orders the steps between the `hooks`: it resolves the
 //! sources with their project and dumps, takes the snapshot while the files are quiesced, and runs the post-backup
 //! steps. The `task` is resolved only once the `before` hook has run, because that may mount the disk, write the list
 //! of files or fetch a password.
 
-pub mod after;
 mod covered;
 pub mod databases;
 pub mod dumps;
 pub mod error;
 pub mod hooks;
 mod pause;
+pub mod post_backup;
 mod project;
+mod quiesce;
 pub mod request;
 pub mod run;
 pub mod spec;
-mod still;
+pub mod supervise;
 pub mod task;
-pub mod watched;

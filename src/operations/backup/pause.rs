@@ -4,44 +4,44 @@ use std::collections::HashSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use engine::backup::guard::FilesGuard;
+use engine::backup::guard::QuiesceHook;
 use engine::base::error_kind::chain;
 use engine::base::monitor::Interrupt;
 use engine::text::format;
-use machine::container::compose::Project;
-use machine::container::pause::Writers;
-use machine::container::record::Record;
-use machine::freeze::{FreezeError, FreezeSpec, Frozen, freeze};
+use machine::container::compose::ComposeProject;
+use machine::container::pause::WriterContainers;
+use machine::container::record::ProjectRecord;
+use machine::freeze::{FreezeError, FreezeGuard, FreezeSpec, freeze};
 
-use crate::backup::spec::Work;
+use crate::backup::spec::BackupSpec;
 
-pub(super) struct Pause {
+pub(super) struct ProjectPause {
     project: String,
-    record: Record,
+    record: ProjectRecord,
     limit: Duration,
     script: PathBuf,
     interrupt: Interrupt,
     /// `Err` with the reason if the containers could not be paused.
-    paused: Option<Result<(Writers, Frozen), String>>,
+    paused: Option<Result<(WriterContainers, FreezeGuard), String>>,
 }
 
-impl Pause {
+impl ProjectPause {
     /// The pause that `work` asks for, if any.
-    pub fn of(work: &Work, interrupt: &Interrupt) -> Option<Self> {
+    pub fn of(work: &BackupSpec, interrupt: &Interrupt) -> Option<Self> {
         let (spec, record) = (work.project.as_ref()?, work.project_record.as_ref()?.record.clone());
         let (project, script, interrupt) = (spec.name.clone(), spec.script.clone(), interrupt.clone());
         Some(Self { project, record, limit: spec.pause?, script, interrupt, paused: None })
     }
 
     /// The containers are listed again, because the backup may have begun hours ago.
-    pub fn prepare(&self) -> Result<(Writers, FreezeSpec), String> {
-        let writers = Project::find(&self.project).map_err(|error| error.0)?.writers(&self.record);
+    pub fn prepare(&self) -> Result<(WriterContainers, FreezeSpec), String> {
+        let writers = ComposeProject::find(&self.project).map_err(|error| error.0)?.writers(&self.record);
         let spec = writers.prepare(&self.script, self.limit).map_err(|error| chain(&error))?;
         Ok((writers, spec))
     }
 }
 
-impl FilesGuard for Pause {
+impl QuiesceHook for ProjectPause {
     /// Files that may be inconsistent are better than none, so a failure to pause only makes the backup partial.
     fn before(&mut self) -> Result<(), String> {
         self.paused =
@@ -55,15 +55,16 @@ impl FilesGuard for Pause {
     }
 
     fn after(&mut self) -> Result<Option<String>, String> {
-        let (name, doubt) = (&self.record.name, "its files may not be from the same moment");
+        let (name, consequence) = (&self.record.name, "its files may not be from the same moment");
         match self.paused.take() {
             Some(Ok((_, frozen))) => {
                 let is_late = !frozen.thaw().map_err(|error| error.to_string())?.in_time;
                 let limit = format::duration(self.limit);
-                Ok(is_late
-                    .then(|| format!("{name} was resumed after {limit}, so {doubt}; raise `pause_limit`")))
+                Ok(is_late.then(|| {
+                    format!("{name} was resumed after {limit}, so {consequence}; raise `pause_limit`")
+                }))
             }
-            Some(Err(why)) => Ok(Some(format!("{name} could not be paused, so {doubt}: {why}"))),
+            Some(Err(why)) => Ok(Some(format!("{name} could not be paused, so {consequence}: {why}"))),
             None => Ok(None),
         }
     }

@@ -5,15 +5,15 @@ use std::path::PathBuf;
 use config::database::DatabaseSettings;
 use context::Context;
 use context::exit::Failure;
-use engine::backup::options::{BackupOptions, Source};
-use engine::base::setbacks;
-use engine::repo::snapshot::engine::Engine;
-use engine::repo::tree::live_servers::Family;
+use engine::backup::options::{BackupOptions, BackupSource};
+use engine::base::warnings;
+use engine::repo::snapshot::engine::DatabaseEngine;
+use engine::repo::tree::live_servers::ServerFamily;
 use engine::restore::options::literal_pattern;
 use engine::sys::file::{atomic_write, create_private_dir, read_text};
-use machine::container::compose::Project;
+use machine::container::compose::ComposeProject;
 use machine::container::contribute::ProjectContributor;
-use machine::container::record::{Record, Top};
+use machine::container::record::{ProjectRecord, RootDirectory};
 use machine::container::release;
 
 use crate::backup::error::JobError;
@@ -28,18 +28,20 @@ pub(super) fn add(
     options: &mut BackupOptions,
     context: &Context,
 ) -> Result<ProjectContributor, Failure> {
-    let project = Project::find(&spec.name).map_err(JobError::Project)?;
-    let survey = project.survey(&task::rules(&options.filter)?).map_err(JobError::Project)?;
-    let (mut record, mut warnings, mut lacks) = (survey.record, survey.warnings, survey.lacks);
-    lacks.extend(lost_file(&record, spec));
-    record.compose_program = record.runtime.compose().unwrap_or_default();
-    let resolved = release::resolved(&record).unwrap_or_else(|why| {
+    let project = ComposeProject::find(&spec.name).map_err(JobError::Project)?;
+    let survey = project.scan(&task::rules(&options.filter)?).map_err(JobError::Project)?;
+    let (mut record, mut warnings, mut lacks) = (survey.record, survey.warnings, survey.omissions);
+    lacks.extend(missing_compose_file(&record, spec));
+    record.compose_program = record.runtime.compose_command().unwrap_or_default();
+    let resolved = release::resolved_config(&record).unwrap_or_else(|why| {
         warnings.push(format!("a rescue may be unable to start {}: `compose config` {why}", record.name));
         None
     });
-    warnings.extend(resolved.as_deref().and_then(|resolved| release::unapplied(&record, resolved)));
+    warnings.extend(
+        resolved.as_deref().and_then(|resolved| release::unapplied_variables_warning(&record, resolved)),
+    );
     record.images = release::images(&record, resolved.as_deref());
-    let (mut without, mut instant) = (Vec::new(), Vec::new());
+    let (mut excluded, mut instant) = (Vec::new(), Vec::new());
     for database in &spec.databases {
         let data = data_of(&project, database);
         let has_files = spec.pause.is_some() && has_files(&record, database, data.as_ref());
@@ -50,30 +52,30 @@ pub(super) fn add(
             && is_whole
             && (has_files || database.required != Some(false))
         {
-            without.extend((!has_files).then(|| data.clone()));
-            record.dumped.push((container, Top::of(&data)));
+            excluded.extend((!has_files).then(|| data.clone()));
+            record.dumped.push((container, RootDirectory::of(&data)));
         }
     }
-    let mut paths = if let Source::Paths(paths) = &options.source { paths.clone() } else { Vec::new() };
+    let mut paths = if let BackupSource::Paths(paths) = &options.source { paths.clone() } else { Vec::new() };
     let added: Vec<PathBuf> = record
         .paths
         .iter()
-        .filter(|path| !without.contains(path) && !paths.contains(path))
+        .filter(|path| !excluded.contains(path) && !paths.contains(path))
         .cloned()
         .collect();
     paths.extend(added);
     let is_below = |data: &&PathBuf| paths.iter().any(|path| data.starts_with(path));
-    options.filter.exclude.extend(without.iter().filter(is_below).map(literal_pattern));
-    options.source = if paths.is_empty() { Source::Attachments } else { Source::Paths(paths) };
+    options.filter.exclude.extend(excluded.iter().filter(is_below).map(literal_pattern));
+    options.source = if paths.is_empty() { BackupSource::Attachments } else { BackupSource::Paths(paths) };
     let (instant, interrupt) = (spec.pause.map(|_| instant), context.interrupt()?.clone());
-    Ok(ProjectContributor { record, resolved, instant, warnings, lacks, interrupt })
+    Ok(ProjectContributor { record, resolved, paused_dumps: instant, warnings, omissions: lacks, interrupt })
 }
 
 /// A message that the compose file is gone, if the job has saved one before. Some projects never have one here, as with
 /// Portainer.
-fn lost_file(record: &Record, spec: &ProjectSpec) -> Option<String> {
-    let memory = &spec.known_file;
-    let known = read_text(memory, PATH_MAX_BYTES).ok();
+fn missing_compose_file(record: &ProjectRecord, spec: &ProjectSpec) -> Option<String> {
+    let record_path = &spec.compose_file_record;
+    let known = read_text(record_path, PATH_MAX_BYTES).ok();
     let Some(file) = record.compose_files.first().map(|file| file.display().to_string()) else {
         let is_named = |file: &String| {
             record
@@ -89,9 +91,9 @@ fn lost_file(record: &Record, spec: &ProjectSpec) -> Option<String> {
         });
     };
     if known.as_ref() != Some(&file) {
-        let written = memory.parent().map_or(Ok(()), create_private_dir);
-        setbacks::note(
-            written.and_then(|()| atomic_write(memory, file.as_bytes())),
+        let written = record_path.parent().map_or(Ok(()), create_private_dir);
+        warnings::record(
+            written.and_then(|()| atomic_write(record_path, file.as_bytes())),
             "its loss would be only a warning",
         );
     }
@@ -99,20 +101,20 @@ fn lost_file(record: &Record, spec: &ProjectSpec) -> Option<String> {
 }
 
 /// The data directory of the server of `database`, if that runs in the project.
-fn data_of(project: &Project, database: &DatabaseSettings) -> Option<PathBuf> {
+fn data_of(project: &ComposeProject, database: &DatabaseSettings) -> Option<PathBuf> {
     let container = database.container.as_ref().filter(|_| database.host.is_none())?;
-    project.data_of(container, Family::of_engine(database.engine()?)?)
+    project.data_directory_of(container, ServerFamily::of_engine(database.engine()?)?)
 }
 
 /// Whether the project's files have all of `database`. A base backup is still needed, because the WAL is replayed onto
 /// it.
-fn has_files(record: &Record, database: &DatabaseSettings, data: Option<&PathBuf>) -> bool {
+fn has_files(record: &ProjectRecord, database: &DatabaseSettings, data: Option<&PathBuf>) -> bool {
     let container = record.containers.iter().find(|one| database.container.as_ref() == Some(&one.name));
     match (database.engine(), container) {
-        (None | Some(Engine::Command), _) => false,
+        (None | Some(DatabaseEngine::Command), _) => false,
         (Some(engine), _) if engine.is_base_backup() || database.host.is_some() => false,
         (Some(engine), Some(container)) if engine.is_file() || !container.is_running => {
-            record.written_by(container).next().is_some()
+            record.writable_by(container).next().is_some()
         }
         (Some(engine), None) if engine.is_file() => {
             database.path.as_ref().is_some_and(|path| record.saves(path))

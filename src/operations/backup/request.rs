@@ -9,7 +9,7 @@ use engine::base::time::Timestamp;
 
 /// The options of `lifeboat backup`, whose help explains them.
 #[derive(Debug, Default)]
-pub struct Request {
+pub struct BackupRequest {
     pub sources: Vec<OsString>,
     pub files_from: Vec<PathBuf>,
     pub all: bool,
@@ -17,14 +17,14 @@ pub struct Request {
     pub host: Option<String>,
     pub time: Option<Timestamp>,
     pub excludes: ExcludeArgs,
-    pub reading: Reading,
-    pub stream: Stream,
+    pub reading: SourceReadOptions,
+    pub stream: StreamOptions,
     pub system: bool,
     pub with_luks_headers: bool,
 }
 
 #[derive(Debug, Default)]
-pub struct Reading {
+pub struct SourceReadOptions {
     pub force: bool,
     pub ignore_ctime: bool,
     pub ignore_inode: bool,
@@ -34,7 +34,7 @@ pub struct Reading {
 }
 
 #[derive(Debug, Default)]
-pub struct Stream {
+pub struct StreamOptions {
     pub stdin: bool,
     pub stdin_name: OsString,
     pub command: Option<OsString>,

@@ -5,32 +5,32 @@ use std::time::Duration;
 
 use config::database::DatabaseSettings;
 use engine::backup::options::BackupOptions;
-use engine::maintain::lock::windows::Windows;
+use engine::maintain::lock::windows::LockWindows;
 use engine::repo::open::{LocalPaths, Repository};
-use engine::repo::snapshot::engine::Engine;
+use engine::repo::snapshot::engine::DatabaseEngine;
 use machine::capture;
-use machine::capture::contribute::BootWishes;
+use machine::capture::contribute::BootTestSpec;
 use machine::container::contribute::ProjectContributor;
 use machine::freeze::FreezeSpec;
-use machine::volume::Method;
+use machine::volume::SnapshotMethod;
 
-use crate::backup::dumps::Dump;
+use crate::backup::dumps::JobDump;
 
 /// What goes into the snapshot.
-pub struct Work {
+pub struct BackupSpec {
     pub options: BackupOptions,
     pub project: Option<ProjectSpec>,
     /// The discovered details of that project, once its paths are among the sources.
     pub project_record: Option<ProjectContributor>,
-    pub dumps: Vec<Dump>,
+    pub dumps: Vec<JobDump>,
     /// How the system's state is captured, if it is.
-    pub system: Option<capture::Options>,
-    pub boot: BootWishes,
+    pub system: Option<capture::CaptureOptions>,
+    pub boot: BootTestSpec,
     pub freeze: Option<FreezeSpec>,
     /// How a snapshot of the file system is made, from which the files are then read.
-    pub volumes: Option<Method>,
+    pub volumes: Option<SnapshotMethod>,
     /// The engine and the host of each dump that any job of this machine makes.
-    pub all_dumps: Vec<(Engine, Option<String>)>,
+    pub all_dumps: Vec<(DatabaseEngine, Option<String>)>,
 }
 
 /// A compose project.
@@ -44,15 +44,15 @@ pub struct ProjectSpec {
     /// The file that resumes it.
     pub script: PathBuf,
     /// Holds the path of the compose file that the job has last saved.
-    pub known_file: PathBuf,
+    pub compose_file_record: PathBuf,
 }
 
 /// Where the snapshot goes.
 #[derive(Clone, Debug)]
-pub struct Destination {
+pub struct JobDestination {
     pub repository: Repository,
     /// Its name in this machine's records.
     pub title: String,
-    pub windows: Windows,
+    pub windows: LockWindows,
     pub local: LocalPaths,
 }

@@ -8,38 +8,41 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use config::model::{Job, JobSettings};
+use config::model::{JobSettings, NamedJob};
 use config::protect::{FreezeSettings, SnapshotSettings};
 use context::Context;
-use context::choosing::own_host;
 use context::exit::Failure;
-use engine::backup::options::{BackupOptions, Source};
+use context::selection::own_host;
+use engine::backup::options::{BackupOptions, BackupSource};
 use engine::base::error_kind::ErrorKind;
 use engine::base::time::Clock as _;
-use engine::filter::{Filter, Rules};
+use engine::filter::{ExcludeRules, Filter};
 use engine::filter::{FilterOptions, read_exclude_file};
-use engine::sources::catalogue::Leniency;
-use engine::sources::named;
+use engine::sources::files_cache::IgnoredMetadata;
+use engine::sources::path_list;
+use engine::sys::child_session::InterruptibleStdin;
 use engine::sys::clock::SystemClock;
-use engine::sys::dialogue::PatientStdin;
 use engine::sys::file::absolute;
 use engine::sys::stat::FileKind;
 use engine::text::{escape, format};
-use machine::capture::Options;
+use machine::capture::CaptureOptions;
 use machine::container::pause::script_of;
 use machine::freeze::FreezeSpec;
-use machine::volume::Method;
-use support::schema::mistake::nearest;
+use machine::volume::SnapshotMethod;
+use support::schema::diagnostic::closest_match;
 
-use crate::backup::request::Request;
+use crate::backup::request::BackupRequest;
 use crate::backup::spec;
 
 /// Default time limit for a freeze or a pause.
-const DEADLINE: Duration = Duration::from_secs(60);
+const FREEZE_DEADLINE: Duration = Duration::from_secs(60);
 const LVM_SIZE: &str = "10%ORIGIN";
 
 /// The jobs to run; a single `None` stands for paths or a stream given on the command line.
-pub fn chosen<'a>(request: &Request, context: &'a Context) -> Result<Vec<Option<Job<'a>>>, Failure> {
+pub fn selected_jobs<'a>(
+    request: &BackupRequest,
+    context: &'a Context,
+) -> Result<Vec<Option<NamedJob<'a>>>, Failure> {
     if !request.stream.program.is_empty() && request.stream.command.is_none() {
         return Err(Failure::usage("a program after -- needs --command NAME, the name of its output"));
     }
@@ -76,26 +79,31 @@ pub fn chosen<'a>(request: &Request, context: &'a Context) -> Result<Vec<Option<
 }
 
 /// What `job` backs up; without one, the paths or the stream of the command line.
-pub fn work(request: &Request, context: &Context, job: Option<Job<'_>>) -> Result<spec::Work, Failure> {
-    let listed = listed(request, context, job.map(|(_, job)| job))?;
+pub fn backup_spec(
+    request: &BackupRequest,
+    context: &Context,
+    job: Option<NamedJob<'_>>,
+) -> Result<spec::BackupSpec, Failure> {
+    let listed = listed_paths(request, context, job.map(|(_, job)| job))?;
     let source = match job {
-        None => {
-            typed_source(request, request.sources.iter().map(PathBuf::from).chain(listed.clone()).collect())
-        }
+        None => command_line_source(
+            request,
+            request.sources.iter().map(PathBuf::from).chain(listed.clone()).collect(),
+        ),
         Some((_, job)) => match &job.stream {
             Some(_) if !listed.is_empty() => {
                 return Err(Failure::usage("a job that backs up a stream takes no list of files"));
             }
-            Some(stream) => Source::Command {
+            Some(stream) => BackupSource::Command {
                 name: stream.name.clone(),
                 program: stream.program.first().map(OsString::from).unwrap_or_default(),
                 arguments: stream.program.iter().skip(1).map(OsString::from).collect(),
             },
-            None if !listed.is_empty() => Source::Paths([job.sources.clone(), listed.clone()].concat()),
+            None if !listed.is_empty() => BackupSource::Paths([job.sources.clone(), listed.clone()].concat()),
             None if job.sources.is_empty() && (!job.database.is_empty() || job.system == Some(true)) => {
-                Source::Attachments
+                BackupSource::Attachments
             }
-            None => Source::Paths(job.sources.clone()),
+            None => BackupSource::Paths(job.sources.clone()),
         },
     };
     let settings = job.map(|(_, job)| job);
@@ -105,35 +113,45 @@ pub fn work(request: &Request, context: &Context, job: Option<Job<'_>>) -> Resul
         context.output.warning(&format!("excludes do not apply to the paths in a list, so {} and any others like it are backed up; filter the \
              list instead", escape::path(path)));
     }
-    Ok(spec::Work {
+    Ok(spec::BackupSpec {
         options,
         project: job.map_or(Ok(None), |job| project(job, context))?,
         project_record: None,
         dumps: Vec::new(),
         system: system(request, settings)?,
-        boot: settings.map(JobSettings::boot_wishes).unwrap_or_default(),
+        boot: settings.map(JobSettings::boot_expectations).unwrap_or_default(),
         freeze: job.and_then(|(name, job)| Some(freeze_spec(name, job.freeze.as_ref()?))),
-        volumes: settings.and_then(|job| job.snapshot.as_ref()).map(method),
+        volumes: settings.and_then(|job| job.snapshot.as_ref()).map(snapshot_method),
         all_dumps: all.filter_map(|one| Some((one.engine()?, one.host.clone()))).collect(),
     })
 }
 
-fn project((name, job): Job<'_>, context: &Context) -> Result<Option<spec::ProjectSpec>, Failure> {
+fn project((name, job): NamedJob<'_>, context: &Context) -> Result<Option<spec::ProjectSpec>, Failure> {
     let Some(project) = job.compose.clone() else { return Ok(None) };
-    let pause = (job.pause == Some(true)).then(|| job.pause_limit.unwrap_or(DEADLINE));
+    let pause = (job.pause == Some(true)).then(|| job.pause_limit.unwrap_or(FREEZE_DEADLINE));
     let script = script_of(&context.state_dir()?, name);
     let known_file = context.state_dir()?.join("compose-files").join(script.file_stem().unwrap_or_default());
-    Ok(Some(spec::ProjectSpec { name: project, databases: job.database.clone(), pause, script, known_file }))
+    Ok(Some(spec::ProjectSpec {
+        name: project,
+        databases: job.database.clone(),
+        pause,
+        script,
+        compose_file_record: known_file,
+    }))
 }
 
 /// The patterns of `filter`.
-pub(super) fn rules(filter: &FilterOptions) -> Result<Rules, Failure> {
+pub(super) fn rules(filter: &FilterOptions) -> Result<ExcludeRules, Failure> {
     let filter = Filter::new(filter.clone()).map_err(|error| Failure::usage(error.to_string()))?;
-    Ok(filter.kept().unwrap_or_default())
+    Ok(filter.snapshot_rules().unwrap_or_default())
 }
 
 /// The paths in the lists of the job and of `--files-from`.
-fn listed(request: &Request, context: &Context, job: Option<&JobSettings>) -> Result<Vec<PathBuf>, Failure> {
+fn listed_paths(
+    request: &BackupRequest,
+    context: &Context,
+    job: Option<&JobSettings>,
+) -> Result<Vec<PathBuf>, Failure> {
     let mut paths = Vec::new();
     for file in job.into_iter().flat_map(|job| &job.files_from).chain(&request.files_from) {
         let name = format!("the list {}", escape::path(file));
@@ -142,7 +160,7 @@ fn listed(request: &Request, context: &Context, job: Option<&JobSettings>) -> Re
                 if context.interrupt_flag().is_set() { ErrorKind::Interrupted } else { ErrorKind::Usage };
             Failure::new(kind, format!("cannot read {name}: {error}"))
         })?;
-        let found = named::paths(&list, &context.environment.home());
+        let found = path_list::paths(&list, &context.environment.home());
         let found = found.map_err(|why| Failure::usage(format!("cannot read {name}: {why}")))?;
         // The program that writes the list may have failed, and the other sources would hide that.
         if found.is_empty() {
@@ -158,8 +176,8 @@ fn first_excluded<'p>(listed: &'p [PathBuf], rules: &FilterOptions) -> Option<&'
     if listed.is_empty() || rules.exclude.len() + rules.iexclude.len() + rules.exclude_files.len() == 0 {
         return None;
     }
-    let (rules, mut seen) = (Filter::new(rules.clone()).ok()?.of_stored(), HashSet::new());
-    let is_out = |path: &Path, kind| rules.judge_unseen(path.as_os_str().as_bytes(), Some(kind)).is_some();
+    let (rules, mut seen) = (Filter::new(rules.clone()).ok()?.for_snapshot(), HashSet::new());
+    let is_out = |path: &Path, kind| rules.evaluate_path(path.as_os_str().as_bytes(), Some(kind)).is_some();
     listed.iter().find(|path| {
         let path = absolute(path);
         let mut above = path
@@ -172,13 +190,13 @@ fn first_excluded<'p>(listed: &'p [PathBuf], rules: &FilterOptions) -> Option<&'
 
 fn read_list(file: &Path, context: &Context) -> io::Result<Vec<u8>> {
     let input: Box<dyn Read> = if file == Path::new("-") {
-        Box::new(PatientStdin::open(context.interrupt_flag())?)
+        Box::new(InterruptibleStdin::open(context.interrupt_flag())?)
     } else {
         Box::new(File::open(file)?)
     };
     let mut list = Vec::new();
-    if input.take(named::MAX_BYTES + 1).read_to_end(&mut list)? as u64 > named::MAX_BYTES {
-        let limit = format::size(named::MAX_BYTES);
+    if input.take(path_list::MAX_BYTES + 1).read_to_end(&mut list)? as u64 > path_list::MAX_BYTES {
+        let limit = format::size(path_list::MAX_BYTES);
         return Err(io::Error::other(format!(
             "it is longer than {limit}; name directories instead of files"
         )));
@@ -188,7 +206,7 @@ fn read_list(file: &Path, context: &Context) -> io::Result<Vec<u8>> {
 
 /// The job called `source`, or `None` for a path. If jobs are configured, a bare word that names no file,
 /// or looks like a mistyped job, is an error.
-fn named_job<'a>(source: &OsStr, context: &'a Context) -> Result<Option<Job<'a>>, Failure> {
+fn named_job<'a>(source: &OsStr, context: &'a Context) -> Result<Option<NamedJob<'a>>, Failure> {
     let is_word = |name: &&str| !name.contains('/') && !matches!(*name, "." | "..");
     let Some(name) = source.to_str().filter(is_word) else { return Ok(None) };
     let jobs = &context.settings()?.job;
@@ -199,7 +217,7 @@ fn named_job<'a>(source: &OsStr, context: &'a Context) -> Result<Option<Job<'a>>
         return Ok(None);
     }
     let names: Vec<&str> = jobs.keys().map(String::as_str).collect();
-    let meant = nearest(name, names.iter().copied()).map(|near| format!("did you mean {near}? "));
+    let meant = closest_match(name, names.iter().copied()).map(|near| format!("did you mean {near}? "));
     let word = escape::shell(name);
     if meant.is_none() && std::fs::symlink_metadata(name).is_ok() {
         context.output.warning(&format!("there is no job {name}, so it is taken as a path; write ./{word}"));
@@ -210,27 +228,27 @@ fn named_job<'a>(source: &OsStr, context: &'a Context) -> Result<Option<Job<'a>>
         .hint(format!("{meant}the jobs are: {names}; write ./{word} for a file or directory")))
 }
 
-fn typed_source(request: &Request, paths: Vec<PathBuf>) -> Source {
+fn command_line_source(request: &BackupRequest, paths: Vec<PathBuf>) -> BackupSource {
     let stream = &request.stream;
     if stream.stdin {
-        return Source::Stdin { name: stream.stdin_name.to_string_lossy().into_owned() };
+        return BackupSource::Stdin { name: stream.stdin_name.to_string_lossy().into_owned() };
     }
     match &stream.command {
-        Some(name) => Source::Command {
+        Some(name) => BackupSource::Command {
             name: name.to_string_lossy().into_owned(),
             program: stream.program.first().cloned().unwrap_or_default(),
             arguments: stream.program.iter().skip(1).cloned().collect(),
         },
-        None if paths.is_empty() && request.system => Source::Attachments,
-        None => Source::Paths(paths),
+        None if paths.is_empty() && request.system => BackupSource::Attachments,
+        None => BackupSource::Paths(paths),
     }
 }
 
 fn options(
-    request: &Request,
+    request: &BackupRequest,
     context: &Context,
-    job: Option<Job<'_>>,
-    source: Source,
+    job: Option<NamedJob<'_>>,
+    source: BackupSource,
 ) -> Result<BackupOptions, Failure> {
     let defaults = &context.settings()?.defaults;
     let settings = job.map(|(_, job)| job);
@@ -257,7 +275,7 @@ fn options(
         tags,
         time: request.time,
         force: reading.force,
-        leniency: Leniency {
+        leniency: IgnoredMetadata {
             ignore_ctime: flag(reading.ignore_ctime, settings.and_then(|job| job.ignore_ctime)),
             ignore_inode: flag(reading.ignore_inode, settings.and_then(|job| job.ignore_inode)),
         },
@@ -271,7 +289,7 @@ fn options(
 }
 
 fn filter(
-    request: &Request,
+    request: &BackupRequest,
     context: &Context,
     settings: Option<&JobSettings>,
 ) -> Result<FilterOptions, Failure> {
@@ -308,7 +326,7 @@ fn filter(
 }
 
 /// How the system's state is captured, if that is asked for.
-fn system(request: &Request, job: Option<&JobSettings>) -> Result<Option<Options>, Failure> {
+fn system(request: &BackupRequest, job: Option<&JobSettings>) -> Result<Option<CaptureOptions>, Failure> {
     let flag = |typed: bool, configured: Option<bool>| typed || configured.unwrap_or(false);
     let keeps_luks_headers = flag(request.with_luks_headers, job.and_then(|job| job.luks_headers));
     if !flag(request.system, job.and_then(|job| job.system)) {
@@ -318,24 +336,24 @@ fn system(request: &Request, job: Option<&JobSettings>) -> Result<Option<Options
             Ok(None)
         };
     }
-    Ok(Some(Options { keeps_luks_headers, ..Options::new(SystemClock.now()) }))
+    Ok(Some(CaptureOptions { keeps_luks_headers, ..CaptureOptions::new(SystemClock.now()) }))
 }
 
 fn freeze_spec(name: &str, settings: &FreezeSettings) -> FreezeSpec {
     FreezeSpec {
         freeze: settings.freeze.clone(),
         thaw: settings.thaw.clone(),
-        deadline: settings.deadline.unwrap_or(DEADLINE),
+        deadline: settings.deadline.unwrap_or(FREEZE_DEADLINE),
         variables: vec![("LIFEBOAT_JOB".into(), name.into())],
     }
 }
 
-fn method(settings: &SnapshotSettings) -> Method {
+fn snapshot_method(settings: &SnapshotSettings) -> SnapshotMethod {
     match settings.kind.as_str() {
-        "btrfs" => Method::Btrfs,
-        "zfs" => Method::Zfs,
-        "lvm" => Method::Lvm { size: settings.size.clone().unwrap_or_else(|| LVM_SIZE.into()) },
-        _ => Method::Commands {
+        "btrfs" => SnapshotMethod::Btrfs,
+        "zfs" => SnapshotMethod::Zfs,
+        "lvm" => SnapshotMethod::Lvm { size: settings.size.clone().unwrap_or_else(|| LVM_SIZE.into()) },
+        _ => SnapshotMethod::Commands {
             of: settings.of.clone().unwrap_or_default(),
             create: settings.create.clone(),
             path: settings.path.clone().unwrap_or_default(),

@@ -2,20 +2,20 @@
 
 use config::environment;
 use context::Context;
-use context::choosing::own_host;
 use context::exit::Failure;
 use context::published::CONFIGURATION;
+use context::selection::own_host;
 use engine::base::error_kind::ErrorKind;
 use engine::repo::open::Repository;
 use engine::text::escape::{self, shell};
 use engine::text::format;
 use recovery::runbook::library;
 
-const WHICH: &str =
+const CHOOSE_HINT: &str =
     "choose the configuration for this machine; `rescue` can restore every host with any of them";
 
 /// Picks the lost host: `named`, else the only candidate, else this machine, else the user is asked.
-pub fn lost(
+pub fn choose_lost_host(
     named: Option<&str>,
     repository: &Repository,
     context: &Context,
@@ -44,17 +44,17 @@ pub fn lost(
         let list: String =
             dated.iter().map(|(host, when)| format!("  {}, {when}\n", escape::text(host))).collect();
         let heading = "The repository has these configurations; `rescue` restores every host with any";
-        match context.output.answer(&format!("{heading}:\n{list}Which one is for this machine? "), "") {
+        match context.output.prompt(&format!("{heading}:\n{list}Which one is for this machine? "), "") {
             Ok(typed) if hosts.contains(&typed) => return Ok(Some(typed)),
             Err(failure) if failure.kind() == ErrorKind::Interrupted => return Err(failure),
             _ => {}
         }
     }
-    let words = environment::typed_words().map(|word| shell(&word));
+    let words = environment::command_line_args().map(|word| shell(&word));
     let command = words.collect::<Vec<_>>().join(" ");
     let commands = dated.iter().map(|(host, when)| format!("\n  {command} --host {}  # {when}", shell(host)));
     Err(Failure::usage("the repository has the configurations of several hosts")
-        .hint(format!("{WHICH}:{}", commands.collect::<String>())))
+        .hint(format!("{CHOOSE_HINT}:{}", commands.collect::<String>())))
 }
 
 fn published_when(host: &str, repository: &Repository) -> String {

@@ -4,21 +4,21 @@
 //! be restored is reported and does not stop the rest: the data can be restored without any configuration.
 
 pub mod host;
-pub mod key;
-pub mod next;
+pub mod next_steps;
+pub mod retarget;
 
 use std::path::{Path, PathBuf};
 
 use config::global::opening_options;
 use config::model::Settings;
 use context::Context;
-use context::choosing::{self, FilterArgs};
 use context::exit::Failure;
 use context::published::{CONFIGURATION, RUNBOOKS, mark_recovered};
 use context::secrets::OtherKeys;
+use context::selection::{self, FilterArgs};
 use context::{missing_jobs, opening};
 use engine::base::role::Role;
-use engine::base::saved;
+use engine::base::text_decode;
 use engine::repo::open::Repository;
 use engine::sys::file::{absolute, atomic_write, create_private_dir};
 use engine::text::escape;
@@ -27,7 +27,7 @@ use serde::Serialize;
 
 /// The options of `lifeboat bootstrap`, whose help explains them.
 #[derive(Clone, Debug)]
-pub struct Request {
+pub struct BootstrapRequest {
     pub url: Option<String>,
     pub host: Option<String>,
     pub fingerprint: Option<String>,
@@ -35,7 +35,7 @@ pub struct Request {
 }
 
 #[derive(Serialize)]
-pub struct BroughtBack {
+pub struct BootstrapReport {
     schema: &'static str,
     pub location: String,
     fingerprint: String,
@@ -56,16 +56,20 @@ pub struct BroughtBack {
 }
 
 /// Runs the bootstrap. If `kit` is a kit's passphrase file, the restored configuration is pointed at it.
-pub fn bring_back(request: &Request, kit: Option<&Path>, context: &Context) -> Result<BroughtBack, Failure> {
+pub fn restore_configuration(
+    request: &BootstrapRequest,
+    kit: Option<&Path>,
+    context: &Context,
+) -> Result<BootstrapReport, Failure> {
     // If the specified configuration file does not exist, it is the destination; use default settings until then.
     let named = config::locate(context.global.config.as_deref(), &context.environment);
     if named.is_some_and(|path| !path.exists()) {
-        context.fall_back_on(Settings::default());
+        context.use_fallback_settings(Settings::default());
     }
     let (url, repository) = open(request, context)?;
     let path = destination(context)?;
     let mut problems = Vec::new();
-    let host = host::lost(request.host.as_deref(), &repository, context)?;
+    let host = host::choose_lost_host(request.host.as_deref(), &repository, context)?;
     if host.is_none() {
         problems.push("no configuration was published (`lifeboat config publish`)".to_owned());
     }
@@ -78,21 +82,21 @@ pub fn bring_back(request: &Request, kit: Option<&Path>, context: &Context) -> R
             Err(error) => problems.push(error.to_string()),
         }
     }
-    let missing = next::missing(&settings);
-    let snapshot_list = choosing::select(context, &repository, &[], &FilterArgs::default())?;
+    let missing = next_steps::missing_secrets(&settings);
+    let snapshot_list = selection::select(context, &repository, &[], &FilterArgs::default())?;
     let options = opening_options(request.url.as_deref(), &context.global);
     if let Some(host) = &host {
-        let lacking = missing_jobs::missing(context, &repository, &snapshot_list, Some(host))?;
+        let lacking = missing_jobs::find_missing(context, &repository, &snapshot_list, Some(host))?;
         let findings = lacking.into_iter().flat_map(|(_, job)| job.findings);
         problems.extend(findings.map(|finding| format!("{}: {}", finding.what, finding.why)));
     }
-    let (next, others) = next::commands(&snapshot_list, host.as_deref(), &settings, &options);
-    Ok(BroughtBack {
+    let (next, others) = next_steps::commands(&snapshot_list, host.as_deref(), &settings, &options);
+    Ok(BootstrapReport {
         schema: "lifeboat.bootstrap/1",
         location: repository.client().location(),
         fingerprint: repository.config().fingerprint().to_hex(),
         shown_fingerprint: repository.config().fingerprint().to_string(),
-        take_over: host.as_deref().and_then(|host| next::take_over(&snapshot_list, host, &options)),
+        take_over: host.as_deref().and_then(|host| next_steps::take_over(&snapshot_list, host, &options)),
         host,
         written: files.into_iter().map(|(path, _)| path).collect::<Vec<_>>(),
         missing,
@@ -103,22 +107,22 @@ pub fn bring_back(request: &Request, kit: Option<&Path>, context: &Context) -> R
 }
 
 /// Opens the repository and returns it with its URL.
-fn open(request: &Request, context: &Context) -> Result<(String, Repository), Failure> {
+fn open(request: &BootstrapRequest, context: &Context) -> Result<(String, Repository), Failure> {
     let mut choice = match &request.url {
         Some(url) => context.other_repository(url, &OtherKeys::default())?,
         None => context.repository(None)?,
     };
     choice.as_of = context.global.as_of;
     choice.fingerprint = request.fingerprint.clone().or(choice.fingerprint);
-    let repository = opening::chosen(context, &choice, Role::Restorer)?;
-    repository.keyring().need(Role::Restorer, "bringing a machine back")?;
+    let repository = opening::open_choice(context, &choice, Role::Restorer)?;
+    repository.keyring().require_role(Role::Restorer, "bringing a machine back")?;
     Ok((choice.url, repository))
 }
 
 /// Where to write the configuration: the file in use, or else the first default location.
 pub fn destination(context: &Context) -> Result<PathBuf, Failure> {
     let used = config::locate(context.global.config.as_deref(), &context.environment);
-    let path = used.or_else(|| config::usual_places(&context.environment).into_iter().next());
+    let path = used.or_else(|| config::search_paths(&context.environment).into_iter().next());
     let path = path
         .ok_or_else(|| Failure::usage("there is no directory for a configuration; name one with --config"))?;
     // Make the path absolute: a bare file name has no parent directory to create.
@@ -157,10 +161,10 @@ fn fetch(
 
 /// Points this machine's configuration at the repository `url` again, after a rescue has overwritten it with
 /// the lost machine's.
-pub fn keep_address(url: &str, context: &Context) -> Result<(), Failure> {
+pub fn keep_repository_url(url: &str, context: &Context) -> Result<(), Failure> {
     let path = destination(context)?;
     let Ok(mut text) = config::read(&path) else { return Ok(()) };
-    if let Some(old) = key::name(&mut text, (url, None), &path, &context.environment) {
+    if let Some(old) = retarget::point_at_repository(&mut text, (url, None), &path, &context.environment) {
         atomic_write(&path, text.as_bytes())?;
         let (old, new, path) = (escape::text(&old), escape::text(url), escape::path(&path));
         context
@@ -179,7 +183,7 @@ fn install(
     context: &Context,
 ) -> Result<(), Failure> {
     let Some((_, text)) = files.iter_mut().find(|(file, _)| file == path) else { return write(files, force) };
-    let moved = key::name(text, (url, kit), path, &context.environment);
+    let moved = retarget::point_at_repository(text, (url, kit), path, &context.environment);
     write(files, force)?;
     if let Some(old) = moved {
         let (old, new, path) = (escape::text(&old), escape::text(url), escape::path(path));
@@ -192,7 +196,7 @@ fn install(
 fn write(files: &[(PathBuf, String)], force: bool) -> Result<(), Failure> {
     let differs = |(path, text): &&(PathBuf, String)| {
         path.symlink_metadata().is_ok()
-            && !std::fs::read(path).is_ok_and(|there| saved::is_same(&there, text.as_bytes()))
+            && !std::fs::read(path).is_ok_and(|there| text_decode::is_same_text(&there, text.as_bytes()))
     };
     if let Some((path, _)) = files.iter().find(differs).filter(|_| !force) {
         return Err(Failure::usage(format!(

@@ -4,108 +4,120 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use context::Context;
-use context::choosing;
 use context::exit::Failure;
+use context::selection;
 use engine::repo::snapshot::Snapshot;
 use engine::repo::snapshot::choose::{SnapshotList, host_of, series};
 use engine::text::escape;
-use machine::capture::contribute::BootWishes;
-use recovery::drill::boot::{self, Limits, saved};
+use machine::capture::contribute::BootTestSpec;
+use recovery::drill::boot::{self, VmOptions, disk_images};
 use recovery::drill::error::DrillError;
 use recovery::drill::prepare::of_snapshot;
-use recovery::drill::rehearse::execute;
+use recovery::drill::run::execute;
 use recovery::drill::scratch::release;
 use recovery::plan::files::reading;
 use recovery::rescue;
-use recovery::rescue::disks::{BOOT, Original, has_machine};
+use recovery::rescue::components::name_of;
+use recovery::rescue::disks::{BOOT, OriginalHost, is_full_system};
 use recovery::rescue::error::RescueError;
-use recovery::rescue::jobs::{Job, jobs};
-use recovery::rescue::record::{Finding, Rehearsal, Verdict};
-use recovery::rescue::whole::name_of;
+use recovery::rescue::jobs::{JobToRestore, jobs};
+use recovery::rescue::record::{JobRecovery, RecoveryFinding, RecoveryVerdict};
 
-use crate::drill::Request;
+use crate::drill::DrillRequest;
 
 /// Starts each machine and each set of disks that the jobs of `newest` have saved.
-pub fn rehearse(
-    request: &Request,
-    rehearsing: &rescue::context::Context<'_>,
+pub fn run_boot_drills(
+    request: &DrillRequest,
+    rescue_context: &rescue::context::RescueContext<'_>,
     context: &Context,
     newest: &[&Snapshot],
-) -> Result<Vec<Rehearsal>, Failure> {
-    let repository = rehearsing.indexed.repository();
+) -> Result<Vec<JobRecovery>, Failure> {
+    let repository = rescue_context.indexed.repository();
     let hosts: Vec<String> =
         newest.iter().flat_map(|one| [&one.host, one.current_host()]).map(String::from).collect();
     let mut snapshot_list = SnapshotList::read_hosts(repository.client(), repository.keyring(), &hosts)?;
     let is_chosen =
         |one: &Snapshot| newest.iter().any(|new| series(new) == series(one) && one.time <= new.time);
     snapshot_list.snapshots.retain(is_chosen);
-    let limits = Limits { memory_bytes: request.memory, time: request.boot_timeout, before: None };
-    let mut by_host: BTreeMap<String, Vec<Job<'_>>> = BTreeMap::new();
-    let (mut rehearsals, mut passed) = (Vec::new(), Vec::new());
-    let reading = reading(rehearsing.indexed, rehearsing.interrupt);
+    let limits = VmOptions { memory_bytes: request.memory, boot_timeout: request.boot_timeout, before: None };
+    let mut by_host: BTreeMap<String, Vec<JobToRestore<'_>>> = BTreeMap::new();
+    let (mut rehearsals, mut skipped) = (Vec::new(), Vec::new());
+    let reading = reading(rescue_context.indexed, rescue_context.interrupt);
     for job in jobs(&snapshot_list, &reading, context.clock.now(), |_| true) {
-        let (disks, number) = (saved::disks_of(rehearsing, job.newest), rehearsals.len());
-        if disks.is_empty() || has_machine(job.newest) {
+        let (disks, number) = (disk_images::disks_of(rescue_context, job.newest), rehearsals.len());
+        if disks.is_empty() || is_full_system(job.newest) {
             by_host.entry(host_of(job.newest)).or_default().push(job);
             continue;
         }
-        let prepared = of_snapshot(rehearsing, job.newest, number)?;
-        prepared.expect_room()?;
-        let (mut rehearsal, _) = execute(rehearsing, prepared)?;
-        if rehearsal.verdict() < Verdict::Damage {
-            let place = rehearsing.scratch.join(format!("{number}-machine"));
-            saved::start(rehearsing, &disks, &limits, &place, &mut rehearsal)?;
+        let prepared = of_snapshot(rescue_context, job.newest, number)?;
+        prepared.ensure_space()?;
+        let (mut recovery, _) = execute(rescue_context, prepared)?;
+        if recovery.verdict() < RecoveryVerdict::Damage {
+            let place = rescue_context.scratch.join(format!("{number}-machine"));
+            disk_images::start(rescue_context, &disks, &limits, &place, &mut recovery)?;
         }
         if !request.check.is_empty() {
             let why = "no command can be run inside a saved disk";
-            rehearsal.add(Finding::new(Verdict::Partial, BOOT, "--check", why).not_checked(true));
+            recovery.add_finding(
+                RecoveryFinding::new(RecoveryVerdict::Partial, BOOT, "--check", why).not_checked(true),
+            );
         }
-        release(rehearsal.target.as_ref());
-        rehearsals.push(rehearsal);
+        release(recovery.target.as_ref());
+        rehearsals.push(recovery);
     }
     let is_alone = by_host.len() == 1 && rehearsals.is_empty();
     for (name, jobs) in &by_host {
-        if !jobs.iter().flat_map(|job| &job.parts).any(has_machine) {
-            passed.extend(jobs.iter().map(|job| name_of(job.newest)));
+        if !jobs.iter().flat_map(|job| &job.parts).any(is_full_system) {
+            skipped.extend(jobs.iter().map(|job| name_of(job.newest)));
             continue;
         }
-        let original = Original::find(rehearsing, name, jobs)?;
+        let original = OriginalHost::find(rescue_context, name, jobs)?;
         // The store's clock may be a little ahead.
         let stored = jobs.iter().map(|job| job.newest.finished.plus(Duration::from_secs(300))).max();
-        let limits = Limits { before: stored.filter(|_| request.random), ..limits.clone() };
-        let place = rehearsing.scratch.join(rehearsals.len().to_string());
-        match boot::rehearse(rehearsing, &original, (&wishes(request, &original, context)?, &limits), &place)
-        {
+        let limits = VmOptions { before: stored.filter(|_| request.random), ..limits.clone() };
+        let place = rescue_context.scratch.join(rehearsals.len().to_string());
+        match boot::run_boot_drill(
+            rescue_context,
+            &original,
+            (&boot_checks(request, &original, context)?, &limits),
+            &place,
+        ) {
             // What is wrong with one host must not keep the others from being drilled.
-            Err(error @ (DrillError::Room { .. } | DrillError::Rescue(RescueError::Unfit(_))))
+            Err(error @ (DrillError::NoSpace { .. } | DrillError::Rescue(RescueError::Infeasible(_))))
                 if !is_alone =>
             {
-                let mut jobs = original.host(rehearsing, "", None).jobs;
-                jobs.iter_mut().for_each(|job| job.find(Verdict::Partial, BOOT, name, error.to_string()));
+                let mut jobs = original.host(rescue_context, "", None).jobs;
+                jobs.iter_mut()
+                    .for_each(|job| job.report(RecoveryVerdict::Partial, BOOT, name, error.to_string()));
                 rehearsals.extend(jobs);
             }
             result => rehearsals.extend(result?),
         }
         release(&place);
     }
-    let passed = escape::text(&passed.join(", ")).into_owned();
+    let skipped = escape::text(&skipped.join(", ")).into_owned();
     if rehearsals.is_empty() {
-        return Err(Failure::usage(format!("there is nothing to boot in {passed}"))
+        return Err(Failure::usage(format!("there is nothing to boot in {skipped}"))
             .hint("that takes a backup of / with --system, or of a disk; see `lifeboat man rebuild`"));
-    } else if !passed.is_empty() {
-        context.output.warning(&format!("not drilled, because there is nothing to boot in them: {passed}"));
-        rehearsals[0].skip(passed, "there is nothing to boot");
+    } else if !skipped.is_empty() {
+        context.output.warning(&format!("not drilled, because there is nothing to boot in them: {skipped}"));
+        rehearsals[0].skip(skipped, "there is nothing to boot");
     }
     Ok(rehearsals)
 }
 
 /// The job's checks for the booted machine: from the current configuration on its own host, otherwise from the
 /// snapshot.
-fn wishes(request: &Request, original: &Original<'_>, context: &Context) -> Result<BootWishes, Failure> {
+fn boot_checks(
+    request: &DrillRequest,
+    original: &OriginalHost<'_>,
+    context: &Context,
+) -> Result<BootTestSpec, Failure> {
     let (snapshot, settings) = (original.snapshot, context.settings()?);
     let job = snapshot.job.as_ref().and_then(|name| settings.job.get(name));
-    let job = job.filter(|job| job.host.clone().unwrap_or_else(|| choosing::host(context)) == snapshot.host);
-    let mut wishes = job.map_or_else(|| BootWishes::of(snapshot), |job| job.boot_wishes());
+    let job =
+        job.filter(|job| job.host.clone().unwrap_or_else(|| selection::event_host(context)) == snapshot.host);
+    let mut wishes = job.map_or_else(|| BootTestSpec::from_snapshot(snapshot), |job| job.boot_expectations());
     wishes.checks.extend(request.check.iter().cloned());
     Ok(wishes)
 }

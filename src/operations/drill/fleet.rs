@@ -1,31 +1,31 @@
 //! Applies the host list to a drill: which hosts to skip, which lack backups, and their objectives.
 
 use context::Context;
-use context::choosing;
 use context::exit::Failure;
-use context::missing_jobs::{Missing, lacking};
+use context::missing_jobs::{MissingJob, missing_job_result};
+use context::selection;
 use engine::base::error_kind::ErrorKind;
 use engine::base::time::Timestamp;
 use engine::repo::open::Repository;
 use engine::repo::snapshot::Snapshot;
 use engine::repo::snapshot::choose::{SnapshotList, host_of};
+use monitoring::health::host_list::{ExpectedJob, host_name, matching_policies};
 use monitoring::health::objectives::Objectives;
-use monitoring::health::picture::title;
-use monitoring::health::roster::{Entry, covering, host_name};
-use monitoring::health::seen::NO_JOB;
-use recovery::rescue::record::{Problem, Rehearsal};
+use monitoring::health::report::title;
+use monitoring::health::view::NO_JOB;
+use recovery::rescue::record::{FindingCause, JobRecovery};
 
-use crate::drill::Request;
+use crate::drill::DrillRequest;
 use crate::status::health;
 
 /// The jobs of other hosts, each with whether a table `[fleet.NAME]` covers it.
 #[derive(Default)]
-pub struct Others(Vec<(Entry, bool)>);
+pub struct FleetDrillJobs(Vec<(ExpectedJob, bool)>);
 
-impl Others {
+impl FleetDrillJobs {
     pub fn read(context: &Context, repository: &Repository, list: &SnapshotList) -> Result<Self, Failure> {
         let name = context.repository(None)?.title();
-        let seen = match health::glance(repository, &name, list) {
+        let seen = match health::quick_view(repository, &name, list) {
             Ok(seen) => seen,
             // A drill is most wanted when something is damaged, and reports that itself.
             Err(failure) if failure.kind() == ErrorKind::Damage => {
@@ -36,20 +36,20 @@ impl Others {
             }
             Err(failure) => return Err(failure),
         };
-        let knowledge = health::knowledge(context, false)?;
+        let knowledge = health::collect_inputs(context, false)?;
         // A machine without jobs, such as a CI runner, is not one of the hosts, even if it has the same name.
         let is_visitor = context.settings()?.job.is_empty();
-        let is_other = |entry: &Entry| is_visitor && entry.job != NO_JOB || !knowledge.is_own(entry);
-        let with_cover = |entry: Entry| {
-            let policies = covering(&knowledge.policies, &name, host_name(&entry.host), &entry.job);
+        let is_other = |entry: &ExpectedJob| is_visitor && entry.job != NO_JOB || !knowledge.is_own(entry);
+        let with_cover = |entry: ExpectedJob| {
+            let policies = matching_policies(&knowledge.policies, &name, host_name(&entry.host), &entry.job);
             let is_covered =
-                policies.iter().any(|policy| policy.is_fleet) && entry.host != choosing::host(context);
+                policies.iter().any(|policy| policy.is_fleet) && entry.host != selection::event_host(context);
             (entry, is_covered)
         };
-        Ok(Self(knowledge.roster(&seen).into_iter().filter(is_other).map(with_cover).collect()))
+        Ok(Self(knowledge.host_list(&seen).into_iter().filter(is_other).map(with_cover).collect()))
     }
 
-    fn find(&self, host: &str, job: Option<&str>) -> Option<&(Entry, bool)> {
+    fn find(&self, host: &str, job: Option<&str>) -> Option<&(ExpectedJob, bool)> {
         let of_job = || self.0.iter().filter(|(entry, _)| entry.job == job.unwrap_or(NO_JOB));
         of_job()
             .find(|(entry, _)| entry.host == host)
@@ -57,11 +57,11 @@ impl Others {
     }
 
     /// Whether `snapshot` is of a job that is retired or paused. Such a one is drilled only if its host is named.
-    pub fn rests(&self, snapshot: &Snapshot) -> bool {
+    pub fn is_inactive(&self, snapshot: &Snapshot) -> bool {
         let of_host = || self.0.iter().filter(|(entry, _)| host_name(&entry.host) == snapshot.host);
         match self.find(&host_of(snapshot), snapshot.job.as_deref()) {
-            Some((entry, _)) => entry.rest.is_some(),
-            None => of_host().next().is_some() && of_host().all(|(entry, _)| entry.rest.is_some()),
+            Some((entry, _)) => entry.mute.is_some(),
+            None => of_host().next().is_some() && of_host().all(|(entry, _)| entry.mute.is_some()),
         }
     }
 
@@ -70,18 +70,23 @@ impl Others {
     }
 
     /// Adjusts `missing` to the host list: removes paused and retired jobs, and adds jobs that never ran.
-    pub fn correct(&self, missing: &mut Vec<Missing>, request: &Request, now: Timestamp) {
-        let rests = |(host, job): &Missing| {
-            self.find(host, job.job.as_deref()).is_some_and(|(entry, _)| entry.rest.is_some())
+    pub fn adjust_missing(&self, missing: &mut Vec<MissingJob>, request: &DrillRequest, now: Timestamp) {
+        let is_inactive = |(host, job): &MissingJob| {
+            self.find(host, job.job.as_deref()).is_some_and(|(entry, _)| entry.mute.is_some())
         };
-        missing.retain(|job| !rests(job));
-        for (entry, is_covered) in self.0.iter().filter(|(entry, _)| entry.has_never_begun(now)) {
-            let mut job = lacking(&entry.host, &entry.job, "there is no backup of it", Problem::NoBackup);
+        missing.retain(|job| !is_inactive(job));
+        for (entry, is_covered) in self.0.iter().filter(|(entry, _)| entry.is_first_backup_overdue(now)) {
+            let mut job = missing_job_result(
+                &entry.host,
+                &entry.job,
+                "there is no backup of it",
+                FindingCause::NoBackup,
+            );
             job.name = title(&entry.host, &entry.job);
             job.job.take_if(|name| name == NO_JOB);
             let is_asked = |name: &String| [&entry.host, &entry.job, &job.name].contains(&name);
             let is_wanted =
-                request.is_of_all() || request.fleet && *is_covered || request.names.iter().any(is_asked);
+                request.selects_all() || request.fleet && *is_covered || request.names.iter().any(is_asked);
             if is_wanted && missing.iter().all(|(_, other)| other.name != job.name) {
                 missing.push((entry.host.clone(), job));
             }
@@ -89,11 +94,11 @@ impl Others {
     }
 
     /// The objectives of another host's job, and whether it is paused or retired.
-    pub fn objectives(&self, rehearsal: &Rehearsal) -> Option<(Objectives, bool)> {
+    pub fn objectives(&self, rehearsal: &JobRecovery) -> Option<(Objectives, bool)> {
         let (host, job) = (&rehearsal.snapshots.first()?.host, rehearsal.job.as_deref());
         // The result's name identifies the machine if several share a host name.
         let of_machine = self.0.iter().find(|(entry, _)| title(&entry.host, &entry.job) == rehearsal.name);
         let (entry, _) = of_machine.or_else(|| self.find(host, job))?;
-        Some((entry.objectives.clone(), entry.rest.is_some()))
+        Some((entry.objectives.clone(), entry.mute.is_some()))
     }
 }

@@ -7,73 +7,79 @@ use config::model::JobSettings;
 use config::retention::RetentionSettings;
 use context::Context;
 use context::exit::Failure;
-use engine::maintain::retention::groups::Group;
+use engine::maintain::retention::groups::SnapshotGroup;
 use engine::repo::open::Repository;
-use monitoring::health::knowledge::Knowledge;
-use monitoring::health::picture::title;
-use monitoring::health::roster::{Entry, State, covering};
-use monitoring::health::seen::NO_JOB;
+use monitoring::health::host_list::{ExpectedJob, MuteKind, matching_policies};
+use monitoring::health::inputs::HealthInputs;
+use monitoring::health::report::title;
+use monitoring::health::view::NO_JOB;
 
 use crate::status::health;
 
 /// The jobs of other hosts in one repository.
-pub struct Others {
+pub struct FleetRetention {
     repository: String,
-    knowledge: Knowledge,
-    entries: Vec<Entry>,
+    inputs: HealthInputs,
+    entries: Vec<ExpectedJob>,
 }
 
-impl Others {
+impl FleetRetention {
     /// `None` if all `groups` are this machine's, which saves a lone machine the requests.
     pub fn read(
         context: &Context,
         (repository, job): (&Repository, Option<&JobSettings>),
-        groups: &[Group],
+        groups: &[SnapshotGroup],
     ) -> Result<Option<Self>, Failure> {
-        let (knowledge, name) = (health::knowledge(context, false)?, context.repository(job)?.title());
-        if groups.iter().all(|group| group.host == knowledge.host) {
+        let (inputs, name) = (health::collect_inputs(context, false)?, context.repository(job)?.title());
+        if groups.iter().all(|group| group.host == inputs.host) {
             return Ok(None);
         }
-        let mut entries = knowledge.roster(&health::look(repository, &name)?.0);
-        entries.retain(|entry| !knowledge.is_own(entry));
-        Ok(Some(Self { repository: name, knowledge, entries }))
+        let mut entries = inputs.host_list(&health::query_view(repository, &name)?.0);
+        entries.retain(|entry| !inputs.is_own(entry));
+        Ok(Some(Self { repository: name, inputs, entries }))
     }
 
     /// The entry of the group's job. Backups without a job use any entry of their host.
-    fn entry(&self, group: &Group) -> Option<&Entry> {
+    fn entry(&self, group: &SnapshotGroup) -> Option<&ExpectedJob> {
         let of_host =
             self.entries.iter().filter(|entry| entry.host == group.title || entry.host == group.host);
         let mut of_job = of_host.filter(|entry| group.job.as_ref().is_none_or(|job| *job == entry.job));
-        if group.job.is_some() { of_job.next() } else { of_job.min_by_key(|entry| entry.rest.is_some()) }
+        if group.job.is_some() { of_job.next() } else { of_job.min_by_key(|entry| entry.mute.is_some()) }
     }
 
     /// Whether the group's job has ended permanently, so that its snapshots stay as they are.
-    pub fn has_ended(&self, group: &Group) -> bool {
+    pub fn has_ended(&self, group: &SnapshotGroup) -> bool {
         self.entry(group)
-            .and_then(|entry| entry.rest.as_ref())
-            .is_some_and(|rest| rest.state != State::Paused)
+            .and_then(|entry| entry.mute.as_ref())
+            .is_some_and(|rest| rest.state != MuteKind::Paused)
     }
 
     /// The age at which the group's job is overdue, by its own objective.
-    pub fn overdue_after(&self, group: &Group) -> Option<Duration> {
+    pub fn overdue_after(&self, group: &SnapshotGroup) -> Option<Duration> {
         self.entry(group).filter(|entry| group.job.is_some() || entry.job == NO_JOB)?.objectives.rpo
     }
 
     /// The policy of the table `[fleet.NAME]` that applies to `group`.
-    pub fn retention<'a>(&self, group: &Group, context: &'a Context) -> Option<&'a RetentionSettings> {
+    pub fn retention<'a>(
+        &self,
+        group: &SnapshotGroup,
+        context: &'a Context,
+    ) -> Option<&'a RetentionSettings> {
         self.entry(group)?;
         let job = group.job.as_deref().unwrap_or(NO_JOB);
-        let policies = covering(&self.knowledge.policies, &self.repository, &group.host, job);
+        let policies = matching_policies(&self.inputs.policies, &self.repository, &group.host, job);
         let first =
             policies.into_iter().find(|policy| policy.has_retention).filter(|policy| policy.is_fleet)?;
         Some(&context.settings().ok()?.fleet.get(&first.name)?.retention)
     }
 
     /// Warns of the jobs that no policy covers, apart from those that are reported elsewhere.
-    pub fn name_uncovered(&self, told: &BTreeSet<&str>, context: &Context) {
-        let grows =
-            |entry: &&Entry| entry.series.is_some() && entry.rest.is_none() && entry.retention.is_none();
-        let uncovered = self.entries.iter().filter(grows).filter(|entry| !told.contains(entry.job.as_str()));
+    pub fn warn_uncovered(&self, reported: &BTreeSet<&str>, context: &Context) {
+        let grows = |entry: &&ExpectedJob| {
+            entry.series.is_some() && entry.mute.is_none() && entry.retention.is_none()
+        };
+        let uncovered =
+            self.entries.iter().filter(grows).filter(|entry| !reported.contains(entry.job.as_str()));
         let names: Vec<String> = uncovered.map(|entry| title(&entry.host, &entry.job)).collect();
         if !names.is_empty() {
             let names = names.join(", ");

@@ -15,17 +15,17 @@ use context::opening;
 use engine::base::ids::SnapshotId;
 use engine::base::role::Role;
 use engine::maintain::replicas::catch_up;
-use engine::repo::census::protections;
 use engine::repo::open::Repository;
-use engine::repo::validity::forget::decide;
+use engine::repo::status::protections;
+use engine::repo::validity::decisions::decide;
 use engine::repo::validity::visible::Visibility;
 
-use crate::forget::plan::{GroupPlan, Plan, Wanted, plan};
-use crate::status::{health, renamed};
+use crate::forget::plan::{ForgetPlan, ForgetScope, GroupPlan, plan};
+use crate::status::{health, host_rename};
 
 /// The options of `lifeboat forget`, whose help explains them.
 #[derive(Clone, Debug)]
-pub struct Request {
+pub struct ForgetOptions {
     pub names: Vec<String>,
     pub host: Vec<String>,
     pub fleet: bool,
@@ -37,7 +37,7 @@ pub struct Request {
     pub policy: RetentionSettings,
 }
 
-impl Request {
+impl ForgetOptions {
     fn follows_configuration(&self) -> bool {
         self.host.is_empty() && self.policy.policy().is_empty()
     }
@@ -46,56 +46,57 @@ impl Request {
         (self.fleet || self.names.is_empty()) && self.policy.policy().is_empty()
     }
 
-    pub fn acts(&self) -> bool {
+    pub fn makes_changes(&self) -> bool {
         !self.dry_run && self.simulate.is_none()
     }
 }
 
 /// Returns the repository, the snapshots to forget, and false if a job needs `retention_hosts` or has clones.
 pub fn forget(
-    request: &Request,
+    request: &ForgetOptions,
     context: &Context,
-    wanted: &Wanted<'_>,
+    scope: &ForgetScope<'_>,
     job: Option<&JobSettings>,
     show: impl FnOnce(&[GroupPlan], usize) -> CommandResult,
 ) -> Result<(Repository, Vec<SnapshotId>, bool), Failure> {
-    let repository = opening::changing(context, job, Role::Maintainer, "forgetting snapshots")?.remembering();
+    let repository =
+        opening::for_modification(context, job, Role::Maintainer, "forgetting snapshots")?.with_cache();
     let (client, keyring) = (repository.client(), repository.keyring());
-    if request.acts() {
+    if request.makes_changes() {
         catch_up::before_deleting(client, context.interrupt_flag());
     }
     let now = context.clock.now();
     let visibility = Visibility::read(client, keyring)?;
     let protected: HashSet<_> = protections::in_force(&repository, &visibility, now).into_keys().collect();
-    let Plan { groups, skipped, others } = plan(request, wanted, &repository, &protected, now, context)?;
+    let ForgetPlan { groups, skipped, others } = plan(request, scope, &repository, &protected, now, context)?;
     let forgotten: Vec<_> = groups.iter().flat_map(GroupPlan::forgotten).collect();
-    if request.acts() && !forgotten.is_empty() {
+    if request.makes_changes() && !forgotten.is_empty() {
         decide(client, keyring, visibility.decisions.forget(&forgotten), now)?;
         // Refresh the local records, or `status` would show stale data.
-        health::learn_or_warn(context, &repository, &context.repository(job)?.title());
+        health::update_view_or_warn(context, &repository, &context.repository(job)?.title());
     }
     show(&groups, forgotten.len())?;
-    if matches!(wanted, Wanted::Everything) && groups.iter().any(|plan| plan.group.job.is_none()) {
+    if matches!(scope, ForgetScope::Everything) && groups.iter().any(|plan| plan.group.job.is_none()) {
         context
             .output
             .note("snapshots without a job are grouped by host and sources; each group has its own count");
     }
-    let mut is_complete =
-        matches!(wanted, Wanted::Snapshots) || skipped::report_clones(&groups, job, request.acts(), context)?;
-    if let Wanted::Jobs(jobs) = wanted
+    let mut is_complete = matches!(scope, ForgetScope::Snapshots)
+        || skipped::report_clones(&groups, job, request.makes_changes(), context)?;
+    if let ForgetScope::Jobs(jobs) = scope
         && request.follows_configuration()
     {
         for job in jobs {
             is_complete &= skipped::report(
                 *job,
                 &groups,
-                (&skipped, &renamed::names(&repository)),
-                request.acts(),
+                (&skipped, &host_rename::names(&repository)),
+                request.makes_changes(),
                 context,
             )?;
         }
-        let told = skipped.iter().filter_map(|group| group.job.as_deref()).collect();
-        others.iter().for_each(|others| others.name_uncovered(&told, context));
+        let reported = skipped.iter().filter_map(|group| group.job.as_deref()).collect();
+        others.iter().for_each(|others| others.warn_uncovered(&reported, context));
     }
     Ok((repository, forgotten, is_complete))
 }

@@ -7,32 +7,32 @@ use config::model::JobSettings;
 use config::retention::RetentionSettings;
 use config::values::parse_snapshot;
 use context::Context;
-use context::choosing::{FilterArgs, own_host, shares_source, warn_of_other_host};
 use context::exit::Failure;
+use context::selection::{FilterArgs, own_host, shares_source, warn_of_other_host};
 use engine::base::error_kind::ErrorKind;
 use engine::base::ids::SnapshotId;
 use engine::base::time::Timestamp;
-use engine::maintain::retention::groups::{Group, group};
-use engine::maintain::retention::{Policy, Verdict, simulate, usual_gap};
-use engine::repo::hosts::members;
+use engine::maintain::retention::groups::{SnapshotGroup, group};
+use engine::maintain::retention::{RetentionDecision, RetentionPolicy, median_interval, simulate};
+use engine::repo::hosts::info;
 use engine::repo::open::Repository;
 use engine::repo::read::damage;
 use engine::repo::snapshot;
-use engine::repo::snapshot::choose::name::Filter;
-use engine::repo::snapshot::choose::{Chosen, choose};
+use engine::repo::snapshot::choose::name::SnapshotFilter;
+use engine::repo::snapshot::choose::{ChosenSnapshot, choose};
 use engine::repo::snapshot::{clock, listing};
 use engine::repo::validity::visible::Visibility;
 use engine::text::escape;
 use engine::text::zone::Zone;
-use support::schedule::calendar::{Calendar, FORGET_DAILY};
-use support::schema::mistake::nearest;
+use support::schedule::calendar::{CalendarSchedule, FORGET_DAILY};
+use support::schema::diagnostic::closest_match;
 
-use crate::forget::Request;
-use crate::forget::fleet::Others;
+use crate::forget::ForgetOptions;
+use crate::forget::fleet::FleetRetention;
 use crate::status::fleet;
 
 /// The requested snapshots or policies.
-pub enum Wanted<'a> {
+pub enum ForgetScope<'a> {
     Jobs(Vec<(&'a str, &'a JobSettings)>),
     /// The policy from the command line, for all snapshots.
     Everything,
@@ -41,7 +41,7 @@ pub enum Wanted<'a> {
 }
 
 /// Determines whether the arguments are jobs or snapshots.
-pub fn wanted<'a>(request: &Request, context: &'a Context) -> Result<Wanted<'a>, Failure> {
+pub fn forget_scope<'a>(request: &ForgetOptions, context: &'a Context) -> Result<ForgetScope<'a>, Failure> {
     let all = &context.settings()?.job;
     let typed = request.policy.policy();
     // Otherwise the job's own policy would apply in its place.
@@ -55,7 +55,7 @@ pub fn wanted<'a>(request: &Request, context: &'a Context) -> Result<Wanted<'a>,
     }
     if request.names.is_empty() {
         if !request.policy.policy().is_empty() {
-            return Ok(Wanted::Everything);
+            return Ok(ForgetScope::Everything);
         }
         let url = context.repository(None).map(|choice| choice.url);
         let is_here = |job: &JobSettings| match (&url, context.repository(Some(job))) {
@@ -90,7 +90,7 @@ pub fn wanted<'a>(request: &Request, context: &'a Context) -> Result<Wanted<'a>,
                 return Err(Failure::usage("--host applies to policies, not to named snapshots")
                     .hint("put the host in the snapshot's name, as in latest@HOST"));
             }
-            Ok(Wanted::Snapshots)
+            Ok(ForgetScope::Snapshots)
         }
         count if count == request.names.len() => {
             one_repository(jobs.into_iter().map(|(name, job)| (name.as_str(), job)).collect(), context)
@@ -107,7 +107,7 @@ fn has_fleet(context: &Context) -> Result<bool, Failure> {
 fn one_repository<'a>(
     jobs: Vec<(&'a str, &'a JobSettings)>,
     context: &Context,
-) -> Result<Wanted<'a>, Failure> {
+) -> Result<ForgetScope<'a>, Failure> {
     let mut urls = HashSet::new();
     for (_, job) in &jobs {
         urls.insert(context.repository(Some(job))?.url);
@@ -116,12 +116,12 @@ fn one_repository<'a>(
         return Err(Failure::usage("these jobs are kept in different repositories")
             .hint("run the command for each repository, with --repo NAME"));
     }
-    Ok(Wanted::Jobs(jobs))
+    Ok(ForgetScope::Jobs(jobs))
 }
 
 pub struct GroupPlan {
-    pub group: Group,
-    pub verdicts: Vec<Verdict>,
+    pub group: SnapshotGroup,
+    pub verdicts: Vec<RetentionDecision>,
     /// Snapshots that would remain after the simulated time.
     pub simulated: Option<Vec<Timestamp>>,
 }
@@ -133,73 +133,76 @@ impl GroupPlan {
 }
 
 #[derive(Default)]
-pub struct Plan {
+pub struct ForgetPlan {
     pub groups: Vec<GroupPlan>,
     /// The groups of configured jobs that belong to other machines, and that no policy here covers.
-    pub skipped: Vec<Group>,
-    pub others: Option<Others>,
+    pub skipped: Vec<SnapshotGroup>,
+    pub others: Option<FleetRetention>,
 }
 
 /// Which policy applies to a group.
-enum Cover<'a> {
+enum PolicyChoice<'a> {
     /// The command line's policy, or else the given configured one.
-    By(Option<&'a RetentionSettings>),
+    Apply(Option<&'a RetentionSettings>),
     Skipped,
-    NotWanted,
+    NotSelected,
 }
 
-fn cover<'a>(
-    group: &Group,
-    (request, wanted): (&Request, &Wanted<'a>),
-    (repository, others): (&Repository, Option<&Others>),
+fn choose_policy<'a>(
+    group: &SnapshotGroup,
+    (request, scope): (&ForgetOptions, &ForgetScope<'a>),
+    (repository, others): (&Repository, Option<&FleetRetention>),
     context: &'a Context,
-) -> Result<Cover<'a>, Failure> {
+) -> Result<PolicyChoice<'a>, Failure> {
     if !request.host.is_empty() && !request.host.contains(&group.host) {
-        return Ok(Cover::NotWanted);
+        return Ok(PolicyChoice::NotSelected);
     }
-    let Wanted::Jobs(jobs) = wanted else { return Ok(Cover::By(None)) };
+    let ForgetScope::Jobs(jobs) = scope else { return Ok(PolicyChoice::Apply(None)) };
     let job = jobs.iter().find(|(name, _)| group.job.as_deref() == Some(*name)).map(|(_, job)| *job);
     let of_fleet = others.and_then(|others| others.retention(group, context));
     if request.follows_configuration() && others.is_some_and(|others| others.has_ended(group)) {
-        return Ok(Cover::NotWanted);
+        return Ok(PolicyChoice::NotSelected);
     }
     Ok(match (job, of_fleet) {
-        (_, Some(retention)) if request.covers_fleet() => Cover::By(Some(retention)),
+        (_, Some(retention)) if request.covers_fleet() => PolicyChoice::Apply(Some(retention)),
         (Some(job), _)
             if !request.follows_configuration()
                 || is_covered(group, job, &own_host(context)?, repository) =>
         {
-            Cover::By(Some(&job.retention))
+            PolicyChoice::Apply(Some(&job.retention))
         }
-        (Some(_), None) => Cover::Skipped,
-        _ => Cover::NotWanted,
+        (Some(_), None) => PolicyChoice::Skipped,
+        _ => PolicyChoice::NotSelected,
     })
 }
 
 /// Decides which of the selected snapshots to keep and which to forget.
 pub fn plan(
-    request: &Request,
-    wanted: &Wanted<'_>,
+    request: &ForgetOptions,
+    scope: &ForgetScope<'_>,
     repository: &Repository,
     protected: &HashSet<SnapshotId>,
     now: Timestamp,
     context: &Context,
-) -> Result<Plan, Failure> {
-    if matches!(wanted, Wanted::Snapshots) {
-        return Ok(Plan { groups: named(context, request, repository, protected, now)?, ..Plan::default() });
+) -> Result<ForgetPlan, Failure> {
+    if matches!(scope, ForgetScope::Snapshots) {
+        return Ok(ForgetPlan {
+            groups: plan_named(context, request, repository, protected, now)?,
+            ..ForgetPlan::default()
+        });
     }
-    if let Wanted::Jobs(jobs) = wanted
+    if let ForgetScope::Jobs(jobs) = scope
         && request.policy.policy().is_empty()
     {
         check_policies(jobs, context)?;
     }
     let (client, keyring) = (repository.client(), repository.keyring());
-    let (known, listed) = client.beside(|| damage::load(repository), || listing::list(client, keyring));
+    let (known, listed) = client.join(|| damage::load(repository), || listing::list(client, keyring));
     let listed = listed?;
     let mut readable: Vec<_> = listed.into_iter().filter_map(|entry| entry.snapshot.ok()).collect();
     check_hosts(&request.host, &readable)?;
     let tags: BTreeSet<String> = readable.iter().flat_map(|snapshot| snapshot.tags.clone()).collect();
-    let clock = clock::ahead(now, readable.iter().map(|snapshot| snapshot.time));
+    let clock = clock::ahead_warning(now, readable.iter().map(|snapshot| snapshot.time));
     let (mut plans, mut skipped) = (Vec::new(), Vec::new());
     let collected = Visibility::read(client, keyring)?;
     // A protection does not expire by this machine's clock alone: a backup must be dated after its end too.
@@ -215,25 +218,26 @@ pub fn plan(
     let ever_protected = collected.decisions.protected(Timestamp::default());
     let has_expired = |id| ever_protected.contains_key(&id) && !protected.contains(&id);
     if request.host.is_empty() {
-        members::follow_renames(repository, &mut readable, &collected.epoch.revoked)?;
+        info::follow_renames(repository, &mut readable, &collected.epoch.revoked)?;
     }
     let groups = group(readable, &collected, repository.id());
-    let first = if let Wanted::Jobs(jobs) = wanted { jobs.first().map(|(_, job)| *job) } else { None };
-    let others = Others::read(context, (repository, first), &groups)?;
+    let first = if let ForgetScope::Jobs(jobs) = scope { jobs.first().map(|(_, job)| *job) } else { None };
+    let others = FleetRetention::read(context, (repository, first), &groups)?;
     for mut group in groups {
         group.damaged.extend(&known.snapshots);
-        let mut policy = match cover(&group, (request, wanted), (repository, others.as_ref()), context)? {
-            Cover::By(retention) => policy(&request.policy, retention),
-            Cover::Skipped => {
-                skipped.push(group);
-                continue;
-            }
-            Cover::NotWanted => continue,
-        };
-        policy.heeds_no_loss = request.force;
-        policy.takes_imported = request.imported;
+        let mut policy =
+            match choose_policy(&group, (request, scope), (repository, others.as_ref()), context)? {
+                PolicyChoice::Apply(retention) => policy(&request.policy, retention),
+                PolicyChoice::Skipped => {
+                    skipped.push(group);
+                    continue;
+                }
+                PolicyChoice::NotSelected => continue,
+            };
+        policy.ignores_data_loss = request.force;
+        policy.includes_imported = request.imported;
         if let Some(misspelt) = policy.tags.iter().find(|tag| !tags.contains(*tag))
-            && let Some(near) = nearest(misspelt, tags.iter().map(String::as_str))
+            && let Some(near) = closest_match(misspelt, tags.iter().map(String::as_str))
         {
             return Err(Failure::usage(format!("no snapshot has the tag {misspelt}"))
                 .hint(format!("did you mean {near}?")));
@@ -246,36 +250,38 @@ pub fn plan(
         let clock = clock
             .clone()
             .filter(|_| policy.has_intervals() || group.snapshots.iter().any(|one| has_expired(one.id)));
-        let objection = group.objection(expected, now).or(clock).filter(|_| !request.force);
-        let verdicts = group.judge(&policy, protected, objection.as_deref(), now);
+        let objection = group.skip_reason(expected, now).or(clock).filter(|_| !request.force);
+        let verdicts = group.evaluate(&policy, protected, objection.as_deref(), now);
         let calendar = configured.and_then(JobSettings::calendar);
         let simulated =
             request.simulate.and_then(|time| predict(&group, calendar, &policy, protected, now, time));
         plans.push(GroupPlan { group, verdicts, simulated });
     }
-    Ok(Plan { groups: plans, skipped, others })
+    Ok(ForgetPlan { groups: plans, skipped, others })
 }
 
 /// The snapshots that are left after `time`, if backups and `forget` follow the job's schedule. Without one,
 /// backups continue at their usual rate and `forget` runs daily; `None` if there is no usual rate yet.
 fn predict(
-    group: &Group,
-    calendar: Option<Calendar>,
-    policy: &Policy,
+    group: &SnapshotGroup,
+    calendar: Option<CalendarSchedule>,
+    policy: &RetentionPolicy,
     protected: &HashSet<SnapshotId>,
     now: Timestamp,
     time: Duration,
 ) -> Option<Vec<Timestamp>> {
     let (snapshots, begin) = (group.candidates(), now.seconds);
     let end = begin.saturating_add(i64::try_from(time.as_secs()).unwrap_or(i64::MAX));
-    let forgetting = Calendar::parse(calendar.as_ref().map_or(FORGET_DAILY, Calendar::forgetting)).ok()?;
+    let forgetting =
+        CalendarSchedule::parse(calendar.as_ref().map_or(FORGET_DAILY, CalendarSchedule::forget_schedule))
+            .ok()?;
     let forgets = forgetting.runs_after(begin, Zone::Machine).take_while(|run| *run < end).chain([end]);
     Some(match &calendar {
         Some(calendar) => {
             simulate(policy, &snapshots, protected, calendar.runs_after(begin, Zone::Machine), forgets)
         }
         None => {
-            let gap = usual_gap(&snapshots)?;
+            let gap = median_interval(&snapshots)?;
             simulate(policy, &snapshots, protected, (1..).map(|count| begin + count * gap), forgets)
         }
     })
@@ -286,7 +292,7 @@ fn check_policies(jobs: &[(&str, &JobSettings)], context: &Context) -> Result<()
     let fleets =
         context.settings()?.fleet.iter().map(|(name, fleet)| ("fleet", name.as_str(), &fleet.retention));
     let mut all = jobs.iter().map(|(name, job)| ("job", *name, &job.retention)).chain(fleets);
-    let unclear = all.find(|(.., retention)| retention.keep_within.is_some_and(|within| within.is_unclear));
+    let unclear = all.find(|(.., retention)| retention.keep_within.is_some_and(|within| within.is_ambiguous));
     let Some((table, name, _)) = unclear else { return Ok(()) };
     let text =
         format!("`keep_within` of the {table} {} is unclear, so nothing is forgotten", escape::text(name));
@@ -304,7 +310,7 @@ fn check_hosts(asked: &[String], snapshots: &[snapshot::Snapshot]) -> Result<(),
 
 /// True if the job's configured policy applies to `group`. Another machine may have a job of the same name
 /// with a different policy.
-fn is_covered(group: &Group, job: &JobSettings, own_host: &str, repository: &Repository) -> bool {
+fn is_covered(group: &SnapshotGroup, job: &JobSettings, own_host: &str, repository: &Repository) -> bool {
     if job.retention_hosts.iter().any(|host| host == "*" || *host == group.host) {
         return true;
     }
@@ -317,11 +323,11 @@ fn is_covered(group: &Group, job: &JobSettings, own_host: &str, repository: &Rep
 }
 
 /// The command-line policy, or else the configured one. Time zone and forget limit can be overridden separately.
-fn policy(typed: &RetentionSettings, configured: Option<&RetentionSettings>) -> Policy {
+fn policy(typed: &RetentionSettings, configured: Option<&RetentionSettings>) -> RetentionPolicy {
     let mut policy = typed.policy();
     if let Some(configured) = configured.filter(|_| policy.is_empty()) {
         let own = configured.policy();
-        policy = Policy {
+        policy = RetentionPolicy {
             zone: policy.zone.or(own.zone),
             max_forget_percent: policy.max_forget_percent.or(own.max_forget_percent),
             ..own
@@ -331,16 +337,16 @@ fn policy(typed: &RetentionSettings, configured: Option<&RetentionSettings>) -> 
 }
 
 /// Plans forgetting the named snapshots. An unreadable snapshot must be named by its full id.
-fn named(
+fn plan_named(
     context: &Context,
-    request: &Request,
+    request: &ForgetOptions,
     repository: &Repository,
     protected: &HashSet<SnapshotId>,
     now: Timestamp,
 ) -> Result<Vec<GroupPlan>, Failure> {
     let (client, keyring) = (repository.client(), repository.keyring());
     let mut plans = Vec::new();
-    let filter = Filter { machine: repository.machine_id(), ..Filter::default() };
+    let filter = SnapshotFilter { machine: repository.machine_id(), ..SnapshotFilter::default() };
     // Only the whole id names a snapshot that cannot be read.
     let refuse_protected = |id: SnapshotId, name: String| {
         let refusal = Failure::usage(format!("snapshot {name} is protected"))
@@ -352,7 +358,7 @@ fn named(
         let chosen = choose(client, keyring, &parsed, &filter, now);
         let found = match (chosen, SnapshotId::parse(name)) {
             // The name may refer to an unreadable snapshot; fail rather than forget an older one by mistake.
-            (Ok(Chosen { damage: Some(damage), .. }), _) => {
+            (Ok(ChosenSnapshot { damage: Some(damage), .. }), _) => {
                 return Err(Failure::new(damage.kind, format!("{name} is ambiguous: {}", damage.text))
                     .hint("name the snapshot by its id"));
             }
@@ -360,8 +366,8 @@ fn named(
             (Err(error), Some(id)) if error.kind() == ErrorKind::Damage => {
                 refuse_protected(id, id.to_string())?;
                 let why = "named; it cannot be read".into();
-                let verdicts = vec![Verdict { id, is_forgotten: true, why }];
-                plans.push(GroupPlan { group: Group::default(), verdicts, simulated: None });
+                let verdicts = vec![RetentionDecision { id, is_forgotten: true, why }];
+                plans.push(GroupPlan { group: SnapshotGroup::default(), verdicts, simulated: None });
                 continue;
             }
             (Err(error), None) if error.kind() == ErrorKind::Damage => {
@@ -372,16 +378,16 @@ fn named(
         let has_it = |one: &snapshot::Snapshot| shares_source(one, &found);
         warn_of_other_host(context, repository, (&parsed, &FilterArgs::default()), &found, has_it)?;
         refuse_protected(found.id, found.id.short())?;
-        let verdicts = vec![Verdict { id: found.id, is_forgotten: true, why: "named".into() }];
+        let verdicts = vec![RetentionDecision { id: found.id, is_forgotten: true, why: "named".into() }];
         let (job, host, sources) = (found.job.clone(), found.host.clone(), found.sources.clone());
         plans.push(GroupPlan {
-            group: Group {
+            group: SnapshotGroup {
                 job,
                 title: host.clone(),
                 host,
                 sources,
                 snapshots: vec![found],
-                ..Group::default()
+                ..SnapshotGroup::default()
             },
             verdicts,
             simulated: None,

@@ -5,14 +5,14 @@
 
 use std::collections::BTreeMap;
 
-use config::model::{Job, JobSettings};
+use config::model::{JobSettings, NamedJob};
 use context::Context;
 use context::exit::Failure;
 use engine::base::role::Role;
-use engine::maintain::retention::groups::Group;
+use engine::maintain::retention::groups::SnapshotGroup;
 use engine::text::escape;
-use monitoring::notify::alarm::advice;
-use monitoring::notify::event::Outcome;
+use monitoring::notify::alarm::alarm_body;
+use monitoring::notify::event::EventOutcome;
 
 use crate::forget::plan::GroupPlan;
 use crate::notify::{self, Activity};
@@ -20,13 +20,13 @@ use crate::notify::{self, Activity};
 /// Returns false if the job lacks `retention_hosts`, and either skipped a writer or skipped every host. No snapshots
 /// are added under this machine's `former` names.
 pub fn report(
-    (name, job): Job<'_>,
+    (name, job): NamedJob<'_>,
     plans: &[GroupPlan],
-    (skipped, former): (&[Group], &[String]),
+    (skipped, former): (&[SnapshotGroup], &[String]),
     notifies: bool,
     context: &Context,
 ) -> Result<bool, Failure> {
-    let is_of_job = |group: &Group| group.job.as_deref() == Some(name);
+    let is_of_job = |group: &SnapshotGroup| group.job.as_deref() == Some(name);
     let skipped = || skipped.iter().filter(|group| is_of_job(group));
     let covers_none = !plans.iter().any(|plan| is_of_job(&plan.group));
     let needs_hosts = job.retention_hosts.is_empty()
@@ -44,10 +44,18 @@ pub fn report(
     if notifies {
         let prune = Activity::of_repository("prune", &context.repository(Some(job))?);
         let says = if needs_hosts { "skips other hosts" } else { "covers the configured hosts" };
-        let activity =
-            Activity { matter: Some(format!("retention/{name}")), says: Some(says.into()), ..prune };
+        let activity = Activity {
+            key_subject: Some(format!("retention/{name}")),
+            outcome_text: Some(says.into()),
+            ..prune
+        };
         if needs_hosts {
-            notify::tell(context, &activity, Outcome::Partial, &advice(&text, "lifeboat man fleet"));
+            notify::notify(
+                context,
+                &activity,
+                EventOutcome::Partial,
+                &alarm_body(&text, "lifeboat man fleet"),
+            );
         } else {
             notify::resolve(context, &activity, None);
         }
@@ -68,8 +76,11 @@ pub fn report_clones(
     plans.iter().for_each(|plan| *hosts.entry(&plan.group.title).or_default() |= plan.group.has_clones(now));
     for (host, has_clones) in &hosts {
         let says = if *has_clones { "cannot tell machines apart" } else { "can tell machines apart" };
-        let activity =
-            Activity { matter: Some(format!("clones/{host}")), says: Some(says.into()), ..prune.clone() };
+        let activity = Activity {
+            key_subject: Some(format!("clones/{host}")),
+            outcome_text: Some(says.into()),
+            ..prune.clone()
+        };
         let text = format!(
             "several machines back up as {host} with the same name and id, or one was set back; the snapshots of \
              each stay; give every clone a host name or an /etc/machine-id of its own"
@@ -78,7 +89,7 @@ pub fn report_clones(
             context.output.warning(&text);
         }
         match (notifies, has_clones) {
-            (true, true) => notify::tell(context, &activity, Outcome::Partial, &text),
+            (true, true) => notify::notify(context, &activity, EventOutcome::Partial, &text),
             (true, false) => notify::resolve(context, &activity, None),
             (false, _) => {}
         }
@@ -87,7 +98,7 @@ pub fn report_clones(
 }
 
 /// True if the host last used a writer's key, which cannot forget snapshots.
-fn is_writer(group: &Group) -> bool {
+fn is_writer(group: &SnapshotGroup) -> bool {
     let newest = group.snapshots.iter().max_by_key(|snapshot| snapshot.time);
     newest.and_then(|snapshot| snapshot.signer.as_ref()).is_some_and(|signer| signer.role == Role::Writer)
 }

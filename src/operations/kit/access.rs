@@ -14,46 +14,48 @@ use engine::base::error_kind::ErrorKind;
 use engine::base::secret::SecretText;
 use engine::crypto::identities::IdentitySet;
 use engine::crypto::recipients::{SlotRecipient, WORK_FACTOR_DEFAULT};
-use engine::store::place::{self, Place};
+use engine::store::location::{self, StoreLocation};
 use engine::store::s3::certificates;
-use engine::store::ssh::SshTuning;
+use engine::store::ssh::SshOptions;
 use engine::store::ssh::address::SshAddress;
 use engine::store::ssh::command::{self, PROGRAM, quoted, saved_login};
-use engine::sys::child::Ending;
-use engine::sys::command::{Finished, Input, Invocation};
+use engine::sys::child::ExitReason;
+use engine::sys::command::{ChildInput, CommandOutput, Invocation};
 use engine::sys::file::{atomic_write, create_private_dir, read_bounded};
-use engine::sys::mounts::Mounts;
+use engine::sys::mounts::MountTable;
 use engine::text::escape;
 use zeroize::Zeroizing;
 
-use crate::kit::ways::{SSH_KEYS, Server, Way};
-use crate::kit::{Archive, FILE_MAX_BYTES, Manifest};
+use crate::kit::connection::{SSH_KEYS, SshServer, StoreConnection};
+use crate::kit::{FILE_MAX_BYTES, KitArchive, KitManifest};
 
 const TIME_LIMIT: Duration = Duration::from_secs(60);
 /// Maximum number of servers in one chain, because jump hosts can form a cycle.
 const SERVERS_MAX: usize = 8;
 
 /// Private keys, by their fingerprints.
-type Keys = BTreeMap<String, String>;
+type SshPrivateKeys = BTreeMap<String, String>;
 
 /// The connection details for the stores of `choice`, and the encrypted SSH login keys. Without the kit's `passphrase`,
 /// the keys of the previous kit are reused. Anything missing is added to `left_out`.
-pub fn gather(
+pub fn collect(
     choice: &RepositoryChoice,
     passphrase: Option<&SecretText>,
-    before: Option<&Archive>,
+    before: Option<&KitArchive>,
     left_out: &mut Vec<String>,
-) -> (Vec<Way>, Option<Vec<u8>>) {
-    let (mut ways, mut keys) = (Vec::new(), Keys::new());
+) -> (Vec<StoreConnection>, Option<Vec<u8>>) {
+    let (mut connections, mut keys) = (Vec::new(), SshPrivateKeys::new());
     for url in choice.urls() {
-        let mut way = Way { url: url.to_owned(), ..Way::default() };
-        match place::parse(url) {
-            Ok(Place::Directory(path)) => way.mounted = mounted(&path),
-            Ok(Place::Ssh(address)) => {
-                way.servers = servers(&address, &choice.tuning.ssh);
-                let accepted = accepted_keys(&address, &choice.tuning.ssh);
+        let mut connection = StoreConnection { url: url.to_owned(), ..StoreConnection::default() };
+        match location::parse(url) {
+            Ok(StoreLocation::Directory(path)) => connection.mounted = describe_mount(&path),
+            Ok(StoreLocation::Ssh(address)) => {
+                connection.servers = servers(&address, &choice.store_options.ssh);
+                let accepted = accepted_keys(&address, &choice.store_options.ssh);
                 let location = address.location();
-                if way.servers.is_empty() || way.servers.iter().any(|server| server.host_keys.is_empty()) {
+                if connection.servers.is_empty()
+                    || connection.servers.iter().any(|server| server.host_keys.is_empty())
+                {
                     left_out.push(format!("the host key for {location}: it is not in known_hosts"));
                 }
                 if accepted.is_empty() {
@@ -62,16 +64,20 @@ pub fn gather(
                          or a password; name one with ?identity=FILE, and run this again"
                     ));
                 }
-                way.login_keys = accepted.keys().cloned().collect();
+                connection.login_keys = accepted.keys().cloned().collect();
                 keys.extend(accepted);
             }
-            Ok(Place::S3(options)) => {
-                way.certificates = certificates::private(&choice.tuning.complete(*options))
+            Ok(StoreLocation::S3(options)) => {
+                connection.certificates =
+                    certificates::custom_ca_pem(&choice.store_options.apply_to(*options))
             }
             Err(_) => {}
         }
-        ways.extend(
-            (way.mounted.is_some() || !way.certificates.is_empty() || !way.servers.is_empty()).then_some(way),
+        connections.extend(
+            (connection.mounted.is_some()
+                || !connection.certificates.is_empty()
+                || !connection.servers.is_empty())
+            .then_some(connection),
         );
     }
     let sealed = match passphrase {
@@ -79,35 +85,43 @@ pub fn gather(
         Some(passphrase) => seal(&keys, passphrase)
             .map_err(|failure| left_out.push(format!("the SSH keys: {}", failure.message())))
             .ok(),
-        None => keep(&mut ways, before, left_out),
+        None => reuse_keys(&mut connections, before, left_out),
     };
-    (ways, sealed)
+    (connections, sealed)
 }
 
-fn seal(keys: &Keys, passphrase: &SecretText) -> Result<Vec<u8>, Failure> {
+fn seal(keys: &SshPrivateKeys, passphrase: &SecretText) -> Result<Vec<u8>, Failure> {
     // These types can always be serialised.
     let text = Zeroizing::new(serde_json::to_vec(keys).unwrap_or_default());
     Ok(SlotRecipient::passphrase(passphrase.clone(), WORK_FACTOR_DEFAULT)?.seal_slot(&text, &prompts())?)
 }
 
 /// Returns the previous kit's encrypted keys, and drops all other keys from the connection details.
-fn keep(ways: &mut [Way], before: Option<&Archive>, left_out: &mut Vec<String>) -> Option<Vec<u8>> {
-    let old_ways = before.iter().flat_map(|before| &before.manifest.ways);
-    let kept: Vec<&String> = old_ways.flat_map(|way| &way.login_keys).collect();
-    for way in ways.iter_mut().filter(|way| !way.login_keys.iter().all(|key| kept.contains(&key))) {
-        way.login_keys.retain(|key| kept.contains(&key));
+fn reuse_keys(
+    connections: &mut [StoreConnection],
+    before: Option<&KitArchive>,
+    left_out: &mut Vec<String>,
+) -> Option<Vec<u8>> {
+    let old_connections = before.iter().flat_map(|before| &before.manifest.ways);
+    let kept: Vec<&String> = old_connections.flat_map(|connection| &connection.login_keys).collect();
+    for connection in connections
+        .iter_mut()
+        .filter(|connection| !connection.login_keys.iter().all(|key| kept.contains(&key)))
+    {
+        connection.login_keys.retain(|key| kept.contains(&key));
         left_out.push(format!(
             "the current SSH key for {}; to add it, give the kit a new key with --new-passphrase or --shares",
-            way.url
+            connection.url
         ));
     }
     before?.ssh_keys.clone()
 }
 
 /// What is mounted at `directory`, unless it lies on the root file system.
-fn mounted(directory: &Path) -> Option<String> {
-    let mounts = Mounts::of_system().ok()?;
-    let mount = mounts.of(&directory.canonicalize().ok()?).filter(|mount| mount.point != Path::new("/"))?;
+fn describe_mount(directory: &Path) -> Option<String> {
+    let mounts = MountTable::read().ok()?;
+    let mount =
+        mounts.containing(&directory.canonicalize().ok()?).filter(|mount| mount.point != Path::new("/"))?;
     let mut text = format!("{} ({}", mount.source, mount.kind);
     // A disk has another device name on another machine.
     let device = Path::new(&mount.source).canonicalize().ok();
@@ -123,15 +137,15 @@ fn mounted(directory: &Path) -> Option<String> {
     Some(format!("{text}) on {}", mount.point.display()))
 }
 
-fn run(program: &str, words: impl IntoIterator<Item = impl Into<OsString>>) -> Option<Finished> {
+fn run(program: &str, words: impl IntoIterator<Item = impl Into<OsString>>) -> Option<CommandOutput> {
     let quiet = Invocation::new(program, words)
         .variable("SSH_ASKPASS_REQUIRE", "force")
         .variable("SSH_ASKPASS", "false");
-    quiet.without_secrets().within(TIME_LIMIT).run(Input::Nothing, None).ok()
+    quiet.without_secrets().with_timeout(TIME_LIMIT).run(ChildInput::Nothing, None).ok()
 }
 
 /// The server of `address`, and the jump hosts before it.
-fn servers(address: &SshAddress, tuning: &SshTuning) -> Vec<Server> {
+fn servers(address: &SshAddress, tuning: &SshOptions) -> Vec<SshServer> {
     let saved =
         tuning.logins.as_ref().map(|logins| saved_login(logins, address)).filter(|file| file.exists());
     let ssh_config = saved.or_else(|| address.ssh_config.clone());
@@ -151,7 +165,7 @@ fn servers(address: &SshAddress, tuning: &SshTuning) -> Vec<Server> {
     found
 }
 
-fn resolve(address: &SshAddress, tuning: &SshTuning) -> Option<Server> {
+fn resolve(address: &SshAddress, tuning: &SshOptions) -> Option<SshServer> {
     let mut words = command::login_options(address, tuning);
     words.extend(["-G", "--", address.host.as_str()].map(OsString::from));
     let text = run(PROGRAM, words)?.text();
@@ -165,10 +179,10 @@ fn resolve(address: &SshAddress, tuning: &SshTuning) -> Option<Server> {
     let look_up = |file: &str| run("ssh-keygen", ["-F", alias.unwrap_or(&own_name), "-f", file]);
     let names = alias.map_or(own_name.clone(), |alias| format!("{own_name},{alias}"));
     let mut host_keys: Vec<String> =
-        files.filter_map(look_up).flat_map(|found| renamed(&found.text(), &names)).collect();
+        files.filter_map(look_up).flat_map(|found| with_host_names(&found.text(), &names)).collect();
     if host_keys.is_empty() {
         // This machine logs in without checking the host key, so the kit has to trust the key that the server presents.
-        host_keys = renamed(
+        host_keys = with_host_names(
             &run("ssh-keyscan", ["-p", port, "--", host]).map(|it| it.text()).unwrap_or_default(),
             &names,
         );
@@ -176,7 +190,7 @@ fn resolve(address: &SshAddress, tuning: &SshTuning) -> Option<Server> {
     host_keys.sort();
     host_keys.dedup();
     let proxy = |name: &str| Some(format!("{name} {}", value(&name.to_lowercase())?));
-    Some(Server {
+    Some(SshServer {
         name: address.host.clone(),
         host: host.to_owned(),
         port: port.to_owned(),
@@ -187,7 +201,7 @@ fn resolve(address: &SshAddress, tuning: &SshTuning) -> Option<Server> {
 }
 
 /// Rewrites known_hosts `lines` to use `names` instead of patterns or hashes.
-fn renamed(lines: &str, names: &str) -> Vec<String> {
+fn with_host_names(lines: &str, names: &str) -> Vec<String> {
     let rename = |line: &str| match line.split_whitespace().collect::<Vec<_>>()[..] {
         ["@cert-authority", _, kind, key, ..] => Some(format!("@cert-authority {names} {kind} {key}")),
         [first, kind, key, ..] if !first.starts_with(['#', '@']) => Some(format!("{names} {kind} {key}")),
@@ -197,17 +211,17 @@ fn renamed(lines: &str, names: &str) -> Vec<String> {
 }
 
 /// The key files that the server accepts in a non-interactive login without an agent.
-fn accepted_keys(address: &SshAddress, tuning: &SshTuning) -> Keys {
+fn accepted_keys(address: &SshAddress, tuning: &SshOptions) -> SshPrivateKeys {
     let alone = ["-v", "-o", "ControlPath=none", "-o", "IdentityAgent=none"].map(OsString::from);
     let login = run(PROGRAM, alone.into_iter().chain(command::arguments(address, tuning, false)));
     // Some servers send no exit status, so ssh exits with status 255 even after a successful login.
     let login = login.filter(|login| {
-        matches!(login.ending, Ending::Exited(status) if status != 255)
+        matches!(login.exit, ExitReason::Exited(status) if status != 255)
             || login.stderr_tail.contains("Sending subsystem: sftp")
     });
     // ssh logs "Server accepts key: FILE TYPE SHA256:HASH".
-    let key = |said: &str| {
-        let (file, hash) = said.split_once(" SHA256:")?;
+    let key = |log_entry: &str| {
+        let (file, hash) = log_entry.split_once(" SHA256:")?;
         let text = String::from_utf8(read_bounded(Path::new(file.rsplit_once(' ')?.0), FILE_MAX_BYTES).ok()?)
             .ok()?;
         let hash: String =
@@ -224,29 +238,30 @@ fn accepted_keys(address: &SshAddress, tuning: &SshTuning) -> Keys {
 /// Saves the logins of the kit in `dir` below `~/.ssh/lifeboat`, where every later command finds them.
 pub fn install(
     dir: &Path,
-    manifest: &Manifest,
+    manifest: &KitManifest,
     passphrase: &SecretText,
     context: &Context,
 ) -> Result<(), Failure> {
-    let (Some(logins), Some(home)) = (context.tuning(None).ssh.logins, context.environment.path("HOME"))
+    let (Some(logins), Some(home)) =
+        (context.store_options(None).ssh.logins, context.environment.path("HOME"))
     else {
         return Ok(());
     };
     let keys = unseal(&dir.join(SSH_KEYS), passphrase)?;
-    for way in &manifest.ways {
-        let Some(Ok(address)) = SshAddress::parse(&way.url) else { continue };
+    for connection in &manifest.ways {
+        let Some(Ok(address)) = SshAddress::parse(&connection.url) else { continue };
         let config = saved_login(&logins, &address);
         let folder = config.parent().unwrap_or(&logins);
         create_private_dir(folder)?;
         let mut identities = Vec::new();
-        for (number, key) in way.login_keys.iter().filter_map(|name| keys.get(name)).enumerate() {
+        for (number, key) in connection.login_keys.iter().filter_map(|name| keys.get(name)).enumerate() {
             identities.push(folder.join(format!("key-{number}")));
             atomic_write(&identities[number], key.as_bytes())?;
         }
         // Any `IdentityFile` disables ssh's default keys, so list those too.
         identities.extend(["id_ed25519", "id_ecdsa", "id_rsa"].map(|name| home.join(".ssh").join(name)));
         let host_keys: Vec<&str> =
-            way.servers.iter().flat_map(|one| &one.host_keys).map(String::as_str).collect();
+            connection.servers.iter().flat_map(|one| &one.host_keys).map(String::as_str).collect();
         atomic_write(&folder.join("known_hosts"), (host_keys.join("\n") + "\n").as_bytes())?;
         let mut shared: String =
             identities.iter().map(|file| format!("    IdentityFile {}\n", quoted(file))).collect();
@@ -255,7 +270,7 @@ pub fn install(
             "    GlobalKnownHostsFile \"{}/known_hosts\" /etc/ssh/ssh_known_hosts\n",
             folder.display()
         );
-        atomic_write(&config, configuration(way, &address, &home, &shared).as_bytes())?;
+        atomic_write(&config, configuration(connection, &address, &home, &shared).as_bytes())?;
         context.output.note(&format!(
             "wrote the login for {} to {}",
             address.machine(),
@@ -266,13 +281,13 @@ pub fn install(
 }
 
 /// Generates an ssh configuration. ssh uses the first value of each setting, so the user's own file is included first.
-fn configuration(way: &Way, address: &SshAddress, home: &Path, shared: &str) -> String {
+fn configuration(connection: &StoreConnection, address: &SshAddress, home: &Path, shared: &str) -> String {
     let own = address.ssh_config.clone().unwrap_or_else(|| home.join(".ssh/config"));
     let mut text = format!(
         "# From a Lifeboat kit. Delete this directory once ssh gets there without it.\nInclude \"{}\"\n",
         own.display()
     );
-    for Server { name, host, port, user, proxy, .. } in &way.servers {
+    for SshServer { name, host, port, user, proxy, .. } in &connection.servers {
         let (host, proxy) = (host.replace('%', "%%"), proxy.as_deref().unwrap_or_default());
         text += &format!(
             "Host {name}\n    HostName {host}\n    Port {port}\n    User {user}\n    {proxy}\n{shared}"
@@ -284,9 +299,9 @@ fn configuration(way: &Way, address: &SshAddress, home: &Path, shared: &str) -> 
     text
 }
 
-fn unseal(file: &Path, passphrase: &SecretText) -> Result<Keys, Failure> {
+fn unseal(file: &Path, passphrase: &SecretText) -> Result<SshPrivateKeys, Failure> {
     if !file.exists() {
-        return Ok(Keys::new());
+        return Ok(SshPrivateKeys::new());
     }
     let opened =
         IdentitySet::passphrase(passphrase.clone()).open_slot(&read_bounded(file, FILE_MAX_BYTES)?)?;

@@ -9,24 +9,24 @@ use std::path::{Path, PathBuf};
 
 use context::Context;
 use context::exit::Failure;
-use context::scratch::Scratch;
+use context::scratch::ScratchDir;
 use engine::base::monitor::Interrupt;
 use engine::base::time::Timestamp;
 use engine::store::directory_of;
 use engine::sys::file::{atomic_write_with, create_private_dir};
-use engine::sys::mounts::Mounts;
-use engine::sys::quote::script as quoted;
+use engine::sys::mounts::MountTable;
+use engine::sys::quote::for_script as quoted;
 use engine::text::escape;
-use machine::capture::{network_in_brief, storage_in_brief};
-use machine::model::storage::content::Content;
+use machine::capture::{network_summary, storage_summary};
+use machine::model::storage::content::DeviceContent;
 use machine::parse::names::parse_os_release;
 use machine::programs::find_program;
-use recovery::boot_image::overlay::Overlay;
-use recovery::boot_image::{self, INITRD, KEPT, KERNEL, Maker, MediumError};
+use recovery::boot_image::overlay::InitrdOverlay;
+use recovery::boot_image::{self, BootImageError, INITRD, KERNEL, RESCUE_SYSTEM_DIR, RescueSystemBuilder};
 use serde::{Deserialize, Serialize};
 
-use crate::kit::ways::SSH_KEYS;
-use crate::kit::{Archive, CREDENTIALS, FOLDER, MANIFEST, Manifest, SITE};
+use crate::kit::connection::SSH_KEYS;
+use crate::kit::{CREDENTIALS, FOLDER, KitArchive, KitManifest, MANIFEST, SITE};
 
 const GUIDE: [&str; 4] = [
     ". /site\n",
@@ -40,7 +40,7 @@ const TOOLS: [&str; 7] =
 
 /// What an image was made from.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct ImageNote {
+pub struct BootImageRecord {
     /// The time of the kit in it.
     made: Timestamp,
     tools: BTreeSet<String>,
@@ -48,9 +48,9 @@ pub struct ImageNote {
     address: Option<String>,
 }
 
-impl ImageNote {
+impl BootImageRecord {
     /// Why the image is out of date, if it is. `made` is the time of the newest kit.
-    pub fn complaint(&self, made: Option<Timestamp>, interrupt: &Interrupt) -> Option<&'static str> {
+    pub fn outdated_reason(&self, made: Option<Timestamp>, interrupt: &Interrupt) -> Option<&'static str> {
         let has_moved = || {
             let now = fixed_addresses(interrupt);
             !now.is_empty() && self.address.as_ref().is_none_or(|then| !now.contains(then))
@@ -82,19 +82,19 @@ fn releases() -> String {
 }
 
 fn fixed_addresses(interrupt: &Interrupt) -> Vec<String> {
-    let network = network_in_brief(interrupt);
+    let network = network_summary(interrupt);
     network
         .uplink()
         .iter()
         .flat_map(|one| &one.addresses)
-        .filter(|one| one.is_fixed())
+        .filter(|one| one.is_static())
         .map(|one| one.with_prefix())
         .collect()
 }
 
 /// The programs needed to create the file systems in fstab and the devices below them.
 fn needed_tools(interrupt: &Interrupt) -> BTreeSet<String> {
-    let storage = storage_in_brief(interrupt);
+    let storage = storage_summary(interrupt);
     let root = storage.mounts.iter().filter(|mount| mount.target == "/").map(|mount| &mount.device);
     let mut keys: BTreeSet<&String> =
         storage.fstab.iter().map(|entry| &entry.device).chain(root).flatten().collect();
@@ -103,10 +103,10 @@ fn needed_tools(interrupt: &Interrupt) -> BTreeSet<String> {
         if keys.contains(&device.key) {
             keys.extend(&device.parents);
             tools.insert(match &device.content {
-                Some(Content::FileSystem(fs)) => format!("mkfs.{}", fs.fs_type),
-                Some(Content::Luks(_)) => "cryptsetup".into(),
-                Some(Content::PhysicalVolume(_)) => "lvcreate".into(),
-                Some(Content::RaidMember { .. }) => "mdadm".into(),
+                Some(DeviceContent::FileSystem(fs)) => format!("mkfs.{}", fs.fs_type),
+                Some(DeviceContent::Luks(_)) => "cryptsetup".into(),
+                Some(DeviceContent::PhysicalVolume(_)) => "lvcreate".into(),
+                Some(DeviceContent::RaidMember { .. }) => "mdadm".into(),
                 _ => continue,
             });
         }
@@ -115,17 +115,17 @@ fn needed_tools(interrupt: &Interrupt) -> BTreeSet<String> {
     tools
 }
 
-fn failure(error: MediumError) -> Failure {
+fn failure(error: BootImageError) -> Failure {
     Failure::of(error.kind(), &error)
 }
 
 /// An image that is about to be written.
-pub struct Image {
+pub struct KitImage {
     pub path: PathBuf,
-    maker: Maker,
+    maker: RescueSystemBuilder,
 }
 
-impl Image {
+impl KitImage {
     /// Checks the preconditions, before a key slot is created for the kit.
     pub fn prepare(archive: &Path, context: &Context) -> Result<Self, Failure> {
         let path = archive.with_extension("iso");
@@ -139,35 +139,36 @@ impl Image {
         let mut programs = Vec::from_iter(needed_tools(context.interrupt()?));
         programs.push("xorriso".into());
         programs.extend(Path::new("/sys/firmware/efi").exists().then(|| "mformat".into()));
-        Ok(Self { path, maker: Maker::find(&programs).map_err(failure)? })
+        Ok(Self { path, maker: RescueSystemBuilder::find(&programs).map_err(failure)? })
     }
 
-    pub fn write(&self, kit: &Archive, context: &Context) -> Result<ImageNote, Failure> {
+    pub fn write(&self, kit: &KitArchive, context: &Context) -> Result<BootImageRecord, Failure> {
         // It takes some hundred megabytes, and /tmp may be in memory.
         let place = context
             .environment
             .path("TMPDIR")
             .is_none()
             .then(|| format!("/var/tmp/lifeboat-medium-{}", std::process::id()).into());
-        let (scratch, interrupt) = (Scratch::create(place, "medium", context)?, context.interrupt()?);
+        let (scratch, interrupt) = (ScratchDir::create(place, "medium", context)?, context.interrupt()?);
         context
             .output
             .note(&format!("making a rescue system with the kernel {}", escape::text(&self.maker.release)));
-        self.maker.make(&scratch.path, interrupt).map_err(failure)?;
+        self.maker.build(&scratch.path, interrupt).map_err(failure)?;
         let made = scratch.path.join("image");
         for limit in boot_image::write_image(&scratch.path, &overlay(kit, interrupt), &made, interrupt)
             .map_err(failure)?
         {
             context.output.warning(&limit);
         }
-        create_private_dir(KEPT.as_ref())?;
-        let kept = [KERNEL, INITRD].map(|name| (scratch.path.join(name), Path::new(KEPT).join(name)));
+        create_private_dir(RESCUE_SYSTEM_DIR.as_ref())?;
+        let kept =
+            [KERNEL, INITRD].map(|name| (scratch.path.join(name), Path::new(RESCUE_SYSTEM_DIR).join(name)));
         for (from, to) in [(made, self.path.clone())].into_iter().chain(kept) {
             atomic_write_with(&to, |file| std::io::copy(&mut File::open(from)?, file).map(drop))?;
         }
         let tools =
             TOOLS.into_iter().filter(|tool| find_program(tool).is_some()).map(str::to_owned).collect();
-        Ok(ImageNote {
+        Ok(BootImageRecord {
             made: kit.manifest.made,
             tools,
             releases: releases(),
@@ -176,11 +177,11 @@ impl Image {
     }
 }
 
-fn overlay(kit: &Archive, interrupt: &Interrupt) -> Overlay {
-    let mut overlay = Overlay::default();
+fn overlay(kit: &KitArchive, interrupt: &Interrupt) -> InitrdOverlay {
+    let mut overlay = InitrdOverlay::default();
     overlay.file("task", include_str!("bootable/task.sh"));
     overlay.file("guide", GUIDE.concat());
-    overlay.file("site", site(&kit.manifest, interrupt));
+    overlay.file("site", site_script(&kit.manifest, interrupt));
     overlay.directory(&format!("root/{FOLDER}"));
     if kit.has_site {
         overlay.directory(&format!("root/{FOLDER}/{SITE}"));
@@ -195,8 +196,8 @@ fn overlay(kit: &Archive, interrupt: &Interrupt) -> Overlay {
 }
 
 /// Shell definitions for the boot scripts: this machine's network settings, and how to reach each store.
-fn site(manifest: &Manifest, interrupt: &Interrupt) -> String {
-    let network = network_in_brief(interrupt);
+fn site_script(manifest: &KitManifest, interrupt: &Interrupt) -> String {
+    let network = network_summary(interrupt);
     let layers = network.uplink().map(|uplink| network.stack_of(uplink)).unwrap_or_default();
     let setting = |kind: &str, name: &str| {
         layers.iter().find(|one| one.kind.as_deref() == Some(kind))?.settings.get(name).cloned()
@@ -215,17 +216,17 @@ fn site(manifest: &Manifest, interrupt: &Interrupt) -> String {
         ("vlan", setting("vlan", "id").unwrap_or_default()),
         ("bond", setting("bond", "mode").unwrap_or_default()),
     ];
-    let ways = Vec::from_iter(manifest.urls.iter().map(|url| way_to(url))).join(" || ");
+    let calls = Vec::from_iter(manifest.urls.iter().map(|url| locate_call(url))).join(" || ");
     variables.map(|(name, value)| format!("{name}={}\n", quoted(&value))).concat()
-        + &format!("find_repository() {{ {ways}; }}\n")
+        + &format!("find_repository() {{ {calls}; }}\n")
 }
 
 /// The call to the function in store.sh that locates the store at `url`.
-fn way_to(url: &str) -> String {
+fn locate_call(url: &str) -> String {
     let Some(directory) = directory_of(url) else { return format!("at_address {}", quoted(url)) };
     let (directory, mounts) =
-        (directory.canonicalize().unwrap_or(directory), Mounts::of_system().unwrap_or_default());
-    let Some(mount) = mounts.of(&directory) else { return format!("on_disk '' {}", quoted(url)) };
+        (directory.canonicalize().unwrap_or(directory), MountTable::read().unwrap_or_default());
+    let Some(mount) = mounts.containing(&directory) else { return format!("on_disk '' {}", quoted(url)) };
     let below = |top: &Path| {
         quoted(&top.join(directory.strip_prefix(&mount.point).unwrap_or(&directory)).to_string_lossy())
     };

@@ -5,11 +5,11 @@ use std::io::{self, Write};
 use std::os::unix::fs::FileTypeExt as _;
 use std::path::{Path, PathBuf};
 
-use context::choosing::own_host;
 use context::exit::Failure;
 use context::opening::{self, prompts};
 use context::published::{RUNBOOKS, SiteFiles};
 use context::rotation;
+use context::selection::own_host;
 use context::{Context, RepositoryChoice};
 use engine::base::role::Role;
 use engine::base::secret::SecretText;
@@ -18,7 +18,7 @@ use engine::crypto::recipients::{SlotRecipient, WORK_FACTOR_DEFAULT};
 use engine::repo::keys::slots::list_slots;
 use engine::repo::open::Repository;
 use engine::store::directory_of;
-use engine::store::place::{self, AccessKey};
+use engine::store::location::{self, AccessKey};
 use engine::sys::clock::SystemClock;
 use engine::sys::error::SysError;
 use engine::sys::file::{atomic_write, atomic_write_with, create_private_dir};
@@ -26,15 +26,15 @@ use engine::text::escape;
 use recovery::drill::tool_less::RESTORE_SCRIPT;
 use tar::Header;
 
-use crate::kit::bootable::Image;
-use crate::kit::key::{KeyArgs, KitKey, of_repository};
-use crate::kit::note::{AccessNote, access_ids};
-use crate::kit::programs::{self, Programs};
+use crate::kit::bootable::KitImage;
+use crate::kit::connection::SSH_KEYS;
+use crate::kit::key::{KitKey, KitKeyArgs, repository_passphrase};
+use crate::kit::programs::{self, ForeignExecutables};
+use crate::kit::record::{AccessKeyRecord, access_ids};
 use crate::kit::test;
-use crate::kit::ways::SSH_KEYS;
 use crate::kit::{
-    Archive, CREDENTIALS, FOLDER, MANIFEST, Manifest, Note, PASSPHRASE, PROGRAM, SCHEMA, SITE, access,
-    not_covered, page,
+    CREDENTIALS, FOLDER, KitArchive, KitManifest, KitRecord, MANIFEST, PASSPHRASE, PROGRAM, SCHEMA, SITE,
+    access, not_covered, page,
 };
 
 /// This program, even if its file was replaced since it started.
@@ -42,55 +42,57 @@ const OWN_PROGRAM: &str = "/proc/self/exe";
 
 /// The options of `lifeboat kit create`, whose help explains them.
 #[derive(Clone, Debug)]
-pub struct Request {
+pub struct KitCreateRequest {
     pub output: Option<PathBuf>,
     pub print: bool,
     pub bootable: bool,
     pub test: bool,
     pub program: Vec<PathBuf>,
-    pub key: KeyArgs,
+    pub key: KitKeyArgs,
 }
 
-pub struct Created {
+pub struct CreatedKit {
     pub archive: PathBuf,
     pub page: Option<PathBuf>,
     pub image: Option<PathBuf>,
     /// What somebody who finds the kit can do with it.
     pub risk: String,
     pub left_out: Vec<String>,
-    pub manifest: Manifest,
+    pub manifest: KitManifest,
 }
 
-pub fn create(request: &Request, context: &Context) -> Result<Created, Failure> {
+pub fn create(request: &KitCreateRequest, context: &Context) -> Result<CreatedKit, Failure> {
     let host = own_host(context)?;
     let mut choice = context.repository(None)?;
     let path = archive_path(request, &host, &choice, context)?;
-    let mut before = Archive::read(&path)?;
-    let image = request.bootable.then(|| Image::prepare(&path, context)).transpose()?;
-    let earlier_image = before.as_ref().and_then(|before| Note::of(&before.manifest, context)?.image);
+    let mut previous = KitArchive::read(&path)?;
+    let image = request.bootable.then(|| KitImage::prepare(&path, context)).transpose()?;
+    let earlier_image =
+        previous.as_ref().and_then(|previous| KitRecord::of(&previous.manifest, context)?.image);
     // A new passphrase gives the kit's key another slot.
-    if let Some(before) = &mut before
-        && let Some(note) = Note::of(&before.manifest, context)
+    if let Some(previous) = &mut previous
+        && let Some(note) = KitRecord::of(&previous.manifest, context)
     {
-        before.manifest.slot = note.slot;
+        previous.manifest.slot = note.slot;
     }
     expect_free_page(request, &path.with_extension("html"))?;
-    let programs = programs::gather(&request.program, before.as_ref().map(|_| path.as_path()))?;
-    let typed = of_repository(&mut choice)?;
-    let repository = opening::chosen(context, &choice, Role::Restorer)?;
-    repository.keyring().need(Role::Restorer, "making a kit")?;
-    expect_own(&path, before.as_ref(), &repository.config().fingerprint().to_string())?;
+    let programs = programs::gather(&request.program, previous.as_ref().map(|_| path.as_path()))?;
+    let typed = repository_passphrase(&mut choice)?;
+    let repository = opening::open_choice(context, &choice, Role::Restorer)?;
+    repository.keyring().require_role(Role::Restorer, "making a kit")?;
+    ensure_same_repository(&path, previous.as_ref(), &repository.config().fingerprint().to_string())?;
     let mut left_out = Vec::new();
-    let site = site(&repository, &choice, context, &mut left_out)?;
-    let key = KitKey::make(&request.key, before.as_ref(), typed, &repository)?;
+    let site = publish_site_files(&repository, &choice, context, &mut left_out)?;
+    let key = KitKey::make(&request.key, previous.as_ref(), typed, &repository)?;
     if request.bootable && key.is_inside {
         let failure = Failure::usage("a kit that boots cannot have its key inside")
             .hint("use --new-passphrase or --shares");
-        return Err(key.take_back(&repository, failure));
+        return Err(key.roll_back(&repository, failure));
     }
     expect_no_shares(request, &key, &path.with_extension("html"))?;
-    let (ways, ssh_keys) = access::gather(&choice, key.passphrase.as_ref(), before.as_ref(), &mut left_out);
-    let manifest = Manifest {
+    let (ways, ssh_keys) =
+        access::collect(&choice, key.passphrase.as_ref(), previous.as_ref(), &mut left_out);
+    let manifest = KitManifest {
         schema: SCHEMA.into(),
         made: context.clock.now(),
         host,
@@ -106,25 +108,31 @@ pub fn create(request: &Request, context: &Context) -> Result<Created, Failure> 
             .collect(),
     };
     let access = match &key.passphrase {
-        Some(_) => access_ids(&choice, repository.client()).map(|ids| AccessNote {
+        Some(_) => access_ids(&choice, repository.client()).map(|ids| AccessKeyRecord {
             ids,
             were_used: false,
             are_given_up: false,
         }),
-        None => before.as_ref().and_then(|before| Note::of(&before.manifest, context)?.access),
+        None => previous.as_ref().and_then(|previous| KitRecord::of(&previous.manifest, context)?.access),
     };
-    let sealed = credentials(&choice, &key, before, &repository, &mut left_out, context);
+    let sealed = credentials(&choice, &key, previous, &repository, &mut left_out, context);
     let written = sealed.and_then(|credentials| {
         let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-        let contents =
-            Contents { manifest: &manifest, key: &key, site: site.as_ref(), credentials, ssh_keys, programs };
+        let contents = KitContents {
+            manifest: &manifest,
+            key: &key,
+            site: site.as_ref(),
+            credentials,
+            ssh_keys,
+            programs,
+        };
         let sheets = page::page(&manifest, &name, &key, context);
         contents.write(&path, &page::without_shares(&manifest, &name, &key, context).html())?;
         // Regenerate an existing page, which is now stale, unless it holds the only copy of the shares.
-        let is_old = manifest.sharing.is_none() && page::is_at(&path.with_extension("html"));
+        let is_old = manifest.sharing.is_none() && page::is_kit_page(&path.with_extension("html"));
         Ok((request.print || !key.shares.is_empty() || is_old).then_some(sheets))
     });
-    let sheets = written.map_err(|failure| key.take_back(&repository, failure))?;
+    let sheets = written.map_err(|failure| key.roll_back(&repository, failure))?;
     let page = match sheets {
         Some(sheets) => {
             let page = path.with_extension("html");
@@ -134,7 +142,7 @@ pub fn create(request: &Request, context: &Context) -> Result<Created, Failure> 
         None => None,
     };
     let title = choice.title();
-    let note = Note {
+    let note = KitRecord {
         archive: path.clone(),
         digest: site.map(|site| site.digest(&title)),
         repository: title,
@@ -142,7 +150,7 @@ pub fn create(request: &Request, context: &Context) -> Result<Created, Failure> 
         slot: key.slot.clone(),
         has_lost_key: false,
         made: Some(manifest.made),
-        is_bound: Archive::read(&path)?.map(|kit| kit.is_bound()),
+        is_bound: KitArchive::read(&path)?.map(|kit| kit.is_passphrase_bound()),
         has_failed: false,
         lacks_files: false,
         access,
@@ -156,18 +164,18 @@ pub fn create(request: &Request, context: &Context) -> Result<Created, Failure> 
     match &key.passphrase {
         _ if !request.test || !left_out.is_empty() => {}
         Some(passphrase) => {
-            if let Err(failure) = test::opens_alone(&path, passphrase, context) {
-                note.failed(context);
+            if let Err(failure) = test::test_open(&path, passphrase, context) {
+                note.record_failure(context);
                 left_out.push(format!("something that this machine supplies; {}", failure.message()));
             }
         }
         None => context.output.note("The renewed kit has not been tried, because that takes its passphrase."),
     }
-    if let Some((image, kit)) = image.as_ref().zip(Archive::read(&path)?) {
+    if let Some((image, kit)) = image.as_ref().zip(KitArchive::read(&path)?) {
         let image = Some(image.write(&kit, context)?);
-        Note { image, ..Note::of(&manifest, context).unwrap_or(note) }.save(context)?;
+        KitRecord { image, ..KitRecord::of(&manifest, context).unwrap_or(note) }.save(context)?;
     }
-    Ok(Created {
+    Ok(CreatedKit {
         archive: path,
         page,
         image: image.map(|image| image.path),
@@ -178,7 +186,7 @@ pub fn create(request: &Request, context: &Context) -> Result<Created, Failure> 
 }
 
 fn archive_path(
-    request: &Request,
+    request: &KitCreateRequest,
     host: &str,
     choice: &RepositoryChoice,
     context: &Context,
@@ -194,14 +202,14 @@ fn archive_path(
             path.with_extension("tar")
         }
         Some(path) => path,
-        None => usual_name(host, choice, context)?,
+        None => default_name(host, choice, context)?,
     };
     Ok(std::path::absolute(&path).map_err(|error| SysError::at("find", &path, error))?)
 }
 
 /// The archive's default name. With several repositories, it includes the repository's name, except for the default
 /// one.
-fn usual_name(host: &str, choice: &RepositoryChoice, context: &Context) -> Result<PathBuf, Failure> {
+fn default_name(host: &str, choice: &RepositoryChoice, context: &Context) -> Result<PathBuf, Failure> {
     let settings = context.settings()?;
     let is_usual = settings.repository.len() < 2 || settings.defaults.repository == choice.name;
     let name = choice.name.as_ref().filter(|_| !is_usual).map(|name| format!("-{}", name.replace('/', "_")));
@@ -209,9 +217,15 @@ fn usual_name(host: &str, choice: &RepositoryChoice, context: &Context) -> Resul
 }
 
 /// Refuses to overwrite the archive or the page of another repository's kit, which may be its only key.
-fn expect_own(path: &Path, before: Option<&Archive>, fingerprint: &str) -> Result<(), Failure> {
-    let archive = before.filter(|before| before.manifest.fingerprint != fingerprint).map(|_| path.to_owned());
-    let page = Some(path.with_extension("html")).filter(|page| page::is_of_another(page, fingerprint));
+fn ensure_same_repository(
+    path: &Path,
+    previous: Option<&KitArchive>,
+    fingerprint: &str,
+) -> Result<(), Failure> {
+    let archive =
+        previous.filter(|previous| previous.manifest.fingerprint != fingerprint).map(|_| path.to_owned());
+    let page =
+        Some(path.with_extension("html")).filter(|page| page::is_for_other_repository(page, fingerprint));
     let files: Vec<PathBuf> = archive.into_iter().chain(page).collect();
     let Some(first) = files.first() else { return Ok(()) };
     let word = |path: &Path| escape::shell(&path.to_string_lossy());
@@ -226,8 +240,8 @@ fn expect_own(path: &Path, before: Option<&Archive>, fingerprint: &str) -> Resul
 }
 
 /// Refuses to overwrite a file that is not a kit's printable page.
-fn expect_free_page(request: &Request, path: &Path) -> Result<(), Failure> {
-    if (request.print || request.key.shares.is_some()) && path.exists() && !page::is_at(path) {
+fn expect_free_page(request: &KitCreateRequest, path: &Path) -> Result<(), Failure> {
+    if (request.print || request.key.shares.is_some()) && path.exists() && !page::is_kit_page(path) {
         return Err(Failure::usage(format!("{} exists, and is not the page of a kit", escape::path(path)))
             .hint("move it away, or give the kit another name; nothing was changed"));
     }
@@ -235,7 +249,7 @@ fn expect_free_page(request: &Request, path: &Path) -> Result<(), Failure> {
 }
 
 /// Refuses to overwrite the page of a kit that keeps its shares, because they cannot be printed again.
-fn expect_no_shares(request: &Request, key: &KitKey, page: &Path) -> Result<(), Failure> {
+fn expect_no_shares(request: &KitCreateRequest, key: &KitKey, page: &Path) -> Result<(), Failure> {
     if request.print && key.sharing.is_some() && key.shares.is_empty() && page.exists() {
         return Err(Failure::usage(format!("{} may hold the only copy of the shares", escape::path(page)))
             .hint("print the page and delete the file, or leave out --print; the kit was not changed"));
@@ -245,7 +259,7 @@ fn expect_no_shares(request: &Request, key: &KitKey, page: &Path) -> Result<(), 
 
 /// Warns about jobs that this kit does not cover, and about earlier kits whose keys still work.
 fn warn(
-    manifest: &Manifest,
+    manifest: &KitManifest,
     has_new_key: bool,
     repository: &Repository,
     context: &Context,
@@ -266,7 +280,7 @@ fn warn(
 }
 
 /// Publishes and returns the configuration and its related files; `None` without a configuration file.
-fn site(
+fn publish_site_files(
     repository: &Repository,
     choice: &RepositoryChoice,
     context: &Context,
@@ -277,7 +291,7 @@ fn site(
     };
     let files = SiteFiles::read(&path, context)?;
     files.publish(repository)?;
-    files.remember(&choice.title(), context)?;
+    files.record_published(&choice.title(), context)?;
     left_out.extend(files.left_out.iter().cloned());
     Ok(Some(files))
 }
@@ -294,15 +308,15 @@ fn absolute(url: &str) -> String {
 fn credentials(
     choice: &RepositoryChoice,
     key: &KitKey,
-    before: Option<Archive>,
+    previous: Option<KitArchive>,
     repository: &Repository,
     left_out: &mut Vec<String>,
     context: &Context,
 ) -> Result<Option<Vec<u8>>, Failure> {
-    let kept = before.and_then(|before| before.credentials).filter(|_| key.passphrase.is_none());
+    let kept = previous.and_then(|previous| previous.credentials).filter(|_| key.passphrase.is_none());
     let mut text = String::new();
     for url in choice.urls() {
-        let needed = place::parse(url)?.access_key(&choice.tuning, repository.client())?;
+        let needed = location::parse(url)?.access_key(&choice.store_options, repository.client())?;
         let Some(AccessKey { location, profile, lines }) = needed else { continue };
         match lines {
             Some(_) if text.contains(&profile) => {}
@@ -345,16 +359,16 @@ fn receipt(directory: &Path, sealed: &[u8], text: &SecretText) -> PathBuf {
     directory.join(hash.to_hex().as_str())
 }
 
-struct Contents<'a> {
-    manifest: &'a Manifest,
+struct KitContents<'a> {
+    manifest: &'a KitManifest,
     key: &'a KitKey,
     site: Option<&'a SiteFiles>,
     credentials: Option<Vec<u8>>,
     ssh_keys: Option<Vec<u8>>,
-    programs: Programs,
+    programs: ForeignExecutables,
 }
 
-impl Contents<'_> {
+impl KitContents<'_> {
     fn write(&self, path: &Path, page: &str) -> Result<(), Failure> {
         Ok(atomic_write_with(path, |file| {
             let mut archive = tar::Builder::new(io::BufWriter::new(file));

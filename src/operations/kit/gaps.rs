@@ -4,52 +4,52 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use config::external::{SecretPurpose, describe, external_dependencies};
 use config::model::Settings;
-use config::needs::{Purpose, describe, needs};
 use context::published::RUNBOOKS;
 use engine::repo::layout::host_for_key;
 use engine::text::escape;
 use serde::{Deserialize, Serialize};
 
-use crate::kit::Manifest;
+use crate::kit::KitManifest;
 
 /// A host and a job of which the repository has a snapshot.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Series {
+pub struct BackedUpJob {
     pub host: String,
     pub job: Option<String>,
 }
 
 /// Something that a new machine cannot do with the kit alone. The data can still be restored.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Limit {
+pub struct KitLimitation {
     /// `notify`, `database` or `configuration`.
     pub kind: String,
     pub text: String,
 }
 
 /// The limitations of a kit that has this configuration.
-pub fn limits(settings: &Settings) -> Vec<Limit> {
+pub fn limitations(settings: &Settings) -> Vec<KitLimitation> {
     let limit = |(source, purpose)| {
         let (kind, what) = match purpose {
-            Purpose::Channel(name) => ("notify", format!("notify through the channel {name}")),
-            Purpose::Database { name, job } => {
+            SecretPurpose::Channel(name) => ("notify", format!("notify through the channel {name}")),
+            SecretPurpose::Database { name, job } => {
                 ("database", format!("log in to the database {name} of job {job}"))
             }
             // The kit has a key of its own, and exclude files matter only for later backups.
-            Purpose::Repository(_) | Purpose::Excludes { .. } => return None,
+            SecretPurpose::Repository(_) | SecretPurpose::Excludes { .. } => return None,
         };
-        Some(Limit { kind: kind.into(), text: format!("{what}: it lacks {}", describe(&source)?) })
+        Some(KitLimitation { kind: kind.into(), text: format!("{what}: it lacks {}", describe(&source)?) })
     };
-    needs(settings).into_iter().filter_map(limit).collect()
+    external_dependencies(settings).into_iter().filter_map(limit).collect()
 }
 
 /// The jobs of `settings`, as (host, job), that use the kit's repository but have no backup there. `own` is the host
 /// whose configuration it is.
-pub fn unsaved(
-    kit: &Manifest,
+pub fn jobs_without_backup(
+    kit: &KitManifest,
     (own, settings): (&str, &Settings),
-    saved: &[Series],
+    saved: &[BackedUpJob],
 ) -> Vec<(String, String)> {
     let mut unsaved = Vec::new();
     for (name, job) in &settings.job {
@@ -57,11 +57,12 @@ pub fn unsaved(
         let host = job.host.as_deref().unwrap_or(own);
         // Hosts may share a configuration and run only some of its jobs, but all run the scheduled ones.
         let may_be_shared = job.schedule.is_none() && job.host.is_none();
-        let is_its = |one: &Series| {
+        let is_its = |one: &BackedUpJob| {
             one.job.as_ref() == Some(name) && (may_be_shared || host_for_key(&one.host) == host_for_key(host))
         };
         // A job without a configured repository gets it from an option or a variable, as this host's kit did.
-        let is_in_kit = repository.map_or(host_for_key(own) == host_for_key(&kit.host), |one| kit.opens(one));
+        let is_in_kit =
+            repository.map_or(host_for_key(own) == host_for_key(&kit.host), |one| kit.is_for(one));
         if is_in_kit && !saved.iter().any(is_its) {
             unsaved.push((host.to_owned(), name.clone()));
         }
@@ -70,7 +71,7 @@ pub fn unsaved(
 }
 
 /// A message for each file in the kit's `site` directory that opening the kit did not restore.
-pub fn not_back(site: &Path, written: &[PathBuf]) -> Vec<String> {
+pub fn unrestored_files(site: &Path, written: &[PathBuf]) -> Vec<String> {
     let names: BTreeSet<_> = written.iter().filter_map(|path| path.file_name()).collect();
     let dirs = [site.to_owned(), site.join(RUNBOOKS)];
     let files = dirs.iter().flat_map(|dir| fs::read_dir(dir).into_iter().flatten().flatten());

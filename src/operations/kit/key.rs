@@ -9,18 +9,18 @@ use context::secrets::{PassphraseSource, ask_new};
 use context::{Context, RepositoryChoice};
 use engine::base::error_kind::ErrorKind;
 use engine::base::role::Role;
-use engine::base::saved;
 use engine::base::secret::SecretText;
+use engine::base::text_decode;
 use engine::base::time::Clock as _;
 use engine::crypto::recipients::{SlotRecipient, WORK_FACTOR_DEFAULT};
-use engine::crypto::shares::{SHARES_MAX, ShareError, TypedShare, combine, generate_shares};
+use engine::crypto::shares::{KeyShare, SHARES_MAX, ShareError, combine, generate_shares};
 use engine::repo::keys::certificate::ANY_HOST;
 use engine::repo::keys::slots::{NewSlot, create_slot, list_slots, remove_slot};
 use engine::repo::open::Repository;
 use engine::sys::clock::SystemClock;
 use engine::sys::file::read_text;
 
-use crate::kit::{Archive, FILE_MAX_BYTES, PASSPHRASE, Sharing};
+use crate::kit::{FILE_MAX_BYTES, KitArchive, PASSPHRASE, ShareThreshold};
 
 /// The number of letters and digits in a share.
 const SHARE_LEN: usize = 48;
@@ -34,7 +34,7 @@ pub struct KitKey {
     pub is_new: bool,
     /// True if the archive contains the passphrase.
     pub is_inside: bool,
-    pub sharing: Option<Sharing>,
+    pub sharing: Option<ShareThreshold>,
     /// The shares to print; empty if they were printed for an earlier kit.
     pub shares: Vec<SecretText>,
 }
@@ -43,8 +43,8 @@ impl KitKey {
     /// Picks the key, in order of preference: as requested by `args`, from the kit being updated, the `typed`
     /// passphrase, or a new passphrase.
     pub fn make(
-        args: &KeyArgs,
-        before: Option<&Archive>,
+        args: &KitKeyArgs,
+        before: Option<&KitArchive>,
         typed: Option<SecretText>,
         repository: &Repository,
     ) -> Result<Self, Failure> {
@@ -60,14 +60,14 @@ impl KitKey {
             return new(passphrase);
         }
         let slots = list_slots(repository.client())?;
-        let is_there = |before: &&Archive| slots.iter().any(|slot| slot.name == before.manifest.slot);
+        let is_there = |before: &&KitArchive| slots.iter().any(|slot| slot.name == before.manifest.slot);
         let old = |slot: &str| Self { slot: slot.to_owned(), ..Self::default() };
         match (before.filter(is_there), typed) {
             (Some(before), typed) => Ok(Self {
                 passphrase: before
                     .passphrase
                     .as_deref()
-                    .and_then(|bytes| saved::secret(bytes).ok())
+                    .and_then(|bytes| text_decode::secret(bytes).ok())
                     .or(typed.filter(|_| repository.keyring().origin() == before.manifest.slot)),
                 is_inside: before.passphrase.is_some(),
                 sharing: before.manifest.sharing,
@@ -96,7 +96,7 @@ impl KitKey {
     }
 
     /// Removes the newly added slot after creating the kit has failed.
-    pub fn take_back(&self, repository: &Repository, failure: Failure) -> Failure {
+    pub fn roll_back(&self, repository: &Repository, failure: Failure) -> Failure {
         if !self.is_new {
             return failure;
         }
@@ -108,7 +108,7 @@ impl KitKey {
 }
 
 /// The repository's passphrase, unless identity files are given. Cached in `choice` to prompt only once.
-pub fn of_repository(choice: &mut RepositoryChoice) -> Result<Option<SecretText>, Failure> {
+pub fn repository_passphrase(choice: &mut RepositoryChoice) -> Result<Option<SecretText>, Failure> {
     if !choice.identity_files.is_empty() {
         return Ok(None);
     }
@@ -119,9 +119,9 @@ pub fn of_repository(choice: &mut RepositoryChoice) -> Result<Option<SecretText>
 }
 
 /// The passphrase of the kit unpacked in `dir`, taken from the options, the kit, shares or the terminal.
-pub fn of_kit(
+pub fn kit_passphrase(
     dir: &Path,
-    sharing: Option<Sharing>,
+    sharing: Option<ShareThreshold>,
     shares_file: Option<&Path>,
     context: &Context,
 ) -> Result<SecretText, Failure> {
@@ -138,7 +138,7 @@ pub fn of_kit(
         (None, Some(sharing)) => ask_shares(sharing.needed, Vec::new(), context),
         (None, None) => {
             let typed = PassphraseSource::Terminal.read("Passphrase of the kit, or a share: ")?;
-            match TypedShare::parse(typed.expose()) {
+            match KeyShare::parse(typed.expose()) {
                 Ok(share) => ask_shares(share.needed, vec![share], context),
                 Err(_) => Ok(typed),
             }
@@ -147,12 +147,12 @@ pub fn of_kit(
 }
 
 /// Parses a file of shares. Each starts on a new line and may wrap onto the next, as on the printed page.
-fn shares_in(text: &str) -> Result<Vec<TypedShare>, Failure> {
-    let mut lines = saved::entries(text).map(|(number, line)| (line, number));
+fn shares_in(text: &str) -> Result<Vec<KeyShare>, Failure> {
+    let mut lines = text_decode::entries(text).map(|(number, line)| (line, number));
     let mut shares = Vec::new();
     while let Some((line, number)) = lines.next() {
-        let share = TypedShare::parse(line)
-            .or_else(|error| TypedShare::parse(&[line, lines.next().ok_or(error)?.0].concat()));
+        let share = KeyShare::parse(line)
+            .or_else(|error| KeyShare::parse(&[line, lines.next().ok_or(error)?.0].concat()));
         shares.push(share.map_err(|error| refused(error).context(format!("the share from line {number}")))?);
     }
     Ok(shares)
@@ -163,7 +163,7 @@ fn refused(error: ShareError) -> Failure {
 }
 
 /// Explains why `typed` was refused. The page prints a share on two lines, so one may have been left out.
-fn why_not(typed: &str, error: &ShareError) -> String {
+fn explain_share_error(typed: &str, error: &ShareError) -> String {
     match typed.chars().filter(char::is_ascii_alphanumeric).count() {
         count @ ..SHARE_LEN => format!(
             "this share is incomplete: it has {count} of {SHARE_LEN} characters; type both lines as one"
@@ -173,17 +173,17 @@ fn why_not(typed: &str, error: &ShareError) -> String {
 }
 
 /// Prompts for each share in turn, asking again after a typo.
-fn ask_shares(needed: u8, mut shares: Vec<TypedShare>, context: &Context) -> Result<SecretText, Failure> {
+fn ask_shares(needed: u8, mut shares: Vec<KeyShare>, context: &Context) -> Result<SecretText, Failure> {
     while shares.len() < usize::from(needed) {
         let prompt = format!("Share {} of {needed}: ", shares.len() + 1);
         let typed =
-            context.output.answer(&prompt, "name a file with one share per line: --shares-file FILE")?;
-        match TypedShare::parse(&typed) {
+            context.output.prompt(&prompt, "name a file with one share per line: --shares-file FILE")?;
+        match KeyShare::parse(&typed) {
             Ok(share) if shares.iter().any(|other| other.is_same(&share)) => {
                 prompts().message("This is a share that you have typed already.");
             }
             Ok(share) => shares.push(share),
-            Err(error) => prompts().message(&format!("{}.", why_not(&typed, &error))),
+            Err(error) => prompts().message(&format!("{}.", explain_share_error(&typed, &error))),
         }
     }
     combine(&shares).map_err(refused)
@@ -192,10 +192,10 @@ fn ask_shares(needed: u8, mut shares: Vec<TypedShare>, context: &Context) -> Res
 /// The key of a new kit.
 #[derive(Clone, Debug, Default, clap::Args)]
 #[command(next_help_heading = "The kit's key")]
-pub struct KeyArgs {
+pub struct KitKeyArgs {
     /// Print N shares of a new key, any M of which open the repository; each on its own sheet
     #[arg(long, value_name = "M/N", value_parser = parse_sharing, conflicts_with = "key_inside")]
-    pub shares: Option<Sharing>,
+    pub shares: Option<ShareThreshold>,
 
     /// Put a new key into the archive: whoever has the archive can read every backup
     #[arg(long)]
@@ -205,13 +205,13 @@ pub struct KeyArgs {
     pub passphrase: NewPassphraseArgs,
 }
 
-fn parse_sharing(text: &str) -> Result<Sharing, String> {
+fn parse_sharing(text: &str) -> Result<ShareThreshold, String> {
     let wrong =
         || format!("expected M/N, such as 2/3: N shares (2 to {SHARES_MAX}), any M of which are enough");
     let (needed, total) = text.split_once('/').ok_or_else(wrong)?;
     let (needed, total) = (needed.parse().map_err(|_| wrong())?, total.parse().map_err(|_| wrong())?);
     ((2..=total).contains(&needed) && total <= SHARES_MAX)
-        .then_some(Sharing { needed, total })
+        .then_some(ShareThreshold { needed, total })
         .ok_or_else(wrong)
 }
 
@@ -223,8 +223,8 @@ mod tests {
     fn one_line_of_a_share_is_called_incomplete_and_a_whole_one_mistyped() {
         let shares = generate_shares(2, 2).1;
         let share = shares[0].expose();
-        assert!(why_not(&share[..26], &ShareError::Mistyped).contains("incomplete"));
-        assert!(why_not(share, &ShareError::Mistyped).contains("mistyped"));
+        assert!(explain_share_error(&share[..26], &ShareError::Mistyped).contains("incomplete"));
+        assert!(explain_share_error(share, &ShareError::Mistyped).contains("mistyped"));
         assert_eq!(share.len(), SHARE_LEN);
     }
 }

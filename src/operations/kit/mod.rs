@@ -1,17 +1,17 @@
-//! The recovery kit. This file defines the archive format; `note` keeps local records of the kits that this machine has
+//! The recovery kit. This file defines the archive format; `record` keeps local records of the kits that this machine has
 //! made.
 
 pub mod access;
 mod bootable;
+pub mod connection;
 pub mod create;
 pub mod gaps;
 pub mod key;
-mod note;
 pub mod open;
 pub mod page;
 pub mod programs;
+mod record;
 pub mod test;
-pub mod ways;
 
 use std::fs::File;
 use std::io::Read as _;
@@ -26,8 +26,10 @@ use engine::sys::error::SysError;
 use engine::text::escape;
 use serde::{Deserialize, Serialize};
 
-pub use self::note::{Affected, Note, after_passwd, after_removal, look_at_access, look_for_key, problems};
-use crate::kit::ways::{SSH_KEYS, Way};
+pub use self::record::{
+    AffectedKit, KitRecord, after_passwd, after_removal, check_access_keys, check_key_slots, problems,
+};
+use crate::kit::connection::{SSH_KEYS, StoreConnection};
 
 pub const FOLDER: &str = "lifeboat-kit";
 /// The files in the kit: the program, the manifest, a passphrase, access keys, and the configuration.
@@ -43,13 +45,13 @@ pub const FILE_MAX_BYTES: u64 = 1 << 20;
 
 /// How many shares there are, and how many are needed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Sharing {
+pub struct ShareThreshold {
     pub needed: u8,
     pub total: u8,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct Manifest {
+pub struct KitManifest {
     pub schema: String,
     pub made: Timestamp,
     /// The host whose configuration the kit restores.
@@ -60,17 +62,17 @@ pub struct Manifest {
     /// The key slot for the kit's passphrase.
     pub slot: String,
     /// Set if the passphrase is divided into shares.
-    pub sharing: Option<Sharing>,
+    pub sharing: Option<ShareThreshold>,
     /// Connection details for the stores whose URL is not enough to reach them.
     #[serde(default)]
-    pub ways: Vec<Way>,
+    pub ways: Vec<StoreConnection>,
     /// The CPU architectures for which the kit has an executable, starting with that of the main one.
     #[serde(default)]
     pub processors: Vec<String>,
 }
 
-impl Manifest {
-    pub fn opens(&self, repository: &RepositorySettings) -> bool {
+impl KitManifest {
+    pub fn is_for(&self, repository: &RepositorySettings) -> bool {
         let place =
             |url: &str| directory_of(url).unwrap_or_else(|| url.split('?').next().unwrap_or(url).into());
         self.urls.iter().any(|url| place(url) == place(&repository.url))
@@ -79,7 +81,7 @@ impl Manifest {
     /// The jobs that use a different repository from the kit's, as (job, repository) pairs. Empty if the
     /// kit's repository is not configured here, which means that the kit belongs to another site.
     pub fn jobs_elsewhere<'a>(&self, settings: &'a Settings) -> Vec<(&'a str, &'a str)> {
-        let is_its = |one: &RepositorySettings| self.opens(one);
+        let is_its = |one: &RepositorySettings| self.is_for(one);
         if !settings.repository.values().any(is_its) {
             return Vec::new();
         }
@@ -110,8 +112,8 @@ pub fn is_only_key(repository: &RepositorySettings) -> bool {
 }
 
 /// A kit's archive, without the program and the configuration.
-pub struct Archive {
-    pub manifest: Manifest,
+pub struct KitArchive {
+    pub manifest: KitManifest,
     pub passphrase: Option<Vec<u8>>,
     pub credentials: Option<Vec<u8>>,
     pub ssh_keys: Option<Vec<u8>>,
@@ -120,10 +122,10 @@ pub struct Archive {
     has_site: bool,
 }
 
-impl Archive {
+impl KitArchive {
     /// Whether the kit works only with the passphrase that it was made with: it contains that, or its shares
     /// are printed, or it has secrets that are sealed with it.
-    pub fn is_bound(&self) -> bool {
+    pub fn is_passphrase_bound(&self) -> bool {
         self.passphrase.is_some() || self.manifest.sharing.is_some() || self.has_sealed
     }
 

@@ -8,22 +8,22 @@ use config::environment;
 use config::global::GlobalArgs;
 use context::Context;
 use context::RepositoryChoice;
-use context::exit::Outcome;
+use context::exit::CommandOutcome;
 use context::exit::{CommandResult, Failure};
 use engine::base::error_kind::ErrorKind;
 use engine::base::secret::SecretText;
 use engine::crypto::identities::IdentitySet;
-use engine::store::place::{self, Scheme};
+use engine::store::location::{self, Scheme};
 use engine::sys::file::{atomic_write, create_private, create_private_dir, read_bounded, remove_if_present};
 use engine::text::escape;
 
 use crate::bootstrap;
-use crate::bootstrap::BroughtBack;
-use crate::kit::{CREDENTIALS, FILE_MAX_BYTES, FOLDER, MANIFEST, Manifest, PASSPHRASE, SITE, access, key};
+use crate::bootstrap::BootstrapReport;
+use crate::kit::{CREDENTIALS, FILE_MAX_BYTES, FOLDER, KitManifest, MANIFEST, PASSPHRASE, SITE, access, key};
 
 /// The options of `lifeboat kit open`, whose help explains them.
 #[derive(Clone, Debug)]
-pub struct Request {
+pub struct KitOpenRequest {
     pub dir: Option<PathBuf>,
     pub shares_file: Option<PathBuf>,
     pub host: Option<String>,
@@ -32,20 +32,20 @@ pub struct Request {
 }
 
 /// Does what `lifeboat recover --apply` does.
-pub type Recover = fn(RepositoryChoice, &Context) -> CommandResult;
+pub type RecoverFn = fn(RepositoryChoice, &Context) -> CommandResult;
 
 /// Opens the kit, and calls `show` to report the restored configuration.
 pub fn open(
-    request: &Request,
+    request: &KitOpenRequest,
     context: &Context,
-    show: fn(&BroughtBack, &Context) -> CommandResult,
-    recover: Recover,
+    show: fn(&BootstrapReport, &Context) -> CommandResult,
+    recover: RecoverFn,
 ) -> CommandResult {
-    let dir = request.dir.clone().unwrap_or_else(own_dir);
+    let dir = request.dir.clone().unwrap_or_else(default_dir);
     let manifest = manifest(&dir, context)?;
     let kept = dir.join(PASSPHRASE);
     let before = kept.exists().then(|| read_bounded(&kept, FILE_MAX_BYTES)).transpose()?;
-    let passphrase = key::of_kit(&dir, manifest.sharing, request.shares_file.as_deref(), context)?;
+    let passphrase = key::kit_passphrase(&dir, manifest.sharing, request.shares_file.as_deref(), context)?;
     create_private_dir(&dir)?;
     // The machine's next backup must not get the passphrase.
     if dir.join(MANIFEST).exists() {
@@ -53,23 +53,24 @@ pub fn open(
     }
     atomic_write(&kept, passphrase.expose().as_bytes())?;
     let has_site = dir.join(SITE).exists();
-    let opened = unseal(&dir, &passphrase, context).and_then(|()| {
+    let opened = install_credentials(&dir, &passphrase, context).and_then(|()| {
         access::install(&dir, &manifest, &passphrase, context)?;
         install_certificates(&manifest, context)?;
-        at_one_of(&manifest, &dir, context, |url, context| {
+        with_first_reachable(&manifest, &dir, context, |url, context| {
             let (is_asked, is_bucket) =
                 (request.recover, Scheme::of(url).is_bucket() && context.global.as_of.is_none());
-            let request = bootstrap::Request {
+            let request = bootstrap::BootstrapRequest {
                 url: Some(url.to_owned()),
                 host: request.host.clone().or_else(|| has_site.then(|| manifest.host.clone())),
                 fingerprint: Some(manifest.fingerprint.clone()).filter(|text| !text.is_empty()),
                 force: request.force,
             };
-            let bring_back = || show(&bootstrap::bring_back(&request, Some(&kept), context)?, context);
+            let bring_back =
+                || show(&bootstrap::restore_configuration(&request, Some(&kept), context)?, context);
             if !(is_asked && is_bucket) {
                 match bring_back() {
                     Err(failure)
-                        if is_bucket && (failure.is_hidden || failure.kind() == ErrorKind::Damage) =>
+                        if is_bucket && (failure.is_soft_deleted || failure.kind() == ErrorKind::Damage) =>
                     {
                         offer_recovery(failure, (url, &dir), context)?;
                     }
@@ -80,7 +81,7 @@ pub fn open(
                 RepositoryChoice { fingerprint: request.fingerprint.clone(), ..context.repository(None)? };
             // Restore the configuration even if the recovery was incomplete.
             let (recovered, opened) = (recover(choice, context)?, bring_back()?);
-            Ok(if recovered == Outcome::Done { opened } else { recovered })
+            Ok(if recovered == CommandOutcome::Done { opened } else { recovered })
         })
     });
     match &opened {
@@ -103,10 +104,10 @@ pub fn open(
 
 /// Offers to run `recover` to undo the cause of `failure`. If the user declines, fails with a hint on how to do so.
 fn offer_recovery(failure: Failure, (url, dir): (&str, &Path), context: &Context) -> Result<(), Failure> {
-    if context.output.console.is_attended() && !context.output.json {
+    if context.output.console.is_interactive() && !context.output.json {
         context.output.warn(&escape::lines(failure.message()));
         let typed =
-            context.output.answer("Bring it back from the bucket's versions now? [y/N] ", "add --recover")?;
+            context.output.prompt("Bring it back from the bucket's versions now? [y/N] ", "add --recover")?;
         if ["y", "yes"].contains(&typed.to_ascii_lowercase().as_str()) {
             return Ok(());
         }
@@ -119,26 +120,26 @@ fn offer_recovery(failure: Failure, (url, dir): (&str, &Path), context: &Context
 }
 
 /// Saves the certificates of the kit's buckets where every later command finds them, for those buckets alone.
-fn install_certificates(manifest: &Manifest, context: &Context) -> Result<(), Failure> {
-    let Some(dir) = context.tuning(None).certificates else { return Ok(()) };
-    for way in manifest.ways.iter().filter(|way| !way.certificates.is_empty()) {
-        if let Some(Ok(options)) = place::bucket(&way.url) {
+fn install_certificates(manifest: &KitManifest, context: &Context) -> Result<(), Failure> {
+    let Some(dir) = context.store_options(None).certificates else { return Ok(()) };
+    for connection in manifest.ways.iter().filter(|connection| !connection.certificates.is_empty()) {
+        if let Some(Ok(options)) = location::bucket(&connection.url) {
             create_private_dir(&dir)?;
-            atomic_write(&dir.join(options.file_name()), way.certificates.as_bytes())?;
+            atomic_write(&dir.join(options.file_name()), connection.certificates.as_bytes())?;
         }
     }
     Ok(())
 }
 
 /// The program's directory if it holds a kit, otherwise the default kit directory.
-fn own_dir() -> PathBuf {
-    let program = environment::own_program().ok();
+fn default_dir() -> PathBuf {
+    let program = environment::current_exe().ok();
     let beside = program.and_then(|program| Some(program.parent()?.to_owned()));
     beside.filter(|dir| dir.join(MANIFEST).exists()).unwrap_or_else(|| FOLDER.into())
 }
 
 /// The manifest of the kit in `dir`. With `--repo` it may be missing, so the printed page alone suffices.
-pub fn manifest(dir: &Path, context: &Context) -> Result<Manifest, Failure> {
+pub fn manifest(dir: &Path, context: &Context) -> Result<KitManifest, Failure> {
     let path = dir.join(MANIFEST);
     let urls = context.global.repo.clone().map(|url| vec![url]);
     if !path.exists() {
@@ -146,16 +147,16 @@ pub fn manifest(dir: &Path, context: &Context) -> Result<Manifest, Failure> {
             Failure::usage(format!("there is no kit in {}", escape::path(dir)))
                 .hint("name its directory, or the repository with --repo")
         })?;
-        return Ok(Manifest { urls, ..Manifest::default() });
+        return Ok(KitManifest { urls, ..KitManifest::default() });
     }
-    let manifest: Manifest = serde_json::from_slice(&read_bounded(&path, FILE_MAX_BYTES)?)
+    let manifest: KitManifest = serde_json::from_slice(&read_bounded(&path, FILE_MAX_BYTES)?)
         .map_err(|error| Failure::usage(format!("{} is damaged: {error}", escape::path(&path))))?;
-    Ok(Manifest { urls: urls.unwrap_or_else(|| manifest.urls.clone()), ..manifest })
+    Ok(KitManifest { urls: urls.unwrap_or_else(|| manifest.urls.clone()), ..manifest })
 }
 
 /// Runs `work` against the repository's first reachable store, using the kit's passphrase.
-pub fn at_one_of<T>(
-    manifest: &Manifest,
+pub fn with_first_reachable<T>(
+    manifest: &KitManifest,
     dir: &Path,
     context: &Context,
     work: impl Fn(&str, &Context) -> Result<T, Failure>,
@@ -170,33 +171,33 @@ pub fn at_one_of<T>(
             passphrase_fd: None,
             ..context.global.clone()
         };
-        match work(url, &context.with(global)) {
+        match work(url, &context.with_global_args(global)) {
             Err(failure) if matches!(failure.kind(), ErrorKind::Failed | ErrorKind::NoRepository) => {
                 if manifest.urls.len() > 1 {
                     let vacant = format!("there is no repository at {url}");
-                    context.output.warn(&escape::lines(if failure.is_vacant {
+                    context.output.warn(&escape::lines(if failure.is_location_empty {
                         &vacant
                     } else {
                         failure.message()
                     }));
                 }
                 // Prefer the error of a bucket that can be recovered from its versions.
-                last = if last.is_hidden { last } else { failure };
+                last = if last.is_soft_deleted { last } else { failure };
             }
             result => return result,
         }
     }
     // Drop the usual advice to create a repository: it does not help someone who has lost a machine.
-    if last.is_vacant {
+    if last.is_location_empty {
         last = Failure::new(last.kind(), format!("there is no repository at {}", manifest.urls.join(", ")));
     }
-    if last.kind() == ErrorKind::NoRepository && !last.is_hidden {
+    if last.kind() == ErrorKind::NoRepository && !last.is_soft_deleted {
         if manifest.urls.iter().all(|url| Scheme::of(url).is_bucket()) && context.global.as_of.is_none() {
             return Err(
                 last.hint("the bucket shows no earlier version of it either; name a copy with --repo")
             );
         }
-        let mounted = manifest.ways.iter().find_map(|way| way.mounted.as_deref());
+        let mounted = manifest.ways.iter().find_map(|connection| connection.mounted.as_deref());
         last =
             last.hint(format!("mount {}, or say where it is now with --repo", mounted.unwrap_or("its disk")));
     }
@@ -204,7 +205,7 @@ pub fn at_one_of<T>(
 }
 
 /// Decrypts the buckets' access keys into `~/.aws/credentials`, where AWS tools look for them.
-fn unseal(dir: &Path, passphrase: &SecretText, context: &Context) -> Result<(), Failure> {
+fn install_credentials(dir: &Path, passphrase: &SecretText, context: &Context) -> Result<(), Failure> {
     let sealed = dir.join(CREDENTIALS);
     let Some(home) = context.environment.path("HOME").filter(|_| sealed.exists()) else { return Ok(()) };
     let opened =

@@ -6,16 +6,16 @@ use context::Context;
 use engine::base::secret::SecretText;
 use engine::sys::file::read_bounded;
 use engine::text::escape::shell;
-use engine::text::report::{Body, Report};
+use engine::text::report::{ReportDocument, SectionBody};
 use engine::text::{format, html};
 use qrcode::QrCode;
 use qrcode::render::svg;
-use recovery::runbook::show::{on_paper, paper};
+use recovery::runbook::show::{checklist, plan_for_printing};
 use recovery::runbook::{library, read};
 
 use crate::kit::key::KitKey;
-use crate::kit::{FILE_MAX_BYTES, FOLDER, Manifest, PROGRAM, programs};
-use crate::notify::people::people;
+use crate::kit::{FILE_MAX_BYTES, FOLDER, KitManifest, PROGRAM, programs};
+use crate::notify::contacts::contact_list;
 
 /// A blank to fill in by hand.
 const BLANK: &str = "........................................";
@@ -43,19 +43,19 @@ pub fn risk(key: &KitKey) -> String {
 }
 
 /// True if the file at `path` is the page of a kit.
-pub fn is_at(path: &Path) -> bool {
+pub fn is_kit_page(path: &Path) -> bool {
     let text = read_bounded(path, FILE_MAX_BYTES).unwrap_or_default();
     String::from_utf8_lossy(&text).contains(&format!("{FOLDER}/{PROGRAM} kit open"))
 }
 
 /// True if the file at `path` is the page of a kit, but not for the repository with this `fingerprint`.
-pub fn is_of_another(path: &Path, fingerprint: &str) -> bool {
+pub fn is_for_other_repository(path: &Path, fingerprint: &str) -> bool {
     let text = read_bounded(path, FILE_MAX_BYTES).unwrap_or_default();
-    is_at(path) && !String::from_utf8_lossy(&text).contains(fingerprint)
+    is_kit_page(path) && !String::from_utf8_lossy(&text).contains(fingerprint)
 }
 
 /// The page with a sheet for each share.
-pub fn page(manifest: &Manifest, archive: &str, key: &KitKey, context: &Context) -> Report {
+pub fn page(manifest: &KitManifest, archive: &str, key: &KitKey, context: &Context) -> ReportDocument {
     let mut report = without_shares(manifest, archive, key, context);
     for (index, share) in key.shares.iter().enumerate() {
         add_share(&mut report, manifest, (index + 1, share));
@@ -63,8 +63,13 @@ pub fn page(manifest: &Manifest, archive: &str, key: &KitKey, context: &Context)
     report
 }
 
-pub fn without_shares(manifest: &Manifest, archive: &str, key: &KitKey, context: &Context) -> Report {
-    let mut report = Report::new(format!("When {} is lost", manifest.host));
+pub fn without_shares(
+    manifest: &KitManifest,
+    archive: &str,
+    key: &KitKey,
+    context: &Context,
+) -> ReportDocument {
+    let mut report = ReportDocument::new(format!("When {} is lost", manifest.host));
     let commands = format!("tar xf {}\n{FOLDER}/{PROGRAM} kit open", shell(archive));
     let asks = match (key.is_inside, manifest.sharing) {
         (true, _) => "It needs nothing else".to_owned(),
@@ -75,7 +80,7 @@ pub fn without_shares(manifest: &Manifest, archive: &str, key: &KitKey, context:
     };
     report.add(
         "Type this first",
-        Body::Drawing {
+        SectionBody::Drawing {
             html: format!("<pre class=\"big\">{}</pre>", html::escape(&commands)),
             text: format!(
                 "As root on any Linux machine ({}), in the directory of the archive. {asks}, brings the \
@@ -85,23 +90,34 @@ pub fn without_shares(manifest: &Manifest, archive: &str, key: &KitKey, context:
         },
     );
     for other in manifest.processors.iter().skip(1) {
-        report.more(Body::Text(format!("If `uname -m` says {other}, type this after unpacking:")));
-        report.more(Body::Lines(vec![format!("cp {} {FOLDER}/{PROGRAM}", programs::path_of(other))]));
+        report.continue_section(SectionBody::Text(format!(
+            "If `uname -m` says {other}, type this after unpacking:"
+        )));
+        report.continue_section(SectionBody::Lines(vec![format!(
+            "cp {} {FOLDER}/{PROGRAM}",
+            programs::path_of(other)
+        )]));
     }
     if context.settings().is_ok_and(|settings| settings.job.values().any(|job| job.is_whole_machine())) {
-        report.more(Body::Text(
+        report.continue_section(SectionBody::Text(
             "To get the whole machine back on an empty disk, start it from this kit's rescue stick, and answer its \
              questions. Without such a stick, do the above in any rescue system, and go on with these \
              instead. The first shows the serial number of the disk. Then restart."
                 .into(),
         ));
         let rescue = format!("{FOLDER}/{PROGRAM} rescue {} --to-disk SERIAL", shell(&manifest.host));
-        report.more(Body::Lines(vec!["lsblk -do NAME,SIZE,MODEL,SERIAL".into(), rescue]));
+        report.continue_section(SectionBody::Lines(vec!["lsblk -do NAME,SIZE,MODEL,SERIAL".into(), rescue]));
     }
     let mut facts: Vec<(String, String)> = Vec::new();
     for url in &manifest.urls {
         facts.push(("Repository".to_owned(), url.clone()));
-        facts.extend(manifest.ways.iter().filter(|way| way.url == *url).flat_map(|way| way.facts()));
+        facts.extend(
+            manifest
+                .ways
+                .iter()
+                .filter(|connection| connection.url == *url)
+                .flat_map(|connection| connection.facts()),
+        );
     }
     let mut fact = |name: &str, value: &str| facts.push((name.to_owned(), value.to_owned()));
     fact("Fingerprint", &manifest.fingerprint);
@@ -115,28 +131,31 @@ pub fn without_shares(manifest: &Manifest, archive: &str, key: &KitKey, context:
     if manifest.sharing.is_none() && !key.is_inside {
         fact("Passphrase is kept", BLANK);
     }
-    report.add("The backups", Body::Pairs(facts));
+    report.add("The backups", SectionBody::Pairs(facts));
     if let Some(url) = manifest.urls.first() {
         let command = format!("lifeboat kit open --repo {} --host {}", shell(url), shell(&manifest.host));
-        report.add("Without the archive, once Lifeboat is installed", Body::Lines(vec![command]));
-        report.more(Body::Text(format!(
+        report.add("Without the archive, once Lifeboat is installed", SectionBody::Lines(vec![command]));
+        report.continue_section(SectionBody::Text(format!(
             "Copy the program, which is one file, from any machine that has version {version} or a later \
              one. Or build it from its source, with Rust and a C compiler: cargo install --locked --path ."
         )));
     }
-    report.add("If the kit is stolen", Body::Text(risk(key)));
+    report.add("If the kit is stolen", SectionBody::Text(risk(key)));
     let slot = shell(&manifest.slot);
-    report.more(Body::Lines(vec![format!("lifeboat key remove {slot}"), "lifeboat key rotate".into()]));
+    report.continue_section(SectionBody::Lines(vec![
+        format!("lifeboat key remove {slot}"),
+        "lifeboat key rotate".into(),
+    ]));
     add_site(&mut report, context);
     report
 }
 
 /// Adds contacts, jobs and runbooks, if there are any.
-fn add_site(report: &mut Report, context: &Context) {
-    let people = people(context);
+fn add_site(report: &mut ReportDocument, context: &Context) {
+    let people = contact_list(context);
     if !people.is_empty() {
-        let pairs = people.iter().map(|person| (person.name.clone(), person.how.clone()));
-        report.add("Whom to call", Body::Pairs(pairs.collect()));
+        let pairs = people.iter().map(|person| (person.name.clone(), person.details.clone()));
+        report.add("Whom to call", SectionBody::Pairs(pairs.collect()));
     }
     let Ok(settings) = context.settings() else { return };
     let row = |(name, job): (&String, &config::model::JobSettings)| {
@@ -148,18 +167,18 @@ fn add_site(report: &mut Report, context: &Context) {
     };
     if !settings.job.is_empty() {
         let rows = settings.job.iter().map(row).collect();
-        report.add("What is backed up", Body::Rows { titles: vec!["Job", "What", "When"], rows });
+        report.add("What is backed up", SectionBody::Rows { titles: vec!["Job", "What", "When"], rows });
     }
     let path = config::locate(context.global.config.as_deref(), &context.environment);
     let dir = path.as_deref().and_then(std::path::Path::parent).map(|dir| dir.join("runbooks"));
-    let texts = dir.map(|dir| library::texts(&dir)).unwrap_or_default();
+    let texts = dir.map(|dir| library::load_all(&dir)).unwrap_or_default();
     let runbooks = read::read_all(&texts);
     for runbook in runbooks.values() {
-        report.append(paper::checklist(runbook, &on_paper(runbook, &runbooks), &[]));
+        report.append(checklist::checklist(runbook, &plan_for_printing(runbook, &runbooks), &[]));
     }
 }
 
-fn add_share(report: &mut Report, manifest: &Manifest, (number, share): (usize, &SecretText)) {
+fn add_share(report: &mut ReportDocument, manifest: &KitManifest, (number, share): (usize, &SecretText)) {
     let Some(sharing) = manifest.sharing else { return };
     let (needed, total) = (sharing.needed, sharing.total);
     // Upper case gives a smaller QR code, and the share parser accepts it too.
@@ -174,9 +193,9 @@ fn add_share(report: &mut Report, manifest: &Manifest, (number, share): (usize, 
     let groups = letters.chunks(4).map(|group| group.iter().collect::<String>());
     let groups: Vec<String> = std::iter::once(prefix.to_owned()).chain(groups).collect();
     let spelled: Vec<String> = groups.chunks(6).map(|line| line.join(" ")).collect();
-    report.sheet(
+    report.add_on_new_page(
         format!("Share {number} of {total} of the key to the backups of {}", manifest.host),
-        Body::Drawing {
+        SectionBody::Drawing {
             // A share always fits in a QR code.
             html: format!("{}<pre class=\"big\">{}</pre>", drawing.unwrap_or_default(), spelled.join("\n")),
             text: format!(
@@ -187,5 +206,5 @@ fn add_share(report: &mut Report, manifest: &Manifest, (number, share): (usize, 
             ),
         },
     );
-    report.more(Body::Pairs(vec![("Given to".into(), BLANK.into())]));
+    report.continue_section(SectionBody::Pairs(vec![("Given to".into(), BLANK.into())]));
 }

@@ -18,7 +18,7 @@ const PROGRAM_MAX_BYTES: u64 = 512 << 20;
 /// ELF `e_machine` values, with the names that `uname -m` prints.
 const PROCESSORS: [(u8, &str); 2] = [(62, "x86_64"), (183, "aarch64")];
 
-pub type Programs = BTreeMap<&'static str, Vec<u8>>;
+pub type ForeignExecutables = BTreeMap<&'static str, Vec<u8>>;
 
 /// Where the program for `processor` lies in the archive.
 pub fn path_of(processor: &str) -> String {
@@ -26,8 +26,8 @@ pub fn path_of(processor: &str) -> String {
 }
 
 /// The `given` executables, plus those for further architectures from the previous kit.
-pub fn gather(given: &[PathBuf], before: Option<&Path>) -> Result<Programs, Failure> {
-    let kept = before.map(|kit| carried(kit).map_err(|error| SysError::at("read", kit, error)));
+pub fn gather(given: &[PathBuf], before: Option<&Path>) -> Result<ForeignExecutables, Failure> {
+    let kept = before.map(|kit| read_from_kit(kit).map_err(|error| SysError::at("read", kit, error)));
     let mut programs = kept.transpose()?.unwrap_or_default();
     for path in given {
         let program =
@@ -44,8 +44,8 @@ pub fn gather(given: &[PathBuf], before: Option<&Path>) -> Result<Programs, Fail
     Ok(programs)
 }
 
-fn carried(kit: &Path) -> io::Result<Programs> {
-    let mut programs = Programs::new();
+fn read_from_kit(kit: &Path) -> io::Result<ForeignExecutables> {
+    let mut programs = ForeignExecutables::new();
     for entry in tar::Archive::new(File::open(kit)?).entries_with_seek()? {
         let (mut entry, mut program) = (entry?, Vec::new());
         entry.by_ref().take(20).read_to_end(&mut program)?;

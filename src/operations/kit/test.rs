@@ -11,23 +11,23 @@ use std::path::{Path, PathBuf};
 
 use config::environment;
 use context::Context;
-use context::browsing::Opened;
-use context::choosing::{own_host, path_of};
+use context::browsing::BrowseSession;
 use context::exit::Failure;
 use context::published::CONFIGURATION;
-use context::scratch::Scratch;
+use context::scratch::ScratchDir;
+use context::selection::{own_host, path_of};
 use engine::base::check::{CheckRecord, CheckResult};
 use engine::base::error_kind::ErrorKind;
 use engine::base::role::Role;
 use engine::base::secret::SecretText;
 use engine::browse::error::BrowseError;
-use engine::browse::row::Row;
+use engine::browse::row::EntryRow;
 use engine::browse::{cat, ls};
 use engine::repo::snapshot::Snapshot;
 use engine::repo::snapshot::choose::series;
 use engine::repo::tree::EntryKind;
-use engine::sys::child::Ending;
-use engine::sys::command::{Input, Invocation};
+use engine::sys::child::ExitReason;
+use engine::sys::command::{ChildInput, Invocation};
 use engine::sys::error::SysError;
 use engine::sys::file::atomic_write;
 use engine::text::escape;
@@ -36,38 +36,38 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::kit::gaps::{self, Limit, Series};
-use crate::kit::open::{at_one_of, manifest};
-use crate::kit::{Archive, FOLDER, Manifest, Note, PASSPHRASE, PROGRAM, SITE, key, not_covered};
+use crate::kit::gaps::{self, BackedUpJob, KitLimitation};
+use crate::kit::open::{manifest, with_first_reachable};
+use crate::kit::{FOLDER, KitArchive, KitManifest, KitRecord, PASSPHRASE, PROGRAM, SITE, key, not_covered};
 
 /// Maximum output captured from the program under test.
 const OUTPUT_MAX_BYTES: usize = 16 << 20;
 
 /// The document with the schema `lifeboat.kit-test/1`.
 #[derive(Default, Serialize, Deserialize)]
-pub struct Document {
+pub struct KitTestReport {
     pub schema: String,
-    pub read: Vec<ReadFile>,
+    pub read: Vec<SampledFile>,
     pub problems: Vec<String>,
     #[serde(default)]
-    pub cannot: Vec<Limit>,
+    pub cannot: Vec<KitLimitation>,
     /// The parts of the test that could not run.
     #[serde(default)]
     pub not_checked: Vec<CheckRecord>,
     /// The slot that opened the repository, and the jobs that have snapshots. Earlier releases report neither.
     pub slot: Option<String>,
-    pub series: Option<Vec<Series>>,
+    pub series: Option<Vec<BackedUpJob>>,
 }
 
-impl Document {
+impl KitTestReport {
     /// True if all required checks ran and found no problem.
-    pub fn is_enough(&self) -> bool {
+    pub fn is_sufficient(&self) -> bool {
         self.problems.is_empty() && !self.not_checked.iter().any(CheckRecord::prevents_success)
     }
 }
 
 #[derive(Serialize, Deserialize)]
-pub struct ReadFile {
+pub struct SampledFile {
     /// The host and job, in human-readable form.
     pub job: String,
     pub file: String,
@@ -79,14 +79,14 @@ pub fn test(
     archive: Option<PathBuf>,
     shares_file: Option<&Path>,
     context: &Context,
-) -> Result<Document, Failure> {
-    let archive = archive.or_else(|| Some(Note::read(context)?.archive)).ok_or_else(|| {
+) -> Result<KitTestReport, Failure> {
+    let archive = archive.or_else(|| Some(KitRecord::read(context)?.archive)).ok_or_else(|| {
         Failure::usage("this machine has made no kit")
             .hint("`lifeboat kit create` makes one, or name an archive")
     })?;
     if archive.is_dir() {
         let manifest = manifest(&archive, context)?;
-        at_one_of(&manifest, &archive, context, |_, context| read_each(context))
+        with_first_reachable(&manifest, &archive, context, |_, context| read_each(context))
     } else {
         in_sandbox(&archive, shares_file, context)
     }
@@ -94,8 +94,8 @@ pub fn test(
 
 /// Opens a kit that this program has just made, in an empty environment. The kit's copy of the program is not run,
 /// because hardened machines mount the temporary directory noexec.
-pub fn opens_alone(archive: &Path, passphrase: &SecretText, context: &Context) -> Result<(), Failure> {
-    let (scratch, own) = (Scratch::create(None, "kit", context)?, environment::own_program()?);
+pub fn test_open(archive: &Path, passphrase: &SecretText, context: &Context) -> Result<(), Failure> {
+    let (scratch, own) = (ScratchDir::create(None, "kit", context)?, environment::current_exe()?);
     let (dir, home) = (scratch.path.join(FOLDER), scratch.path.join("home"));
     let unpack = || {
         for entry in tar::Archive::new(File::open(archive)?).entries_with_seek()? {
@@ -108,78 +108,88 @@ pub fn opens_alone(archive: &Path, passphrase: &SecretText, context: &Context) -
     };
     unpack().map_err(|error| SysError::at("unpack", archive, error))?;
     atomic_write(&dir.join(PASSPHRASE), passphrase.expose().as_bytes())?;
-    ask::<BroughtBack>(&["kit", "open"], &dir, &dir, &home, context)
+    run_kit_program::<BootstrapOutput>(&["kit", "open"], &dir, &dir, &home, context)
         .map(drop)
         .map_err(|refusal| refusal.failure)
 }
 
-fn in_sandbox(archive: &Path, shares_file: Option<&Path>, context: &Context) -> Result<Document, Failure> {
-    let scratch = Scratch::create(None, "kit", context)?;
+fn in_sandbox(
+    archive: &Path,
+    shares_file: Option<&Path>,
+    context: &Context,
+) -> Result<KitTestReport, Failure> {
+    let scratch = ScratchDir::create(None, "kit", context)?;
     let file = File::open(archive).map_err(|error| SysError::at("read", archive, error))?;
     tar::Archive::new(file).unpack(&scratch.path).map_err(|error| SysError::at("unpack", archive, error))?;
     let dir = scratch.path.join(FOLDER);
-    let kit = Archive::read(archive)?.map(|kit| kit.manifest).unwrap_or_default();
-    let passphrase = key::of_kit(&dir, kit.sharing, shares_file, context)?;
+    let kit = KitArchive::read(archive)?.map(|kit| kit.manifest).unwrap_or_default();
+    let passphrase = key::kit_passphrase(&dir, kit.sharing, shares_file, context)?;
     atomic_write(&dir.join(PASSPHRASE), passphrase.expose().as_bytes())?;
     let home = scratch.path.join("home");
     fs::create_dir(&home).map_err(|error| SysError::at("create", &home, error))?;
-    let note = Note::of(&kit, context);
-    let tried = try_out(&kit, &dir, &home, context);
+    let note = KitRecord::of(&kit, context);
+    let tried = run_kit_test(&kit, &dir, &home, context);
     // A mistyped passphrase says nothing about the kit.
-    if let (Some(note), Err(Refusal { is_of_key: false, .. })) = (&note, &tried)
+    if let (Some(note), Err(KitRunError { is_key_error: false, .. })) = (&note, &tried)
         && !context.interrupt_flag().is_set()
     {
-        note.failed(context);
+        note.record_failure(context);
     }
     let mut document = tried.map_err(|refusal| refusal.failure)?;
     let lacks_files = document.series.as_ref().is_some_and(|saved| saved.len() > document.read.len());
     add_gaps(&mut document, &kit, &dir, context)?;
     if let Some(note) = note {
-        note.opened(document.slot.as_deref(), lacks_files && !document.problems.is_empty(), context);
+        note.record_success(document.slot.as_deref(), lacks_files && !document.problems.is_empty(), context);
         if note.is_outdated(context) {
-            let text = format!("bring back the latest configuration; renew it: {}", note.renewal(context));
-            document.cannot.push(Limit { kind: "configuration".into(), text });
+            let text =
+                format!("bring back the latest configuration; renew it: {}", note.renewal_command(context));
+            document.cannot.push(KitLimitation { kind: "configuration".into(), text });
         }
     }
     Ok(document)
 }
 
 /// Why the kit's program has failed.
-struct Refusal {
+struct KitRunError {
     failure: Failure,
-    is_of_key: bool,
+    is_key_error: bool,
 }
 
-impl From<Failure> for Refusal {
+impl From<Failure> for KitRunError {
     fn from(failure: Failure) -> Self {
-        Self { failure, is_of_key: false }
+        Self { failure, is_key_error: false }
     }
 }
 
 /// The parts of `lifeboat.bootstrap/1` that the test needs.
 #[derive(Deserialize)]
-struct BroughtBack {
+struct BootstrapOutput {
     host: Option<String>,
     written: Vec<PathBuf>,
 }
 
 /// The part of `lifeboat.snapshots/1` that the test needs.
 #[derive(Deserialize)]
-struct Listed {
-    snapshots: Vec<Series>,
+struct SnapshotsOutput {
+    snapshots: Vec<BackedUpJob>,
 }
 
 /// Lets the kit's program open the kit and read a file of each job.
-fn try_out(kit: &Manifest, dir: &Path, home: &Path, context: &Context) -> Result<Document, Refusal> {
-    let opened: BroughtBack = ask(&["kit", "open"], dir, dir, home, context)?;
-    let mut document: Document = ask(&["kit", "test"], dir, dir, home, context)?;
+fn run_kit_test(
+    kit: &KitManifest,
+    dir: &Path,
+    home: &Path,
+    context: &Context,
+) -> Result<KitTestReport, KitRunError> {
+    let opened: BootstrapOutput = run_kit_program(&["kit", "open"], dir, dir, home, context)?;
+    let mut document: KitTestReport = run_kit_program(&["kit", "test"], dir, dir, home, context)?;
     if opened.host.is_none() {
         document.problems.push("no configuration was published (`lifeboat config publish`)".into());
     }
-    document.problems.extend(gaps::not_back(&dir.join(SITE), &opened.written));
+    document.problems.extend(gaps::unrestored_files(&dir.join(SITE), &opened.written));
     if let (None, Some(url)) = (&document.series, kit.urls.first()) {
         let words = ["snapshots", "--repo", url, "--passphrase-file"];
-        let listed = ask::<Listed>(&words, &dir.join(PASSPHRASE), dir, home, context);
+        let listed = run_kit_program::<SnapshotsOutput>(&words, &dir.join(PASSPHRASE), dir, home, context);
         document.series = listed.ok().map(|listed| listed.snapshots);
     }
     if document.series.is_none() {
@@ -191,13 +201,18 @@ fn try_out(kit: &Manifest, dir: &Path, home: &Path, context: &Context) -> Result
 }
 
 /// Adds the jobs that the kit does not bring back, and what else it cannot do.
-fn add_gaps(document: &mut Document, kit: &Manifest, dir: &Path, context: &Context) -> Result<(), Failure> {
+fn add_gaps(
+    document: &mut KitTestReport,
+    kit: &KitManifest,
+    dir: &Path,
+    context: &Context,
+) -> Result<(), Failure> {
     let path = dir.join(SITE).join(CONFIGURATION);
     // Resolve relative paths as in this machine's configuration.
     let place = config::locate(context.global.config.as_deref(), &context.environment);
     let parse = |text: String| config::parse(&text, place.as_ref().unwrap_or(&path), &context.environment);
     let packed = config::read(&path).ok().and_then(|text| parse(text).ok());
-    document.cannot = packed.as_ref().map(gaps::limits).unwrap_or_default();
+    document.cannot = packed.as_ref().map(gaps::limitations).unwrap_or_default();
     if packed.is_none() && path.exists() {
         let result =
             CheckResult::not_checked("this program cannot read the kit's configuration; renew the kit");
@@ -213,7 +228,9 @@ fn add_gaps(document: &mut Document, kit: &Manifest, dir: &Path, context: &Conte
     let (mut unsaved, mut elsewhere) = (BTreeSet::new(), BTreeSet::new());
     for (host, settings) in configurations {
         let Some(settings) = settings else { continue };
-        unsaved.extend(document.series.iter().flat_map(|saved| gaps::unsaved(kit, (host, settings), saved)));
+        unsaved.extend(
+            document.series.iter().flat_map(|saved| gaps::jobs_without_backup(kit, (host, settings), saved)),
+        );
         let only = context.global.repo.as_deref().filter(|name| settings.repository.contains_key(*name));
         let jobs = kit.jobs_elsewhere(settings).into_iter();
         elsewhere.extend(jobs.filter(|(_, repository)| only.is_none_or(|only| only == *repository)));
@@ -227,13 +244,13 @@ fn add_gaps(document: &mut Document, kit: &Manifest, dir: &Path, context: &Conte
 }
 
 /// Runs the kit's program with `words` and `path`, an empty home directory and no other variables.
-fn ask<T: DeserializeOwned>(
+fn run_kit_program<T: DeserializeOwned>(
     words: &[&str],
     path: &Path,
     dir: &Path,
     home: &Path,
     context: &Context,
-) -> Result<T, Refusal> {
+) -> Result<T, KitRunError> {
     let program: PathBuf = dir.join(PROGRAM);
     let mut invocation = Invocation::new(&program, words.iter().map(Into::into).chain([path.to_owned()]))
         .variable("HOME", home)
@@ -249,7 +266,7 @@ fn ask<T: DeserializeOwned>(
     invocation.clean_environment = true;
     invocation.environment.directory = Some(home.to_owned());
     invocation.output_max_bytes = Some(OUTPUT_MAX_BYTES);
-    let finished = invocation.run(Input::Nothing, Some(context.interrupt()?)).map_err(Failure::from)?;
+    let finished = invocation.run(ChildInput::Nothing, Some(context.interrupt()?)).map_err(Failure::from)?;
     let document = serde_json::from_slice::<Value>(&finished.stdout).ok();
     match document.filter(|document| document["schema"] != "lifeboat.error/1") {
         Some(document) => serde_json::from_value(document).map_err(|error| {
@@ -259,19 +276,19 @@ fn ask<T: DeserializeOwned>(
         None => {
             let command = format!("`lifeboat {}`", words.join(" "));
             let text = format!("the kit is not enough: with nothing else, {command} {}", finished.describe());
-            let is_of_key = finished.ending == Ending::Exited(ErrorKind::Key.exit_status().into());
-            Err(Refusal { failure: Failure::new(ErrorKind::Failed, text), is_of_key })
+            let is_key_error = finished.exit == ExitReason::Exited(ErrorKind::Key.exit_status().into());
+            Err(KitRunError { failure: Failure::new(ErrorKind::Failed, text), is_key_error })
         }
     }
 }
 
 /// Reads one file from the newest snapshot of each job.
-fn read_each(context: &Context) -> Result<Document, Failure> {
-    let opened = Opened::new(context, Role::Restorer, "reading files")?;
-    let mut document = Document { schema: "lifeboat.kit-test/1".into(), ..Document::default() };
+fn read_each(context: &Context) -> Result<KitTestReport, Failure> {
+    let opened = BrowseSession::new(context, Role::Restorer, "reading files")?;
+    let mut document = KitTestReport { schema: "lifeboat.kit-test/1".into(), ..KitTestReport::default() };
     let newest = opened.newest_of_each()?;
-    document.slot = Some(opened.reading()?.repository.repository().keyring().origin().to_owned());
-    let of = |snapshot: &Snapshot| Series { host: snapshot.host.clone(), job: snapshot.job.clone() };
+    document.slot = Some(opened.browse_context()?.repository.repository().keyring().origin().to_owned());
+    let of = |snapshot: &Snapshot| BackedUpJob { host: snapshot.host.clone(), job: snapshot.job.clone() };
     document.series = Some(newest.iter().map(of).collect());
     for snapshot in newest {
         let job = series(&snapshot);
@@ -281,7 +298,7 @@ fn read_each(context: &Context) -> Result<Document, Failure> {
                     let result = CheckResult::not_checked("its newest snapshot has only the system's state");
                     document.not_checked.push(CheckRecord::optional(format!("the files of {job}"), result));
                 }
-                document.read.push(ReadFile { job, file, bytes });
+                document.read.push(SampledFile { job, file, bytes });
             }
             Ok(None) => document.problems.push(format!("{job} has no file that could be read")),
             Err(failure) => document.problems.push(format!("{job}: {}", failure.message())),
@@ -300,10 +317,10 @@ fn is_state(path: &str) -> bool {
 
 /// Reads the first non-empty file, and returns its path and size. Uses a file of the system state only if there is no
 /// other.
-fn read_one(opened: &Opened<'_>, snapshot: &Snapshot) -> Result<Option<(String, u64)>, Failure> {
-    let (reading, root) = (opened.reading()?, path_of(None)?);
-    let mut found: Option<Row> = None;
-    let mut see = |row: Row| {
+fn read_one(opened: &BrowseSession<'_>, snapshot: &Snapshot) -> Result<Option<(String, u64)>, Failure> {
+    let (reading, root) = (opened.browse_context()?, path_of(None)?);
+    let mut found: Option<EntryRow> = None;
+    let mut see = |row: EntryRow| {
         let is_readable = row.kind == EntryKind::File && row.size > 0 && row.fault.is_none();
         if !is_readable || row.path_base64.is_some() {
             return Ok(());

@@ -7,10 +7,10 @@ use context::{Context, RepositoryChoice};
 use engine::base::time::{Clock as _, Timestamp};
 use engine::sys::clock::{SystemClock, awake_and_asleep_seconds};
 use engine::sys::process;
-use monitoring::health::goals::key;
-use monitoring::health::record::{Figures, Record, Records};
+use monitoring::health::goals::problem_key;
+use monitoring::health::record::{RunMetrics, TaskHistory, TaskHistoryStore};
 use monitoring::notify::channel::traces;
-use monitoring::notify::event::{Event, Outcome, Severity};
+use monitoring::notify::event::{EventOutcome, EventSeverity, NotifyEvent};
 
 /// An action of a command, as events describe it.
 #[derive(Clone, Debug, Default)]
@@ -24,7 +24,7 @@ pub struct Activity {
     pub began: Timestamp,
     /// The id that links a run's start and end events.
     pub run: String,
-    pub figures: Figures,
+    pub metrics: RunMetrics,
     /// The process's CPU time when the activity began, in seconds.
     pub began_cpu_seconds: f64,
     /// For how long the machine had been suspended by then.
@@ -32,19 +32,19 @@ pub struct Activity {
     pub details: BTreeMap<String, String>,
     pub is_drill: bool,
     /// Overrides `name` in the problem key, so that a quick check cannot resolve a thorough check's alert.
-    pub matter: Option<String>,
+    pub key_subject: Option<String>,
     /// Overrides `name` in records.
     pub recorded_as: Option<String>,
     /// True if the problem is not tied to one host, so any host can resolve it.
-    pub is_of_any_host: bool,
+    pub is_host_independent: bool,
     /// Overrides the title generated from the other fields.
     pub title: Option<String>,
     /// Overrides how the title words the outcome.
-    pub says: Option<String>,
+    pub outcome_text: Option<String>,
     /// Details of the result beyond the exit status.
-    pub found: String,
+    pub findings: String,
     /// Overrides the outcome's default severity.
-    pub severity: Option<Severity>,
+    pub severity: Option<EventSeverity>,
 }
 
 impl Activity {
@@ -66,8 +66,12 @@ impl Activity {
     }
 
     pub fn key(&self, host: &str) -> String {
-        let matter = self.matter.as_ref().unwrap_or(&self.name);
-        if self.is_of_any_host { format!("{}/{matter}", self.kind) } else { key(self.kind, host, matter) }
+        let subject = self.key_subject.as_ref().unwrap_or(&self.name);
+        if self.is_host_independent {
+            format!("{}/{subject}", self.kind)
+        } else {
+            problem_key(self.kind, host, subject)
+        }
     }
 
     /// The name used in records. Ad hoc backups get a trailing slash, so they cannot collide with a job name.
@@ -76,47 +80,49 @@ impl Activity {
         if is_of_paths { format!("{}/", self.name) } else { self.name.clone() }
     }
 
-    pub fn record(&self, context: &Context) -> Option<Record> {
-        Records::open(&context.state_dir().ok()?).load(self.kind, &self.record_key())
+    pub fn record(&self, context: &Context) -> Option<TaskHistory> {
+        TaskHistoryStore::open(&context.state_dir().ok()?).load(self.kind, &self.record_key())
     }
 
     pub(super) fn record_key(&self) -> String {
         self.recorded_as.clone().unwrap_or_else(|| self.record_name())
     }
 
-    pub fn fact(&mut self, name: &str, value: impl std::fmt::Display) {
+    pub fn add_detail(&mut self, name: &str, value: impl std::fmt::Display) {
         self.details.insert(name.to_owned(), value.to_string());
     }
 }
 
-pub(super) fn event(host: &str, activity: &Activity, outcome: Outcome, text: &str) -> Event {
+pub(super) fn event(host: &str, activity: &Activity, outcome: EventOutcome, text: &str) -> NotifyEvent {
     let (kind, name) = (activity.kind, &activity.name);
     let how = match outcome {
-        Outcome::Missed if kind == "lock-audit" => "found objects whose lock ends soon, or that have none",
-        Outcome::Missed if kind == "lock-extend" => "could not lock everything",
-        Outcome::Started => "started",
-        Outcome::Ok => "succeeded",
-        Outcome::Degraded => "succeeded, but not on all replicas",
-        Outcome::Partial => "is incomplete",
-        Outcome::Failed => "failed",
-        Outcome::Missed => "is overdue",
-        Outcome::Damage => "found damage",
-        Outcome::Notice => "has news",
+        EventOutcome::Missed if kind == "lock-audit" => {
+            "found objects whose lock ends soon, or that have none"
+        }
+        EventOutcome::Missed if kind == "lock-extend" => "could not lock everything",
+        EventOutcome::Started => "started",
+        EventOutcome::Ok => "succeeded",
+        EventOutcome::Degraded => "succeeded, but not on all replicas",
+        EventOutcome::Partial => "is incomplete",
+        EventOutcome::Failed => "failed",
+        EventOutcome::Missed => "is overdue",
+        EventOutcome::Damage => "found damage",
+        EventOutcome::Notice => "has news",
     };
-    let how = activity.says.as_deref().unwrap_or(how);
+    let how = activity.outcome_text.as_deref().unwrap_or(how);
     let what = match kind {
         "runbook" => format!("runbook {name}"),
         "runbook-step" => format!("runbook step {name}"),
         _ => format!("{kind} of {name}"),
     };
     let title = activity.title.clone().unwrap_or_else(|| format!("{host}: {what} {how}"));
-    let mut event = Event::new(SystemClock.now(), host, kind, outcome, name, title).with_text(text);
+    let mut event = NotifyEvent::new(SystemClock.now(), host, kind, outcome, name, title).with_text(text);
     event.job = activity.job.clone();
     event.details = activity.details.clone();
     event.details.insert("run".into(), activity.run.clone());
     // By convention, a caller passes its trace context in this variable.
     let parent = environment::named("TRACEPARENT").and_then(|text| text.into_string().ok());
-    let parent = parent.filter(|text| traces::parse_parent(text).is_some());
+    let parent = parent.filter(|text| traces::parse_traceparent(text).is_some());
     event.details.extend(parent.map(|parent| ("traceparent".to_owned(), parent)));
     event.began = Some(activity.began);
     event.is_drill = activity.is_drill;

@@ -10,19 +10,19 @@ use context::exit::Failure;
 use context::secrets;
 use engine::base::secret::SecretText;
 use engine::sys::clock::SystemClock;
-use engine::sys::command::{Input, Invocation};
+use engine::sys::command::{ChildInput, Invocation};
 use engine::sys::exact_path::bytes_of;
-use engine::sys::home::Home;
-use monitoring::notify::channel::Secrets;
-use monitoring::notify::model::{Directory, Rule, SecretSource};
+use engine::sys::home::HomeDir;
+use monitoring::notify::channel::SecretResolver;
+use monitoring::notify::model::{NotifyConfig, NotifyRule, SecretSource};
 use monitoring::notify::notifier::Notifier;
 
-const SECRET_LIMIT: Duration = Duration::from_secs(20);
+const SECRET_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Reads the secrets that channels refer to.
 pub struct CliSecrets {
     credentials: Option<PathBuf>,
-    pub home: Home,
+    pub home: HomeDir,
 }
 
 impl CliSecrets {
@@ -34,13 +34,13 @@ impl CliSecrets {
     }
 }
 
-impl Secrets for CliSecrets {
+impl SecretResolver for CliSecrets {
     fn read(&self, source: &SecretSource) -> Result<SecretText, String> {
         let message_of = |failure: Failure| failure.message().to_owned();
         let file = |path: &PathBuf| secrets::read_file(path, "secret").map_err(message_of);
         match source {
             SecretSource::Plain(text) => Ok(SecretText::new(text.clone())),
-            SecretSource::File(path) => file(&self.home.typed(path)),
+            SecretSource::File(path) => file(&self.home.resolve_argument(path)),
             SecretSource::Variable(name) => secrets::read_variable(name).map_err(message_of),
             SecretSource::Credential(name) => match &self.credentials {
                 Some(dir) => file(&dir.join(name)),
@@ -58,29 +58,29 @@ impl Secrets for CliSecrets {
 
 fn secret_of(invocation: Invocation) -> Result<SecretText, String> {
     let finished = invocation
-        .within(SECRET_LIMIT)
-        .run(Input::Nothing, None)
+        .with_timeout(SECRET_TIMEOUT)
+        .run(ChildInput::Nothing, None)
         .map_err(|error| format!("cannot run the command for a secret: {}", error.source))?;
     if finished.is_success() {
         secrets::first_line(&finished.stdout[..], "the output of the command for a secret")
             .map_err(|failure| failure.message().to_owned())
     } else {
         // Report only the exit status, because the output may contain the secret.
-        Err(format!("the command for a secret {}", finished.ending))
+        Err(format!("the command for a secret {}", finished.exit))
     }
 }
 
 /// A notifier with its configuration and files.
 pub struct Notifications {
     /// Contacts, groups and channels.
-    pub directory: Directory,
+    pub config: NotifyConfig,
     secrets: CliSecrets,
     pub(super) state: PathBuf,
     origin: String,
 }
 
 /// A short id for the configuration file. Several configurations may share a state directory.
-pub fn origin(context: &Context) -> String {
+pub fn config_id(context: &Context) -> String {
     let path = locate(context.global.config.as_deref(), &context.environment)
         .and_then(|path| path.canonicalize().ok());
     blake3::hash(bytes_of(&path.unwrap_or_default())).to_hex()[..16].to_owned()
@@ -88,17 +88,17 @@ pub fn origin(context: &Context) -> String {
 
 impl Notifications {
     pub fn open(context: &Context) -> Result<Self, Failure> {
-        let directory = settings::directory(context.settings()?);
+        let config = settings::notify_config(context.settings()?);
         Ok(Self {
-            directory,
+            config,
             secrets: CliSecrets::of(context),
             state: context.state_dir()?,
-            origin: origin(context),
+            origin: config_id(context),
         })
     }
 
     pub fn notifier(&self) -> Result<Notifier<'_>, Failure> {
-        let mut notifier = Notifier::open(&self.state, &self.directory, &SystemClock, &self.secrets)?;
+        let mut notifier = Notifier::open(&self.state, &self.config, &SystemClock, &self.secrets)?;
         notifier.origin.clone_from(&self.origin);
         Ok(notifier)
     }
@@ -110,10 +110,10 @@ pub fn rules(
     notifications: &Notifications,
     job: Option<&String>,
     repository: Option<&String>,
-) -> Result<Vec<Rule>, Failure> {
+) -> Result<Vec<NotifyRule>, Failure> {
     let all = context.settings()?;
     let of_job = job.and_then(|name| all.job.get(name)).map(|job| &job.notify);
     let of_repository = repository.and_then(|name| all.repository.get(name)).map(|one| &one.notify);
     let own = of_job.into_iter().chain(of_repository).flatten().map(settings::rule);
-    Ok(own.chain(notifications.directory.rules.iter().cloned()).collect())
+    Ok(own.chain(notifications.config.rules.iter().cloned()).collect())
 }

@@ -8,32 +8,32 @@ use config::global::opening_options;
 use context::Context;
 use context::exit::Failure;
 use engine::base::ids::SnapshotId;
-use engine::base::monitor::Silent;
+use engine::base::monitor::NullMonitor;
 use engine::base::time::Timestamp;
+use engine::browse::browse_context::{BrowseContext, root_of};
 use engine::browse::cat::cat;
 use engine::browse::path::SnapPath;
-use engine::browse::reading::{Reading, root_of};
 use engine::browse::walk::look_up;
 use engine::repo::read::IndexedRepository;
 use engine::repo::snapshot::Snapshot;
 use engine::repo::snapshot::attachment::Attachment;
 use engine::repo::snapshot::choose::{SnapshotList, series};
-use engine::repo::snapshot::engine::Engine;
+use engine::repo::snapshot::engine::DatabaseEngine;
 use engine::repo::tree::EntryKind;
 use engine::repo::wal::base::has_window;
-use engine::repo::wal::target::exact;
+use engine::repo::wal::target::format_exact;
 use engine::restore::options::literal_pattern;
 use engine::sys::error::show_path;
 use engine::sys::exact_path::{ExactPath, bytes_of};
 use engine::text::escape::{self, shell};
 use machine::container::record::KIND as KIND_PROJECT;
-use recovery::drill::record::Drill;
-use recovery::rescue::disks::has_machine;
-use recovery::rescue::record::{Finding, Problem, Rehearsal, Subject, Verdict};
-use recovery::rescue::used::file_of;
-use recovery::rescue::whole::name_of;
+use recovery::drill::record::RecoveryRecord;
+use recovery::rescue::components::name_of;
+use recovery::rescue::disks::is_full_system;
+use recovery::rescue::modified::target_path;
+use recovery::rescue::record::{FindingCause, FindingSubject, JobRecovery, RecoveryFinding, RecoveryVerdict};
 
-use crate::database_server::how_to_start;
+use crate::database_server::start_hint;
 
 /// Maximum number of snapshots searched for data missing from the newest.
 const SEARCHED_MAX: usize = 50;
@@ -42,15 +42,15 @@ const PATTERNS_MAX: usize = 5;
 /// Files above this size are not test-read before a snapshot is suggested for them.
 const READ_MAX_BYTES: u64 = 64 << 20;
 /// The suggested directory for the paths that an installed system keeps.
-const ASIDE: &str = "/var/tmp/not-restored";
+const NOT_RESTORED_DIR: &str = "/var/tmp/not-restored";
 
 /// Adds commands for starting missing servers to the record of `job`.
-pub fn annotate(job: &mut Rehearsal, snapshot_list: &SnapshotList) {
+pub fn annotate(job: &mut JobRecovery, snapshot_list: &SnapshotList) {
     let own: Vec<&Snapshot> = snapshot_list.snapshots.iter().filter(|one| job.uses(one.id)).collect();
     for dump in own.into_iter().flat_map(|one| &one.attachments) {
         for finding in job.findings.iter_mut().filter(|finding| finding.is_about(&dump.name)) {
             if let Some(how) =
-                how_to_start(dump.engine(), &finding.why, finding.problem == Problem::NotInstalled)
+                start_hint(dump.engine(), &finding.why, finding.problem == FindingCause::NotInstalled)
             {
                 finding.why = format!("{}; {how}", finding.why.trim_end());
             }
@@ -59,43 +59,47 @@ pub fn annotate(job: &mut Rehearsal, snapshot_list: &SnapshotList) {
 }
 
 /// Prints commands for everything that could not be restored or compared completely.
-pub fn next(
-    drill: &Drill,
+pub fn print_next_steps(
+    drill: &RecoveryRecord,
     before: Option<Timestamp>,
     snapshot_list: &SnapshotList,
     context: &Context,
     indexed: &IndexedRepository,
 ) -> Result<(), Failure> {
     // The user wants to discard everything after `--before`.
-    let at = format!(" --at {}", shell(&before.map_or("latest".into(), exact)));
+    let at = format!(" --at {}", shell(&before.map_or("latest".into(), format_exact)));
     let interrupt = context.interrupt()?;
-    let reading = Reading { repository: indexed, monitor: &Silent, interrupt, threads: 1 };
+    let reading = BrowseContext { repository: indexed, monitor: &NullMonitor, interrupt, threads: 1 };
     let mut files: BTreeMap<(String, &str), BTreeSet<String>> = BTreeMap::new();
     let (mut servers, mut databases) = (BTreeSet::new(), BTreeSet::new());
     for job in &drill.rehearsals {
-        for finding in job.findings.iter().filter(|finding| finding.verdict >= Verdict::Partial) {
-            let holder_of = |path: &Path| holder(snapshot_list, job, |one| has(&reading, one, path));
+        for finding in job.findings.iter().filter(|finding| finding.verdict >= RecoveryVerdict::Partial) {
+            let holder_of = |path: &Path| {
+                newest_snapshot_with(snapshot_list, job, |one| has_intact_copy(&reading, one, path))
+            };
             match (&finding.subject, &finding.problem) {
                 // A database exists at the destination, so nothing is missing.
-                (Subject::Other, _) | (_, Problem::Tablespaces | Problem::Taken(_)) => {}
-                (Subject::Dump(name), problem) => {
-                    databases.extend(loading(job, name, problem, &at, snapshot_list))
+                (FindingSubject::Other, _)
+                | (_, FindingCause::Tablespaces | FindingCause::ExistingFile(_)) => {}
+                (FindingSubject::Dump(name), problem) => {
+                    databases.extend(load_command(job, name, problem, &at, snapshot_list))
                 }
-                (Subject::Path(path), Problem::ServerFiles) => {
-                    let (what, place) = (shell_path(path), shell_path(&file_of(&job.target, path)));
+                (FindingSubject::Path(path), FindingCause::ServerFiles) => {
+                    let (what, place) = (shell_path(path), shell_path(&target_path(&job.target, path)));
                     let command =
                         |id| format!("lifeboat restore {id}:{what} --target {place} --delete --verify");
                     servers.extend(holder_of(path).map(command));
                 }
-                (Subject::Path(path), _) if path.is_relative() => {}
-                (Subject::Path(path), _) => {
+                (FindingSubject::Path(path), _) if path.is_relative() => {}
+                (FindingSubject::Path(path), _) => {
                     // An earlier snapshot that this rescue has used for a missing disk has nothing to add.
                     let is_used = |id: &String| {
-                        holder(snapshot_list, job, |one| one.missing_paths().contains(path)).is_some()
+                        newest_snapshot_with(snapshot_list, job, |one| one.missing_paths().contains(path))
+                            .is_some()
                             && job.snapshots.iter().skip(1).any(|used| used.id.short() == *id)
                     };
                     if let Some(id) = holder_of(path).filter(|id| !is_used(id)) {
-                        files.entry((id, &job.target)).or_default().insert(include(path));
+                        files.entry((id, &job.target)).or_default().insert(include_option(path));
                     }
                 }
             }
@@ -113,32 +117,34 @@ pub fn next(
         }
     }
     commands.extend(servers.into_iter().chain(databases));
-    advise((commands, repeats), drill, (&at, before), snapshot_list, &reading, context);
+    print_advice((commands, repeats), drill, (&at, before), snapshot_list, &reading, context);
     Ok(())
 }
 
 /// Says what to do once a rebuilt machine has started.
 pub fn after_rebuild(
-    drill: &Drill,
+    drill: &RecoveryRecord,
     before: Option<Timestamp>,
     snapshot_list: &SnapshotList,
     context: &Context,
 ) {
     let has_project = |id: SnapshotId| {
-        let mut own = snapshot_list.snapshots.iter().filter(|one| one.id == id && !has_machine(one));
+        let mut own = snapshot_list.snapshots.iter().filter(|one| one.id == id && !is_full_system(one));
         own.any(|one| one.attachments.iter().any(|one| one.kind == KIND_PROJECT))
     };
     let mut text = "start the machine from its new disks. There, `lifeboat setup` gives it a key, and resumes its backups".to_owned();
     for job in &drill.rehearsals {
         for finding in &job.findings {
             let (id, options) = match (&finding.problem, job.snapshots.first()) {
-                (Problem::AfterBoot { snapshot, options }, _) => (snapshot, options.as_str()),
+                (FindingCause::AfterBoot { snapshot, options }, _) => (snapshot, options.as_str()),
                 (_, Some(newest)) => (&newest.id, "--replace"),
                 _ => continue,
             };
-            let Subject::Dump(name) = &finding.subject else { continue };
-            let options = options
-                .replace("--at latest", &format!("--at {}", shell(&before.map_or("latest".into(), exact))));
+            let FindingSubject::Dump(name) = &finding.subject else { continue };
+            let options = options.replace(
+                "--at latest",
+                &format!("--at {}", shell(&before.map_or("latest".into(), format_exact))),
+            );
             let line = format!("\n  lifeboat database restore {} {} {options}", id.short(), shell(name));
             text.extend((!text.contains(&line)).then_some(line));
         }
@@ -157,15 +163,15 @@ pub fn after_rebuild(
 }
 
 /// The command that loads what `job` lacks of the dump `name`.
-fn loading(
-    job: &Rehearsal,
+fn load_command(
+    job: &JobRecovery,
     name: &str,
-    problem: &Problem,
+    problem: &FindingCause,
     at: &str,
     snapshot_list: &SnapshotList,
 ) -> Option<String> {
-    if let Problem::Absent { snapshot, databases } | Problem::Occupied { snapshot, absent: databases } =
-        problem
+    if let FindingCause::Absent { snapshot, databases }
+    | FindingCause::DatabaseExists { snapshot, absent: databases } = problem
         && !databases.is_empty()
     {
         let only: String = databases.iter().map(|database| format!(" --only {}", shell(database))).collect();
@@ -177,21 +183,23 @@ fn loading(
         let latest = shell(&format!("latest@{}", name_of(one)));
         return Some(format!("lifeboat database restore {latest} {}{at} --to DIR", shell(name)));
     }
-    let id = holder(snapshot_list, job, |one| has_dump(one, name))?;
+    let id = newest_snapshot_with(snapshot_list, job, |one| has_dump(one, name))?;
     let own = snapshot_list.snapshots.iter().filter(|one| job.uses(one.id)).flat_map(|one| &one.attachments);
     let engine = own.filter(|dump| dump.name == name).find_map(Attachment::engine);
     let to = match (engine, problem) {
         (Some(engine), _) if engine.is_base_backup() => " --to DIR",
-        (Some(Engine::Command), _) => " --replace",
+        (Some(DatabaseEngine::Command), _) => " --replace",
         // Replacing what is there might destroy what was just restored.
-        (_, Problem::Occupied { .. } | Problem::Unconfirmed | Problem::Clash) => " --to ANOTHER-SERVER",
+        (_, FindingCause::DatabaseExists { .. } | FindingCause::Unconfirmed | FindingCause::DumpConflict) => {
+            " --to ANOTHER-SERVER"
+        }
         _ => "",
     };
     Some(format!("lifeboat database restore {id} {}{to}", shell(name)))
 }
 
 /// The option of `restore` that selects exactly `path`.
-fn include(path: &Path) -> String {
+fn include_option(path: &Path) -> String {
     format!(" --include {}", shell(&literal_pattern(path)))
 }
 
@@ -204,33 +212,34 @@ fn shell_path(path: &Path) -> String {
 }
 
 /// Prints the commands and `remarks` for `missing` data, and the commands that replace existing databases.
-fn advise(
+fn print_advice(
     (missing, remarks): (Vec<String>, Vec<String>),
-    drill: &Drill,
+    drill: &RecoveryRecord,
     (at, before): (&str, Option<Timestamp>),
     snapshot_list: &SnapshotList,
-    reading: &Reading<'_>,
+    reading: &BrowseContext<'_>,
     context: &Context,
 ) {
     let options = opening_options(None, &context.global);
-    let tell = |what: &str, commands: Vec<String>, remarks: Vec<String>| {
+    let print = |what: &str, commands: Vec<String>, remarks: Vec<String>| {
         let lines: Vec<String> = commands.into_iter().map(|line| line + &options).chain(remarks).collect();
         if !lines.is_empty() {
             context.output.note(&format!("{what}:\n  {}", lines.join("\n  ")));
         }
     };
-    tell("to restore what is missing", missing, remarks);
+    print("to restore what is missing", missing, remarks);
     let commands =
-        drill.rehearsals.iter().flat_map(|job| replacing(job, at, snapshot_list, reading)).collect();
-    tell("to replace a database by its backup, and LOSE what it has now", commands, Vec::new());
-    let is_refused = |job: &&Rehearsal| job.findings.iter().any(|one| one.problem == Problem::ProjectHere);
-    let before = before.map(|time| format!(" --before {}", shell(&exact(time)))).unwrap_or_default();
+        drill.rehearsals.iter().flat_map(|job| replace_commands(job, at, snapshot_list, reading)).collect();
+    print("to replace a database by its backup, and LOSE what it has now", commands, Vec::new());
+    let is_refused =
+        |job: &&JobRecovery| job.findings.iter().any(|one| one.problem == FindingCause::ProjectExists);
+    let before = before.map(|time| format!(" --before {}", shell(&format_exact(time)))).unwrap_or_default();
     let command =
-        |job: &Rehearsal| format!("lifeboat rescue {} --target /{before} --replace", shell(&job.name));
+        |job: &JobRecovery| format!("lifeboat rescue {} --target /{before} --replace", shell(&job.name));
     let commands = drill.rehearsals.iter().filter(is_refused).map(command).collect();
-    tell("to replace a project by its backup, and LOSE what it has now", commands, Vec::new());
+    print("to replace a project by its backup, and LOSE what it has now", commands, Vec::new());
     let commands = drill.rehearsals.iter().filter_map(restore_elsewhere_command).collect();
-    tell(
+    print(
         "to get the paths that the system has kept, and copy your own files from them",
         commands,
         Vec::new(),
@@ -238,11 +247,11 @@ fn advise(
 }
 
 /// Whether a host's files or databases were restored to the running system, whose services may not have picked them up.
-pub fn needs_restart(drill: &Drill, names: &[String]) -> bool {
+pub fn needs_restart(drill: &RecoveryRecord, names: &[String]) -> bool {
     let is_whole =
-        |job: &Rehearsal| names.is_empty() || job.snapshots.iter().any(|one| names.contains(&one.host));
-    let has_restored = |job: &Rehearsal| job.compared.files + job.compared.databases > 0;
-    let is_project = |job: &Rehearsal| job.checks.iter().any(|check| check.starts_with("project"));
+        |job: &JobRecovery| names.is_empty() || job.snapshots.iter().any(|one| names.contains(&one.host));
+    let has_restored = |job: &JobRecovery| job.compared.files + job.compared.databases > 0;
+    let is_project = |job: &JobRecovery| job.checks.iter().any(|check| check.starts_with("project"));
     drill
         .rehearsals
         .iter()
@@ -250,31 +259,42 @@ pub fn needs_restart(drill: &Drill, names: &[String]) -> bool {
 }
 
 /// The command that restores the skipped system paths into another directory.
-fn restore_elsewhere_command(job: &Rehearsal) -> Option<String> {
+fn restore_elsewhere_command(job: &JobRecovery) -> Option<String> {
     let id = job.snapshots.first().filter(|_| !job.not_restored.is_empty())?.id.short();
-    let option = |path: &ExactPath| include(path);
+    let option = |path: &ExactPath| include_option(path);
     let paths: String = job.not_restored.iter().map(option).collect();
     Some(format!(
         "lifeboat restore {id} --target {}{paths}",
-        shell_path(&file_of(&job.target, Path::new(ASIDE)))
+        shell_path(&target_path(&job.target, Path::new(NOT_RESTORED_DIR)))
     ))
 }
 
 /// Commands that replace the existing databases that blocked `job`.
-fn replacing(job: &Rehearsal, at: &str, snapshot_list: &SnapshotList, reading: &Reading<'_>) -> Vec<String> {
+fn replace_commands(
+    job: &JobRecovery,
+    at: &str,
+    snapshot_list: &SnapshotList,
+    reading: &BrowseContext<'_>,
+) -> Vec<String> {
     let replace = |name: &str, to: String| {
-        let id = holder(snapshot_list, job, |one| has_dump(one, name))?;
+        let id = newest_snapshot_with(snapshot_list, job, |one| has_dump(one, name))?;
         let mut own =
             snapshot_list.snapshots.iter().filter(|one| job.uses(one.id)).flat_map(|one| &one.attachments);
         let at = if own.any(|dump| dump.name == name && has_window(dump)) { at } else { "" };
         Some(format!("lifeboat database restore {id} {}{to}{at} --replace", shell(name)))
     };
-    let command = |finding: &Finding| match (&finding.subject, &finding.problem) {
-        (Subject::Dump(name), Problem::Occupied { .. }) => replace(name, String::new()),
-        (Subject::Dump(name), Problem::Taken(file)) => replace(name, format!(" --to {}", shell_path(file))),
-        (Subject::Path(path), Problem::Taken(_)) => {
-            let id = holder(snapshot_list, job, |one| has(reading, one, path))?;
-            Some(format!("lifeboat restore {id} --target {} --verify{}", shell(&job.target), include(path)))
+    let command = |finding: &RecoveryFinding| match (&finding.subject, &finding.problem) {
+        (FindingSubject::Dump(name), FindingCause::DatabaseExists { .. }) => replace(name, String::new()),
+        (FindingSubject::Dump(name), FindingCause::ExistingFile(file)) => {
+            replace(name, format!(" --to {}", shell_path(file)))
+        }
+        (FindingSubject::Path(path), FindingCause::ExistingFile(_)) => {
+            let id = newest_snapshot_with(snapshot_list, job, |one| has_intact_copy(reading, one, path))?;
+            Some(format!(
+                "lifeboat restore {id} --target {} --verify{}",
+                shell(&job.target),
+                include_option(path)
+            ))
         }
         _ => None,
     };
@@ -286,7 +306,11 @@ fn has_dump(snapshot: &Snapshot, name: &str) -> bool {
 }
 
 /// The newest snapshot of `job` for which `has` is true.
-fn holder(snapshot_list: &SnapshotList, job: &Rehearsal, has: impl Fn(&Snapshot) -> bool) -> Option<String> {
+fn newest_snapshot_with(
+    snapshot_list: &SnapshotList,
+    job: &JobRecovery,
+    has: impl Fn(&Snapshot) -> bool,
+) -> Option<String> {
     let newest =
         snapshot_list.snapshots.iter().find(|one| Some(one.id) == job.snapshots.first().map(|own| own.id))?;
     let own = snapshot_list.snapshots.iter().rev().filter(|other| series(other) == series(newest));
@@ -294,7 +318,7 @@ fn holder(snapshot_list: &SnapshotList, job: &Rehearsal, has: impl Fn(&Snapshot)
 }
 
 /// Whether the snapshot has an intact copy of `path`.
-fn has(reading: &Reading<'_>, snapshot: &Snapshot, path: &Path) -> bool {
+fn has_intact_copy(reading: &BrowseContext<'_>, snapshot: &Snapshot, path: &Path) -> bool {
     let Ok((root, path)) = root_of(snapshot).and_then(|root| Ok((root, SnapPath::parse(bytes_of(path))?)))
     else {
         return false;

@@ -8,56 +8,56 @@ use context::exit::Failure;
 use engine::base::error_kind::ErrorKind;
 use engine::repo::read::IndexedRepository;
 use engine::text::{escape, format};
-use machine::action::Place;
-use recovery::drill::record::Drill;
-use recovery::plan::apply::cut_off::cut_off;
-use recovery::plan::artefact::Plan;
+use machine::action::DiskLocation;
+use recovery::drill::record::RecoveryRecord;
+use recovery::plan::apply::interrupted::interrupted_runs;
+use recovery::plan::artefact::BuiltPlan;
 use recovery::plan::error::PlanError;
-use recovery::plan::present;
+use recovery::plan::hardware;
 use recovery::plan::saved;
 use recovery::rescue;
-use recovery::rescue::disks::run::{End, execute};
-use recovery::rescue::disks::{Original, mapping};
+use recovery::rescue::disks::run::{RebuildOutcome, execute};
+use recovery::rescue::disks::{OriginalHost, mapping};
 use recovery::rescue::error::RescueError;
-use recovery::rescue::record::Verdict;
-use recovery::rescue::state::Rescue;
+use recovery::rescue::record::RecoveryVerdict;
+use recovery::rescue::state::RescueState;
 
-use crate::rescue::ask::Asked;
-use crate::rescue::{Request, damaged, hosts, pick, show};
+use crate::rescue::scope::RescueScope;
+use crate::rescue::{RescueRequest, damaged, hosts, pick, show};
 
 /// The plan of `rescue`, if its run has begun and is not over.
-pub fn open_plan(rescue: &Rescue, state_dir: &Path) -> Option<Plan> {
-    let run = cut_off(state_dir).into_iter().find(|run| rescue.plans.contains(&run.plan))?;
+pub fn unfinished_plan(rescue: &RescueState, state_dir: &Path) -> Option<BuiltPlan> {
+    let run = interrupted_runs(state_dir).into_iter().find(|run| rescue.plans.contains(&run.plan))?;
     saved::find(state_dir, Path::new(&run.plan)).ok()
 }
 
 /// Returns the record, on which the caller must call `conclude`; `None` for a dry run.
 pub fn rebuild(
-    request: &Request,
-    (asked, rescue): (&mut Asked, &mut Rescue),
+    request: &RescueRequest,
+    (scope, rescue): (&mut RescueScope, &mut RescueState),
     context: &Context,
     indexed: &IndexedRepository,
-) -> Result<Option<Drill>, Failure> {
-    let (state_dir, damaged) = (context.state_dir()?, damaged::leave(asked, context, indexed)?);
-    let Some((name, jobs)) = hosts::by_host(asked, context, indexed)?.pop_first() else {
+) -> Result<Option<RecoveryRecord>, Failure> {
+    let (state_dir, damaged) = (context.state_dir()?, damaged::remove_unrestorable(scope, context, indexed)?);
+    let Some((name, jobs)) = hosts::by_host(scope, context, indexed)?.pop_first() else {
         return Err(Failure::new(ErrorKind::Damage, "no snapshot of that host can be read"));
     };
-    let (original, host) = hosts::within(context, indexed, &[], |preparing| {
-        let original = Original::find(preparing, &name, &jobs)?;
-        let host = match open_plan(rescue, &state_dir) {
+    let (original, host) = hosts::with_rescue_context(context, indexed, &[], |preparing| {
+        let original = OriginalHost::find(preparing, &name, &jobs)?;
+        let host = match unfinished_plan(rescue, &state_dir) {
             Some(plan) => original.host(preparing, &rescue.disks.join(", "), Some(plan)),
             None => {
-                let (state, here) = (&original.state, present::cards(preparing.interrupt));
+                let (state, here) = (&original.state, hardware::network_interfaces(preparing.interrupt));
                 let mut cards = request
                     .card
                     .iter()
-                    .map(|typed| mapping::card(state, typed, &here))
+                    .map(|typed| mapping::parse_interface(state, typed, &here))
                     .collect::<Result<Vec<_>, _>>()?;
                 let disks = if rescue.disks == [mapping::ASK] {
-                    pick::cards(state, &here, &mut cards, context)?;
+                    pick::interfaces(state, &here, &mut cards, context)?;
                     pick::disks(state, context)?
                 } else {
-                    mapping::of(state, &rescue.disks, request.size, request.wipe)?
+                    mapping::map_disks(state, &rescue.disks, request.size, request.wipe)?
                 };
                 original
                     .prepare(preparing, (&disks, &cards, &rescue.target), request.then.as_deref())
@@ -72,13 +72,13 @@ pub fn rebuild(
         .iter_mut()
         .take(1)
         .for_each(|job| job.not_backed_up = hosts::not_backed_up(&jobs, &rescue.target));
-    all[0].jobs.extend(asked.missing.iter().map(|(_, job)| job.clone()));
-    damaged::note(&mut all, &damaged, asked);
+    all[0].jobs.extend(scope.missing.iter().map(|(_, job)| job.clone()));
+    damaged::add_findings(&mut all, &damaged, scope);
     let Some(plan) = &all[0].plan else { return Err(Failure::usage("there is nothing to restore")) };
     show::plan(&targets(plan), &all, &[plan], context)?;
     show::hardware(&plan.forecast.hardware, context)?;
     plan.forecast.warnings.iter().for_each(|warning| context.output.warning(&escape::text(warning)));
-    hosts::expect_room(&[plan])
+    hosts::ensure_space(&[plan])
         .map_err(|failure| failure.hint("take a larger disk, or for an image another directory"))?;
     saved::put(&state_dir, plan)?;
     if request.dry_run {
@@ -88,26 +88,26 @@ pub fn rebuild(
     let is_own = |path: &str| !Path::new(path).exists() || rescue.plans.contains(&plan.id) && !request.wipe;
     let mut confirmed = request.confirm.clone();
     confirmed.extend(plan.content.target.disks.iter().filter_map(|disk| match &disk.disk.place {
-        Place::Image { path } if is_own(path) => Some(path.clone()),
+        DiskLocation::Image { path } if is_own(path) => Some(path.clone()),
         _ => None,
     }));
     rescue.plans = vec![plan.id.clone()];
     rescue.save(&state_dir)?;
-    let run = |running: &rescue::context::Context<'_>| {
+    let run = |running: &rescue::context::RescueContext<'_>| {
         execute(running, &original, &mut all[0], &confirmed).map_err(with_hint)
     };
     let again = "the same command continues from there";
-    match hosts::within(context, indexed, &request.secret, run)? {
-        End::Built => {}
-        End::Failed(why) => return Err(Failure::new(ErrorKind::Failed, why).hint(again)),
-        End::Waiting(why) => return Err(Failure::new(ErrorKind::Waiting, why).hint(again)),
+    match hosts::with_rescue_context(context, indexed, &request.secret, run)? {
+        RebuildOutcome::Built => {}
+        RebuildOutcome::Failed(why) => return Err(Failure::new(ErrorKind::Failed, why).hint(again)),
+        RebuildOutcome::Waiting(why) => return Err(Failure::new(ErrorKind::Waiting, why).hint(again)),
     }
     let survived = BTreeSet::from_iter(all[0].jobs.iter().flat_map(|job| job.survived.clone()));
     if let Some(own) =
-        original.own(&mut all[0].jobs).filter(|_| rescue.before.is_some() && !survived.is_empty())
+        original.system_job(&mut all[0].jobs).filter(|_| rescue.before.is_some() && !survived.is_empty())
     {
         let why = "it has survived, and was not put back to the time of --before; for that, rebuild on its disk too, with --wipe";
-        own.find(Verdict::Partial, "disks", Vec::from_iter(survived).join(", "), why);
+        own.report(RecoveryVerdict::Partial, "disks", Vec::from_iter(survived).join(", "), why);
     }
     let all_seconds = context.clock.now().seconds.saturating_sub(rescue.began.seconds) as f64;
     all[0].jobs.iter_mut().for_each(|job| job.rto_seconds = job.rto_seconds.max(all_seconds));
@@ -115,7 +115,7 @@ pub fn rebuild(
 }
 
 /// Each new disk, with the one that it replaces.
-fn targets(plan: &Plan) -> String {
+fn targets(plan: &BuiltPlan) -> String {
     let disks = plan.content.target.disks.iter().map(|disk| {
         format!("{} ({}), for {}", disk.disk.place, format::size(disk.disk.size_bytes), disk.takes_place_of)
     });

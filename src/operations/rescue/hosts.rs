@@ -6,14 +6,14 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use context::Context;
-use context::choosing;
 use context::exit::Failure;
-use context::guarding::safeguards;
-use context::operator::{People, operator};
+use context::operator::{ConsoleOperator, operator_name};
+use context::safeguards::safeguards;
+use context::selection;
 use engine::base::error_kind::{ErrorKind, chain};
 use engine::base::hex;
-use engine::base::setbacks;
 use engine::base::time::Clock as _;
+use engine::base::warnings;
 use engine::crypto::derive::random_bytes;
 use engine::repo::layout::host_for_key;
 use engine::repo::read::IndexedRepository;
@@ -21,46 +21,46 @@ use engine::repo::snapshot::attachment::KIND_SYSTEM;
 use engine::repo::snapshot::choose::host_of;
 use engine::sys::clock::SystemClock;
 use engine::sys::file::create_private_dir;
-use engine::sys::lock::{Lock, LockError};
+use engine::sys::lock::{FileLock, FileLockError};
 use engine::sys::process;
-use engine::sys::process::with_variables;
+use engine::sys::process::find_by_environment;
 use engine::text::{escape, format};
-use machine::action::task::{Cause, Task};
+use machine::action::task::{FailureCause, LoadTask};
 use machine::capture::contribute::NOT_COVERED;
 use recovery::drill::error::DrillError;
-use recovery::drill::record::Drill;
+use recovery::drill::record::RecoveryRecord;
 use recovery::plan::apply::commands::PLAN_VARIABLE;
-use recovery::plan::apply::cut_off;
-use recovery::plan::artefact::{Plan, Work};
+use recovery::plan::apply::interrupted;
+use recovery::plan::artefact::{BuiltPlan, StepWork};
+use recovery::plan::command_env::InheritedEnvironment;
 use recovery::plan::files::reading;
-use recovery::plan::load::Loader;
+use recovery::plan::load::DumpLoader;
 use recovery::plan::saved;
-use recovery::plan::surroundings::Inherited;
-use recovery::rescue::host::{self, Host};
-use recovery::rescue::jobs::{Job, jobs, keep_apart};
-use recovery::rescue::record::Rehearsal;
-use recovery::rescue::state::{Loading, Rescue};
-use recovery::rescue::{self, used};
+use recovery::rescue::host::{self, HostRescue};
+use recovery::rescue::jobs::{JobToRestore, jobs, skip_conflicting_dumps};
+use recovery::rescue::record::JobRecovery;
+use recovery::rescue::state::{DumpKey, RescueState};
+use recovery::rescue::{self, modified};
 
-use crate::database_server::how_to_start;
-use crate::finish::{begun, objectives};
-use crate::rescue::ask::Asked;
-use crate::rescue::{damaged, room, show};
+use crate::database_server::start_hint;
+use crate::finish::{new_record, objectives};
+use crate::rescue::scope::RescueScope;
+use crate::rescue::{damaged, database_space, show};
 
 /// How long to wait for the processes of an interrupted session to exit.
-const ENDS_WITHIN: Duration = Duration::from_secs(10);
+const EXIT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Calls `act` with the context for building and running a rescue's plans.
-pub fn within<T>(
+pub fn with_rescue_context<T>(
     context: &Context,
     indexed: &IndexedRepository,
     secrets: &[(String, PathBuf)],
-    act: impl FnOnce(&rescue::context::Context<'_>) -> Result<T, Failure>,
+    act: impl FnOnce(&rescue::context::RescueContext<'_>) -> Result<T, Failure>,
 ) -> Result<T, Failure> {
-    let (state_dir, host) = (context.state_dir()?, choosing::host(context));
-    let people = People::new(context.output, secrets.into());
+    let (state_dir, host) = (context.state_dir()?, selection::event_host(context));
+    let people = ConsoleOperator::new(context.output, secrets.into());
     let progress = context.output.progress();
-    let done = act(&rescue::context::Context {
+    let done = act(&rescue::context::RescueContext {
         indexed,
         scratch: &state_dir,
         safeguards: &safeguards(&context.repository(None)?, context)?,
@@ -76,27 +76,27 @@ pub fn within<T>(
 }
 
 /// Prevents other rescues on this machine until the lock is dropped.
-pub fn lock(state_dir: &Path) -> Result<Lock, Failure> {
+pub fn lock(state_dir: &Path) -> Result<FileLock, Failure> {
     create_private_dir(state_dir)?;
-    Lock::acquire(&state_dir.join("rescue.lock")).map_err(|error| {
+    FileLock::acquire(&state_dir.join("rescue.lock")).map_err(|error| {
         let failure = Failure::of(error.kind(), &error);
         match error {
-            LockError::Busy { .. } => failure.hint("another rescue is running on this machine"),
-            LockError::Sys(_) => failure,
+            FileLockError::Busy { .. } => failure.hint("another rescue is running on this machine"),
+            FileLockError::Sys(_) => failure,
         }
     })
 }
 
-pub fn begin(asked: &Asked) -> Rescue {
+pub fn begin(scope: &RescueScope) -> RescueState {
     let began = SystemClock.now();
     let time: String = format::utc(began).chars().filter(|c| !"-:".contains(*c)).collect();
-    Rescue {
+    RescueState {
         id: format!("{time}-{}", hex::encode(&random_bytes::<4>())),
         began,
-        names: asked.names.clone(),
-        target: asked.target.clone(),
-        disks: asked.disks.clone(),
-        until: asked
+        names: scope.names.clone(),
+        target: scope.target.clone(),
+        disks: scope.disks.clone(),
+        until: scope
             .snapshot_list
             .newest_of_each(began)
             .iter()
@@ -111,16 +111,16 @@ pub fn begin(asked: &Asked) -> Rescue {
 }
 
 /// Waits for an interrupted session's processes to exit, then abandons its plans, which are rebuilt.
-pub fn end_session(rescue: &Rescue, state_dir: &Path) -> Result<(), Failure> {
+pub fn end_session(rescue: &RescueState, state_dir: &Path) -> Result<(), Failure> {
     let begun = Instant::now();
     for plan in &rescue.plans {
         let mark = [format!("{PLAN_VARIABLE}={plan}")];
         loop {
-            let alive: Vec<String> = with_variables(&mark).iter().map(u32::to_string).collect();
+            let alive: Vec<String> = find_by_environment(&mark).iter().map(u32::to_string).collect();
             if alive.is_empty() {
                 break;
             }
-            if begun.elapsed() > ENDS_WITHIN {
+            if begun.elapsed() > EXIT_TIMEOUT {
                 let what = format!(
                     "programs of the interrupted rescue are still running: process {}",
                     alive.join(", ")
@@ -130,20 +130,20 @@ pub fn end_session(rescue: &Rescue, state_dir: &Path) -> Result<(), Failure> {
             }
             thread::sleep(Duration::from_millis(100));
         }
-        cut_off::give_up(state_dir, plan)?;
+        interrupted::abandon_run(state_dir, plan)?;
     }
     Ok(())
 }
 
 /// The jobs that were asked for. Machines that share a host name are kept apart, because their paths may collide.
 pub fn by_host<'a>(
-    asked: &'a Asked,
+    scope: &'a RescueScope,
     context: &Context,
     indexed: &IndexedRepository,
-) -> Result<BTreeMap<String, Vec<Job<'a>>>, Failure> {
-    let mut by_host: BTreeMap<String, Vec<Job<'_>>> = BTreeMap::new();
+) -> Result<BTreeMap<String, Vec<JobToRestore<'a>>>, Failure> {
+    let mut by_host: BTreeMap<String, Vec<JobToRestore<'_>>> = BTreeMap::new();
     let reading = reading(indexed, context.interrupt()?);
-    for job in jobs(&asked.snapshot_list, &reading, context.clock.now(), |newest| asked.wants(newest)) {
+    for job in jobs(&scope.snapshot_list, &reading, context.clock.now(), |newest| scope.wants(newest)) {
         by_host.entry(host_of(job.newest)).or_default().push(job);
     }
     Ok(by_host)
@@ -151,29 +151,29 @@ pub fn by_host<'a>(
 
 /// Builds and shows a plan for each host. Fails if there is not enough space for all of them.
 pub fn prepare(
-    asked: &mut Asked,
-    rescue: &mut Rescue,
+    scope: &mut RescueScope,
+    rescue: &mut RescueState,
     context: &Context,
     indexed: &IndexedRepository,
-) -> Result<Vec<Host>, Failure> {
-    let damaged = damaged::leave(asked, context, indexed)?;
-    let mut by_host = by_host(asked, context, indexed)?;
-    keep_apart(by_host.values_mut().flatten());
+) -> Result<Vec<HostRescue>, Failure> {
+    let damaged = damaged::remove_unrestorable(scope, context, indexed)?;
+    let mut by_host = by_host(scope, context, indexed)?;
+    skip_conflicting_dumps(by_host.values_mut().flatten());
     let is_alone = by_host.len() == 1;
-    let mut hosts = within(context, indexed, &[], |preparing| {
-        let prepare = |(name, mut jobs): (String, Vec<Job<'_>>)| {
-            let root = if is_alone { asked.target.clone() } else { asked.target.join(host_for_key(&name)) };
-            if rescue::file::has_system(&root) {
-                jobs.iter_mut().for_each(Job::spare_system);
+    let mut hosts = with_rescue_context(context, indexed, &[], |preparing| {
+        let prepare = |(name, mut jobs): (String, Vec<JobToRestore<'_>>)| {
+            let root = if is_alone { scope.target.clone() } else { scope.target.join(host_for_key(&name)) };
+            if rescue::plan_file::has_system(&root) {
+                jobs.iter_mut().for_each(JobToRestore::preserve_system_paths);
             }
             match host::prepare(preparing, rescue, &name, &jobs, &root) {
                 // Damage to one host does not stop the others from being restored.
                 Err(error) if error.kind() == ErrorKind::Damage => {
-                    Ok(Host::lost(&name, &jobs, &chain(&error)))
+                    Ok(HostRescue::lost(&name, &jobs, &chain(&error)))
                 }
                 prepared => {
                     let mut host = prepared?;
-                    let is_whole = asked.names.is_empty() || asked.names.contains(&name);
+                    let is_whole = scope.names.is_empty() || scope.names.contains(&name);
                     if let Some(job) = host.jobs.first_mut().filter(|_| is_whole) {
                         job.not_backed_up = not_backed_up(&jobs, &root);
                     }
@@ -181,22 +181,22 @@ pub fn prepare(
                 }
             }
         };
-        by_host.into_iter().map(prepare).collect::<Result<Vec<Host>, Failure>>()
+        by_host.into_iter().map(prepare).collect::<Result<Vec<HostRescue>, Failure>>()
     })?;
-    for (host, job) in &asked.missing {
+    for (host, job) in &scope.missing {
         match hosts.iter_mut().find(|known| known.name == *host) {
             Some(own) => own.jobs.push(job.clone()),
-            None => hosts.push(Host::without_plan(host, vec![job.clone()])),
+            None => hosts.push(HostRescue::without_plan(host, vec![job.clone()])),
         }
     }
-    damaged::note(&mut hosts, &damaged, asked);
-    let plans: Vec<&Plan> = hosts.iter().filter_map(|host| host.plan.as_ref()).collect();
+    damaged::add_findings(&mut hosts, &damaged, scope);
+    let plans: Vec<&BuiltPlan> = hosts.iter().filter_map(|host| host.plan.as_ref()).collect();
     show::plan(&escape::path(&rescue.target), &hosts, &plans, context)?;
     if rescue.target != Path::new("/") {
-        plans.iter().try_for_each(|plan| expect_servers(plan, asked, context, indexed))?;
+        plans.iter().try_for_each(|plan| warn_of_stopped_servers(plan, scope, context, indexed))?;
     }
-    expect_room(&plans)?;
-    room::report_space(&plans, &asked.snapshot_list, context)?;
+    ensure_space(&plans)?;
+    database_space::report_space(&plans, &scope.snapshot_list, context)?;
     let state_dir = context.state_dir()?;
     plans.iter().try_for_each(|plan| saved::put(&state_dir, plan).map(drop))?;
     rescue.plans = plans.iter().map(|plan| plan.id.clone()).collect();
@@ -204,7 +204,7 @@ pub fn prepare(
 }
 
 /// Data that the machine of `jobs` had at its last backup, but that no job covered.
-pub fn not_backed_up(jobs: &[Job<'_>], root: &Path) -> Vec<String> {
+pub fn not_backed_up(jobs: &[JobToRestore<'_>], root: &Path) -> Vec<String> {
     let states = jobs.iter().flat_map(|job| &job.newest.attachments).filter(|one| one.kind == KIND_SYSTEM);
     match states.max_by_key(|state| state.time) {
         Some(state) => {
@@ -219,24 +219,25 @@ pub fn not_backed_up(jobs: &[Job<'_>], root: &Path) -> Vec<String> {
 
 /// Warns about database servers that are not running, before the plan is confirmed. Not needed when restoring
 /// onto the running system, where the plan starts them.
-fn expect_servers(
-    plan: &Plan,
-    asked: &Asked,
+fn warn_of_stopped_servers(
+    plan: &BuiltPlan,
+    scope: &RescueScope,
     context: &Context,
     indexed: &IndexedRepository,
 ) -> Result<(), Failure> {
     let reading = reading(indexed, context.interrupt()?);
     let safeguards = safeguards(&context.repository(None)?, context)?;
-    for step in plan.content.steps.iter().filter(|step| step.does(&Task::Begin)) {
-        let snapshot = asked.snapshot_list.snapshots.iter().find(|one| one.id == step.snapshot);
-        let (Work::Action(action), Some(snapshot)) = (&step.work, snapshot) else { continue };
+    for step in plan.content.steps.iter().filter(|step| step.performs(&LoadTask::Preflight)) {
+        let snapshot = scope.snapshot_list.snapshots.iter().find(|one| one.id == step.snapshot);
+        let (StepWork::Action(action), Some(snapshot)) = (&step.work, snapshot) else { continue };
         let name = step.dump().map_or("", |dump| dump.name.as_str());
         let dump = snapshot.attachments.iter().find(|dump| dump.name == name);
         let engine = dump.and_then(|dump| dump.engine());
-        let looked = Loader::new(reading, snapshot, &safeguards).execute(action, &Inherited::default());
+        let looked =
+            DumpLoader::new(reading, snapshot, &safeguards).execute(action, &InheritedEnvironment::default());
         if let Some(hint) = looked
             .err()
-            .and_then(|error| how_to_start(engine, &error.why, error.cause == Some(Cause::NotInstalled)))
+            .and_then(|error| start_hint(engine, &error.why, error.cause == Some(FailureCause::NotInstalled)))
         {
             context.output.warn(&format!("no server runs for the database {}: {hint}", escape::text(name)));
         }
@@ -245,10 +246,10 @@ fn expect_servers(
 }
 
 /// Fails if any destination lacks the space that the plans need in total.
-pub fn expect_room(plans: &[&Plan]) -> Result<(), Failure> {
+pub fn ensure_space(plans: &[&BuiltPlan]) -> Result<(), Failure> {
     for space in show::space(plans) {
         if !space.fits {
-            let error = DrillError::Room { name: "the rescue".to_owned(), space };
+            let error = DrillError::NoSpace { name: "the rescue".to_owned(), space };
             return Err(Failure::of(error.kind(), &error)
                 .hint("make room, name another --target, or bring fewer hosts or jobs back at a time"));
         }
@@ -258,38 +259,38 @@ pub fn expect_room(plans: &[&Plan]) -> Result<(), Failure> {
 
 /// Runs the plans of `hosts` and returns the record, on which the caller must call `conclude`.
 pub fn execute(
-    rescue: &mut Rescue,
-    (mut hosts, is_new): (Vec<Host>, bool),
+    rescue: &mut RescueState,
+    (mut hosts, is_new): (Vec<HostRescue>, bool),
     confirmed: &[String],
     context: &Context,
     indexed: &IndexedRepository,
-) -> Result<Drill, Failure> {
+) -> Result<RecoveryRecord, Failure> {
     let state_dir = context.state_dir()?;
     rescue.save(&state_dir)?;
     let mut is_begun = !is_new;
     for host in &mut hosts {
-        let marks = used::begin(&host.jobs, &state_dir)?;
-        let carried = within(context, indexed, &[], |carrying| {
-            let mut begins = |loading: BTreeSet<Loading>| {
+        let marks = modified::begin(&host.jobs, &state_dir)?;
+        let result = with_rescue_context(context, indexed, &[], |rescue_context| {
+            let mut begins = |loading: BTreeSet<DumpKey>| {
                 rescue.loading.extend(loading);
                 rescue.save(&state_dir)
             };
-            Ok(rescue::run::execute(carrying, host, confirmed, &mut begins)?)
+            Ok(rescue::run::execute(rescue_context, host, confirmed, &mut begins)?)
         });
-        if matches!(&carried, Ok(None)) || matches!(&carried, Err(one) if one.kind() == ErrorKind::Waiting) {
-            used::write(&marks, &state_dir)?;
+        if matches!(&result, Ok(None)) || matches!(&result, Err(one) if one.kind() == ErrorKind::Waiting) {
+            modified::write(&marks, &state_dir)?;
         }
-        let loads = carried.inspect_err(|failure| {
+        let loads = result.inspect_err(|failure| {
             // An unconfirmed rescue never started, so discard it and let the next one use newer snapshots.
             if !is_begun && failure.kind() == ErrorKind::Waiting {
-                setbacks::note(rescue.remove(&state_dir), "the next rescue will take the same snapshots");
+                warnings::record(rescue.remove(&state_dir), "the next rescue will take the same snapshots");
             }
         })?;
         if let Some(plan) = host.plan.as_ref().filter(|_| loads.is_none()) {
-            return Err(waits(plan));
+            return Err(waiting_failure(plan));
         }
-        rescue.has_loaded(&loads.unwrap_or_default(), &state_dir)?;
-        used::end(&host.jobs, context.clock.now(), &state_dir)?;
+        rescue.record_loaded(&loads.unwrap_or_default(), &state_dir)?;
+        modified::end(&host.jobs, context.clock.now(), &state_dir)?;
         is_begun = true;
         if !is_new {
             let all_seconds = context.clock.now().seconds.saturating_sub(rescue.began.seconds) as f64;
@@ -299,8 +300,13 @@ pub fn execute(
     Ok(record(rescue, hosts, context, indexed))
 }
 
-pub fn record(rescue: &Rescue, hosts: Vec<Host>, context: &Context, indexed: &IndexedRepository) -> Drill {
-    let mut rehearsals: Vec<Rehearsal> = hosts.into_iter().flat_map(|host| host.jobs).collect();
+pub fn record(
+    rescue: &RescueState,
+    hosts: Vec<HostRescue>,
+    context: &Context,
+    indexed: &IndexedRepository,
+) -> RecoveryRecord {
+    let mut rehearsals: Vec<JobRecovery> = hosts.into_iter().flat_map(|host| host.jobs).collect();
     for one in &mut rehearsals {
         let wanted = objectives(context, one.job.as_deref());
         // With `--before`, the user wants older data, so the RPO does not apply.
@@ -308,17 +314,19 @@ pub fn record(rescue: &Rescue, hosts: Vec<Host>, context: &Context, indexed: &In
             wanted.rpo.filter(|_| rescue.before.is_none()).map(|wanted| wanted.as_secs());
         one.rto_wanted_seconds = wanted.rto.map(|wanted| wanted.as_secs());
     }
-    Drill {
+    RecoveryRecord {
         is_rescue: true,
         scenario: vec!["a real recovery".into()],
         rehearsals,
-        ran_by: operator(None),
-        ..begun(rescue.id.clone(), rescue.began, indexed.repository())
+        ran_by: operator_name(None),
+        ..new_record(rescue.id.clone(), rescue.began, indexed.repository())
     }
 }
 
-fn waits(plan: &Plan) -> Failure {
+fn waiting_failure(plan: &BuiltPlan) -> Failure {
     let what = format!("a step of the plan {} waits for a person", plan.content.name);
-    Failure::new(ErrorKind::Waiting, what)
-        .hint(format!("`lifeboat plan apply {}` shows which and why; then repeat this command", plan.short()))
+    Failure::new(ErrorKind::Waiting, what).hint(format!(
+        "`lifeboat plan apply {}` shows which and why; then repeat this command",
+        plan.short_id()
+    ))
 }

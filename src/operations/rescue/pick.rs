@@ -5,41 +5,41 @@ use std::collections::BTreeSet;
 
 use context::Context;
 use context::exit::Failure;
-use engine::sys::disk::{self, Disk};
-use engine::text::table::Table;
+use engine::sys::disk::{self, DiskInfo};
+use engine::text::table::TextTable;
 use engine::text::{escape, format};
 use machine::model::SystemState;
-use machine::model::storage::Storage;
-use machine::rebuild::cards::{choose, used};
-use machine::rebuild::hardware::Card;
+use machine::model::storage::StorageLayout;
+use machine::rebuild::hardware::TargetInterface;
+use machine::rebuild::interfaces::{match_interfaces, used_interfaces};
 use machine::rebuild::survivors;
 use recovery::boot_image::is_image;
 use recovery::plan::disks::signatures;
-use recovery::plan::file::model::{DiskFile, InterfaceFile};
-use recovery::plan::present;
+use recovery::plan::file::model::{DiskSpec, InterfaceSpec};
+use recovery::plan::hardware;
 use recovery::rescue::disks::mapping;
 
 const NONE: &str = "none";
 
 /// Asks until the answer is the default or one of `others`.
-fn one_of(question: &str, usual: &str, others: &[&str], context: &Context) -> Result<String, Failure> {
+fn one_of(question: &str, default: &str, others: &[&str], context: &Context) -> Result<String, Failure> {
     loop {
-        let prompt = format!("{} (Enter: {usual})? ", escape::text(question));
+        let prompt = format!("{} (Enter: {default})? ", escape::text(question));
         match context
             .output
-            .answer(&prompt, "name the disks with --to-disk")?
+            .prompt(&prompt, "name the disks with --to-disk")?
             .trim()
             .trim_start_matches("/dev/")
         {
-            "" => return Ok(usual.to_owned()),
-            typed if typed == usual || others.contains(&typed) => return Ok(typed.to_owned()),
+            "" => return Ok(default.to_owned()),
+            typed if typed == default || others.contains(&typed) => return Ok(typed.to_owned()),
             _ => context.output.warn(&format!("answer with one of {}", others.join(", "))),
         }
     }
 }
 
 /// What the machine had mounted from the disk `key`.
-fn points<'a>(storage: &'a Storage, key: &str) -> BTreeSet<&'a str> {
+fn mount_points<'a>(storage: &'a StorageLayout, key: &str) -> BTreeSet<&'a str> {
     let is_on = |device: &String| storage.disks_below(device).iter().any(|disk| disk == key);
     storage
         .mounts
@@ -51,8 +51,8 @@ fn points<'a>(storage: &'a Storage, key: &str) -> BTreeSet<&'a str> {
 
 /// Lists this machine's disks except the boot USB drive, and returns those that can be written to, each with whether it
 /// is empty.
-fn offer(context: &Context) -> Result<Vec<(Disk, bool)>, Failure> {
-    let (mut table, mut free) = (Table::of("DISK  #SIZE  MODEL  SERIAL  HOLDS"), Vec::new());
+fn list_writable_disks(context: &Context) -> Result<Vec<(DiskInfo, bool)>, Failure> {
+    let (mut table, mut free) = (TextTable::from_header("DISK  #SIZE  MODEL  SERIAL  HOLDS"), Vec::new());
     for disk in disk::disks()?.into_iter().filter(|disk| !disk.is_read_only && !is_image(disk.path.as_ref()))
     {
         let is_free = disk.is_free().unwrap_or(false);
@@ -67,32 +67,32 @@ fn offer(context: &Context) -> Result<Vec<(Disk, bool)>, Failure> {
     Ok(free)
 }
 
-fn names_of(disk: &Disk) -> impl Iterator<Item = &str> {
+fn names_of(disk: &DiskInfo) -> impl Iterator<Item = &str> {
     [disk.name.as_str()].into_iter().chain(disk.serial.as_deref())
 }
 
 /// A disk that holds something may be picked too: the plan asks for its name again before it is overwritten.
-pub fn disks(state: &SystemState, context: &Context) -> Result<Vec<DiskFile>, Failure> {
-    let (storage, here, mut free) = (&state.storage, present::signatures(), offer(context)?);
-    let survivors = survivors::find(storage, &here, |disk| points(storage, disk).contains("/"));
+pub fn disks(state: &SystemState, context: &Context) -> Result<Vec<DiskSpec>, Failure> {
+    let (storage, here, mut free) = (&state.storage, hardware::signatures(), list_writable_disks(context)?);
+    let survivors = survivors::find(storage, &here, |disk| mount_points(storage, disk).contains("/"));
     let mut named = Vec::new();
-    for (old, _) in mapping::own(state) {
+    for (old, _) in mapping::system_disks(state) {
         if free.is_empty() {
             break;
         }
         let empty = free.iter().filter(|(_, is_empty)| *is_empty).map(|(disk, _)| disk);
         let nearest = empty.min_by_key(|disk| disk.size_bytes.abs_diff(old.size_bytes));
-        let has_survived = survivors::has_all(storage, &survivors, &old.key);
-        let usual = if has_survived {
+        let has_survived = survivors::has_fully_survived(storage, &survivors, &old.key);
+        let default = if has_survived {
             "keep it, for it has survived"
         } else {
             nearest.map_or(NONE, |disk| &disk.name)
         };
         let names: Vec<&str> = free.iter().flat_map(|(disk, _)| names_of(disk)).chain([NONE]).collect();
-        let points = Vec::from_iter(points(storage, &old.key)).join(" ");
+        let points = Vec::from_iter(mount_points(storage, &old.key)).join(" ");
         let question =
             format!("Which disk replaces {}, {}, with {points}", old.name, format::size(old.size_bytes));
-        let answer = one_of(&question, usual, &names, context)?;
+        let answer = one_of(&question, default, &names, context)?;
         let chosen = free.iter().position(|(disk, _)| names_of(disk).any(|name| name == answer));
         named.extend(chosen.map(|at| format!("{}={}", old.name, free.remove(at).0.path)));
     }
@@ -100,24 +100,24 @@ pub fn disks(state: &SystemState, context: &Context) -> Result<Vec<DiskFile>, Fa
         return Err(Failure::usage("no disk was chosen")
             .hint("a disk that is not listed lacks a driver, or a volume on its RAID controller"));
     }
-    Ok(mapping::of(state, &named, None, true)?)
+    Ok(mapping::map_disks(state, &named, None, true)?)
 }
 
 /// Prompts for interface mappings and adds them to `chosen` if several interfaces have a link, since the right one is
 /// then uncertain.
-pub fn cards(
+pub fn interfaces(
     state: &SystemState,
-    here: &[Card],
-    chosen: &mut Vec<InterfaceFile>,
+    here: &[TargetInterface],
+    chosen: &mut Vec<InterfaceSpec>,
     context: &Context,
 ) -> Result<(), Failure> {
-    for old in used(&state.network) {
-        let free: Vec<&Card> = here
+    for old in used_interfaces(&state.network) {
+        let free: Vec<&TargetInterface> = here
             .iter()
             .filter(|card| card.has_link != Some(false) && chosen.iter().all(|one| one.mac != card.mac))
             .collect();
         let is_decided = chosen.iter().any(|one| one.name == old.name)
-            || here.iter().any(|card| old.card_address() == Some(&card.mac));
+            || here.iter().any(|card| old.hardware_mac() == Some(&card.mac));
         if is_decided || free.len() < 2 {
             continue;
         }
@@ -125,17 +125,17 @@ pub fn cards(
             context.output.log(format!("{}  {}  {}", card.name, card.mac, card.subnets.join(" ")).trim_end());
         }
         let names: Vec<&str> = free.iter().map(|card| card.name.as_str()).collect();
-        let likely = choose(&state.network, here, chosen.iter().map(|one| (&one.name, &one.mac)))
+        let likely = match_interfaces(&state.network, here, chosen.iter().map(|one| (&one.name, &one.mac)))
             .remove(old.name.as_str());
-        let usual = likely.as_ref().map_or(names[0], |card| &card.name);
+        let default = likely.as_ref().map_or(names[0], |card| &card.name);
         let address = old
             .addresses
             .first()
             .map(|address| format!(", with {}", address.with_prefix()))
             .unwrap_or_default();
         let answer =
-            one_of(&format!("Which network card replaces {}{address}", old.name), usual, &names, context)?;
-        chosen.push(mapping::card(state, &format!("{}={answer}", old.name), here)?);
+            one_of(&format!("Which network card replaces {}{address}", old.name), default, &names, context)?;
+        chosen.push(mapping::parse_interface(state, &format!("{}={answer}", old.name), here)?);
     }
     Ok(())
 }

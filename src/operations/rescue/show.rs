@@ -9,18 +9,18 @@ use engine::base::time::Clock as _;
 use engine::sys::clock::SystemClock;
 use engine::text::escape;
 use engine::text::format;
-use engine::text::table::Table;
-use machine::rebuild::hardware::Comparison;
-use recovery::plan::artefact::{Plan, Work};
+use engine::text::table::TextTable;
+use machine::rebuild::hardware::HardwareComparison;
+use recovery::plan::artefact::{BuiltPlan, StepWork};
 use recovery::plan::changes::{deletions, overwritten};
 use recovery::plan::explain::estimate;
-use recovery::plan::forecast::Space;
-use recovery::rescue::host::Host;
-use recovery::rescue::record::{Problem, Rehearsal, Tested, Verdict};
+use recovery::plan::forecast::SpaceRequirement;
+use recovery::rescue::host::HostRescue;
+use recovery::rescue::record::{FindingCause, JobRecovery, RecoveryVerdict, RestoredSnapshot};
 
 /// The space needed by all plans combined, and the space available, per destination.
-pub fn space(plans: &[&Plan]) -> Vec<Space> {
-    let mut places: BTreeMap<&str, Space> = BTreeMap::new();
+pub fn space(plans: &[&BuiltPlan]) -> Vec<SpaceRequirement> {
+    let mut places: BTreeMap<&str, SpaceRequirement> = BTreeMap::new();
     for space in plans.iter().flat_map(|plan| &plan.forecast.space) {
         places.entry(&space.place).and_modify(|all| all.add(space)).or_insert_with(|| space.clone());
     }
@@ -28,7 +28,12 @@ pub fn space(plans: &[&Plan]) -> Vec<Space> {
 }
 
 /// Prints the jobs with their age and size, what they overwrite or delete, and the free space.
-pub fn plan(target: &str, hosts: &[Host], plans: &[&Plan], context: &Context) -> Result<(), Failure> {
+pub fn plan(
+    target: &str,
+    hosts: &[HostRescue],
+    plans: &[&BuiltPlan],
+    context: &Context,
+) -> Result<(), Failure> {
     let output = &context.output;
     let overwrites: String = plans
         .iter()
@@ -42,7 +47,8 @@ pub fn plan(target: &str, hosts: &[Host], plans: &[&Plan], context: &Context) ->
         }
         return Ok(());
     }
-    let mut table = Table::of("JOB  SNAPSHOT  DATA OF  #AGE  #FILES  #SIZE  #DUMPS  #OVERWRITES");
+    let mut table =
+        TextTable::from_header("JOB  SNAPSHOT  DATA OF  #AGE  #FILES  #SIZE  #DUMPS  #OVERWRITES");
     for host in hosts {
         for job in &host.jobs {
             job.snapshots.iter().for_each(|own| table.row(row(job, own, host.plan.as_ref())));
@@ -59,7 +65,7 @@ pub fn plan(target: &str, hosts: &[Host], plans: &[&Plan], context: &Context) ->
         let time = estimate(&plan.forecast.total);
         text.push_str(&format!(
             "expected  {time} (`lifeboat plan show {}` has every step of {name})\n",
-            plan.short()
+            plan.short_id()
         ));
     }
     text.push_str(&overwrites);
@@ -67,8 +73,8 @@ pub fn plan(target: &str, hosts: &[Host], plans: &[&Plan], context: &Context) ->
     text.extend(jobs().flat_map(|job| job.findings.iter().map(move |one| (job, one))).map(|(job, one)| {
         let (name, what) = (escape::text(&job.name), escape::text(&one.what));
         let word = match one.verdict {
-            Verdict::Damage => "DAMAGED",
-            _ if matches!(one.problem, Problem::Taken(_)) => "KEEPS  ",
+            RecoveryVerdict::Damage => "DAMAGED",
+            _ if matches!(one.problem, FindingCause::ExistingFile(_)) => "KEEPS  ",
             _ => "MISSING",
         };
         format!("{word}   {name}: {what}: {}\n", escape::text(&one.why))
@@ -78,8 +84,8 @@ pub fn plan(target: &str, hosts: &[Host], plans: &[&Plan], context: &Context) ->
 
 /// Prints the old and new hardware side by side. No cell is shortened: a rescue's console is narrow, and every digit
 /// counts.
-pub fn hardware(comparison: &Comparison, context: &Context) -> Result<(), Failure> {
-    let mut table = Table::of("PART  OLD  NEW");
+pub fn hardware(comparison: &HardwareComparison, context: &Context) -> Result<(), Failure> {
+    let mut table = TextTable::from_header("PART  OLD  NEW");
     comparison
         .rows
         .iter()
@@ -93,14 +99,14 @@ pub fn hardware(comparison: &Comparison, context: &Context) -> Result<(), Failur
 }
 
 /// The row of `job` for one of its snapshots.
-fn row(job: &Rehearsal, own: &Tested, plan: Option<&Plan>) -> [String; 8] {
+fn row(job: &JobRecovery, own: &RestoredSnapshot, plan: Option<&BuiltPlan>) -> [String; 8] {
     let steps = plan.iter().flat_map(|plan| &plan.content.steps);
     let (mut files, mut bytes, mut replaced) = (0, 0, 0);
     let mut databases = BTreeSet::new();
     for step in steps.filter(|step| own.id == step.snapshot) {
         replaced += step.amount().replaced;
         match &step.work {
-            Work::Files(work) => {
+            StepWork::Files(work) => {
                 files += work.amount.files;
                 bytes += work.amount.bytes;
             }

@@ -12,8 +12,8 @@ use engine::repo::snapshot::Snapshot;
 use engine::repo::snapshot::attachment::Attachment;
 use engine::repo::snapshot::choose::{SnapshotList, describe, series};
 use engine::text::{escape, format};
-use machine::container::record::{FAULTS, IMAGES, KIND};
-use recovery::rescue::whole::name_of;
+use machine::container::record::{FAULTS_KEY, IMAGES_KEY, KIND};
+use recovery::rescue::components::name_of;
 
 /// The store's clock, which `--before` relies on, may be this far ahead.
 const CLOCK_AHEAD_MAX_SECONDS: i64 = 300;
@@ -31,7 +31,7 @@ pub fn offer_healthy(
         let own: Vec<&Snapshot> =
             list.snapshots.iter().filter(|one| series(one) == series(snapshot)).collect();
         let position = own.iter().position(|one| one.id == snapshot.id).unwrap_or_default();
-        let [faults, images] = [FAULTS, IMAGES]
+        let [faults, images] = [FAULTS_KEY, IMAGES_KEY]
             .map(|name| Vec::from_iter(own[..=position].iter().map(|one| lines_of(one, name))));
         let command = |time: Timestamp| {
             let (name, more) = (escape::shell(&name_of(snapshot)), if replaces { " --replace" } else { "" });
@@ -58,7 +58,7 @@ pub fn offer_healthy(
             faults[position].join(", ")
         );
         let mut offer = format!("it was last healthy in {}", back_to(healthy));
-        if let Some(at) = last_with_fewer(&faults).filter(|at| *at > healthy) {
+        if let Some(at) = last_with_fewer_faults(&faults).filter(|at| *at > healthy) {
             offer = format!("only {} in {}\n{offer}", faults[at].join(", "), back_to(at));
         }
         if replaces {
@@ -99,7 +99,7 @@ fn last_before_upgrade(images: &[Vec<&str>], faults: &[Vec<&str>]) -> Option<usi
 }
 
 /// The position of the last snapshot in which a service that is now broken was healthy.
-fn last_with_fewer(faults: &[Vec<&str>]) -> Option<usize> {
+fn last_with_fewer_faults(faults: &[Vec<&str>]) -> Option<usize> {
     let newest = faults.last()?;
     faults.iter().rposition(|own| newest.iter().any(|new| own.iter().all(|old| service(old) != service(new))))
 }
@@ -121,13 +121,13 @@ fn time_between(wanted: &Snapshot, next: &Snapshot) -> Timestamp {
 
 #[cfg(test)]
 mod tests {
-    use super::{last_before_upgrade, last_healthy, last_with_fewer};
+    use super::{last_before_upgrade, last_healthy, last_with_fewer_faults};
 
     #[test]
     fn a_sidecar_that_was_never_well_does_not_hide_the_snapshot_before_the_upgrade() {
         let (web, side) = ("web kept restarting", "side failed its health check");
         let faults = [vec![], vec![side], vec![side, web]];
-        assert_eq!((last_healthy(&faults), last_with_fewer(&faults)), (Some(0), Some(1)));
+        assert_eq!((last_healthy(&faults), last_with_fewer_faults(&faults)), (Some(0), Some(1)));
     }
 
     #[test]

@@ -5,16 +5,16 @@ use std::process::Command;
 
 use context::exit::Failure;
 use engine::base::error_kind::ErrorKind;
-use engine::sys::command::{Input, Invocation};
-use support::schedule::files::{MARK, program_of};
+use engine::sys::command::{ChildInput, Invocation};
+use support::schedule::files::{GENERATED_HEADER, program_of};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Crontab {
+pub struct UserCrontab {
     /// Each line, with the task that it was written for.
     lines: Vec<(Option<String>, Vec<u8>)>,
 }
 
-impl Crontab {
+impl UserCrontab {
     /// Fails if the crontab's contents cannot be determined, because writing replaces all of it.
     pub fn read() -> Result<Self, Failure> {
         let why = match Command::new("crontab").arg("-l").env("LC_ALL", "C").output() {
@@ -43,7 +43,7 @@ impl Crontab {
             let is_variable = ["PATH=", "HOME=", "LIFEBOAT_"].iter().any(|name| line.starts_with(name));
             if let Some(task) = task {
                 head.drain(..).for_each(|at| lines[at].0 = Some(task.to_owned()));
-            } else if line.starts_with(MARK) {
+            } else if line.starts_with(GENERATED_HEADER) {
                 head = vec![at];
             } else if !head.is_empty() && is_variable || head.len() == 1 && line.starts_with('#') {
                 head.push(at);
@@ -90,7 +90,7 @@ impl Crontab {
 
     pub fn write(&self) -> Result<(), Failure> {
         let text: Vec<u8> = self.lines.iter().flat_map(|(_, line)| line).copied().collect();
-        let finished = Invocation::new("crontab", ["-"]).run(Input::Bytes(&text), None)?;
+        let finished = Invocation::new("crontab", ["-"]).run(ChildInput::Bytes(&text), None)?;
         if finished.is_success() {
             return Ok(());
         }

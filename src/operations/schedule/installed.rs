@@ -17,7 +17,7 @@ pub fn has(task: &str, context: &Context) -> bool {
     dir(context).is_some_and(|dir| dir.join(task).exists())
 }
 
-pub fn note(task: &str, context: &Context) {
+pub fn record(task: &str, context: &Context) {
     if let Some(dir) = dir(context).filter(|dir| !has(task, context) && create_private_dir(dir).is_ok()) {
         let _ = fs::write(dir.join(task), "");
     }

@@ -22,6 +22,6 @@ pub fn save(context: &Context) -> Option<()> {
 pub fn load(context: &Context) -> Option<()> {
     let path = config::locate(context.global.config.as_deref(), &context.environment)?;
     let text = config::read(&context.environment.path("LIFEBOAT_STATE_DIR")?.join(FILE)).ok()?;
-    context.fall_back_on(config::parse(&text, &path, &context.environment).ok()?);
+    context.use_fallback_settings(config::parse(&text, &path, &context.environment).ok()?);
     Some(())
 }

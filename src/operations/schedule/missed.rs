@@ -8,31 +8,35 @@ use context::Context;
 use context::exit::Failure;
 use engine::base::time::Timestamp;
 use engine::sys::error::SysError;
-use monitoring::health::awake::Awake;
-use monitoring::health::record::{Record, Records};
-use support::schedule::files::{Scheduler, Task};
+use monitoring::health::record::{TaskHistory, TaskHistoryStore};
+use monitoring::health::uptime::WakeHistory;
+use support::schedule::files::{ScheduledTask, Scheduler};
 
-use crate::schedule::place::Place;
+use crate::schedule::location::ScheduleLocation;
 
 /// A run that will be overdue within this time was missed, even with the longest random delay.
 const JITTER_SECONDS: i64 = 90 * 60;
 
 /// The past runs of this machine's tasks, and when the machine booted or resumed.
-pub(super) struct History {
-    records: Vec<Record>,
-    pub awake: Awake,
+pub(super) struct ScheduleHistory {
+    records: Vec<TaskHistory>,
+    pub awake: WakeHistory,
     now: Timestamp,
 }
 
-impl History {
+impl ScheduleHistory {
     pub fn read(context: &Context) -> Result<Self, Failure> {
         let (state, now) = (context.state_dir()?, context.clock.now());
-        Ok(Self { records: Records::open(&state).as_of(now), awake: Awake::note(&state, now), now })
+        Ok(Self {
+            records: TaskHistoryStore::open(&state).as_of(now),
+            awake: WakeHistory::update(&state, now),
+            now,
+        })
     }
 
     /// A drill has a record for each job, and one for its repository.
-    fn of(&self, task: &Task) -> impl Iterator<Item = &Record> {
-        let kind = match task.words[0].as_str() {
+    fn records_of(&self, task: &ScheduledTask) -> impl Iterator<Item = &TaskHistory> {
+        let kind = match task.arguments[0].as_str() {
             "forget" => "prune",
             "replica" => "replica-sync",
             "lock" => "lock-extend",
@@ -40,38 +44,46 @@ impl History {
         };
         self.records
             .iter()
-            .filter(move |record| record.kind == kind && task.words[1..].contains(&record.name))
+            .filter(move |record| record.kind == kind && task.arguments[1..].contains(&record.name))
     }
 
     /// For how long `task` has been overdue by its schedule; negative if it is not.
-    pub fn lag_seconds(&self, task: &Task) -> i64 {
+    pub fn lag_seconds(&self, task: &ScheduledTask) -> i64 {
         let set_up = self.records.iter().map(|record| record.known_since).min();
-        let done = self.of(task).filter_map(Record::done_at).max().or(set_up).unwrap_or(self.now);
+        let done =
+            self.records_of(task).filter_map(TaskHistory::done_at).max().or(set_up).unwrap_or(self.now);
         self.now.seconds - done.seconds - task.calendar.overdue_hours() as i64 * 3600
     }
 
     /// Whether `task` is a backup that is overdue, but still within the grace period after a boot or resume.
-    pub fn is_catching_up(&self, task: &Task, context: &Context) -> bool {
+    pub fn is_catching_up(&self, task: &ScheduledTask, context: &Context) -> bool {
         let Some((job, state)) = task.job().zip(context.state_dir().ok()) else { return false };
-        let (lag, is_running) = (self.lag_seconds(task), Records::open(&state).is_running("backup", job));
-        lag > 0 && self.awake.excuses(self.now.seconds - lag, is_running, self.now)
+        let (lag, is_running) =
+            (self.lag_seconds(task), TaskHistoryStore::open(&state).is_running("backup", job));
+        lag > 0 && self.awake.is_in_grace_period(self.now.seconds - lag, is_running, self.now)
     }
 
     /// Starts `task` in the background, if it was missed and its scheduler will not start it.
-    pub fn make_up(&self, task: &Task, place: &Place, context: &Context) -> Result<(), Failure> {
-        let last = self.of(task).filter_map(|record| record.last.as_ref()).max_by_key(|last| last.began);
-        let is_owed = last.is_some_and(|last| last.figures.is_cut_off)
-            || place.scheduler == Scheduler::Cron && self.lag_seconds(task) > -JITTER_SECONDS;
-        if !is_owed
-            || !self.awake.has_returned_since(last.map(|last| last.began).unwrap_or_default())
-            || !matches!(place.state(task, context)?, "yes" | "outdated")
+    pub fn run_if_missed(
+        &self,
+        task: &ScheduledTask,
+        location: &ScheduleLocation,
+        context: &Context,
+    ) -> Result<(), Failure> {
+        let last =
+            self.records_of(task).filter_map(|record| record.last.as_ref()).max_by_key(|last| last.began);
+        let is_missed = last.is_some_and(|last| last.figures.is_cut_off)
+            || location.scheduler == Scheduler::Cron && self.lag_seconds(task) > -JITTER_SECONDS;
+        if !is_missed
+            || !self.awake.has_woken_since(last.map(|last| last.began).unwrap_or_default())
+            || !matches!(location.state(task, context)?, "yes" | "outdated")
         {
             return Ok(());
         }
-        if place.scheduler == Scheduler::Systemd {
-            return place.systemctl(&["start", "--no-block", &format!("lifeboat-{}.service", task.name)]);
+        if location.scheduler == Scheduler::Systemd {
+            return location.systemctl(&["start", "--no-block", &format!("lifeboat-{}.service", task.name)]);
         }
-        let line = task.cron_command(&place.installation(task, context)?).replace("\\%", "%");
+        let line = task.cron_command(&location.installation(task, context)?).replace("\\%", "%");
         let mut shell = Command::new("/bin/sh");
         shell.args(["-c", &format!("{line} &")]).stdout(Stdio::null()).stderr(Stdio::null());
         Ok(shell.status().map(drop).map_err(|error| SysError::at("run", "/bin/sh".as_ref(), error))?)

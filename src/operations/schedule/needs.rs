@@ -7,16 +7,16 @@ use config::environment;
 use context::Context;
 use context::exit::Failure;
 use engine::base::error_kind::ErrorKind;
-use engine::store::place::Scheme;
+use engine::store::location::Scheme;
 use recovery::drill::boot::qemu;
-use support::schedule::files::Task;
+use support::schedule::files::ScheduledTask;
 
 use crate::kit;
 
 /// Fails if the keys that the configuration names for a task are not on this machine.
-pub fn expect_keys(tasks: &[&Task], context: &Context) -> Result<(), Failure> {
+pub fn expect_keys(tasks: &[&ScheduledTask], context: &Context) -> Result<(), Failure> {
     let repositories = &context.settings()?.repository;
-    let Some(task) = tasks.iter().find(|task| repositories[&task.repository].has_lost_keys()) else {
+    let Some(task) = tasks.iter().find(|task| repositories[&task.repository].are_key_files_missing()) else {
         return Ok(());
     };
     let text = format!("[repository.{}] names a key that is not on this machine", task.repository);
@@ -25,14 +25,14 @@ pub fn expect_keys(tasks: &[&Task], context: &Context) -> Result<(), Failure> {
 }
 
 /// Warns about things a scheduled run may lack. Not errors: a drop-in or an instance role may supply them.
-pub fn warn(tasks: &[&Task], has_credentials: bool, context: &Context) -> Result<(), Failure> {
+pub fn warn(tasks: &[&ScheduledTask], has_credentials: bool, context: &Context) -> Result<(), Failure> {
     let has_file =
         context.environment.path("HOME").is_some_and(|home| home.join(".aws/credentials").exists());
     let is_in_shell = !has_file && environment::named("AWS_ACCESS_KEY_ID").is_some();
     for name in tasks.iter().map(|task| &task.repository).collect::<BTreeSet<_>>() {
         let repository = &context.settings()?.repository[name];
         let warn = |text: &str| context.output.warning(&format!("[repository.{name}] {text}"));
-        if !repository.names_key() && !has_credentials {
+        if !repository.has_key_source() && !has_credentials {
             warn(
                 "has no key, and scheduled runs cannot prompt for one: add identity_file or passphrase_file",
             );
@@ -45,12 +45,14 @@ pub fn warn(tasks: &[&Task], has_credentials: bool, context: &Context) -> Result
             warn("will not get AWS_ACCESS_KEY_ID from this shell: put the key into ~/.aws/credentials");
         }
     }
-    if tasks.iter().any(|task| task.words.iter().any(|word| word == "--boot")) && qemu::program().is_none() {
+    if tasks.iter().any(|task| task.arguments.iter().any(|word| word == "--boot"))
+        && qemu::program().is_none()
+    {
         context.output.warning(
             "`boot_every` needs QEMU, which is not installed; `lifeboat drill --boot` names the packages",
         );
     }
-    if environment::own_program().is_ok_and(|program| kit::is_unpacked(&program)) {
+    if environment::current_exe().is_ok_and(|program| kit::is_unpacked(&program)) {
         context.output.warning(
             "the schedule runs the program in the kit: before you delete the kit, copy the program to \
              /usr/local/bin, and run `lifeboat schedule install`",

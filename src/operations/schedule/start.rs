@@ -8,30 +8,32 @@ use std::time::Duration;
 
 use config::{self, environment};
 use context::disks;
-use context::exit::{CommandResult, Failure, Outcome};
-use context::{Context, ON_TRIAL, RepositoryChoice};
+use context::exit::{CommandOutcome, CommandResult, Failure};
+use context::{Context, RepositoryChoice, SCHEDULE_TRIAL_MARKER};
 use context::{opening, rotation};
 use engine::base::error_kind::ErrorKind;
 use engine::base::monitor::Interrupt;
 use engine::repo::config::config_key;
-use engine::repo::open::stores::{ConnectError, Expect, connect};
+use engine::repo::open::stores::{ConnectError, ExpectedContents, connect};
 use engine::store::directory_of;
 use engine::store::error::StoreError;
 use engine::sys::error::SysError;
 use engine::sys::terminal;
 use engine::text::escape;
-use monitoring::health::picture::span;
-use monitoring::health::record::Records;
-use monitoring::notify::alarm::advice;
-use monitoring::notify::event::Outcome as EventOutcome;
-use support::schedule::files::{Task, WATCH};
-use support::schedule::later::{POWER, is_metered, is_on_battery};
+use monitoring::health::record::TaskHistoryStore;
+use monitoring::health::report::format_span;
+use monitoring::notify::alarm::alarm_body;
+use monitoring::notify::event::EventOutcome;
+use support::schedule::files::{ScheduledTask, WATCH};
+use support::schedule::postpone::{POWER_SUPPLY_DIR, is_metered, is_on_battery};
 
 use crate::notify::{self, Activity};
-use crate::schedule::missed::History;
-use crate::schedule::place::Place;
+use crate::schedule::location::ScheduleLocation;
+use crate::schedule::missed::ScheduleHistory;
 use crate::schedule::tasks::tasks;
-use crate::schedule::{Request, activity, last_valid, look_after_watch, repository_of, resolve};
+use crate::schedule::{
+    ScheduleOptions, activity, check_watch_timer, last_valid, repository_of, resolve_alarm,
+};
 
 /// Runs one scheduled task: checks whether it should run now, and replaces this process with its command.
 pub fn run_task(name: &str, context: &Context) -> CommandResult {
@@ -42,49 +44,50 @@ pub fn run_task(name: &str, context: &Context) -> CommandResult {
         })
     });
     let task = found.inspect_err(|failure| {
-        if terminal::is_attended() {
+        if terminal::is_interactive() {
             return;
         }
         if context.has_settings() {
-            let text = advice(failure.message(), "lifeboat schedule install");
-            notify::tell(context, &Activity::begin("schedule", name), EventOutcome::Failed, &text);
+            let text = alarm_body(failure.message(), "lifeboat schedule install");
+            notify::notify(context, &Activity::begin("schedule", name), EventOutcome::Failed, &text);
         } else if last_valid::load(context).is_some() {
             let task = tasks(context).unwrap_or_default().into_iter().find(|task| task.name == name);
             let activity = task.as_ref().map_or_else(|| Activity::begin("schedule", name), activity);
             // The remaining lines quote the configuration, which may contain passwords.
-            let text = advice(failure.message().lines().next().unwrap_or_default(), "lifeboat config check");
-            notify::tell(context, &activity, EventOutcome::Failed, &text);
+            let text =
+                alarm_body(failure.message().lines().next().unwrap_or_default(), "lifeboat config check");
+            notify::notify(context, &activity, EventOutcome::Failed, &text);
         }
     })?;
     last_valid::save(context);
     // A task that was started by hand may still have a stopped timer.
-    let place = Place::new(&Request::default(), context);
-    if !place.as_ref().is_ok_and(|place| matches!(place.state(&task, context), Ok("inactive"))) {
-        resolve(&task, context);
+    let location = ScheduleLocation::new(&ScheduleOptions::default(), context);
+    if !location.as_ref().is_ok_and(|location| matches!(location.state(&task, context), Ok("inactive"))) {
+        resolve_alarm(&task, context);
     }
-    place.iter().for_each(|place| look_after_watch(place, context));
+    location.iter().for_each(|location| check_watch_timer(location, context));
     let choice = repository_of(&task, context)?;
     disks::remember(context, &choice);
-    let (history, all) = (History::read(context)?, tasks(context)?);
+    let (history, all) = (ScheduleHistory::read(context)?, tasks(context)?);
     if name == WATCH {
-        for (other, place) in all.iter().filter(|other| other.name != WATCH).zip(place.iter().cycle()) {
+        for (other, location) in all.iter().filter(|other| other.name != WATCH).zip(location.iter().cycle()) {
             history
-                .make_up(other, place, context)
+                .run_if_missed(other, location, context)
                 .unwrap_or_else(|failure| context.output.warning(failure.message()));
         }
-    } else if task.words[0] == "drill" && all.iter().any(|other| history.is_catching_up(other, context)) {
+    } else if task.arguments[0] == "drill" && all.iter().any(|other| history.is_catching_up(other, context)) {
         // The drill would report the last backup as too old.
         return postpone(&task, "a missed backup comes first", &history, context);
-    } else if task.words[0] == "drill" && is_behind(&choice, context) {
+    } else if task.arguments[0] == "drill" && is_behind(&choice, context) {
         return postpone(&task, "this disk has had no backup since it was connected", &history, context);
-    } else if is_on_battery(Path::new(POWER)) && !is_pressing(&task, &history, context)? {
+    } else if is_on_battery(Path::new(POWER_SUPPLY_DIR)) && !is_urgent(&task, &history, context)? {
         return postpone(&task, "this machine is on battery", &history, context);
     } else if let Some(why) = reason_to_wait(choice, context) {
         return postpone(&task, &why, &history, context);
     }
-    let program = environment::own_program()?;
+    let program = environment::current_exe()?;
     let mut command = process::Command::new(&program);
-    command.args(&task.words).env("LIFEBOAT_TASK", name);
+    command.args(&task.arguments).env("LIFEBOAT_TASK", name);
     if let Some(path) = config::locate(context.global.config.as_deref(), &context.environment) {
         command.env("LIFEBOAT_CONFIG", path);
     }
@@ -94,50 +97,56 @@ pub fn run_task(name: &str, context: &Context) -> CommandResult {
 
 /// Whether the repository's newest backups are on another disk than the one that is connected.
 fn is_behind(choice: &RepositoryChoice, context: &Context) -> bool {
-    let notes = || {
-        rotation::turns(context, choice).into_iter().filter(|at| at.replica.is_none()).map(|at| at.rotation)
+    let rotations = || {
+        rotation::rotations(context, choice)
+            .into_iter()
+            .filter(|at| at.replica.is_none())
+            .map(|at| at.rotation)
     };
-    notes().any(|all| all.disks.len() > 1)
-        && opening::in_use(context, choice).is_ok()
-        && notes().any(|all| all.newer().is_some())
+    rotations().any(|all| all.disks.len() > 1)
+        && opening::store_and_config(context, choice).is_ok()
+        && rotations().any(|all| all.newer().is_some())
 }
 
 /// Whether a task runs even on battery: it has waited for a day, would soon miss its objective, or is being tried by `setup`.
-fn is_pressing(task: &Task, history: &History, context: &Context) -> Result<bool, Failure> {
+fn is_urgent(task: &ScheduledTask, history: &ScheduleHistory, context: &Context) -> Result<bool, Failure> {
     let settings = context.settings()?;
     let limit = task
         .job()
         .and_then(|job| settings.job[job].overdue_after())
         .map_or(u64::MAX, |limit| limit.as_secs());
     let spare_seconds = limit.saturating_sub(task.calendar.overdue_hours() * 3600).min(86_400) as i64;
-    Ok(history.lag_seconds(task) > spare_seconds - 3600 || context.state_dir()?.join(ON_TRIAL).exists())
+    Ok(history.lag_seconds(task) > spare_seconds - 3600
+        || context.state_dir()?.join(SCHEDULE_TRIAL_MARKER).exists())
 }
 
 /// Exits with "not now", or reports a failure if the job's last backup is too old.
-fn postpone(task: &Task, why: &str, history: &History, context: &Context) -> CommandResult {
+fn postpone(task: &ScheduledTask, why: &str, history: &ScheduleHistory, context: &Context) -> CommandResult {
     if let Some(job) = task.job() {
         let now = context.clock.now();
-        let record = Records::open(&context.state_dir()?).expected("backup", job, now)?;
+        let record = TaskHistoryStore::open(&context.state_dir()?).load_or_create("backup", job, now)?;
         let age_seconds = now.seconds - record.done_at().unwrap_or(record.known_since).seconds;
         let limit = context.settings()?.job[job].overdue_after();
         let late_seconds = limit.and_then(|limit| age_seconds.unsigned_abs().checked_sub(limit.as_secs()));
-        if late_seconds.is_some_and(|late| !history.awake.excuses(now.seconds - late as i64, false, now)) {
-            let text = format!("{why}, and {job} has not been backed up for {}", span(age_seconds));
+        if late_seconds
+            .is_some_and(|late| !history.awake.is_in_grace_period(now.seconds - late as i64, false, now))
+        {
+            let text = format!("{why}, and {job} has not been backed up for {}", format_span(age_seconds));
             let result = Err(Failure::new(ErrorKind::Failed, text));
             let repository = Some(task.repository.clone());
             let activity = Activity { job: Some(job.clone()), repository, ..Activity::begin("backup", job) };
-            notify::ended(context, &activity, &result);
+            notify::report_result(context, &activity, &result);
             return result;
         }
     }
     context.output.note(&format!("not now: {why}"));
-    Ok(Outcome::Told(ErrorKind::NotNow))
+    Ok(CommandOutcome::Reported(ErrorKind::Deferred))
 }
 
 fn reason_to_wait(mut choice: RepositoryChoice, context: &Context) -> Option<String> {
     let remote: Vec<String> =
         choice.urls().filter(|url| directory_of(url).is_none()).map(str::to_owned).collect();
-    let has_disk = choice.urls().filter_map(directory_of).any(|dir| !disks::is_away(context, &dir));
+    let has_disk = choice.urls().filter_map(directory_of).any(|dir| !disks::is_disk_unmounted(context, &dir));
     if remote.is_empty() {
         return (!has_disk)
             .then(|| format!("the repository's disk is not mounted ({})", escape::text(&choice.url)));
@@ -145,11 +154,12 @@ fn reason_to_wait(mut choice: RepositoryChoice, context: &Context) -> Option<Str
     if is_metered() {
         return Some("the network is metered".into());
     }
-    choice.tuning.attempts = 1;
-    choice.tuning.first_answer_limit = Duration::from_secs(10);
-    choice.tuning.notice = None;
-    let why_away = |url: &String| {
-        let client = connect(&choice.stores().only(url), Expect::Anything, None, &Interrupt::default());
+    choice.store_options.attempts = 1;
+    choice.store_options.first_answer_limit = Duration::from_secs(10);
+    choice.store_options.notice = None;
+    let why_unreachable = |url: &String| {
+        let client =
+            connect(&choice.stores().only(url), ExpectedContents::Anything, None, &Interrupt::default());
         let asked = client.and_then(|client| Ok(client.stat(&config_key())?));
         // Any response proves that the server is reachable; the command itself handles other errors.
         match asked {
@@ -162,6 +172,6 @@ fn reason_to_wait(mut choice: RepositoryChoice, context: &Context) -> Option<Str
     if has_disk {
         return None;
     }
-    let reasons: Vec<String> = remote.iter().map(why_away).collect::<Option<_>>()?;
+    let reasons: Vec<String> = remote.iter().map(why_unreachable).collect::<Option<_>>()?;
     Some(format!("the repository cannot be reached ({})", escape::text(&reasons.join("; "))))
 }

@@ -8,29 +8,29 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use config::fleet::FleetSettings;
-use config::model::{Job, JobSettings};
+use config::model::{JobSettings, NamedJob};
 use config::repository::RepositorySettings;
 use config::retention::RetentionSettings;
 use context::Context;
-use context::choosing;
 use context::exit::Failure;
-use engine::base::duration::spell;
-use engine::store::{directory_of, place};
+use context::selection;
+use engine::base::duration::format_duration;
+use engine::store::{directory_of, location};
 use engine::sys::file::absolute;
 use machine::container::pause::script_of;
 use monitoring::health::objectives::Objectives;
-use support::schedule::calendar::{Calendar, FORGET_DAILY, FORGET_WEEKLY, within};
-use support::schedule::files::{Rights, Task, WATCH};
-use support::schedule::later::is_laptop;
+use support::schedule::calendar::{CalendarSchedule, FORGET_DAILY, FORGET_WEEKLY, schedule_within};
+use support::schedule::files::{ScheduledTask, TaskPrivileges, WATCH};
+use support::schedule::postpone::is_laptop;
 
-use crate::schedule::settled;
+use crate::schedule::normalized_path;
 use crate::status::health;
 
 /// All scheduled tasks, backups first.
-pub fn tasks(context: &Context) -> Result<Vec<Task>, Failure> {
+pub fn tasks(context: &Context) -> Result<Vec<ScheduledTask>, Failure> {
     let settings = context.settings()?;
     let mut tasks = Vec::new();
-    let mut of_repository: BTreeMap<&str, Vec<Job<'_>>> = BTreeMap::new();
+    let mut of_repository: BTreeMap<&str, Vec<NamedJob<'_>>> = BTreeMap::new();
     for (name, job) in settings.job.iter().filter(|(_, job)| job.schedule.is_some()) {
         let repository = settings.repository_of(job).ok_or_else(|| {
             Failure::usage(format!("job {name} is scheduled, but the configuration has no repository for it"))
@@ -41,7 +41,7 @@ pub fn tasks(context: &Context) -> Result<Vec<Task>, Failure> {
         let words = ["backup", name].map(str::to_owned).to_vec();
         tasks.push(task(
             context,
-            (format!("backup-{}", plain(name)), words),
+            (format!("backup-{}", escape_name(name)), words),
             repository,
             when,
             needs_system(job),
@@ -57,14 +57,14 @@ pub fn tasks(context: &Context) -> Result<Vec<Task>, Failure> {
         let fleets =
             settings.fleet.values().filter(|fleet| settings.repository_of_fleet(fleet) == Some(name));
         for (verb, words, when) in
-            upkeep(repository, &jobs, &fleets.collect::<Vec<_>>(), &settings.objectives)
+            maintenance_tasks(repository, &jobs, &fleets.collect::<Vec<_>>(), &settings.objectives)
                 .into_iter()
                 .chain(boot_drill(&jobs, context))
         {
             let words = words.into_iter().chain(["--repo".into(), name.to_owned()]).collect();
             tasks.push(task(
                 context,
-                (format!("{verb}-{}", plain(name)), words),
+                (format!("{verb}-{}", escape_name(name)), words),
                 name,
                 when,
                 verb.starts_with("drill"),
@@ -74,8 +74,8 @@ pub fn tasks(context: &Context) -> Result<Vec<Task>, Failure> {
     // Schedule `watch` too, because a task that never starts cannot report its own failure. Without a channel it still
     // keeps the view of other hosts fresh, for monitors, and restarts runs that a laptop's shutdown interrupted.
     let has_others = || {
-        let knowledge = health::knowledge(context, false);
-        knowledge.is_ok_and(|knowledge| names.iter().any(|name| health::has_others(&knowledge, name)))
+        let inputs = health::collect_inputs(context, false);
+        inputs.is_ok_and(|inputs| names.iter().any(|name| health::has_other_hosts(&inputs, name)))
     };
     let is_portable = is_laptop() && settings.objectives.rpo.is_some();
     let first = first.as_deref().or(names.first().copied());
@@ -84,12 +84,12 @@ pub fn tasks(context: &Context) -> Result<Vec<Task>, Failure> {
         let mut watch = task(context, (WATCH.into(), words), first, "hourly".into(), false)?;
         for name in names.iter().filter(|name| **name != first) {
             let other = task(context, (WATCH.into(), Vec::new()), name, "hourly".into(), false)?;
-            match (&mut watch.rights, other.rights) {
-                (Rights::Files(own), Rights::Files(more)) => {
+            match (&mut watch.privileges, other.privileges) {
+                (TaskPrivileges::Files(own), TaskPrivileges::Files(more)) => {
                     let new: Vec<PathBuf> = more.into_iter().filter(|dir| !own.contains(dir)).collect();
                     own.extend(new);
                 }
-                (own, _) => *own = Rights::System,
+                (own, _) => *own = TaskPrivileges::System,
             }
         }
         tasks.push(watch);
@@ -98,14 +98,15 @@ pub fn tasks(context: &Context) -> Result<Vec<Task>, Failure> {
 }
 
 /// A repository's maintenance tasks, each as a verb, its arguments and a schedule.
-fn upkeep(
+fn maintenance_tasks(
     repository: &RepositorySettings,
-    jobs: &[Job<'_>],
+    jobs: &[NamedJob<'_>],
     fleets: &[&FleetSettings],
     general: &Objectives,
 ) -> Vec<(&'static str, Vec<String>, String)> {
     let words = |line: &str| line.split(' ').map(str::to_owned).collect::<Vec<_>>();
-    let names = |jobs: &mut dyn Iterator<Item = &Job<'_>>| jobs.map(|(name, _)| (*name).to_owned()).collect();
+    let names =
+        |jobs: &mut dyn Iterator<Item = &NamedJob<'_>>| jobs.map(|(name, _)| (*name).to_owned()).collect();
     let of_fleets: Vec<Objectives> = fleets.iter().map(|fleet| fleet.objectives.or(general)).collect();
     let least = |of: fn(&Objectives) -> Option<Duration>| {
         jobs.iter().map(|(_, job)| &job.objectives).chain(&of_fleets).filter_map(of).min()
@@ -115,12 +116,12 @@ fn upkeep(
     if !repository.replica.is_empty() {
         found.push(("sync", words("replica sync"), "daily 03:40".into()));
     }
-    let is_kept = |job: &&Job<'_>| job.1.retention != RetentionSettings::default();
+    let is_kept = |job: &&NamedJob<'_>| job.1.retention != RetentionSettings::default();
     let kept: Vec<String> = names(&mut jobs.iter().filter(is_kept));
     let keeps_fleet = fleets.iter().any(|fleet| !fleet.retention.policy().is_empty());
     if !kept.is_empty() || keeps_fleet {
         let mut calendars = jobs.iter().filter(is_kept).filter_map(|(_, job)| job.calendar());
-        let is_daily = calendars.any(|calendar| calendar.forgetting() == FORGET_DAILY);
+        let is_daily = calendars.any(|calendar| calendar.forget_schedule() == FORGET_DAILY);
         // Other hosts may back up several times a day.
         let when = if is_daily || keeps_fleet { FORGET_DAILY } else { FORGET_WEEKLY };
         found.push(("forget", [words("forget --prune"), kept, fleet(keeps_fleet)].concat(), when.into()));
@@ -128,11 +129,12 @@ fn upkeep(
     let read = least(|wanted| wanted.verified_within);
     if let Some(every) = least(|wanted| wanted.check_every).into_iter().chain(read.map(|all| all / 2)).min() {
         // Re-read packs after half the allowed time, so that none becomes overdue before the next check.
-        let age = read.map(|all| words(&format!("--max-age {}", spell(all / 2)))).unwrap_or_default();
-        found.push(("check", [words("check --mend"), age].concat(), within(every, 5, 10)));
+        let age =
+            read.map(|all| words(&format!("--max-age {}", format_duration(all / 2)))).unwrap_or_default();
+        found.push(("check", [words("check --mend"), age].concat(), schedule_within(every, 5, 10)));
     }
     let mut urls = repository.replica.iter().map(|replica| &replica.url).chain([&repository.url]);
-    if urls.any(|url| place::bucket_options(url).any(|(name, _)| name == "lock")) {
+    if urls.any(|url| location::bucket_options(url).any(|(name, _)| name == "lock")) {
         found.push(("lock", words("lock extend"), "daily 06:30".into()));
     }
     if let Some(every) = least(|wanted| wanted.drill_every) {
@@ -140,7 +142,7 @@ fn upkeep(
         found.push((
             "drill",
             [words("drill"), names(&mut jobs.iter()), others].concat(),
-            within(every, 7, 20),
+            schedule_within(every, 7, 20),
         ));
     }
     found
@@ -148,10 +150,10 @@ fn upkeep(
 
 /// The boot drill of this host. It is scheduled at a different hour from the other drill, because only one can run at a
 /// time.
-fn boot_drill(jobs: &[Job<'_>], context: &Context) -> Option<(&'static str, Vec<String>, String)> {
+fn boot_drill(jobs: &[NamedJob<'_>], context: &Context) -> Option<(&'static str, Vec<String>, String)> {
     let (every, host) = jobs.iter().filter_map(|(_, job)| Some((job.boot_every?, job.host.clone()))).min()?;
-    let words = vec!["drill".into(), "--boot".into(), host.unwrap_or_else(|| choosing::host(context))];
-    Some(("drill-boot", words, within(every.max(Duration::from_secs(2 * 86_400)), 21, 20)))
+    let words = vec!["drill".into(), "--boot".into(), host.unwrap_or_else(|| selection::event_host(context))];
+    Some(("drill-boot", words, schedule_within(every.max(Duration::from_secs(2 * 86_400)), 21, 20)))
 }
 
 /// Whether a backup runs programs or reads more than files.
@@ -172,37 +174,45 @@ fn task(
     repository: &str,
     when: String,
     needs_system: bool,
-) -> Result<Task, Failure> {
+) -> Result<ScheduledTask, Failure> {
     let settings = context.settings()?;
     let of = &settings.repository[repository];
     // Configured programs may do anything, so they need full system privileges.
     let has_program = of.passphrase_command.is_some()
         || settings.channel.values().any(|channel| !channel.program.is_empty());
     let rights = if needs_system || has_program {
-        Rights::System
+        TaskPrivileges::System
     } else {
         let urls = std::iter::once(&of.url).chain(of.replica.iter().map(|replica| &replica.url));
         let own = [context.state_dir()?, context.cache_dir()?];
-        Rights::Files(
+        TaskPrivileges::Files(
             own.into_iter()
                 .chain(urls.filter_map(|url| directory_of(url)))
-                .map(|dir| settled(&dir))
+                .map(|dir| normalized_path(&dir))
                 .collect::<Vec<PathBuf>>(),
         )
     };
-    let calendar = Calendar::parse(&when).map_err(Failure::usage)?;
-    let task = Task { name, words, repository: repository.to_owned(), when, calendar, rights, resume: None };
+    let calendar = CalendarSchedule::parse(&when).map_err(Failure::usage)?;
+    let task = ScheduledTask {
+        name,
+        arguments: words,
+        repository: repository.to_owned(),
+        when,
+        calendar,
+        privileges: rights,
+        resume: None,
+    };
     let paused = task.job().filter(|job| settings.job.get(*job).is_some_and(|job| job.pause == Some(true)));
     let resume =
         paused.map(|job| context.state_dir().map(|state| script_of(&absolute(state), job))).transpose()?;
-    Ok(Task { resume, ..task })
+    Ok(ScheduledTask { resume, ..task })
 }
 
 /// Escapes `name` for use in both cron and systemd file names.
-pub fn plain(name: &str) -> String {
-    let spell = |byte: u8| match byte {
+pub fn escape_name(name: &str) -> String {
+    let escape_byte = |byte: u8| match byte {
         b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'_' => char::from(byte).to_string(),
         byte => format!("_{byte:02x}"),
     };
-    name.bytes().map(spell).collect()
+    name.bytes().map(escape_byte).collect()
 }

@@ -7,46 +7,47 @@ use std::path::{Path, PathBuf};
 use config::retention::RetentionSettings;
 use context::Context;
 use context::exit::Failure;
-use machine::coverage::Fate;
+use machine::coverage::MountCoverage;
 use toml::de::DeTable;
 
 use crate::inventory::Inventory;
-use crate::inventory::cover::Jobs;
-use crate::setup::propose::{Basis, FILES, Proposal};
+use crate::inventory::coverage::JobScopes;
+use crate::setup::propose::{FILES_JOB, JobProposal, JobProposer};
 use crate::setup::rules::quoted;
-use crate::setup::whole_machine::Disks;
-use crate::setup::{Request, rules};
-use crate::status::inventory::{Told, jobs};
+use crate::setup::whole_machine::DiskSelection;
+use crate::setup::{SetupOptions, rules};
+use crate::status::inventory::{ReportedUncovered, jobs};
 
-pub struct Addition {
+pub struct ConfigAddition {
     pub path: PathBuf,
     /// The whole configuration, with the proposal.
     pub text: String,
-    pub proposal: Proposal,
+    pub proposal: JobProposal,
 }
 
-impl Addition {
+impl ConfigAddition {
     /// `None` if there is nothing to add to the configuration at `path`, which `context` has.
     pub fn find(
-        request: &Request,
+        request: &SetupOptions,
         path: &Path,
         inventory: &Inventory,
         context: &Context,
     ) -> Result<Option<Self>, Failure> {
         let settings = context.settings()?;
-        let Some(files) = settings.job.get(FILES).filter(|_| context.is_made_by_setup()) else {
+        let Some(files) = settings.job.get(FILES_JOB).filter(|_| context.is_made_by_setup()) else {
             return Ok(None);
         };
-        let mut upkeep = String::new();
-        upkeep.extend(files.repository.as_ref().map(|name| format!("repository = {}\n", quoted(name))));
+        let mut policy_lines = String::new();
+        policy_lines.extend(files.repository.as_ref().map(|name| format!("repository = {}\n", quoted(name))));
         if files.retention != RetentionSettings::default() {
-            upkeep += &rules::retention_line(&files.retention)?;
+            policy_lines += &rules::retention_line(&files.retention)?;
         }
-        upkeep.extend(files.schedule.as_ref().map(|when| format!("schedule = {}\n", quoted(when))));
+        policy_lines.extend(files.schedule.as_ref().map(|when| format!("schedule = {}\n", quoted(when))));
         let databases = Some(files.database.iter().map(|database| database.name.clone()).collect());
-        let (jobs, declined) = (&jobs(settings, context), Told::read(context).unwrap_or_default().accepted);
+        let (jobs, declined) =
+            (&jobs(settings, context), ReportedUncovered::read(context).unwrap_or_default().accepted);
         let mut proposal =
-            Basis { request, inventory, jobs, databases, upkeep, declined, context }.propose()?;
+            JobProposer { request, inventory, jobs, databases, policy_lines, declined, context }.propose()?;
         let mut text = config::read(path)? + &proposal.text;
         let disks = new_disks(jobs, inventory, &context.repository(Some(files))?.url, context);
         let sources = disks.sources.iter().map(|path| path.to_string_lossy().into_owned()).collect();
@@ -54,8 +55,8 @@ impl Addition {
             let items = Vec::from_iter(items.iter().map(|item| quoted(item))).join(", ");
             if let Some(end) = end_of_list(&text, key).filter(|_| !items.is_empty()) {
                 text.insert_str(end, &format!(", {items}"));
-                proposal.text.insert_str(0, &format!("# `{key}` of [job.{FILES}] also gets {items}\n"));
-                proposal.jobs.insert(FILES.into());
+                proposal.text.insert_str(0, &format!("# `{key}` of [job.{FILES_JOB}] also gets {items}\n"));
+                proposal.jobs.insert(FILES_JOB.into());
             }
         }
         if proposal.text.is_empty() {
@@ -73,18 +74,20 @@ impl Addition {
 }
 
 /// The mounted file systems that the whole-machine job skips, and that no other job saves.
-fn new_disks(jobs: &Jobs, inventory: &Inventory, url: &str, context: &Context) -> Disks {
-    let Some(job) = jobs.jobs.iter().find(|job| job.name == FILES && job.files.is_whole()) else {
-        return Disks::default();
+fn new_disks(jobs: &JobScopes, inventory: &Inventory, url: &str, context: &Context) -> DiskSelection {
+    let Some(job) = jobs.jobs.iter().find(|job| job.name == FILES_JOB && job.files.is_whole_machine()) else {
+        return DiskSelection::default();
     };
-    let (mut fates, missing) = (job.files.fates(&inventory.storage), jobs.missing(inventory));
-    fates.retain(|point, fate| *fate == Fate::Passed && missing.iter().any(|(title, _)| title == point));
-    Disks::sort(fates, &job.files.rules, url, &inventory.storage, context)
+    let (mut coverages, missing) = (job.files.mount_coverage(&inventory.storage), jobs.missing(inventory));
+    coverages.retain(|point, coverage| {
+        *coverage == MountCoverage::NotCrossed && missing.iter().any(|(title, _)| title == point)
+    });
+    DiskSelection::classify(coverages, &job.files.rules, url, &inventory.storage, context)
 }
 
-/// The offset in `text` behind the last item of the list `key` of the job `FILES`.
+/// The offset in `text` behind the last item of the list `key` of the job `FILES_JOB`.
 fn end_of_list(text: &str, key: &str) -> Option<usize> {
     let top = DeTable::parse(text).ok()?;
-    let list = top.get_ref().get("job")?.get_ref().get(FILES)?.get_ref().get(key)?;
+    let list = top.get_ref().get("job")?.get_ref().get(FILES_JOB)?.get_ref().get(key)?;
     Some(list.get_ref().as_array()?.last()?.span().end)
 }

@@ -8,126 +8,140 @@ use std::path::{Path, PathBuf};
 use config::KEY_FILE;
 use config::model::{JobSettings, Settings};
 use config::retention::RetentionSettings;
-use config::{self, HOOK_FILE, MARK};
+use config::{self, HOOK_FILE, SETUP_HEADER};
 use context::Context;
 use context::exit::Failure;
-use context::joining::Invitation;
+use context::join_file::JoinFile;
 use context::secrets;
 use engine::base::role::Role;
-use engine::store::place::{self, Scheme};
+use engine::store::location::{self, Scheme};
 use engine::store::{check_url, directory_of};
 use engine::sys::file::absolute;
 use engine::text::escape;
 use machine::coverage::has_only_stores;
-use support::schedule::calendar::{Calendar, EXPECTED};
-use support::schedule::later::is_laptop;
+use support::schedule::calendar::{CalendarSchedule, EXPECTED};
+use support::schedule::postpone::is_laptop;
 
 use crate::inventory::Inventory;
-use crate::inventory::cover::Jobs;
-use crate::setup::join::{self, Rights};
-use crate::setup::person::{Person, Recipients};
-use crate::setup::propose::{Basis, Proposal};
-use crate::setup::restic::Restic;
+use crate::inventory::coverage::JobScopes;
+use crate::setup::action::LocalKeyFile;
+use crate::setup::join::{self, KeyPermissions};
+use crate::setup::prompt::{NotifyTarget, SetupPrompter};
+use crate::setup::propose::{JobProposal, JobProposer};
+use crate::setup::restic::ResticMigration;
 use crate::setup::rules::quoted;
-use crate::setup::work::OwnKey;
-use crate::setup::{Request, bucket, rules, whole_machine};
+use crate::setup::{SetupOptions, bucket, rules, whole_machine};
 use crate::status::inventory::jobs;
 
 /// The answer that stands for the whole machine.
 const MACHINE: &str = "machine";
-const USUAL_SCHEDULE: &str = "daily 02:17";
+const DEFAULT_SCHEDULE: &str = "daily 02:17";
 /// The RPO of a laptop: it may be offline for a week and both weekends.
 const LAPTOP_RPO_HOURS: u64 = 12 * 24;
 pub const NEVER: &str = "never";
 
-pub struct Answers {
+pub struct SetupAnswers {
     /// The path of the configuration to write.
     pub path: PathBuf,
     pub url: String,
-    pub key: OwnKey,
-    pub rights: Rights,
+    pub key: LocalKeyFile,
+    pub permissions: KeyPermissions,
     /// More lines for `[repository.main]`, from the join file.
-    joined: String,
+    join_lines: String,
     pub sources: Vec<PathBuf>,
 
     /// More lines for the job: what it leaves out.
     rules: String,
-    recipients: Recipients,
+    recipients: NotifyTarget,
     schedule: String,
     is_laptop: bool,
     /// The lines for retention and schedule, which every job gets.
-    upkeep: String,
+    policy_lines: String,
     /// The database servers and projects that are saved too.
-    pub proposal: Proposal,
+    pub proposal: JobProposal,
 }
 
-impl Answers {
+impl SetupAnswers {
     /// Asks for everything that is not given as an option; with --yes, uses the defaults.
     pub fn ask(
-        request: &Request,
-        invitation: Option<&Invitation>,
-        restic: Option<&Restic>,
+        request: &SetupOptions,
+        invitation: Option<&JoinFile>,
+        restic: Option<&ResticMigration>,
         (path, inventory): (&Path, &Inventory),
         context: &Context,
     ) -> Result<Self, Failure> {
-        let person = Person { is_absent: request.yes, context };
+        let prompter = SetupPrompter { uses_defaults: request.yes, context };
         let is_named = request.whole_machine || !request.sources.is_empty();
-        let habits = restic.map(|restic| restic.habits(is_named, context)).transpose()?.unwrap_or_default();
+        let imported =
+            restic.map(|restic| restic.selection(is_named, context)).transpose()?.unwrap_or_default();
         let (mut excludes, retention) =
             (rules::checked(&request.excludes, context)?, rules::retention_line(&request.retention)?);
         // Repeating a pattern would undo the exceptions that follow it.
-        excludes.exclude.retain(|pattern| pattern.starts_with('!') || !habits.excludes.contains(pattern));
-        excludes.exclude.splice(..0, habits.excludes);
+        excludes.exclude.retain(|pattern| pattern.starts_with('!') || !imported.excludes.contains(pattern));
+        excludes.exclude.splice(..0, imported.excludes);
         let sources = match request.sources.as_slice() {
             _ if request.whole_machine => None,
-            [] if restic.is_some() => Some(habits.sources),
+            [] if restic.is_some() => Some(imported.sources),
             [] => {
                 let offer = if context.environment.is_root {
                     ": paths, or `machine` for the whole machine"
                 } else {
                     ""
                 };
-                person.ask(None, &format!("What to back up{offer}"), &usual_sources(context), |typed| {
-                    if typed == MACHINE {
-                        return Ok(None);
-                    }
-                    let (whole, parts) = (checked(&[typed.into()], context), paths(typed));
-                    if whole.is_ok() || parts.is_empty() { whole } else { checked(&parts, context) }.map(Some)
-                })?
+                prompter.ask(
+                    None,
+                    &format!("What to back up{offer}"),
+                    &default_sources(context),
+                    |typed| {
+                        if typed == MACHINE {
+                            return Ok(None);
+                        }
+                        let (whole, parts) = (checked_sources(&[typed.into()], context), split_paths(typed));
+                        if whole.is_ok() || parts.is_empty() {
+                            whole
+                        } else {
+                            checked_sources(&parts, context)
+                        }
+                        .map(Some)
+                    },
+                )?
             }
-            named => Some(checked(named, context)?),
+            named => Some(checked_sources(named, context)?),
         };
         let url = match invitation {
             Some(invitation) => context.global.repo.clone().or(Some(invitation.url.clone())),
             None => context.repository(None).ok().map(|choice| choice.url),
         };
-        let question = &format!("Where to: {}", place::FORMS);
-        let usual = restic.and_then(Restic::neighbour).unwrap_or_default();
-        let url = person.ask(url.as_deref(), question, &usual, |typed| address(typed, context))?;
+        let question = &format!("Where to: {}", location::ADDRESS_FORMS);
+        let usual = restic.and_then(ResticMigration::sibling_location).unwrap_or_default();
+        let url = prompter.ask(url.as_deref(), question, &usual, |typed| normalise_url(typed, context))?;
         let url = bucket::with_shell_options(url);
         let has_state = whole_machine::saves_state(sources.is_none(), inventory, context);
-        let sources =
-            sources.map_or_else(|| whole_machine::job(&url, inventory, &mut excludes, context), Ok)?;
+        let sources = sources.map_or_else(
+            || whole_machine::whole_machine_sources(&url, inventory, &mut excludes, context),
+            Ok,
+        )?;
         if restic.is_none() {
-            whole_machine::leave_out_caches(&sources, inventory, &mut excludes);
+            whole_machine::exclude_caches(&sources, inventory, &mut excludes);
         }
         let question = "Who is notified of failures: a mail address, the URL of a webhook or ping, or nobody";
-        let mut recipients = person.ask(
-            request.tell.as_deref().or(invitation.map(|_| "nobody")),
+        let mut recipients = prompter.ask(
+            request.notify.as_deref().or(invitation.map(|_| "nobody")),
             question,
             "nobody",
-            Recipients::parse,
+            NotifyTarget::parse,
         )?;
-        if let Recipients::Mail { server, .. } = &mut recipients {
+        if let NotifyTarget::Mail { server, .. } = &mut recipients {
             let (given, question) = (request.mail_server.as_deref(), "The mail server, as HOST:PORT");
-            *server = person.ask(given, question, "localhost:25", |typed| Ok(typed.to_owned()))?;
+            *server = prompter.ask(given, question, "localhost:25", |typed| Ok(typed.to_owned()))?;
         }
-        if let Recipients::Hook { url, kind } = &mut recipients {
-            *kind = person.hook_type(url, request.tell_as.as_deref())?;
+        if let NotifyTarget::Hook { url, kind } = &mut recipients {
+            *kind = prompter.hook_type(url, request.notify_as.as_deref())?;
         }
-        let schedule = person.ask(request.schedule.as_deref(), "When", USUAL_SCHEDULE, |typed| {
+        let schedule = prompter.ask(request.schedule.as_deref(), "When", DEFAULT_SCHEDULE, |typed| {
             if typed != NEVER {
-                Calendar::parse(typed).map_err(|why| Failure::usage(format!("{why}; write {EXPECTED}")))?;
+                CalendarSchedule::parse(typed)
+                    .map_err(|why| Failure::usage(format!("{why}; write {EXPECTED}")))?;
             }
             Ok(typed.to_owned())
         })?;
@@ -139,50 +153,50 @@ impl Answers {
         };
         let key = match given {
             _ if invitation.is_some_and(|one| one.identity().is_some()) => {
-                OwnKey::Identity(join::key_file(path))
+                LocalKeyFile::Identity(join::key_file(path))
             }
-            (Some(file), _) => OwnKey::Identity(absolute(file)),
-            (None, Some(file)) => OwnKey::Passphrase(absolute(file)),
-            (None, None) => OwnKey::Identity(absolute(path.with_file_name(KEY_FILE))),
+            (Some(file), _) => LocalKeyFile::Identity(absolute(file)),
+            (None, Some(file)) => LocalKeyFile::Passphrase(absolute(file)),
+            (None, None) => LocalKeyFile::Identity(absolute(path.with_file_name(KEY_FILE))),
         };
-        let rights = match invitation {
-            Some(invitation) => join::admitted(invitation, &url, &key, context)?,
-            None => join::rights(&url, &key, context)?,
+        let permissions = match invitation {
+            Some(invitation) => join::check_invitation(invitation, &url, &key, context)?,
+            None => join::permissions(&url, &key, context)?,
         };
         let system = if has_state { "system = true\n" } else { "" };
         let rules = format!("{system}{}exclude_covered = true\n", rules::exclude_lines(&excludes));
-        let mut upkeep = String::new();
-        if rights.role >= Role::Maintainer {
-            upkeep += &retention;
+        let mut policy_lines = String::new();
+        if permissions.role >= Role::Maintainer {
+            policy_lines += &retention;
         } else if request.retention != RetentionSettings::default() {
             return Err(Failure::usage("a writer's key cannot forget snapshots").hint(
                 "set the retention on the machine that maintains the repository; see lifeboat-fleet(7)",
             ));
         }
-        let joined = invitation.map(Invitation::settings).unwrap_or_default();
+        let join_lines = invitation.map(JoinFile::settings).unwrap_or_default();
         if schedule != NEVER {
-            upkeep += &format!("schedule = {}\n", quoted(&schedule));
+            policy_lines += &format!("schedule = {}\n", quoted(&schedule));
         }
         let is_laptop = request.laptop || is_laptop();
-        let (path, proposal) = (path.to_owned(), Proposal::default());
+        let (path, proposal) = (path.to_owned(), JobProposal::default());
         let mut answers = Self {
             path,
             url,
             key,
-            rights,
-            joined,
+            permissions,
+            join_lines,
             sources,
             rules,
             recipients,
             schedule,
             is_laptop,
-            upkeep,
+            policy_lines,
             proposal,
         };
-        let (jobs, upkeep) = (&answers.jobs(context)?, answers.upkeep.clone());
+        let (jobs, policy_lines) = (&answers.jobs(context)?, answers.policy_lines.clone());
         let (databases, declined) = (Some(Vec::new()), BTreeSet::new());
         answers.proposal =
-            Basis { request, inventory, jobs, databases, upkeep, declined, context }.propose()?;
+            JobProposer { request, inventory, jobs, databases, policy_lines, declined, context }.propose()?;
         if request.point_in_time.is_some() && !answers.proposal.archives {
             return Err(Failure::usage(
                 "--point-in-time needs a PostgreSQL server on this machine that lets us in",
@@ -195,7 +209,7 @@ impl Answers {
     }
 
     /// What the new configuration saves.
-    pub fn jobs(&self, context: &Context) -> Result<Jobs, Failure> {
+    pub fn jobs(&self, context: &Context) -> Result<JobScopes, Failure> {
         Ok(jobs(&config::parse(&self.configuration(), &self.path, &context.environment)?, context))
     }
 
@@ -205,11 +219,11 @@ impl Answers {
     }
 
     pub fn has_recipients(&self) -> bool {
-        !matches!(self.recipients, Recipients::Nobody)
+        !matches!(self.recipients, NotifyTarget::Nobody)
     }
 
     fn rpo(&self) -> Option<String> {
-        let hours = Calendar::parse(&self.schedule).ok()?.overdue_hours();
+        let hours = CalendarSchedule::parse(&self.schedule).ok()?.overdue_hours();
         Some(if self.is_laptop {
             format!("{}d", (hours + LAPTOP_RPO_HOURS).saturating_sub(24).max(LAPTOP_RPO_HOURS) / 24)
         } else {
@@ -218,9 +232,9 @@ impl Answers {
     }
 
     /// A sentence about the schedule and its alarm.
-    pub fn rhythm(&self) -> Option<String> {
+    pub fn schedule_summary(&self) -> Option<String> {
         let check = match self.recipients {
-            Recipients::Hook { kind: "healthchecks", .. } => {
+            NotifyTarget::Hook { kind: "healthchecks", .. } => {
                 " Give the check that period, and a grace time of 2 hours or more."
             }
             _ => "",
@@ -236,7 +250,7 @@ impl Answers {
     /// The file with the webhook's URL, which is a secret and does not belong in the configuration.
     pub fn hook(&self) -> Option<(PathBuf, String)> {
         match &self.recipients {
-            Recipients::Hook { url, .. } => Some((self.path.with_file_name(HOOK_FILE), url.clone())),
+            NotifyTarget::Hook { url, .. } => Some((self.path.with_file_name(HOOK_FILE), url.clone())),
             _ => None,
         }
     }
@@ -245,26 +259,27 @@ impl Answers {
     pub fn configuration(&self) -> String {
         let path = |path: &PathBuf| quoted(&path.to_string_lossy());
         let sources: Vec<String> = self.sources.iter().map(path).collect();
-        let host = self.rights.host.as_ref().map(|host| format!("[defaults]\nhost = {}\n\n", quoted(host)));
+        let host =
+            self.permissions.host.as_ref().map(|host| format!("[defaults]\nhost = {}\n\n", quoted(host)));
         // Only what the key can do is configured.
-        let line = |role: Role, line: &'static str| if self.rights.role >= role { line } else { "" };
+        let line = |role: Role, line: &'static str| if self.permissions.role >= role { line } else { "" };
         let mut text = format!(
-            "{MARK}; `lifeboat man lifeboat.toml` explains every key.\n\
+            "{SETUP_HEADER}; `lifeboat man lifeboat.toml` explains every key.\n\
              {}[repository.main]\nurl = {}\n{} = {}\n{}\n[job.files]\nsources = [{}]\n{}",
             host.unwrap_or_default(),
             quoted(&self.url),
             match self.key {
-                OwnKey::Identity(_) => "identity_file",
-                OwnKey::Passphrase(_) => "passphrase_file",
+                LocalKeyFile::Identity(_) => "identity_file",
+                LocalKeyFile::Passphrase(_) => "passphrase_file",
             },
             path(self.key.path()),
-            self.joined,
+            self.join_lines,
             sources.join(", "),
-            self.rules.clone() + &self.upkeep,
+            self.rules.clone() + &self.policy_lines,
         );
         let channel = match &self.recipients {
-            Recipients::Nobody => String::new(),
-            Recipients::Mail { address, server } => {
+            NotifyTarget::Nobody => String::new(),
+            NotifyTarget::Mail { address, server } => {
                 let is_here = ["localhost", "127."].iter().any(|here| server.starts_with(here));
                 let tls = if is_here { "tls = \"none\"\n" } else { "" };
                 let (address, server) = (quoted(address), quoted(server));
@@ -273,7 +288,7 @@ impl Answers {
                      email = {address}\nchannels = [\"mail\"]\n"
                 )
             }
-            Recipients::Hook { kind, .. } => {
+            NotifyTarget::Hook { kind, .. } => {
                 let file =
                     self.hook().map(|(file, _)| format!("file:{}", file.display())).unwrap_or_default();
                 let channel = format!("type = \"{kind}\"\nurl = {}\n", quoted(&file));
@@ -297,7 +312,7 @@ impl Answers {
             write!(text, "\n[objectives]\n{rpo}{checks}{}", line(Role::Restorer, "drill_every = \"90d\"\n"));
         if !channel.is_empty() {
             // A contact and its channel cannot share a name.
-            let name = if matches!(self.recipients, Recipients::Mail { .. }) { "mail" } else { "operator" };
+            let name = if matches!(self.recipients, NotifyTarget::Mail { .. }) { "mail" } else { "operator" };
             let _ = write!(text, "\n[[notify.rule]]\nto = [\"operator\"]\n\n[channel.{name}]\n{channel}");
         }
         text
@@ -313,17 +328,20 @@ pub fn source_beside<'a>(url: &str, mut sources: impl Iterator<Item = &'a PathBu
 }
 
 /// The webhook's secret file and its new contents, if the file is missing and --tell gives a URL.
-pub fn replacement_hook(request: &Request, settings: &Settings) -> Option<(PathBuf, String)> {
-    let Ok(Recipients::Hook { url, .. }) = Recipients::parse(request.tell.as_ref()?) else { return None };
-    let (_, file) = settings.lost_secrets().into_iter().find(|(_, file)| file.ends_with(HOOK_FILE))?;
+pub fn replacement_hook(request: &SetupOptions, settings: &Settings) -> Option<(PathBuf, String)> {
+    let Ok(NotifyTarget::Hook { url, .. }) = NotifyTarget::parse(request.notify.as_ref()?) else {
+        return None;
+    };
+    let (_, file) =
+        settings.missing_secret_files().into_iter().find(|(_, file)| file.ends_with(HOOK_FILE))?;
     Some((file, url))
 }
 
 /// Refuses options that differ from the existing configuration at `path`, instead of ignoring them.
-pub fn refuse_changes(request: &Request, path: &Path, context: &Context) -> Result<(), Failure> {
+pub fn refuse_changes(request: &SetupOptions, path: &Path, context: &Context) -> Result<(), Failure> {
     let settings = context.settings()?;
     let jobs = || settings.job.values();
-    let sources = checked(&request.sources, context)?;
+    let sources = checked_sources(&request.sources, context)?;
     // `LINK` and `LINK/` are equal as paths, but only the second saves what the link leads to.
     let has_source = |source: &PathBuf| {
         jobs()
@@ -339,9 +357,9 @@ pub fn refuse_changes(request: &Request, path: &Path, context: &Context) -> Resu
                 .values()
                 .any(|one| Path::new(&one.url) == Path::new(&url) || extends(&one.url))
         };
-        settings.repository.contains_key(url) || address(url, context).is_ok_and(is_at)
+        settings.repository.contains_key(url) || normalise_url(url, context).is_ok_and(is_at)
     };
-    let tells = |whom: &String| {
+    let notifies = |whom: &String| {
         whom == "nobody" && settings.channel.is_empty()
             || replacement_hook(request, settings).is_some()
             || settings.contact.values().any(|contact| contact.email.as_ref() == Some(whom))
@@ -355,7 +373,7 @@ pub fn refuse_changes(request: &Request, path: &Path, context: &Context) -> Resu
         ("PATH", sources.iter().all(has_source)),
         ("--whole-machine", !request.whole_machine || jobs().any(JobSettings::is_whole_machine)),
         ("--repo", context.global.repo.as_ref().is_none_or(has_repository)),
-        ("--tell", request.tell.as_ref().is_none_or(tells)),
+        ("--tell", request.notify.as_ref().is_none_or(notifies)),
         (
             "--exclude",
             rules::exclude_lines(&excludes).is_empty()
@@ -366,7 +384,7 @@ pub fn refuse_changes(request: &Request, path: &Path, context: &Context) -> Resu
             request.retention == RetentionSettings::default()
                 || jobs().any(|job| job.retention == request.retention),
         ),
-        ("--tell-as", request.tell_as.as_ref().is_none_or(|kind| mentions(&quoted(kind)))),
+        ("--tell-as", request.notify_as.as_ref().is_none_or(|kind| mentions(&quoted(kind)))),
         ("--mail-server", request.mail_server.as_ref().is_none_or(mentions)),
         (
             "--point-in-time",
@@ -388,7 +406,7 @@ pub fn refuse_changes(request: &Request, path: &Path, context: &Context) -> Resu
 }
 
 /// Splits a line at spaces, except between quotes and after a backslash.
-fn paths(line: &str) -> Vec<PathBuf> {
+fn split_paths(line: &str) -> Vec<PathBuf> {
     let (mut words, mut word, mut quote) = (Vec::new(), String::new(), None);
     let mut letters = line.chars();
     while let Some(letter) = letters.next() {
@@ -404,7 +422,7 @@ fn paths(line: &str) -> Vec<PathBuf> {
 }
 
 /// Normalises a repository URL, making a directory path absolute.
-fn address(typed: &str, context: &Context) -> Result<String, Failure> {
+fn normalise_url(typed: &str, context: &Context) -> Result<String, Failure> {
     if typed.is_empty() {
         return Err(Failure::usage("a place to back up to is needed").hint("name it with --repo"));
     }
@@ -412,16 +430,16 @@ fn address(typed: &str, context: &Context) -> Result<String, Failure> {
     Ok(check_url(&url)?.map_or(url, |directory| absolute(directory).to_string_lossy().into_owned()))
 }
 
-fn usual_sources(context: &Context) -> String {
+fn default_sources(context: &Context) -> String {
     let home = context.environment.path("HOME").map(|home| home.to_string_lossy().into_owned());
     if context.environment.is_root { MACHINE.into() } else { home.unwrap_or_default() }
 }
 
 /// The sources as absolute paths; each must exist.
-fn checked(sources: &[PathBuf], context: &Context) -> Result<Vec<PathBuf>, Failure> {
+fn checked_sources(sources: &[PathBuf], context: &Context) -> Result<Vec<PathBuf>, Failure> {
     let home = context.environment.home();
     let whole = |path: &PathBuf| {
-        let path = home.typed(path);
+        let path = home.resolve_argument(path);
         match path.symlink_metadata() {
             Ok(_) => Ok(absolute(path)),
             Err(error) => Err(Failure::usage(format!("cannot back up {}: {error}", escape::path(&path)))),

@@ -7,32 +7,32 @@ use std::path::{Path, PathBuf};
 
 use config::environment;
 use config::model::JobSettings;
-use context::choosing::own_host;
 use context::exit::Failure;
 use context::opening;
+use context::selection::own_host;
 use context::{Context, RepositoryChoice};
-use database::client::Source;
-use database::cluster::archiver::{ADDRESSES, DIRECTORY, KEY, address, address_line};
-use database::cluster::home::{Home, NEW};
-use database::manifest::layout::Layout;
+use database::client::DumpSource;
+use database::cluster::archiver::{ADDRESSES_FILE, DIRECTORY, KEY_FILE, address, address_line};
+use database::cluster::installer::{ArchiverInstaller, STAGING_DIR};
+use database::manifest::layout::ClusterLayout;
 use engine::base::error_kind::ErrorKind;
 use engine::base::limits;
 use engine::base::role::Role;
 use engine::repo::config::Config;
 use engine::repo::keys::keyring::Keyring;
-use engine::repo::keys::slots::contents::Contents;
+use engine::repo::keys::slots::contents::SlotContents;
 use engine::repo::keys::slots::{NewSlot, create_unlocked};
 use engine::repo::open::Repository;
-use engine::repo::open::stores::{Expect, load_config};
+use engine::repo::open::stores::{ExpectedContents, load_config};
 use engine::repo::snapshot::attachment::ContributeError;
-use engine::repo::wal::authors::objection_to_key;
-use engine::repo::wal::push::Configured;
+use engine::repo::wal::authors::check_archiver_key;
+use engine::repo::wal::push::ConfigOrigin;
 use engine::store::directory_of;
-use engine::store::place::{self, AccessKey};
-use engine::sys::command::{Input, Invocation};
+use engine::store::location::{self, AccessKey};
+use engine::sys::command::{ChildInput, Invocation};
 use engine::sys::error::SysError;
 use engine::sys::file::{absolute, read_bounded};
-use engine::sys::owner::Owner;
+use engine::sys::owner::AccountIds;
 use engine::sys::process;
 use engine::sys::quote;
 use engine::text::escape;
@@ -41,12 +41,12 @@ use zeroize::Zeroizing;
 /// In a container: this program, its loader, and this machine's CA certificates.
 const PROGRAM: &str = "program";
 const LOADER: &str = "loader";
-const AUTHORITIES: &str = "authorities.pem";
-const BUNDLES: [&str; 3] =
+const CA_BUNDLE: &str = "authorities.pem";
+const SYSTEM_CA_BUNDLES: [&str; 3] =
     ["/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem"];
 const SETGID: u32 = 0o2000;
 /// Variables that say how to reach a store, and hold no secret.
-const PASSED_ON: [&str; 9] = [
+const FORWARDED_VARIABLES: [&str; 9] = [
     "AWS_ENDPOINT_URL",
     "AWS_ENDPOINT_URL_S3",
     "AWS_REGION",
@@ -60,17 +60,17 @@ const PASSED_ON: [&str; 9] = [
 
 /// Writes the files, tests them under the server's account, and only then puts them in place.
 pub fn install(
-    home: &Home<'_>,
-    source: &Source,
+    home: &ArchiverInstaller<'_>,
+    source: &DumpSource,
     repository: &Repository,
     job: &JobSettings,
     context: &Context,
 ) -> Result<(), Failure> {
     let (choice, container) = (context.repository(Some(job))?, source.spec.server.container.as_ref());
     let dirs: Vec<PathBuf> = choice.urls().filter_map(directory_of).map(absolute).collect();
-    let layout = Layout::of_container(container);
-    if let Some(dir) = dirs.iter().find(|dir| layout.inside(dir).is_none()) {
-        let volume = quote::printed(format!("{0}:{0}", dir.display()));
+    let layout = ClusterLayout::of_container(container);
+    if let Some(dir) = dirs.iter().find(|dir| layout.to_server_path(dir).is_none()) {
+        let volume = quote::for_display(format!("{0}:{0}", dir.display()));
         return Err(Failure::usage(format!(
             "the server's container does not have the repository {}",
             escape::path(dir)
@@ -81,27 +81,27 @@ pub fn install(
     let host = job.host.clone().map_or_else(|| own_host(context), Ok)?;
     let contents = match usable_key(home, repository, &host)? {
         Some(contents) => contents,
-        None => Zeroizing::new(key(repository, &host, context)?.encode().to_vec()),
+        None => Zeroizing::new(writer_key(repository, &host, context)?.encode().to_vec()),
     };
-    write(KEY, &contents)?;
+    write(KEY_FILE, &contents)?;
     let credentials = credentials(repository, &choice)?;
     write("credentials", credentials.as_bytes())?;
-    write(ADDRESSES, configuration(&choice, &layout).as_bytes())?;
-    let program = environment::own_program()?;
-    let program = if container.is_some() { carry(home, &program)? } else { call(&program)? };
+    write(ADDRESSES_FILE, configuration(&choice, &layout).as_bytes())?;
+    let program = environment::current_exe()?;
+    let program = if container.is_some() { bundle_program(home, &program)? } else { exec_line(&program)? };
     let limit =
         job.database.iter().find(|one| one.name == source.spec.name).and_then(|one| one.waiting_wal_limit);
     let push = limit
         .iter()
         .fold(format!("{program} wal push"), |push, bytes| format!("{push} --waiting-limit {bytes}"));
     write("push", script("wal setup --apply", &push, !credentials.is_empty(), context).as_bytes())?;
-    let Owner { uid, gid } = home.owner;
+    let AccountIds { uid, gid } = home.owner;
     let is_other = uid != process::own_ids().0 && !dirs.is_empty();
     let share = sharing_command(gid, &dirs);
     let hint = if is_other { format!("write the repository: {share}") } else { "reach the store".to_owned() };
     let hint =
         format!("nothing was changed; the server's account must be able to run this program, and to {hint}");
-    home.try_new().map_err(|error| failed(error).context("the server could not archive").hint(&hint))?;
+    home.test_staged().map_err(|error| failed(error).context("the server could not archive").hint(&hint))?;
     // Otherwise archiving would stop at the next `key rotate` or `prune`, whose new files it cannot read.
     let is_shared = |dir: &PathBuf| {
         dir.metadata().is_ok_and(|stat| !is_other || stat.uid() == uid || stat.mode() & SETGID != 0)
@@ -117,18 +117,20 @@ pub fn install(
 
 /// The shell command that lets the group `gid` write to the repositories `dirs`.
 pub fn sharing_command(gid: u32, dirs: &[PathBuf]) -> String {
-    let words = dirs.iter().map(quote::printed).collect::<Vec<_>>().join(" ");
+    let words = dirs.iter().map(quote::for_display).collect::<Vec<_>>().join(" ");
     format!("chgrp -R {gid} {words} && chmod -R g+rwX {words} && find {words} -type d -exec chmod g+s {{}} +")
 }
 
 /// The key that the server has, or that a failed attempt has made, if its WAL counts for the backups of `host`.
 fn usable_key(
-    home: &Home<'_>,
+    home: &ArchiverInstaller<'_>,
     repository: &Repository,
     host: &str,
 ) -> Result<Option<Zeroizing<Vec<u8>>>, Failure> {
-    for contents in [DIRECTORY, NEW].into_iter().filter_map(|dir| home.read(dir, KEY)).map(Zeroizing::new) {
-        if objection_to_key(repository, &contents, host)?.is_none() {
+    for contents in
+        [DIRECTORY, STAGING_DIR].into_iter().filter_map(|dir| home.read(dir, KEY_FILE)).map(Zeroizing::new)
+    {
+        if check_archiver_key(repository, &contents, host)?.is_none() {
             return Ok(Some(contents));
         }
     }
@@ -136,25 +138,26 @@ fn usable_key(
 }
 
 /// The lines of the script that run `program`, up to its arguments.
-pub(super) fn call(program: &Path) -> Result<String, Failure> {
+pub(super) fn exec_line(program: &Path) -> Result<String, Failure> {
     let not_text = || Failure::usage(format!("{} is not UTF-8", escape::path(program)));
-    Ok(format!("exec {}", quote::script(program.to_str().ok_or_else(not_text)?)))
+    Ok(format!("exec {}", quote::for_script(program.to_str().ok_or_else(not_text)?)))
 }
 
 /// Like `call`, for a container: copies `program` into the data directory, with all that it takes to run in any image.
-fn carry(home: &Home<'_>, program: &Path) -> Result<String, Failure> {
+fn bundle_program(home: &ArchiverInstaller<'_>, program: &Path) -> Result<String, Failure> {
     let copy = |name: &str, from: &Path| {
         let file = File::open(from).map_err(|error| SysError::at("read", from, error))?;
-        home.write(name, file, name != AUTHORITIES).map_err(failed)
+        home.write(name, file, name != CA_BUNDLE).map_err(failed)
     };
     copy(PROGRAM, program)?;
     let mut text = String::new();
-    if let Some(bundle) = BUNDLES.iter().map(Path::new).find(|bundle| bundle.is_file()) {
-        copy(AUTHORITIES, bundle)?;
-        text += &format!("export SSL_CERT_FILE=\"$own\"/{AUTHORITIES}\n");
+    if let Some(bundle) = SYSTEM_CA_BUNDLES.iter().map(Path::new).find(|bundle| bundle.is_file()) {
+        copy(CA_BUNDLE, bundle)?;
+        text += &format!("export SSL_CERT_FILE=\"$own\"/{CA_BUNDLE}\n");
     }
     // A program that is linked statically has no such lines.
-    let libraries = Invocation::new("ldd", [program]).without_secrets().run(Input::Nothing, None)?.text();
+    let libraries =
+        Invocation::new("ldd", [program]).without_secrets().run(ChildInput::Nothing, None)?.text();
     let mut loader = String::new();
     for line in libraries.lines() {
         match line.split_whitespace().collect::<Vec<_>>()[..] {
@@ -170,7 +173,7 @@ fn carry(home: &Home<'_>, program: &Path) -> Result<String, Failure> {
 }
 
 /// The job's own key, unless that can read data: then a new one of a writer.
-fn key(repository: &Repository, host: &str, context: &Context) -> Result<Contents, Failure> {
+fn writer_key(repository: &Repository, host: &str, context: &Context) -> Result<SlotContents, Failure> {
     let keyring = repository.keyring();
     match keyring.role() {
         Role::Writer => Ok(keyring.contents().clone()),
@@ -198,7 +201,7 @@ pub(super) fn credentials(
     let mut text = Zeroizing::new(String::new());
     for url in choice.urls() {
         if let Some(AccessKey { profile, lines: Some(key), .. }) =
-            place::parse(url)?.access_key(&choice.tuning, repository.client())?
+            location::parse(url)?.access_key(&choice.store_options, repository.client())?
             && !text.contains(&profile)
         {
             text.push_str(&profile);
@@ -208,13 +211,15 @@ pub(super) fn credentials(
     Ok(text)
 }
 
-pub(super) fn configuration(choice: &RepositoryChoice, layout: &Layout) -> String {
+pub(super) fn configuration(choice: &RepositoryChoice, layout: &ClusterLayout) -> String {
     // A JSON string is also a valid TOML string.
     let quoted = |text: &str| serde_json::Value::from(text).to_string();
     let url = |url: &str| address_line(&address(url, layout).unwrap_or_default());
     let mut text = format!("[repository.archive]\n{}", url(&choice.url));
-    text.extend(choice.tuning.upload_bytes_per_second.map(|limit| format!("limit_upload = {limit}\n")));
-    text.extend(choice.set.write_quorum.map(|quorum| format!("write_quorum = {quorum}\n")));
+    text.extend(
+        choice.store_options.upload_bytes_per_second.map(|limit| format!("limit_upload = {limit}\n")),
+    );
+    text.extend(choice.replica_options.write_quorum.map(|quorum| format!("write_quorum = {quorum}\n")));
     for (at, replica) in choice.replicas.iter().enumerate() {
         let prefix = if at == 0 { "replica_" } else { "" };
         text.extend((at > 0).then(|| format!("[[repository.archive.replica]]\n{}", url(&replica.url))));
@@ -227,16 +232,16 @@ pub(super) fn configuration(choice: &RepositoryChoice, layout: &Layout) -> Strin
 /// The script that the command `writer` installs; it ends with the options for `command`.
 pub(super) fn script(writer: &str, command: &str, has_credentials: bool, context: &Context) -> String {
     let mut text = format!("# Written by `lifeboat {writer}`. The server runs this in its data directory.\n");
-    for name in PASSED_ON {
+    for name in FORWARDED_VARIABLES {
         let value = context.environment.get(name).and_then(|value| value.to_str());
-        text.extend(value.map(|value| format!("export {name}={}\n", quote::script(value))));
+        text.extend(value.map(|value| format!("export {name}={}\n", quote::for_script(value))));
     }
     text += "case $0 in /*) own=${0%/*} ;; *) own=$PWD/${0%/*} ;; esac\n";
     let own = "\"$own\"";
     text.extend(has_credentials.then(|| format!("export AWS_SHARED_CREDENTIALS_FILE={own}/credentials\n")));
     // Base backups skip `pgsql_tmp`. Elsewhere, receipts that are deleted during a base backup would disturb it.
     text + &format!(
-        "{command} --config {own}/{ADDRESSES} --repo archive --key {own}/{KEY} \\\n  \
+        "{command} --config {own}/{ADDRESSES_FILE} --repo archive --key {own}/{KEY_FILE} \\\n  \
          --state-dir {own}/pgsql_tmp --cache-dir {own}/pgsql_tmp \"$@\"\n"
     )
 }
@@ -246,21 +251,21 @@ pub fn failed(error: ContributeError) -> Failure {
 }
 
 /// Opens the repository with the unencrypted key slot contents in `file`.
-pub fn unlocked(
+pub fn open_with_raw_key(
     file: &Path,
-    configured: Configured,
+    configured: ConfigOrigin,
     choice: &RepositoryChoice,
     context: &Context,
 ) -> Result<Repository, Failure> {
     let (name, hint) = (escape::path(file), "`lifeboat wal setup --apply` writes a new one");
     let text = read_bounded(file, limits::SLOT_MAX_BYTES).map(Zeroizing::new);
     let text = text.map_err(|error| Failure::of(ErrorKind::Key, &error).hint(hint))?;
-    let contents = Contents::decode(&text)
+    let contents = SlotContents::decode(&text)
         .map_err(|_| Failure::new(ErrorKind::Key, format!("{name} is no key for archiving")).hint(hint))?;
-    let client = opening::store(context, choice, Expect::Repository)?;
+    let client = opening::store(context, choice, ExpectedContents::Repository)?;
     let config = match configured {
-        Configured::ByStore => load_config(&client)?,
-        Configured::ByKey => Config {
+        ConfigOrigin::Store => load_config(&client)?,
+        ConfigOrigin::KeySlot => Config {
             created: contents.created,
             public: contents.public.clone(),
             capabilities: Default::default(),

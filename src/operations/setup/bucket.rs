@@ -12,22 +12,22 @@ use context::opening;
 use context::secrets::OtherKeys;
 use engine::base::error_kind::ErrorKind;
 use engine::base::role::Role;
-use engine::store::place;
+use engine::store::location;
 use engine::store::s3::options::{S3Options, with_option};
-use engine::sys::command::Input;
+use engine::sys::command::ChildInput;
 use engine::sys::file::absolute;
 
 use crate::kit;
-use crate::setup::call::invocation;
+use crate::setup::invoke::invocation;
 use crate::setup::key;
-use crate::status::{guard, stating};
+use crate::status::{delete_protection, host_report};
 
 fn variable(name: &str) -> Option<String> {
     environment::named(name)?.into_string().ok()
 }
 
 fn options(url: &str) -> Option<S3Options> {
-    place::bucket(url)?.ok()
+    location::bucket(url)?.ok()
 }
 
 /// Adds the options that only the shell's variables supply to the URL of a bucket.
@@ -49,7 +49,7 @@ pub fn with_shell_options(url: String) -> String {
 }
 
 /// The buckets that scheduled jobs write to, as (repository, URL) pairs.
-fn scheduled(settings: &Settings) -> Vec<(&String, &String)> {
+fn scheduled_buckets(settings: &Settings) -> Vec<(&String, &String)> {
     let mut buckets = Vec::new();
     for (name, repository) in &settings.repository {
         let mut jobs = settings.job.values().filter(|job| job.schedule.is_some());
@@ -63,7 +63,7 @@ fn scheduled(settings: &Settings) -> Vec<(&String, &String)> {
 
 /// A credentials file with the shell's long-term access key, if a bucket needs the key and no file exists.
 pub fn credentials(new_url: Option<&String>, context: &Context) -> Option<(PathBuf, String)> {
-    let configured = scheduled(context.settings().ok()?).into_iter().map(|(_, url)| url);
+    let configured = scheduled_buckets(context.settings().ok()?).into_iter().map(|(_, url)| url);
     let mut urls = configured.chain(new_url);
     let is_needed = urls.any(|url| options(url).is_some_and(|options| options.profile.is_none()));
     let path = context.environment.path("HOME")?.join(".aws/credentials");
@@ -87,12 +87,12 @@ pub fn expect_access(context: &Context) -> Result<(), Failure> {
     let names = environment::names();
     let variables: Vec<OsString> =
         names.filter(|name| name.as_encoded_bytes().starts_with(b"AWS_")).collect();
-    let mut buckets = scheduled(context.settings()?);
+    let mut buckets = scheduled_buckets(context.settings()?);
     buckets.dedup_by_key(|(name, _)| *name);
     for (name, _) in buckets.into_iter().filter(|_| !variables.is_empty()) {
         let mut probe = invocation(["key", "list", "--repo", name].map(Into::into).to_vec(), context)?;
-        probe.environment.without.extend(variables.iter().cloned());
-        let finished = probe.run(Input::Nothing, Some(context.interrupt()?))?;
+        probe.environment.removed.extend(variables.iter().cloned());
+        let finished = probe.run(ChildInput::Nothing, Some(context.interrupt()?))?;
         if !finished.is_success() {
             let text = format!(
                 "scheduled runs cannot open {name} without this shell's AWS variables: `key list` {}",
@@ -108,14 +108,14 @@ pub fn expect_access(context: &Context) -> Result<(), Failure> {
 }
 
 /// Finds out what an attacker could do with this machine's access keys, for `status`.
-pub fn try_rights(context: &Context) -> Result<(), Failure> {
-    for (name, _) in key::in_use(context.settings()?) {
+pub fn probe_permissions(context: &Context) -> Result<(), Failure> {
+    for (name, _) in key::repositories_in_use(context.settings()?) {
         let choice = context.other_repository(name, &OtherKeys::default())?;
-        if stating::has_key(&choice) && choice.urls().any(|url| options(url).is_some()) {
-            let repository = opening::chosen(context, &choice, Role::Writer)?;
-            guard::try_buckets(context, &choice, &repository)?;
-            kit::look_at_access(context, &choice, repository.client());
-            stating::note_exposure(context, &choice, &repository);
+        if host_report::has_key(&choice) && choice.urls().any(|url| options(url).is_some()) {
+            let repository = opening::open_choice(context, &choice, Role::Writer)?;
+            delete_protection::probe_buckets(context, &choice, &repository)?;
+            kit::check_access_keys(context, &choice, repository.client());
+            host_report::record_exposure(context, &choice, &repository);
         }
     }
     Ok(())

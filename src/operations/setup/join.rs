@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use context::exit::Failure;
-use context::joining::Invitation;
+use context::join_file::JoinFile;
 use context::opening::{self, Credentials};
 use context::secrets::{OtherKeys, PassphraseSource};
 use context::{Context, RepositoryChoice};
@@ -16,8 +16,8 @@ use engine::store::kind::ObjectKind;
 use engine::sys::file::read_text;
 use engine::text::escape;
 
-use crate::setup::work::{OwnKey, Step, Work};
-use crate::status::stating;
+use crate::setup::action::{LocalKeyFile, SetupAction, SetupStep};
+use crate::status::host_report;
 
 /// The file beside the configuration that holds the key from `host add`.
 const KEY_FILE: &str = "writer.key";
@@ -25,13 +25,13 @@ const KEY_MAX_BYTES: u64 = 4096;
 
 /// What this machine's key allows.
 #[derive(Clone, Debug)]
-pub struct Rights {
+pub struct KeyPermissions {
     pub role: Role,
     /// The host that it must back up as, if it is bound to one.
     pub host: Option<String>,
 }
 
-impl Rights {
+impl KeyPermissions {
     /// The permissions of the key that creates a repository.
     pub const ALL: Self = Self { role: Role::Restorer, host: None };
 
@@ -44,10 +44,10 @@ pub fn key_file(configuration: &Path) -> PathBuf {
     configuration.with_file_name(KEY_FILE)
 }
 
-fn choice(url: &str, key: &OwnKey, context: &Context) -> Result<RepositoryChoice, Failure> {
+fn choice(url: &str, key: &LocalKeyFile, context: &Context) -> Result<RepositoryChoice, Failure> {
     let (identity_files, passphrase) = match key {
-        OwnKey::Identity(file) => (vec![file.clone()], None),
-        OwnKey::Passphrase(file) => (Vec::new(), Some(PassphraseSource::File(file.clone()))),
+        LocalKeyFile::Identity(file) => (vec![file.clone()], None),
+        LocalKeyFile::Passphrase(file) => (Vec::new(), Some(PassphraseSource::File(file.clone()))),
     };
     Ok(RepositoryChoice {
         identity_files,
@@ -57,27 +57,28 @@ fn choice(url: &str, key: &OwnKey, context: &Context) -> Result<RepositoryChoice
 }
 
 /// The permissions that `key` has in the repository at `url`, or will have once both are made.
-pub fn rights(url: &str, key: &OwnKey, context: &Context) -> Result<Rights, Failure> {
+pub fn permissions(url: &str, key: &LocalKeyFile, context: &Context) -> Result<KeyPermissions, Failure> {
     let choice = choice(url, key, context)?;
     // The search for missing steps reports what is wrong with the location.
-    if !key.path().exists() || !matches!(opening::in_use(context, &choice), Ok((_, Ok(_)))) {
-        return Ok(Rights::ALL);
+    if !key.path().exists() || !matches!(opening::store_and_config(context, &choice), Ok((_, Ok(_)))) {
+        return Ok(KeyPermissions::ALL);
     }
-    Ok(Rights::of(opening::chosen(context, &choice, Role::Restorer)?.keyring()))
+    Ok(KeyPermissions::of(opening::open_choice(context, &choice, Role::Restorer)?.keyring()))
 }
 
 /// The permissions of the invited host. Fails unless the repository at `url` is the right one, and its key opens it.
-pub fn admitted(
-    invitation: &Invitation,
+pub fn check_invitation(
+    invitation: &JoinFile,
     url: &str,
-    key: &OwnKey,
+    key: &LocalKeyFile,
     context: &Context,
-) -> Result<Rights, Failure> {
+) -> Result<KeyPermissions, Failure> {
     let choice = choice(url, key, context)?;
-    let (client, config) =
-        opening::in_use(context, &choice).and_then(|(client, config)| Ok((client, config?))).map_err(
-            |failure| failure.hint("if this host reaches the repository by another address, add --repo URL"),
-        )?;
+    let (client, config) = opening::store_and_config(context, &choice)
+        .and_then(|(client, config)| Ok((client, config?)))
+        .map_err(|failure| {
+            failure.hint("if this host reaches the repository by another address, add --repo URL")
+        })?;
     config.fingerprint().check_pinned(&invitation.fingerprint, "the file for joining")?;
     let credentials = match invitation.identity() {
         Some(identity) => {
@@ -99,7 +100,7 @@ pub fn admitted(
         opening::open_with(client, config, &credentials, Role::Writer, pinned, paths).map_err(|failure| {
             failure.hint(format!("`lifeboat host add {}` writes a new file", invitation.host))
         })?;
-    repository.keyring().need_host(&invitation.host)?;
+    repository.keyring().require_host(&invitation.host)?;
     let host = &invitation.host;
     if context.settings()?.job.is_empty()
         && !repository.client().list(&format!("{}{host}/", ObjectKind::Snapshot.prefix()))?.is_empty()
@@ -109,12 +110,12 @@ pub fn admitted(
              its own with `lifeboat host add`: machines that share a name can hide each other's failures"
         ));
     }
-    Ok(Rights { host: Some(invitation.host.clone()), ..Rights::of(repository.keyring()) })
+    Ok(KeyPermissions { host: Some(invitation.host.clone()), ..KeyPermissions::of(repository.keyring()) })
 }
 
 /// Refuses to join with the existing configuration at `path`, unless it was made for that host and repository.
 /// Returns the step that replaces its key, if the invitation has another.
-pub fn again(invitation: &Invitation, path: &Path, context: &Context) -> Result<Option<Step>, Failure> {
+pub fn rejoin(invitation: &JoinFile, path: &Path, context: &Context) -> Result<Option<SetupStep>, Failure> {
     let (settings, file) = (context.settings()?, key_file(path));
     let is_pinned =
         |pinned: &String| fingerprint::digits(pinned) == fingerprint::digits(&invitation.fingerprint);
@@ -129,27 +130,31 @@ pub fn again(invitation: &Invitation, path: &Path, context: &Context) -> Result<
     };
     let step = write_key(invitation, path);
     if step.is_some() {
-        admitted(invitation, name, &OwnKey::Identity(file), context)?;
+        check_invitation(invitation, name, &LocalKeyFile::Identity(file), context)?;
     }
     Ok(step)
 }
 
 /// The step that writes the invitation's key beside `configuration`, unless it is there.
-pub fn write_key(invitation: &Invitation, configuration: &Path) -> Option<Step> {
+pub fn write_key(invitation: &JoinFile, configuration: &Path) -> Option<SetupStep> {
     let (file, key) = (key_file(configuration), invitation.identity()?.to_secret_text());
     if read_text(&file, KEY_MAX_BYTES).is_ok_and(|text| text.trim() == key.expose()) {
         return None;
     }
     let what = format!("write the key of {} to {}", invitation.host, escape::path(&file));
-    Some(Step { what, work: Work::Files(vec![(file, format!("{}\n", key.expose()))]) })
+    Some(SetupStep {
+        description: what,
+        action: SetupAction::WriteFiles(vec![(file, format!("{}\n", key.expose()))]),
+    })
 }
 
 /// Whether the configured key of a job's repository is known to be too weak for restoring and for a kit.
 pub fn cannot_restore(context: &Context) -> bool {
     let Ok(settings) = context.settings() else { return false };
     let is_weak = |name: &str| {
-        let choice = context.other_repository(name, &OtherKeys::default()).ok().filter(stating::has_key)?;
-        let repository = opening::chosen(context, &choice, Role::Restorer).ok()?;
+        let choice =
+            context.other_repository(name, &OtherKeys::default()).ok().filter(host_report::has_key)?;
+        let repository = opening::open_choice(context, &choice, Role::Restorer).ok()?;
         Some(repository.keyring().role() < Role::Restorer)
     };
     let mut names: Vec<&str> = settings.job.values().filter_map(|job| settings.repository_of(job)).collect();

@@ -11,14 +11,14 @@ use config::global::GlobalArgs;
 use config::model::Settings;
 use config::repository::RepositorySettings;
 use context::Context;
-use context::choosing::own_host;
 use context::exit::Failure;
 use context::new_keys::{read_recipients, slot_label};
 use context::opening;
 use context::secrets::PassphraseSource;
+use context::selection::own_host;
 use engine::base::role::Role;
-use engine::base::saved;
 use engine::base::secret::SecretText;
+use engine::base::text_decode;
 use engine::crypto::x25519::Identity;
 use engine::repo::keys::certificate::ANY_HOST;
 use engine::repo::keys::slots::{NewSlot, create_slot};
@@ -28,62 +28,63 @@ use recovery::runbook::library;
 
 use crate::bootstrap::destination;
 use crate::kit;
+use crate::setup::action::{LocalKeyFile, SetupAction, SetupStep};
 use crate::setup::rules::quoted;
-use crate::setup::work::{OwnKey, Step, Work};
 
 pub(super) const IDENTITY_MAX_BYTES: u64 = 1 << 20;
 
 /// The repositories that jobs are backed up to.
-pub fn in_use(settings: &Settings) -> impl Iterator<Item = (&String, &RepositorySettings)> {
+pub fn repositories_in_use(settings: &Settings) -> impl Iterator<Item = (&String, &RepositorySettings)> {
     settings.repository.iter().filter(move |(name, _)| {
         settings.job.values().any(|job| settings.repository_of(job) == Some(name.as_str()))
     })
 }
 
 /// A step for each lost key, skipping the `new` repositories, which do not exist yet.
-pub fn missing(new: &[&String], context: &Context) -> Result<Vec<Step>, Failure> {
-    let mut lost: BTreeMap<OwnKey, Vec<String>> = BTreeMap::new();
-    for (name, repository) in in_use(context.settings()?) {
+pub fn missing_steps(new: &[&String], context: &Context) -> Result<Vec<SetupStep>, Failure> {
+    let mut lost: BTreeMap<LocalKeyFile, Vec<String>> = BTreeMap::new();
+    for (name, repository) in repositories_in_use(context.settings()?) {
         let needs_kit = kit::is_only_key(repository);
-        if new.contains(&name) || !(needs_kit || repository.has_lost_keys()) {
+        if new.contains(&name) || !(needs_kit || repository.are_key_files_missing()) {
             continue;
         }
         let key = match (repository.identity_file.first(), &repository.passphrase_file) {
-            (Some(file), _) => OwnKey::Identity(file.clone()),
-            (None, Some(file)) if !needs_kit => OwnKey::Passphrase(file.clone()),
-            (None, _) => OwnKey::Identity(destination(context)?.with_file_name(KEY_FILE)),
+            (Some(file), _) => LocalKeyFile::Identity(file.clone()),
+            (None, Some(file)) if !needs_kit => LocalKeyFile::Passphrase(file.clone()),
+            (None, _) => LocalKeyFile::Identity(destination(context)?.with_file_name(KEY_FILE)),
         };
         lost.entry(key).or_default().push(name.clone());
     }
-    let step = |(key, names): (OwnKey, Vec<String>)| {
+    let step = |(key, names): (LocalKeyFile, Vec<String>)| {
         let action = match key {
-            OwnKey::Identity(_) => "make a new key with all rights for",
-            OwnKey::Passphrase(_) => "keep the passphrase of",
+            LocalKeyFile::Identity(_) => "make a new key with all rights for",
+            LocalKeyFile::Passphrase(_) => "keep the passphrase of",
         };
         let what = format!("{action} {} in {}", names.join(", "), escape::path(key.path()));
-        Step { what, work: Work::NewKey(key, names) }
+        SetupStep { description: what, action: SetupAction::AddKey(key, names) }
     };
     Ok(lost.into_iter().map(step).collect())
 }
 
 /// Opens the repositories `names` with any available key, and sets up `key` to open them from now on.
-pub fn replace(key: &OwnKey, names: &[String], context: &Context) -> Result<(), Failure> {
+pub fn replace(key: &LocalKeyFile, names: &[String], context: &Context) -> Result<(), Failure> {
     let of = |name: &String| {
         let global = GlobalArgs { repo: Some(name.clone()), ..context.global.clone() };
-        context.with(global)
+        context.with_global_args(global)
     };
     let path = key.path();
     path.parent().map_or(Ok(()), create_private_dir)?;
-    if let OwnKey::Passphrase(_) = key {
+    if let LocalKeyFile::Passphrase(_) = key {
         let mut choice = of(&names[0]).repository(None)?;
         let source = choice.passphrase.clone().unwrap_or(PassphraseSource::Terminal);
         let passphrase = opening::read_passphrase(&source, &choice)?;
         choice.identity_files.clear();
         choice.passphrase = Some(PassphraseSource::Text(passphrase.clone()));
-        opening::chosen(context, &choice, Role::Writer)?;
+        opening::open_choice(context, &choice, Role::Writer)?;
         return Ok(create_private(path, passphrase.expose().as_bytes())?);
     }
-    let open = |name: &String| opening::changing(&of(name), None, Role::Restorer, "adding a key slot");
+    let open =
+        |name: &String| opening::for_modification(&of(name), None, Role::Restorer, "adding a key slot");
     let repositories = names.iter().map(open).collect::<Result<Vec<_>, Failure>>()?;
     let identity = (!path.exists()).then(Identity::generate);
     let public =
@@ -110,13 +111,17 @@ pub fn replace(key: &OwnKey, names: &[String], context: &Context) -> Result<(), 
         context
             .output
             .note("The lost key is still valid: see `lifeboat key list`, and `lifeboat key remove`.");
-        leave_kit(repository, path, context)?;
+        drop_kit_passphrase(repository, path, context)?;
     }
     Ok(())
 }
 
 /// Removes the `passphrase_file` that `kit open` added, so that the configuration uses `identity`.
-fn leave_kit(repository: &RepositorySettings, identity: &Path, context: &Context) -> Result<(), Failure> {
+fn drop_kit_passphrase(
+    repository: &RepositorySettings,
+    identity: &Path,
+    context: &Context,
+) -> Result<(), Failure> {
     let Some(file) = repository.passphrase_file.as_ref().filter(|file| kit::is_unpacked(file)) else {
         return Ok(());
     };
@@ -139,8 +144,9 @@ fn leave_kit(repository: &RepositorySettings, identity: &Path, context: &Context
 
 /// The public key of the identity in `path`; for an SSH key, the path of its `.pub` file.
 pub fn recipient(path: &Path) -> Result<String, Failure> {
-    let text = SecretText::new(saved::text(&read_bounded(path, IDENTITY_MAX_BYTES)?).unwrap_or_default());
-    let text = SecretText::new(saved::entries(text.expose()).next().unwrap_or_default().1.to_owned());
+    let text =
+        SecretText::new(text_decode::text(&read_bounded(path, IDENTITY_MAX_BYTES)?).unwrap_or_default());
+    let text = SecretText::new(text_decode::entries(text.expose()).next().unwrap_or_default().1.to_owned());
     let beside = || format!("{}.pub", path.display());
     Ok(Identity::parse(&text).map_or_else(|_| beside(), |identity| identity.to_recipient().to_string()))
 }

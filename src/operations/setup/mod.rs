@@ -4,17 +4,17 @@
 //! a separate process, with the displayed arguments and only the configuration, as the timers will run it.
 //! After a failure nothing has to be undone: the next run continues with the steps that are still missing.
 
+pub mod action;
 pub mod addition;
 pub mod answers;
 pub mod archiver;
 pub mod bucket;
-pub mod call;
-pub mod compare;
+pub mod invoke;
 pub mod join;
 pub mod key;
 pub mod kit;
-pub mod person;
 pub mod point_in_time;
+pub mod prompt;
 pub mod propose;
 pub mod replacement;
 pub mod restic;
@@ -22,8 +22,8 @@ pub mod rules;
 pub mod standby;
 pub mod steps;
 pub mod take_over;
+pub mod test_restore;
 pub mod whole_machine;
-pub mod work;
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -33,40 +33,40 @@ use config::global::GlobalArgs;
 use config::parse;
 use config::retention::RetentionSettings;
 use context::Context;
-use context::choosing::own_host;
 use context::exit::Failure;
-use context::joining::Invitation;
+use context::join_file::JoinFile;
 use context::opening;
 use context::secrets::{OtherKeys, ask_new};
+use context::selection::own_host;
 use engine::base::check::CheckRecord;
 use engine::base::error_kind::ErrorKind;
 use engine::base::role::Role;
 use engine::base::secret::SecretText;
-use engine::repo::snapshot::session::Session;
+use engine::repo::snapshot::session::WriteSession;
 use engine::text::escape;
 
 use crate::bootstrap::destination;
 use crate::inventory;
-use crate::kit::key::KeyArgs;
+use crate::kit::key::KitKeyArgs;
 use crate::schedule;
-use crate::setup::addition::Addition;
-use crate::setup::answers::{Answers, NEVER, refuse_changes, source_beside};
-use crate::setup::restic::Restic;
-use crate::setup::steps::missing;
-use crate::setup::work::{Step, Work};
-use crate::status::inventory::{Told, jobs};
-use crate::status::{health, stating};
+use crate::setup::action::{SetupAction, SetupStep};
+use crate::setup::addition::ConfigAddition;
+use crate::setup::answers::{NEVER, SetupAnswers, refuse_changes, source_beside};
+use crate::setup::restic::ResticMigration;
+use crate::setup::steps::missing_steps;
+use crate::status::inventory::{ReportedUncovered, jobs};
+use crate::status::{health, host_report};
 
 /// The options of `lifeboat setup`, whose help explains them.
 #[derive(Clone, Debug)]
-pub struct Request {
+pub struct SetupOptions {
     pub sources: Vec<PathBuf>,
     pub whole_machine: bool,
     pub from_restic: Option<String>,
     pub restic_password_file: Option<PathBuf>,
     pub join: Option<PathBuf>,
-    pub tell: Option<String>,
-    pub tell_as: Option<String>,
+    pub notify: Option<String>,
+    pub notify_as: Option<String>,
     pub mail_server: Option<String>,
     pub schedule: Option<String>,
     pub kit: Option<PathBuf>,
@@ -75,42 +75,47 @@ pub struct Request {
     pub laptop: bool,
     pub no_kit: bool,
     pub yes: bool,
-    pub key: KeyArgs,
+    pub key: KitKeyArgs,
     pub excludes: ExcludeArgs,
     pub retention: RetentionSettings,
 }
 
-pub struct SetUp {
+pub struct SetupOutcome {
     pub configuration: PathBuf,
     /// The steps that were missing.
     pub done: Vec<String>,
     /// False if a step has reported something that it left out.
-    pub is_whole: bool,
+    pub is_complete: bool,
 }
 
-pub fn set_up(request: &Request, context: &Context) -> Result<SetUp, Failure> {
+pub fn set_up(request: &SetupOptions, context: &Context) -> Result<SetupOutcome, Failure> {
     let path = destination(context)?;
-    let configured = || at(&path, context);
-    let invitation = request.join.as_deref().map(Invitation::read).transpose()?;
+    let configured = || context_with_config(&path, context);
+    let invitation = request.join.as_deref().map(JoinFile::read).transpose()?;
 
     let excludes = match request.from_restic {
-        Some(_) => restic::patterns::options(&request.excludes, context)?,
+        Some(_) => restic::patterns::translate_options(&request.excludes, context)?,
         None => request.excludes.clone(),
     };
-    let request = &Request { excludes, ..request.clone() };
-    let restic = Restic::open(request, &configured())?;
+    let request = &SetupOptions { excludes, ..request.clone() };
+    let restic = ResticMigration::open(request, &configured())?;
     let (inventory, mut addition) = (inventory::list(context.interrupt()?), None);
     let (answers, key) = if path.exists() {
         refuse_changes(request, &path, &configured())?;
-        addition = Addition::find(request, &path, &inventory, &configured())?;
-        (None, invitation.as_ref().map(|one| join::again(one, &path, &configured())).transpose()?.flatten())
+        addition = ConfigAddition::find(request, &path, &inventory, &configured())?;
+        (None, invitation.as_ref().map(|one| join::rejoin(one, &path, &configured())).transpose()?.flatten())
     } else {
-        let answers =
-            Answers::ask(request, invitation.as_ref(), restic.as_ref(), (&path, &inventory), &configured())?;
+        let answers = SetupAnswers::ask(
+            request,
+            invitation.as_ref(),
+            restic.as_ref(),
+            (&path, &inventory),
+            &configured(),
+        )?;
         (Some(answers), invitation.as_ref().and_then(|one| join::write_key(one, &path)))
     };
     let replaces_key = answers.is_none() && key.is_some();
-    let mut steps = Vec::from_iter(key.into_iter().chain(missing(
+    let mut steps = Vec::from_iter(key.into_iter().chain(missing_steps(
         request,
         (answers.as_ref(), addition.as_ref()),
         restic.as_ref(),
@@ -120,8 +125,11 @@ pub fn set_up(request: &Request, context: &Context) -> Result<SetUp, Failure> {
         // The backups have failed since the old key was removed.
         let jobs: Vec<String> = configured().settings()?.job.keys().cloned().collect();
         for job in jobs {
-            if !steps.iter().any(|step| matches!(&step.work, Work::Backup(name) if *name == job)) {
-                steps.push(Step { what: format!("back up {job}"), work: Work::Backup(job) });
+            if !steps.iter().any(|step| matches!(&step.action, SetupAction::Backup(name) if *name == job)) {
+                steps.push(SetupStep {
+                    description: format!("back up {job}"),
+                    action: SetupAction::Backup(job),
+                });
             }
         }
     }
@@ -130,15 +138,17 @@ pub fn set_up(request: &Request, context: &Context) -> Result<SetUp, Failure> {
         (_, Some(addition)) => jobs(&parse(&addition.text, &path, &context.environment)?, context),
         _ => jobs(configured().settings()?, context),
     };
-    let (table, missing) = (propose::table(&jobs, &inventory, context), jobs.missing(&inventory));
-    let new_text = answers.as_ref().map(Answers::configuration).or(addition.map(|it| it.proposal.text));
+    let (table, missing) = (propose::coverage_table(&jobs, &inventory, context), jobs.missing(&inventory));
+    let new_text = answers.as_ref().map(SetupAnswers::configuration).or(addition.map(|it| it.proposal.text));
     // Somebody who is asked for consent sees what will be written.
     let new_text = new_text.filter(|_| context.output.verbose > 0 || !request.yes);
-    let shown =
-        new_text.map(|text| listing(&path, &text)).into_iter().chain(Some(table).filter(|it| !it.is_empty()));
+    let shown = new_text
+        .map(|text| format_config(&path, &text))
+        .into_iter()
+        .chain(Some(table).filter(|it| !it.is_empty()));
     shown.for_each(|text| context.output.note(&text));
     // In a configuration that was written by hand, a hook may start the server.
-    let misdirected = if configured().is_made_by_setup() { jobs.misdirected(&inventory) } else { Vec::new() };
+    let misdirected = if configured().is_made_by_setup() { jobs.stale_dumps(&inventory) } else { Vec::new() };
     misdirected.iter().for_each(|text| context.output.warning(text));
     let of_root = request.whole_machine.then(|| whole_machine::check_root(&inventory.storage)).flatten();
     let checks: Vec<&CheckRecord> = inventory.not_checked.iter().chain(&of_root).collect();
@@ -149,9 +159,9 @@ pub fn set_up(request: &Request, context: &Context) -> Result<SetUp, Failure> {
         expect_unattended(request, &configured())?;
         let verdict = if is_whole { "nothing is missing, " } else { "" };
         context.output.note(&format!("{verdict}nothing was changed: {}", escape::path(&path)));
-    } else if is_agreed(request, answers.as_ref(), &steps, &configured())? {
+    } else if confirm(request, answers.as_ref(), &steps, &configured())? {
         let passphrase = kit_passphrase(request, &steps)?;
-        is_whole &= work_through(&steps, passphrase.as_ref(), &configured)?;
+        is_whole &= run_steps(&steps, passphrase.as_ref(), &configured)?;
         expect_unattended(request, &configured())?;
         if let Some(restic) = &restic {
             let is_named =
@@ -166,12 +176,12 @@ pub fn set_up(request: &Request, context: &Context) -> Result<SetUp, Failure> {
             titles => format!("set up. NOT covered, or only in part: {titles}"),
         };
         context.output.note(&format!("\nThis machine is {how}. `lifeboat status{option}` shows its state."));
-        if request.no_kit && steps.iter().any(|step| matches!(step.work, Work::Repository(..))) {
+        if request.no_kit && steps.iter().any(|step| matches!(step.action, SetupAction::InitRepository(..))) {
             context.output.note(
                 "There is no kit. Keep a copy of the key elsewhere: without it, nothing can be restored.",
             );
         }
-        answers.iter().filter_map(Answers::rhythm).for_each(|text| context.output.note(&text));
+        answers.iter().filter_map(SetupAnswers::schedule_summary).for_each(|text| context.output.note(&text));
         if restic.is_some() && is_whole {
             context.output.note("restic is unchanged: end its timer, and keep its repository until `lifeboat check --read-data` has \
                  passed.");
@@ -179,10 +189,13 @@ pub fn set_up(request: &Request, context: &Context) -> Result<SetUp, Failure> {
     } else {
         return Err(Failure::new(ErrorKind::Failed, "not confirmed; nothing was changed"));
     }
-    Told { accepted: missing.into_iter().map(|(title, _)| title).collect(), ..Told::default() }
-        .write(context)?;
-    bucket::try_rights(&configured())?;
-    for exposure in health::knowledge(&configured(), false)?.exposures {
+    ReportedUncovered {
+        accepted: missing.into_iter().map(|(title, _)| title).collect(),
+        ..ReportedUncovered::default()
+    }
+    .write(context)?;
+    bucket::probe_permissions(&configured())?;
+    for exposure in health::collect_inputs(&configured(), false)?.exposures {
         context.output.note(&escape::text(&exposure.text));
     }
     if request.schedule.as_deref() == Some(NEVER) {
@@ -192,33 +205,38 @@ pub fn set_up(request: &Request, context: &Context) -> Result<SetUp, Failure> {
             "No schedule was installed, as you asked."
         });
     }
-    Ok(SetUp { configuration: path, done: steps.into_iter().map(|step| step.what).collect(), is_whole })
+    Ok(SetupOutcome {
+        configuration: path,
+        done: steps.into_iter().map(|step| step.description).collect(),
+        is_complete: is_whole,
+    })
 }
 
 /// Fails if an unattended run would lack the secret of a channel, or access to a bucket.
-fn expect_unattended(request: &Request, context: &Context) -> Result<(), Failure> {
+fn expect_unattended(request: &SetupOptions, context: &Context) -> Result<(), Failure> {
     expect_secrets(context)?;
     if request.schedule.as_deref() == Some(NEVER) { Ok(()) } else { bucket::expect_access(context) }
 }
 
 fn expect_secrets(context: &Context) -> Result<(), Failure> {
-    let Some(lost) = health::lost_secrets(context.settings()?).pop() else { return Ok(()) };
+    let Some(lost) = health::missing_secret_problems(context.settings()?).pop() else { return Ok(()) };
     Err(Failure::new(ErrorKind::Failed, lost.text).hint(format!("enter the secret again: {}", lost.command)))
 }
 
 /// Fails unless backups can be added to the repositories of the jobs, with the configured keys.
 fn expect_writable(context: &Context) -> Result<(), Failure> {
     let host = own_host(context)?;
-    let named = key::in_use(context.settings()?)
+    let named = key::repositories_in_use(context.settings()?)
         .map(|(name, _)| context.other_repository(name, &OtherKeys::default()));
     let mut choices = named.collect::<Result<Vec<_>, Failure>>()?;
     if choices.is_empty() {
         choices.push(context.repository(None)?);
     }
     for choice in choices {
-        let repository = opening::chosen(context, &choice, Role::Writer)?;
-        stating::note_exposure(context, &choice, &repository);
-        let begun = Session::begin(repository.client(), repository.keyring(), &host, context.clock.now());
+        let repository = opening::open_choice(context, &choice, Role::Writer)?;
+        host_report::record_exposure(context, &choice, &repository);
+        let begun =
+            WriteSession::begin(repository.client(), repository.keyring(), &host, context.clock.now());
         begun
             .map_err(|error| {
                 Failure::of(error.kind(), &error).context("cannot write backups to the repository")
@@ -229,36 +247,36 @@ fn expect_writable(context: &Context) -> Result<(), Failure> {
 }
 
 /// A copy of `context` with the configuration at `path`, read again; empty if there is none yet.
-fn at(path: &Path, context: &Context) -> Context {
+fn context_with_config(path: &Path, context: &Context) -> Context {
     let config = Some(if path.exists() { path.to_owned() } else { "/dev/null".into() });
-    context.with(GlobalArgs { config, ..context.global.clone() })
+    context.with_global_args(GlobalArgs { config, ..context.global.clone() })
 }
 
 /// The new `text` of the configuration at `path`, for people.
-fn listing(path: &Path, text: &str) -> String {
+fn format_config(path: &Path, text: &str) -> String {
     let lines: String = text.trim_start().lines().map(|line| format!("    {line}\n")).collect();
     format!("{}:\n\n{lines}", escape::path(path))
 }
 
 /// Shows the planned steps, and asks for consent.
-fn is_agreed(
-    request: &Request,
-    answers: Option<&Answers>,
-    steps: &[Step],
+fn confirm(
+    request: &SetupOptions,
+    answers: Option<&SetupAnswers>,
+    steps: &[SetupStep],
     context: &Context,
 ) -> Result<bool, Failure> {
     let mut text = "To do:\n".to_owned();
-    steps.iter().for_each(|step| text.push_str(&format!("  - {}\n", escape::text(&step.what))));
+    steps.iter().for_each(|step| text.push_str(&format!("  - {}\n", escape::text(&step.description))));
     if context.output.verbose > 0 || !request.yes {
         context.output.note(text.trim_end());
     }
     let settings = context.settings()?;
-    let beside_new = |step: &Step| {
-        let Work::Repository(name, _) = &step.work else { return None };
+    let beside_new = |step: &SetupStep| {
+        let SetupAction::InitRepository(name, _) = &step.action else { return None };
         let jobs = settings.job.values().filter(|job| settings.repository_of(job) == Some(name.as_str()));
         source_beside(&settings.repository.get(name)?.url, jobs.flat_map(|job| &job.sources))
     };
-    let beside = answers.and_then(Answers::source_beside_repository);
+    let beside = answers.and_then(SetupAnswers::source_beside_repository);
     if let Some(source) = beside.or_else(|| steps.iter().find_map(beside_new)) {
         context.output.warning(&format!(
             "the repository is on the same disk as {}: if that disk fails, the backups are lost too",
@@ -273,14 +291,14 @@ fn is_agreed(
     if request.yes {
         return Ok(true);
     }
-    let typed = context.output.answer("\nGo ahead? [y/N] ", "--yes goes ahead without asking")?;
+    let typed = context.output.prompt("\nGo ahead? [y/N] ", "--yes goes ahead without asking")?;
     Ok(["y", "yes"].contains(&typed.to_ascii_lowercase().as_str()))
 }
 
 /// The passphrase for a new kit, if no option gives its key.
-fn kit_passphrase(request: &Request, steps: &[Step]) -> Result<Option<SecretText>, Failure> {
-    let reads = |words: &[OsString]| words.iter().any(|word| word == "--new-passphrase-file");
-    if !steps.iter().any(|step| matches!(&step.work, Work::Kit(words) if reads(words))) {
+fn kit_passphrase(request: &SetupOptions, steps: &[SetupStep]) -> Result<Option<SecretText>, Failure> {
+    let reads = |arguments: &[OsString]| arguments.iter().any(|word| word == "--new-passphrase-file");
+    if !steps.iter().any(|step| matches!(&step.action, SetupAction::Kit(arguments) if reads(arguments))) {
         return Ok(None);
     }
     match request.key.passphrase.read()? {
@@ -292,35 +310,40 @@ fn kit_passphrase(request: &Request, steps: &[Step]) -> Result<Option<SecretText
 }
 
 /// Runs the steps in order; returns false if any succeeded only partly.
-fn work_through(
-    steps: &[Step],
+fn run_steps(
+    steps: &[SetupStep],
     passphrase: Option<&SecretText>,
     configured: &dyn Fn() -> Context,
 ) -> Result<bool, Failure> {
     let (mut is_whole, mut done, mut failures) = (true, Vec::new(), Vec::new());
     let mut lacks_schedule = false;
     for step in steps {
-        if lacks_schedule && matches!(step.work, Work::Trial) {
+        if lacks_schedule && matches!(step.action, SetupAction::TestSchedule) {
             continue;
         }
         let context = configured();
         if context.output.verbose == 0 {
-            context.output.note(&format!("- {}", escape::text(&step.what)));
+            context.output.note(&format!("- {}", escape::text(&step.description)));
         }
         match step.run(passphrase, &context) {
             Ok(is_complete) => {
                 is_whole &= is_complete;
-                done.push(step.what.as_str());
+                done.push(step.description.as_str());
             }
             Err(failure) => {
-                failures.push(failure.context(format!("cannot {}", step.what)));
-                lacks_schedule |= matches!(step.work, Work::Schedule);
+                failures.push(failure.context(format!("cannot {}", step.description)));
+                lacks_schedule |= matches!(step.action, SetupAction::Schedule);
                 // The others can do without the import, the schedule, the test message, or one of several jobs. But
                 // nothing may be scheduled on a machine whose data has yet to be restored.
                 let has_others = context.settings().is_ok_and(|settings| settings.job.len() > 1);
-                let is_needed = match &step.work {
-                    Work::Backup(job) => !has_others || replacement::expect_restored(job, &context).is_err(),
-                    work => !matches!(work, Work::Import(..) | Work::Schedule | Work::Message),
+                let is_needed = match &step.action {
+                    SetupAction::Backup(job) => {
+                        !has_others || replacement::expect_restored(job, &context).is_err()
+                    }
+                    work => !matches!(
+                        work,
+                        SetupAction::Import(..) | SetupAction::Schedule | SetupAction::TestNotification
+                    ),
                 };
                 if is_needed || context.interrupt_flag().is_set() {
                     break;
@@ -332,7 +355,7 @@ fn work_through(
         return Ok(is_whole);
     };
     let done = if done.is_empty() { "nothing yet".to_owned() } else { done.join("; ") };
-    Err(failure.also_hint(&format!(
+    Err(failure.add_hint(&format!(
         "done: {done}\nfix the cause and run this again: setup resumes at the failed step"
     )))
 }

@@ -11,33 +11,33 @@ use context::exit::Failure;
 use database::running::servers;
 use engine::base::error_kind::ErrorKind;
 use engine::store::directory_of;
-use engine::sys::child::Ending;
-use engine::sys::command::{Input, Invocation};
+use engine::sys::child::ExitReason;
+use engine::sys::command::{ChildInput, Invocation};
 use engine::sys::file::absolute;
-use engine::sys::holders::service;
 use engine::sys::meta::owners::account;
+use engine::sys::open_files::service;
 
 use crate::setup::archiver::sharing_command;
-use crate::setup::call::call;
-use crate::setup::compare::done;
+use crate::setup::invoke::run_self;
+use crate::setup::test_restore::expect_success;
 use crate::status::inventory::server;
 
 /// Whether `database` needs the step.
-pub fn archives(database: &DatabaseSettings) -> bool {
+pub fn needs_archiving(database: &DatabaseSettings) -> bool {
     database.point_in_time.is_some() && database.container.is_none() && database.run_as.is_some()
 }
 
 /// Runs the step for the databases of the job `name`. A server that has never archived is restarted.
-pub fn switch_on(name: &str, context: &Context) -> Result<(), Failure> {
+pub fn enable_archiving(name: &str, context: &Context) -> Result<(), Failure> {
     let Some(job) = context.settings()?.job.get(name) else { return Ok(()) };
     let stores: Vec<PathBuf> =
         context.repository(Some(job))?.urls().filter_map(directory_of).map(absolute).collect();
     let run = |invocation: Invocation| {
-        let finished = invocation.without_secrets().run(Input::Nothing, Some(context.interrupt()?))?;
+        let finished = invocation.without_secrets().run(ChildInput::Nothing, Some(context.interrupt()?))?;
         let failed = || Failure::new(ErrorKind::Failed, format!("a command {}", finished.describe()));
         if finished.is_success() { Ok(()) } else { Err(failed()) }
     };
-    for database in job.database.iter().filter(|database| archives(database)) {
+    for database in job.database.iter().filter(|database| needs_archiving(database)) {
         let group = database.run_as.as_deref().and_then(account).map(|account| account.gid);
         let is_open = |store: &PathBuf| store.metadata().is_ok_and(|found| Some(found.gid()) == group);
         if let Some(group) = group.filter(|_| !stores.iter().all(is_open)) {
@@ -49,11 +49,12 @@ pub fn switch_on(name: &str, context: &Context) -> Result<(), Failure> {
                 [&[database.name.as_str()], options].concat().join(" ")
             ));
             let words = ["wal", "setup", &database.name].into_iter().chain(options.iter().copied());
-            call(words.map(OsString::from).collect(), Input::Nothing, !context.output.json, context)
+            run_self(words.map(OsString::from).collect(), ChildInput::Nothing, !context.output.json, context)
         };
         let mut finished = wal_setup(&["--apply"])?;
-        let own = servers().into_iter().find(|running| server(database).is_some_and(|it| it.is(running)));
-        if finished.ending == Ending::Exited(ErrorKind::Waiting.exit_status().into()) {
+        let own =
+            servers().into_iter().find(|running| server(database).is_some_and(|it| it.matches(running)));
+        if finished.exit == ExitReason::Exited(ErrorKind::Waiting.exit_status().into()) {
             let unit = own.and_then(|running| service(running.process)).ok_or_else(|| {
                 Failure::new(
                     ErrorKind::Waiting,
@@ -64,7 +65,7 @@ pub fn switch_on(name: &str, context: &Context) -> Result<(), Failure> {
             run(Invocation::new("systemctl", ["restart", &unit]))?;
             finished = wal_setup(&[])?;
         }
-        done(finished, "wal setup")?;
+        expect_success(finished, "wal setup")?;
     }
     Ok(())
 }

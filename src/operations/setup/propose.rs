@@ -10,29 +10,29 @@ use std::path::{Path, PathBuf};
 use config::excludes::ExcludeArgs;
 use context::Context;
 use context::exit::Failure;
-use database::running::Running;
+use database::running::RunningServer;
 use database::sqlite::busy;
-use engine::repo::tree::live_servers::Family;
+use engine::repo::tree::live_servers::ServerFamily;
 use engine::restore::options::literal_pattern;
 use engine::text::format;
-use engine::text::table::Table;
-use machine::container::record::Record;
-use machine::model::storage::mounts::{Keeping, Mount};
+use engine::text::table::TextTable;
+use machine::container::record::ProjectRecord;
+use machine::model::storage::mounts::{CapturedMount, MountClass};
 
-use crate::inventory::cover::{Cover, Jobs, project_of};
-use crate::inventory::{Holder, Inventory};
+use crate::inventory::coverage::{BackupCoverage, JobScopes, project_of};
+use crate::inventory::{DataSource, Inventory};
 use crate::setup::rules::quoted;
-use crate::setup::{Request, rules};
+use crate::setup::{SetupOptions, rules};
 
 /// The job that saves the sources.
-pub const FILES: &str = "files";
+pub const FILES_JOB: &str = "files";
 /// From this size on, loading a dump takes minutes.
 const LARGE_CLUSTER_BYTES: u64 = 10 << 30;
-const USUAL_WINDOW: &str = "14d";
+const DEFAULT_WINDOW: &str = "14d";
 
 /// TOML tables to append to a configuration.
 #[derive(Default)]
-pub struct Proposal {
+pub struct JobProposal {
     pub text: String,
     /// The jobs that it adds, or adds to.
     pub jobs: BTreeSet<String>,
@@ -41,34 +41,37 @@ pub struct Proposal {
 }
 
 /// What a proposal starts from.
-pub struct Basis<'a> {
-    pub request: &'a Request,
+pub struct JobProposer<'a> {
+    pub request: &'a SetupOptions,
     pub inventory: &'a Inventory,
     /// The jobs that there are.
-    pub jobs: &'a Jobs,
-    /// The names of the databases that the job `FILES` has; `None` if there is no such job.
+    pub jobs: &'a JobScopes,
+    /// The names of the databases that the job `FILES_JOB` has; `None` if there is no such job.
     pub databases: Option<Vec<String>>,
     /// The lines for retention and schedule that each new job gets.
-    pub upkeep: String,
+    pub policy_lines: String,
     /// The titles of what an earlier `setup` has left uncovered.
     pub declined: BTreeSet<String>,
     pub context: &'a Context,
 }
 
-impl Basis<'_> {
-    pub fn propose(&self) -> Result<Proposal, Failure> {
-        let judged = self.jobs.judge(self.inventory);
+impl JobProposer<'_> {
+    pub fn propose(&self) -> Result<JobProposal, Failure> {
+        let coverages = self.jobs.evaluate(self.inventory);
         let open = || {
-            judged.iter().filter(|(_, cover)| matches!(cover, Cover::Missing(_))).map(|(holder, _)| *holder)
+            coverages
+                .iter()
+                .filter(|(_, coverage)| matches!(coverage, BackupCoverage::Missing(_)))
+                .map(|(data_source, _)| *data_source)
         };
-        let (mut proposal, mut paused) = (Proposal::default(), Vec::new());
+        let (mut proposal, mut paused) = (JobProposal::default(), Vec::new());
         let mut projects = String::new();
-        for holder in open() {
-            let Holder::Project(record) = holder else { continue };
+        for data_source in open() {
+            let DataSource::Project(record) = data_source else { continue };
             if self.can_save(record)
-                && self.wants(
-                    holder,
-                    &format!("Back up the {}, and pause it for a moment each time", holder.title()),
+                && self.should_include(
+                    data_source,
+                    &format!("Back up the {}, and pause it for a moment each time", data_source.title()),
                 )?
             {
                 let name = self.name_for(record, &proposal);
@@ -78,22 +81,23 @@ impl Basis<'_> {
             }
         }
         let mut names = self.databases.clone().unwrap_or_default();
-        for holder in open().filter(|_| self.databases.is_some()) {
-            let Holder::Server(running) = holder else { continue };
+        for data_source in open().filter(|_| self.databases.is_some()) {
+            let DataSource::Server(running) = data_source else { continue };
             if project_of(running, self.inventory).is_some_and(|record| paused.contains(&&record.name)) {
                 continue;
             }
-            let Some(running) = self.to_dump(holder, running)? else { continue };
-            let window = self.window_for(holder, &running)?;
-            proposal.text.push_str(&database(FILES, &running, window, &mut names));
+            let Some(running) = self.server_to_dump(data_source, running)? else { continue };
+            let window = self.window_for(data_source, &running)?;
+            proposal.text.push_str(&database_table(FILES_JOB, &running, window, &mut names));
             proposal.archives |= window.is_some();
-            proposal.jobs.insert(FILES.into());
+            proposal.jobs.insert(FILES_JOB.into());
         }
         for path in self.busy_files() {
-            let (name, path) = (quoted(&free_name("sqlite", &mut names)), quoted(&path.to_string_lossy()));
-            proposal.text +=
-                &format!("\n[[job.{FILES}.database]]\nname = {name}\nengine = \"sqlite\"\npath = {path}\n");
-            proposal.jobs.insert(FILES.into());
+            let (name, path) = (quoted(&unique_name("sqlite", &mut names)), quoted(&path.to_string_lossy()));
+            proposal.text += &format!(
+                "\n[[job.{FILES_JOB}.database]]\nname = {name}\nengine = \"sqlite\"\npath = {path}\n"
+            );
+            proposal.jobs.insert(FILES_JOB.into());
         }
         proposal.text.push_str(&projects);
         Ok(proposal)
@@ -105,12 +109,12 @@ impl Basis<'_> {
             let mut dumped =
                 self.jobs.jobs.iter().flat_map(|job| &job.dumps).filter_map(|dump| dump.path.as_ref());
             self.context.environment.is_root
-                && self.jobs.of_path(path, self.inventory) == Cover::Saved(FILES.into())
+                && self.jobs.of_path(path, self.inventory) == BackupCoverage::Saved(FILES_JOB.into())
                 && !dumped.any(|dumped| dumped.canonicalize().is_ok_and(|dumped| dumped == path))
         };
         let mut files = busy::files(is_open);
         files.retain(|path| {
-            let Err(why) = busy::expect_readable(path) else { return true };
+            let Err(why) = busy::ensure_readable(path) else { return true };
             self.context
                 .output
                 .warning(&format!("the database {} is in use, and is not dumped: {why}", path.display()));
@@ -119,28 +123,29 @@ impl Basis<'_> {
         files
     }
 
-    fn lies_in_sources(&self, holder: &Holder) -> bool {
+    fn lies_in_sources(&self, data_source: &DataSource) -> bool {
         let mut sources = self.jobs.jobs.iter().flat_map(|job| &job.files.sources);
         sources.any(|source| {
-            source.parent().is_none() || holder.place().is_some_and(|place| place.starts_with(source))
+            source.parent().is_none()
+                || data_source.directory().is_some_and(|place| place.starts_with(source))
         })
     }
 
-    fn wants(&self, holder: &Holder, question: &str) -> Result<bool, Failure> {
+    fn should_include(&self, data_source: &DataSource, question: &str) -> Result<bool, Failure> {
         if self.request.yes {
-            return Ok(self.lies_in_sources(holder) && !self.declined.contains(&holder.title()));
+            return Ok(self.lies_in_sources(data_source) && !self.declined.contains(&data_source.title()));
         }
-        let typed = self.context.output.answer(&format!("{question}? [Y/n] "), "--yes answers this")?;
+        let typed = self.context.output.prompt(&format!("{question}? [Y/n] "), "--yes answers this")?;
         Ok(!["n", "no"].contains(&typed.to_ascii_lowercase().as_str()))
     }
 
     /// A stopped project may have been abandoned, and a rescue would start it.
-    fn can_save(&self, record: &Record) -> bool {
+    fn can_save(&self, record: &ProjectRecord) -> bool {
         let is_readable = |path: &PathBuf| !path.is_dir() && path.exists() || path.read_dir().is_ok();
         !record.is_stopped() && (self.context.environment.is_root || record.paths.iter().all(is_readable))
     }
 
-    fn name_for(&self, record: &Record, proposal: &Proposal) -> String {
+    fn name_for(&self, record: &ProjectRecord, proposal: &JobProposal) -> String {
         let is_taken = |name: &String| {
             proposal.jobs.contains(name) || self.jobs.jobs.iter().any(|job| job.name == *name)
         };
@@ -150,7 +155,7 @@ impl Basis<'_> {
     }
 
     /// The job `name` for the project `record`, with a dump of each of its SQL servers that accepts a login.
-    fn project(&self, name: &str, record: &Record) -> Result<String, Failure> {
+    fn project(&self, name: &str, record: &ProjectRecord) -> Result<String, Failure> {
         let mut excludes = ExcludeArgs {
             exclude_caches: true,
             one_file_system: false,
@@ -159,9 +164,10 @@ impl Basis<'_> {
         // A share has backups of its own, and may be far larger than this machine.
         let is_remote = |path: &&PathBuf| {
             let mounts = self.inventory.storage.mounts.iter().filter(|mount| path.starts_with(&mount.target));
-            mounts.max_by_key(|mount| mount.target.len()).map(Mount::keeping) == Some(Keeping::Remote)
+            mounts.max_by_key(|mount| mount.target.len()).map(CapturedMount::class)
+                == Some(MountClass::Remote)
         };
-        let own = record.own_data();
+        let own = record.data_paths();
         let shared =
             record.paths.iter().filter(|path| !own.contains(path) && record.directory.as_ref() != Some(path));
         for path in shared.filter(is_remote) {
@@ -174,57 +180,67 @@ impl Basis<'_> {
         let mut text = format!(
             "\n[job.{name}]\ncompose = {}\npause = true\n{rules}exclude_covered = true\n{}",
             quoted(&record.name),
-            self.upkeep
+            self.policy_lines
         );
         let mut names = Vec::new();
-        for holder in &self.inventory.holders {
-            let Holder::Server(running) = holder else { continue };
+        for data_source in &self.inventory.data_sources {
+            let DataSource::Server(running) = data_source else { continue };
             let is_own = project_of(running, self.inventory).is_some_and(|own| own.name == record.name);
             // Other engines are covered by the project's files, unless the container has no volume for their data.
-            if is_own && (Family::of_engine(running.engine).is_some() || running.directory.is_none()) {
-                text.extend(reached(running).map(|running| database(name, &running, None, &mut names)));
+            if is_own && (ServerFamily::of_engine(running.engine).is_some() || running.directory.is_none()) {
+                text.extend(
+                    with_working_user(running)
+                        .map(|running| database_table(name, &running, None, &mut names)),
+                );
             }
         }
         Ok(text)
     }
 
     /// The `point_in_time` of `running`, if it is to have one. That takes a restart, so `--yes` does not choose it.
-    fn window_for(&self, holder: &Holder, running: &Running) -> Result<Option<&str>, Failure> {
-        if !has_log(running) || running.server.container.is_some() {
+    fn window_for(&self, data_source: &DataSource, running: &RunningServer) -> Result<Option<&str>, Failure> {
+        if !has_wal(running) || running.server.container.is_some() {
             return Ok(None);
         }
         let bytes = running.directory.as_deref().map_or(0, cluster_bytes);
         if self.request.point_in_time.is_some() || bytes < LARGE_CLUSTER_BYTES {
             return Ok(self.request.point_in_time.as_deref());
         }
-        let why =
-            format!("{} holds {}, which is slow to dump and to load", holder.title(), format::size(bytes));
+        let why = format!(
+            "{} holds {}, which is slow to dump and to load",
+            data_source.title(),
+            format::size(bytes)
+        );
         let how = "its files and its WAL instead, for recovery to any point in time";
         if self.request.yes {
             self.context.output.note(&format!(
-                "{why}; `--point-in-time {USUAL_WINDOW}` saves {how}: see `lifeboat man point-in-time`"
+                "{why}; `--point-in-time {DEFAULT_WINDOW}` saves {how}: see `lifeboat man point-in-time`"
             ));
             return Ok(None);
         }
         let typed = self
             .context
             .output
-            .answer(&format!("{why}. Save {how}? That restarts it once. [y/N] "), "--yes answers this")?;
-        Ok(["y", "yes"].contains(&typed.to_ascii_lowercase().as_str()).then_some(USUAL_WINDOW))
+            .prompt(&format!("{why}. Save {how}? That restarts it once. [y/N] "), "--yes answers this")?;
+        Ok(["y", "yes"].contains(&typed.to_ascii_lowercase().as_str()).then_some(DEFAULT_WINDOW))
     }
 
     /// `running` with a user that can log in, if it is to be dumped.
-    fn to_dump(&self, holder: &Holder, running: &Running) -> Result<Option<Running>, Failure> {
-        let (what, output) = (format!("the database server {}", holder.title()), &self.context.output);
-        let Some(running) = reached(running) else {
+    fn server_to_dump(
+        &self,
+        data_source: &DataSource,
+        running: &RunningServer,
+    ) -> Result<Option<RunningServer>, Failure> {
+        let (what, output) = (format!("the database server {}", data_source.title()), &self.context.output);
+        let Some(running) = with_working_user(running) else {
             output.warning(&format!(
                 "{what} does not answer without a password, so it is not dumped; add it by hand: `lifeboat man databases`"
             ));
             return Ok(None);
         };
         let is_asked =
-            self.request.dump_databases || self.request.point_in_time.is_some() && has_log(&running);
-        if is_asked || self.wants(holder, &format!("Dump {what} with each backup"))? {
+            self.request.dump_databases || self.request.point_in_time.is_some() && has_wal(&running);
+        if is_asked || self.should_include(data_source, &format!("Dump {what} with each backup"))? {
             return Ok(Some(running));
         }
         if self.request.yes {
@@ -235,8 +251,8 @@ impl Basis<'_> {
 }
 
 /// Whether `running` can be recovered to a point in time.
-fn has_log(running: &Running) -> bool {
-    Family::of_engine(running.engine) == Some(Family::Postgres)
+fn has_wal(running: &RunningServer) -> bool {
+    ServerFamily::of_engine(running.engine) == Some(ServerFamily::Postgres)
 }
 
 /// The size of the tables and indexes of the cluster in `data`.
@@ -246,13 +262,13 @@ fn cluster_bytes(data: &Path) -> u64 {
     spaces.flat_map(below).flat_map(below).filter_map(|file| Some(file.metadata().ok()?.len())).sum()
 }
 
-fn reached(running: &Running) -> Option<Running> {
+fn with_working_user(running: &RunningServer) -> Option<RunningServer> {
     let mut running = running.clone();
     running.find_user().then_some(running)
 }
 
 /// A name for a database of `engine` that is none of `names`. It is added to them.
-fn free_name(engine: &str, names: &mut Vec<String>) -> String {
+fn unique_name(engine: &str, names: &mut Vec<String>) -> String {
     let mut free = [engine.to_owned()].into_iter().chain((2..).map(|number| format!("{engine}-{number}")));
     let name = free.find(|name| !names.contains(name)).unwrap_or_default();
     names.push(name.clone());
@@ -260,14 +276,19 @@ fn free_name(engine: &str, names: &mut Vec<String>) -> String {
 }
 
 /// The table of `job`, which has the databases `names`, for the server `running`.
-fn database(job: &str, running: &Running, point_in_time: Option<&str>, names: &mut Vec<String>) -> String {
+fn database_table(
+    job: &str,
+    running: &RunningServer,
+    point_in_time: Option<&str>,
+    names: &mut Vec<String>,
+) -> String {
     let (server, engine) = (&running.server, running.engine.name());
-    let name = free_name(engine, names);
+    let name = unique_name(engine, names);
     let path = |path: &Path| quoted(&path.to_string_lossy());
     let keys = [
         ("name", Some(quoted(&name))),
         ("engine", Some(quoted(engine))),
-        ("container", server.container.as_ref().map(|found| quoted(&found.inside.name))),
+        ("container", server.container.as_ref().map(|found| quoted(&found.exec.name))),
         ("host", server.host.as_deref().map(quoted)),
         ("socket", server.socket.as_deref().map(path)),
         ("port", server.port.map(|port| port.to_string())),
@@ -285,10 +306,11 @@ fn database(job: &str, running: &Running, point_in_time: Option<&str>, names: &m
 }
 
 /// One row for each data source of `inventory`; empty if there is none.
-pub fn table(jobs: &Jobs, inventory: &Inventory, context: &Context) -> String {
-    let (mut table, judged) = (Table::of("HOLDS DATA  WHAT  BACKUP"), jobs.judge(inventory));
-    for (holder, cover) in &judged {
-        table.row([holder.title(), holder.detail(), cover.words()]);
+pub fn coverage_table(jobs: &JobScopes, inventory: &Inventory, context: &Context) -> String {
+    let (mut table, coverages) =
+        (TextTable::from_header("HOLDS DATA  WHAT  BACKUP"), jobs.evaluate(inventory));
+    for (data_source, coverage) in &coverages {
+        table.row([data_source.title(), data_source.detail(), coverage.describe()]);
     }
-    if judged.is_empty() { String::new() } else { table.render(None, context.output.style) }
+    if coverages.is_empty() { String::new() } else { table.render(None, context.output.style) }
 }

@@ -7,14 +7,14 @@ use std::{fs, io};
 
 use config::global::GlobalArgs;
 use context::Context;
-use context::browsing::Opened;
-use context::choosing::{own_host, path_of};
+use context::browsing::BrowseSession;
 use context::exit::Failure;
+use context::selection::{own_host, path_of};
 use engine::base::error_kind::ErrorKind;
 use engine::base::role::Role;
 use engine::browse::error::BrowseError;
 use engine::browse::ls;
-use engine::browse::row::Row;
+use engine::browse::row::EntryRow;
 use engine::repo::snapshot::Snapshot;
 use engine::repo::tree::EntryKind;
 use engine::text::escape;
@@ -37,8 +37,8 @@ pub fn expect_restored(name: &str, context: &Context) -> Result<(), Failure> {
     };
     // Otherwise only the second context would notice a signal, and `setup` would continue.
     context.interrupt()?;
-    let configured = context.with(global);
-    let opened = match Opened::new(&configured, Role::Restorer, "reading snapshots") {
+    let configured = context.with_global_args(global);
+    let opened = match BrowseSession::new(&configured, Role::Restorer, "reading snapshots") {
         // A writer's key cannot read snapshots. The backup itself reports a wrong key.
         Err(failure) if failure.kind() == ErrorKind::Key => return Ok(()),
         opened => opened?,
@@ -76,18 +76,18 @@ fn count_files(source: &Path) -> usize {
 
 /// True if `snapshot` has more than `limit` files below `source`.
 fn has_more_files(
-    opened: &Opened<'_>,
+    opened: &BrowseSession<'_>,
     snapshot: &Snapshot,
     source: &Path,
     limit: usize,
 ) -> Result<bool, Failure> {
     let mut count = 0;
-    let mut see = |row: Row| {
+    let mut visit = |row: EntryRow| {
         count += usize::from(row.kind == EntryKind::File);
         // Abort the listing once the answer is known.
         if count > limit { Err(BrowseError::Output(io::ErrorKind::Other.into())) } else { Ok(()) }
     };
-    match ls::list(&opened.reading()?, snapshot, &path_of(Some(source))?, true, &mut see) {
+    match ls::list(&opened.browse_context()?, snapshot, &path_of(Some(source))?, true, &mut visit) {
         Ok(_) | Err(BrowseError::Output(_) | BrowseError::NotFound { .. }) => Ok(count > limit),
         Err(error) => Err(error.into()),
     }

@@ -8,57 +8,57 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use context::Context;
-use context::choosing::own_host;
 use context::exit::Failure;
 use context::restic as import;
+use context::selection::own_host;
 use engine::filter::check_pattern;
-use engine::remake::import::restic::listing::{Listing, Original};
+use engine::remake::import::restic::listing::{ResticSnapshot, ResticSnapshots};
 use engine::store::directory_of;
 use engine::sys::file::{absolute, read_text};
 use engine::text::{escape, format};
 use zeroize::Zeroizing;
 
-use crate::setup::Request;
-use crate::setup::work::{Step, Work};
+use crate::setup::SetupOptions;
+use crate::setup::action::{SetupAction, SetupStep};
 
 /// File in the state directory, with restic's address, until the import has succeeded.
 pub const UNFINISHED: &str = "unfinished-import";
 /// Paths that restic has not saved for this long, while it saved others, count as abandoned. Monthly jobs still count.
-const GIVEN_UP_SECONDS: i64 = 35 * 86_400;
+const ABANDONED_AFTER_SECONDS: i64 = 35 * 86_400;
 /// The most paths that one warning names.
 const LISTED_MAX: usize = 10;
-const NAME_THEM: &str = "name what to back up, as in `lifeboat setup /etc /home --from-restic …`";
+const NAME_SOURCES_HINT: &str = "name what to back up, as in `lifeboat setup /etc /home --from-restic …`";
 
-pub struct Restic {
+pub struct ResticMigration {
     url: String,
     password: Zeroizing<Vec<u8>>,
-    listing: Listing,
+    listing: ResticSnapshots,
 }
 
 /// What restic backs up on this machine.
 #[derive(Default)]
-pub struct Habits {
+pub struct ResticSelection {
     pub sources: Vec<PathBuf>,
     pub excludes: Vec<String>,
 }
 
-impl Restic {
+impl ResticMigration {
     /// Opens the repository of `--from-restic`, or that of an import which an earlier run has not finished.
-    pub fn open(request: &Request, context: &Context) -> Result<Option<Self>, Failure> {
-        let note = context.state_dir()?.join(UNFINISHED);
-        let Some(from) = request.from_restic.clone().or_else(|| read_text(&note, 1 << 16).ok()) else {
+    pub fn open(request: &SetupOptions, context: &Context) -> Result<Option<Self>, Failure> {
+        let marker = context.state_dir()?.join(UNFINISHED);
+        let Some(from) = request.from_restic.clone().or_else(|| read_text(&marker, 1 << 16).ok()) else {
             return Ok(None);
         };
-        let given = import::Request {
+        let given = import::ResticSourceOptions {
             from: Some(from),
             password_file: request.restic_password_file.clone(),
-            ..import::Request::default()
+            ..import::ResticSourceOptions::default()
         };
         let open = || {
             let (url, locked) = import::find(&given, context)?;
             let hint = "give restic's password in RESTIC_PASSWORD, or with --restic-password-file";
             let password = import::password(&given, context).map_err(|failure| failure.hint(hint))?;
-            let listing = Listing::read(&locked.open(&password)?)?;
+            let listing = ResticSnapshots::read(&locked.open(&password)?)?;
             let url = directory_of(&url)
                 .map_or(url, |directory| absolute(directory).to_string_lossy().into_owned());
             Ok(Some(Self { url, password, listing }))
@@ -66,35 +66,35 @@ impl Restic {
         open().map_err(|failure: Failure| match request.from_restic {
             Some(_) => failure,
             None => failure
-                .also_hint(&format!("to give up the unfinished import, delete {}", escape::path(&note))),
+                .add_hint(&format!("to give up the unfinished import, delete {}", escape::path(&marker))),
         })
     }
 
     /// A location next to restic's repository; `None` if that takes up a whole bucket, account or disk.
-    pub fn neighbour(&self) -> Option<String> {
-        let (place, options) = self.url.split_at(self.url.find('?').unwrap_or(self.url.len()));
-        let place = place.trim_end_matches('/');
-        let (_, name) = match place.split_once("://") {
+    pub fn sibling_location(&self) -> Option<String> {
+        let (location, options) = self.url.split_at(self.url.find('?').unwrap_or(self.url.len()));
+        let location = location.trim_end_matches('/');
+        let (_, name) = match location.split_once("://") {
             Some((_, rest)) => rest.rsplit_once('/'),
-            None => place.rsplit_once(['/', ':']),
+            None => location.rsplit_once(['/', ':']),
         }?;
         let device = |path: &Path| Some(path.symlink_metadata().ok().filter(|found| found.is_dir())?.dev());
-        let is_disk = directory_of(place)
+        let is_disk = directory_of(location)
             .is_some_and(|own| device(&own) != own.parent().and_then(|above| device(&above.join("."))));
-        (!["", "~", ".", ".."].contains(&name) && !is_disk).then(|| format!("{place}-lifeboat{options}"))
+        (!["", "~", ".", ".."].contains(&name) && !is_disk).then(|| format!("{location}-lifeboat{options}"))
     }
 
-    pub fn step(&self) -> Step {
+    pub fn step(&self) -> SetupStep {
         let count = format::counted(self.listing.snapshots.len() as u64, "snapshot", "snapshots");
-        Step {
-            what: format!("import {count} of restic"),
-            work: Work::Import(self.url.clone(), self.password.clone()),
+        SetupStep {
+            description: format!("import {count} of restic"),
+            action: SetupAction::Import(self.url.clone(), self.password.clone()),
         }
     }
 
     /// The sources and excludes of this machine's recent snapshots. If sources were `named`, only the excludes are
     /// returned.
-    pub fn habits(&self, named: bool, context: &Context) -> Result<Habits, Failure> {
+    pub fn selection(&self, named: bool, context: &Context) -> Result<ResticSelection, Failure> {
         let own = match self.own_snapshots(context) {
             Err(_) if named => Vec::new(),
             own => own?,
@@ -104,12 +104,14 @@ impl Restic {
             context.output.note(&format!("restic's host {} is taken to be this machine", other.host));
         }
         let (recent, old) = last_of_each(&own);
-        let mut habits = Habits { excludes: common_excludes(&recent, context), ..Habits::default() };
+        let mut selection =
+            ResticSelection { excludes: common_excludes(&recent, context), ..ResticSelection::default() };
         if named {
-            return Ok(habits);
+            return Ok(selection);
         }
-        habits.sources = paths(&recent).into_iter().filter(|path| path.symlink_metadata().is_ok()).collect();
-        let is_covered = |path: &PathBuf| habits.sources.iter().any(|source| path.starts_with(source));
+        selection.sources =
+            paths(&recent).into_iter().filter(|path| path.symlink_metadata().is_ok()).collect();
+        let is_covered = |path: &PathBuf| selection.sources.iter().any(|source| path.starts_with(source));
         for path in paths(&old).iter().filter(|path| path.exists() && !is_covered(path)) {
             let path = escape::path(path);
             context.output.warning(&format!("{path} is left out: restic stopped saving it over a month ago"));
@@ -121,33 +123,33 @@ impl Restic {
             if !others.is_empty() {
                 context.output.warning(&format!(
                     "{} is left out: restic saves it for {host}, which is taken to be another machine",
-                    listed(&others)
+                    format_paths(&others)
                 ));
             }
         }
-        warn_of_lists(&habits.sources, context);
-        if habits.sources.is_empty() {
+        warn_of_expanded_globs(&selection.sources, context);
+        if selection.sources.is_empty() {
             return Err(Failure::usage("none of the paths in restic's recent snapshots is on this machine")
-                .hint(NAME_THEM));
+                .hint(NAME_SOURCES_HINT));
         }
         // restic may have been given `link/`, and records that without the slash.
-        for link in habits.sources.iter_mut().filter(|path| path.is_symlink() && path.is_dir()) {
+        for link in selection.sources.iter_mut().filter(|path| path.is_symlink() && path.is_dir()) {
             link.push("");
         }
-        Ok(habits)
+        Ok(selection)
     }
 
     /// Warns of what restic saves and the jobs do not. Returns false if that is a whole source, and the user has not
     /// `named` others.
     pub fn is_taken_over(&self, named: bool, context: &Context) -> Result<bool, Failure> {
         let (recent, _) = last_of_each(&self.own_snapshots(context).unwrap_or_default());
-        let has_files = gaps::has_files(&recent, context)?;
-        Ok((gaps::has_sources(&recent, context)? || named) && has_files)
+        let has_files = gaps::check_files(&recent, context)?;
+        Ok((gaps::check_sources(&recent, context)? || named) && has_files)
     }
 
     /// This machine's snapshots, oldest first. If there is only one host, its snapshots count whatever its name: restic
     /// may run with --host.
-    fn own_snapshots(&self, context: &Context) -> Result<Vec<&Original>, Failure> {
+    fn own_snapshots(&self, context: &Context) -> Result<Vec<&ResticSnapshot>, Failure> {
         let (here, all) = (own_host(context)?, &self.listing.snapshots);
         let hosts = Vec::from_iter(BTreeSet::from_iter(all.iter().map(|one| one.host.as_str())));
         let extends = |long: &str, short: &str| {
@@ -161,19 +163,22 @@ impl Restic {
         if own
             .last()
             .zip(all.last())
-            .is_some_and(|(own, any)| any.time.seconds - own.time.seconds < GIVEN_UP_SECONDS)
+            .is_some_and(|(own, any)| any.time.seconds - own.time.seconds < ABANDONED_AFTER_SECONDS)
         {
             return Ok(own);
         }
-        let others =
-            if hosts.is_empty() { String::new() } else { format!("; its hosts are {}", listed(&hosts)) };
+        let others = if hosts.is_empty() {
+            String::new()
+        } else {
+            format!("; its hosts are {}", format_paths(&hosts))
+        };
         Err(Failure::usage(format!("restic has no recent snapshots of this machine, {here}{others}"))
-            .hint(NAME_THEM))
+            .hint(NAME_SOURCES_HINT))
     }
 
     /// The hosts that began after the last of `own`, as this machine would under a new name.
-    fn successors(&self, own: &[&Original]) -> BTreeMap<&str, Vec<&Original>> {
-        let mut hosts = BTreeMap::<&str, Vec<&Original>>::new();
+    fn successors(&self, own: &[&ResticSnapshot]) -> BTreeMap<&str, Vec<&ResticSnapshot>> {
+        let mut hosts = BTreeMap::<&str, Vec<&ResticSnapshot>>::new();
         self.listing.snapshots.iter().for_each(|one| hosts.entry(&one.host).or_default().push(one));
         hosts.retain(|_, snapshots| own.last().is_some_and(|last| snapshots[0].time > last.time));
         hosts
@@ -181,15 +186,15 @@ impl Restic {
 }
 
 /// The last snapshot of each set of paths: the recent ones, and the abandoned ones.
-fn last_of_each<'a>(own: &[&'a Original]) -> (Vec<&'a Original>, Vec<&'a Original>) {
+fn last_of_each<'a>(own: &[&'a ResticSnapshot]) -> (Vec<&'a ResticSnapshot>, Vec<&'a ResticSnapshot>) {
     let newest = own.last().map_or(0, |one| one.time.seconds);
     // Jobs with the same paths may differ in what they leave out.
     let series = BTreeMap::from_iter(own.iter().map(|one| ((&one.paths, &one.excludes), *one)));
-    series.into_values().partition(|one| newest - one.time.seconds < GIVEN_UP_SECONDS)
+    series.into_values().partition(|one| newest - one.time.seconds < ABANDONED_AFTER_SECONDS)
 }
 
 /// Warns of sources that look like an expanded wildcard or file list: restic records only the expansion.
-fn warn_of_lists(sources: &[PathBuf], context: &Context) {
+fn warn_of_expanded_globs(sources: &[PathBuf], context: &Context) {
     let (all, mut parents) = (BTreeSet::from_iter(sources.iter().map(PathBuf::as_path)), BTreeSet::new());
     let shared = sources.iter().filter_map(|path| {
         let parent = path.parent().filter(|parent| {
@@ -202,11 +207,11 @@ fn warn_of_lists(sources: &[PathBuf], context: &Context) {
     let shared = Vec::from_iter(BTreeSet::from_iter(shared));
     if !shared.is_empty() {
         context.output.warning(&format!("the sources in {} are a fixed list, and nothing new beside them will be backed up; if restic got \
-             them from a wildcard or --files-from, make the directory above them the source", listed(&shared)));
+             them from a wildcard or --files-from, make the directory above them the source", format_paths(&shared)));
     }
 }
 
-fn listed(names: &[impl AsRef<Path>]) -> String {
+fn format_paths(names: &[impl AsRef<Path>]) -> String {
     let shown =
         Vec::from_iter(names.iter().take(LISTED_MAX).map(|name| escape::path(name.as_ref()))).join(", ");
     match names.len().saturating_sub(LISTED_MAX) {
@@ -215,13 +220,13 @@ fn listed(names: &[impl AsRef<Path>]) -> String {
     }
 }
 
-fn paths(snapshots: &[&Original]) -> BTreeSet<PathBuf> {
+fn paths(snapshots: &[&ResticSnapshot]) -> BTreeSet<PathBuf> {
     snapshots.iter().flat_map(|one| &one.paths).map(PathBuf::from).collect()
 }
 
 /// The patterns that all `snapshots` have. One job takes the place of several, and must leave out nothing that any
 /// of them saves; so every exception stays.
-fn common_excludes(snapshots: &[&Original], context: &Context) -> Vec<String> {
+fn common_excludes(snapshots: &[&ResticSnapshot], context: &Context) -> Vec<String> {
     let (mut kept, mut dropped) = (Vec::new(), BTreeSet::new());
     for (at, one) in snapshots.iter().enumerate() {
         for pattern in &one.excludes {

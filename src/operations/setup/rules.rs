@@ -8,13 +8,13 @@ use config::retention::RetentionSettings;
 use context::Context;
 use context::exit::Failure;
 use engine::base::error_kind::ErrorKind;
-use engine::filter::{Rules, check_pattern, read_exclude_file};
-use engine::maintain::retention::interval::Keep;
+use engine::filter::{ExcludeRules, check_pattern, read_exclude_file};
+use engine::maintain::retention::interval::KeepRule;
 use engine::sys::file::absolute;
 use serde_json::{Value, json};
 
 const ITEMS_IN_A_LINE: usize = 6;
-const USUAL_RETENTION: &str = "retention = { keep_daily = 14, keep_weekly = 8, keep_monthly = 12 }\n";
+const DEFAULT_RETENTION: &str = "retention = { keep_daily = 14, keep_weekly = 8, keep_monthly = 12 }\n";
 
 /// Quotes a string for TOML, which accepts JSON's escapes, and needs one more.
 pub fn quoted(text: &str) -> String {
@@ -28,14 +28,14 @@ pub fn checked(given: &ExcludeArgs, context: &Context) -> Result<ExcludeArgs, Fa
         check_pattern(pattern).map_err(|error| Failure::of(ErrorKind::Usage, &error))?;
     }
     for file in &mut checked.exclude_file {
-        *file = absolute(context.environment.home().typed(file));
+        *file = absolute(context.environment.home().resolve_argument(file));
         read_exclude_file(file).map_err(|error| Failure::of(ErrorKind::Usage, &error))?;
     }
     Ok(checked)
 }
 
 /// The patterns of `given`, which `checked` has returned.
-pub fn compiled(given: &ExcludeArgs, context: &Context) -> Result<Rules, Failure> {
+pub fn compiled(given: &ExcludeArgs, context: &Context) -> Result<ExcludeRules, Failure> {
     let ExcludeArgs { exclude, iexclude, exclude_file: exclude_files, .. } = given.clone();
     let job = JobSettings { exclude, iexclude, exclude_files, ..JobSettings::default() };
     job.rules(&context.environment.home()).map_err(Failure::usage)
@@ -77,7 +77,7 @@ pub fn has_excludes(job: &JobSettings, given: &ExcludeArgs) -> bool {
 
 pub fn retention_line(given: &RetentionSettings) -> Result<String, Failure> {
     if *given == RetentionSettings::default() {
-        return Ok(USUAL_RETENTION.into());
+        return Ok(DEFAULT_RETENTION.into());
     }
     let policy = given.policy();
     if policy.is_empty() {
@@ -85,14 +85,14 @@ pub fn retention_line(given: &RetentionSettings) -> Result<String, Failure> {
             Failure::usage("this retention policy keeps nothing").hint("give a rule such as --keep-daily 14")
         );
     }
-    let keep = |keep: Option<Keep>| match keep {
-        Some(Keep::Count(count)) => json!(count),
-        Some(Keep::Within(interval)) => json!(interval.to_string()),
+    let keep = |keep: Option<KeepRule>| match keep {
+        Some(KeepRule::Count(count)) => json!(count),
+        Some(KeepRule::Within(interval)) => json!(interval.to_string()),
         None => Value::Null,
     };
     let keys = [
         ("keep_last", json!(given.keep_last)),
-        ("keep_within", keep(policy.within.map(Keep::Within))),
+        ("keep_within", keep(policy.within.map(KeepRule::Within))),
         ("keep_hourly", keep(given.keep_hourly)),
         ("keep_daily", keep(given.keep_daily)),
         ("keep_weekly", keep(given.keep_weekly)),

@@ -8,14 +8,14 @@ use std::path::Path;
 use config::environment;
 use context::Context;
 use context::exit::Failure;
-use database::cluster::archiver::{ADDRESSES, KEY};
+use database::cluster::archiver::{ADDRESSES_FILE, KEY_FILE};
 use database::cluster::configuration;
-use database::manifest::layout::Layout;
+use database::manifest::layout::ClusterLayout;
 use engine::base::error_kind::ErrorKind;
 use engine::repo::open::Repository;
-use engine::sys::command::{Input, Invocation};
+use engine::sys::command::{ChildInput, Invocation};
 use engine::sys::error::SysError;
-use engine::sys::owner::Owner;
+use engine::sys::owner::AccountIds;
 use engine::sys::process;
 use engine::text::escape;
 
@@ -30,16 +30,17 @@ const ON_FAILURE: &str = "|| exit 1";
 pub fn install(data: &Path, repository: &Repository, context: &Context) -> Result<String, Failure> {
     let failed = |error| SysError::at("write to", data, error);
     let (choice, dir) = (context.repository(None)?, data.join(DIRECTORY));
-    let owner = data.metadata().map(|stat| Owner { uid: stat.uid(), gid: stat.gid() }).map_err(failed)?;
+    let owner =
+        data.metadata().map(|stat| AccountIds { uid: stat.uid(), gid: stat.gid() }).map_err(failed)?;
     let (credentials, key) =
         (archiver::credentials(repository, &choice)?, repository.keyring().contents().encode());
-    let fetch = format!("{} wal fetch", archiver::call(&environment::own_program()?)?);
+    let fetch = format!("{} wal fetch", archiver::exec_line(&environment::current_exe()?)?);
     let script = archiver::script("database restore --standby", &fetch, !credentials.is_empty(), context);
-    let addresses = archiver::configuration(&choice, &Layout::default());
+    let addresses = archiver::configuration(&choice, &ClusterLayout::default());
     let files = [
-        (KEY, &key[..]),
+        (KEY_FILE, &key[..]),
         ("credentials", credentials.as_bytes()),
-        (ADDRESSES, addresses.as_bytes()),
+        (ADDRESSES_FILE, addresses.as_bytes()),
         ("fetch", script.as_bytes()),
     ];
     let write = || {
@@ -48,13 +49,15 @@ pub fn install(data: &Path, repository: &Repository, context: &Context) -> Resul
     };
     let setting = configuration::line("restore_command", &format!("sh {DIRECTORY}/fetch %f %p {ON_FAILURE}"))
         + &configuration::line("recovery_end_command", &format!("rm -rf {DIRECTORY}"));
-    let installed =
-        owner.act(write).map_err(|error| failed(error).into()).and_then(|()| try_as(owner, data, context));
+    let installed = owner
+        .run_as(write)
+        .map_err(|error| failed(error).into())
+        .and_then(|()| test_as_owner(owner, data, context));
     if installed.is_err() {
-        let _ = owner.act(|| fs::remove_dir_all(&dir));
+        let _ = owner.run_as(|| fs::remove_dir_all(&dir));
     }
     installed?;
-    owner.act(|| append(&data.join("postgresql.auto.conf"), setting.as_bytes())).map_err(failed)?;
+    owner.run_as(|| append(&data.join("postgresql.auto.conf"), setting.as_bytes())).map_err(failed)?;
     Ok(format!(
         "its restore_command fetches WAL from the repository. Until it is promoted, the server's account therefore has a key that \
          reads ALL backups, in {}; `--set restore_command=` builds a standby without that",
@@ -68,12 +71,12 @@ fn append(path: &Path, contents: &[u8]) -> io::Result<()> {
 }
 
 /// Fetches the history file of timeline 1, which never exists: status 1 shows that the repository could be opened.
-fn try_as(owner: Owner, data: &Path, context: &Context) -> Result<(), Failure> {
+fn test_as_owner(owner: AccountIds, data: &Path, context: &Context) -> Result<(), Failure> {
     let script = format!("sh {DIRECTORY}/fetch 00000001.history {DIRECTORY}/none; [ $? = 1 ]");
     let mut invocation = Invocation::shell(&script).variable("PATH", "/usr/bin:/bin");
     invocation.user = (owner.uid != process::own_ids().0).then_some((owner.uid, owner.gid));
     (invocation.clean_environment, invocation.environment.directory) = (true, Some(data.into()));
-    let finished = invocation.run(Input::Nothing, Some(context.interrupt()?))?;
+    let finished = invocation.run(ChildInput::Nothing, Some(context.interrupt()?))?;
     let why = || format!("the server's account cannot read the repository: {}", finished.stderr_tail.trim());
     if finished.is_success() { Ok(()) } else { Err(Failure::new(ErrorKind::Failed, why())) }
 }

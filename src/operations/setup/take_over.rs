@@ -9,14 +9,14 @@ use std::path::{Path, PathBuf};
 
 use config::{self, environment};
 use context::Context;
-use context::choosing::own_host;
 use context::exit::Failure;
+use context::selection::own_host;
 use engine::base::error_kind::ErrorKind;
 use engine::repo::layout::host_for_key;
 use engine::repo::snapshot::attachment::KIND_SYSTEM;
-use engine::repo::snapshot::{Snapshot, twins};
-use engine::sys::child::Ending;
-use engine::sys::command::{Input, Invocation};
+use engine::repo::snapshot::{Snapshot, machines};
+use engine::sys::child::ExitReason;
+use engine::sys::command::{ChildInput, Invocation};
 use engine::sys::error::SysError;
 use engine::sys::file::atomic_write;
 use engine::sys::process;
@@ -24,17 +24,17 @@ use engine::text::escape;
 
 use crate::bootstrap::destination;
 use crate::kit;
-use crate::setup::call::invocation;
+use crate::setup::invoke::invocation;
 use crate::setup::rules::quoted;
 
 /// Returns false if `setup` has left something out, and has said so.
 pub fn take_over(lost: &Snapshot, context: &Context) -> Result<bool, Failure> {
     // The rescue may have brought back the configuration.
-    let context = &context.with(context.global.clone());
+    let context = &context.with_global_args(context.global.clone());
     take_name(lost, context)?;
     // Otherwise the lost machine would count as a second one of this name for two weeks, and be overdue.
     if let Some(machine) = &lost.machine {
-        twins::succeed(&context.state_dir()?, machine)?;
+        machines::take_over_identity(&context.state_dir()?, machine)?;
     }
     let program = installed_program(context)?;
     if context.settings()?.repository.is_empty() {
@@ -49,12 +49,12 @@ pub fn take_over(lost: &Snapshot, context: &Context) -> Result<bool, Failure> {
         inherits_output: !context.output.json,
         ..invocation(words, context)?
     };
-    if context.settings()?.repository.values().any(|one| one.has_lost_keys()) {
-        lend_key(&mut setup, context);
+    if context.settings()?.repository.values().any(|one| one.are_key_files_missing()) {
+        pass_key_options(&mut setup, context);
     }
-    match setup.run(Input::Nothing, Some(context.interrupt()?))?.ending {
-        Ending::Exited(0) => Ok(true),
-        Ending::Exited(status) if status == i32::from(ErrorKind::Partial.exit_status()) => Ok(false),
+    match setup.run(ChildInput::Nothing, Some(context.interrupt()?))?.exit {
+        ExitReason::Exited(0) => Ok(true),
+        ExitReason::Exited(status) if status == i32::from(ErrorKind::Partial.exit_status()) => Ok(false),
         _ => Err(incomplete().hint("remove the cause, and run `lifeboat setup`")),
     }
 }
@@ -67,13 +67,13 @@ fn incomplete() -> Failure {
 }
 
 /// Only the key of the rescue can replace one that was lost.
-fn lend_key(setup: &mut Invocation, context: &Context) {
+fn pass_key_options(setup: &mut Invocation, context: &Context) {
     let global = &context.global;
     let mut add = |option: &str, value: OsString| setup.arguments.extend([option.into(), value]);
     global.identity.iter().for_each(|file| add("--identity", file.into()));
     global.passphrase_file.iter().for_each(|file| add("--passphrase-file", file.into()));
     global.passphrase_command.iter().for_each(|command| add("--passphrase-command", command.into()));
-    setup.environment.without.retain(|name| name == "LIFEBOAT_REPO");
+    setup.environment.removed.retain(|name| name == "LIFEBOAT_REPO");
 }
 
 /// As root, renames the machine. Otherwise only sets the host name for backups.
@@ -107,20 +107,19 @@ fn take_name(lost: &Snapshot, context: &Context) -> Result<(), Failure> {
 /// The program that the timers are to run. When running from a kit, installs the kit's binary unless the rescue has
 /// restored one.
 fn installed_program(context: &Context) -> Result<PathBuf, Failure> {
-    let own = environment::own_program()?;
+    let own = environment::current_exe()?;
     if !own.with_file_name(kit::MANIFEST).exists() {
         return Ok(own);
     }
     let home = context.environment.path("HOME").unwrap_or_default();
-    let places =
-        ["/usr/local/bin".into(), "/usr/bin".into(), home.join(".local/bin"), home.join(".cargo/bin")];
-    let mut programs = places.iter().map(|place: &PathBuf| place.join(kit::PROGRAM));
+    let dirs = ["/usr/local/bin".into(), "/usr/bin".into(), home.join(".local/bin"), home.join(".cargo/bin")];
+    let mut programs = dirs.iter().map(|dir: &PathBuf| dir.join(kit::PROGRAM));
     if let Some(program) = programs.find(|program| program.is_file()) {
         return Ok(program);
     }
-    let place = &places[if context.environment.is_root { 0 } else { 2 }];
-    let program = place.join(kit::PROGRAM);
-    fs::create_dir_all(place)
+    let dir = &dirs[if context.environment.is_root { 0 } else { 2 }];
+    let program = dir.join(kit::PROGRAM);
+    fs::create_dir_all(dir)
         .and_then(|()| fs::copy(&own, &program))
         .and_then(|_| fs::set_permissions(&program, fs::Permissions::from_mode(0o755)))
         .map_err(|error| SysError::at("install", &program, error))?;

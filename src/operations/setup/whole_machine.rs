@@ -7,23 +7,23 @@ use config::excludes::ExcludeArgs;
 use context::Context;
 use context::exit::Failure;
 use engine::base::check::{CheckRecord, CheckResult};
-use engine::filter::Rules;
+use engine::filter::ExcludeRules;
 use engine::restore::options::literal_pattern;
 use engine::store::directory_of;
 use engine::text::escape;
 use machine::capture::contribute::{is_container, lacks_disks};
-use machine::coverage::{Fate, Scope};
-use machine::model::storage::Storage;
-use machine::model::storage::mounts::Keeping;
-use machine::rebuild::bare_metal::obstacle_of_root;
+use machine::coverage::{BackupScope, MountCoverage};
+use machine::model::storage::StorageLayout;
+use machine::model::storage::mounts::MountClass;
+use machine::rebuild::bare_metal::root_blocker;
 
 use crate::inventory::Inventory;
 use crate::setup::rules;
 
 /// Temporary files, which need not survive a reboot.
-const PASSING: [&str; 3] = ["/tmp/*", "/var/tmp/*", "/run/*"];
+const TEMPORARY_PATHS: [&str; 3] = ["/tmp/*", "/var/tmp/*", "/run/*"];
 /// Downloaded packages. The rest of /var/cache stays: debconf keeps its answers there, and services need their folders.
-const PACKAGES: [(&str, &str); 4] = [
+const PACKAGE_CACHES: [(&str, &str); 4] = [
     ("/var/cache/apt", "*.bin"),
     ("/var/cache/apt/archives", "*.deb"),
     ("/var/cache/dnf", "*"),
@@ -36,7 +36,7 @@ const DOCKER_VOLUMES: &str = "/var/lib/docker/volumes";
 ///
 /// Each local file system is named, and no other is entered: so shares stay out, and a disk that is added later makes
 /// the backup partial until somebody has decided about it.
-pub fn job(
+pub fn whole_machine_sources(
     url: &str,
     inventory: &Inventory,
     rules: &mut ExcludeArgs,
@@ -47,23 +47,27 @@ pub fn job(
     }
     let storage = &inventory.storage;
     let root = vec![PathBuf::from("/")];
-    let everything =
-        Scope { sources: root.clone(), rules: rules::compiled(rules, context)?, ..Scope::default() };
-    let disks = Disks::sort(everything.fates(storage), &everything.rules, url, storage, context);
+    let everything = BackupScope {
+        sources: root.clone(),
+        rules: rules::compiled(rules, context)?,
+        ..BackupScope::default()
+    };
+    let disks =
+        DiskSelection::classify(everything.mount_coverage(storage), &everything.rules, url, storage, context);
     let sources = [root, disks.sources].concat();
-    let mut exclude = [PASSING.map(str::to_owned).into(), disks.exclude].concat();
+    let mut exclude = [TEMPORARY_PATHS.map(str::to_owned).into(), disks.exclude].concat();
     // A subvolume counts as another file system, even if it is not mounted by itself.
     let has_subvolumes = storage.mounts.iter().any(|mount| mount.fs_type == "btrfs");
     if has_subvolumes {
         let others = storage
             .mounts
             .iter()
-            .filter(|mount| mount.keeping() != Keeping::Own && Path::new(&mount.target).is_dir());
+            .filter(|mount| mount.class() != MountClass::Local && Path::new(&mount.target).is_dir());
         let others = others.map(|mount| format!("{}/*", literal_pattern(&mount.target)));
         exclude.extend(
             others
                 .chain([".snapshots/*".to_owned()])
-                .filter(|one| !PASSING.contains(&one.as_str()) && !one.starts_with("//")),
+                .filter(|one| !TEMPORARY_PATHS.contains(&one.as_str()) && !one.starts_with("//")),
         );
     }
     rules.exclude.splice(..0, exclude);
@@ -72,9 +76,9 @@ pub fn job(
 }
 
 /// Whether this machine could be rebuilt on empty disks, as far as its root decides that. Each backup checks the rest.
-pub fn check_root(storage: &Storage) -> Option<CheckRecord> {
+pub fn check_root(storage: &StorageLayout) -> Option<CheckRecord> {
     let root = storage.mounts.iter().rfind(|mount| mount.target == "/");
-    let result = match obstacle_of_root(storage) {
+    let result = match root_blocker(storage) {
         _ if root.is_some_and(|root| root.device.is_some()) || is_container(Path::new("/")) => return None,
         Some(obstacle) => CheckResult::failed(obstacle.to_string()),
         None => CheckResult::not_checked("/ is on no disk that lsblk lists"),
@@ -97,44 +101,46 @@ pub fn saves_state(is_whole: bool, inventory: &Inventory, context: &Context) -> 
 
 /// What the job of the whole machine does with file systems other than the root.
 #[derive(Default)]
-pub struct Disks {
+pub struct DiskSelection {
     pub sources: Vec<PathBuf>,
     pub exclude: Vec<String>,
 }
 
-impl Disks {
+impl DiskSelection {
     /// Classifies the given mount points that `rules` do not match, for a repository at `url`.
-    pub fn sort(
-        fates: BTreeMap<String, Fate>,
-        rules: &Rules,
+    pub fn classify(
+        coverages: BTreeMap<String, MountCoverage>,
+        rules: &ExcludeRules,
         url: &str,
-        storage: &Storage,
+        storage: &StorageLayout,
         context: &Context,
     ) -> Self {
         let repository = directory_of(url);
-        let holder = storage.mounts.iter().map(|mount| Path::new(&mount.target));
-        let holder = holder.filter(|point| repository.as_ref().is_some_and(|it| it.starts_with(point))).max();
+        let repository_mount = storage.mounts.iter().map(|mount| Path::new(&mount.target));
+        let repository_mount = repository_mount
+            .filter(|point| repository.as_ref().is_some_and(|it| it.starts_with(point)))
+            .max();
         let (mut sources, mut exclude) = (Vec::new(), Vec::new());
-        let is_passing = |point: &str| {
-            PASSING.iter().any(|pattern| Path::new(point).starts_with(pattern.trim_end_matches('*')))
+        let is_temporary = |point: &str| {
+            TEMPORARY_PATHS.iter().any(|pattern| Path::new(point).starts_with(pattern.trim_end_matches('*')))
         };
-        for (point, fate) in fates {
+        for (point, coverage) in coverages {
             let path = Path::new(&point);
             // A disk that is only plugged in, or is there for the backups, is not part of the machine.
             let is_listed = storage.fstab.iter().any(|entry| entry.target == point)
                 || storage.mounts.iter().any(|mount| mount.target == point && mount.fs_type == "zfs");
-            let is_apart = ["/mnt", "/media", "/run/media"].iter().any(|place| path.starts_with(place))
-                && (!is_listed || holder == Some(path));
-            if fate == Fate::Excluded || rules.name(path, Path::new("/")) {
+            let is_external = ["/mnt", "/media", "/run/media"].iter().any(|dir| path.starts_with(dir))
+                && (!is_listed || repository_mount == Some(path));
+            if coverage == MountCoverage::Excluded || rules.excludes_directory(path, Path::new("/")) {
                 continue;
             }
-            if fate == Fate::Unmounted || is_apart {
-                let why = if is_apart {
+            if coverage == MountCoverage::Unmounted || is_external {
+                let why = if is_external {
                     "it looks like a disk that is no part of the machine"
                 } else {
                     "it is not mounted"
                 };
-                if holder != Some(path) {
+                if repository_mount != Some(path) {
                     context.output.warning(&format!(
                         "{} is left out: {why}; see `exclude` in the configuration",
                         escape::path(path)
@@ -146,7 +152,7 @@ impl Disks {
                 && storage
                     .mounts
                     .iter()
-                    .any(|mount| mount.target == point && (mount.device.is_some() || !is_passing(&point)))
+                    .any(|mount| mount.target == point && (mount.device.is_some() || !is_temporary(&point)))
             {
                 sources.push(path.to_owned());
             }
@@ -156,12 +162,12 @@ impl Disks {
 }
 
 /// Adds to `rules` what can be made or downloaded again, as far as it lies in `sources`.
-pub fn leave_out_caches(sources: &[PathBuf], inventory: &Inventory, rules: &mut ExcludeArgs) {
+pub fn exclude_caches(sources: &[PathBuf], inventory: &Inventory, rules: &mut ExcludeArgs) {
     let is_inside = |path: &Path| sources.iter().any(|source| path.starts_with(source) && path != source);
     let mut exclude = vec![".cache/".to_owned()];
     let packages =
-        PACKAGES.iter().filter(|(place, _)| is_inside(place.as_ref()) && Path::new(place).exists());
-    exclude.extend(packages.map(|(place, files)| format!("{place}/{files}")));
+        PACKAGE_CACHES.iter().filter(|(dir, _)| is_inside(dir.as_ref()) && Path::new(dir).exists());
+    exclude.extend(packages.map(|(dir, files)| format!("{dir}/{files}")));
     let mut stores = inventory.volume_stores.clone();
     stores.extend(Some(PathBuf::from(DOCKER_VOLUMES)).filter(|usual| !stores.contains(usual)));
     // Images and the state of containers are of no use as files. A project's job saves the images that it needs.

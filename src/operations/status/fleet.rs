@@ -6,14 +6,14 @@ use std::collections::BTreeSet;
 use config::model::{JobSettings, Settings};
 use context::exit::Failure;
 use context::{Context, RepositoryChoice};
-use engine::store::place;
+use engine::store::location;
+use monitoring::health::host_list::FleetPolicy;
 use monitoring::health::objectives::Objectives;
-use monitoring::health::roster::Policy;
 
 /// Whether `choice` is the configured repository `name`, however it was named. Without a name, any is.
-pub fn is_at(settings: &Settings, name: Option<&str>, choice: &RepositoryChoice) -> bool {
+pub fn is_same_repository(settings: &Settings, name: Option<&str>, choice: &RepositoryChoice) -> bool {
     let Some(own) = name.and_then(|name| settings.repository.get(name)) else { return true };
-    choice.name.as_deref() == name || own.url == choice.url || place::is_same(&own.url, &choice.url)
+    choice.name.as_deref() == name || own.url == choice.url || location::is_same(&own.url, &choice.url)
 }
 
 /// The title that records use for the configured repository `name`. An option or variable changes the title only if it
@@ -22,18 +22,19 @@ pub fn title_of(context: &Context, name: Option<&str>) -> Result<String, Failure
     let job = JobSettings { repository: name.map(str::to_owned), ..JobSettings::default() };
     let settings = context.settings()?;
     // If no repository can be chosen, the commands that use it report that.
-    let chosen = context.repository(Some(&job)).ok().filter(|choice| is_at(settings, name, choice));
+    let chosen =
+        context.repository(Some(&job)).ok().filter(|choice| is_same_repository(settings, name, choice));
     Ok(chosen.map(|choice| choice.title()).or(job.repository).unwrap_or_default())
 }
 
 /// The `retention_hosts` of jobs, and the tables `[fleet.NAME]`.
-pub fn policies(context: &Context) -> Result<Vec<Policy>, Failure> {
+pub fn policies(context: &Context) -> Result<Vec<FleetPolicy>, Failure> {
     let settings = context.settings()?;
     let some =
         |names: &[String]| if names.iter().any(|name| name == "*") { Vec::new() } else { names.to_vec() };
     let mut policies = Vec::new();
     for (name, job) in settings.job.iter().filter(|(_, job)| !job.retention_hosts.is_empty()) {
-        policies.push(Policy {
+        policies.push(FleetPolicy {
             name: name.clone(),
             repository: title_of(context, settings.repository_of(job))?,
             hosts: some(&job.retention_hosts),
@@ -44,7 +45,7 @@ pub fn policies(context: &Context) -> Result<Vec<Policy>, Failure> {
         });
     }
     for (name, fleet) in &settings.fleet {
-        policies.push(Policy {
+        policies.push(FleetPolicy {
             name: name.clone(),
             repository: title_of(context, settings.repository_of_fleet(fleet))?,
             hosts: some(&fleet.hosts),

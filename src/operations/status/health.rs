@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use config::model::{JobSettings, Settings};
-use config::{HOOK_FILE, former};
+use config::{HOOK_FILE, deprecated};
 use context::exit::Failure;
 use context::rotation;
 use context::secrets::OtherKeys;
 use context::{Context, RepositoryChoice};
-use context::{choosing, disks, opening, wear};
+use context::{disks, opening, repair_log, selection};
 use engine::base::check::{CheckRecord, CheckResult};
 use engine::base::error_kind::{ErrorKind, chain};
 use engine::base::role::Role;
@@ -21,79 +21,80 @@ use engine::repo::read::damage;
 use engine::repo::snapshot::Snapshot;
 use engine::repo::snapshot::choose::SnapshotList;
 use engine::store::kind::ObjectKind;
-use engine::store::{directory_of, place};
+use engine::store::{directory_of, location};
 use engine::sys::clock::SystemClock;
 use engine::sys::file::absolute;
 use engine::text::escape::shell;
-use monitoring::health::acknowledged::Acknowledged;
-use monitoring::health::awake::Awake;
-use monitoring::health::change::trail::Trail;
+use monitoring::health::acknowledged::AcknowledgedProblems;
+use monitoring::health::change::history::LossHistory;
 use monitoring::health::exposure::Exposure;
-use monitoring::health::kind::Kind;
-use monitoring::health::knowledge::{FLEET, JobFacts, Knowledge};
-use monitoring::health::picture;
-use monitoring::health::picture::{Health, Problem};
-use monitoring::health::record::Records;
-use monitoring::health::reported::{Reported, Reports};
-use monitoring::health::roster::Entry;
-use monitoring::health::rotation::Turns;
-use monitoring::health::seen::Seen;
-use monitoring::health::seen::Source;
-use monitoring::notify::entry::State;
+use monitoring::health::host_list::ExpectedJob;
+use monitoring::health::inputs::{ConfiguredJob, FLEET, HealthInputs};
+use monitoring::health::kind::ProblemKind;
+use monitoring::health::record::TaskHistoryStore;
+use monitoring::health::report;
+use monitoring::health::report::{HealthProblem, HealthReport};
+use monitoring::health::reported::{ReportedFailure, ReportedFailures};
+use monitoring::health::rotation::RotationStatus;
+use monitoring::health::uptime::WakeHistory;
+use monitoring::health::view::RepositoryView;
+use monitoring::health::view::ViewSource;
+use monitoring::notify::entry::DeliveryState;
 use monitoring::notify::outbox::Outbox;
-use recovery::plan::apply::cut_off::{InterruptedRun, cut_off};
+use recovery::plan::apply::interrupted::{InterruptedRun, interrupted_runs};
 use recovery::rescue::state as rescues;
-use recovery::rescue::state::Rescue;
-use recovery::runbook::runs::Runs;
+use recovery::rescue::state::RescueState;
+use recovery::runbook::runs::RunStore;
 
 use crate::kit;
-use crate::notify::origin;
-use crate::status::{fleet, logs, stating};
+use crate::notify::config_id;
+use crate::status::{fleet, host_report, wal};
 
 /// A repository with more snapshots or bytes than this has its packs listed only once a day, for its size.
-const SMALL: (u64, u64) = (1000, 32 << 30);
+const LARGE_REPOSITORY: (u64, u64) = (1000, 32 << 30);
 const DAY_SECONDS: i64 = 86_400;
 
 /// Computes health from local files. With `expects`, jobs that have never run are expected from now on.
-pub fn picture(context: &Context, expects: bool) -> Result<Health, Failure> {
-    Ok(Health::new(&knowledge(context, expects)?))
+pub fn health_report(context: &Context, expects: bool) -> Result<HealthReport, Failure> {
+    Ok(HealthReport::new(&collect_inputs(context, expects)?))
 }
 
 /// What [`picture`] is computed from.
-pub fn knowledge(context: &Context, expects: bool) -> Result<Knowledge, Failure> {
+pub fn collect_inputs(context: &Context, expects: bool) -> Result<HealthInputs, Failure> {
     let settings = context.settings()?;
     let state = context.state_dir()?;
-    let records = Records::open(&state);
+    let records = TaskHistoryStore::open(&state);
     let jobs = jobs(context)?;
-    let expectations = former::expectations(settings);
+    let expectations = deprecated::expectations(settings);
     let (policies, watched) = (fleet::policies(context)?, fleet::watched(context)?);
     if expects {
         for policy in policies.iter().filter(|policy| policy.is_fleet) {
-            records.expected(FLEET, &policy.repository, context.clock.now())?;
+            records.load_or_create(FLEET, &policy.repository, context.clock.now())?;
         }
         for task in &expectations {
-            records.expected(&task.kind, &task.name, context.clock.now())?;
+            records.load_or_create(&task.kind, &task.name, context.clock.now())?;
         }
         for job in &jobs {
-            records.expected("backup", &job.name, context.clock.now())?;
+            records.load_or_create("backup", &job.name, context.clock.now())?;
         }
     }
-    let loss = |job: &JobFacts| Some((job.name.clone(), Trail::load(&state, &job.name).open?));
-    let is_away = |url: &str| expects && directory_of(url).is_some_and(|dir| disks::is_away(context, &dir));
+    let loss = |job: &ConfiguredJob| Some((job.name.clone(), LossHistory::load(&state, &job.name).open?));
+    let is_away =
+        |url: &str| expects && directory_of(url).is_some_and(|dir| disks::is_disk_unmounted(context, &dir));
     let undelivered = undelivered(&state).map_err(|why| {
         CheckRecord::optional("whether all messages were delivered", CheckResult::not_checked(why))
     });
-    Ok(Knowledge {
+    Ok(HealthInputs {
         unmounted: settings
             .repository
             .iter()
             .filter(|(_, one)| is_away(&one.url))
             .map(|(name, _)| name.clone())
             .collect(),
-        turns: repositories(context)?
+        rotations: repositories(context)?
             .iter()
-            .flat_map(|choice| rotation::turns(context, choice))
-            .filter(Turns::matters)
+            .flat_map(|choice| rotation::rotations(context, choice))
+            .filter(RotationStatus::is_rotating)
             .collect(),
         in_buckets: repositories(context)?
             .iter()
@@ -102,41 +103,45 @@ pub fn knowledge(context: &Context, expects: bool) -> Result<Knowledge, Failure>
             .collect(),
         losses: jobs.iter().filter_map(loss).collect(),
         is_backing_up: jobs.iter().any(|job| records.is_running("backup", &job.name)),
-        awake: if expects { Awake::note } else { Awake::read }(&state, context.clock.now()),
-        acknowledged: Acknowledged::load(&state),
-        reported: reported(context, &state)?,
+        wake_history: if expects { WakeHistory::update } else { WakeHistory::read }(
+            &state,
+            context.clock.now(),
+        ),
+        acknowledged: AcknowledgedProblems::load(&state),
+        reported: reported_failures(context, &state)?,
         now: context.clock.now(),
-        host: choosing::host(context),
+        host: selection::event_host(context),
         jobs,
-        general: settings.objectives.clone(),
+        default_objectives: settings.objectives.clone(),
         policies,
         exposures: Exposure::list(&state)
             .into_iter()
             .filter(|one| settings.repository.contains_key(&one.repository))
             .collect(),
         watched,
-        logs: logs::noted(context)?,
+        logs: wal::wal_health(context)?,
         expectations,
         records: records.as_of(context.clock.now()),
-        seen: seen(context, &state)?,
-        wear: wear::noted(context)?,
+        views: cached_views(context, &state)?,
+        wear: repair_log::load_all(context)?,
         not_checked: Vec::from_iter(undelivered.clone().err()),
         undelivered: undelivered.unwrap_or_default(),
-        others: [
-            unfinished(&Runs::of(&state)),
-            restores(&state),
+        other_problems: [
+            unfinished_runbooks(&RunStore::of(&state)),
+            interrupted_restores(&state),
             kit::problems(context),
-            lost_secrets(settings),
+            missing_secret_problems(settings),
         ]
         .concat(),
     })
 }
 
 /// What runs have reported of the jobs and repositories that this machine still has, under its present name.
-fn reported(context: &Context, state: &Path) -> Result<Vec<Reported>, Failure> {
-    let (settings, mut all) = (context.settings()?, Reports::open(state, &origin(context)).list());
-    all.retain(|Reported { event, about, repository, .. }| {
-        event.host == choosing::host(context)
+fn reported_failures(context: &Context, state: &Path) -> Result<Vec<ReportedFailure>, Failure> {
+    let (settings, mut all) =
+        (context.settings()?, ReportedFailures::open(state, &config_id(context)).list());
+    all.retain(|ReportedFailure { event, about, repository, .. }| {
+        event.host == selection::event_host(context)
             && repository.as_ref().is_none_or(|name| settings.repository.contains_key(name))
             && (event.job.as_ref() != Some(about) || settings.job.contains_key(about))
     });
@@ -145,35 +150,36 @@ fn reported(context: &Context, state: &Path) -> Result<Vec<Reported>, Failure> {
 
 /// The cached view of each repository in use, under its current name. Titles are not unique: one repository may have
 /// been queried under several, and a name may now refer to another repository.
-fn seen(context: &Context, state: &Path) -> Result<Vec<Seen>, Failure> {
+fn cached_views(context: &Context, state: &Path) -> Result<Vec<RepositoryView>, Failure> {
     let (is_configured, in_use) = (!context.settings()?.repository.is_empty(), repositories(context)?);
     let configured = |name: &String| context.other_repository(name, &OtherKeys::default());
     let named: Vec<RepositoryChoice> = context.settings()?.repository.keys().flat_map(configured).collect();
-    let mut all = Seen::list(state);
-    all.sort_by_key(|seen| std::cmp::Reverse(seen.asked));
-    let mut kept: Vec<Seen> = Vec::new();
-    for mut seen in all {
-        let is_at = |choice: &&RepositoryChoice| match &seen.source {
-            Some(source) => choice.urls().any(|url| url == source.url || place::is_same(url, &source.url)),
+    let mut all = RepositoryView::list(state);
+    all.sort_by_key(|view| std::cmp::Reverse(view.asked));
+    let mut kept: Vec<RepositoryView> = Vec::new();
+    for mut view in all {
+        let is_at = |choice: &&RepositoryChoice| match &view.source {
+            Some(source) => choice.urls().any(|url| url == source.url || location::is_same(url, &source.url)),
             None => {
-                choice.title() == seen.repository || choice.url.split('?').next() == Some(&seen.repository)
+                choice.title() == view.repository || choice.url.split('?').next() == Some(&view.repository)
             }
         };
         let there = || named.iter().chain(&in_use).filter(is_at);
         match there()
-            .find(|choice| choice.title() == seen.repository && choice.name.is_some())
+            .find(|choice| choice.title() == view.repository && choice.name.is_some())
             .or(there().next())
         {
-            Some(choice) => seen.repository = choice.title(),
+            Some(choice) => view.repository = choice.title(),
             None if is_configured => continue,
             None => {}
         }
-        let id = |one: &Seen| one.source.as_ref().map(|source| source.id).filter(|_| !is_configured);
+        let id =
+            |one: &RepositoryView| one.source.as_ref().map(|source| source.id).filter(|_| !is_configured);
         if !kept
             .iter()
-            .any(|newer| newer.repository == seen.repository || id(newer).is_some() && id(newer) == id(&seen))
+            .any(|newer| newer.repository == view.repository || id(newer).is_some() && id(newer) == id(&view))
         {
-            kept.push(seen);
+            kept.push(view);
         }
     }
     kept.sort_by(|left, right| left.repository.cmp(&right.repository));
@@ -181,11 +187,11 @@ fn seen(context: &Context, state: &Path) -> Result<Vec<Seen>, Failure> {
 }
 
 /// The configured jobs; if there are none, everything that was backed up by hand.
-fn jobs(context: &Context) -> Result<Vec<JobFacts>, Failure> {
+fn jobs(context: &Context) -> Result<Vec<ConfiguredJob>, Failure> {
     let settings = context.settings()?;
-    let here = choosing::host(context);
+    let here = selection::event_host(context);
     let fact = |(name, job): (&String, &JobSettings)| {
-        Ok::<_, Failure>(JobFacts {
+        Ok::<_, Failure>(ConfiguredJob {
             name: name.clone(),
             host: job.host.clone().unwrap_or_else(|| here.clone()),
             repository: fleet::title_of(context, settings.repository_of(job))?,
@@ -195,10 +201,10 @@ fn jobs(context: &Context) -> Result<Vec<JobFacts>, Failure> {
     if !settings.job.is_empty() {
         return settings.job.iter().map(fact).collect();
     }
-    let records = Records::open(&context.state_dir()?).list();
+    let records = TaskHistoryStore::open(&context.state_dir()?).list();
     let typed = records.into_iter().filter_map(|record| {
         let repository = record.name.strip_suffix('/').filter(|_| record.kind == "backup")?.to_owned();
-        Some(JobFacts {
+        Some(ConfiguredJob {
             name: record.name,
             host: here.clone(),
             repository,
@@ -209,7 +215,7 @@ fn jobs(context: &Context) -> Result<Vec<JobFacts>, Failure> {
 }
 
 /// Channels that cannot send because a secret file is missing, as on a recovered machine.
-pub fn lost_secrets(settings: &Settings) -> Vec<Problem> {
+pub fn missing_secret_problems(settings: &Settings) -> Vec<HealthProblem> {
     let problem = |(channel, file): (String, PathBuf)| {
         let path = shell(&file.to_string_lossy());
         let command = if file.ends_with(HOOK_FILE) {
@@ -218,9 +224,9 @@ pub fn lost_secrets(settings: &Settings) -> Vec<Problem> {
             format!("(umask 077; cat > {path})")
         };
         let text = format!("channel {channel} cannot send: its secret file {path} is missing");
-        Problem::new("notifications", text, command).of_kind(Kind::NotificationsFail)
+        HealthProblem::new("notifications", text, command).of_kind(ProblemKind::NotificationsFail)
     };
-    settings.lost_secrets().into_iter().map(problem).collect()
+    settings.missing_secret_files().into_iter().map(problem).collect()
 }
 
 fn undelivered(state: &Path) -> Result<u64, String> {
@@ -228,38 +234,39 @@ fn undelivered(state: &Path) -> Result<u64, String> {
         return Ok(0);
     }
     let found = Outbox::open(state).and_then(|outbox| outbox.list()).map_err(|error| chain(&error))?;
-    let is_open = |state| matches!(state, State::Pending | State::Failed);
+    let is_open = |state| matches!(state, DeliveryState::Pending | DeliveryState::Failed);
     let deliveries = found.entries.iter().filter(|entry| entry.is_open()).flat_map(|entry| &entry.deliveries);
     Ok(deliveries.filter(|delivery| is_open(delivery.state)).count() as u64)
 }
 
 /// Runbook runs that are unfinished but not currently executing.
-fn unfinished(runs: &Runs) -> Vec<Problem> {
+fn unfinished_runbooks(runs: &RunStore) -> Vec<HealthProblem> {
     let open = runs.open_runs(None).into_iter().filter(|run| !runs.is_active(run));
     let problem = |run: String| {
-        Problem::new(&run, "this run is not finished".into(), format!("lifeboat runbook resume {run}"))
-            .of_kind(Kind::RunUnfinished)
+        HealthProblem::new(&run, "this run is not finished".into(), format!("lifeboat runbook resume {run}"))
+            .of_kind(ProblemKind::RunUnfinished)
     };
     open.map(problem).collect()
 }
 
 /// Interrupted rescues and plans.
-fn restores(state: &Path) -> Vec<Problem> {
+fn interrupted_restores(state: &Path) -> Vec<HealthProblem> {
     let rescues = rescues::unfinished(state);
     let is_part = |run: &InterruptedRun| rescues.iter().any(|rescue| rescue.plans.contains(&run.plan));
-    let plans = cut_off(state).into_iter().filter(|run| !is_part(run)).map(|run| {
+    let plans = interrupted_runs(state).into_iter().filter(|run| !is_part(run)).map(|run| {
         let text =
             format!("this restore was interrupted; {} of {} steps are done", run.steps_done, run.steps);
-        Problem::new(&run.name, text, run.command()).of_kind(Kind::RunUnfinished)
+        HealthProblem::new(&run.name, text, run.command()).of_kind(ProblemKind::RunUnfinished)
     });
-    let describe = |rescue: &Rescue| {
+    let describe = |rescue: &RescueState| {
         let target = shell(&rescue.target.to_string_lossy());
         let names: String = rescue.names.iter().map(|name| format!(" {}", shell(name))).collect();
         let command = format!("lifeboat rescue{names} --target {target}");
-        let problem = Problem::new("rescue", format!("the rescue to {target} was interrupted"), command);
-        Problem {
+        let problem =
+            HealthProblem::new("rescue", format!("the rescue to {target} was interrupted"), command);
+        HealthProblem {
             occasion: Some(format!("rescue {:?}", rescue.began)),
-            ..problem.of_kind(Kind::RunUnfinished)
+            ..problem.of_kind(ProblemKind::RunUnfinished)
         }
     };
     rescues.iter().map(describe).chain(plans).collect()
@@ -278,41 +285,43 @@ fn repositories(context: &Context) -> Result<Vec<RepositoryChoice>, Failure> {
 /// Queries every configured repository, or the chosen one, for the latest backups of all hosts. A failed
 /// query prints a warning and keeps the old data. Returns the kind of the first failure.
 pub fn refresh(context: &Context) -> Result<Option<ErrorKind>, Failure> {
-    let mut silent = None;
+    let mut first_failure = None;
     for choice in repositories(context)? {
-        let opened = opening::chosen(context, &choice, Role::Maintainer);
-        if let Err(failure) = opened.and_then(|repository| ask(context, &repository, &choice.title())) {
+        let opened = opening::open_choice(context, &choice, Role::Maintainer);
+        if let Err(failure) =
+            opened.and_then(|repository| refresh_repository(context, &repository, &choice.title()))
+        {
             context.output.warning(&format!("{} cannot be queried: {}", choice.title(), failure.message()));
-            silent.get_or_insert(failure.kind());
+            first_failure.get_or_insert(failure.kind());
         }
     }
-    Ok(silent)
+    Ok(first_failure)
 }
 
 /// The periodic work of `watch`: writes this machine's host report to the watched repositories, and queries them if its
 /// key allows that. Only a machine that monitors other hosts warns about failures, because cron mails all output.
-pub fn visit(context: &Context) -> Result<(), Failure> {
-    let knowledge = knowledge(context, false)?;
+pub fn sync_watched(context: &Context) -> Result<(), Failure> {
+    let inputs = collect_inputs(context, false)?;
     let is_watched =
-        |choice: &RepositoryChoice| knowledge.watched.contains(&choice.title()) && stating::has_key(choice);
+        |choice: &RepositoryChoice| inputs.watched.contains(&choice.title()) && host_report::has_key(choice);
     for choice in repositories(context)?.into_iter().filter(is_watched) {
         let title = choice.title();
-        let has_others = has_others(&knowledge, &title);
+        let has_others = has_other_hosts(&inputs, &title);
         // To find a key slot with more rights than a writer's, a host would have to try the slots of all other hosts.
         let role = if has_others { Role::Maintainer } else { Role::Writer };
-        let opened = opening::chosen(context, &stating::hasty(&choice), role);
+        let opened = opening::open_choice(context, &host_report::fail_fast(&choice), role);
         let asked = opened.and_then(|repository| {
             // If this fails, the next backup reports it.
-            let _ = stating::all(context, &choice, &repository);
+            let _ = host_report::report_all(context, &choice, &repository);
             // A machine that is alone in its repository relies on its own records.
-            let is_other = |entry: &Entry| !knowledge.is_own(entry);
-            let may_ask = has_others
+            let is_other = |entry: &ExpectedJob| !inputs.is_own(entry);
+            let should_query = has_others
                 || repository.keyring().role() >= Role::Maintainer
-                    && knowledge.roster(&look(&repository, &title)?.0).iter().any(is_other);
-            if may_ask {
-                ask(context, &repository, &title)
+                    && inputs.host_list(&query_view(&repository, &title)?.0).iter().any(is_other);
+            if should_query {
+                refresh_repository(context, &repository, &title)
             } else {
-                logs::learn(context, (&repository, &title), None)
+                wal::update_records(context, (&repository, &title), None)
             }
         });
         if let Some(failure) = asked.err().filter(|_| has_others) {
@@ -323,14 +332,14 @@ pub fn visit(context: &Context) -> Result<(), Failure> {
 }
 
 /// Whether this machine has a policy for other hosts of the repository `title`, or has seen any there.
-pub fn has_others(knowledge: &Knowledge, title: &str) -> bool {
-    let seen = knowledge.seen.iter().filter(|seen| seen.repository == title);
-    knowledge.policies.iter().any(|policy| policy.repository == title)
-        || seen.flat_map(|seen| knowledge.roster(seen)).any(|entry| !knowledge.is_own(&entry))
+pub fn has_other_hosts(inputs: &HealthInputs, title: &str) -> bool {
+    let view = inputs.views.iter().filter(|view| view.repository == title);
+    inputs.policies.iter().any(|policy| policy.repository == title)
+        || view.flat_map(|view| inputs.host_list(view)).any(|entry| !inputs.is_own(&entry))
 }
 
 /// Warns if there are other hosts and a channel, but no rule that sends their alarms to it.
-pub fn warn_if_unheard(context: &Context, health: &Health) {
+pub fn warn_if_no_rule(context: &Context, health: &HealthReport) {
     let Ok(settings) = context.settings() else { return };
     let has_rule = !settings.notify.rule.is_empty()
         || settings.repository.values().any(|repository| !repository.notify.is_empty())
@@ -340,60 +349,81 @@ pub fn warn_if_unheard(context: &Context, health: &Health) {
     }
 }
 
-fn ask(context: &Context, repository: &Repository, title: &str) -> Result<(), Failure> {
-    kit::look_for_key(context, repository.client());
-    if opening::warn_if_lost(context, learn(context, repository, title)?.1) {
+fn refresh_repository(context: &Context, repository: &Repository, title: &str) -> Result<(), Failure> {
+    kit::check_key_slots(context, repository.client());
+    if opening::warn_if_lost(context, update_view(context, repository, title)?.1) {
         context.has_lost_snapshots.set(true);
     }
     Ok(())
 }
 
 /// The hosts and snapshots that `repository` has now, without its size; and whether a snapshot is lost.
-pub fn look(repository: &Repository, title: &str) -> Result<(Seen, bool), Failure> {
-    look_and(repository, title, |_| ())
+pub fn query_view(repository: &Repository, title: &str) -> Result<(RepositoryView, bool), Failure> {
+    query_view_with(repository, title, |_| ())
 }
 
-/// Like [`look`], and passes the snapshots to `also`.
-fn look_and(
+/// Like [`query_view`], and passes the snapshots to `also`.
+fn query_view_with(
     repository: &Repository,
     title: &str,
     also: impl FnOnce(&[Snapshot]),
-) -> Result<(Seen, bool), Failure> {
+) -> Result<(RepositoryView, bool), Failure> {
     // Date the view from the start of the query, because a backup may end while the listing is under way.
     let asked = SystemClock.now();
     let overview = hosts::overview(repository, asked)?;
     also(&overview.snapshots);
     let has_loss = overview.has_loss;
-    Ok((seen_in(repository, title, overview, asked), has_loss))
+    Ok((build_view(repository, title, overview, asked), has_loss))
 }
 
-/// Like [`look`], but reads no further records if `list` has left some out. Its counts are then too low.
-pub fn glance(repository: &Repository, title: &str, list: &SnapshotList) -> Result<Seen, Failure> {
+/// Like [`query_view`], but reads no further records if `list` has left some out. Its counts are then too low.
+pub fn quick_view(
+    repository: &Repository,
+    title: &str,
+    list: &SnapshotList,
+) -> Result<RepositoryView, Failure> {
     if !list.is_partial {
-        return Ok(look(repository, title)?.0);
+        return Ok(query_view(repository, title)?.0);
     }
-    Ok(seen_in(repository, title, hosts::overview_of(repository, list.snapshots.clone())?, SystemClock.now()))
+    Ok(build_view(
+        repository,
+        title,
+        hosts::overview_of(repository, list.snapshots.clone())?,
+        SystemClock.now(),
+    ))
 }
 
-fn seen_in(repository: &Repository, title: &str, overview: hosts::Overview, asked: Timestamp) -> Seen {
-    let seen = Seen::new(title, &overview.snapshots, 0, repository.machine_id().as_deref(), asked);
-    Seen { members: overview.members, ..seen }
+fn build_view(
+    repository: &Repository,
+    title: &str,
+    overview: hosts::HostsOverview,
+    asked: Timestamp,
+) -> RepositoryView {
+    let view = RepositoryView::new(title, &overview.snapshots, 0, repository.machine_id().as_deref(), asked);
+    RepositoryView { members: overview.members, ..view }
 }
 
-/// Like [`look`], and caches the result for `status`.
-pub fn learn(context: &Context, repository: &Repository, title: &str) -> Result<(Seen, bool), Failure> {
+/// Like [`query_view`], and caches the result for `status`.
+pub fn update_view(
+    context: &Context,
+    repository: &Repository,
+    title: &str,
+) -> Result<(RepositoryView, bool), Failure> {
     let note_logs = |snapshots: &[Snapshot]| {
-        if let Err(failure) = logs::learn(context, (repository, title), Some(snapshots)) {
+        if let Err(failure) = wal::update_records(context, (repository, title), Some(snapshots)) {
             context.output.warning(&format!("the WAL of a database cannot be seen: {}", failure.message()));
         }
     };
-    let ((mut seen, has_loss), state) = (look_and(repository, title, note_logs)?, context.state_dir()?);
-    let is_large = |last: &Seen| last.snapshots > SMALL.0 || last.stored_bytes > SMALL.1;
-    let is_recent = |last: &Seen| (0..DAY_SECONDS).contains(&(seen.asked.seconds - last.sized.seconds));
-    match Seen::load(&state, title).filter(|last| is_large(last) && is_recent(last)) {
-        Some(last) => (seen.stored_bytes, seen.sized) = (last.stored_bytes, last.sized),
+    let ((mut view, has_loss), state) =
+        (query_view_with(repository, title, note_logs)?, context.state_dir()?);
+    let is_large =
+        |last: &RepositoryView| last.snapshots > LARGE_REPOSITORY.0 || last.stored_bytes > LARGE_REPOSITORY.1;
+    let is_recent =
+        |last: &RepositoryView| (0..DAY_SECONDS).contains(&(view.asked.seconds - last.sized.seconds));
+    match RepositoryView::load(&state, title).filter(|last| is_large(last) && is_recent(last)) {
+        Some(last) => (view.stored_bytes, view.sized) = (last.stored_bytes, last.sized),
         None => {
-            seen.stored_bytes =
+            view.stored_bytes =
                 repository.client().list(ObjectKind::Pack.prefix())?.iter().map(|pack| pack.size).sum()
         }
     }
@@ -402,24 +432,24 @@ pub fn learn(context: &Context, repository: &Repository, title: &str) -> Result<
     let typed = context.repository(None).ok().filter(|one| one.title() == title);
     let url = configured.or(typed).map_or_else(|| repository.client().location(), |choice| choice.url);
     let url = directory_of(&url).map_or(url, |path| absolute(&path).to_string_lossy().into_owned());
-    let mut mended = damage::load(repository).mended;
-    mended.merge(&wear::waiting(context, &url));
-    wear::note(context, title, &url, mended)?;
-    seen.source = Some(Source { id: repository.id(), url });
-    seen.save(&state)?;
-    rotation::note(context, (repository.client(), repository.config()), |disk| {
+    let mut repaired = damage::load(repository).mended;
+    repaired.merge(&repair_log::pending_repairs(context, &url));
+    repair_log::save(context, title, &url, repaired)?;
+    view.source = Some(ViewSource { id: repository.id(), url });
+    view.save(&state)?;
+    rotation::update_disk(context, (repository.client(), repository.config()), |disk| {
         disk.newest =
-            seen.series.iter().map(|one| (picture::title(&one.host, &one.job), one.newest)).collect();
+            view.series.iter().map(|one| (report::title(&one.host, &one.job), one.newest)).collect();
         // Other hosts write to the disk too, and a replacement machine has no local records of it.
         disk.backed_up =
-            disk.backed_up.max(disk.newest.values().filter(|time| **time <= seen.asked).max().copied());
+            disk.backed_up.max(disk.newest.values().filter(|time| **time <= view.asked).max().copied());
     });
-    Ok((seen, has_loss))
+    Ok((view, has_loss))
 }
 
 /// Like [`learn`], but only warns on failure. For use after a change that has already succeeded.
-pub fn learn_or_warn(context: &Context, repository: &Repository, title: &str) {
-    if let Err(failure) = learn(context, repository, title) {
+pub fn update_view_or_warn(context: &Context, repository: &Repository, title: &str) {
+    if let Err(failure) = update_view(context, repository, title) {
         context.output.warning(&format!("`lifeboat status` cannot show this: {}", failure.message()));
     }
 }

@@ -7,29 +7,29 @@ use config::database::DatabaseSettings;
 use config::model::{JobSettings, Settings};
 use context::Context;
 use context::exit::Failure;
-use engine::base::setbacks;
+use engine::base::warnings;
 use engine::store::directory_of;
 use engine::sys::file::{create_private_dir, read_json, write_json};
-use machine::coverage::Scope;
-use monitoring::health::picture::Problem;
+use machine::coverage::BackupScope;
+use monitoring::health::report::HealthProblem;
 use serde::{Deserialize, Serialize};
 
-use crate::inventory::cover::{DumpedServer, JobScope, Jobs};
-use crate::inventory::{Holder, list};
+use crate::inventory::coverage::{DumpedServer, JobScope, JobScopes};
+use crate::inventory::{DataSource, list};
 
 const FILE_NAME: &str = "inventory.json";
 const FILE_MAX_BYTES: u64 = 1 << 20;
 
 /// The titles of the inventory items that no job covers and that were already reported.
 #[derive(Default, PartialEq, Serialize, Deserialize)]
-pub struct Told {
+pub struct ReportedUncovered {
     /// Those that `setup` has shown.
     pub accepted: BTreeSet<String>,
     /// Those that `status` has reported since.
     pub named: BTreeSet<String>,
 }
 
-impl Told {
+impl ReportedUncovered {
     fn path(context: &Context) -> Result<PathBuf, Failure> {
         Ok(context.state_dir()?.join(FILE_NAME))
     }
@@ -48,7 +48,7 @@ impl Told {
 }
 
 /// What the jobs of `settings` save.
-pub fn jobs(settings: &Settings, context: &Context) -> Jobs {
+pub fn jobs(settings: &Settings, context: &Context) -> JobScopes {
     let scope = |(name, job): (&String, &JobSettings)| {
         let sources =
             job.sources.iter().flat_map(|source| [Some(source.clone()), source.canonicalize().ok()]);
@@ -57,16 +57,16 @@ pub fn jobs(settings: &Settings, context: &Context) -> Jobs {
         let rules = job.rules(&context.environment.home()).unwrap_or_default();
         JobScope {
             name: name.clone(),
-            files: Scope { sources, rules, spared: Vec::new() },
+            files: BackupScope { sources, rules, empty_mounts: Vec::new() },
             compose: job.compose.clone(),
-            is_still: job.pause == Some(true) || job.snapshot.is_some(),
+            is_quiesced: job.pause == Some(true) || job.snapshot.is_some(),
             dumps: job.database.iter().filter_map(server).collect(),
         }
     };
     let urls =
         settings.repository.values().flat_map(|one| one.replica.iter().map(|it| &it.url).chain([&one.url]));
     let stores = urls.filter_map(|url| directory_of(url)).map(|path| path.canonicalize().unwrap_or(path));
-    Jobs { jobs: settings.job.iter().map(scope).collect(), stores: stores.collect() }
+    JobScopes { jobs: settings.job.iter().map(scope).collect(), stores: stores.collect() }
 }
 
 pub fn server(database: &DatabaseSettings) -> Option<DumpedServer> {
@@ -76,34 +76,36 @@ pub fn server(database: &DatabaseSettings) -> Option<DumpedServer> {
 
 /// The problem that lists data that has appeared since `setup` and that no job covers. With `is_read`, a person sees
 /// the result, so the items are not reported again.
-pub fn news(context: &Context, is_read: bool) -> Option<Problem> {
+pub fn newly_uncovered(context: &Context, is_read: bool) -> Option<HealthProblem> {
     let settings = context.settings().ok()?;
     // The `setup` of earlier releases left no record, and did not report what it skipped.
-    let told = Told::read(context).or_else(|| context.is_made_by_setup().then(Told::default))?;
+    let reported = ReportedUncovered::read(context)
+        .or_else(|| context.is_made_by_setup().then(ReportedUncovered::default))?;
     let (jobs, inventory) = (jobs(settings, context), list(context.interrupt_flag()));
     let missing = jobs.missing(&inventory);
-    let is_new = |title: &String| !told.accepted.contains(title) && !told.named.contains(title);
+    let is_new = |title: &String| !reported.accepted.contains(title) && !reported.named.contains(title);
     let lines: Vec<&str> =
         missing.iter().filter(|(title, _)| is_new(title)).map(|(_, line)| line.as_str()).collect();
     if lines.is_empty() {
         return None;
     }
-    let is_proposed = |holder: &Holder| match holder {
-        Holder::Project(_) | Holder::Server(_) => true,
-        Holder::FileSystem(_) => jobs.jobs.iter().any(|job| job.files.is_whole()),
-        Holder::Device(_) | Holder::Volume { .. } | Holder::Container(_) => false,
+    let is_proposed = |holder: &DataSource| match holder {
+        DataSource::Project(_) | DataSource::Server(_) => true,
+        DataSource::FileSystem(_) => jobs.jobs.iter().any(|job| job.files.is_whole_machine()),
+        DataSource::Device(_) | DataSource::Volume { .. } | DataSource::Container(_) => false,
     };
-    let mut proposed = inventory.holders.iter().filter(|holder| is_proposed(holder)).map(Holder::title);
+    let mut proposed =
+        inventory.data_sources.iter().filter(|holder| is_proposed(holder)).map(DataSource::title);
     let setup_helps = proposed.any(|title| is_new(&title) && missing.iter().any(|(own, _)| *own == title));
     let command = if setup_helps { "lifeboat setup" } else { "lifeboat man scheduling" };
     if is_read {
-        let named = missing.iter().map(|(title, _)| title.clone()).chain(told.named).collect();
-        setbacks::note(
-            Told { named, ..told }
+        let named = missing.iter().map(|(title, _)| title.clone()).chain(reported.named).collect();
+        warnings::record(
+            ReportedUncovered { named, ..reported }
                 .write(context)
                 .map_err(|failure| std::io::Error::other(failure.message().to_owned())),
             "they will be named again",
         );
     }
-    Some(Problem::new("this machine", format!("no job covers {}", lines.join(", ")), command.into()))
+    Some(HealthProblem::new("this machine", format!("no job covers {}", lines.join(", ")), command.into()))
 }

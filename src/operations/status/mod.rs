@@ -2,11 +2,11 @@
 //! them.
 
 pub mod alarms;
+pub mod delete_protection;
 pub mod fleet;
-pub mod guard;
 pub mod health;
+pub mod host_rename;
+pub mod host_report;
 pub mod inventory;
-pub mod logs;
-pub mod renamed;
 pub mod rotation;
-pub mod stating;
+pub mod wal;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use context::exit::Failure;
 use context::opening::{self, Credentials};
 use context::published::SiteFiles;
-use context::scratch::Scratch;
+use context::scratch::ScratchDir;
 use context::{Context, RepositoryChoice};
 use context::{disks, rotation};
 use engine::base::error_kind::ErrorKind;
@@ -13,20 +13,20 @@ use engine::base::role::Role;
 use engine::base::time::Timestamp;
 use engine::repo::config::Config;
 use engine::repo::config::disk::DiskLabel;
-use engine::repo::init::refuse_used;
-use engine::repo::open::pin::Known;
-use engine::repo::open::stores::Expect;
+use engine::repo::disk_rotation::{DiskKeyCache, relabel};
+use engine::repo::init::ensure_unused;
+use engine::repo::open::pin::LocationPin;
+use engine::repo::open::stores::ExpectedContents;
 use engine::repo::open::{LocalPaths, Repository};
-use engine::repo::rotation::{CarriedKeys, relabel};
 use engine::store::client::Client;
 use engine::store::directory::DirectoryStore;
-use engine::store::replicas::status::SetState;
-use engine::store::{directory_of, place};
-use monitoring::health::rotation::STEM;
+use engine::store::replicas::status::ReplicaSetState;
+use engine::store::{directory_of, location};
+use monitoring::health::rotation::NAME_PREFIX;
 
 /// Fails if a disk used to be mounted at `url`, and none is: the jobs would succeed on the machine's own disk.
-pub fn expect_mounted(context: &Context, url: &str) -> Result<(), Failure> {
-    if directory_of(url).is_some_and(|dir| disks::is_away(context, &dir)) {
+pub fn ensure_mounted(context: &Context, url: &str) -> Result<(), Failure> {
+    if directory_of(url).is_some_and(|dir| disks::is_disk_unmounted(context, &dir)) {
         let failure = Failure::new(ErrorKind::NoRepository, format!("no disk is mounted for {url}"));
         return Err(failure.hint("mount the new disk where the others are mounted; nothing was changed"));
     }
@@ -34,9 +34,9 @@ pub fn expect_mounted(context: &Context, url: &str) -> Result<(), Failure> {
 }
 
 /// This machine's saved keys for the repository that is pinned at the location of `choice`.
-pub fn carried(context: &Context, choice: &RepositoryChoice) -> Result<CarriedKeys, Failure> {
-    let known = Known::of(&context.state_dir()?, &place::parse(&choice.url)?.location());
-    let (carried, pinned) = (CarriedKeys::load(&known), choice.fingerprint.clone().or(known.pinned()?));
+pub fn load_saved_keys(context: &Context, choice: &RepositoryChoice) -> Result<DiskKeyCache, Failure> {
+    let known = LocationPin::of(&context.state_dir()?, &location::parse(&choice.url)?.location());
+    let (carried, pinned) = (DiskKeyCache::load(&known), choice.fingerprint.clone().or(known.pinned()?));
     match carried.config().zip(pinned) {
         Some((config, pinned)) if config.fingerprint().check_pinned(&pinned, "").is_ok() => Ok(carried),
         _ => Err(Failure::new(ErrorKind::NoRepository, format!("this machine has not kept the keys of {}", choice.title()))
@@ -51,18 +51,18 @@ pub fn add_empty(
     choice: &RepositoryChoice,
     name: Option<&String>,
 ) -> Result<Repository, Failure> {
-    expect_mounted(context, &choice.url)?;
-    let (carried, scratch) = (carried(context, choice)?, Scratch::create(None, "keys", context)?);
+    ensure_mounted(context, &choice.url)?;
+    let (carried, scratch) = (load_saved_keys(context, choice)?, ScratchDir::create(None, "keys", context)?);
     let keys = Client::new(Arc::new(DirectoryStore::create(scratch.path.join("keys"))?))?;
-    carried.unfold(&keys)?;
+    carried.write_to_scratch(&keys)?;
     let (config, paths) = (Config::load(&keys)?, context.local_paths()?);
     let apart = LocalPaths { state: scratch.path.join("state"), ..paths.clone() };
     let model = opening::open_with(keys, config, &Credentials::of(choice)?, Role::Restorer, None, apart)?;
-    model.keyring().need(Role::Restorer, "adding a disk")?;
-    let client = opening::store(context, choice, Expect::Nothing)?;
-    refuse_used(&client)?;
-    carried.start_disk(&client, (model.config(), model.keyring()), &label(context, &client, name))?;
-    reopen(context, choice, &model.over(client))
+    model.keyring().require_role(Role::Restorer, "adding a disk")?;
+    let client = opening::store(context, choice, ExpectedContents::Nothing)?;
+    ensure_unused(&client)?;
+    carried.init_disk(&client, (model.config(), model.keyring()), &label(context, &client, name))?;
+    reopen(context, choice, &model.with_client(client))
 }
 
 /// Relabels the cloned disk that holds `repository`, so that it counts as a separate disk.
@@ -79,7 +79,7 @@ pub fn add_copy(
 
 fn label(context: &Context, client: &Client, name: Option<&String>) -> DiskLabel {
     DiskLabel::new(
-        name.cloned().unwrap_or_else(|| rotation::load(context, &client.location()).free_name(STEM)),
+        name.cloned().unwrap_or_else(|| rotation::load(context, &client.location()).free_name(NAME_PREFIX)),
     )
 }
 
@@ -93,17 +93,21 @@ fn reopen(context: &Context, choice: &RepositoryChoice, before: &Repository) -> 
         choice.fingerprint.as_deref(),
         paths,
     )?;
-    equip(context, choice, &repository)?;
+    sync_keys_and_config(context, choice, &repository)?;
     Ok(repository)
 }
 
 /// Writes to a rotating disk what a kit needs besides the snapshots: the keys, and this machine's configuration.
-pub fn equip(context: &Context, choice: &RepositoryChoice, repository: &Repository) -> Result<(), Failure> {
+pub fn sync_keys_and_config(
+    context: &Context,
+    choice: &RepositoryChoice,
+    repository: &Repository,
+) -> Result<(), Failure> {
     disks::remember(context, choice);
     let (disk, carried) =
         ((repository.client(), repository.config()), rotation::carry_keys(context, repository));
     // A single disk is always up to date.
-    let [_, .., here] = &rotation::note(context, disk, |_| ()).disks[..] else { return Ok(()) };
+    let [_, .., here] = &rotation::update_disk(context, disk, |_| ()).disks[..] else { return Ok(()) };
     carried?;
     let path = config::locate(context.global.config.as_deref(), &context.environment);
     if let Some(path) =
@@ -113,7 +117,7 @@ pub fn equip(context: &Context, choice: &RepositoryChoice, repository: &Reposito
         let digest = Some(files.digest(&choice.title()));
         if here.published != digest {
             files.publish(&repository.with_newest_keys()?)?;
-            rotation::note(context, disk, |disk| disk.published.clone_from(&digest));
+            rotation::update_disk(context, disk, |disk| disk.published.clone_from(&digest));
         }
     }
     Ok(())
@@ -121,24 +125,24 @@ pub fn equip(context: &Context, choice: &RepositoryChoice, repository: &Reposito
 
 /// Records that the connected disks have received a backup or a copy. `complete` has the `HOST/JOB` of a snapshot that
 /// lacks no source, and its time. Returns false if a disk and the kit may not be enough to restore.
-pub fn written(
+pub fn record_write(
     context: &Context,
     (choice, repository): (&RepositoryChoice, &Repository),
-    replicas: Option<&SetState>,
+    replicas: Option<&ReplicaSetState>,
     complete: Option<(String, Timestamp)>,
 ) -> bool {
     let disk = (repository.client(), repository.config());
-    let is_whole = |name: &str| {
+    let is_complete = |name: &str| {
         replicas.iter().flat_map(|set| &set.replicas).any(|one| one.name == name && one.state == "ok")
     };
-    let damaged = rotation::note_replicas(context, disk, is_whole);
+    let damaged = rotation::record_replicas(context, disk, is_complete);
     for one in &damaged {
         context.output.warning(&format!(
             "the last check of {} found damage; run `lifeboat repair` before you unplug it",
             one.name
         ));
     }
-    rotation::note(context, disk, |disk| {
+    rotation::update_disk(context, disk, |disk| {
         disk.backed_up = Some(context.clock.now());
         disk.newest.extend(complete.clone());
     });
@@ -147,5 +151,5 @@ pub fn written(
             .output
             .warning(&format!("this disk may lack the newest keys or configuration: {}", failure.message()));
     };
-    equip(context, choice, repository).map_err(warn).is_ok() && damaged.is_empty()
+    sync_keys_and_config(context, choice, repository).map_err(warn).is_ok() && damaged.is_empty()
 }

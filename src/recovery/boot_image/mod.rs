@@ -14,16 +14,16 @@ use std::path::{Path, PathBuf};
 
 use engine::base::error_kind::ErrorKind;
 use engine::base::monitor::Interrupt;
-use engine::sys::command::{Input, Invocation};
+use engine::sys::command::{ChildInput, Invocation};
 use engine::sys::error::SysError;
 use engine::sys::process;
 use machine::programs::{PATH, find_program};
 
-use crate::boot_image::overlay::Overlay;
+use crate::boot_image::overlay::InitrdOverlay;
 use crate::plan::packages::install_command;
 
 /// Where a machine keeps the system of its bootable kit. Backups include it, so any machine can drill with it.
-pub const KEPT: &str = "/var/lib/lifeboat-rescue";
+pub const RESCUE_SYSTEM_DIR: &str = "/var/lib/lifeboat-rescue";
 pub const KERNEL: &str = "kernel";
 pub const INITRD: &str = "initrd";
 /// Where an ISO 9660 image has its label.
@@ -31,11 +31,11 @@ const LABEL: (u64, [u8; 8]) = (0x8028, *b"LIFEBOAT");
 const INSTALLERS: [&str; 2] = ["/usr/lib/dracut/dracut-install", "/usr/share/initramfs-tools/hook-functions"];
 
 #[derive(Debug, thiserror::Error)]
-pub enum MediumError {
+pub enum BootImageError {
     #[error("this machine cannot make a rescue system: {0}")]
-    Unfit(&'static str),
+    Unsupported(&'static str),
     #[error("the rescue system needs {}; run: {}", .0.join(", "), install_command(.0).unwrap_or_default())]
-    Uninstalled(Vec<String>),
+    MissingPrograms(Vec<String>),
     #[error("cannot make the rescue system: {0}")]
     Failed(String),
     #[error("interrupted")]
@@ -44,28 +44,28 @@ pub enum MediumError {
     Sys(#[from] SysError),
 }
 
-impl MediumError {
+impl BootImageError {
     pub fn kind(&self) -> ErrorKind {
         match self {
-            Self::Unfit(_) => ErrorKind::Usage,
+            Self::Unsupported(_) => ErrorKind::Usage,
             Self::Interrupted => ErrorKind::Interrupted,
-            Self::Uninstalled(_) | Self::Failed(_) | Self::Sys(_) => ErrorKind::Failed,
+            Self::MissingPrograms(_) | Self::Failed(_) | Self::Sys(_) => ErrorKind::Failed,
         }
     }
 }
 
 /// Builds a rescue system from this machine's kernel and tools.
-pub struct Maker {
+pub struct RescueSystemBuilder {
     pub release: String,
     kernel: PathBuf,
     installer: &'static str,
 }
 
-impl Maker {
+impl RescueSystemBuilder {
     /// Takes the running kernel, or the newest if an upgrade has removed that. Fails unless `programs` are installed.
-    pub fn find(programs: &[String]) -> Result<Self, MediumError> {
+    pub fn find(programs: &[String]) -> Result<Self, BootImageError> {
         if !cfg!(target_arch = "x86_64") || !process::is_root() {
-            return Err(MediumError::Unfit("that needs root, and an x86-64 processor"));
+            return Err(BootImageError::Unsupported("that needs root, and an x86-64 processor"));
         }
         let running = std::fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default();
         let installed =
@@ -78,8 +78,9 @@ impl Maker {
                     .find_map(|path| Some((path.metadata().ok()?.modified().ok()?, path)))?;
                 Some((release == running.trim(), time, release, kernel))
             });
-        let (.., release, kernel) =
-            installed.max().ok_or(MediumError::Unfit("it has no kernel of its own, as in a container"))?;
+        let (.., release, kernel) = installed
+            .max()
+            .ok_or(BootImageError::Unsupported("it has no kernel of its own, as in a container"))?;
         let installer = INSTALLERS.into_iter().find(|path| Path::new(path).exists());
         let always = ["cpio", "ip", "sfdisk", "wipefs", "partx"]
             .into_iter()
@@ -89,12 +90,12 @@ impl Maker {
             .chain(installer.is_none().then_some("dracut"));
         match (installer, Vec::from_iter(lacking.map(str::to_owned))) {
             (Some(installer), lacking) if lacking.is_empty() => Ok(Self { release, kernel, installer }),
-            (_, lacking) => Err(MediumError::Uninstalled(lacking)),
+            (_, lacking) => Err(BootImageError::MissingPrograms(lacking)),
         }
     }
 
     /// Writes `KERNEL` and `INITRD` into the directory `place`.
-    pub fn make(&self, place: &Path, interrupt: &Interrupt) -> Result<(), MediumError> {
+    pub fn build(&self, place: &Path, interrupt: &Interrupt) -> Result<(), BootImageError> {
         let script = Invocation::shell(include_str!("system.sh"))
             .variable("version", &self.release)
             .variable("kernel", &self.kernel)
@@ -108,13 +109,13 @@ impl Maker {
 /// Makes `image` of the system in `place`, with `overlay`. Returns a sentence for each kind of firmware that cannot start it.
 pub fn write_image(
     place: &Path,
-    overlay: &Overlay,
+    overlay: &InitrdOverlay,
     image: &Path,
     interrupt: &Interrupt,
-) -> Result<Vec<String>, MediumError> {
+) -> Result<Vec<String>, BootImageError> {
     overlay.append(&place.join(INITRD), &place.join("whole"))?;
-    let said = run(Invocation::shell(include_str!("image.sh")).variable("image", image), place, interrupt)?;
-    Ok(said.lines().map(str::to_owned).collect())
+    let output = run(Invocation::shell(include_str!("image.sh")).variable("image", image), place, interrupt)?;
+    Ok(output.lines().map(str::to_owned).collect())
 }
 
 /// Whether the file or disk at `path` contains a boot image made by `write_image`.
@@ -123,12 +124,12 @@ pub fn is_image(path: &Path) -> bool {
     File::open(path).is_ok_and(|file| file.read_exact_at(&mut label, LABEL.0).is_ok()) && label == LABEL.1
 }
 
-fn run(script: Invocation, place: &Path, interrupt: &Interrupt) -> Result<String, MediumError> {
+fn run(script: Invocation, place: &Path, interrupt: &Interrupt) -> Result<String, BootImageError> {
     let mut script = script.without_secrets().variable("PATH", PATH).variable("LC_ALL", "C");
     script.environment.directory = Some(place.to_owned());
-    match script.run(Input::Nothing, Some(interrupt))? {
-        _ if interrupt.is_set() => Err(MediumError::Interrupted),
+    match script.run(ChildInput::Nothing, Some(interrupt))? {
+        _ if interrupt.is_set() => Err(BootImageError::Interrupted),
         finished if finished.is_success() => Ok(finished.text()),
-        finished => Err(MediumError::Failed(format!("its script {}", finished.describe()))),
+        finished => Err(BootImageError::Failed(format!("its script {}", finished.describe()))),
     }
 }

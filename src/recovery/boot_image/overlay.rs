@@ -13,9 +13,9 @@ use zeroize::Zeroizing;
 const ALIGN_BYTES: usize = 4;
 
 #[derive(Default)]
-pub struct Overlay(Zeroizing<Vec<u8>>);
+pub struct InitrdOverlay(Zeroizing<Vec<u8>>);
 
-impl Overlay {
+impl InitrdOverlay {
     pub fn directory(&mut self, path: &str) {
         self.add(path, 0o040_700, b"");
     }

@@ -1,96 +1,100 @@
 //! The requirements of standards that a drill is evidence for. One is claimed only if the drill has met it.
 
-use crate::drill::record::Drill;
-use crate::rescue::record::{Rehearsal, Verdict};
+use crate::drill::record::RecoveryRecord;
+use crate::rescue::record::{JobRecovery, RecoveryVerdict};
 
 /// A condition that a drill must meet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Condition {
+enum ControlCondition {
     Restored,
-    Whole,
-    Elsewhere,
+    NotSampled,
+    OnOtherMachine,
     HasObjectives,
     InTime,
 }
 
-pub struct Control {
+pub struct ComplianceControl {
     pub name: &'static str,
-    pub asks: &'static str,
+    pub requirement: &'static str,
     /// The parts of the report that show it.
-    pub see: &'static str,
-    needs: &'static [Condition],
+    pub report_sections: &'static str,
+    needs: &'static [ControlCondition],
 }
 
-pub const CONTROLS: [Control; 4] = [
-    Control {
+pub const CONTROLS: [ComplianceControl; 4] = [
+    ComplianceControl {
         name: "SOC 2 A1.3",
-        asks: "recovery procedures are tested, and backups are complete and whole",
-        see: "What was recovered; Not compared; Findings",
-        needs: &[Condition::Restored, Condition::Whole],
+        requirement: "recovery procedures are tested, and backups are complete and whole",
+        report_sections: "What was recovered; Not compared; Findings",
+        needs: &[ControlCondition::Restored, ControlCondition::NotSampled],
     },
-    Control {
+    ComplianceControl {
         name: "ISO 22301 8.5",
-        asks: "an exercise ends in a report, with recommendations and actions",
-        see: "Who and when; Findings with owner and date",
+        requirement: "an exercise ends in a report, with recommendations and actions",
+        report_sections: "Who and when; Findings with owner and date",
         needs: &[],
     },
-    Control {
+    ComplianceControl {
         name: "NIST SP 800-34 3.5",
-        asks: "recovery from backup media on another platform is tested, and deficiencies are recorded",
-        see: "Who and when; What was recovered; Findings",
-        needs: &[Condition::Restored, Condition::Elsewhere],
+        requirement: "recovery from backup media on another platform is tested, and deficiencies are recorded",
+        report_sections: "Who and when; What was recovered; Findings",
+        needs: &[ControlCondition::Restored, ControlCondition::OnOtherMachine],
     },
-    Control {
+    ComplianceControl {
         name: "DORA Art. 12",
-        asks: "restoration is tested apart from the source system, against RTO and RPO, with checks of integrity",
-        see: "Times; What was recovered",
+        requirement: "restoration is tested apart from the source system, against RTO and RPO, with checks of integrity",
+        report_sections: "Times; What was recovered",
         needs: &[
-            Condition::Restored,
-            Condition::Whole,
-            Condition::Elsewhere,
-            Condition::HasObjectives,
-            Condition::InTime,
+            ControlCondition::Restored,
+            ControlCondition::NotSampled,
+            ControlCondition::OnOtherMachine,
+            ControlCondition::HasObjectives,
+            ControlCondition::InTime,
         ],
     },
 ];
 
-impl Condition {
-    fn holds(self, one: &Rehearsal, drill: &Drill) -> bool {
+impl ControlCondition {
+    fn holds(self, one: &JobRecovery, drill: &RecoveryRecord) -> bool {
         match self {
-            Condition::Restored => one.verdict() < Verdict::Partial,
-            Condition::Whole => !one.is_sample,
-            Condition::Elsewhere => drill.elsewhere.contains(&one.name),
-            Condition::HasObjectives => one.rpo_wanted_seconds.is_some() && one.rto_wanted_seconds.is_some(),
-            Condition::InTime => one.findings.iter().all(|found| found.verdict != Verdict::ObjectiveMissed),
+            ControlCondition::Restored => one.verdict() < RecoveryVerdict::Partial,
+            ControlCondition::NotSampled => !one.is_sample,
+            ControlCondition::OnOtherMachine => drill.elsewhere.contains(&one.name),
+            ControlCondition::HasObjectives => {
+                one.rpo_wanted_seconds.is_some() && one.rto_wanted_seconds.is_some()
+            }
+            ControlCondition::InTime => {
+                one.findings.iter().all(|found| found.verdict != RecoveryVerdict::ObjectiveMissed)
+            }
         }
     }
 
-    fn denial(self) -> &'static str {
+    fn unmet_reason(self) -> &'static str {
         match self {
-            Condition::Restored => "not everything was restored",
-            Condition::Whole => "only a sample was restored",
-            Condition::Elsewhere => {
+            ControlCondition::Restored => "not everything was restored",
+            ControlCondition::NotSampled => "only a sample was restored",
+            ControlCondition::OnOtherMachine => {
                 "the drill is not known to have run on a different machine than the backup"
             }
-            Condition::HasObjectives => "`rpo` and `rto` are not both set",
-            Condition::InTime => "an objective was missed",
+            ControlCondition::HasObjectives => "`rpo` and `rto` are not both set",
+            ControlCondition::InTime => "an objective was missed",
         }
     }
 }
 
-impl Control {
+impl ComplianceControl {
     /// Why `drill` is no evidence for this control; empty if it is.
-    pub fn unmet(&self, drill: &Drill) -> Vec<String> {
+    pub fn unmet(&self, drill: &RecoveryRecord) -> Vec<String> {
         let all = drill.rehearsals.len();
-        let why = |condition: &Condition| match drill
+        let why = |condition: &ControlCondition| match drill
             .rehearsals
             .iter()
             .filter(|one| !condition.holds(one, drill))
             .count()
         {
-            short if short == all => Some(condition.denial().to_owned()),
+            short if short == all => Some(condition.unmet_reason().to_owned()),
             0 => None,
-            short => Some(format!("{} ({short} of {all} jobs)", condition.denial())),
+            short => Some(format!("{} ({short} of {all} jobs)", condition.unmet_reason())),
         };
         self.needs.iter().filter_map(why).collect()
     }

@@ -6,14 +6,14 @@ use std::time::Duration;
 use engine::base::time::Timestamp;
 use engine::text::format;
 
-use crate::drill::record::Drill;
-use crate::rescue::record::{Rehearsal, Verdict};
+use crate::drill::record::RecoveryRecord;
+use crate::rescue::record::{JobRecovery, RecoveryVerdict};
 
 /// How long a drill is valid by default: a quarter of a year.
-pub const EVERY: Duration = Duration::from_secs(90 * 86_400);
+pub const DEFAULT_INTERVAL: Duration = Duration::from_secs(90 * 86_400);
 
 /// The current circumstances, with which a drill is compared.
-pub struct Circumstances<'a> {
+pub struct DrillConditions<'a> {
     pub time: Timestamp,
     pub every: Duration,
     /// The version of lifeboat.
@@ -24,11 +24,11 @@ pub struct Circumstances<'a> {
 }
 
 /// Why a new drill is due; `None` while this one is valid.
-pub fn due(drill: &Drill, rehearsal: &Rehearsal, now: &Circumstances<'_>) -> Option<String> {
+pub fn due(drill: &RecoveryRecord, recovery: &JobRecovery, now: &DrillConditions<'_>) -> Option<String> {
     let age = now.time.seconds.saturating_sub(drill.finished.seconds).max(0) as u64;
-    if matches!(rehearsal.verdict(), Verdict::Damage | Verdict::Partial) {
+    if matches!(recovery.verdict(), RecoveryVerdict::Damage | RecoveryVerdict::Partial) {
         Some("it did not pass".into())
-    } else if now.plan.is_some_and(|plan| plan != rehearsal.plan) {
+    } else if now.plan.is_some_and(|plan| plan != recovery.plan) {
         Some("what is backed up has changed".into())
     } else if drill.tool != now.tool {
         Some(format!("it ran with lifeboat {}", drill.tool))
@@ -41,10 +41,10 @@ pub fn due(drill: &Drill, rehearsal: &Rehearsal, now: &Circumstances<'_>) -> Opt
     }
 }
 
-pub fn last<'a>(drills: &'a [Drill], name: &str) -> Option<(&'a Drill, &'a Rehearsal)> {
+pub fn last<'a>(drills: &'a [RecoveryRecord], name: &str) -> Option<(&'a RecoveryRecord, &'a JobRecovery)> {
     drills.iter().rev().find_map(|drill| {
-        let rehearsal = drill.rehearsals.iter().find(|rehearsal| rehearsal.name == name)?;
-        Some((drill, rehearsal))
+        let recovery = drill.rehearsals.iter().find(|recovery| recovery.name == name)?;
+        Some((drill, recovery))
     })
 }
 
@@ -55,23 +55,28 @@ mod tests {
 
     #[test]
     fn time_the_tool_the_system_the_job_and_a_failure_make_a_new_drill_due() {
-        let drill = drill(vec![Rehearsal { plan: "p".into(), ..Rehearsal::default() }]);
-        let mut rehearsal = Rehearsal { plan: "p".into(), ..Rehearsal::default() };
+        let drill = drill(vec![JobRecovery { plan: "p".into(), ..JobRecovery::default() }]);
+        let mut recovery = JobRecovery { plan: "p".into(), ..JobRecovery::default() };
         let time = Timestamp { seconds: drill.finished.seconds + 10, nanos: 0 };
-        let now =
-            |time, tool, system, plan| Circumstances { time, every: EVERY, tool, system, plan: Some(plan) };
-        let late = Timestamp { seconds: time.seconds + EVERY.as_secs() as i64, nanos: 0 };
-        assert_eq!(due(&drill, &rehearsal, &now(time, "", "", "p")), None);
+        let now = |time, tool, system, plan| DrillConditions {
+            time,
+            every: DEFAULT_INTERVAL,
+            tool,
+            system,
+            plan: Some(plan),
+        };
+        let late = Timestamp { seconds: time.seconds + DEFAULT_INTERVAL.as_secs() as i64, nanos: 0 };
+        assert_eq!(due(&drill, &recovery, &now(time, "", "", "p")), None);
         for (now, why) in [
             (now(time, "2", "", "p"), "it ran with lifeboat"),
             (now(time, "", "other", "p"), "it ran on"),
             (now(time, "", "", "q"), "has changed"),
             (now(late, "", "", "p"), "90 d 00 h old"),
         ] {
-            let said = due(&drill, &rehearsal, &now).unwrap();
+            let said = due(&drill, &recovery, &now).unwrap();
             assert!(said.contains(why), "{said}");
         }
-        rehearsal.find(Verdict::Damage, "files", "/a", "it is missing");
-        assert!(due(&drill, &rehearsal, &now(time, "", "", "p")).is_some());
+        recovery.report(RecoveryVerdict::Damage, "files", "/a", "it is missing");
+        assert!(due(&drill, &recovery, &now(time, "", "", "p")).is_some());
     }
 }

@@ -4,17 +4,17 @@ use engine::base::error_kind::ErrorKind;
 use engine::browse::error::BrowseError;
 use engine::store::error::StoreError;
 use engine::sys::error::SysError;
-use engine::sys::lock::LockError;
+use engine::sys::lock::FileLockError;
 
 use crate::plan::error::PlanError;
-use crate::plan::forecast::Space;
+use crate::plan::forecast::SpaceRequirement;
 use crate::rescue::error::RescueError;
 
 #[derive(Debug, thiserror::Error)]
 pub enum DrillError {
     /// Another drill on this machine uses the sandbox's directory.
     #[error("another drill is running on this machine")]
-    Busy(#[source] LockError),
+    Busy(#[source] FileLockError),
     #[error(transparent)]
     Rescue(#[from] RescueError),
     #[error(transparent)]
@@ -26,14 +26,14 @@ pub enum DrillError {
     #[error("cannot read a snapshot's record again")]
     Store(#[source] StoreError),
     #[error("there is no room for {name}: {}", space.describe())]
-    Room { name: String, space: Space },
+    NoSpace { name: String, space: SpaceRequirement },
     /// A file is not the signed record of a drill.
     #[error("{name} is not valid evidence: {why}")]
     Forged { name: String, why: String },
     #[error("cannot encode the record of the drill")]
     Encode(#[source] serde_json::Error),
     #[error("{0}")]
-    Unfit(String),
+    Infeasible(String),
 }
 
 impl DrillError {
@@ -45,9 +45,9 @@ impl DrillError {
             DrillError::Plan(error) => error.kind(),
             DrillError::Browse(error) => error.kind(),
             DrillError::Store(error) => error.kind(),
-            DrillError::Room { .. } | DrillError::Encode(_) => ErrorKind::Failed,
+            DrillError::NoSpace { .. } | DrillError::Encode(_) => ErrorKind::Failed,
             DrillError::Forged { .. } => ErrorKind::Damage,
-            DrillError::Unfit(_) => ErrorKind::Usage,
+            DrillError::Infeasible(_) => ErrorKind::Usage,
         }
     }
 }

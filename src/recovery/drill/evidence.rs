@@ -12,21 +12,23 @@ use engine::base::ids::SnapshotId;
 use engine::base::limits;
 use engine::crypto::digest::sha256;
 use engine::crypto::sign::PublicKey;
-use engine::repo::config::{Fingerprint, PublicHalves};
+use engine::repo::config::{Fingerprint, PublicParams};
 use engine::repo::keys::certificate::{Certificate, SignedCertificate};
 use engine::repo::layout::host_for_key;
-use engine::repo::objects::evidence::{Audience, EVIDENCE_PREFIX, EvidenceError, New, key, put};
+use engine::repo::objects::evidence::{
+    EVIDENCE_PREFIX, EvidenceAudience, EvidenceError, NewEvidence, key, put,
+};
 use engine::repo::open::Repository;
 use engine::repo::snapshot::{decode, object_key, snapshot_key};
 use engine::store::error::StoreError;
-use engine::store::key::Key;
-use engine::store::refetch::{Unread, get_verified};
+use engine::store::key::ObjectKey;
+use engine::store::refetch::{VerifiedReadError, get_verified};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use crate::drill::error::DrillError;
-use crate::drill::record::Drill;
-use crate::rescue::record::Verdict;
+use crate::drill::record::RecoveryRecord;
+use crate::rescue::record::RecoveryVerdict;
 
 const PAYLOAD_TYPE: &str = "application/vnd.in-toto+json";
 const PREDICATE_TYPE: &str = "https://in-toto.io/attestation/test-result/v0.1";
@@ -38,15 +40,15 @@ const KEY_PREFIX: [u8; 12] = [0x30, 0x2a, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x
 /// A DSSE envelope.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Envelope {
+pub struct DsseEnvelope {
     pub payload_type: String,
     /// Base64 of the statement.
     pub payload: String,
-    pub signatures: Vec<Signature>,
+    pub signatures: Vec<DsseSignature>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Signature {
+pub struct DsseSignature {
     /// The public key, in hexadecimal.
     pub keyid: String,
     pub sig: String,
@@ -55,31 +57,31 @@ pub struct Signature {
 /// The parts of a statement that Lifeboat reads back.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Statement {
+struct InTotoStatement {
     predicate_type: String,
-    predicate: Predicate,
+    predicate: DrillPredicate,
 }
 
 #[derive(Deserialize)]
-struct Predicate {
-    drill: Drill,
-    signer: Signer,
+struct DrillPredicate {
+    drill: RecoveryRecord,
+    signer: SignerIdentity,
 }
 
 /// Everything needed to verify the signature without access to the repository.
 #[derive(Serialize, Deserialize)]
-struct Signer {
+struct SignerIdentity {
     /// The public key in PEM format, for OpenSSL.
     public_key: String,
     certificate: SignedCertificate,
     /// The public part of the repository's `config`, from which its fingerprint is computed.
-    repository: PublicHalves,
+    repository: PublicParams,
 }
 
 /// A record with a valid signature.
 #[derive(Clone, Debug)]
-pub struct Read {
-    pub drill: Drill,
+pub struct VerifiedDrill {
+    pub drill: RecoveryRecord,
     pub signer: Certificate,
     pub fingerprint: Fingerprint,
 }
@@ -91,13 +93,13 @@ fn record_digest(repository: &Repository, host: &str, id: &SnapshotId) -> Result
         Err(_) => Err(sha256(object)),
     };
     match get_verified(repository.client(), &object_key(host, id)?, limits::SNAPSHOT_MAX_BYTES, digest) {
-        Ok(digest) | Err(Unread::Damaged(digest)) => Ok(digest),
-        Err(Unread::Store(error)) => Err(error),
+        Ok(digest) | Err(VerifiedReadError::Damaged(digest)) => Ok(digest),
+        Err(VerifiedReadError::Store(error)) => Err(error),
     }
 }
 
 /// Signs `drill` with the key of the slot that opened `repository`.
-pub fn sign(repository: &Repository, drill: &Drill) -> Result<Envelope, DrillError> {
+pub fn sign(repository: &Repository, drill: &RecoveryRecord) -> Result<DsseEnvelope, DrillError> {
     let keyring = repository.keyring();
     let signing = keyring.signing_key();
     let mut subject = Vec::new();
@@ -106,12 +108,13 @@ pub fn sign(repository: &Repository, drill: &Drill) -> Result<Envelope, DrillErr
         let digest = record_digest(repository, &tested.host, &tested.id).map_err(DrillError::Store)?;
         subject.push(json!({"name": name, "digest": {"sha256": digest}}));
     }
-    let tests = |wanted: &[Verdict]| -> Vec<String> {
-        let judged = drill.rehearsals.iter().flat_map(|one| one.judged().map(move |test| (&one.name, test)));
+    let tests = |wanted: &[RecoveryVerdict]| -> Vec<String> {
+        let judged =
+            drill.rehearsals.iter().flat_map(|one| one.check_verdicts().map(move |test| (&one.name, test)));
         let meant = judged.filter(|(_, (_, verdict))| wanted.contains(verdict));
         meant.map(|(name, (check, _))| format!("{name}: {check}")).collect()
     };
-    let signer = Signer {
+    let signer = SignerIdentity {
         public_key: pem(&signing.public()),
         certificate: keyring.certificate().clone(),
         repository: repository.config().public.clone(),
@@ -122,24 +125,27 @@ pub fn sign(repository: &Repository, drill: &Drill) -> Result<Envelope, DrillErr
         "predicateType": PREDICATE_TYPE,
         "predicate": {
             "result": match drill.result {
-                Verdict::Passed => "PASSED",
-                Verdict::Partial => "WARNED",
-                Verdict::ObjectiveMissed | Verdict::Damage => "FAILED",
+                RecoveryVerdict::Passed => "PASSED",
+                RecoveryVerdict::Partial => "WARNED",
+                RecoveryVerdict::ObjectiveMissed | RecoveryVerdict::Damage => "FAILED",
             },
             "configuration": [{"name": "lifeboat", "uri": format!("pkg:cargo/lifeboat@{}", drill.tool)}],
-            "passedTests": tests(&[Verdict::Passed]),
-            "warnedTests": tests(&[Verdict::Partial]),
-            "failedTests": tests(&[Verdict::ObjectiveMissed, Verdict::Damage]),
+            "passedTests": tests(&[RecoveryVerdict::Passed]),
+            "warnedTests": tests(&[RecoveryVerdict::Partial]),
+            "failedTests": tests(&[RecoveryVerdict::ObjectiveMissed, RecoveryVerdict::Damage]),
             "drill": drill,
             "signer": signer,
         },
     });
     let payload = serde_json::to_vec(&statement).map_err(DrillError::Encode)?;
     let signature = signing.sign_envelope(PAYLOAD_TYPE, &payload);
-    Ok(Envelope {
+    Ok(DsseEnvelope {
         payload_type: PAYLOAD_TYPE.into(),
         payload: BASE64.encode(&payload),
-        signatures: vec![Signature { keyid: signing.public().to_string(), sig: BASE64.encode(signature) }],
+        signatures: vec![DsseSignature {
+            keyid: signing.public().to_string(),
+            sig: BASE64.encode(signature),
+        }],
     })
 }
 
@@ -149,17 +155,17 @@ fn pem(key: &PublicKey) -> String {
 }
 
 /// Parses an evidence file, and verifies its signature and the signer's certificate.
-pub fn read(bytes: &[u8], name: &str) -> Result<Read, DrillError> {
+pub fn read(bytes: &[u8], name: &str) -> Result<VerifiedDrill, DrillError> {
     let forged = |why: &str| DrillError::Forged { name: name.to_owned(), why: why.to_owned() };
-    let envelope: Envelope =
+    let envelope: DsseEnvelope =
         serde_json::from_slice(bytes).map_err(|_| forged("it is not a DSSE envelope"))?;
     let payload = BASE64.decode(&envelope.payload).map_err(|_| forged("its payload is not valid base64"))?;
-    let statement: Statement =
+    let statement: InTotoStatement =
         serde_json::from_slice(&payload).map_err(|_| forged("it does not contain a drill's record"))?;
     if envelope.payload_type != PAYLOAD_TYPE || statement.predicate_type != PREDICATE_TYPE {
         return Err(forged("it does not describe a drill"));
     }
-    let Predicate { drill, signer, .. } = statement.predicate;
+    let DrillPredicate { drill, signer, .. } = statement.predicate;
     let root = &signer.repository.signer;
     let certificate =
         signer.certificate.verify(root, signer.repository.id).map_err(|error| forged(&error.to_string()))?;
@@ -170,15 +176,20 @@ pub fn read(bytes: &[u8], name: &str) -> Result<Read, DrillError> {
     if !is_signed {
         return Err(forged("its signature is not valid: it was altered"));
     }
-    Ok(Read { drill, signer: certificate, fingerprint: signer.repository.fingerprint() })
+    Ok(VerifiedDrill { drill, signer: certificate, fingerprint: signer.repository.fingerprint() })
 }
 
 /// Stores the envelope in the repository, so that it survives the loss of this machine; returns its location.
-pub fn publish(repository: &Repository, drill: &Drill, envelope: &Envelope) -> Result<Key, EvidenceError> {
+pub fn publish(
+    repository: &Repository,
+    drill: &RecoveryRecord,
+    envelope: &DsseEnvelope,
+) -> Result<ObjectKey, EvidenceError> {
     let keyring = repository.keyring();
     let host = keyring.host_or(&drill.host);
     let key = key(EVIDENCE_PREFIX, &[KIND, &host, &drill.id])?;
-    let new = New { key: &key, audience: Audience::Keepers, host: &host, time: drill.finished };
+    let new =
+        NewEvidence { key: &key, audience: EvidenceAudience::Maintainers, host: &host, time: drill.finished };
     put(repository.client(), keyring, &new, envelope)?;
     Ok(key)
 }

@@ -3,7 +3,7 @@
 use engine::base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::rescue::record::{Rehearsal, Verdict};
+use crate::rescue::record::{JobRecovery, RecoveryVerdict};
 
 pub const SCHEMA: &str = "lifeboat.drill/1";
 /// Days allowed to resolve a finding: (damage, anything else).
@@ -11,11 +11,11 @@ const DUE_DAYS: (i64, i64) = (7, 30);
 
 /// One run of `lifeboat drill` or `lifeboat rescue`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct Drill {
+pub struct RecoveryRecord {
     /// Always [`SCHEMA`].
     pub schema: String,
     pub id: String,
-    pub result: Verdict,
+    pub result: RecoveryVerdict,
     /// True for a rescue, which restores permanently.
     #[serde(default)]
     pub is_rescue: bool,
@@ -35,7 +35,7 @@ pub struct Drill {
     pub finished: Timestamp,
     /// The simulated circumstances, such as a lost replica; empty for an ordinary restore.
     pub scenario: Vec<String>,
-    pub rehearsals: Vec<Rehearsal>,
+    pub rehearsals: Vec<JobRecovery>,
     /// The names of the jobs whose data is known to come from another machine than this one.
     #[serde(default)]
     pub elsewhere: Vec<String>,
@@ -44,22 +44,22 @@ pub struct Drill {
     pub left: Vec<String>,
 }
 
-impl Drill {
+impl RecoveryRecord {
     /// Determines the result, and gives each finding its `owner` and a date.
     pub fn conclude(&mut self, owner: &str, finished: Timestamp) {
         self.finished = finished;
-        for rehearsal in &mut self.rehearsals {
-            rehearsal.judge();
-            for finding in &mut rehearsal.findings {
-                let days = if finding.verdict == Verdict::Damage { DUE_DAYS.0 } else { DUE_DAYS.1 };
+        for recovery in &mut self.rehearsals {
+            recovery.evaluate_objectives();
+            for finding in &mut recovery.findings {
+                let days = if finding.verdict == RecoveryVerdict::Damage { DUE_DAYS.0 } else { DUE_DAYS.1 };
                 finding.owner = owner.to_owned();
                 finding.due = Timestamp { seconds: finished.seconds + days * 86_400, nanos: 0 };
             }
         }
-        let worst = self.rehearsals.iter().map(Rehearsal::verdict).max();
-        self.result = worst.unwrap_or(Verdict::Partial);
+        let worst = self.rehearsals.iter().map(JobRecovery::verdict).max();
+        self.result = worst.unwrap_or(RecoveryVerdict::Partial);
         if !self.left.is_empty() {
-            self.result = self.result.max(Verdict::Partial);
+            self.result = self.result.max(RecoveryVerdict::Partial);
         }
     }
 }
@@ -69,60 +69,61 @@ pub mod tests {
     use engine::base::check::{CheckRecord, CheckResult};
 
     use super::*;
-    use crate::rescue::record::Counts;
+    use crate::rescue::record::ComparedTotals;
 
-    pub fn drill(rehearsals: Vec<Rehearsal>) -> Drill {
+    pub fn drill(rehearsals: Vec<JobRecovery>) -> RecoveryRecord {
         let empty = serde_json::json!({
             "schema": SCHEMA, "id": "", "result": "passed", "host": "", "system": "", "tool": "",
             "repository": "", "ran_by": "", "approved_by": null, "started": [0, 0], "finished": [0, 0],
             "scenario": [], "rehearsals": [], "removed": [], "left": []
         });
-        let mut drill = Drill { rehearsals, ..serde_json::from_value(empty).unwrap() };
+        let mut drill = RecoveryRecord { rehearsals, ..serde_json::from_value(empty).unwrap() };
         drill.conclude("anna", Timestamp { seconds: 100, nanos: 0 });
         drill
     }
 
     #[test]
     fn a_drill_that_compared_nothing_has_not_passed() {
-        assert_eq!(drill(vec![]).result, Verdict::Partial);
-        let of = |compared| drill(vec![Rehearsal { compared, ..Rehearsal::default() }]).result;
-        assert_eq!(of(Counts { entries: 3, ..Counts::default() }), Verdict::Partial);
-        assert_eq!(of(Counts { files: 1, ..Counts::default() }), Verdict::Passed);
+        assert_eq!(drill(vec![]).result, RecoveryVerdict::Partial);
+        let of = |compared| drill(vec![JobRecovery { compared, ..JobRecovery::default() }]).result;
+        assert_eq!(of(ComparedTotals { entries: 3, ..ComparedTotals::default() }), RecoveryVerdict::Partial);
+        assert_eq!(of(ComparedTotals { files: 1, ..ComparedTotals::default() }), RecoveryVerdict::Passed);
     }
 
     #[test]
     fn a_check_that_did_not_run_is_never_listed_as_passed() {
-        let compared = Counts { files: 1, ..Counts::default() };
-        let mut one = Rehearsal { compared, rto_wanted_seconds: Some(8), ..Rehearsal::default() };
-        let results = |one: &Rehearsal| {
+        let compared = ComparedTotals { files: 1, ..ComparedTotals::default() };
+        let mut one = JobRecovery { compared, rto_wanted_seconds: Some(8), ..JobRecovery::default() };
+        let results = |one: &JobRecovery| {
             let drill = drill(vec![one.clone()]);
-            let stored: Drill = serde_json::from_value(serde_json::to_value(&drill).unwrap()).unwrap();
+            let stored: RecoveryRecord =
+                serde_json::from_value(serde_json::to_value(&drill).unwrap()).unwrap();
             assert_eq!(stored.rehearsals[0].results(), drill.rehearsals[0].results);
             let words =
-                drill.rehearsals[0].results.iter().map(|it| format!("{} {}", it.subject, it.result.word()));
+                drill.rehearsals[0].results.iter().map(|it| format!("{} {}", it.subject, it.result.label()));
             (drill.result, Vec::from_iter(words).join(", "))
         };
-        one.record(CheckRecord::optional("a", CheckResult::Passed));
+        one.record_check(CheckRecord::optional("a", CheckResult::Passed));
         one.skip("redis", "it only had to start");
         assert_eq!(
             results(&one),
-            (Verdict::Passed, "a passed, recovery time passed, redis not checked".into())
+            (RecoveryVerdict::Passed, "a passed, recovery time passed, redis not checked".into())
         );
-        one.record(CheckRecord::required("b", CheckResult::not_checked("no server")));
-        one.record(CheckRecord::optional("c", CheckResult::failed("torn")));
+        one.record_check(CheckRecord::required("b", CheckResult::not_checked("no server")));
+        one.record_check(CheckRecord::optional("c", CheckResult::failed("torn")));
         let expected = "a passed, b not checked, c failed, redis not checked, recovery time not checked";
-        assert_eq!(results(&one), (Verdict::Partial, expected.into()));
+        assert_eq!(results(&one), (RecoveryVerdict::Partial, expected.into()));
     }
 
     #[test]
     fn the_worst_finding_decides_and_each_has_an_owner_and_a_date() {
-        let compared = Counts { files: 1, ..Counts::default() };
-        let mut late = Rehearsal { compared, rto_seconds: 9.0, ..Rehearsal::default() };
+        let compared = ComparedTotals { files: 1, ..ComparedTotals::default() };
+        let mut late = JobRecovery { compared, rto_seconds: 9.0, ..JobRecovery::default() };
         late.rto_wanted_seconds = Some(8);
-        assert_eq!(drill(vec![late.clone()]).result, Verdict::ObjectiveMissed);
-        late.find(Verdict::Damage, "files", "/a", "it is missing");
+        assert_eq!(drill(vec![late.clone()]).result, RecoveryVerdict::ObjectiveMissed);
+        late.report(RecoveryVerdict::Damage, "files", "/a", "it is missing");
         let drill = drill(vec![late]);
-        assert_eq!(drill.result, Verdict::Damage);
+        assert_eq!(drill.result, RecoveryVerdict::Damage);
         let findings = &drill.rehearsals[0].findings;
         assert!(findings.iter().all(|finding| finding.owner == "anna" && finding.due.seconds > 100));
     }

@@ -6,15 +6,15 @@ use std::fmt::Write as _;
 
 use engine::base::check::{CheckRecord, CheckResult};
 use engine::base::time::Timestamp;
-use engine::text::figure::{self, Card, Gauge, Tone};
+use engine::text::figure::{self, Gauge, StatusCard, Tone};
 use engine::text::format::{self, count, counted};
 use engine::text::html::escape;
-use engine::text::report::{Body, Report};
+use engine::text::report::{ReportDocument, SectionBody};
 
 use crate::drill::controls::CONTROLS;
-use crate::drill::record::Drill;
+use crate::drill::record::RecoveryRecord;
 use crate::rescue::disks::HARDWARE;
-use crate::rescue::record::{Finding, Rehearsal, Verdict};
+use crate::rescue::record::{JobRecovery, RecoveryFinding, RecoveryVerdict};
 
 const CONSOLE_LINES: usize = 15;
 /// Maximum number of intact databases that a summary names.
@@ -24,14 +24,14 @@ fn date(time: Timestamp) -> String {
     format::utc(time).chars().take(10).collect()
 }
 
-fn wanted(seconds: Option<u64>) -> String {
+fn format_objective(seconds: Option<u64>) -> String {
     seconds.map_or_else(|| "not set".into(), |seconds| format::seconds(seconds as f64))
 }
 
 /// The result in one sentence, for messages and the head of a report.
-pub fn summary(drill: &Drill) -> String {
+pub fn summary(drill: &RecoveryRecord) -> String {
     let all = &drill.rehearsals;
-    let is_short = |one: &&Rehearsal| one.verdict() >= Verdict::Partial;
+    let is_short = |one: &&JobRecovery| one.verdict() >= RecoveryVerdict::Partial;
     let short: Vec<String> = all.iter().filter(is_short).map(|one| one.name.clone()).collect();
     let jobs = counted(all.len() as u64, "job", "jobs");
     let back = match short.len() {
@@ -66,7 +66,7 @@ pub fn summary(drill: &Drill) -> String {
         lost if lost.is_empty() => kept,
         lost => format!(" NOT brought back, because no job has saved it: {lost}.{kept}"),
     };
-    let sum = |of: fn(&Rehearsal) -> u64| all.iter().map(of).sum::<u64>();
+    let sum = |of: fn(&JobRecovery) -> u64| all.iter().map(of).sum::<u64>();
     let oldest = all.iter().map(|one| one.rpo_seconds).max().unwrap_or_default();
     let rows = match sum(|one| one.compared.rows) {
         0 => String::new(),
@@ -74,7 +74,7 @@ pub fn summary(drill: &Drill) -> String {
     };
     let points: String =
         all.iter().flat_map(|one| &one.points_in_time).map(|what| format!(" Database {what}.")).collect();
-    let started = |one: &Rehearsal| {
+    let started = |one: &JobRecovery| {
         let boot = one.boot.as_ref()?;
         let state = if boot.sign.is_some() { "was up" } else { "was NOT up" };
         Some(format!(" The machine of {} {state} after {}.", one.name, format::seconds(boot.seconds)))
@@ -95,13 +95,14 @@ pub fn summary(drill: &Drill) -> String {
 }
 
 /// True for a drill that is partial only because some checks could not run.
-fn is_only_unchecked(drill: &Drill) -> bool {
-    let is_no_failure = |finding: &Finding| finding.verdict < Verdict::Partial || finding.is_not_checked;
+fn is_only_unchecked(drill: &RecoveryRecord) -> bool {
+    let is_no_failure =
+        |finding: &RecoveryFinding| finding.verdict < RecoveryVerdict::Partial || finding.is_not_checked;
     !drill.is_rescue && drill.rehearsals.iter().flat_map(|one| &one.findings).all(is_no_failure)
 }
 
 /// A sentence with the databases whose own files were found intact; empty if there are none.
-fn intact(all: &[Rehearsal]) -> String {
+fn intact(all: &[JobRecovery]) -> String {
     let mut names: Vec<String> = all.iter().flat_map(|one| one.intact.clone()).collect();
     if names.len() > INTACT_NAMED_MAX {
         let more = names.split_off(INTACT_NAMED_MAX).len();
@@ -111,9 +112,9 @@ fn intact(all: &[Rehearsal]) -> String {
 }
 
 /// A sentence with the checks that did not run and are no findings; empty if there are none.
-fn not_checked(all: &[Rehearsal]) -> String {
+fn not_checked(all: &[JobRecovery]) -> String {
     let mut by_reason: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
-    for check in all.iter().flat_map(Rehearsal::results).filter(|check| !check.is_required) {
+    for check in all.iter().flat_map(JobRecovery::results).filter(|check| !check.is_required) {
         if let CheckResult::NotChecked { why } = check.result {
             by_reason.entry(why).or_default().insert(check.subject);
         }
@@ -126,7 +127,7 @@ fn not_checked(all: &[Rehearsal]) -> String {
 }
 
 /// Everything that was not compared, deduplicated and with long pattern lists abbreviated.
-fn not_compared(all: &[Rehearsal]) -> String {
+fn not_compared(all: &[JobRecovery]) -> String {
     let mut seen: Vec<&str> = Vec::new();
     for one in all {
         for what in &one.not_compared {
@@ -140,32 +141,32 @@ fn not_compared(all: &[Rehearsal]) -> String {
 }
 
 /// The verdict of a drill, and what somebody has to act on.
-pub fn brief(drill: &Drill) -> Report {
-    let mut report = Report::new(format!("Recovery drill {}: {}", drill.id, drill.result.word()));
-    report.more(Body::Text(drill.summary.clone()));
-    let passed = drill.rehearsals.iter().filter(|one| one.verdict() == Verdict::Passed);
+pub fn brief(drill: &RecoveryRecord) -> ReportDocument {
+    let mut report = ReportDocument::new(format!("Recovery drill {}: {}", drill.id, drill.result.as_str()));
+    report.continue_section(SectionBody::Text(drill.summary.clone()));
+    let passed = drill.rehearsals.iter().filter(|one| one.verdict() == RecoveryVerdict::Passed);
     let passed: Vec<String> =
         passed.map(|one| format!("{} in {}", one.name, format::seconds(one.rto_seconds))).collect();
     if !passed.is_empty() {
-        report.more(Body::Text(format!("Passed: {}.", passed.join(", "))));
+        report.continue_section(SectionBody::Text(format!("Passed: {}.", passed.join(", "))));
     }
-    if drill.result != Verdict::Passed {
+    if drill.result != RecoveryVerdict::Passed {
         findings(drill, &mut report);
     }
     drill.rehearsals.iter().for_each(|one| boot(one, &mut report));
     let left = drill.left.iter().map(|what| format!("LEFT: {what}"));
-    report.more(Body::Lines(
+    report.continue_section(SectionBody::Lines(
         left.chain([format!("The whole report: lifeboat drill report {}", drill.id)]).collect(),
     ));
     report
 }
 
 /// Builds the report. `signature` says who signed the record and where it is stored.
-pub fn report(drill: &Drill, signature: &str) -> Report {
+pub fn report(drill: &RecoveryRecord, signature: &str) -> ReportDocument {
     let kind = if drill.is_rescue { "Rescue" } else { "Recovery drill" };
-    let mut report = Report::new(format!("{kind} {}: {}", drill.id, drill.result.word()));
+    let mut report = ReportDocument::new(format!("{kind} {}: {}", drill.id, drill.result.as_str()));
     at_a_glance(drill, &mut report);
-    report.more(Body::Text(drill.summary.clone()));
+    report.continue_section(SectionBody::Text(drill.summary.clone()));
     let pair = |name: &str, value: &str| (name.to_owned(), value.to_owned());
     let scenario = drill.scenario.join("; ");
     let mut targets: Vec<&str> = drill.rehearsals.iter().map(|one| one.target.as_str()).collect();
@@ -176,8 +177,8 @@ pub fn report(drill: &Drill, signature: &str) -> Report {
     };
     report.add(
         "Who and when",
-        Body::Pairs(vec![
-            pair("result", drill.result.word()),
+        SectionBody::Pairs(vec![
+            pair("result", drill.result.as_str()),
             pair("ran by", &drill.ran_by),
             pair("approved by", drill.approved_by.as_deref().unwrap_or("nobody")),
             pair("start (UTC)", &format::utc(drill.started)),
@@ -190,11 +191,11 @@ pub fn report(drill: &Drill, signature: &str) -> Report {
         ]),
     );
     let titles = vec!["RESULT", "WHAT", "SNAPSHOT", "DATA OF (UTC)", "FILES", "SIZE", "DUMPS"];
-    let rows = drill.rehearsals.iter().map(recovered).collect();
-    report.add("What was recovered and compared", Body::Records { titles, rows });
+    let rows = drill.rehearsals.iter().map(recovered_row).collect();
+    report.add("What was recovered and compared", SectionBody::Records { titles, rows });
     let titles = vec!["WHAT", "RPO", "DATA'S AGE", "RTO", "RECOVERY", "MACHINE", "WAITING", "COMPARING"];
-    let rows = drill.rehearsals.iter().map(times).collect();
-    report.add("Times", Body::Records { titles, rows });
+    let rows = drill.rehearsals.iter().map(times_row).collect();
+    report.add("Times", SectionBody::Records { titles, rows });
     findings(drill, &mut report);
     checks(drill, &mut report);
     drill.rehearsals.iter().for_each(|one| boot(one, &mut report));
@@ -202,32 +203,32 @@ pub fn report(drill: &Drill, signature: &str) -> Report {
         .rehearsals
         .iter()
         .flat_map(|one| one.not_compared.iter().map(move |what| format!("{}: {what}", one.name)));
-    report.add("Not compared", Body::Lines(lines.collect()));
+    report.add("Not compared", SectionBody::Lines(lines.collect()));
     if drill.is_rescue {
         return report;
     }
     let mut gone: Vec<String> = drill.removed.iter().map(|what| format!("gone: {what}")).collect();
     gone.extend(drill.left.iter().map(|what| format!("LEFT: {what}")));
-    report.add("Clean-up", Body::Lines(gone));
+    report.add("Clean-up", SectionBody::Lines(gone));
     controls(drill, &mut report);
     report
 }
 
 /// The result of every check. The reasons for failures are listed with the findings.
-fn checks(drill: &Drill, report: &mut Report) {
+fn checks(drill: &RecoveryRecord, report: &mut ReportDocument) {
     let mut rows = Vec::new();
     for one in &drill.rehearsals {
         let row = |check: CheckRecord| {
             let why = check.result.why().filter(|_| !check.prevents_success()).unwrap_or_default().to_owned();
-            vec![check.result.word().to_owned(), one.name.clone(), check.subject, why]
+            vec![check.result.label().to_owned(), one.name.clone(), check.subject, why]
         };
         rows.extend(one.results().into_iter().map(row));
     }
-    report.add("Checks", Body::Records { titles: vec!["RESULT", "WHERE", "CHECK", "WHY"], rows });
+    report.add("Checks", SectionBody::Records { titles: vec!["RESULT", "WHERE", "CHECK", "WHY"], rows });
 }
 
 /// Adds the boot result of `one`, if it was booted.
-fn boot(one: &Rehearsal, report: &mut Report) {
+fn boot(one: &JobRecovery, report: &mut ReportDocument) {
     let Some(boot) = &one.boot else { return };
     let list = |units: &[String]| if units.is_empty() { "none".to_owned() } else { units.join(", ") };
     let (took, speed) = (format::seconds(boot.seconds), if boot.has_kvm { "with KVM" } else { "emulated" });
@@ -245,10 +246,10 @@ fn boot(one: &Rehearsal, report: &mut Report) {
         ]);
     }
     let checks = one
-        .judged()
-        .filter_map(|(name, verdict)| Some((verdict.word(), name.strip_prefix("check ")?.to_owned())));
+        .check_verdicts()
+        .filter_map(|(name, verdict)| Some((verdict.as_str(), name.strip_prefix("check ")?.to_owned())));
     let pairs = pairs.into_iter().chain(checks).map(|(name, value)| (name.to_owned(), value));
-    report.add(format!("The start of {}", one.name), Body::Pairs(pairs.collect()));
+    report.add(format!("The start of {}", one.name), SectionBody::Pairs(pairs.collect()));
     if let Some(png) = &boot.screen {
         let html = format!(
             "<img alt=\"The screen\" style=\"max-width:100%\" src=\"data:image/png;base64,{}\">",
@@ -256,43 +257,45 @@ fn boot(one: &Rehearsal, report: &mut Report) {
         );
         let text =
             "The report as HTML shows the screen. The record has the whole console, which ends:".into();
-        report.more(Body::Drawing { html, text });
+        report.continue_section(SectionBody::Drawing { html, text });
     }
     let lines: Vec<String> = boot.console.lines().map(str::to_owned).collect();
-    report.more(Body::Lines(lines[lines.len().saturating_sub(CONSOLE_LINES)..].into()));
+    report.continue_section(SectionBody::Lines(lines[lines.len().saturating_sub(CONSOLE_LINES)..].into()));
 }
 
-fn tone(verdict: Verdict) -> Tone {
+fn tone(verdict: RecoveryVerdict) -> Tone {
     match verdict {
-        Verdict::Passed => Tone::Good,
-        Verdict::Partial => Tone::Warn,
-        Verdict::ObjectiveMissed | Verdict::Damage => Tone::Bad,
+        RecoveryVerdict::Passed => Tone::Good,
+        RecoveryVerdict::Partial => Tone::Warn,
+        RecoveryVerdict::ObjectiveMissed | RecoveryVerdict::Damage => Tone::Bad,
     }
 }
 
 /// The head of the page: the verdict, the totals, and each recovery against its objectives.
-fn at_a_glance(drill: &Drill, report: &mut Report) {
+fn at_a_glance(drill: &RecoveryRecord, report: &mut ReportDocument) {
     let all = &drill.rehearsals;
     let headline = match drill.result {
-        Verdict::Passed if all.iter().any(|one| one.is_sample) => "A sample of the backups was restored",
-        Verdict::Passed if drill.is_rescue => "The data is back",
-        Verdict::Passed if all.iter().any(|one| one.boot.is_some()) => "The backups boot",
-        Verdict::Passed => "The backups can be restored",
-        Verdict::ObjectiveMissed => "Restored, but an objective was missed",
-        Verdict::Partial
-            if all.iter().all(|one| one.verdict() < Verdict::Partial) && !drill.left.is_empty() =>
+        RecoveryVerdict::Passed if all.iter().any(|one| one.is_sample) => {
+            "A sample of the backups was restored"
+        }
+        RecoveryVerdict::Passed if drill.is_rescue => "The data is back",
+        RecoveryVerdict::Passed if all.iter().any(|one| one.boot.is_some()) => "The backups boot",
+        RecoveryVerdict::Passed => "The backups can be restored",
+        RecoveryVerdict::ObjectiveMissed => "Restored, but an objective was missed",
+        RecoveryVerdict::Partial
+            if all.iter().all(|one| one.verdict() < RecoveryVerdict::Partial) && !drill.left.is_empty() =>
         {
             "Restored, but not cleaned up"
         }
-        Verdict::Partial if is_only_unchecked(drill) => "Not everything was checked",
-        Verdict::Partial => "Not everything was restored",
-        Verdict::Damage => "Data did not come back as it was",
+        RecoveryVerdict::Partial if is_only_unchecked(drill) => "Not everything was checked",
+        RecoveryVerdict::Partial => "Not everything was restored",
+        RecoveryVerdict::Damage => "Data did not come back as it was",
     };
     let detail =
         format!("Run on {} by {}, on the machine {}.", date(drill.started), drill.ran_by, drill.host);
     report.verdict(tone(drill.result), headline, &detail);
-    let passed = all.iter().filter(|one| one.verdict() == Verdict::Passed).count();
-    let sum = |of: fn(&Rehearsal) -> u64| all.iter().map(of).sum::<u64>();
+    let passed = all.iter().filter(|one| one.verdict() == RecoveryVerdict::Passed).count();
+    let sum = |of: fn(&JobRecovery) -> u64| all.iter().map(of).sum::<u64>();
     let findings = sum(|one| one.findings.len() as u64 + one.more_findings);
     let numbers = [
         (tone(drill.result), format!("{passed} of {}", all.len()), "recoveries passed"),
@@ -304,7 +307,7 @@ fn at_a_glance(drill: &Drill, report: &mut Report) {
     report.figure(None, &figure::cards(all.iter().map(card).collect()));
 }
 
-fn card(one: &Rehearsal) -> Card {
+fn card(one: &JobRecovery) -> StatusCard {
     let gauge = |name: &str, value: f64, limit: Option<u64>| {
         let value = Some(value).filter(|_| !one.snapshots.is_empty());
         Gauge::new(name, value, limit.map(|limit| limit as f64), figure::time)
@@ -314,34 +317,36 @@ fn card(one: &Rehearsal) -> Card {
     } else {
         gauge("Recovery", one.rto_seconds, one.rto_wanted_seconds)
     };
-    Card {
+    StatusCard {
         tone: tone(one.verdict()),
         title: one.name.clone(),
-        state: one.verdict().word().into(),
+        state: one.verdict().as_str().into(),
         gauges: vec![gauge("Data age", one.rpo_seconds as f64, one.rpo_wanted_seconds), recovery],
     }
 }
 
-fn controls(drill: &Drill, report: &mut Report) {
+fn controls(drill: &RecoveryRecord, report: &mut ReportDocument) {
     let (mut met, mut unmet) = (Vec::new(), Vec::new());
     for control in &CONTROLS {
         match control.unmet(drill).as_slice() {
-            [] => met.push([control.name, control.asks, control.see].map(str::to_owned).to_vec()),
+            [] => met.push(
+                [control.name, control.requirement, control.report_sections].map(str::to_owned).to_vec(),
+            ),
             why => unmet.push((control.name.to_owned(), why.join("; "))),
         }
     }
     let titles = vec!["REQUIREMENT", "ASKS THAT", "SEE"];
-    report.add("What this report is evidence for", Body::Records { titles, rows: met });
+    report.add("What this report is evidence for", SectionBody::Records { titles, rows: met });
     if !unmet.is_empty() {
-        report.add("What it is no evidence for", Body::Pairs(unmet));
+        report.add("What it is no evidence for", SectionBody::Pairs(unmet));
     }
 }
 
-fn recovered(one: &Rehearsal) -> Vec<String> {
+fn recovered_row(one: &JobRecovery) -> Vec<String> {
     let ids: Vec<String> = one.snapshots.iter().map(|tested| tested.id.short()).collect();
     let oldest = one.snapshots.iter().map(|tested| tested.time).min();
     vec![
-        one.verdict().word().into(),
+        one.verdict().as_str().into(),
         one.name.clone(),
         ids.join(" "),
         oldest.map(format::utc).unwrap_or_default(),
@@ -351,12 +356,12 @@ fn recovered(one: &Rehearsal) -> Vec<String> {
     ]
 }
 
-fn times(one: &Rehearsal) -> Vec<String> {
+fn times_row(one: &JobRecovery) -> Vec<String> {
     vec![
         one.name.clone(),
-        wanted(one.rpo_wanted_seconds),
+        format_objective(one.rpo_wanted_seconds),
         format::seconds(one.rpo_seconds as f64),
-        wanted(one.rto_wanted_seconds),
+        format_objective(one.rto_wanted_seconds),
         format::seconds(one.rto_seconds),
         format::seconds(one.machine_seconds),
         format::seconds(one.waited_seconds),
@@ -364,35 +369,37 @@ fn times(one: &Rehearsal) -> Vec<String> {
     ]
 }
 
-fn findings(drill: &Drill, report: &mut Report) {
+fn findings(drill: &RecoveryRecord, report: &mut ReportDocument) {
     let mut rows = Vec::new();
     for one in &drill.rehearsals {
         rows.extend(one.findings.iter().map(|finding| {
             let (what, why) = (finding.what.clone(), finding.why.clone());
-            let word = if finding.is_not_checked { "not checked" } else { finding.verdict.word() }.to_owned();
+            let word =
+                if finding.is_not_checked { "not checked" } else { finding.verdict.as_str() }.to_owned();
             vec![word, one.name.clone(), what, why, finding.owner.clone(), date(finding.due)]
         }));
     }
     if rows.is_empty() {
-        return report.add("Findings", Body::Text("None.".into()));
+        return report.add("Findings", SectionBody::Text("None.".into()));
     }
     report.add(
         "Findings",
-        Body::Records { titles: vec!["RESULT", "WHERE", "WHAT", "WHY", "OWNER", "DUE"], rows },
+        SectionBody::Records { titles: vec!["RESULT", "WHERE", "WHAT", "WHY", "OWNER", "DUE"], rows },
     );
     let more: u64 = drill.rehearsals.iter().map(|one| one.more_findings).sum();
     if more > 0 {
-        report.more(Body::Text(format!("And {} more.", counted(more, "entry", "entries"))));
+        report
+            .continue_section(SectionBody::Text(format!("And {} more.", counted(more, "entry", "entries"))));
     }
 }
 
 /// Renders JUnit XML, with one test case per check.
-pub fn junit(drill: &Drill) -> String {
+pub fn junit(drill: &RecoveryRecord) -> String {
     let mut text =
         String::from("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites name=\"lifeboat drill\">\n");
     for one in &drill.rehearsals {
-        let judged: Vec<(&str, Verdict)> = one.judged().collect();
-        let failed = judged.iter().filter(|(_, verdict)| *verdict != Verdict::Passed).count();
+        let judged: Vec<(&str, RecoveryVerdict)> = one.check_verdicts().collect();
+        let failed = judged.iter().filter(|(_, verdict)| *verdict != RecoveryVerdict::Passed).count();
         // A check that is required and has not run is a failure, so that the pipeline shows why it is red.
         let mut skipped = one.results();
         skipped.retain(|check| check.is_not_checked() && !check.is_required);
@@ -408,7 +415,7 @@ pub fn junit(drill: &Drill) -> String {
         );
         for (check, verdict) in judged {
             let _ = write!(text, "<testcase classname=\"{name}\" name=\"{}\"", escape(check));
-            if verdict == Verdict::Passed {
+            if verdict == RecoveryVerdict::Passed {
                 text.push_str("/>\n");
                 continue;
             }
@@ -416,7 +423,8 @@ pub fn junit(drill: &Drill) -> String {
             let lines: Vec<String> =
                 own.map(|finding| format!("{}: {}", finding.what, finding.why)).collect();
             let details = escape(&lines.join("\n"));
-            let _ = writeln!(text, "><failure message=\"{}\">{details}</failure></testcase>", verdict.word());
+            let _ =
+                writeln!(text, "><failure message=\"{}\">{details}</failure></testcase>", verdict.as_str());
         }
         for CheckRecord { subject, result, .. } in &skipped {
             let (subject, why) = (escape(subject), escape(result.why().unwrap_or_default()));

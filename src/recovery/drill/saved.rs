@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use engine::sys::file::{atomic_write, create_private_dir, read_bounded};
 
 use crate::drill::error::DrillError;
-use crate::drill::evidence::{Envelope, read};
-use crate::drill::record::Drill;
+use crate::drill::evidence::{DsseEnvelope, read};
+use crate::drill::record::RecoveryRecord;
 
 pub const RECORD_MAX_BYTES: u64 = 64 << 20;
 
@@ -16,7 +16,7 @@ pub fn directory(state_dir: &Path) -> PathBuf {
     state_dir.join("drills")
 }
 
-pub fn put(state_dir: &Path, drill: &Drill, envelope: &Envelope) -> Result<PathBuf, DrillError> {
+pub fn put(state_dir: &Path, drill: &RecoveryRecord, envelope: &DsseEnvelope) -> Result<PathBuf, DrillError> {
     create_private_dir(&directory(state_dir))?;
     let path = directory(state_dir).join(format!("{}.json", drill.id));
     let mut text = serde_json::to_vec(envelope).map_err(DrillError::Encode)?;
@@ -36,11 +36,11 @@ pub fn files(state_dir: &Path) -> Vec<PathBuf> {
 }
 
 /// All drills of this machine, oldest first. Files without a valid signature are skipped.
-pub fn all(state_dir: &Path) -> Vec<Drill> {
+pub fn all(state_dir: &Path) -> Vec<RecoveryRecord> {
     files(state_dir).iter().filter_map(|path| load(path).ok()).collect()
 }
 
-fn load(path: &Path) -> Result<Drill, DrillError> {
+fn load(path: &Path) -> Result<RecoveryRecord, DrillError> {
     let name = path.display().to_string();
     read(&read_bounded(path, RECORD_MAX_BYTES)?, &name).map(|read| read.drill)
 }

@@ -6,70 +6,74 @@ use std::fs::DirBuilder;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
-use engine::sys::command::{Input, Invocation};
-use engine::sys::disk::{Disk, disks};
+use engine::sys::command::{ChildInput, Invocation};
+use engine::sys::disk::{DiskInfo, disks};
 use engine::sys::error::SysError;
 use engine::sys::file::{atomic_write, create_private_dir, read_bounded, remove_if_present};
-use engine::sys::lock::{Lock, LockError};
+use engine::sys::lock::{FileLock, FileLockError};
 use machine::programs::PATH;
 
 use crate::drill::error::DrillError;
 use crate::drill::saved;
-use crate::plan::artefact::Target;
+use crate::plan::artefact::PlanTarget;
 use crate::plan::file::model::TargetKind;
-use crate::plan::sandbox::{self, Removal};
+use crate::plan::sandbox::{self, SandboxRemoval};
 
 const DETACH: &str = include_str!("detach.sh");
 /// Maximum size of the file that lists scratch directories.
-const NOTE_MAX_BYTES: u64 = 1 << 20;
+const LIST_MAX_BYTES: u64 = 1 << 20;
 
 /// The directory of a running drill.
 #[derive(Debug)]
-pub struct Scratch {
+pub struct DrillDirectory {
     pub dir: PathBuf,
-    note: PathBuf,
+    list_file: PathBuf,
     /// Whether the list file also names earlier directories that could not be removed.
     has_stuck: bool,
-    _lock: Lock,
+    _lock: FileLock,
 }
 
 /// A directory that an interrupted drill left, and whether it was removed.
-pub struct Leftover {
+pub struct StaleDrillDirectory {
     pub dir: PathBuf,
-    pub removal: Removal,
+    pub removal: SandboxRemoval,
 }
 
-impl Scratch {
+impl DrillDirectory {
     /// Removes directories of interrupted drills, and creates a new one for the drill `id` in `above`.
-    pub fn create(state_dir: &Path, above: &Path, id: &str) -> Result<(Self, Vec<Leftover>), DrillError> {
+    pub fn create(
+        state_dir: &Path,
+        above: &Path,
+        id: &str,
+    ) -> Result<(Self, Vec<StaleDrillDirectory>), DrillError> {
         let drills = saved::directory(state_dir);
         create_private_dir(&drills)?;
-        let lock = Lock::acquire(&drills.join("lock")).map_err(|error| match error {
-            LockError::Busy { .. } => DrillError::Busy(error),
-            LockError::Sys(error) => DrillError::Sys(error),
+        let lock = FileLock::acquire(&drills.join("lock")).map_err(|error| match error {
+            FileLockError::Busy { .. } => DrillError::Busy(error),
+            FileLockError::Sys(error) => DrillError::Sys(error),
         })?;
-        let note = drills.join("open");
-        let noted = read_bounded(&note, NOTE_MAX_BYTES).unwrap_or_default();
-        let noted: Vec<PathBuf> = serde_json::from_slice(&noted).unwrap_or_default();
-        let clear = |dir: PathBuf| Leftover { removal: remove(&dir, true), dir };
-        let leftovers: Vec<Leftover> =
-            noted.into_iter().filter(|dir| dir.symlink_metadata().is_ok()).map(clear).collect();
+        let list_file = drills.join("open");
+        let listed = read_bounded(&list_file, LIST_MAX_BYTES).unwrap_or_default();
+        let listed: Vec<PathBuf> = serde_json::from_slice(&listed).unwrap_or_default();
+        let clear = |dir: PathBuf| StaleDrillDirectory { removal: remove(&dir, true), dir };
+        let leftovers: Vec<StaleDrillDirectory> =
+            listed.into_iter().filter(|dir| dir.symlink_metadata().is_ok()).map(clear).collect();
         let stuck = leftovers.iter().filter(|one| !one.removal.left.is_empty()).map(|one| one.dir.clone());
         let dir = above.join(format!("lifeboat-drill-{id}"));
-        let noted: Vec<PathBuf> = stuck.chain([dir.clone()]).collect();
-        atomic_write(&note, &serde_json::to_vec(&noted).map_err(DrillError::Encode)?)?;
+        let listed: Vec<PathBuf> = stuck.chain([dir.clone()]).collect();
+        atomic_write(&list_file, &serde_json::to_vec(&listed).map_err(DrillError::Encode)?)?;
         let made = DirBuilder::new().mode(0o700).create(&dir);
         made.map_err(|error| SysError::at("make", &dir, error))?;
-        Ok((Self { dir, note, has_stuck: noted.len() > 1, _lock: lock }, leftovers))
+        Ok((Self { dir, list_file, has_stuck: listed.len() > 1, _lock: lock }, leftovers))
     }
 
     /// Removes the directory and verifies that it is gone. `ended` says whether all the drill's processes
     /// have exited.
-    pub fn remove(self, ended: bool) -> Removal {
+    pub fn remove(self, ended: bool) -> SandboxRemoval {
         let removal = remove(&self.dir, ended);
         if removal.left.is_empty() && !self.has_stuck {
             // An outdated record does no harm.
-            let _ = remove_if_present(&self.note);
+            let _ = remove_if_present(&self.list_file);
         }
         removal
     }
@@ -80,14 +84,14 @@ pub fn release(dir: &Path) {
     remove(dir, true);
 }
 
-fn remove(dir: &Path, ended: bool) -> Removal {
-    let is_below = |disk: &Disk| disk.backing_file.as_ref().is_some_and(|file| file.starts_with(dir));
+fn remove(dir: &Path, ended: bool) -> SandboxRemoval {
+    let is_below = |disk: &DiskInfo| disk.backing_file.as_ref().is_some_and(|file| file.starts_with(dir));
     if disks().is_ok_and(|all| all.iter().any(is_below)) {
         let words = ["-c".as_ref(), DETACH.as_ref(), "sh".as_ref(), dir.as_os_str()];
         // Mounts that stay are found below.
-        let _ = Invocation::new("sh", words).variable("PATH", PATH).run(Input::Nothing, None);
+        let _ = Invocation::new("sh", words).variable("PATH", PATH).run(ChildInput::Nothing, None);
     }
-    let target = Target {
+    let target = PlanTarget {
         kind: TargetKind::Sandbox,
         root: dir.display().to_string(),
         image: None,
@@ -106,28 +110,28 @@ mod tests {
     fn the_next_drill_removes_what_a_killed_one_left() {
         let area = tempfile::tempdir().unwrap();
         let state = area.path().join("state");
-        let (killed, none) = Scratch::create(&state, area.path(), "one").unwrap();
+        let (killed, none) = DrillDirectory::create(&state, area.path(), "one").unwrap();
         assert!(none.is_empty());
         std::fs::write(killed.dir.join("file"), "left").unwrap();
         let left = killed.dir.clone();
-        assert!(matches!(Scratch::create(&state, area.path(), "two"), Err(DrillError::Busy(_))));
+        assert!(matches!(DrillDirectory::create(&state, area.path(), "two"), Err(DrillError::Busy(_))));
         drop(killed);
-        let (next, found) = Scratch::create(&state, area.path(), "two").unwrap();
+        let (next, found) = DrillDirectory::create(&state, area.path(), "two").unwrap();
         assert_eq!(found.iter().map(|one| &one.dir).collect::<Vec<_>>(), [&left]);
         assert!(!left.exists() && next.dir.exists());
         let dir = next.dir.clone();
         assert!(next.remove(true).left.is_empty() && !dir.exists());
-        assert!(Scratch::create(&state, area.path(), "three").unwrap().1.is_empty());
+        assert!(DrillDirectory::create(&state, area.path(), "three").unwrap().1.is_empty());
     }
 
     #[test]
     fn a_directory_that_cannot_be_removed_stays_on_record() {
         let area = tempfile::tempdir().unwrap();
-        let create = |id| Scratch::create(&area.path().join("state"), area.path(), id).unwrap();
+        let create = |id| DrillDirectory::create(&area.path().join("state"), area.path(), id).unwrap();
         let (killed, _) = create("one");
         // A path that ends in `..` cannot be removed, even by root.
         let stuck = killed.dir.join("..");
-        std::fs::write(&killed.note, serde_json::to_vec(&[&stuck]).unwrap()).unwrap();
+        std::fs::write(&killed.list_file, serde_json::to_vec(&[&stuck]).unwrap()).unwrap();
         drop(killed);
         let (next, found) = create("two");
         assert!(!found[0].removal.left.is_empty() && next.remove(true).left.is_empty());

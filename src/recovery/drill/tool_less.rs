@@ -4,26 +4,26 @@
 use std::path::Path;
 use std::time::Instant;
 
-use engine::browse::reading::Reading;
+use engine::browse::browse_context::BrowseContext;
 use engine::repo::snapshot::Snapshot;
-use engine::restore::guard::trust::Withheld;
+use engine::restore::guard::trust::WithheldFeatures;
 use engine::restore::options::{OwnerMode, OwnerPolicy};
-use engine::restore::plan::owners::Resolver;
-use engine::sys::command::{Input, Invocation};
+use engine::restore::plan::owners::OwnerResolver;
+use engine::sys::command::{ChildInput, Invocation};
 use engine::sys::file::atomic_write;
 use engine::sys::parallel;
 use engine::sys::process;
 
 use crate::drill::error::DrillError;
-use crate::drill::prepare::note_gaps;
-use crate::rescue::compare::{Part, compare};
-use crate::rescue::context::Context;
-use crate::rescue::judge::{NEVER_COMPARED, age, note};
-use crate::rescue::record::{FILES, Rehearsal, Verdict};
-use crate::rescue::whole::of_nothing;
+use crate::drill::prepare::report_gaps;
+use crate::rescue::compare::{RestoredTree, compare};
+use crate::rescue::components::empty_result;
+use crate::rescue::context::RescueContext;
+use crate::rescue::evaluate::{NEVER_COMPARED, data_age_seconds, record_comparison};
+use crate::rescue::record::{FILES, JobRecovery, RecoveryVerdict};
 
 /// The inputs for a recovery without Lifeboat.
-pub struct Tools<'a> {
+pub struct ScriptInputs<'a> {
     pub repository: &'a Path,
     /// An age identity that opens the repository.
     pub identity: &'a Path,
@@ -32,27 +32,30 @@ pub struct Tools<'a> {
 }
 
 /// Restores and compares `snapshot`; `number` makes the name of its directory unique.
-pub fn rehearse(
-    context: &Context<'_>,
-    tools: &Tools<'_>,
+pub fn run_script_drill(
+    context: &RescueContext<'_>,
+    tools: &ScriptInputs<'_>,
     snapshot: &Snapshot,
     number: usize,
-) -> Result<Rehearsal, DrillError> {
-    let deed = "restore.py restores its devices and setuid files as they are";
-    context.safeguards.admit_author(context.indexed, snapshot, deed).map_err(DrillError::Unfit)?;
-    let mut rehearsal = of_nothing(snapshot);
-    rehearsal.rpo_seconds = age(&rehearsal, context.clock.now());
+) -> Result<JobRecovery, DrillError> {
+    let privilege = "restore.py restores its devices and setuid files as they are";
+    context
+        .safeguards
+        .authorize_author(context.indexed, snapshot, privilege)
+        .map_err(DrillError::Infeasible)?;
+    let mut recovery = empty_result(snapshot);
+    recovery.rpo_seconds = data_age_seconds(&recovery, context.clock.now());
     let (script, root) = (context.scratch.join("restore.py"), context.scratch.join(number.to_string()));
     atomic_write(&script, tools.script.as_bytes())?;
     let id = snapshot.id.to_string();
     let words = [script.as_os_str(), tools.repository.as_os_str(), tools.identity.as_os_str()];
     let words = ["-B".as_ref()].into_iter().chain(words).chain([id.as_ref(), root.as_os_str()]);
     let begun = Instant::now();
-    let finished = Invocation::new("python3", words).run(Input::Nothing, Some(context.interrupt))?;
-    rehearsal.machine_seconds = begun.elapsed().as_secs_f64();
-    (rehearsal.rto_seconds, rehearsal.target) = (rehearsal.machine_seconds, root.display().to_string());
+    let finished = Invocation::new("python3", words).run(ChildInput::Nothing, Some(context.interrupt))?;
+    recovery.machine_seconds = begun.elapsed().as_secs_f64();
+    (recovery.rto_seconds, recovery.target) = (recovery.machine_seconds, root.display().to_string());
     if root.is_dir() {
-        let part = Part {
+        let part = RestoredTree {
             snapshot,
             from: None,
             paths: &[],
@@ -61,25 +64,25 @@ pub fn rehearse(
             sample: None,
             is_root: process::is_root(),
             has_devices: true,
-            withheld: Withheld::NOTHING,
-            owners: Resolver::new(&OwnerPolicy { mode: OwnerMode::Numeric, ..OwnerPolicy::default() }),
+            withheld: WithheldFeatures::NOTHING,
+            owners: OwnerResolver::new(&OwnerPolicy { mode: OwnerMode::Numeric, ..OwnerPolicy::default() }),
         };
         let (monitor, interrupt) = (context.monitor, context.interrupt);
         let reading =
-            Reading { repository: context.indexed, monitor, interrupt, threads: parallel::workers(0) };
+            BrowseContext { repository: context.indexed, monitor, interrupt, threads: parallel::workers(0) };
         let begun = Instant::now();
-        note(&part, compare(&reading, &part)?, &mut rehearsal);
-        rehearsal.compare_seconds = begun.elapsed().as_secs_f64();
+        record_comparison(&part, compare(&reading, &part)?, &mut recovery);
+        recovery.compare_seconds = begun.elapsed().as_secs_f64();
     }
-    if !finished.is_success() && rehearsal.findings.is_empty() {
-        rehearsal.find(Verdict::Partial, FILES, "restore.py", finished.describe());
+    if !finished.is_success() && recovery.findings.is_empty() {
+        recovery.report(RecoveryVerdict::Partial, FILES, "restore.py", finished.describe());
     }
-    note_gaps(snapshot, &mut rehearsal);
+    report_gaps(snapshot, &mut recovery);
     for dump in &snapshot.attachments {
-        rehearsal.not_compared.push(format!("{} {}: compared as files, not loaded", dump.kind, dump.name));
+        recovery.not_compared.push(format!("{} {}: compared as files, not loaded", dump.kind, dump.name));
     }
-    rehearsal.not_compared.push(NEVER_COMPARED.into());
-    Ok(rehearsal)
+    recovery.not_compared.push(NEVER_COMPARED.into());
+    Ok(recovery)
 }
 
 /// The script that restores without Lifeboat. Embedded so that it can always be saved with the key.

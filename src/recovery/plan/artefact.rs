@@ -4,7 +4,7 @@
 //! that determines what `apply` does. The forecast is not part of it: times and free space change from hour
 //! to hour, but building the same plan again must give the same id.
 
-mod early;
+mod legacy;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -13,29 +13,29 @@ use engine::base::hex;
 use engine::base::ids::{PackName, SnapshotId};
 use engine::base::time::Timestamp;
 use engine::repo::tree::is_zero;
-use engine::restore::options::Sample;
+use engine::restore::options::FileSample;
 use engine::sys::exact_path::ExactPath;
 use engine::sys::file::{atomic_write, read_text};
-use machine::action::task::{DumpTask, Task};
-use machine::action::{Action, CommandLine, DiskIdentity, Operation, Stdin, TargetDisk};
+use machine::action::task::{DumpTask, LoadTask};
+use machine::action::{ActionOperation, CommandLine, DiskIdentity, PlanAction, StdinSource, TargetDisk};
 use serde::{Deserialize, Serialize};
 
 use crate::plan::error::PlanError;
-use crate::plan::file::model::{OnFailure, TargetKind};
-use crate::plan::forecast::{Forecast, Objective, State, Verdict};
-use crate::plan::probe::Verify;
+use crate::plan::file::model::{PlanFailurePolicy, TargetKind};
+use crate::plan::forecast::{Forecast, ObjectiveKind, ObjectiveVerdict, VerdictState};
+use crate::plan::probe::VerifyStep;
 
 pub const SCHEMA: &str = "lifeboat.plan/1";
 const PLAN_MAX_BYTES: u64 = 256 << 20;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Plan {
+pub struct BuiltPlan {
     pub schema: String,
     /// The hash of `content`: 64 hexadecimal digits.
     pub id: String,
     /// Everything that determines what `apply` does.
-    pub content: Content,
+    pub content: PlanContent,
     pub forecast: Forecast,
     /// The original JSON of a plan built by the first release. The id is the hash of that content, so it is written
     /// back unchanged.
@@ -46,14 +46,14 @@ pub struct Plan {
 /// Everything that determines what `apply` does.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Content {
+pub struct PlanContent {
     pub name: String,
     /// The BLAKE3 hash of the source plan file.
     pub file: String,
     pub tool: String,
     pub repository: String,
-    pub snapshots: Vec<Pinned>,
-    pub target: Target,
+    pub snapshots: Vec<PinnedSnapshot>,
+    pub target: PlanTarget,
     /// The number of steps that may run at once.
     pub parallel: usize,
     /// Maximum duration of the whole plan, in seconds.
@@ -61,19 +61,19 @@ pub struct Content {
     /// Maximum age of the plan's snapshots, in seconds.
     pub rpo_seconds: Option<u64>,
     /// The components, in dependency order.
-    pub components: Vec<Part>,
+    pub components: Vec<PlanComponent>,
     /// The steps, in dependency order.
-    pub steps: Vec<Step>,
+    pub steps: Vec<PlanStep>,
     /// Commands that run at the end, even after a failure. Each is paired with its component, if any.
     pub cleanup: Vec<(Option<String>, CommandLine)>,
     /// The state of the target when the plan was built, which must still hold.
-    pub expects: Expectations,
+    pub expects: Preconditions,
 }
 
 /// A snapshot name resolved to a fixed id.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Pinned {
+pub struct PinnedSnapshot {
     pub id: SnapshotId,
     pub named: String,
     pub host: String,
@@ -82,15 +82,15 @@ pub struct Pinned {
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Target {
+pub struct PlanTarget {
     pub kind: TargetKind,
     /// The absolute path of the directory that becomes the root.
     pub root: String,
-    pub image: Option<Image>,
+    pub image: Option<SandboxImage>,
     /// Whether a sandbox is kept at the end.
     pub keep: bool,
     /// The disks to overwrite.
-    pub disks: Vec<Disk>,
+    pub disks: Vec<PlanDisk>,
     /// Disks that are never written to.
     pub protect: Vec<DiskIdentity>,
 }
@@ -98,7 +98,7 @@ pub struct Target {
 /// An image file that holds a sandbox's file system.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Image {
+pub struct SandboxImage {
     /// An absolute path.
     pub path: String,
     pub size_bytes: u64,
@@ -106,7 +106,7 @@ pub struct Image {
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Disk {
+pub struct PlanDisk {
     /// The disk's location and the name by which actions refer to it.
     pub disk: TargetDisk,
     /// The disk in the snapshot that this disk replaces.
@@ -114,10 +114,10 @@ pub struct Disk {
     pub wipe: bool,
 }
 
-/// A component of a built plan. Its steps are in `Content::steps`.
+/// A component of a built plan. Its steps are in `PlanContent::steps`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Part {
+pub struct PlanComponent {
     pub name: String,
     /// The component's kind, as written in the plan file.
     pub kind: String,
@@ -132,22 +132,22 @@ pub struct Part {
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Step {
+pub struct PlanStep {
     /// `COMPONENT/NAME`, where the name is unique within the component.
     pub id: String,
     pub component: String,
     pub title: String,
     pub snapshot: SnapshotId,
-    pub work: Work,
+    pub work: StepWork,
     /// Snapshot files that the step's commands read, mostly dumps.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub reads: Option<Box<Reads>>,
+    pub reads: Option<Box<StepInputs>>,
     pub needs: Vec<String>,
     /// Steps that must finish first, whether or not they succeed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub after: Vec<String>,
     /// How a failure of this step affects the others.
-    pub on_failure: OnFailure,
+    pub on_failure: PlanFailurePolicy,
     pub retries: u32,
     /// The delay before the first retry, in seconds; it doubles each time.
     pub retry_delay_seconds: u64,
@@ -155,15 +155,15 @@ pub struct Step {
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Work {
-    Action(Box<Action>),
-    Files(Box<Files>),
-    Verify(Box<Verify>),
+pub enum StepWork {
+    Action(Box<PlanAction>),
+    Files(Box<FilesStep>),
+    Verify(Box<VerifyStep>),
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Files {
+pub struct FilesStep {
     /// The snapshot directory to restore to `to`; `None` if files keep their original paths.
     pub from: Option<ExactPath>,
     /// The directory below the target's root; `/` for the root itself.
@@ -192,7 +192,7 @@ pub struct Files {
     pub read_back: bool,
     /// Restore only this sample of the files; `None` means all.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub sample: Option<Sample>,
+    pub sample: Option<FileSample>,
     /// The first 1,000 existing files that differed at build time and will be overwritten.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub overwritten: Vec<ExactPath>,
@@ -202,23 +202,23 @@ pub struct Files {
     /// File systems of a rebuilt machine that stay empty, because no snapshot in the plan contains their files.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unfilled: Vec<String>,
-    pub amount: Amount,
+    pub amount: WorkSize,
     pub packs: Vec<PackUse>,
 }
 
 /// Files of the snapshot that commands read without restoring them.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Reads {
+pub struct StepInputs {
     pub paths: Vec<String>,
-    pub amount: Amount,
+    pub amount: WorkSize,
     /// The packs that contain these files.
     pub packs: Vec<PackUse>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Amount {
+pub struct WorkSize {
     pub files: u64,
     pub entries: u64,
     /// Entries that overwrite something that existed when the plan was built.
@@ -243,18 +243,18 @@ pub struct PackUse {
 /// The state of the target when the plan was built, which must still hold when it is applied.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Expectations {
+pub struct Preconditions {
     /// The hash of each program that the plan runs outside the root, keyed by name.
     pub tools: BTreeMap<String, String>,
     /// The identity and size of each disk to overwrite, keyed by name. Images are not listed.
-    pub disks: BTreeMap<String, DiskFound>,
+    pub disks: BTreeMap<String, ExpectedDisk>,
     /// Whether the root existed, and whether it was empty.
-    pub root: RootFound,
+    pub root: RootState,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct DiskFound {
+pub struct ExpectedDisk {
     pub identity: DiskIdentity,
     pub size_bytes: u64,
 }
@@ -262,7 +262,7 @@ pub struct DiskFound {
 /// The state of the target's root.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum RootFound {
+pub enum RootState {
     #[default]
     Absent,
     Empty,
@@ -270,37 +270,48 @@ pub enum RootFound {
     Filled,
 }
 
-impl Content {
+impl PlanContent {
     /// How the version that built the plan compares with `version`.
-    pub fn compare_tool(&self, version: &str) -> std::cmp::Ordering {
+    pub fn compare_version(&self, version: &str) -> std::cmp::Ordering {
         let number = |part: &str| part.parse().unwrap_or(u64::MAX);
         self.tool.split('.').map(number).cmp(version.split('.').map(number))
     }
 
     /// Whether the plan and its components meet `objective`. `time` returns the expected and worst-case
     /// seconds for a component or, given `None`, for the whole plan.
-    pub fn verdicts(&self, objective: Objective, time: impl Fn(Option<&Part>) -> (f64, f64)) -> Vec<Verdict> {
-        let limit = |rto, rpo| if objective == Objective::Rto { rto } else { rpo };
+    pub fn verdicts(
+        &self,
+        objective: ObjectiveKind,
+        time: impl Fn(Option<&PlanComponent>) -> (f64, f64),
+    ) -> Vec<ObjectiveVerdict> {
+        let limit = |rto, rpo| if objective == ObjectiveKind::Rto { rto } else { rpo };
         let whole = (None, limit(self.rto_seconds, self.rpo_seconds));
         let parts =
             self.components.iter().map(|part| (Some(part), limit(part.rto_seconds, part.rpo_seconds)));
-        let judge = |(part, limit): (Option<&Part>, Option<u64>)| {
+        let evaluate = |(part, limit): (Option<&PlanComponent>, Option<u64>)| {
             let limit_seconds = limit?;
             let (expected_seconds, high_seconds) = time(part);
             let state = match limit_seconds as f64 {
-                limit if expected_seconds > limit => State::Missed,
-                limit if high_seconds > limit => State::AtRisk,
-                _ => State::Met,
+                limit if expected_seconds > limit => VerdictState::Missed,
+                limit if high_seconds > limit => VerdictState::AtRisk,
+                _ => VerdictState::Met,
             };
             let component = part.map(|part| part.name.clone());
-            Some(Verdict { objective, component, limit_seconds, expected_seconds, high_seconds, state })
+            Some(ObjectiveVerdict {
+                objective,
+                component,
+                limit_seconds,
+                expected_seconds,
+                high_seconds,
+                state,
+            })
         };
-        std::iter::once(whole).chain(parts).filter_map(judge).collect()
+        std::iter::once(whole).chain(parts).filter_map(evaluate).collect()
     }
 }
 
-impl Plan {
-    pub fn new(content: Content, forecast: Forecast) -> Result<Self, PlanError> {
+impl BuiltPlan {
+    pub fn new(content: PlanContent, forecast: Forecast) -> Result<Self, PlanError> {
         let id = id_of(&content)?;
         Ok(Self { schema: SCHEMA.to_owned(), id, content, forecast, as_built: None })
     }
@@ -308,14 +319,14 @@ impl Plan {
     /// Reads a plan, and verifies its id.
     pub fn read(path: &Path) -> Result<Self, PlanError> {
         let text = read_text(path, PLAN_MAX_BYTES).map_err(PlanError::Read)?;
-        let broken = |why: String| PlanError::Broken { path: path.to_owned(), why };
+        let broken = |why: String| PlanError::Invalid { path: path.to_owned(), why };
         let plan = match serde_json::from_str::<Self>(&text) {
             Ok(plan) if id_of(&plan.content)? == plan.id => Ok(plan),
-            other => early::read(text.as_bytes()).map_or(other, Ok),
+            other => legacy::read(text.as_bytes()).map_or(other, Ok),
         };
         let changed = || broken("it was changed after it was built".into());
         let mut plan = plan.map_err(|error| {
-            if early::is_changed(text.as_bytes()) { changed() } else { broken(error.to_string()) }
+            if legacy::is_changed(text.as_bytes()) { changed() } else { broken(error.to_string()) }
         })?;
         if plan.schema != SCHEMA {
             return Err(broken(format!("its schema is {:?}, not {SCHEMA}", plan.schema)));
@@ -324,8 +335,8 @@ impl Plan {
             return Err(changed());
         }
         for step in &mut plan.content.steps {
-            if let Work::Action(action) = &mut step.work {
-                action.dump = DumpTask::of_stored(&action.id);
+            if let StepWork::Action(action) = &mut step.work {
+                action.dump = DumpTask::from_action_id(&action.id);
             }
         }
         Ok(plan)
@@ -339,31 +350,31 @@ impl Plan {
 
     /// The plan as `--json` prints it.
     pub fn document(&self) -> Result<serde_json::Value, PlanError> {
-        early::document(self)
+        legacy::document(self)
     }
 
     /// The abbreviated id, for display.
-    pub fn short(&self) -> &str {
+    pub fn short_id(&self) -> &str {
         &self.id[..12.min(self.id.len())]
     }
 
-    pub fn step(&self, id: &str) -> Option<&Step> {
+    pub fn step(&self, id: &str) -> Option<&PlanStep> {
         self.content.steps.iter().find(|step| step.id == id)
     }
 }
 
-impl Step {
+impl PlanStep {
     pub fn packs(&self) -> impl Iterator<Item = &PackUse> {
         let files = match &self.work {
-            Work::Files(files) => files.packs.as_slice(),
+            StepWork::Files(files) => files.packs.as_slice(),
             _ => &[],
         };
         files.iter().chain(self.reads.iter().flat_map(|reads| &reads.packs))
     }
 
-    pub fn amount(&self) -> Amount {
+    pub fn amount(&self) -> WorkSize {
         match &self.work {
-            Work::Files(files) => files.amount,
+            StepWork::Files(files) => files.amount,
             _ => self.reads.as_ref().map(|reads| reads.amount).unwrap_or_default(),
         }
     }
@@ -371,8 +382,8 @@ impl Step {
     /// The existing files that this step overwrites: the first 1,000, plus all databases.
     pub fn overwritten(&self) -> Vec<ExactPath> {
         match &self.work {
-            Work::Files(files) => files.overwritten.clone(),
-            Work::Action(action) if self.amount().replaced > 0 => {
+            StepWork::Files(files) => files.overwritten.clone(),
+            StepWork::Action(action) if self.amount().replaced > 0 => {
                 action.writes.iter().map(|path| ExactPath(path.into())).collect()
             }
             _ => Vec::new(),
@@ -381,24 +392,26 @@ impl Step {
 
     /// The dump that this step works on, and what it does with it.
     pub fn dump(&self) -> Option<&DumpTask> {
-        if let Work::Action(action) = &self.work { action.dump.as_ref() } else { None }
+        if let StepWork::Action(action) = &self.work { action.dump.as_ref() } else { None }
     }
 
-    pub fn does(&self, task: &Task) -> bool {
+    pub fn performs(&self, task: &LoadTask) -> bool {
         self.dump().is_some_and(|dump| dump.task == *task)
     }
 
     /// The snapshot files that this step's commands read.
     pub fn entries(&self) -> Vec<&str> {
-        let Work::Action(action) = &self.work else { return Vec::new() };
+        let StepWork::Action(action) = &self.work else { return Vec::new() };
         let commands = match &action.operation {
-            Operation::Run { commands } => commands,
-            Operation::RestoreDisk { path, .. } => return vec![path],
-            Operation::Recover(recovery) => return recovery.entries.iter().map(String::as_str).collect(),
+            ActionOperation::Run { commands } => commands,
+            ActionOperation::RestoreDisk { path, .. } => return vec![path],
+            ActionOperation::Recover(recovery) => {
+                return recovery.entries.iter().map(String::as_str).collect();
+            }
             _ => return Vec::new(),
         };
         let read = commands.iter().filter_map(|command| match &command.stdin {
-            Stdin::Entry(path) => Some(path.as_str()),
+            StdinSource::Entry(path) => Some(path.as_str()),
             _ => None,
         });
         // Deduplicate, because a dump may be read twice: to check it and to load it.
@@ -407,7 +420,7 @@ impl Step {
 }
 
 /// The plan's id: the hash of `content`.
-pub fn id_of(content: &Content) -> Result<String, PlanError> {
+pub fn id_of(content: &PlanContent) -> Result<String, PlanError> {
     Ok(hex::encode(blake3::hash(&canonical(content)?).as_bytes()))
 }
 

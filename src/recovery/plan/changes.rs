@@ -6,9 +6,9 @@
 use std::collections::BTreeMap;
 
 use engine::text::format::{count, counted, size};
-use machine::action::Stage;
+use machine::action::RestoreStage;
 
-use crate::plan::artefact::{Plan, RootFound, Step, Work};
+use crate::plan::artefact::{BuiltPlan, PlanStep, RootState, StepWork};
 use crate::plan::file::model::TargetKind;
 
 /// Maximum overwritten files named in the confirmation.
@@ -17,12 +17,13 @@ const NAMED_MAX: usize = 10;
 const DELETED_MAX: usize = 3;
 
 /// The changes, one per line; empty if no confirmation is needed.
-pub fn changes(plan: &Plan) -> Vec<String> {
+pub fn changes(plan: &BuiltPlan) -> Vec<String> {
     let content = &plan.content;
-    let has_actions = content.steps.iter().any(|step| matches!(step.work, Work::Action(_)));
-    let loses =
-        |step: &Step| step.amount().replaced > 0 || matches!(&step.work, Work::Files(files) if files.delete);
-    let is_filled = content.expects.root == RootFound::Filled
+    let has_actions = content.steps.iter().any(|step| matches!(step.work, StepWork::Action(_)));
+    let loses = |step: &PlanStep| {
+        step.amount().replaced > 0 || matches!(&step.work, StepWork::Files(files) if files.delete)
+    };
+    let is_filled = content.expects.root == RootState::Filled
         && (content.target.root == "/" || content.steps.iter().any(loses));
     if content.target.kind != TargetKind::RunningSystem || !(is_filled || has_actions) {
         return Vec::new();
@@ -31,13 +32,15 @@ pub fn changes(plan: &Plan) -> Vec<String> {
     let mut others: BTreeMap<&'static str, Vec<&str>> = BTreeMap::new();
     for step in &content.steps {
         match &step.work {
-            Work::Files(files) => {
+            StepWork::Files(files) => {
                 bytes += files.amount.bytes;
                 entries += files.amount.entries;
                 deletes |= files.delete;
             }
-            Work::Action(action) => others.entry(word(action.stage)).or_default().push(&step.title),
-            Work::Verify(_) => {}
+            StepWork::Action(action) => {
+                others.entry(stage_label(action.stage)).or_default().push(&step.title)
+            }
+            StepWork::Verify(_) => {}
         }
     }
     let mut lines = Vec::new();
@@ -63,10 +66,11 @@ pub fn changes(plan: &Plan) -> Vec<String> {
 }
 
 /// Names the files that differ and are overwritten, or the first few of them; `None` if there are none.
-pub fn overwritten(plan: &Plan) -> Option<String> {
+pub fn overwritten(plan: &BuiltPlan) -> Option<String> {
     let steps = &plan.content.steps;
     let all: u64 = steps.iter().map(|step| step.amount().replaced).sum();
-    let named: Vec<String> = steps.iter().flat_map(Step::overwritten).map(|path| path.to_string()).collect();
+    let named: Vec<String> =
+        steps.iter().flat_map(PlanStep::overwritten).map(|path| path.to_string()).collect();
     let shown = &named[..named.len().min(NAMED_MAX)];
     match all - shown.len() as u64 {
         _ if all == 0 => None,
@@ -75,31 +79,33 @@ pub fn overwritten(plan: &Plan) -> Option<String> {
             "{}, and {} more (`lifeboat plan show {} --whole`)",
             shown.join(", "),
             count(more),
-            plan.short()
+            plan.short_id()
         )),
     }
 }
 
 /// A line for each step that deletes something, so that a database's many files do not hide a folder's few.
-pub fn deletions(plan: &Plan) -> impl Iterator<Item = String> {
+pub fn deletions(plan: &BuiltPlan) -> impl Iterator<Item = String> {
     plan.content.steps.iter().filter_map(|step| {
-        let Work::Files(files) = &step.work else { return None };
+        let StepWork::Files(files) = &step.work else { return None };
         let mut named: Vec<String> =
             files.deleted.iter().take(DELETED_MAX).map(ToString::to_string).collect();
         if files.deleted.len() > DELETED_MAX {
-            named.push(format!("and more (`lifeboat plan show {} --whole`)", plan.short()));
+            named.push(format!("and more (`lifeboat plan show {} --whole`)", plan.short_id()));
         }
         (!named.is_empty()).then(|| format!("DELETES {}", named.join(", ")))
     })
 }
 
-fn word(stage: Stage) -> &'static str {
+fn stage_label(stage: RestoreStage) -> &'static str {
     match stage {
-        Stage::Users => "accounts",
-        Stage::Packages => "packages",
-        Stage::Services => "services",
-        Stage::Databases => "databases",
-        Stage::Disks | Stage::FileSystems | Stage::Files | Stage::Boot => "system",
-        Stage::Custom => "commands",
+        RestoreStage::Users => "accounts",
+        RestoreStage::Packages => "packages",
+        RestoreStage::Services => "services",
+        RestoreStage::Databases => "databases",
+        RestoreStage::Disks | RestoreStage::FileSystems | RestoreStage::Files | RestoreStage::Boot => {
+            "system"
+        }
+        RestoreStage::Custom => "commands",
     }
 }

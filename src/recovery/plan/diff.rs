@@ -1,10 +1,10 @@
 //! The differences between two plans.
 
-use engine::text::format::cut;
+use engine::text::format::truncate;
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::plan::artefact::{Content, Step};
+use crate::plan::artefact::{PlanContent, PlanStep};
 use crate::plan::error::PlanError;
 
 pub const SCHEMA: &str = "lifeboat.plan-diff/1";
@@ -32,9 +32,9 @@ pub struct PlanChange {
 }
 
 /// Compares what two plans do, step by step, down to single values.
-pub fn diff(old: (&str, &Content), new: (&str, &Content)) -> Result<PlanDiff, PlanError> {
+pub fn diff(old: (&str, &PlanContent), new: (&str, &PlanContent)) -> Result<PlanDiff, PlanError> {
     let mut changes = Vec::new();
-    let value = |content: &Content| serde_json::to_value(content).map_err(PlanError::Encode);
+    let value = |content: &PlanContent| serde_json::to_value(content).map_err(PlanError::Encode);
     let (mut one, mut other) = (value(old.1)?, value(new.1)?);
     for whole in [&mut one, &mut other] {
         if let Some(map) = whole.as_object_mut() {
@@ -42,7 +42,7 @@ pub fn diff(old: (&str, &Content), new: (&str, &Content)) -> Result<PlanDiff, Pl
         }
     }
     compare("", &one, &other, &mut changes);
-    let find = |content: &'_ Content, id: &str| content.steps.iter().find(|step| step.id == id).cloned();
+    let find = |content: &'_ PlanContent, id: &str| content.steps.iter().find(|step| step.id == id).cloned();
     for step in &old.1.steps {
         match find(new.1, &step.id) {
             None => changes.push(PlanChange {
@@ -62,8 +62,8 @@ pub fn diff(old: (&str, &Content), new: (&str, &Content)) -> Result<PlanDiff, Pl
     Ok(PlanDiff { schema: SCHEMA, old: old.0.to_owned(), new: new.0.to_owned(), changes })
 }
 
-fn compare_steps(old: &Step, new: &Step, changes: &mut Vec<PlanChange>) -> Result<(), PlanError> {
-    let value = |step: &Step| serde_json::to_value(step).map_err(PlanError::Encode);
+fn compare_steps(old: &PlanStep, new: &PlanStep, changes: &mut Vec<PlanChange>) -> Result<(), PlanError> {
+    let value = |step: &PlanStep| serde_json::to_value(step).map_err(PlanError::Encode);
     compare(&format!("step {}", old.id), &value(old)?, &value(new)?, changes);
     Ok(())
 }
@@ -87,14 +87,19 @@ fn compare(path: &str, old: &Value, new: &Value, changes: &mut Vec<PlanChange>) 
         }
         return;
     }
-    changes.push(PlanChange { change: "changed", what: path.to_owned(), old: shown(old), new: shown(new) });
+    changes.push(PlanChange {
+        change: "changed",
+        what: path.to_owned(),
+        old: display_value(old),
+        new: display_value(new),
+    });
 }
 
-fn shown(value: &Value) -> Option<String> {
+fn display_value(value: &Value) -> Option<String> {
     let text = match value {
         Value::Null => return None,
         Value::String(text) => text.clone(),
         other => other.to_string(),
     };
-    Some(cut(&text, SHOWN_MAX))
+    Some(truncate(&text, SHOWN_MAX))
 }

@@ -10,25 +10,25 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use engine::sys::child::Ending;
-use engine::sys::command::{Input, Invocation};
-use engine::sys::disk::{self, Disk, Use};
+use engine::sys::child::ExitReason;
+use engine::sys::command::{ChildInput, Invocation};
+use engine::sys::disk::{self, DiskInfo, DiskUse};
 use engine::sys::process;
-use machine::action::{DiskIdentity, Place, SCRATCH, same_number};
+use machine::action::{DiskIdentity, DiskLocation, SCRATCH_PREFIX, is_same_serial};
 use machine::programs::PATH;
 use serde::{Deserialize, Serialize};
 
-use crate::plan::artefact::{Content, Disk as Target};
+use crate::plan::artefact::{PlanContent, PlanDisk};
 use crate::plan::error::PlanError;
 
 /// Timeout for probing a disk for signatures.
-const PROBE_LIMIT: Duration = Duration::from_secs(60);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(60);
 /// The exit status of `blkid -p` if it finds nothing.
-const NOTHING_FOUND: Ending = Ending::Exited(2);
+const NOTHING_FOUND: ExitReason = ExitReason::Exited(2);
 
 /// The identity of a disk at the moment this run started to overwrite it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct BegunDisk {
+pub struct ClaimedDisk {
     /// The disk's identity; empty for an image.
     pub identity: DiskIdentity,
     /// The boot id at the time. A disk without a serial number cannot be recognised after a reboot.
@@ -38,7 +38,7 @@ pub struct BegunDisk {
 
 /// A disk, or an image, that is about to be overwritten.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Candidate {
+pub struct DiskToOverwrite {
     /// The name by which actions refer to the disk.
     pub name: String,
     pub device: String,
@@ -46,11 +46,11 @@ pub struct Candidate {
     pub identity: DiskIdentity,
     pub size_bytes: u64,
     /// Descriptions of the data found on the disk; empty if it is blank.
-    pub holds: Vec<String>,
+    pub contents: Vec<String>,
     pub is_image: bool,
 }
 
-impl Candidate {
+impl DiskToOverwrite {
     pub fn describe(&self) -> String {
         if self.is_image {
             format!("the image {}", self.device)
@@ -63,7 +63,7 @@ impl Candidate {
     pub fn is_named(&self, typed: &str) -> bool {
         let typed = typed.trim();
         let same = |own: &Option<String>, word: &str| {
-            own.as_ref().is_some_and(|own| same_number(own, typed.strip_prefix(word).unwrap_or(typed)))
+            own.as_ref().is_some_and(|own| is_same_serial(own, typed.strip_prefix(word).unwrap_or(typed)))
         };
         !typed.is_empty()
             && (typed == self.device
@@ -74,7 +74,7 @@ impl Candidate {
     }
 }
 
-pub fn identity_of(disk: &Disk) -> DiskIdentity {
+pub fn identity_of(disk: &DiskInfo) -> DiskIdentity {
     DiskIdentity {
         wwn: disk.wwn.clone(),
         serial: disk.serial.clone(),
@@ -84,31 +84,31 @@ pub fn identity_of(disk: &Disk) -> DiskIdentity {
 }
 
 /// Whether `wanted` identifies `disk`. A path may be any symlink to the device node.
-pub fn is_same(wanted: &DiskIdentity, disk: &Disk) -> bool {
+pub fn is_same(wanted: &DiskIdentity, disk: &DiskInfo) -> bool {
     let node =
         |path: &String| std::fs::canonicalize(path).map_or(path.clone(), |node| node.display().to_string());
-    DiskIdentity { path: wanted.path.as_ref().map(node), ..wanted.clone() }.names(&identity_of(disk))
+    DiskIdentity { path: wanted.path.as_ref().map(node), ..wanted.clone() }.identifies(&identity_of(disk))
 }
 
-pub fn find(wanted: &DiskIdentity) -> Result<Disk, PlanError> {
-    pick(wanted, &disk::disks().map_err(PlanError::Look)?)
+pub fn find(wanted: &DiskIdentity) -> Result<DiskInfo, PlanError> {
+    pick(wanted, &disk::disks().map_err(PlanError::Inspect)?)
 }
 
 /// Finds the disk with this identity, and checks that it is the one this run started to overwrite.
-pub fn find_begun(wanted: &DiskIdentity, begun: Option<&BegunDisk>) -> Result<Disk, PlanError> {
+pub fn find_claimed(wanted: &DiskIdentity, begun: Option<&ClaimedDisk>) -> Result<DiskInfo, PlanError> {
     let disk = find(wanted)?;
     if let Some(begun) = begun {
         let own = identity_of(&disk);
-        is_still(wanted, begun, &own, process::boot_id().as_deref())
+        ensure_same_disk(wanted, begun, &own, process::boot_id().as_deref())
             .map_err(|why| PlanError::Refused { disk: own.to_string(), why })?;
     }
     Ok(disk)
 }
 
 /// Picks the disk in `all` with this identity. Fails unless exactly one matches.
-fn pick(wanted: &DiskIdentity, all: &[Disk]) -> Result<Disk, PlanError> {
+fn pick(wanted: &DiskIdentity, all: &[DiskInfo]) -> Result<DiskInfo, PlanError> {
     let refused = |why: String| PlanError::Refused { disk: wanted.to_string(), why };
-    let matches: Vec<&Disk> = all.iter().filter(|disk| is_same(wanted, disk)).collect();
+    let matches: Vec<&DiskInfo> = all.iter().filter(|disk| is_same(wanted, disk)).collect();
     match matches.as_slice() {
         [one] => Ok((*one).clone()),
         [] => {
@@ -128,40 +128,42 @@ fn pick(wanted: &DiskIdentity, all: &[Disk]) -> Result<Disk, PlanError> {
 /// Decides whether the target may be overwritten. `begun` is set if this run has already started to overwrite
 /// it, in which case its contents are the run's own. `is_ours` means that this run attached the image but has
 /// not written to it yet.
-pub fn examine(
-    content: &Content,
-    target: &Target,
+pub fn check_overwritable(
+    content: &PlanContent,
+    target: &PlanDisk,
     holds: &[PathBuf],
-    begun: Option<&BegunDisk>,
+    begun: Option<&ClaimedDisk>,
     is_ours: bool,
-) -> Result<Candidate, PlanError> {
+) -> Result<DiskToOverwrite, PlanError> {
     match &target.disk.place {
-        Place::Image { path } => image(&content.target.root, target, path, holds, (begun.is_some(), is_ours)),
-        Place::Device(identity) => device(content, target, identity, holds, begun),
+        DiskLocation::Image { path } => {
+            check_image(&content.target.root, target, path, holds, (begun.is_some(), is_ours))
+        }
+        DiskLocation::Device(identity) => check_device(content, target, identity, holds, begun),
     }
 }
 
 /// Rejects a target that must not be overwritten even with confirmation: a disk that contains the running
 /// system or a path in `holds`, a disk in use outside `root`, or an image inside `holds`. Used when a plan is
-/// built or shown; `examine` checks again before anything is written.
-pub fn expect_unused(place: &Place, root: &str, holds: &[PathBuf]) -> Result<(), PlanError> {
+/// built or shown; `check_overwritable` checks again before anything is written.
+pub fn ensure_unused(place: &DiskLocation, root: &str, holds: &[PathBuf]) -> Result<(), PlanError> {
     let identity = match place {
-        Place::Image { path } => return expect_outside(path, holds),
-        Place::Device(identity) => identity,
+        DiskLocation::Image { path } => return ensure_outside(path, holds),
+        DiskLocation::Device(identity) => identity,
     };
     // A plan may be read on a machine other than its target.
     let Ok(disk) = find(identity) else { return Ok(()) };
-    let users: Vec<Use> = disk.users().into_iter().filter(|user| is_foreign_use(user, root)).collect();
-    let why = match holder_of(&disk.name, holds) {
+    let users: Vec<DiskUse> = disk.uses().into_iter().filter(|user| is_foreign_use(user, root)).collect();
+    let why = match vital_data_on(&disk.name, holds) {
         Some(holder) => format!("it holds {holder}"),
         None if users.is_empty() => return Ok(()),
-        None => format!("{}; if this is the right disk, unmount or stop it first", Use::list(&users)),
+        None => format!("{}; if this is the right disk, unmount or stop it first", DiskUse::list(&users)),
     };
     Err(PlanError::Refused { disk: identity_of(&disk).to_string(), why })
 }
 
 /// Rejects an image path inside the repository or lifeboat's own directories.
-fn expect_outside(path: &str, holds: &[PathBuf]) -> Result<(), PlanError> {
+fn ensure_outside(path: &str, holds: &[PathBuf]) -> Result<(), PlanError> {
     if !holds.iter().any(|held| Path::new(path).starts_with(held)) {
         return Ok(());
     }
@@ -170,9 +172,9 @@ fn expect_outside(path: &str, holds: &[PathBuf]) -> Result<(), PlanError> {
 }
 
 /// Checks that this is still the disk in `begun`, given its current identity `own` and boot id `boot`.
-fn is_still(
+fn ensure_same_disk(
     wanted: &DiskIdentity,
-    begun: &BegunDisk,
+    begun: &ClaimedDisk,
     own: &DiskIdentity,
     boot: Option<&str>,
 ) -> Result<(), String> {
@@ -194,16 +196,16 @@ fn is_still(
 
 /// Whether a use of a disk is not this run's own: a mount outside `root`, or swap. Arrays and volumes are not
 /// counted, because there is no way to tell who set them up.
-fn is_foreign_use(user: &Use, root: &str) -> bool {
+fn is_foreign_use(user: &DiskUse, root: &str) -> bool {
     match user {
-        Use::MountedAt(at) => !at.starts_with(root) && !at.to_string_lossy().starts_with(SCRATCH),
-        Use::Swap(_) => true,
-        Use::PartOf(_) => false,
+        DiskUse::MountedAt(at) => !at.starts_with(root) && !at.to_string_lossy().starts_with(SCRATCH_PREFIX),
+        DiskUse::Swap(_) => true,
+        DiskUse::PartOf(_) => false,
     }
 }
 
 /// Checks that the disk is still at `node`, which commands use. Reconnecting can change the node.
-pub fn is_at(candidate: &Candidate, node: &str) -> Result<(), PlanError> {
+pub fn ensure_at_node(candidate: &DiskToOverwrite, node: &str) -> Result<(), PlanError> {
     let refused = |why: String| PlanError::Refused { disk: candidate.describe(), why };
     if !candidate.is_image {
         return if candidate.device == node {
@@ -215,7 +217,7 @@ pub fn is_at(candidate: &Candidate, node: &str) -> Result<(), PlanError> {
             )))
         };
     }
-    let all = disk::disks().map_err(PlanError::Look)?;
+    let all = disk::disks().map_err(PlanError::Inspect)?;
     let image = Path::new(&candidate.device);
     if all.iter().any(|disk| disk.path == node && disk.is_backed_by(image)) {
         Ok(())
@@ -224,20 +226,20 @@ pub fn is_at(candidate: &Candidate, node: &str) -> Result<(), PlanError> {
     }
 }
 
-fn device(
-    content: &Content,
-    target: &Target,
+fn check_device(
+    content: &PlanContent,
+    target: &PlanDisk,
     identity: &DiskIdentity,
     holds: &[PathBuf],
-    begun: Option<&BegunDisk>,
-) -> Result<Candidate, PlanError> {
-    let disk = find_begun(identity, begun)?;
+    begun: Option<&ClaimedDisk>,
+) -> Result<DiskToOverwrite, PlanError> {
+    let disk = find_claimed(identity, begun)?;
     let own = identity_of(&disk);
     let refuse = |why: String| PlanError::Refused { disk: own.to_string(), why };
     if let Some(protected) = content.target.protect.iter().find(|protected| is_same(protected, &disk)) {
         return Err(refuse(format!("the plan protects it ({protected})")));
     }
-    if let Some(holder) = holder_of(&disk.name, holds) {
+    if let Some(holder) = vital_data_on(&disk.name, holds) {
         return Err(refuse(format!("it holds {holder}")));
     }
     if disk.is_read_only {
@@ -250,12 +252,12 @@ fn device(
         )));
     }
     // This run's own mounts and open devices do not count as use by others.
-    let mut users = disk.users();
+    let mut users = disk.uses();
     if begun.is_some() {
         users.retain(|user| is_foreign_use(user, &content.target.root));
     }
-    if !users.is_empty() || begun.is_none() && !disk.is_free().map_err(PlanError::Look)? {
-        let users = if users.is_empty() { "it is in use".to_owned() } else { Use::list(&users) };
+    if !users.is_empty() || begun.is_none() && !disk.is_free().map_err(PlanError::Inspect)? {
+        let users = if users.is_empty() { "it is in use".to_owned() } else { DiskUse::list(&users) };
         return Err(refuse(format!("{users}; if this is the right disk, unmount or stop it first")));
     }
     let found = if begun.is_some() { Vec::new() } else { signatures(&disk)? };
@@ -265,37 +267,37 @@ fn device(
             found.join(", ")
         )));
     }
-    Ok(Candidate {
+    Ok(DiskToOverwrite {
         name: target.disk.name.clone(),
         device: disk.path.clone(),
         size_bytes: disk.size_bytes,
         identity: own,
-        holds: found,
+        contents: found,
         is_image: false,
     })
 }
 
-fn image(
+fn check_image(
     root: &str,
-    target: &Target,
+    target: &PlanDisk,
     path: &str,
     holds: &[PathBuf],
     (is_begun, is_ours): (bool, bool),
-) -> Result<Candidate, PlanError> {
+) -> Result<DiskToOverwrite, PlanError> {
     let refuse = |why: String| PlanError::Refused { disk: format!("the image {path}"), why };
-    let length = disk::image_length(Path::new(path)).map_err(PlanError::Look)?;
-    expect_outside(path, holds)?;
-    let all = disk::disks().map_err(PlanError::Look)?;
-    let attached: Vec<&Disk> = all.iter().filter(|disk| disk.is_backed_by(Path::new(path))).collect();
+    let length = disk::image_length(Path::new(path)).map_err(PlanError::Inspect)?;
+    ensure_outside(path, holds)?;
+    let all = disk::disks().map_err(PlanError::Inspect)?;
+    let attached: Vec<&DiskInfo> = all.iter().filter(|disk| disk.is_backed_by(Path::new(path))).collect();
     let nodes: Vec<&str> = attached.iter().map(|disk| disk.path.as_str()).collect();
     if !attached.is_empty() && !is_begun && !is_ours {
         return Err(refuse(format!("it is attached to {} already", nodes.join(", "))));
     }
     // As with a real disk, somebody may have mounted the image since, through any loop device.
-    let mut users: Vec<Use> = attached.iter().flat_map(|disk| disk.users()).collect();
+    let mut users: Vec<DiskUse> = attached.iter().flat_map(|disk| disk.uses()).collect();
     users.retain(|user| is_foreign_use(user, root));
     if !users.is_empty() {
-        return Err(refuse(format!("{}: unmount or stop it first", Use::list(&users))));
+        return Err(refuse(format!("{}: unmount or stop it first", DiskUse::list(&users))));
     }
     if nodes.len() > 1 {
         let nodes = nodes.join(" and ");
@@ -311,12 +313,12 @@ fn image(
             "it exists already; remove it, or set `wipe = true` for this disk in the plan file".into(),
         ));
     }
-    Ok(Candidate {
+    Ok(DiskToOverwrite {
         name: target.disk.name.clone(),
         device: path.to_owned(),
         identity: DiskIdentity::default(),
         size_bytes: target.disk.size_bytes,
-        holds,
+        contents: holds,
         is_image: true,
     })
 }
@@ -327,7 +329,7 @@ fn is_all_hole(file: &Path) -> bool {
 }
 
 /// Describes any vital data on disk `name`: the running system, or the first match in `holds`.
-fn holder_of(name: &str, holds: &[PathBuf]) -> Option<String> {
+fn vital_data_on(name: &str, holds: &[PathBuf]) -> Option<String> {
     let system = ["/", "/boot", "/usr", "/var", "/home"].map(PathBuf::from);
     let is_on = |path: &PathBuf| disk::disks_beneath(path).contains(name);
     if system.iter().any(is_on) {
@@ -337,14 +339,14 @@ fn holder_of(name: &str, holds: &[PathBuf]) -> Option<String> {
 }
 
 /// Everything found on the disk and its partitions: partition tables, file systems, members of arrays.
-pub fn signatures(disk: &Disk) -> Result<Vec<String>, PlanError> {
+pub fn signatures(disk: &DiskInfo) -> Result<Vec<String>, PlanError> {
     let mut found: BTreeSet<String> = BTreeSet::new();
     found.extend(disk.partitions.iter().map(|name| format!("the partition {name}")));
     let words = ["-p", "-o", "export", "--", disk.path.as_str()];
     // Set `PATH`, because cron's default does not include blkid's directory.
-    let probe = Invocation::new("blkid", words).variable("PATH", PATH).within(PROBE_LIMIT);
-    let probe = probe.run(Input::Nothing, None).map_err(PlanError::Look)?;
-    if probe.cut.is_none() && probe.ending == NOTHING_FOUND && probe.stdout.trim_ascii().is_empty() {
+    let probe = Invocation::new("blkid", words).variable("PATH", PATH).with_timeout(PROBE_TIMEOUT);
+    let probe = probe.run(ChildInput::Nothing, None).map_err(PlanError::Inspect)?;
+    if probe.kill_reason.is_none() && probe.exit == NOTHING_FOUND && probe.stdout.trim_ascii().is_empty() {
         return Ok(found.into_iter().collect());
     }
     if !probe.is_success() {
@@ -365,8 +367,8 @@ pub fn signatures(disk: &Disk) -> Result<Vec<String>, PlanError> {
 mod tests {
     use super::*;
 
-    fn candidate() -> Candidate {
-        Candidate {
+    fn candidate() -> DiskToOverwrite {
+        DiskToOverwrite {
             name: "disk0".into(),
             device: "/dev/sdb".into(),
             identity: DiskIdentity {
@@ -375,7 +377,7 @@ mod tests {
                 ..DiskIdentity::default()
             },
             size_bytes: 1,
-            holds: Vec::new(),
+            contents: Vec::new(),
             is_image: false,
         }
     }
@@ -398,17 +400,17 @@ mod tests {
             model: Some(model.into()),
             ..DiskIdentity::default()
         };
-        let begun = |identity| BegunDisk { identity, boot: Some("b1".into()) };
+        let begun = |identity| ClaimedDisk { identity, boot: Some("b1".into()) };
         let (known, plain) = (identity(Some("S1"), "/dev/sdb", "M"), identity(None, "/dev/sdb", "M"));
         let renamed = identity(Some("S1"), "/dev/sdc", "M");
-        assert_eq!(is_still(&known, &begun(known.clone()), &renamed, Some("b2")), Ok(()));
-        assert_eq!(is_still(&plain, &begun(plain.clone()), &plain, Some("b1")), Ok(()));
+        assert_eq!(ensure_same_disk(&known, &begun(known.clone()), &renamed, Some("b2")), Ok(()));
+        assert_eq!(ensure_same_disk(&plain, &begun(plain.clone()), &plain, Some("b1")), Ok(()));
         for boot in [Some("b2"), None] {
-            let why = is_still(&plain, &begun(plain.clone()), &plain, boot).unwrap_err();
+            let why = ensure_same_disk(&plain, &begun(plain.clone()), &plain, boot).unwrap_err();
             assert!(why.contains("was restarted") && why.contains("--restart"), "{why}");
         }
         for other in [identity(None, "/dev/sdb", "N"), known.clone()] {
-            let why = is_still(&plain, &begun(plain.clone()), &other, Some("b1")).unwrap_err();
+            let why = ensure_same_disk(&plain, &begun(plain.clone()), &other, Some("b1")).unwrap_err();
             assert!(why.contains("not the disk that this run began to overwrite"), "{why}");
         }
     }
@@ -421,27 +423,27 @@ mod tests {
             return;
         };
         let wanted = DiskIdentity { path: Some(disk.path.clone()), ..DiskIdentity::default() };
-        let begun = |boot: Option<String>| BegunDisk { identity: identity_of(&disk), boot };
-        assert_eq!(find_begun(&wanted, None).unwrap().path, disk.path);
-        assert_eq!(find_begun(&wanted, Some(&begun(process::boot_id()))).unwrap().path, disk.path);
-        let refused = find_begun(&wanted, Some(&begun(Some("an earlier one".into())))).unwrap_err();
+        let begun = |boot: Option<String>| ClaimedDisk { identity: identity_of(&disk), boot };
+        assert_eq!(find_claimed(&wanted, None).unwrap().path, disk.path);
+        assert_eq!(find_claimed(&wanted, Some(&begun(process::boot_id()))).unwrap().path, disk.path);
+        let refused = find_claimed(&wanted, Some(&begun(Some("an earlier one".into())))).unwrap_err();
         assert!(refused.to_string().contains("was restarted"), "{refused}");
     }
 
     #[test]
     fn who_uses_a_disk_that_was_begun_is_none_of_ours_outside_of_the_target() {
         for own in [
-            Use::MountedAt("/mnt/new".into()),
-            Use::MountedAt("/mnt/new/boot".into()),
-            Use::MountedAt("/run/lifeboat-b.x".into()),
-            Use::PartOf("md0".into()),
+            DiskUse::MountedAt("/mnt/new".into()),
+            DiskUse::MountedAt("/mnt/new/boot".into()),
+            DiskUse::MountedAt("/run/lifeboat-b.x".into()),
+            DiskUse::PartOf("md0".into()),
         ] {
             assert!(!is_foreign_use(&own, "/mnt/new"), "{own:?}");
         }
         for other in [
-            Use::MountedAt("/mnt/newer".into()),
-            Use::MountedAt("/home".into()),
-            Use::Swap("/dev/sdb2".into()),
+            DiskUse::MountedAt("/mnt/newer".into()),
+            DiskUse::MountedAt("/home".into()),
+            DiskUse::Swap("/dev/sdb2".into()),
         ] {
             assert!(is_foreign_use(&other, "/mnt/new"), "{other:?}");
         }
@@ -449,16 +451,16 @@ mod tests {
 
     #[test]
     fn commands_that_name_another_node_than_the_disk_has_now_are_refused() {
-        assert!(is_at(&candidate(), "/dev/sdb").is_ok());
-        let error = is_at(&candidate(), "/dev/sdc").unwrap_err().to_string();
+        assert!(ensure_at_node(&candidate(), "/dev/sdb").is_ok());
+        let error = ensure_at_node(&candidate(), "/dev/sdc").unwrap_err().to_string();
         assert!(error.contains("disk0 was /dev/sdc and is /dev/sdb now"), "{error}");
-        let image = Candidate { device: "/nowhere/disk.img".into(), is_image: true, ..candidate() };
-        assert!(is_at(&image, "/dev/loop0").is_err());
+        let image = DiskToOverwrite { device: "/nowhere/disk.img".into(), is_image: true, ..candidate() };
+        assert!(ensure_at_node(&image, "/dev/loop0").is_err());
     }
 
     #[test]
     fn identities_are_compared_whatever_a_tool_puts_before_them() {
-        let disk = Disk {
+        let disk = DiskInfo {
             name: "sdb".into(),
             path: "/dev/sdb".into(),
             size_bytes: 1,
@@ -481,13 +483,13 @@ mod tests {
         assert!(!is_same(&wanted(Some("0x5002"), Some("S2"), Some("/dev/sdb")), &disk));
         assert!(is_same(&wanted(None, None, Some("/dev/sdb")), &disk));
         assert!(!is_same(&wanted(None, None, None), &disk));
-        let twin = Disk { name: "sdc".into(), path: "/dev/sdc".into(), ..disk.clone() };
+        let twin = DiskInfo { name: "sdc".into(), path: "/dev/sdc".into(), ..disk.clone() };
         let error = pick(&wanted(None, Some("S1"), None), &[disk.clone(), twin.clone()]).unwrap_err();
         assert!(error.to_string().contains("/dev/sdb, /dev/sdc all have this identity"), "{error}");
         let error = pick(&wanted(None, Some("S9"), None), &[disk.clone(), twin]).unwrap_err();
         assert!(error.to_string().contains("no disk here has this identity"), "{error}");
         // A number that the disk does not tell is none that agrees.
-        let silent = Disk { serial: None, ..disk };
+        let silent = DiskInfo { serial: None, ..disk };
         assert!(!is_same(&wanted(None, Some("S1"), Some("/dev/sdb")), &silent));
     }
 
@@ -511,10 +513,10 @@ mod tests {
         let Some(device) = device.filter(|device| can(&["mount", device, other]).is_some()) else {
             return testutils::skip::skip("no loop device can be mounted here");
         };
-        let place = Place::Image { path: path.clone() };
+        let place = DiskLocation::Image { path: path.clone() };
         let disk = machine::action::TargetDisk { name: "disk0".into(), place, size_bytes: 8 << 20 };
-        let target = Target { disk, takes_place_of: DiskIdentity::default(), wipe: false };
-        let look = |root: &str| image(root, &target, &path, &[], (true, false));
+        let target = PlanDisk { disk, takes_place_of: DiskIdentity::default(), wipe: false };
+        let look = |root: &str| check_image(root, &target, &path, &[], (true, false));
         let refused = look("/mnt/new");
         let own = look(other);
         // Somebody's device, beside the one that a killed run left.

@@ -12,9 +12,9 @@ use engine::restore::source::SourceError;
 use engine::store::error::StoreError;
 use engine::sys::error::{SysError, show_path};
 use engine::sys::journal::JournalError;
-use engine::sys::lock::LockError;
+use engine::sys::lock::FileLockError;
 use engine::text::format::counted;
-use machine::action::task::Cause;
+use machine::action::task::FailureCause;
 
 #[derive(Debug, thiserror::Error)]
 pub enum PlanError {
@@ -25,7 +25,7 @@ pub enum PlanError {
     #[error("cannot encode the plan")]
     Encode(#[source] serde_json::Error),
     #[error("{} is not a usable plan: {why}", show_path(path.as_os_str().as_encoded_bytes()))]
-    Broken { path: PathBuf, why: String },
+    Invalid { path: PathBuf, why: String },
     #[error("{what}")]
     NoPlan { what: String },
     #[error("{component}: {why}")]
@@ -41,7 +41,7 @@ pub enum PlanError {
     #[error("cannot read the repository")]
     Store(#[source] StoreError),
     #[error("cannot examine the target")]
-    Look(#[source] SysError),
+    Inspect(#[source] SysError),
     #[error("cannot write the run's journal")]
     Journal(#[source] SysError),
     #[error("cannot use the run's journal")]
@@ -51,7 +51,7 @@ pub enum PlanError {
     #[error(transparent)]
     Evidence(EvidenceError),
     #[error("this plan is already being applied")]
-    Busy(#[source] LockError),
+    Busy(#[source] FileLockError),
     #[error("the plan no longer fits:\n{}", changes.join("\n"))]
     Changed { changes: Vec<String> },
     #[error("refusing to overwrite {disk}: {why}")]
@@ -71,7 +71,7 @@ pub enum PlanError {
     )]
     Cold { counts: ColdCounts },
     #[error("the plan reads packs in a deep archive class, which cannot be warmed up at the speed {speed}")]
-    Speed { speed: &'static str },
+    UnsupportedSpeed { speed: &'static str },
     #[error("interrupted; run the same command again to continue")]
     Interrupted,
 }
@@ -87,15 +87,15 @@ impl PlanError {
             PlanError::Busy(error) => error.kind(),
             PlanError::Log(error) => error.kind(),
             PlanError::Evidence(error) => error.kind(),
-            PlanError::Read(error) | PlanError::Write(error) | PlanError::Look(error) => error.kind(),
+            PlanError::Read(error) | PlanError::Write(error) | PlanError::Inspect(error) => error.kind(),
             PlanError::NoPlan { .. } | PlanError::Component { .. } | PlanError::NoStep { .. } => {
                 ErrorKind::Usage
             }
-            PlanError::Broken { .. } => ErrorKind::Usage,
+            PlanError::Invalid { .. } => ErrorKind::Usage,
             PlanError::Unconfirmed { .. } | PlanError::UnconfirmedSystem { .. } | PlanError::Cold { .. } => {
                 ErrorKind::Waiting
             }
-            PlanError::Speed { .. } => ErrorKind::Usage,
+            PlanError::UnsupportedSpeed { .. } => ErrorKind::Usage,
             PlanError::Interrupted => ErrorKind::Interrupted,
             _ => ErrorKind::Failed,
         }
@@ -109,7 +109,7 @@ pub enum StepError {
         why: String,
         /// Whether the failure needs user intervention.
         needs_person: bool,
-        cause: Option<Cause>,
+        cause: Option<FailureCause>,
     },
     Interrupted,
 }

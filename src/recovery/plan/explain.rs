@@ -3,22 +3,24 @@
 use std::time::Duration;
 
 use engine::text::format;
-use engine::text::report::{Body, Report};
-use machine::action::{Action, Check, Fallback, Operation, Place};
+use engine::text::report::{ReportDocument, SectionBody};
+use machine::action::{ActionOperation, DiskLocation, DoneCheck, Fallback, PlanAction};
 
-use crate::plan::artefact::{Files, Part, Plan, Step, Work};
+use crate::plan::artefact::{BuiltPlan, FilesStep, PlanComponent, PlanStep, StepWork};
 use crate::plan::file::model::TargetKind;
-use crate::plan::files::{directory, listed};
-use crate::plan::forecast::{Estimate, Forecast, Objective, Space, State, Verdict};
-use crate::plan::probe::Probe;
+use crate::plan::files::{directory, join_paths};
+use crate::plan::forecast::{
+    Estimate, Forecast, ObjectiveKind, ObjectiveVerdict, SpaceRequirement, VerdictState,
+};
+use crate::plan::probe::VerifyProbe;
 
 /// Maximum columns of a command to show, so that the indented line fits on a printed page.
-const FOLDED_COLUMNS: usize = 90;
+const COMMAND_COLUMNS_MAX: usize = 90;
 
 /// A report of the entire plan. Long commands are truncated unless `whole` is set.
-pub fn report(plan: &Plan, whole: bool) -> Report {
+pub fn report(plan: &BuiltPlan, whole: bool) -> ReportDocument {
     let (content, forecast) = (&plan.content, &plan.forecast);
-    let mut report = Report::new(format!("Restore plan {}", content.name));
+    let mut report = ReportDocument::new(format!("Restore plan {}", content.name));
     let mut facts = vec![("Plan".to_owned(), plan.id.clone())];
     let mut fact = |name: &str, value: String| facts.push((name.to_owned(), value));
     for pinned in &content.snapshots {
@@ -35,57 +37,58 @@ pub fn report(plan: &Plan, whole: bool) -> Report {
         fact("OVERWRITES", format!("{name}: {place}, in place of {}", disk.takes_place_of));
     }
     if !forecast.warm_up.is_empty() {
-        fact("Cold storage", cold(forecast));
+        fact("Cold storage", describe_warm_up(forecast));
     }
     fact("Expected", estimate(&forecast.total));
     if !whole {
         fact(
             "Long lines",
-            format!("are shortened; `lifeboat plan show {} --whole` shows them in full", plan.short()),
+            format!("are shortened; `lifeboat plan show {} --whole` shows them in full", plan.short_id()),
         );
     }
-    report.more(Body::Pairs(facts));
+    report.continue_section(SectionBody::Pairs(facts));
     let warnings = forecast.warnings.iter().map(|warning| format!("warning: {warning}"));
-    let judgements: Vec<String> = judgements(forecast).into_iter().chain(warnings).collect();
-    if !judgements.is_empty() {
-        report.add("Objectives and warnings", Body::Lines(judgements));
+    let findings: Vec<String> = verdict_lines(forecast).into_iter().chain(warnings).collect();
+    if !findings.is_empty() {
+        report.add("Objectives and warnings", SectionBody::Lines(findings));
     }
     for part in &content.components {
-        report.add(component(part), Body::Lines(tree(plan, part, whole)));
+        report.add(component(part), SectionBody::Lines(tree(plan, part, whole)));
     }
     if !content.cleanup.is_empty() {
         let commands = content.cleanup.iter().map(|(_, command)| format!("$ {}", command.display()));
-        report.add("At the end, whatever the result", Body::Lines(commands.collect()));
+        report.add("At the end, whatever the result", SectionBody::Lines(commands.collect()));
     }
     report.add("Timeline", timeline(plan));
     report
 }
 
 /// The plan as HTML. For printing, the font is smaller and a component may span several pages.
-pub fn html(plan: &Plan, whole: bool) -> String {
+pub fn html(plan: &BuiltPlan, whole: bool) -> String {
     let style = "pre{overflow-wrap:anywhere;break-inside:auto}h2{break-after:avoid}\
         @media print{pre{font-size:9.5px}table{font-size:11px}}</style>";
     report(plan, whole).html().replacen("</style>", style, 1)
 }
 
 /// Start and end of each step, sorted by time.
-pub fn timeline(plan: &Plan) -> Body {
-    let time = |step: &Step| plan.forecast.timeline.get(&step.id).copied().unwrap_or_default();
+pub fn timeline(plan: &BuiltPlan) -> SectionBody {
+    let time = |step: &PlanStep| plan.forecast.timeline.get(&step.id).copied().unwrap_or_default();
     let steps = plan.content.steps.iter().map(|step| (step.id.clone(), time(step).0, time(step).1));
     let mut bars: Vec<(String, f64, f64)> = steps.collect();
     bars.sort_by(|left, right| left.1.total_cmp(&right.1));
-    Body::Bars(bars)
+    SectionBody::Bars(bars)
 }
 
-fn component(part: &Part) -> String {
+fn component(part: &PlanComponent) -> String {
     let needs = part.needs.join(", ");
     let needs = if needs.is_empty() { needs } else { format!(", needs {needs}") };
     let group = part.group.as_deref().map(|group| format!(", group {group}")).unwrap_or_default();
     format!("{} ({}{group}{needs})", part.name, part.kind)
 }
 
-fn tree(plan: &Plan, part: &Part, whole: bool) -> Vec<String> {
-    let steps: Vec<&Step> = plan.content.steps.iter().filter(|step| step.component == part.name).collect();
+fn tree(plan: &BuiltPlan, part: &PlanComponent, whole: bool) -> Vec<String> {
+    let steps: Vec<&PlanStep> =
+        plan.content.steps.iter().filter(|step| step.component == part.name).collect();
     let mut text = Vec::new();
     for (number, step) in steps.iter().enumerate() {
         let is_last = number + 1 == steps.len();
@@ -94,16 +97,16 @@ fn tree(plan: &Plan, part: &Part, whole: bool) -> Vec<String> {
         text.push(format!("{branch} {}", step.title));
         text.push(format!("{below}    {}, {time}", step.id));
         let details = lines(step, &plan.content.target.root);
-        let details = details.into_iter().map(|line| if whole { line } else { folded(&line) });
+        let details = details.into_iter().map(|line| if whole { line } else { truncate_line(&line) });
         text.extend(details.map(|line| format!("{below}    {line}")));
     }
     text
 }
 
 /// Truncates a script or long command to one line, and appends its total word count.
-fn folded(line: &str) -> String {
+fn truncate_line(line: &str) -> String {
     let first = line.lines().next().unwrap_or_default();
-    match first.char_indices().nth(FOLDED_COLUMNS) {
+    match first.char_indices().nth(COMMAND_COLUMNS_MAX) {
         None if first.len() == line.len() => line.to_owned(),
         cut => {
             let (kept, all) = (&first[..cut.map_or(first.len(), |(end, _)| end)], line.split_whitespace());
@@ -113,7 +116,7 @@ fn folded(line: &str) -> String {
 }
 
 /// Describes the packs that must be warmed up first, and how long that takes.
-pub fn cold(forecast: &Forecast) -> String {
+pub fn describe_warm_up(forecast: &Forecast) -> String {
     let bytes = forecast.warm_up.iter().map(|pack| pack.bytes).sum();
     let packs = format::counted(forecast.warm_up.len() as u64, "pack", "packs");
     let wait = forecast.warm_up_seconds.map_or(String::new(), |seconds| {
@@ -134,24 +137,24 @@ pub fn estimate(estimate: &Estimate) -> String {
 }
 
 /// One line for each objective's verdict, and one for each location that lacks space.
-pub fn judgements(forecast: &Forecast) -> Vec<String> {
+pub fn verdict_lines(forecast: &Forecast) -> Vec<String> {
     let short = forecast.space.iter().filter(|space| !space.fits);
-    forecast.verdicts.iter().map(verdict).chain(short.map(no_room)).collect()
+    forecast.verdicts.iter().map(verdict).chain(short.map(no_space_line)).collect()
 }
 
-pub fn verdict(verdict: &Verdict) -> String {
+pub fn verdict(verdict: &ObjectiveVerdict) -> String {
     let of = verdict.component.as_deref().map(|name| format!(" of {name}")).unwrap_or_default();
     let (name, what) = match verdict.objective {
-        Objective::Rto => ("RTO", "expected"),
-        Objective::Rpo => ("RPO", "age of the snapshot"),
+        ObjectiveKind::Rto => ("RTO", "expected"),
+        ObjectiveKind::Rpo => ("RPO", "age of the snapshot"),
     };
     let state = match verdict.state {
-        State::Met => "met",
-        State::AtRisk => "AT RISK",
-        State::Missed => "MISSED",
+        VerdictState::Met => "met",
+        VerdictState::AtRisk => "AT RISK",
+        VerdictState::Missed => "MISSED",
     };
     let limit = format::seconds(verdict.limit_seconds as f64);
-    if verdict.state == State::Missed && verdict.expected_seconds <= verdict.limit_seconds as f64 {
+    if verdict.state == VerdictState::Missed && verdict.expected_seconds <= verdict.limit_seconds as f64 {
         return format!("{name}{of}       {state}: {limit} allowed, but the recovery is incomplete");
     }
     let at_most = if verdict.high_seconds > verdict.expected_seconds {
@@ -165,15 +168,15 @@ pub fn verdict(verdict: &Verdict) -> String {
     )
 }
 
-fn no_room(space: &Space) -> String {
+fn no_space_line(space: &SpaceRequirement) -> String {
     format!("NO ROOM   {}", space.describe())
 }
 
 /// The lines that describe one step; commands begin with `$`.
-pub fn lines(step: &Step, root: &str) -> Vec<String> {
+pub fn lines(step: &PlanStep, root: &str) -> Vec<String> {
     match &step.work {
-        Work::Files(files) => files_lines(files, root),
-        Work::Action(action) => {
+        StepWork::Files(files) => files_lines(files, root),
+        StepWork::Action(action) => {
             let mut lines = action_lines(action, &step.snapshot.short());
             lines.extend(step.overwritten().iter().map(|path| format!("OVERWRITES {path}")));
             lines.extend(step.reads.as_ref().map(|reads| {
@@ -186,31 +189,31 @@ pub fn lines(step: &Step, root: &str) -> Vec<String> {
             }));
             lines
         }
-        Work::Verify(verify) => {
+        StepWork::Verify(verify) => {
             let mut lines = match &verify.probe {
-                Probe::Command { command, expect, contains } => {
+                VerifyProbe::Command { command, expect, contains } => {
                     let mut lines = vec![format!("$ {}", command.display())];
                     lines.extend(expect.iter().map(|text| format!("must answer {text:?}")));
                     lines.extend(contains.iter().map(|text| format!("must answer with {text:?} in it")));
                     lines
                 }
-                Probe::Http { url, status, contains } => {
+                VerifyProbe::Http { url, status, contains } => {
                     let status = status.map_or("200 to 299".to_owned(), |status| status.to_string());
                     let mut lines = vec![format!("GET {url} must answer with status {status}")];
                     lines.extend(contains.iter().map(|text| format!("must answer with {text:?} in it")));
                     lines
                 }
-                Probe::File { path, contains, min_bytes } => {
+                VerifyProbe::File { path, contains, min_bytes } => {
                     let mut lines = vec![format!("{root}{path} must exist")];
                     lines.extend(min_bytes.map(|bytes| format!("must have at least {bytes} bytes")));
                     lines.extend(contains.iter().map(|text| format!("must have {text:?} in it")));
                     lines
                 }
-                Probe::Checksum { paths, .. } => paths
+                VerifyProbe::Checksum { paths, .. } => paths
                     .iter()
                     .map(|one| format!("{} must be the same as {} in the snapshot", one.to, one.from))
                     .collect(),
-                Probe::Port { host, port } => vec![format!("{host} must answer at port {port}")],
+                VerifyProbe::Port { host, port } => vec![format!("{host} must answer at port {port}")],
             };
             if verify.within_seconds > 0 {
                 lines.push(format!("within {} s", verify.within_seconds));
@@ -220,7 +223,7 @@ pub fn lines(step: &Step, root: &str) -> Vec<String> {
     }
 }
 
-fn files_lines(files: &Files, root: &str) -> Vec<String> {
+fn files_lines(files: &FilesStep, root: &str) -> Vec<String> {
     let amount = files.amount;
     let from = files.from.as_ref().map_or("/".to_owned(), ToString::to_string);
     let mut lines = vec![format!("restore {from} to {}", directory(root, files).display())];
@@ -231,10 +234,10 @@ fn files_lines(files: &Files, root: &str) -> Vec<String> {
         lines.push("delete whatever the snapshot does not have".into());
     }
     if !files.deleted.is_empty() {
-        lines.push(format!("DELETES {}", listed(&files.deleted)));
+        lines.push(format!("DELETES {}", join_paths(&files.deleted)));
     }
     if !files.overwritten.is_empty() {
-        lines.push(format!("OVERWRITES {}", listed(&files.overwritten)));
+        lines.push(format!("OVERWRITES {}", join_paths(&files.overwritten)));
     }
     lines.push(format!(
         "{}, {}; fetches {} in {} from {}",
@@ -247,36 +250,38 @@ fn files_lines(files: &Files, root: &str) -> Vec<String> {
     lines
 }
 
-fn action_lines(action: &Action, snapshot: &str) -> Vec<String> {
+fn action_lines(action: &PlanAction, snapshot: &str) -> Vec<String> {
     let mut lines = Vec::new();
     if !action.destroys.is_empty() {
         lines.push(format!("OVERWRITES {}", action.destroys.join(", ")));
     }
     match &action.check {
-        Some(Check::Succeeds(command)) => lines.push(format!("unless done: $ {}", command.display())),
-        Some(Check::Prints { command, text }) => {
+        Some(DoneCheck::Succeeds(command)) => lines.push(format!("unless done: $ {}", command.display())),
+        Some(DoneCheck::Prints { command, text }) => {
             lines.push(format!("unless done: $ {} prints {:?}", command.display(), text.trim()));
         }
         None => {}
     }
     match &action.operation {
-        Operation::Run { commands } => {
+        ActionOperation::Run { commands } => {
             lines.extend(commands.iter().map(|command| format!("$ {}", command.display_with(snapshot))))
         }
-        Operation::Recover(recovery) => lines.extend(recovery.outline()),
-        Operation::Attach(target) => lines.push(match &target.place {
-            Place::Device(identity) => format!("find the disk {identity}"),
-            Place::Image { path } => format!("$ losetup --find --show --partscan -- {path}"),
+        ActionOperation::Recover(recovery) => lines.extend(recovery.outline()),
+        ActionOperation::Attach(target) => lines.push(match &target.place {
+            DiskLocation::Device(identity) => format!("find the disk {identity}"),
+            DiskLocation::Image { path } => format!("$ losetup --find --show --partscan -- {path}"),
         }),
-        Operation::WriteFile { root, path, contents, mode } => {
+        ActionOperation::WriteFile { root, path, contents, mode } => {
             lines.push(format!("write {} bytes to {root}{path}, mode {mode:o}", contents.len()));
         }
-        Operation::RewriteFile { root, path, .. } => lines.push(format!("change {root}{path}")),
-        Operation::Inspect(inspection) => {
+        ActionOperation::RewriteFile { root, path, .. } => lines.push(format!("change {root}{path}")),
+        ActionOperation::Inspect(inspection) => {
             lines.push(format!("look for what the boot needs on {}", inspection.nodes.join(", ")));
         }
-        Operation::RestoreDisk { path, node } => lines.push(format!("restore {path} to the device {node}")),
-        Operation::RestoreFiles { target, .. } => lines.push(format!("restore / to {target}")),
+        ActionOperation::RestoreDisk { path, node } => {
+            lines.push(format!("restore {path} to the device {node}"))
+        }
+        ActionOperation::RestoreFiles { target, .. } => lines.push(format!("restore / to {target}")),
     }
     if let Some(Fallback { without, commands }) = &action.fallback {
         lines.push(format!("instead, if {without} has failed:"));

@@ -3,47 +3,47 @@
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
-use engine::base::budget::Budget;
+use engine::base::budget::MemoryBudget;
 use engine::base::limits;
-use engine::base::monitor::{Interrupt, Silent};
+use engine::base::monitor::{Interrupt, NullMonitor};
+use engine::browse::browse_context::BrowseContext;
+use engine::browse::browse_context::root_of;
 use engine::browse::path::SnapPath;
-use engine::browse::reading::Reading;
-use engine::browse::reading::root_of;
 use engine::browse::walk::look_up;
 use engine::repo::read::IndexedRepository;
 use engine::repo::snapshot::Snapshot;
-use engine::repo::tree::Entry;
+use engine::repo::tree::TreeEntry;
 use engine::restore::databases::in_use::is_database;
-use engine::restore::options::{Overwrite, OwnerMode, OwnerPolicy, RestoreOptions, Selection};
+use engine::restore::options::{OverwriteMode, OwnerMode, OwnerPolicy, RestoreOptions, RestoreSelection};
 use engine::restore::plan::RestorePlan;
 use engine::restore::plan::owners::has_accounts;
-use engine::restore::source::{Origin, Source};
+use engine::restore::source::{RestoreSource, SnapshotToRestore};
 use engine::sys::error::SysResult;
 use engine::sys::exact_path::{ExactPath, bytes_of, path_of};
-use engine::sys::rooted::Rooted;
-use engine::sys::target::Target;
+use engine::sys::rooted::RootedDir;
+use engine::sys::target::TargetRoot;
 use engine::text::format;
 use machine::rebuild::bare_metal::NEVER_RESTORED;
 
-use crate::plan::artefact::{Amount, Files, PackUse};
-use crate::plan::init::CONVERGE_KEEPS;
+use crate::plan::artefact::{FilesStep, PackUse, WorkSize};
+use crate::plan::init::CONVERGE_EXCLUDES;
 
 /// Threads for decrypting and decompressing one stream.
 const THREADS: usize = 2;
 const OVERWRITTEN_NAMED_MAX: usize = 1000;
 
 /// The context for reading contents from a repository.
-pub fn reading<'a>(indexed: &'a IndexedRepository, interrupt: &'a Interrupt) -> Reading<'a> {
-    Reading { repository: indexed, monitor: &Silent, interrupt, threads: THREADS }
+pub fn reading<'a>(indexed: &'a IndexedRepository, interrupt: &'a Interrupt) -> BrowseContext<'a> {
+    BrowseContext { repository: indexed, monitor: &NullMonitor, interrupt, threads: THREADS }
 }
 
 /// What `snapshot` has at `path`, if that can be read.
-pub fn entry_at(reading: &Reading<'_>, snapshot: &Snapshot, path: &Path) -> Option<Entry> {
+pub fn entry_at(reading: &BrowseContext<'_>, snapshot: &Snapshot, path: &Path) -> Option<TreeEntry> {
     look_up(reading, &root_of(snapshot).ok()?, &SnapPath::parse(bytes_of(path)).ok()?).ok()?
 }
 
 /// The directory below `root` to which `files` are restored.
-pub fn directory(root: &str, files: &Files) -> PathBuf {
+pub fn directory(root: &str, files: &FilesStep) -> PathBuf {
     below(root, &files.to)
 }
 
@@ -55,31 +55,36 @@ pub fn below(root: &str, path: impl AsRef<Path>) -> PathBuf {
 }
 
 /// `paths` on one line, for a message.
-pub fn listed(paths: &[ExactPath]) -> String {
+pub fn join_paths(paths: &[ExactPath]) -> String {
     paths.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ")
 }
 
-/// Like [`listed`], for a title: a long list is abbreviated with a count.
-pub fn shortened(paths: &[ExactPath]) -> String {
+/// Like [`join_paths`], for a title: a long list is abbreviated with a count.
+pub fn abbreviate_paths(paths: &[ExactPath]) -> String {
     format::paths(&paths.iter().map(ToString::to_string).collect::<Vec<_>>())
 }
 
 /// False if the file system at `root`, or the isolation of this process, does not allow device nodes.
-pub fn takes_devices(root: &Path) -> SysResult<bool> {
-    Ok(Target::create(root)?.dir(&[])?.takes_devices())
+pub fn supports_devices(root: &Path) -> SysResult<bool> {
+    Ok(TargetRoot::create(root)?.dir(&[])?.supports_devices())
 }
 
 /// Creates the directory below `root` to which `files` are restored, refusing links in its path.
-pub fn make_directory(root: &str, files: &Files) -> SysResult<()> {
+pub fn make_directory(root: &str, files: &FilesStep) -> SysResult<()> {
     let names: Vec<&[u8]> =
         files.to.split('/').filter(|name| !name.is_empty() && *name != ".").map(str::as_bytes).collect();
-    Target::create(Path::new(root))?.make_dirs(&names).map(drop)
+    TargetRoot::create(Path::new(root))?.make_dirs(&names).map(drop)
 }
 
 /// The options for restoring `files` from `indexed`.
-pub fn options(root: &str, files: &Files, state_dir: &Path, indexed: &IndexedRepository) -> RestoreOptions {
+pub fn options(
+    root: &str,
+    files: &FilesStep,
+    state_dir: &Path,
+    indexed: &IndexedRepository,
+) -> RestoreOptions {
     let options = RestoreOptions {
-        selection: Selection {
+        selection: RestoreSelection {
             subpath: files.from.as_ref().map(|path| bytes_of(path).to_vec()),
             paths: files.paths.iter().map(|path| bytes_of(path).to_vec()).collect(),
             include: files.include.clone(),
@@ -87,9 +92,9 @@ pub fn options(root: &str, files: &Files, state_dir: &Path, indexed: &IndexedRep
             sample: files.sample,
         },
         overwrite: match files.overwrite.as_str() {
-            "never" => Overwrite::Never,
-            "always" => Overwrite::Always,
-            _ => Overwrite::IfChanged,
+            "never" => OverwriteMode::Never,
+            "always" => OverwriteMode::Always,
+            _ => OverwriteMode::IfChanged,
         },
         delete: files.delete,
         verify: files.read_back,
@@ -107,21 +112,21 @@ pub fn options(root: &str, files: &Files, state_dir: &Path, indexed: &IndexedRep
     };
     match indexed.repository().client().store().blocking() {
         Some(_) => options,
-        None => options.from_afar(Budget::of_process()),
+        None => options.for_remote_store(MemoryBudget::current()),
     }
 }
 
 /// The exclude patterns of `files` that a person wrote, as opposed to those that Lifeboat adds to plans.
-pub fn typed_excludes(files: &Files) -> Vec<String> {
-    let is_ours = |pattern: &str| NEVER_RESTORED.contains(&pattern) || CONVERGE_KEEPS.contains(&pattern);
+pub fn user_excludes(files: &FilesStep) -> Vec<String> {
+    let is_ours = |pattern: &str| NEVER_RESTORED.contains(&pattern) || CONVERGE_EXCLUDES.contains(&pattern);
     files.exclude.iter().filter(|pattern| !is_ours(pattern)).cloned().collect()
 }
 
 /// Sets the owner policy in `options` to suit the system installed at `root`.
-pub fn settle_owners(
+pub fn configure_owners(
     root: &str,
-    source: &dyn Source,
-    origin: &Origin,
+    source: &dyn RestoreSource,
+    origin: &SnapshotToRestore,
     options: &mut RestoreOptions,
 ) -> SysResult<()> {
     let path = options.selection.subpath.as_deref();
@@ -135,10 +140,12 @@ fn owners_of(root: &str, policy: &mut OwnerPolicy, brings_accounts: impl FnOnce(
     if root == "/" || policy.mode != OwnerMode::ByName {
         return Ok(());
     }
-    let system = Rooted::open(Path::new(root))?;
+    let system = RootedDir::open(Path::new(root))?;
     let rows = |path: &str| -> SysResult<Vec<(String, String)>> {
         match system.read(path, limits::SYSTEM_FILE_MAX_BYTES, false) {
-            Ok(read) => Ok(String::from_utf8_lossy(&read.bytes).lines().filter_map(numbered).collect()),
+            Ok(read) => {
+                Ok(String::from_utf8_lossy(&read.bytes).lines().filter_map(parse_name_and_id).collect())
+            }
             Err(error) if error.io_kind() == ErrorKind::NotFound => Ok(Vec::new()),
             Err(error) => Err(error),
         }
@@ -153,7 +160,7 @@ fn owners_of(root: &str, policy: &mut OwnerPolicy, brings_accounts: impl FnOnce(
 }
 
 /// The name and numeric id from a line of `passwd` or `group`.
-fn numbered(line: &str) -> Option<(String, String)> {
+fn parse_name_and_id(line: &str) -> Option<(String, String)> {
     let mut fields = line.split(':');
     let (name, number) = (fields.next()?, fields.nth(1)?);
     (!name.is_empty() && number.parse::<u32>().is_ok()).then(|| (name.to_owned(), number.to_owned()))
@@ -173,9 +180,9 @@ pub fn deleted(plan: &RestorePlan) -> Vec<ExactPath> {
 }
 
 /// The amount of work in `plan`, and the packs that it reads.
-pub fn amount(plan: &RestorePlan) -> (Amount, Vec<PackUse>) {
+pub fn amount(plan: &RestorePlan) -> (WorkSize, Vec<PackUse>) {
     let counts = plan.counts();
-    let amount = Amount {
+    let amount = WorkSize {
         files: counts.files,
         entries: counts.create + counts.update,
         replaced: plan.overwritten().count() as u64,

@@ -6,9 +6,9 @@ use std::path::PathBuf;
 use engine::base::ids::{PackName, SnapshotId};
 use engine::base::time::Timestamp;
 use engine::repo::tree::is_zero;
-use engine::restore::error::InUse;
+use engine::restore::error::DatabaseInUse;
 use engine::text::format;
-use machine::rebuild::hardware::Comparison;
+use machine::rebuild::hardware::HardwareComparison;
 use serde::{Deserialize, Serialize};
 
 /// Expected times, objectives, free space and packs to warm up.
@@ -22,10 +22,10 @@ pub struct Forecast {
     pub timeline: BTreeMap<String, (f64, f64)>,
     pub total: Estimate,
     /// Whether the recovery time and recovery point objectives will be met.
-    pub verdicts: Vec<Verdict>,
-    pub space: Vec<Space>,
+    pub verdicts: Vec<ObjectiveVerdict>,
+    pub space: Vec<SpaceRequirement>,
     /// Packs in cold storage, which must be warmed up before they can be read.
-    pub warm_up: Vec<WarmUp>,
+    pub warm_up: Vec<PackWarmUp>,
     /// The worst-case warm-up time at standard speed, in seconds; `None` if nothing is cold.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub warm_up_seconds: Option<u64>,
@@ -35,17 +35,17 @@ pub struct Forecast {
     #[serde(default, skip_serializing_if = "is_zero")]
     pub missing: u64,
     /// For a rebuild: the old machine's hardware compared with this one's.
-    #[serde(default, skip_serializing_if = "Comparison::is_empty")]
-    pub hardware: Comparison,
+    #[serde(default, skip_serializing_if = "HardwareComparison::is_empty")]
+    pub hardware: HardwareComparison,
     /// Missing entries lost to damage, each with its snapshot; only known right after building the plan.
     #[serde(skip)]
-    pub lost: Vec<Lost>,
+    pub lost: Vec<DamagedPath>,
     /// Programs that a step needs, and that are not installed; only known right after building the plan.
     #[serde(skip)]
     pub uninstalled: Vec<String>,
     /// Databases in use whose files would be replaced, each with the snapshot; known only after building.
     #[serde(skip)]
-    pub in_use: Vec<(SnapshotId, InUse)>,
+    pub in_use: Vec<(SnapshotId, DatabaseInUse)>,
 }
 
 /// An expected time with its range.
@@ -64,26 +64,26 @@ pub struct Estimate {
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Verdict {
-    pub objective: Objective,
+pub struct ObjectiveVerdict {
+    pub objective: ObjectiveKind,
     /// The component that the verdict applies to; `None` for the whole plan.
     pub component: Option<String>,
     pub limit_seconds: u64,
     pub expected_seconds: f64,
     pub high_seconds: f64,
-    pub state: State,
+    pub state: VerdictState,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Objective {
+pub enum ObjectiveKind {
     Rto,
     Rpo,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum State {
+pub enum VerdictState {
     /// Met even in the worst case.
     Met,
     /// Met in the expected case, but not in the worst.
@@ -95,7 +95,7 @@ pub enum State {
 /// The required and available space on a file system.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Space {
+pub struct SpaceRequirement {
     /// The path of the directory or image file.
     pub place: String,
     pub needed_bytes: u64,
@@ -106,9 +106,9 @@ pub struct Space {
     pub fits: bool,
 }
 
-impl Space {
+impl SpaceRequirement {
     /// Adds another plan's requirements for the same location.
-    pub fn add(&mut self, other: &Space) {
+    pub fn add(&mut self, other: &SpaceRequirement) {
         self.needed_bytes += other.needed_bytes;
         self.needed_inodes += other.needed_inodes;
         self.fits = self.needed_bytes <= self.free_bytes
@@ -125,12 +125,12 @@ impl Space {
 }
 
 /// A path that is damaged in a snapshot.
-pub type Lost = (SnapshotId, PathBuf);
+pub type DamagedPath = (SnapshotId, PathBuf);
 
 /// A pack in cold storage.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct WarmUp {
+pub struct PackWarmUp {
     pub pack: PackName,
     pub class: String,
     pub bytes: u64,
@@ -138,7 +138,7 @@ pub struct WarmUp {
 
 impl Forecast {
     pub fn is_missed(&self) -> bool {
-        self.verdicts.iter().any(|verdict| verdict.state == State::Missed)
+        self.verdicts.iter().any(|verdict| verdict.state == VerdictState::Missed)
     }
 
     pub fn fits(&self) -> bool {

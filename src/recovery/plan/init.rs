@@ -9,11 +9,11 @@ use machine::model::SystemState;
 use machine::model::storage::DeviceKind;
 use machine::rebuild::bare_metal::{NEVER_RESTORED, identity_of};
 
-use crate::plan::file::model::{Component, DiskFile, DiskName, PlanFile, TargetKind, VerifyFile};
-use crate::plan::file::render::{Layout, Table, quoted, render};
+use crate::plan::file::model::{ComponentSpec, DiskName, DiskSpec, PlanFile, TargetKind, VerifySpec};
+use crate::plan::file::render::{PlanLayout, PlanTable, quoted, render};
 
 /// Files that belong to the running machine or its packages, and must not be overwritten.
-pub const CONVERGE_KEEPS: &[&str] = &[
+pub const CONVERGE_EXCLUDES: &[&str] = &[
     "/.lifeboat",
     "/dev/*",
     "/proc/*",
@@ -49,10 +49,10 @@ pub const CONVERGE_KEEPS: &[&str] = &[
 ];
 
 /// The snapshot and target for which a plan file is written.
-pub struct Context<'a> {
+pub struct InitContext<'a> {
     pub name: &'a str,
     /// The snapshot's name in the plan file.
-    pub named: &'a str,
+    pub snapshot_spec: &'a str,
     pub snapshot: &'a Snapshot,
     pub kind: TargetKind,
     /// The captured state of the machine, if the snapshot has one.
@@ -81,59 +81,66 @@ url = "http://127.0.0.1:8080/health"
 within = "1m""#;
 
 /// A plan file under construction, with its comments.
-struct Draft {
+struct PlanFileDraft {
     file: PlanFile,
-    layout: Layout,
+    layout: PlanLayout,
 }
 
-impl Draft {
+impl PlanFileDraft {
     /// Adds a component after the others, and returns its table.
-    fn add(&mut self, name: &str, component: Component) -> Table {
+    fn add(&mut self, name: &str, component: ComponentSpec) -> PlanTable {
         self.file.component.insert(name.to_owned(), component);
         self.layout.order.push(name.to_owned());
-        Table::Component(name.to_owned())
+        PlanTable::Component(name.to_owned())
     }
 
-    fn beside(&mut self, table: &Table, key: &'static str, comment: &str) {
-        self.layout.beside.insert((table.clone(), key), comment.to_owned());
+    fn comment_key(&mut self, table: &PlanTable, key: &'static str, comment: &str) {
+        self.layout.inline_comments.insert((table.clone(), key), comment.to_owned());
     }
 
-    fn below(&mut self, table: &Table, comment: &str) {
-        self.layout.below.entry(table.clone()).or_default().extend([comment, "\n"]);
+    fn comment_table(&mut self, table: &PlanTable, comment: &str) {
+        self.layout.table_comments.entry(table.clone()).or_default().extend([comment, "\n"]);
     }
 }
 
-pub fn write(context: &Context<'_>) -> String {
-    let Context { name, named, snapshot, kind, .. } = *context;
+pub fn write(context: &InitContext<'_>) -> String {
+    let InitContext { name, snapshot_spec: named, snapshot, kind, .. } = *context;
     let (id, host) = (snapshot.id.short(), &snapshot.host);
     let head = format!("A restore plan, made from snapshot {id} of {host}.\n{HELP}");
-    let mut draft = Draft {
+    let mut draft = PlanFileDraft {
         file: PlanFile { snapshot: Some(named.to_owned()), ..PlanFile::new(name, kind, None) },
-        layout: Layout { head, tail: EXAMPLE.to_owned(), ..Layout::default() },
+        layout: PlanLayout { header: head, footer: EXAMPLE.to_owned(), ..PlanLayout::default() },
     };
-    draft.beside(&Table::Top, "snapshot", "a prefix of an id pins one for good");
-    draft.below(&Table::Top, OPTIONAL);
+    draft.comment_key(&PlanTable::Top, "snapshot", "a prefix of an id pins one for good");
+    draft.comment_table(&PlanTable::Top, OPTIONAL);
     target(context, &mut draft);
     machine(context, &mut draft);
-    if !databases::are_all(context) {
+    if !databases::is_databases_only(context) {
         files(context, &mut draft);
     }
     databases::add(context, &mut draft);
     render(&draft.file, &draft.layout)
 }
 
-fn target(context: &Context<'_>, draft: &mut Draft) {
+fn target(context: &InitContext<'_>, draft: &mut PlanFileDraft) {
     let what = match context.kind {
         TargetKind::Sandbox => {
             let root = format!("/var/tmp/lifeboat-{}", context.name);
             let image = quoted(&format!("{root}.img"));
-            draft.below(&Table::Target, &format!("image = {image}   # in a file system of its own"));
-            draft.below(&Table::Target, "size = \"20G\"\nkeep = true        # keep it at the end");
+            draft.comment_table(
+                &PlanTable::Target,
+                &format!("image = {image}   # in a file system of its own"),
+            );
+            draft
+                .comment_table(&PlanTable::Target, "size = \"20G\"\nkeep = true        # keep it at the end");
             draft.file.target.root = Some(root);
             "a separate place without network access, removed at the end"
         }
         TargetKind::RunningSystem => {
-            draft.below(&Table::Target, "root = \"/mnt/new\" # or onto the system below this directory");
+            draft.comment_table(
+                &PlanTable::Target,
+                "root = \"/mnt/new\" # or onto the system below this directory",
+            );
             "onto the running system"
         }
         TargetKind::BareMetal => {
@@ -141,11 +148,11 @@ fn target(context: &Context<'_>, draft: &mut Draft) {
             "onto empty disks, from a rescue system"
         }
     };
-    draft.beside(&Table::Target, "kind", what);
+    draft.comment_key(&PlanTable::Target, "kind", what);
 }
 
 /// Adds the components that rebuild the machine itself, if its state is known.
-fn machine(context: &Context<'_>, draft: &mut Draft) {
+fn machine(context: &InitContext<'_>, draft: &mut PlanFileDraft) {
     let Some(state) = context.state else { return };
     let components = if context.kind == TargetKind::BareMetal {
         disks(state, draft);
@@ -163,78 +170,83 @@ fn machine(context: &Context<'_>, draft: &mut Draft) {
         ]
     };
     for (kind, needs, what) in components {
-        let table = draft.add(kind, Component::new(kind, needs));
-        draft.beside(&table, "kind", what);
+        let table = draft.add(kind, ComponentSpec::new(kind, needs));
+        draft.comment_key(&table, "kind", what);
     }
 }
 
-fn disks(state: &SystemState, draft: &mut Draft) {
-    draft.below(
-        &Table::Target,
+fn disks(state: &SystemState, draft: &mut PlanFileDraft) {
+    draft.comment_table(
+        &PlanTable::Target,
         "\nWhich disk here replaces which; `lsblk -o NAME,SIZE,SERIAL,WWN` lists them. Only an empty\n\
          one is taken, unless `wipe = true`. A disk that is left out is not restored.",
     );
     for device in &state.storage.devices {
         let DeviceKind::Disk(disk) = &device.kind else { continue };
         let (name, node) = (DiskName::Device(identity_of(device, disk)), &device.name);
-        if !is_own(state, &device.key) {
+        if !is_permanent_disk(state, &device.key) {
             let why = "was attached too, but fstab names nothing on it: it is left out";
-            draft.below(&Table::Target, &format!("{} ({node}) {why}", name.written()));
+            draft.comment_table(&PlanTable::Target, &format!("{} ({node}) {why}", name.to_spec()));
             continue;
         }
-        let table = Table::Disk(draft.file.disk.len());
-        draft.file.disk.push(DiskFile { from: name.clone(), to: name, size: None, wipe: false });
+        let table = PlanTable::Disk(draft.file.disk.len());
+        draft.file.disk.push(DiskSpec { from: name.clone(), to: name, size: None, wipe: false });
         let model = disk.model.as_deref().unwrap_or("disk").trim();
-        draft.beside(&table, "from", &format!("it was {node}: {model:?}, {} bytes", device.size_bytes));
-        draft.below(&table, "or to = \"image:/FILE\" with size = \"20G\"");
+        draft.comment_key(&table, "from", &format!("it was {node}: {model:?}, {} bytes", device.size_bytes));
+        draft.comment_table(&table, "or to = \"image:/FILE\" with size = \"20G\"");
     }
 }
 
 /// Whether the disk belongs to the machine: it is in fstab, or mounted at a permanent location.
-pub fn is_own(state: &SystemState, disk: &str) -> bool {
+pub fn is_permanent_disk(state: &SystemState, disk: &str) -> bool {
     let storage = &state.storage;
-    let passing = ["/run/", "/mnt", "/media"];
-    let lasting = |target: &str| !passing.iter().any(|place| target.starts_with(place));
-    let mounted = storage.mounts.iter().filter(|mount| lasting(&mount.target)).map(|mount| &mount.device);
+    let transient = ["/run/", "/mnt", "/media"];
+    let is_permanent = |target: &str| !transient.iter().any(|place| target.starts_with(place));
+    let mounted =
+        storage.mounts.iter().filter(|mount| is_permanent(&mount.target)).map(|mount| &mount.device);
     let named = storage.fstab.iter().map(|entry| &entry.device).chain(mounted).flatten();
     named.into_iter().any(|key| storage.disks_below(key).iter().any(|below| below == disk))
 }
 
-fn files(context: &Context<'_>, draft: &mut Draft) {
+fn files(context: &InitContext<'_>, draft: &mut PlanFileDraft) {
     let mut paths = context.snapshot.source_paths();
     paths.retain(|path| path.is_absolute());
     paths.extend(paths.is_empty().then(|| "/".into()));
     let is_known = context.state.is_some();
     let (needs, kept) = match context.kind {
         TargetKind::BareMetal => (Some("file-systems"), NEVER_RESTORED),
-        TargetKind::RunningSystem if is_known => (Some("packages"), CONVERGE_KEEPS),
+        TargetKind::RunningSystem if is_known => (Some("packages"), CONVERGE_EXCLUDES),
         TargetKind::RunningSystem if !context.snapshot.attachments.is_empty() => (None, &["/.lifeboat"][..]),
         _ => (None, &[][..]),
     };
     let mut torn = match context.kind {
-        TargetKind::BareMetal => databases::torn_in_rebuild(context.snapshot),
+        TargetKind::BareMetal => databases::rebuild_excludes(context.snapshot),
         _ if kept.is_empty() => Vec::new(),
-        _ => databases::torn(context.snapshot),
+        _ => databases::data_dir_excludes(context.snapshot),
     };
     torn.extend(torn_files(context.snapshot));
-    let mut files = Component {
+    let mut files = ComponentSpec {
         paths: paths.into_iter().map(ExactPath).collect(),
         exclude: kept.iter().map(|pattern| (*pattern).to_owned()).chain(torn.clone()).collect(),
-        ..Component::new("files", needs.filter(|_| is_known))
+        ..ComponentSpec::new("files", needs.filter(|_| is_known))
     };
-    let table = Table::Component("files".into());
+    let table = PlanTable::Component("files".into());
     if context.kind == TargetKind::BareMetal {
         (files.owners, files.read_back) = (Some("numeric".into()), true);
         let dumped = if torn.is_empty() { "" } else { "; databases, which have dumps" };
-        draft.beside(&table, "exclude", &format!("created by the kernel{dumped}"));
-        draft.beside(&table, "owners", "as a whole machine needs it");
-        draft.beside(&table, "read_back", "every file is compared with the snapshot");
+        draft.comment_key(&table, "exclude", &format!("created by the kernel{dumped}"));
+        draft.comment_key(&table, "owners", "as a whole machine needs it");
+        draft.comment_key(&table, "read_back", "every file is compared with the snapshot");
     } else {
-        files.verify.push(VerifyFile { kind: "checksum".into(), ..VerifyFile::default() });
-        draft.beside(&Table::Verify("files".into(), 0), "kind", "read back, and compared with the snapshot");
+        files.verify.push(VerifySpec { kind: "checksum".into(), ..VerifySpec::default() });
+        draft.comment_key(
+            &PlanTable::Verify("files".into(), 0),
+            "kind",
+            "read back, and compared with the snapshot",
+        );
     }
     if kept.is_empty() {
-        draft.below(&table, "exclude = [\"*.tmp\"]");
+        draft.comment_table(&table, "exclude = [\"*.tmp\"]");
     }
     draft.add("files", files);
 }

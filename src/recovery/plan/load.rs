@@ -1,43 +1,43 @@
 //! The one executor of the actions that load, replace and compare databases.
 //!
 //! `database restore`, plans, rescues, drills and runbooks all pass their actions here, so the same loads are
-//! refused everywhere. Callers differ only in when they pass an action, and in its `Surroundings`.
+//! refused everywhere. Callers differ only in when they pass an action, and in its `CommandEnvironment`.
 
 use std::cell::{OnceCell, RefCell};
 use std::collections::BTreeSet;
 use std::io::{BufReader, Read};
 use std::path::Path;
 
-use database::cluster::recover::{Recovered, Supply, recover};
+use database::cluster::recover::{RecoveredCluster, RecoveryContext, recover};
 use database::error::LoadError;
-use database::load::replaces_unasked;
+use database::load::may_replace_without_consent;
 use database::mysql;
-use database::postgres::{needed_roles, sharing};
+use database::postgres::{needed_roles, parallel_load};
 use database::sqlite::integrity;
 use engine::base::check::CheckResult;
 use engine::base::error_kind::{ErrorKind, chain};
-use engine::base::monitor::Event;
+use engine::base::monitor::MonitorEvent;
+use engine::browse::browse_context::BrowseContext;
 use engine::browse::path::SnapPath;
 use engine::browse::pipe::with_contents;
-use engine::browse::reading::Reading;
 use engine::repo::snapshot::attachment::{Attachment, KIND_DATABASE};
 use engine::repo::snapshot::{Snapshot, listing};
 use engine::repo::wal::authors;
 use engine::repo::wal::stream::with_stream;
-use engine::restore::guard::Guards;
-use engine::sys::child::Ending;
-use engine::sys::command::{Cut, Finished, Input, Reader};
+use engine::restore::guard::RestoreGuards;
+use engine::sys::child::ExitReason;
+use engine::sys::command::{ChildInput, CommandOutput, KillReason, OutputReader};
 use engine::sys::error::SysError;
 use engine::text::escape::shell;
-use machine::action::contents::{Comparison, Contents, Format};
-use machine::action::recovery::Recovery;
-use machine::action::task::{Cause, REMARK};
-use machine::action::through::Through;
-use machine::action::{Action, Check, CommandLine, Operation, Stdin, Stdout};
+use machine::action::checksums::{ChecksumComparison, DataFormat, DatabaseChecksums};
+use machine::action::dump_filter::DumpFilter;
+use machine::action::recovery::ClusterRecovery;
+use machine::action::task::{FailureCause, REMARK_PREFIX};
+use machine::action::{ActionOperation, CommandLine, DoneCheck, PlanAction, StdinSource, StdoutHandling};
 
+use crate::plan::command_env::{CommandEnvironment, JobEnvironment};
 use crate::plan::error::StepError;
 use crate::plan::safeguards::Safeguards;
-use crate::plan::surroundings::{AsJob, Surroundings};
 
 /// The size of a pipe, so that one read empties it.
 const READ_BYTES: usize = 64 << 10;
@@ -54,47 +54,49 @@ impl StepError {
 
 /// The result of executing an action.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Loaded {
-    Now,
+pub enum LoadOutcome {
+    Done,
     /// Completed by an earlier attempt.
-    Before,
+    AlreadyDone,
     /// Completed with these errors, which the action tolerates.
-    Flawed(String),
+    DoneWithErrors(String),
     /// A base backup was recovered.
-    Recovered(Box<Recovered>),
+    Recovered(Box<RecoveredCluster>),
 }
 
 /// Executes actions that were made from the dumps of one snapshot.
-pub struct Loader<'a> {
-    reading: Reading<'a>,
+pub struct DumpLoader<'a> {
+    reading: BrowseContext<'a>,
     snapshot: &'a Snapshot,
     safeguards: &'a Safeguards,
     is_trusted: OnceCell<bool>,
     /// Warnings already printed, since several steps may emit the same one.
     remarks: RefCell<BTreeSet<String>>,
-    /// What the commands of the present action have printed as `Stdout::Accounts`.
+    /// What the commands of the present action have printed as `StdoutHandling::Accounts`.
     accounts: RefCell<String>,
 }
 
-impl<'a> Loader<'a> {
-    pub fn new(reading: Reading<'a>, snapshot: &'a Snapshot, safeguards: &'a Safeguards) -> Self {
+impl<'a> DumpLoader<'a> {
+    pub fn new(reading: BrowseContext<'a>, snapshot: &'a Snapshot, safeguards: &'a Safeguards) -> Self {
         let (remarks, accounts) = Default::default();
         Self { reading, snapshot, safeguards, is_trusted: OnceCell::new(), remarks, accounts }
     }
 
     /// Refuses an action that must not run. Every action passes this check; callers also run it in advance, so that a
     /// refusal comes before the first change.
-    pub fn admit(&self, action: &Action) -> Result<(), LoadError> {
+    pub fn authorize(&self, action: &PlanAction) -> Result<(), LoadError> {
         let id = self.snapshot.id.short();
         let trust = self.safeguards.trust(self.reading.repository, self.snapshot);
         // The snapshot chooses the program, account and paths, and database clients obey commands in a dump.
-        if !*self.is_trusted.get_or_init(|| !trust.withheld().is_of_key()) {
+        if !*self.is_trusted.get_or_init(|| !trust.withheld().is_due_to_key()) {
             return Err(LoadError::usage(format!(
                 "the repository no longer has the key that signed snapshot {id}, and loading a dump runs \
                  what its author wrote; --trusted loads it"
             )));
         }
-        if let Some(dump) = self.snapshot.attachments.iter().find(|dump| replaces_unasked(action, dump)) {
+        if let Some(dump) =
+            self.snapshot.attachments.iter().find(|dump| may_replace_without_consent(action, dump))
+        {
             let name = shell(&dump.name);
             return Err(LoadError::usage(format!(
                 "{name} is loaded by a program of its own, into a database that may have data; to allow \
@@ -103,57 +105,71 @@ impl<'a> Loader<'a> {
             )));
         }
         let Some(path) = &action.writes else { return Ok(()) };
-        let admitted = self.safeguards.protected.admit_file(Path::new(path));
-        admitted.map_err(|refusal| LoadError::usage(format!("{refusal}; {}", refusal.remedy())))
+        let checked = self.safeguards.protected.check_file(Path::new(path));
+        checked.map_err(|refusal| LoadError::usage(format!("{refusal}; {}", refusal.remedy())))
     }
 
     /// Whether the action's check shows that an earlier attempt has done it.
-    pub fn is_done(&self, action: &Action, surroundings: &dyn Surroundings) -> Result<bool, LoadError> {
-        self.admit(action)?;
+    pub fn is_done(
+        &self,
+        action: &PlanAction,
+        surroundings: &dyn CommandEnvironment,
+    ) -> Result<bool, LoadError> {
+        self.authorize(action)?;
         let Some(check) = &action.check else { return Ok(false) };
-        self.is_met(check, &self.as_job(action, surroundings))
+        self.is_met(check, &self.with_job_credentials(action, surroundings))
     }
 
     /// The generation marker of the live data that the action would overwrite; `None` if the action cannot query one.
     pub fn generation(
         &self,
-        action: &Action,
-        surroundings: &dyn Surroundings,
+        action: &PlanAction,
+        surroundings: &dyn CommandEnvironment,
     ) -> Result<Option<String>, LoadError> {
-        self.admit(action)?;
+        self.authorize(action)?;
         let command = action.overwrites.as_ref().and_then(|overwrite| overwrite.generation.as_ref());
-        let ask = |command| self.succeed(command, &self.as_job(action, surroundings), None);
+        let ask = |command| self.run_checked(command, &self.with_job_credentials(action, surroundings), None);
         Ok(command.map(ask).transpose()?.map(|finished| finished.text().trim().to_owned()))
     }
 
     /// Runs the action's commands until one fails in a way that is not accepted, unless the action is done.
-    pub fn execute(&self, action: &Action, surroundings: &dyn Surroundings) -> Result<Loaded, LoadError> {
-        self.admit(action)?;
-        let surroundings = &self.as_job(action, surroundings);
-        let way = match &action.other_way {
+    pub fn execute(
+        &self,
+        action: &PlanAction,
+        surroundings: &dyn CommandEnvironment,
+    ) -> Result<LoadOutcome, LoadError> {
+        self.authorize(action)?;
+        let surroundings = &self.with_job_credentials(action, surroundings);
+        let alternative = match &action.other_way {
             // The query must succeed, or this step might use a different method than the previous one.
-            Some(way)
-                if way.question.is_met(&self.succeed(way.question.command(), surroundings, None)?) =>
+            Some(alternative)
+                if alternative.question.is_met(&self.run_checked(
+                    alternative.question.command(),
+                    surroundings,
+                    None,
+                )?) =>
             {
-                Some(way)
+                Some(alternative)
             }
             _ => None,
         };
-        let check = way.map_or(&action.check, |way| &way.check);
+        let check = alternative.map_or(&action.check, |alternative| &alternative.check);
         if check.as_ref().map_or(Ok(false), |check| self.is_met(check, surroundings))? {
-            return Ok(Loaded::Before);
+            return Ok(LoadOutcome::AlreadyDone);
         }
         match &action.operation {
-            Operation::Run { commands } => {
-                self.run_all(action, way.map_or(commands, |way| &way.commands), surroundings)
-            }
-            Operation::Recover(recovery) => match &recovery.snapshot {
+            ActionOperation::Run { commands } => self.run_all(
+                action,
+                alternative.map_or(commands, |alternative| &alternative.commands),
+                surroundings,
+            ),
+            ActionOperation::Recover(recovery) => match &recovery.snapshot {
                 Some(id) => {
                     let repository = self.reading.repository.repository();
                     let earlier = listing::find(repository.client(), repository.keyring(), id);
                     let earlier = earlier.map_err(|error| LoadError::failed(chain(&error)))?;
-                    let loader = Loader::new(self.reading, &earlier, self.safeguards);
-                    loader.admit(action).and_then(|()| loader.recover(recovery, surroundings))
+                    let loader = DumpLoader::new(self.reading, &earlier, self.safeguards);
+                    loader.authorize(action).and_then(|()| loader.recover(recovery, surroundings))
                 }
                 None => self.recover(recovery, surroundings),
             },
@@ -161,29 +177,33 @@ impl<'a> Loader<'a> {
         }
     }
 
-    fn is_met(&self, check: &Check, surroundings: &dyn Surroundings) -> Result<bool, LoadError> {
+    fn is_met(&self, check: &DoneCheck, surroundings: &dyn CommandEnvironment) -> Result<bool, LoadError> {
         Ok(check.is_met(&self.run(check.command(), surroundings, None)?))
     }
 
-    fn as_job<'s>(&'s self, action: &Action, inner: &'s dyn Surroundings) -> AsJob<'s> {
+    fn with_job_credentials<'s>(
+        &'s self,
+        action: &PlanAction,
+        inner: &'s dyn CommandEnvironment,
+    ) -> JobEnvironment<'s> {
         let name = action.dump.as_ref().filter(|_| action.connects_as_job).map(|dump| &dump.name);
         let dump = self
             .snapshot
             .attachments
             .iter()
             .find(|dump| dump.kind == KIND_DATABASE && Some(&dump.name) == name);
-        AsJob { inner, dump, passwords: &*self.safeguards.passwords }
+        JobEnvironment { inner, dump, passwords: &*self.safeguards.passwords }
     }
 
     fn run_all(
         &self,
-        action: &Action,
+        action: &PlanAction,
         commands: &[CommandLine],
-        surroundings: &dyn Surroundings,
-    ) -> Result<Loaded, LoadError> {
-        let (mut accepted, mut comparison) = (Vec::new(), None::<Comparison>);
-        let mut settle = |result: Result<(), LoadError>| match result {
-            Err(error) if action.accepts_errors && error.cause.is_some_and(Cause::is_acceptable) => {
+        surroundings: &dyn CommandEnvironment,
+    ) -> Result<LoadOutcome, LoadError> {
+        let (mut accepted, mut comparison) = (Vec::new(), None::<ChecksumComparison>);
+        let mut tolerate = |result: Result<(), LoadError>| match result {
+            Err(error) if action.accepts_errors && error.cause.is_some_and(FailureCause::is_acceptable) => {
                 accepted.push(error.why);
                 Ok(())
             }
@@ -193,62 +213,68 @@ impl<'a> Loader<'a> {
         self.accounts.take();
         while let Some(command) = commands.next() {
             match (command.stdout, &mut comparison) {
-                (Stdout::Ignored, _) => settle(self.succeed(command, surroundings, None).map(drop))?,
-                (Stdout::Accounts, _) => {
-                    let names = self.succeed(command, surroundings, None)?.text();
+                (StdoutHandling::Ignored, _) => {
+                    tolerate(self.run_checked(command, surroundings, None).map(drop))?
+                }
+                (StdoutHandling::Accounts, _) => {
+                    let names = self.run_checked(command, surroundings, None)?.text();
                     self.accounts.borrow_mut().extend([names.as_str(), "\n"]);
                 }
-                (Stdout::UncheckedSqlite, _) => {
-                    let printed = self.succeed(command, surroundings, None);
-                    settle(printed.and_then(|printed| self.check_sqlite(command, &printed.text())))?;
+                (StdoutHandling::UncheckedSqlite, _) => {
+                    let printed = self.run_checked(command, surroundings, None);
+                    tolerate(printed.and_then(|printed| self.check_sqlite(command, &printed.text())))?;
                 }
-                (Stdout::Dumped(format), slot) => {
-                    let dumped = self.contents(command, format, surroundings)?;
-                    *slot = Some(Comparison::new(dumped, &action.recorded));
+                (StdoutHandling::Dumped(format), slot) => {
+                    let dumped = self.checksum_output(command, format, surroundings)?;
+                    *slot = Some(ChecksumComparison::new(dumped, &action.recorded));
                 }
-                (Stdout::Loaded(format), Some(open)) if open.is_open() => {
-                    match self.contents(command, format, surroundings) {
-                        Ok(contents) => open.offer(&contents),
+                (StdoutHandling::Loaded(format), Some(open)) if open.has_unmatched() => {
+                    match self.checksum_output(command, format, surroundings) {
+                        Ok(contents) => open.add_reading(&contents),
                         Err(error) => {
-                            settle(Err(error))?;
+                            tolerate(Err(error))?;
                             comparison = None;
                         }
                     }
                 }
-                (Stdout::Loaded(_), _) => {}
-                (Stdout::Recorded(format), slot) => {
-                    let sequences = self.contents(command, format, surroundings)?.sequences;
-                    *slot = Some(Comparison::new(
-                        Contents { sequences, ..action.recorded.clone() },
+                (StdoutHandling::Loaded(_), _) => {}
+                (StdoutHandling::Recorded(format), slot) => {
+                    let sequences = self.checksum_output(command, format, surroundings)?.sequences;
+                    *slot = Some(ChecksumComparison::new(
+                        DatabaseChecksums { sequences, ..action.recorded.clone() },
                         &action.recorded,
                     ));
                 }
-                (Stdout::SharedRows, _) => {
-                    let shared = self.share(command, commands.next(), surroundings);
+                (StdoutHandling::SharedRows, _) => {
+                    let shared = self.run_parallel(command, commands.next(), surroundings);
                     if !matches!(shared, Ok(Some(_))) {
                         commands.next();
                     }
-                    settle(shared.map(drop))?;
+                    tolerate(shared.map(drop))?;
                 }
-                (Stdout::SharedQueries, open) => {
-                    let loaded = self.share(command, commands.next(), surroundings)?;
+                (StdoutHandling::SharedQueries, open) => {
+                    let loaded = self.run_parallel(command, commands.next(), surroundings)?;
                     if let Some((open, loaded)) =
                         open.as_mut().zip(loaded).filter(|(open, loaded)| open.is_met_by(loaded))
                     {
-                        open.offer(&loaded);
+                        open.add_reading(&loaded);
                         break;
                     }
                 }
             }
         }
         if let Some(comparison) = comparison {
-            for table in comparison.unread() {
+            for table in comparison.unparsed_tables() {
                 let text = format!("the values in {table} are not compared: the dump has them as statements");
-                self.reading.monitor.event(Event::Warning(&text));
+                self.reading.monitor.event(MonitorEvent::Warning(&text));
             }
-            settle(comparison.finish().map_err(|(cause, why)| LoadError::failed(why).because(cause)))?;
+            tolerate(comparison.finish().map_err(|(cause, why)| LoadError::failed(why).with_cause(cause)))?;
         }
-        Ok(if accepted.is_empty() { Loaded::Now } else { Loaded::Flawed(accepted.join("\n")) })
+        Ok(if accepted.is_empty() {
+            LoadOutcome::Done
+        } else {
+            LoadOutcome::DoneWithErrors(accepted.join("\n"))
+        })
     }
 
     /// Checks the file at the `path` that `command` has printed.
@@ -259,15 +285,22 @@ impl<'a> Loader<'a> {
         let path = [command.chroot.as_deref().unwrap_or_default(), path].concat();
         let (why, cause) = match integrity::check_copy(Path::new(&path), self.reading.interrupt) {
             CheckResult::Passed => return Ok(()),
-            CheckResult::Failed { why } => (format!("the copy is damaged: {why}"), Cause::Flawed),
-            CheckResult::NotChecked { why } => {
-                (format!("the copy cannot be checked until sqlite3 is installed: {why}"), Cause::NotInstalled)
+            CheckResult::Failed { why } => {
+                (format!("the copy is damaged: {why}"), FailureCause::StatementsFailed)
             }
+            CheckResult::NotChecked { why } => (
+                format!("the copy cannot be checked until sqlite3 is installed: {why}"),
+                FailureCause::NotInstalled,
+            ),
         };
-        Err(LoadError::failed(why).because(cause))
+        Err(LoadError::failed(why).with_cause(cause))
     }
 
-    fn recover(&self, recovery: &Recovery, surroundings: &dyn Surroundings) -> Result<Loaded, LoadError> {
+    fn recover(
+        &self,
+        recovery: &ClusterRecovery,
+        surroundings: &dyn CommandEnvironment,
+    ) -> Result<LoadOutcome, LoadError> {
         let Self { reading, snapshot, safeguards, .. } = *self;
         let is_it = |dump: &&Attachment| dump.kind == KIND_DATABASE && dump.name == recovery.dump;
         let dump = snapshot.attachments.iter().find(is_it);
@@ -275,119 +308,129 @@ impl<'a> Loader<'a> {
             dump.ok_or_else(|| LoadError::usage(format!("the snapshot has no dump {:?}", recovery.dump)))?;
         let trust = safeguards.trust(reading.repository, snapshot);
         let prepare = |command: &CommandLine| surroundings.prepare(command);
-        let guards = Guards { protected: &safeguards.protected, trust, typed_excludes: &[] };
+        let guards = RestoreGuards { protected: &safeguards.protected, trust, typed_excludes: &[] };
         let trusts_removed_keys = safeguards.trusts_removed_keys;
-        let supply = Supply { reading, snapshot, dump, guards, trusts_removed_keys, prepare: &prepare };
-        Ok(Loaded::Recovered(Box::new(recover(recovery, &supply)?)))
+        let supply =
+            RecoveryContext { reading, snapshot, dump, guards, trusts_removed_keys, prepare: &prepare };
+        Ok(LoadOutcome::Recovered(Box::new(recover(recovery, &supply)?)))
     }
 
     /// Distributes the output of `command` over parallel instances of `worker`, and returns their results. Returns
     /// `None` if there is no work or a worker fails; the following commands then do the work over one connection and
     /// report each error.
-    fn share(
+    fn run_parallel(
         &self,
         command: &CommandLine,
         worker: Option<&CommandLine>,
-        surroundings: &dyn Surroundings,
-    ) -> Result<Option<Contents>, LoadError> {
+        surroundings: &dyn CommandEnvironment,
+    ) -> Result<Option<DatabaseChecksums>, LoadError> {
         let worker = surroundings
             .prepare(worker.ok_or_else(|| LoadError::failed("no command takes the shared work"))?)?;
         let (mut shared, interrupt) = (Ok(None), self.reading.interrupt);
-        let mut reader = |text: &mut dyn Read| shared = sharing::share(text, &worker, interrupt);
-        self.succeed(command, surroundings, Some(&mut reader))?;
+        let mut reader = |text: &mut dyn Read| shared = parallel_load::run_parallel(text, &worker, interrupt);
+        self.run_checked(command, surroundings, Some(&mut reader))?;
         Ok(shared.unwrap_or_else(|error| {
             self.reading
                 .monitor
-                .event(Event::Warning(&format!("this step is repeated over one connection: {error}")));
+                .event(MonitorEvent::Warning(&format!("this step is repeated over one connection: {error}")));
             None
         }))
     }
 
     /// The checksums of the data that `command` prints.
-    fn contents(
+    fn checksum_output(
         &self,
         command: &CommandLine,
-        format: Format,
-        surroundings: &dyn Surroundings,
-    ) -> Result<Contents, LoadError> {
+        format: DataFormat,
+        surroundings: &dyn CommandEnvironment,
+    ) -> Result<DatabaseChecksums, LoadError> {
         let mut contents = Err(std::io::ErrorKind::UnexpectedEof.into());
         let mut reader = |text: &mut dyn Read| {
             contents = format.read(&mut BufReader::with_capacity(READ_BYTES, text));
         };
-        self.succeed(command, surroundings, Some(&mut reader))?;
+        self.run_checked(command, surroundings, Some(&mut reader))?;
         contents.map_err(|error| LoadError::failed(format!("the data cannot be compared: {error}")))
     }
 
-    fn succeed(
+    fn run_checked(
         &self,
         command: &CommandLine,
-        surroundings: &dyn Surroundings,
-        reader: Option<Reader<'_>>,
-    ) -> Result<Finished, LoadError> {
-        self.reading.monitor.event(Event::Detail(&command.display()));
+        surroundings: &dyn CommandEnvironment,
+        reader: Option<OutputReader<'_>>,
+    ) -> Result<CommandOutput, LoadError> {
+        self.reading.monitor.event(MonitorEvent::Detail(&command.display()));
         let mut finished = self.run(command, surroundings, reader)?;
         let (remarks, others): (Vec<&str>, Vec<&str>) =
-            finished.stderr_tail.trim().lines().partition(|line| line.starts_with(REMARK));
+            finished.stderr_tail.trim().lines().partition(|line| line.starts_with(REMARK_PREFIX));
         for line in remarks.into_iter().filter(|line| self.remarks.borrow_mut().insert((*line).to_owned())) {
-            self.reading.monitor.event(Event::Warning(&line[REMARK.len()..]));
+            self.reading.monitor.event(MonitorEvent::Warning(&line[REMARK_PREFIX.len()..]));
         }
         finished.stderr_tail = others.join("\n");
         if !command.is_accepted(&finished) {
-            let cause = match finished.ending {
-                Ending::Exited(status) if command.is_script() => Cause::of_status(status),
+            let cause = match finished.exit {
+                ExitReason::Exited(status) if command.is_script() => FailureCause::from_status(status),
                 _ => None,
             };
-            return Err(LoadError::failed(command.failure(&finished)).because(cause));
+            return Err(LoadError::failed(command.failure_message(&finished)).with_cause(cause));
         }
-        finished.stderr_tail.lines().for_each(|line| self.reading.monitor.event(Event::Detail(line)));
+        finished.stderr_tail.lines().for_each(|line| self.reading.monitor.event(MonitorEvent::Detail(line)));
         Ok(finished)
     }
 
     fn run(
         &self,
         command: &CommandLine,
-        surroundings: &dyn Surroundings,
-        reader: Option<Reader<'_>>,
-    ) -> Result<Finished, LoadError> {
+        surroundings: &dyn CommandEnvironment,
+        reader: Option<OutputReader<'_>>,
+    ) -> Result<CommandOutput, LoadError> {
         let invocation = surroundings.prepare(command)?;
         let not_run = |error: SysError| {
-            LoadError::failed(chain(&error)).because(error.is_not_found().then_some(Cause::NotInstalled))
+            LoadError::failed(chain(&error))
+                .with_cause(error.is_not_found().then_some(FailureCause::NotInstalled))
         };
-        let run = |input: Input<'_>| {
+        let run = |input: ChildInput<'_>| {
             invocation.run_into(input, Some(self.reading.interrupt), reader).map_err(not_run)
         };
         let finished = match &command.stdin {
-            Stdin::Nothing => run(Input::Nothing),
-            Stdin::Text(text) => run(Input::Bytes(text.as_bytes())),
-            Stdin::Secret(name) => Err(LoadError::usage(format!("cannot prompt for the secret {name}"))),
-            Stdin::Log(stretch) => {
+            StdinSource::Nothing => run(ChildInput::Nothing),
+            StdinSource::Text(text) => run(ChildInput::Bytes(text.as_bytes())),
+            StdinSource::Secret(name) => {
+                Err(LoadError::usage(format!("cannot prompt for the secret {name}")))
+            }
+            StdinSource::Log(stretch) => {
                 let (repository, trusts) =
                     (self.reading.repository.repository(), self.safeguards.trusts_removed_keys);
                 let feed = |log| {
-                    with_stream(&log, stretch, self.reading.interrupt, |stream| run(Input::Stream(stream)))
+                    with_stream(&log, stretch, self.reading.interrupt, |stream| {
+                        run(ChildInput::Stream(stream))
+                    })
                 };
-                authors::Reader::open(repository, Some(self.snapshot), trusts).and_then(feed)?
+                authors::WalReader::open(repository, Some(self.snapshot), trusts).and_then(feed)?
             }
-            Stdin::Entry(path) => {
+            StdinSource::Entry(path) => {
                 let path =
                     SnapPath::parse(path.as_bytes()).map_err(|error| LoadError::usage(chain(&error)))?;
                 let accounts = self.accounts.borrow().clone();
                 with_contents(&self.reading, self.snapshot, &path, |contents| match &command.through {
-                    Some(Through::NeededRoles) => {
+                    Some(DumpFilter::NeededRoles) => {
                         let roles = std::io::read_to_string(contents)
                             .map_err(|error| LoadError::failed(format!("cannot read the roles: {error}")))?;
-                        run(Input::Bytes(needed_roles::select(&roles, &accounts).as_bytes()))
+                        run(ChildInput::Bytes(needed_roles::select(&roles, &accounts).as_bytes()))
                     }
-                    Some(through) => {
-                        mysql::through::run(through, contents, &accounts, &invocation, self.reading.interrupt)
-                            .map_err(not_run)
-                    }
-                    None => run(Input::Stream(contents)),
+                    Some(through) => mysql::dump_filter::run(
+                        through,
+                        contents,
+                        &accounts,
+                        &invocation,
+                        self.reading.interrupt,
+                    )
+                    .map_err(not_run),
+                    None => run(ChildInput::Stream(contents)),
                 })
             }
         }?;
-        if finished.cut == Some(Cut::Interrupted) {
-            return Err(LoadError::new(ErrorKind::Interrupted, command.failure(&finished)));
+        if finished.kill_reason == Some(KillReason::Interrupted) {
+            return Err(LoadError::new(ErrorKind::Interrupted, command.failure_message(&finished)));
         }
         Ok(finished)
     }

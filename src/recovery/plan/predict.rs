@@ -5,15 +5,15 @@
 
 use std::collections::BTreeMap;
 
-use machine::action::Stage;
+use machine::action::RestoreStage;
 use serde::{Deserialize, Serialize};
 
-use crate::plan::artefact::{Step, Work};
+use crate::plan::artefact::{PlanStep, StepWork};
 use crate::plan::forecast::Estimate;
-use crate::plan::probe::Probe;
+use crate::plan::probe::VerifyProbe;
 
 /// How many recent runs are used. Older runs are ignored, because machines change.
-const NEWEST: usize = 5;
+const RECENT_RUNS: usize = 5;
 /// Uncertainty factors for estimates made with and without a short measurement.
 const MEASURED_RANGE: f64 = 2.0;
 const UNKNOWN_RANGE: f64 = 5.0;
@@ -25,19 +25,19 @@ const REQUEST_SECONDS: f64 = 1e-3;
 
 /// The time that one step took, for later predictions.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Observation {
-    /// The kind of step, from [`method_of`].
+pub struct StepTiming {
+    /// The kind of step, from [`timing_category`].
     pub method: String,
     /// The repository and target kind, both of which affect timings.
     pub place: String,
-    pub load: Load,
+    pub load: Workload,
     /// Execution time, excluding time spent waiting for the user.
     pub seconds: f64,
 }
 
 /// The amount of work in a step.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Load {
+pub struct Workload {
     pub bytes: u64,
     /// Files, directories and links to create.
     pub entries: u64,
@@ -46,34 +46,34 @@ pub struct Load {
 }
 
 /// A step's timing category. Steps in one category are assumed to work at the same rate.
-pub fn method_of(step: &Step) -> String {
+pub fn timing_category(step: &PlanStep) -> String {
     if let Some(dump) = step.dump() {
         // Load time depends on the dump's size, unlike starting the server or comparing.
-        return format!("database-{}", dump.task.word());
+        return format!("database-{}", dump.task.keyword());
     }
     match &step.work {
-        Work::Files(_) => "files".to_owned(),
+        StepWork::Files(_) => "files".to_owned(),
         // Group actions by id prefix, so that `mkfs:/boot` shares timings with every other mkfs.
-        Work::Action(action) => match action.id.split_once(':') {
+        StepWork::Action(action) => match action.id.split_once(':') {
             // Installing packages takes minutes; marking them takes no time.
             Some(("converge", what)) => format!("converge-{what}"),
             Some((method, _)) => method.to_owned(),
             // Custom commands all differ, so each is timed separately. Rebuild actions are alike everywhere.
-            None if action.stage == Stage::Custom => step.id.clone(),
+            None if action.stage == RestoreStage::Custom => step.id.clone(),
             None => action.id.clone(),
         },
-        Work::Verify(verify) => match &verify.probe {
-            Probe::Command { .. } => format!("verify-command {}", step.id),
-            Probe::Http { .. } => "verify-http".to_owned(),
-            Probe::File { .. } => "verify-file".to_owned(),
-            Probe::Checksum { .. } => "verify-checksum".to_owned(),
-            Probe::Port { .. } => "verify-port".to_owned(),
+        StepWork::Verify(verify) => match &verify.probe {
+            VerifyProbe::Command { .. } => format!("verify-command {}", step.id),
+            VerifyProbe::Http { .. } => "verify-http".to_owned(),
+            VerifyProbe::File { .. } => "verify-file".to_owned(),
+            VerifyProbe::Checksum { .. } => "verify-checksum".to_owned(),
+            VerifyProbe::Port { .. } => "verify-port".to_owned(),
         },
     }
 }
 
 /// The seconds that `load` takes on the reference machine.
-pub fn nominal(method: &str, load: Load) -> f64 {
+pub fn reference_seconds(method: &str, load: Workload) -> f64 {
     let start = match method {
         "files" | "verify-checksum" => 0.02,
         "partition" => 3.0,
@@ -94,15 +94,15 @@ pub fn nominal(method: &str, load: Load) -> f64 {
 /// Estimates a step's duration from the timings in `seen`, oldest first. `measured` is this machine's
 /// slowdown against the reference machine in a short measurement; it is used only if there are no past runs.
 pub fn estimate(
-    seen: &[Observation],
+    seen: &[StepTiming],
     method: &str,
     place: &str,
-    load: Load,
+    load: Workload,
     measured: Option<f64>,
 ) -> Estimate {
-    let alike = |one: &&Observation| one.method == method && one.place == place && one.seconds > 0.0;
-    let slowness = |one: &Observation| one.seconds / nominal(method, one.load);
-    let mut past: Vec<f64> = seen.iter().rev().filter(alike).take(NEWEST).map(slowness).collect();
+    let alike = |one: &&StepTiming| one.method == method && one.place == place && one.seconds > 0.0;
+    let slowness = |one: &StepTiming| one.seconds / reference_seconds(method, one.load);
+    let mut past: Vec<f64> = seen.iter().rev().filter(alike).take(RECENT_RUNS).map(slowness).collect();
     past.sort_by(f64::total_cmp);
     let (low, middle, high, basis) = match (past.as_slice(), measured) {
         ([], Some(measured)) => (
@@ -118,13 +118,13 @@ pub fn estimate(
             (past[0], past[past.len() / 2], past[past.len() - 1], basis)
         }
     };
-    let plain = nominal(method, load);
+    let plain = reference_seconds(method, load);
     Estimate { low_seconds: low * plain, expected_seconds: middle * plain, high_seconds: high * plain, basis }
 }
 
 /// Simulates running `steps`, `parallel` at a time, and returns their start and end times in seconds. `steps`
 /// must be in dependency order.
-pub fn play(steps: &[Step], seconds: &[f64], parallel: usize) -> Vec<(f64, f64)> {
+pub fn simulate(steps: &[PlanStep], seconds: &[f64], parallel: usize) -> Vec<(f64, f64)> {
     let numbers: BTreeMap<&str, usize> =
         steps.iter().enumerate().map(|(number, step)| (step.id.as_str(), number)).collect();
     let mut times: Vec<Option<(f64, f64)>> = vec![None; steps.len()];
@@ -157,15 +157,15 @@ pub fn play(steps: &[Step], seconds: &[f64], parallel: usize) -> Vec<(f64, f64)>
 
 /// The time until every step selected by `counts` is done, allowing for parallelism.
 pub fn total(
-    steps: &[Step],
+    steps: &[PlanStep],
     estimates: &BTreeMap<String, Estimate>,
     parallel: usize,
-    counts: &dyn Fn(&Step) -> bool,
+    counts: &dyn Fn(&PlanStep) -> bool,
 ) -> Estimate {
     let end = |seconds: fn(&Estimate) -> f64| {
         let seconds: Vec<f64> =
             steps.iter().map(|step| estimates.get(&step.id).map_or(0.0, seconds)).collect();
-        let times = play(steps, &seconds, parallel);
+        let times = simulate(steps, &seconds, parallel);
         let counted = steps.iter().zip(times).filter(|(step, _)| counts(step));
         counted.map(|(_, (_, end))| end).fold(0.0, f64::max)
     };
@@ -180,31 +180,31 @@ pub fn total(
 #[cfg(test)]
 mod tests {
     use engine::base::ids::SnapshotId;
-    use machine::action::{Action, Operation};
+    use machine::action::{ActionOperation, PlanAction};
 
     use super::*;
-    use crate::plan::file::model::OnFailure;
-    use crate::plan::probe::Verify;
+    use crate::plan::file::model::PlanFailurePolicy;
+    use crate::plan::probe::VerifyStep;
 
-    fn load(mib: u64) -> Load {
-        Load { bytes: mib << 20, entries: 10, requests: mib / 4 }
+    fn load(mib: u64) -> Workload {
+        Workload { bytes: mib << 20, entries: 10, requests: mib / 4 }
     }
 
     #[test]
     fn the_last_five_runs_at_the_same_place_give_time_and_range() {
-        let here = |mib: u64, slowness: f64| Observation {
+        let here = |mib: u64, slowness: f64| StepTiming {
             method: "files".into(),
             place: "here".into(),
             load: load(mib),
-            seconds: slowness * nominal("files", load(mib)),
+            seconds: slowness * reference_seconds("files", load(mib)),
         };
         let mut past = vec![here(500, 90.0)];
         past.extend(
             [(20, 2.0), (400, 1.5), (10, 3.0), (70, 2.5), (9, 1.0)].map(|(mib, slow)| here(mib, slow)),
         );
-        past.push(Observation { place: "there".into(), ..here(100, 50.0) });
+        past.push(StepTiming { place: "there".into(), ..here(100, 50.0) });
         let found = estimate(&past, "files", "here", load(100), Some(9.0));
-        let plain = nominal("files", load(100));
+        let plain = reference_seconds("files", load(100));
         for (seconds, slowness) in
             [(found.low_seconds, 1.0), (found.expected_seconds, 2.0), (found.high_seconds, 3.0)]
         {
@@ -222,18 +222,18 @@ mod tests {
         assert!(range(&measured) < range(&guess) && guess.basis.contains("without past runs"));
     }
 
-    fn step(id: &str, needs: &[&str]) -> Step {
-        let probe = Probe::Port { host: "h".into(), port: 1 };
-        Step {
+    fn step(id: &str, needs: &[&str]) -> PlanStep {
+        let probe = VerifyProbe::Port { host: "h".into(), port: 1 };
+        PlanStep {
             id: id.into(),
             component: id.into(),
             title: id.into(),
             snapshot: SnapshotId([0; 16]),
-            work: Work::Verify(Box::new(Verify { probe, within_seconds: 0 })),
+            work: StepWork::Verify(Box::new(VerifyStep { probe, within_seconds: 0 })),
             reads: None,
             needs: needs.iter().map(|need| (*need).to_owned()).collect(),
             after: Vec::new(),
-            on_failure: OnFailure::Halt,
+            on_failure: PlanFailurePolicy::Halt,
             retries: 0,
             retry_delay_seconds: 0,
         }
@@ -242,9 +242,9 @@ mod tests {
     #[test]
     fn steps_go_side_by_side_as_far_as_places_and_needs_allow() {
         let steps = [step("a", &[]), step("b", &[]), step("c", &[]), step("d", &["a"])];
-        let times = play(&steps, &[4.0, 1.0, 2.0, 1.0], 2);
+        let times = simulate(&steps, &[4.0, 1.0, 2.0, 1.0], 2);
         assert_eq!(times, [(0.0, 4.0), (0.0, 1.0), (1.0, 3.0), (4.0, 5.0)]);
-        let times = play(&steps, &[4.0, 1.0, 2.0, 1.0], 1);
+        let times = simulate(&steps, &[4.0, 1.0, 2.0, 1.0], 1);
         assert_eq!(times.iter().map(|(_, end)| *end).fold(0.0, f64::max), 8.0);
     }
 
@@ -264,25 +264,27 @@ mod tests {
         let all = total(&steps, &estimates, 2, &|_| true);
         assert_eq!((all.low_seconds, all.expected_seconds, all.high_seconds), (6.0, 12.0, 24.0));
         assert_eq!(total(&steps, &estimates, 2, &|step| step.id == "a").expected_seconds, 2.0);
-        let steps = [step("a", &[]), Step { after: vec!["a".into()], ..step("b", &[]) }];
+        let steps = [step("a", &[]), PlanStep { after: vec!["a".into()], ..step("b", &[]) }];
         assert_eq!(total(&steps, &estimates, 2, &|_| true).expected_seconds, 12.0);
     }
 
     #[test]
     fn what_takes_long_is_timed_by_itself_whatever_its_component_is_called() {
-        let timed = |id: &str, stage: Stage| {
-            let action = Action::new(id, id, stage, Operation::Run { commands: Vec::new() });
+        let timed = |id: &str, stage: RestoreStage| {
+            let action = PlanAction::new(id, id, stage, ActionOperation::Run { commands: Vec::new() });
             let own = step(&format!("part/{id}"), &[]);
-            method_of(&Step { work: Work::Action(Box::new(action)), ..own })
+            timing_category(&PlanStep { work: StepWork::Action(Box::new(action)), ..own })
         };
-        let nominal_seconds = |method: &str| nominal(method, Load::default());
-        assert_eq!(timed("initramfs", Stage::Boot), "initramfs");
+        let nominal_seconds = |method: &str| reference_seconds(method, Workload::default());
+        assert_eq!(timed("initramfs", RestoreStage::Boot), "initramfs");
         assert!(nominal_seconds("initramfs") >= 30.0);
-        assert_eq!(timed("mkfs:/boot", Stage::FileSystems), "mkfs");
-        let (install, mark) =
-            (timed("converge:install", Stage::Packages), timed("converge:hold", Stage::Packages));
+        assert_eq!(timed("mkfs:/boot", RestoreStage::FileSystems), "mkfs");
+        let (install, mark) = (
+            timed("converge:install", RestoreStage::Packages),
+            timed("converge:hold", RestoreStage::Packages),
+        );
         assert!(nominal_seconds(&install) > 100.0 * nominal_seconds(&mark), "{install} {mark}");
-        assert!(nominal_seconds(&timed("boot-loader:bios:disk0", Stage::Boot)) >= 10.0);
-        assert_eq!(timed("run", Stage::Custom), "part/run");
+        assert!(nominal_seconds(&timed("boot-loader:bios:disk0", RestoreStage::Boot)) >= 10.0);
+        assert_eq!(timed("run", RestoreStage::Custom), "part/run");
     }
 }

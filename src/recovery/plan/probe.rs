@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 /// A check with its retry timeout.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Verify {
-    pub probe: Probe,
+pub struct VerifyStep {
+    pub probe: VerifyProbe,
     /// The time limit for retries, in seconds.
     pub within_seconds: u64,
 }
@@ -17,7 +17,7 @@ pub struct Verify {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[allow(clippy::large_enum_variant)] // A plan has a handful, and most are commands.
-pub enum Probe {
+pub enum VerifyProbe {
     /// A command succeeds, and its output has the expected text. Queries run in the database's client.
     Command {
         command: CommandLine,
@@ -41,7 +41,7 @@ pub enum Probe {
     /// Files match the snapshot byte for byte.
     Checksum {
         /// The paths to compare.
-        paths: Vec<Compared>,
+        paths: Vec<PathPair>,
         /// Paths to leave out, in gitignore syntax.
         exclude: Vec<String>,
     },
@@ -54,7 +54,7 @@ pub enum Probe {
 /// A snapshot path paired with its restored location.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Compared {
+pub struct PathPair {
     /// The path in the snapshot.
     pub from: ExactPath,
     /// The path below the target root.

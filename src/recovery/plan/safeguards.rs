@@ -7,66 +7,70 @@ use std::sync::Arc;
 
 use engine::repo::read::IndexedRepository;
 use engine::repo::snapshot::Snapshot;
-use engine::restore::guard::Protected;
-use engine::restore::guard::trust::{Consent, Trust};
-use machine::action::Stage;
+use engine::restore::guard::ProtectedPaths;
+use engine::restore::guard::trust::{AuthorTrust, TrustOverrides};
+use machine::action::RestoreStage;
 
-use crate::plan::artefact::Files;
-use crate::plan::surroundings::Passwords;
+use crate::plan::artefact::FilesStep;
+use crate::plan::command_env::PasswordLookup;
 
 #[derive(Clone, Debug)]
 pub struct Safeguards {
-    pub protected: Protected,
+    pub protected: ProtectedPaths,
     /// True if the user trusts snapshots whose key has been removed.
     pub trusts_removed_keys: bool,
-    pub passwords: Arc<dyn Passwords>,
+    pub passwords: Arc<dyn PasswordLookup>,
 }
 
 impl Safeguards {
     /// The trust level of `snapshot`, without any overrides from a plan.
-    pub fn trust<'a>(&self, indexed: &'a IndexedRepository, snapshot: &'a Snapshot) -> Trust<'a> {
-        self.trust_files(indexed, snapshot, &Files::default())
+    pub fn trust<'a>(&self, indexed: &'a IndexedRepository, snapshot: &'a Snapshot) -> AuthorTrust<'a> {
+        self.trust_for_files(indexed, snapshot, &FilesStep::default())
     }
 
     /// Refuses an operation that gives the author of `snapshot` control over this machine, unless the author is
     /// trusted. The last argument describes that control for the error message.
-    pub fn admit_author(
+    pub fn authorize_author(
         &self,
         indexed: &IndexedRepository,
         snapshot: &Snapshot,
-        deed: &str,
+        privilege: &str,
     ) -> Result<(), String> {
-        if !self.trust(indexed, snapshot).withheld().is_of_key() {
+        if !self.trust(indexed, snapshot).withheld().is_due_to_key() {
             return Ok(());
         }
         let removed =
             format!("the repository no longer has the key that signed snapshot {}", snapshot.id.short());
-        Err(format!("{removed}, and {deed}; --trusted allows that"))
+        Err(format!("{removed}, and {privilege}; --trusted allows that"))
     }
 
     /// The trust level of `snapshot` for restoring `files`. The plan's settings take precedence.
-    pub fn trust_files<'a>(
+    pub fn trust_for_files<'a>(
         &self,
         indexed: &'a IndexedRepository,
         snapshot: &'a Snapshot,
-        files: &Files,
-    ) -> Trust<'a> {
+        files: &FilesStep,
+    ) -> AuthorTrust<'a> {
         let answer = |allowed: Option<bool>| {
             if files.untrusted { Some(false) } else { allowed.or(self.trusts_removed_keys.then_some(true)) }
         };
         let consent =
-            Consent { privileges: answer(files.allow_setuid), devices: answer(files.allow_devices) };
-        Trust::of(indexed.repository(), snapshot, consent)
+            TrustOverrides { privileges: answer(files.allow_setuid), devices: answer(files.allow_devices) };
+        AuthorTrust::of(indexed.repository(), snapshot, consent)
     }
 }
 
 /// What the actions of `stage` let the snapshot's author do, if they need trust. Dumps are checked by their loader.
-pub fn power_of(stage: Stage) -> Option<&'static str> {
+pub fn privilege_of(stage: RestoreStage) -> Option<&'static str> {
     match stage {
-        Stage::Users => Some("its author chose the accounts that the plan creates"),
-        Stage::Packages => Some("its author chose the packages that the plan installs"),
-        Stage::Services => Some("its author chose the services that the plan enables"),
-        Stage::Boot => Some("making it boot runs its programs"),
-        Stage::Disks | Stage::FileSystems | Stage::Files | Stage::Databases | Stage::Custom => None,
+        RestoreStage::Users => Some("its author chose the accounts that the plan creates"),
+        RestoreStage::Packages => Some("its author chose the packages that the plan installs"),
+        RestoreStage::Services => Some("its author chose the services that the plan enables"),
+        RestoreStage::Boot => Some("making it boot runs its programs"),
+        RestoreStage::Disks
+        | RestoreStage::FileSystems
+        | RestoreStage::Files
+        | RestoreStage::Databases
+        | RestoreStage::Custom => None,
     }
 }

@@ -15,14 +15,14 @@ use std::process::{Child, ChildStdin, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use engine::sys::disk::disks;
-use engine::sys::mounts::Mounts;
-use engine::sys::target::Target as TargetRoot;
+use engine::sys::mounts::MountTable;
+use engine::sys::target::TargetRoot;
 use engine::sys::{namespace, process};
-use machine::action::{Action, CommandLine, Stage};
+use machine::action::{CommandLine, PlanAction, RestoreStage};
 use machine::script;
 use serde::Serialize;
 
-use crate::plan::artefact::{Image, Target};
+use crate::plan::artefact::{PlanTarget, SandboxImage};
 use crate::plan::error::PlanError;
 
 /// The component whose steps create a sandbox.
@@ -30,26 +30,27 @@ pub const COMPONENT: &str = "sandbox";
 
 /// A script that sets up the namespaces, prints `ready`, and waits until its stdin closes. Its arguments are
 /// temporary directories that stay readable.
-const HOLD: &str = script!("sandbox/hold.sh");
+const HOLDER_SCRIPT: &str = script!("sandbox/hold.sh");
 /// A shell test that the file system mounted at `$0` is the image `$1` and not something else.
-const MOUNTED: &str = script!("sandbox/mounted.sh").trim_ascii();
+const IS_MOUNTED_SCRIPT: &str = script!("sandbox/mounted.sh").trim_ascii();
 /// How long to wait for the namespaces to shut down.
-const WAIT_MAX: Duration = Duration::from_secs(30);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(30);
 /// Capabilities that commands in a sandbox never have, not even as root.
-const WITHOUT: &str = "-mknod,-sys_rawio,-sys_module,-sys_boot,-sys_time,-syslog,-mac_admin,-audit_control";
+const DROPPED_CAPABILITIES: &str =
+    "-mknod,-sys_rawio,-sys_module,-sys_boot,-sys_time,-syslog,-mac_admin,-audit_control";
 
 /// The namespaces in which commands run. They are destroyed on drop.
 #[derive(Debug)]
-pub struct Confinement {
+pub struct SandboxNamespaces {
     holder: Child,
     /// The holder's stdin, which closes when this process exits, for whatever reason.
     _stdin: ChildStdin,
     /// The process whose namespaces are entered.
-    inside: u32,
+    init_pid: u32,
 }
 
 /// The installation directories that the programs in `dir` need and that a sandbox would hide.
-fn hidden_parts(dir: &str) -> Vec<PathBuf> {
+fn hidden_install_dirs(dir: &str) -> Vec<PathBuf> {
     let dir = Path::new(dir);
     let mut parts = Vec::from(["lib", "lib64", "share"].map(|name| dir.with_file_name(name)));
     parts.push(dir.to_owned());
@@ -58,7 +59,7 @@ fn hidden_parts(dir: &str) -> Vec<PathBuf> {
     parts
 }
 
-impl Confinement {
+impl SandboxNamespaces {
     /// Creates namespaces in which only `root` can be written and nothing outside can be reached. The
     /// directories of `programs` can be read, also if they were installed in a temporary directory.
     pub fn start<'p>(root: &str, programs: impl Iterator<Item = &'p str>) -> Result<Self, PlanError> {
@@ -67,8 +68,8 @@ impl Confinement {
         };
         let words = ["--mount", "--net", "--pid", "--uts", "--ipc", "--fork", "--kill-child"];
         let mut command = Command::new("unshare");
-        command.args(words).args(["--propagation", "private", "--", "/bin/sh", "-c", HOLD, "sh"]);
-        command.args(programs.flat_map(hidden_parts).collect::<BTreeSet<_>>());
+        command.args(words).args(["--propagation", "private", "--", "/bin/sh", "-c", HOLDER_SCRIPT, "sh"]);
+        command.args(programs.flat_map(hidden_install_dirs).collect::<BTreeSet<_>>());
         command.env_clear().env("PATH", machine::programs::PATH).env("ROOT", root);
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut holder = command.spawn().map_err(|error| failed(format!("unshare: {error}")))?;
@@ -90,16 +91,16 @@ impl Confinement {
         let children = format!("/proc/{0}/task/{0}/children", holder.id());
         let inside = std::fs::read_to_string(children).ok().and_then(|text| text.trim().parse().ok());
         let inside = inside.ok_or_else(|| failed("its process is not found".into()))?;
-        let confinement = Self { holder, _stdin: stdin, inside };
-        let raise = move || namespace::enter_network(inside).and_then(|()| namespace::raise_loopback());
+        let confinement = Self { holder, _stdin: stdin, init_pid: inside };
+        let raise = move || namespace::enter_network(inside).and_then(|()| namespace::bring_up_loopback());
         let raised =
             std::thread::spawn(raise).join().map_err(|_| failed("its network cannot be entered".into()))?;
         raised.map(|()| confinement).map_err(|error| failed(format!("{error}: {}", error.source)))
     }
 
     /// The prefix that runs a command in the sandbox. With `chroot`, it also mounts `/dev`, `/proc` etc.
-    pub fn enter(&self, chroot: Option<&str>) -> Vec<String> {
-        let inside = self.inside.to_string();
+    pub fn command_prefix(&self, chroot: Option<&str>) -> Vec<String> {
+        let inside = self.init_pid.to_string();
         let mut words = vec!["nsenter", "--target", &inside];
         words.extend(["--mount", "--net", "--pid", "--uts", "--ipc", "--wd=/", "--"]);
         let mut words: Vec<String> = words.into_iter().map(str::to_owned).collect();
@@ -107,23 +108,27 @@ impl Confinement {
             let script = script!("sandbox/bind.sh");
             words.extend(["/bin/sh", "-c", script, root].map(str::to_owned));
         }
-        words.extend(["setpriv".to_owned(), format!("--bounding-set={WITHOUT}"), "--".to_owned()]);
+        words.extend([
+            "setpriv".to_owned(),
+            format!("--bounding-set={DROPPED_CAPABILITIES}"),
+            "--".to_owned(),
+        ]);
         words
     }
 
     /// The PID of a process in the sandbox's network namespace.
-    pub fn network(&self) -> u32 {
-        self.inside
+    pub fn network_pid(&self) -> u32 {
+        self.init_pid
     }
 
     /// Kills every process in the sandbox; returns whether that succeeded.
-    pub fn end(mut self) -> bool {
-        let inside = self.inside;
+    pub fn terminate(mut self) -> bool {
+        let inside = self.init_pid;
         // Killing the holder kills the namespace's PID 1, and the kernel then kills the rest.
         let _ = self.holder.kill();
         let _ = self.holder.wait();
         let begun = Instant::now();
-        while process::is_alive(inside) && begun.elapsed() < WAIT_MAX {
+        while process::is_alive(inside) && begun.elapsed() < SHUTDOWN_TIMEOUT {
             std::thread::sleep(Duration::from_millis(10));
         }
         !process::is_alive(inside)
@@ -131,38 +136,38 @@ impl Confinement {
 }
 
 /// The actions that create an image's file system and mount it at the root.
-pub fn image_actions(image: &Image, root: &str) -> Vec<Action> {
+pub fn image_actions(image: &SandboxImage, root: &str) -> Vec<PlanAction> {
     let size = image.size_bytes.to_string();
-    let make = Action::new(
+    let make = PlanAction::new(
         "mkfs:sandbox",
         format!("make a file system in {}", image.path),
-        Stage::FileSystems,
+        RestoreStage::FileSystems,
         vec![
             CommandLine::new(["truncate", "--size", &size, "--", &image.path]),
             CommandLine::new(["mkfs.ext4", "-q", "-F", "-m", "0", "-E", "lazy_itable_init=1", &image.path]),
         ],
     );
-    let mut mount = Action::new(
+    let mut mount = PlanAction::new(
         "mount:sandbox",
         format!("mount it at {root}"),
-        Stage::FileSystems,
+        RestoreStage::FileSystems,
         vec![
             CommandLine::new(["mkdir", "-p", "--", root]),
             CommandLine::new(["mount", "-o", "loop,nodev", "--", &image.path, root]),
-            CommandLine::new(["rmdir", "--", &format!("{root}/lost+found")]).accepts(&[1]),
+            CommandLine::new(["rmdir", "--", &format!("{root}/lost+found")]).with_accepted_statuses(&[1]),
         ],
     );
     mount.volatile = true;
     let words = |script: String| CommandLine::new(["sh", "-c", &script, root, &image.path]);
-    mount.check = Some(machine::action::Check::Succeeds(words(MOUNTED.to_owned())));
-    mount.release = vec![words(format!("if {MOUNTED}; then umount -- \"$0\"; fi"))];
+    mount.check = Some(machine::action::DoneCheck::Succeeds(words(IS_MOUNTED_SCRIPT.to_owned())));
+    mount.release = vec![words(format!("if {IS_MOUNTED_SCRIPT}; then umount -- \"$0\"; fi"))];
     mount.needs = vec![make.id.clone()];
     vec![make, mount]
 }
 
 /// The result of removing a sandbox. Part of `lifeboat.plan-run/1`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, serde::Deserialize)]
-pub struct Removal {
+pub struct SandboxRemoval {
     /// Resources that were verified to be gone.
     pub verified: Vec<String>,
     /// Resources that still exist.
@@ -171,32 +176,32 @@ pub struct Removal {
 
 /// Removes the sandbox at `target`, and verifies that it is gone. `was_there` means that its empty root
 /// existed before, and is kept; `ended` means that all programs in it have ended.
-pub fn remove(target: &Target, was_there: bool, ended: Option<bool>) -> Removal {
-    let mut removal = Removal::default();
-    let mut see =
+pub fn remove(target: &PlanTarget, was_there: bool, ended: Option<bool>) -> SandboxRemoval {
+    let mut removal = SandboxRemoval::default();
+    let mut record =
         |what: String, gone: bool| if gone { removal.verified.push(what) } else { removal.left.push(what) };
     if let Some(ended) = ended {
-        see("its processes and network".into(), ended);
+        record("its processes and network".into(), ended);
     }
     let root = Path::new(&target.root);
     // Never delete inside a mount, which is not ours. If mounts cannot be listed, assume there is one.
-    let is_free = Mounts::of_system().is_ok_and(|mounts| mounts.at_or_below(root).is_empty());
-    see(format!("mounts at {}", target.root), is_free);
+    let is_free = MountTable::read().is_ok_and(|mounts| mounts.at_or_below(root).is_empty());
+    record(format!("mounts at {}", target.root), is_free);
     if is_free {
         let error = remove_directory(root, was_there).err();
         let empty = std::fs::read_dir(root).map_or(true, |mut entries| entries.next().is_none());
         let gone = if was_there { empty } else { !root.exists() };
         let why = error.map(|error| format!(": {error}")).unwrap_or_default();
-        see(format!("{}{why}", target.root), gone);
+        record(format!("{}{why}", target.root), gone);
     }
     if let Some(image) = &target.image {
         let file = PathBuf::from(&image.path);
         let attached = disks().map_or(true, |all| all.iter().any(|disk| disk.is_backed_by(&file)));
-        see(format!("the loop device of {}", image.path), !attached);
+        record(format!("the loop device of {}", image.path), !attached);
         if !attached && is_free {
             // Ignore the error: the next line checks whether the file is gone.
             let _ = std::fs::remove_file(&file);
-            see(image.path.clone(), !file.exists());
+            record(image.path.clone(), !file.exists());
         }
     }
     removal

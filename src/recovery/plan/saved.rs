@@ -4,28 +4,28 @@ use std::path::{Path, PathBuf};
 
 use engine::sys::file::create_private_dir;
 
-use crate::plan::apply::keep::{self, ID_LEN, plan_of};
+use crate::plan::apply::housekeeping::{self, ID_LEN, plan_id_of};
 use crate::plan::apply::record;
 use crate::plan::apply::record::directory;
-use crate::plan::artefact::Plan;
+use crate::plan::artefact::BuiltPlan;
 use crate::plan::error::PlanError;
 
 /// The shortest accepted prefix of an id.
 const PREFIX_MIN: usize = 4;
 
 /// Stores a plan and prunes old plans with the same name. Returns the ids of the pruned plans.
-pub fn put(state_dir: &Path, plan: &Plan) -> Result<Vec<String>, PlanError> {
+pub fn put(state_dir: &Path, plan: &BuiltPlan) -> Result<Vec<String>, PlanError> {
     let plans_dir = directory(state_dir);
     create_private_dir(&plans_dir).map_err(PlanError::Write)?;
     let path = plans_dir.join(format!("{}.json", plan.id));
     plan.write(&path)?;
-    keep::prune_plans(state_dir, &plan.content.name)
+    housekeeping::prune_plans(state_dir, &plan.content.name)
 }
 
 /// The plan that `name` refers to: a file, or the only stored plan whose id begins with it.
-pub fn find(state_dir: &Path, name: &Path) -> Result<Plan, PlanError> {
+pub fn find(state_dir: &Path, name: &Path) -> Result<BuiltPlan, PlanError> {
     if name.is_file() {
-        return Plan::read(name);
+        return BuiltPlan::read(name);
     }
     let text = name.to_str().unwrap_or_default().to_ascii_lowercase();
     let is_prefix =
@@ -34,11 +34,11 @@ pub fn find(state_dir: &Path, name: &Path) -> Result<Plan, PlanError> {
     if !is_prefix {
         return Err(PlanError::NoPlan { what: format!("{shown} is neither a file nor the id of a plan") });
     }
-    let kept = kept(state_dir)?;
+    let kept = stored_plan_paths(state_dir)?;
     let matches: Vec<&PathBuf> =
-        kept.iter().filter(|path| plan_of(path).is_some_and(|id| id.starts_with(&text))).collect();
+        kept.iter().filter(|path| plan_id_of(path).is_some_and(|id| id.starts_with(&text))).collect();
     match matches.as_slice() {
-        [one] => Plan::read(one),
+        [one] => BuiltPlan::read(one),
         [] => Err(PlanError::NoPlan {
             what: format!("no plan built on this machine has an id that begins with {shown}"),
         }),
@@ -49,16 +49,16 @@ pub fn find(state_dir: &Path, name: &Path) -> Result<Plan, PlanError> {
     }
 }
 
-pub fn newest(state_dir: &Path) -> Result<Plan, PlanError> {
+pub fn newest(state_dir: &Path) -> Result<BuiltPlan, PlanError> {
     let built = |path: &PathBuf| path.metadata().and_then(|found| found.modified()).ok();
-    let newest = kept(state_dir)?.into_iter().max_by_key(built);
+    let newest = stored_plan_paths(state_dir)?.into_iter().max_by_key(built);
     let none = || PlanError::NoPlan { what: "no plan was built on this machine yet".into() };
-    Plan::read(&newest.ok_or_else(none)?)
+    BuiltPlan::read(&newest.ok_or_else(none)?)
 }
 
 /// The files of all stored plans.
-fn kept(state_dir: &Path) -> Result<Vec<PathBuf>, PlanError> {
-    let mut paths = record::listed(state_dir)?;
-    paths.retain(|path| plan_of(path).is_some());
+fn stored_plan_paths(state_dir: &Path) -> Result<Vec<PathBuf>, PlanError> {
+    let mut paths = record::list_plan_files(state_dir)?;
+    paths.retain(|path| plan_id_of(path).is_some());
     Ok(paths)
 }

@@ -3,17 +3,21 @@
 use engine::base::error_kind::chain;
 use engine::repo::read::IndexedRepository;
 use engine::repo::snapshot::{SnapshotError, listing};
-use machine::action::Place;
+use machine::action::DiskLocation;
 
-use crate::plan::artefact::{Plan, RootFound};
+use crate::plan::artefact::{BuiltPlan, RootState};
 use crate::plan::disks;
+use crate::plan::environment;
 use crate::plan::error::PlanError;
 use crate::plan::file::model::TargetKind;
-use crate::plan::look;
 
 /// Lists what has changed since the plan was built; empty if the plan is still valid. If a run has started
 /// (`is_begun`), the target is not checked, because the run itself changes it.
-pub fn changes(plan: &Plan, indexed: &IndexedRepository, is_begun: bool) -> Result<Vec<String>, PlanError> {
+pub fn changes(
+    plan: &BuiltPlan,
+    indexed: &IndexedRepository,
+    is_begun: bool,
+) -> Result<Vec<String>, PlanError> {
     let content = &plan.content;
     let repository = indexed.repository();
     let mut changes = Vec::new();
@@ -36,22 +40,22 @@ pub fn changes(plan: &Plan, indexed: &IndexedRepository, is_begun: bool) -> Resu
         }
     }
     // The plans of earlier releases keep working.
-    if content.compare_tool(env!("CARGO_PKG_VERSION")).is_gt() {
+    if content.compare_version(env!("CARGO_PKG_VERSION")).is_gt() {
         changes.push(format!(
             "it was built by lifeboat {}, and this is {}",
             content.tool,
             env!("CARGO_PKG_VERSION")
         ));
     }
-    tools(plan, &mut changes);
+    check_tools(plan, &mut changes);
     if !is_begun {
-        target(plan, &mut changes)?;
+        check_target(plan, &mut changes)?;
     }
     Ok(changes)
 }
 
-fn tools(plan: &Plan, changes: &mut Vec<String>) {
-    let now = look::tools(&plan.content.steps);
+fn check_tools(plan: &BuiltPlan, changes: &mut Vec<String>) {
+    let now = environment::tool_hashes(&plan.content.steps);
     for (name, hash) in &plan.content.expects.tools {
         match now.get(name) {
             Some(Some(now)) if now == hash => {}
@@ -61,13 +65,13 @@ fn tools(plan: &Plan, changes: &mut Vec<String>) {
     }
 }
 
-fn target(plan: &Plan, changes: &mut Vec<String>) -> Result<(), PlanError> {
+fn check_target(plan: &BuiltPlan, changes: &mut Vec<String>) -> Result<(), PlanError> {
     let content = &plan.content;
-    let (was, is) = (content.expects.root, look::root(&content.target.root)?);
-    let shown = |found: RootFound| match found {
-        RootFound::Absent => "missing",
-        RootFound::Empty => "empty",
-        RootFound::Filled => "not empty",
+    let (was, is) = (content.expects.root, environment::root_state(&content.target.root)?);
+    let shown = |found: RootState| match found {
+        RootState::Absent => "missing",
+        RootState::Empty => "empty",
+        RootState::Filled => "not empty",
     };
     // A running system changes all the time, but any other root should be as it was at build time.
     if was != is && content.target.kind != TargetKind::RunningSystem {
@@ -79,7 +83,7 @@ fn target(plan: &Plan, changes: &mut Vec<String>) -> Result<(), PlanError> {
         ));
     }
     for target in &content.target.disks {
-        let Place::Device(identity) = &target.disk.place else { continue };
+        let DiskLocation::Device(identity) = &target.disk.place else { continue };
         let Some(found) = content.expects.disks.get(&target.disk.name) else { continue };
         match disks::find(identity) {
             Err(error) => changes.push(chain(&error)),

@@ -11,32 +11,34 @@ use std::thread;
 
 use crossbeam_channel::{Receiver, Sender, bounded};
 use engine::base::error_kind::chain;
-use engine::base::monitor::Event;
+use engine::base::monitor::MonitorEvent;
+use engine::browse::browse_context::{BrowseContext, read_error, root_of};
 use engine::browse::diff::metadata_changes;
 use engine::browse::error::BrowseError;
 use engine::browse::live::{children, has_contents_of};
 use engine::browse::path::push;
-use engine::browse::reading::{Reading, at, root_of};
-use engine::filter::Patterns;
+use engine::filter::EntryPatterns;
 use engine::repo::read::ReadError;
 use engine::repo::snapshot::Snapshot;
-use engine::repo::tree::live_servers::{Family, LiveServer};
-use engine::repo::tree::lookup::{self, Found, LookupError};
-use engine::repo::tree::{ChunkList, Entry, EntryKind, decode_directory};
-use engine::restore::guard::trust::{Distrust, STRIPPED, Withheld, has_privileges, without_privileges};
-use engine::restore::options::Sample;
-use engine::restore::plan::items::Owner;
-use engine::restore::plan::owners::Resolver;
+use engine::repo::tree::live_servers::{LiveServer, ServerFamily};
+use engine::repo::tree::lookup::{self, LookupError, ResolvedPath};
+use engine::repo::tree::{ChunkList, EntryKind, TreeEntry, decode_directory};
+use engine::restore::guard::trust::{
+    STRIPPED, WithheldFeatures, WithholdReason, has_privileges, without_privileges,
+};
+use engine::restore::options::FileSample;
+use engine::restore::plan::items::EntryOwner;
+use engine::restore::plan::owners::OwnerResolver;
 use engine::sys::dir::DirHandle;
 use engine::sys::exact_path::{ExactPath, bytes_of, path_of};
 
 /// Maximum files waiting to be read; each keeps its directory open.
-const QUEUE: usize = 128;
+const QUEUE_LEN: usize = 128;
 /// Maximum differences listed by name; the rest are only counted.
 const NAMED_MAX: usize = 1000;
 
 /// A set of restored files to compare.
-pub struct Part<'a> {
+pub struct RestoredTree<'a> {
     pub snapshot: &'a Snapshot,
     /// The snapshot directory that was restored to `root`; `None` if files kept their full paths.
     pub from: Option<&'a Path>,
@@ -45,26 +47,26 @@ pub struct Part<'a> {
     pub root: PathBuf,
     /// Patterns of files that were not restored, in gitignore syntax.
     pub exclude: &'a [String],
-    pub sample: Option<Sample>,
+    pub sample: Option<FileSample>,
     /// False if this process could not restore owners and attributes.
     pub is_root: bool,
     /// False if device nodes were left out, because the target refuses them.
     pub has_devices: bool,
     /// Resolves each file's expected owner on this machine.
-    pub owners: Resolver,
+    pub owners: OwnerResolver,
     /// What the restore left out because the snapshot is not trusted.
-    pub withheld: Withheld,
+    pub withheld: WithheldFeatures,
 }
 
 /// Entries that differ from what was expected.
 #[derive(Clone, Debug, Default)]
-pub struct Differences {
+pub struct MismatchList {
     /// The first `NAMED_MAX` differences, as (path in the snapshot, reason).
     pub named: Vec<(PathBuf, String)>,
     pub count: u64,
 }
 
-impl Differences {
+impl MismatchList {
     fn add(&mut self, path: &[u8], why: impl Into<String>) {
         self.count += 1;
         if self.named.len() < NAMED_MAX {
@@ -81,7 +83,7 @@ impl Differences {
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct Compared {
+pub struct CompareSummary {
     /// Regular files whose contents were read.
     pub files: u64,
     pub bytes: u64,
@@ -92,39 +94,39 @@ pub struct Compared {
     /// Device nodes that were left out.
     pub refused_devices: u64,
     /// Entries that differ from the snapshot.
-    pub different: Differences,
+    pub different: MismatchList,
     /// Entries that the backup itself could not read completely.
-    pub incomplete: Differences,
+    pub incomplete: MismatchList,
     pub live_servers: Vec<LiveServer>,
 }
 
 /// A file to be read.
-struct Task {
+struct FileToCompare {
     dir: DirHandle,
     path: Vec<u8>,
-    entry: Entry,
+    entry: TreeEntry,
 }
 
 /// Compares `part` with its snapshot, using `reading.threads` threads.
-pub fn compare(reading: &Reading<'_>, part: &Part<'_>) -> Result<Compared, BrowseError> {
-    let (sender, receiver) = bounded::<Task>(QUEUE);
+pub fn compare(reading: &BrowseContext<'_>, part: &RestoredTree<'_>) -> Result<CompareSummary, BrowseError> {
+    let (sender, receiver) = bounded::<FileToCompare>(QUEUE_LEN);
     thread::scope(|scope| {
         let start = |_| {
             let receiver = receiver.clone();
             scope.spawn(move || read_files(reading, &receiver))
         };
         let workers: Vec<_> = (0..reading.threads.max(1)).map(start).collect();
-        let mut walk = Walk {
+        let mut walk = TreeComparer {
             reading,
             part,
             // Patterns that cannot be parsed were refused when the plan was built.
-            exclude: Patterns::new(part.exclude).unwrap_or_default(),
+            exclude: EntryPatterns::new(part.exclude).unwrap_or_default(),
             sender,
-            above: 0,
-            compared: Compared::default(),
+            prefix_len: 0,
+            compared: CompareSummary::default(),
         };
         let walked = walk.run();
-        let Walk { mut compared, sender, .. } = walk;
+        let TreeComparer { mut compared, sender, .. } = walk;
         drop(sender);
         for worker in workers {
             let read = worker.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))?;
@@ -137,9 +139,12 @@ pub fn compare(reading: &Reading<'_>, part: &Part<'_>) -> Result<Compared, Brows
 }
 
 /// Compares queued files until the channel closes. After an interrupt, only drains the queue.
-fn read_files(reading: &Reading<'_>, tasks: &Receiver<Task>) -> Result<Compared, BrowseError> {
-    let mut compared = Compared::default();
-    for Task { dir, path, entry } in tasks {
+fn read_files(
+    reading: &BrowseContext<'_>,
+    tasks: &Receiver<FileToCompare>,
+) -> Result<CompareSummary, BrowseError> {
+    let mut compared = CompareSummary::default();
+    for FileToCompare { dir, path, entry } in tasks {
         if reading.interrupt.is_set() {
             continue;
         }
@@ -151,31 +156,31 @@ fn read_files(reading: &Reading<'_>, tasks: &Receiver<Task>) -> Result<Compared,
         }
         compared.files += 1;
         compared.bytes += entry.size;
-        reading.monitor.event(Event::Advance { files: 1, bytes: entry.size });
+        reading.monitor.event(MonitorEvent::Advance { files: 1, bytes: entry.size });
     }
-    reading.check().map(|()| compared)
+    reading.check_interrupt().map(|()| compared)
 }
 
 /// A directory that is still to be compared.
-struct Open {
+struct DirToCompare {
     path: Vec<u8>,
     tree: ChunkList,
-    above: DirHandle,
+    parent: DirHandle,
     /// The directory's name in its parent; `None` if the handle is the directory itself.
     name: Option<Vec<u8>>,
 }
 
-struct Walk<'a> {
-    reading: &'a Reading<'a>,
-    part: &'a Part<'a>,
-    exclude: Patterns,
-    sender: Sender<Task>,
+struct TreeComparer<'a> {
+    reading: &'a BrowseContext<'a>,
+    part: &'a RestoredTree<'a>,
+    exclude: EntryPatterns,
+    sender: Sender<FileToCompare>,
     /// Length of the path prefix that maps to the restore root. Sampling ignores this prefix.
-    above: usize,
-    compared: Compared,
+    prefix_len: usize,
+    compared: CompareSummary,
 }
 
-impl Walk<'_> {
+impl TreeComparer<'_> {
     fn run(&mut self) -> Result<(), BrowseError> {
         let mut open = self.start()?;
         while let Some(directory) = open.pop() {
@@ -185,17 +190,17 @@ impl Walk<'_> {
     }
 
     /// Compares the paths that were requested by name; returns the directories among them.
-    fn start(&mut self) -> Result<Vec<Open>, BrowseError> {
+    fn start(&mut self) -> Result<Vec<DirToCompare>, BrowseError> {
         let root = root_of(self.part.snapshot)?;
         let live = DirHandle::open_root(&self.part.root)?;
         let from = self.find(&root, self.part.from.unwrap_or(Path::new("")))?;
         let path = from.path();
-        self.above = path.len();
+        self.prefix_len = path.len();
         if self.part.paths.is_empty() {
             let tree = from.entry.map_or(root, |entry| entry.chunks);
-            return Ok(vec![Open { path, tree, above: live, name: None }]);
+            return Ok(vec![DirToCompare { path, tree, parent: live, name: None }]);
         }
-        let (mut open, mut shortcut) = (Vec::new(), lookup::Shortcut::default());
+        let (mut open, mut shortcut) = (Vec::new(), lookup::LookupCache::default());
         for path in self.part.paths {
             let found = match shortcut.find(&root, bytes_of(path), |list| self.reading.tree(b"", list)) {
                 Some(found) => found,
@@ -213,7 +218,7 @@ impl Walk<'_> {
         Ok(open)
     }
 
-    fn find(&self, root: &ChunkList, path: &Path) -> Result<Found, BrowseError> {
+    fn find(&self, root: &ChunkList, path: &Path) -> Result<ResolvedPath, BrowseError> {
         let found = lookup::look_up(root, bytes_of(path), |path, list| self.reading.tree(path, list));
         found.map_err(|error| match error {
             LookupError::Missing(missing) => BrowseError::not_found(missing.to_string()),
@@ -222,8 +227,11 @@ impl Walk<'_> {
     }
 
     /// Compares the contents of a directory; returns its subdirectories.
-    fn directory(&mut self, Open { path, tree, above, name }: Open) -> Result<Vec<Open>, BrowseError> {
-        self.reading.check()?;
+    fn directory(
+        &mut self,
+        DirToCompare { path, tree, parent: above, name }: DirToCompare,
+    ) -> Result<Vec<DirToCompare>, BrowseError> {
+        self.reading.check_interrupt()?;
         let live = match name.map_or(Ok(above.clone()), |name| above.open_child(&name)) {
             Ok(live) => live,
             Err(error) => {
@@ -233,7 +241,7 @@ impl Walk<'_> {
         };
         let read = self.reading.repository.read_tree_bytes(&tree);
         let read = read.and_then(|bytes| decode_directory(&bytes).map_err(ReadError::Tree));
-        let (entries, left_out) = match read.map_err(|error| at(&path, error)) {
+        let (entries, left_out) = match read.map_err(|error| read_error(&path, error)) {
             Err(error) if error.is_partial() => {
                 self.compared.different.add(&path, chain(&error));
                 return Ok(Vec::new());
@@ -244,7 +252,8 @@ impl Walk<'_> {
             self.compared.incomplete.add(&joined(&path, name), "the backup could not read it");
         }
         let size_of = |name: &[u8]| entries.iter().find(|entry| entry.name == name).map(|entry| entry.size);
-        let server = Family::running_in(size_of).map(|family| LiveServer { family, path: path.clone() });
+        let server =
+            ServerFamily::running_in(size_of).map(|family| LiveServer { family, path: path.clone() });
         self.compared.live_servers.extend(server);
         self.entries(&path, entries, &live)
     }
@@ -253,30 +262,30 @@ impl Walk<'_> {
     fn entries(
         &mut self,
         path: &[u8],
-        entries: Vec<Entry>,
+        entries: Vec<TreeEntry>,
         live: &DirHandle,
-    ) -> Result<Vec<Open>, BrowseError> {
+    ) -> Result<Vec<DirToCompare>, BrowseError> {
         let there = children(live, self.reading);
         let mut open = Vec::new();
         for entry in entries {
             let path = joined(path, &entry.name);
-            if self.is_left_out(&path, &entry) {
+            if self.is_excluded(&path, &entry) {
                 continue;
             }
             self.compared.entries += 1;
             if let Some(fault) = &entry.fault {
                 self.compared.incomplete.add(&path, format!("it is incomplete in the snapshot: {fault}"));
             }
-            if self.part.withheld.privileges == Distrust::OfKey && has_privileges(&entry) {
+            if self.part.withheld.privileges == WithholdReason::RemovedKey && has_privileges(&entry) {
                 self.compared.incomplete.add(&path, STRIPPED);
             }
             let found = there.binary_search_by(|other| other.name.cmp(&entry.name)).map(|at| &there[at]);
             let faults = match found {
                 Err(_) => vec!["it is missing"],
                 Ok(found) if self.part.withheld.privileges.is_any() => {
-                    self.faults(&without_privileges(&entry), &without_privileges(found))
+                    self.metadata_mismatches(&without_privileges(&entry), &without_privileges(found))
                 }
-                Ok(found) => self.faults(&entry, found),
+                Ok(found) => self.metadata_mismatches(&entry, found),
             };
             if !faults.is_empty() {
                 self.compared.different.add(&path, faults.join(", "));
@@ -293,10 +302,15 @@ impl Walk<'_> {
             match entry.kind {
                 _ if found.is_ok_and(|found| found.kind != entry.kind) || found.is_err() => {}
                 EntryKind::Dir => {
-                    open.push(Open { path, tree: entry.chunks, above, name: Some(entry.name) });
+                    open.push(DirToCompare {
+                        path,
+                        tree: entry.chunks,
+                        parent: above,
+                        name: Some(entry.name),
+                    });
                 }
                 EntryKind::File => {
-                    let task = Task { dir: above, path, entry };
+                    let task = FileToCompare { dir: above, path, entry };
                     self.sender.send(task).map_err(|_| BrowseError::Interrupted)?;
                 }
                 _ => {}
@@ -306,25 +320,25 @@ impl Walk<'_> {
     }
 
     /// True if the entry was not restored because it was not selected.
-    fn is_left_out(&mut self, path: &[u8], entry: &Entry) -> bool {
-        let below = &path[self.above..];
+    fn is_excluded(&mut self, path: &[u8], entry: &TreeEntry) -> bool {
+        let below = &path[self.prefix_len..];
         let is_dir = entry.kind == EntryKind::Dir;
         let has_devices = self.part.has_devices && !self.part.withheld.devices.is_any();
         if !has_devices && matches!(entry.kind, EntryKind::CharDev | EntryKind::BlockDev) {
             self.compared.refused_devices += 1;
             return true;
         }
-        if self.exclude.matches(path, self.above, is_dir) {
+        if self.exclude.matches(path, self.prefix_len, is_dir) {
             return true;
         }
-        let is_out = |sample: Sample| entry.kind == EntryKind::File && !sample.takes(below);
+        let is_out = |sample: FileSample| entry.kind == EntryKind::File && !sample.includes(below);
         let is_out = self.part.sample.is_some_and(is_out);
         self.compared.unsampled += u64::from(is_out);
         is_out
     }
 
     /// Compares metadata and link targets. File contents are compared by `read_files`.
-    fn faults(&self, wanted: &Entry, found: &Entry) -> Vec<&'static str> {
+    fn metadata_mismatches(&self, wanted: &TreeEntry, found: &TreeEntry) -> Vec<&'static str> {
         if wanted.kind != found.kind {
             return vec!["it has another type"];
         }
@@ -340,7 +354,7 @@ impl Walk<'_> {
                 _ => continue,
             });
         }
-        let (uid, gid) = self.part.owners.resolve(&Owner::of(wanted));
+        let (uid, gid) = self.part.owners.resolve(&EntryOwner::of(wanted));
         if uid.is_some_and(|uid| uid != found.uid) || gid.is_some_and(|gid| gid != found.gid) {
             faults.push("wrong owner");
         }

@@ -5,24 +5,24 @@ use std::path::Path;
 use engine::base::monitor::{Interrupt, Monitor};
 use engine::base::time::Clock;
 use engine::repo::read::IndexedRepository;
-use engine::restore::options::Sample;
+use engine::restore::options::FileSample;
 
 use crate::plan::apply::context::Operator;
-use crate::plan::artefact::Plan;
+use crate::plan::artefact::BuiltPlan;
 use crate::plan::build::{self, build};
 use crate::plan::error::PlanError;
 use crate::plan::file::model::PlanFile;
-use crate::plan::file::render::{Layout, render};
+use crate::plan::file::render::{PlanLayout, render};
 use crate::plan::safeguards::Safeguards;
 use crate::rescue::error::RescueError;
-use crate::rescue::record::{Problem, Rehearsal, Tested};
+use crate::rescue::record::{FindingCause, JobRecovery, RestoredSnapshot};
 
-pub struct Context<'a> {
+pub struct RescueContext<'a> {
     pub indexed: &'a IndexedRepository,
     /// The directory for journals and restored files.
     pub scratch: &'a Path,
     pub safeguards: &'a Safeguards,
-    pub sample: Option<Sample>,
+    pub sample: Option<FileSample>,
     pub operator: &'a dyn Operator,
     pub monitor: &'a dyn Monitor,
     pub interrupt: &'a Interrupt,
@@ -30,9 +30,9 @@ pub struct Context<'a> {
     pub host: &'a str,
 }
 
-impl Context<'_> {
-    pub fn plan(&self, file: &PlanFile, source: &str) -> Result<Plan, PlanError> {
-        build(&build::Context {
+impl RescueContext<'_> {
+    pub fn plan(&self, file: &PlanFile, source: &str) -> Result<BuiltPlan, PlanError> {
+        build(&build::BuildContext {
             file,
             source,
             indexed: self.indexed,
@@ -48,14 +48,14 @@ impl Context<'_> {
 
     /// Builds `file` without the dumps that cannot be loaded here, each of which becomes a finding of its job
     /// in `jobs`. Returns `None` if nothing is left to restore.
-    pub fn plan_possible(
+    pub fn plan_best_effort(
         &self,
         mut file: PlanFile,
-        jobs: &mut [Rehearsal],
-    ) -> Result<Option<Plan>, PlanError> {
+        jobs: &mut [JobRecovery],
+    ) -> Result<Option<BuiltPlan>, PlanError> {
         file.is_compared = true;
         while file.component.values().any(|component| component.kind != "command") {
-            let (name, why) = match self.plan(&file, &render(&file, &Layout::default())) {
+            let (name, why) = match self.plan(&file, &render(&file, &PlanLayout::default())) {
                 Err(PlanError::Component { component, why }) => (component, why),
                 built => return built.map(Some),
             };
@@ -63,12 +63,12 @@ impl Context<'_> {
                 return Err(PlanError::Component { component: name, why });
             };
             // No service is started without its database.
-            while let Some(orphan) = orphan(&file) {
+            while let Some(orphan) = find_orphan(&file) {
                 file.component.remove(&orphan);
             }
-            let is_its = |tested: &Tested| load.snapshot == Some(tested.id.to_string());
-            if let Some(job) = jobs.iter_mut().find(|job| job.snapshots.iter().any(is_its)) {
-                load.only.iter().for_each(|dump| job.leave_out(dump, &why, Problem::Other));
+            let is_source = |tested: &RestoredSnapshot| load.snapshot == Some(tested.id.to_string());
+            if let Some(job) = jobs.iter_mut().find(|job| job.snapshots.iter().any(is_source)) {
+                load.only.iter().for_each(|dump| job.skip_dump(dump, &why, FindingCause::Other));
             }
         }
         Ok(None)
@@ -76,13 +76,13 @@ impl Context<'_> {
 }
 
 /// A component with a dependency that is missing from `file`.
-fn orphan(file: &PlanFile) -> Option<String> {
+fn find_orphan(file: &PlanFile) -> Option<String> {
     let is_orphan = |needs: &[String]| needs.iter().any(|need| !file.component.contains_key(need));
     file.component.iter().find(|(_, one)| is_orphan(&one.needs)).map(|(name, _)| name.clone())
 }
 
 /// Converts `root` to a string, as a plan's commands require.
-pub fn root_of(root: &Path) -> Result<String, RescueError> {
+pub fn target_root(root: &Path) -> Result<String, RescueError> {
     let unfit = || RescueError::Target { path: root.to_owned(), why: "its path is not valid UTF-8" };
     root.to_str().map(str::to_owned).ok_or_else(unfit)
 }

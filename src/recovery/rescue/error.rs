@@ -23,9 +23,9 @@ pub enum RescueError {
     Target { path: PathBuf, why: &'static str },
     /// The backups or this machine do not allow the rebuild that was asked for.
     #[error("{0}")]
-    Unfit(String),
+    Infeasible(String),
     #[error("this machine lacks {}", programs.join(", "))]
-    Uninstalled { programs: Vec<String> },
+    MissingPrograms { programs: Vec<String> },
 }
 
 impl RescueError {
@@ -34,8 +34,8 @@ impl RescueError {
             RescueError::Sys(error) => error.kind(),
             RescueError::Plan(error) => error.kind(),
             RescueError::Browse(error) => error.kind(),
-            RescueError::Encode(_) | RescueError::Uninstalled { .. } => ErrorKind::Failed,
-            RescueError::Target { .. } | RescueError::Unfit(_) => ErrorKind::Usage,
+            RescueError::Encode(_) | RescueError::MissingPrograms { .. } => ErrorKind::Failed,
+            RescueError::Target { .. } | RescueError::Infeasible(_) => ErrorKind::Usage,
         }
     }
 }

@@ -8,53 +8,57 @@ use engine::base::ids::SnapshotId;
 use engine::repo::snapshot::Snapshot;
 use engine::repo::snapshot::attachment::KIND_SYSTEM;
 use engine::repo::wal::base::has_window;
-use engine::restore::error::InUse;
+use engine::restore::error::DatabaseInUse;
 use engine::restore::options::literal_pattern;
 use engine::restore::plan::owners::has_accounts;
 use engine::restore::repository::{RepositorySource, origin_of};
 use engine::sys::exact_path::ExactPath;
 
-use crate::plan::artefact::Plan;
+use crate::plan::artefact::BuiltPlan;
 use crate::plan::error::PlanError;
 use crate::plan::files::reading;
-use crate::plan::forecast::Lost;
-use crate::plan::init::databases::{is_dumped, torn};
-use crate::rescue::context::Context;
+use crate::plan::forecast::DamagedPath;
+use crate::plan::init::databases::{data_dir_excludes, is_dumped};
+use crate::rescue::components::has_data;
+use crate::rescue::context::RescueContext;
 use crate::rescue::error::RescueError;
-use crate::rescue::jobs::Job;
-use crate::rescue::judge::{NEVER_COMPARED, age};
-use crate::rescue::project::{self, Project, Wishes};
-use crate::rescue::record::{FILES, Finding, Problem, Rehearsal, Subject, Verdict, check_of};
-use crate::rescue::state::{Loading, Rescue, Restored};
-use crate::rescue::whole::has_data;
-use crate::rescue::{again, file, installed, kept, older, servers, unchanged, used};
+use crate::rescue::evaluate::{NEVER_COMPARED, data_age_seconds};
+use crate::rescue::jobs::JobToRestore;
+use crate::rescue::project::{self, ProjectOptions, ProjectRescue};
+use crate::rescue::record::{
+    FILES, FindingCause, FindingSubject, JobRecovery, RecoveryFinding, RecoveryVerdict, dump_check_name,
+};
+use crate::rescue::state::{DumpKey, RescueState, RestoredDatabases};
+use crate::rescue::{
+    fallback, modified, package_defaults, plan_file, resume, servers, system_paths, unchanged,
+};
 
 /// The check that finds data directories without a dump.
 const SERVER_FILES: &str = "files of a database server";
 const DOCKER_SETTINGS: &str = "/etc/docker/daemon.json";
 
 /// A host, its plan, and the results of its jobs.
-pub struct Host {
+pub struct HostRescue {
     pub name: String,
     /// None if nothing can be restored.
-    pub plan: Option<Plan>,
-    pub jobs: Vec<Rehearsal>,
+    pub plan: Option<BuiltPlan>,
+    pub jobs: Vec<JobRecovery>,
     /// Databases that the plan skips, because an earlier rescue has restored them.
-    pub restored: Restored,
+    pub restored: RestoredDatabases,
 }
 
-impl Host {
+impl HostRescue {
     /// A host for which there is no plan.
-    pub fn without_plan(name: &str, jobs: Vec<Rehearsal>) -> Self {
-        Self { name: name.to_owned(), plan: None, jobs, restored: Restored::new() }
+    pub fn without_plan(name: &str, jobs: Vec<JobRecovery>) -> Self {
+        Self { name: name.to_owned(), plan: None, jobs, restored: RestoredDatabases::new() }
     }
 
     /// A host whose backups are too damaged to restore anything.
-    pub fn lost(name: &str, jobs: &[Job<'_>], why: &str) -> Self {
-        let of = |job: &Job<'_>| {
-            let mut rehearsal = job.begun();
+    pub fn lost(name: &str, jobs: &[JobToRestore<'_>], why: &str) -> Self {
+        let of = |job: &JobToRestore<'_>| {
+            let mut rehearsal = job.initial_result();
             rehearsal.not_compared.push("anything of this host: its backups are damaged".into());
-            rehearsal.find(Verdict::Damage, FILES, rehearsal.name.clone(), why);
+            rehearsal.report(RecoveryVerdict::Damage, FILES, rehearsal.name.clone(), why);
             rehearsal
         };
         Self::without_plan(name, jobs.iter().map(of).collect())
@@ -64,14 +68,14 @@ impl Host {
 /// Prepares the rescue of the host `name` into `root`. Databases that cannot be loaded here are left out of
 /// the plan and reported as findings of their jobs.
 pub fn prepare(
-    context: &Context<'_>,
-    rescue: &Rescue,
+    context: &RescueContext<'_>,
+    rescue: &RescueState,
     name: &str,
-    jobs: &[Job<'_>],
+    jobs: &[JobToRestore<'_>],
     root: &Path,
-) -> Result<Host, RescueError> {
-    let mut begun: Vec<Rehearsal> =
-        jobs.iter().map(|job| begun(job, root, context)).collect::<Result<_, _>>()?;
+) -> Result<HostRescue, RescueError> {
+    let mut begun: Vec<JobRecovery> =
+        jobs.iter().map(|job| initial_result(job, root, context)).collect::<Result<_, _>>()?;
     let parts: Vec<(bool, &Snapshot)> = jobs
         .iter()
         .flat_map(|job| job.parts.iter().map(|part| (part.id == job.newest.id, part)))
@@ -79,7 +83,7 @@ pub fn prepare(
         .collect();
     let snapshots: Vec<&Snapshot> = parts.iter().map(|(_, part)| *part).collect();
     let gaps = jobs.iter().flat_map(|job| job.gaps.iter().cloned()).collect();
-    let restored = again::restored(context, &snapshots);
+    let restored = resume::restored_databases(context, &snapshots);
     let mut input = HostInput {
         rescue,
         name,
@@ -95,93 +99,107 @@ pub fn prepare(
     let mut plan = input.plan(context, &[], &[], &mut found)?;
     // The first plan shows what is damaged or in use. If anything is, a second plan works around it.
     if let Some(first) = &plan {
-        let backup =
-            unchanged::Context { reading: reading(context.indexed, context.interrupt), snapshots, root };
-        let mut used = used::find(first, &begun, context.scratch, &|file| backup.is_unchanged(file));
+        let backup = unchanged::UnchangedCheck {
+            reading: reading(context.indexed, context.interrupt),
+            snapshots,
+            root,
+        };
+        let mut used = modified::find(first, &begun, context.scratch, &|file| backup.is_unchanged(file));
         used.retain(|file, _| !input.projects.values().any(|project| project.overwrites(file)));
         let (mut lost, mut held) = (first.forecast.lost.clone(), first.forecast.in_use.clone());
-        held.retain(|(id, _)| !input.projects.get(id).is_some_and(Project::is_stopped));
-        held.retain(|(_, one)| !used.contains_key(&used::file_of(root, &one.below)));
+        held.retain(|(id, _)| !input.projects.get(id).is_some_and(ProjectRescue::is_stopped));
+        held.retain(|(_, one)| !used.contains_key(&modified::target_path(root, &one.below)));
         if !lost.is_empty() || !held.is_empty() || !used.is_empty() {
-            input.left = used::dumps(first, &used);
+            input.left = modified::dumps(first, &used);
             found = begun;
-            let older = older::parts(context, jobs, &lost, &mut found)?;
+            let older = fallback::fallback_snapshots(context, jobs, &lost, &mut found)?;
             for (id, one) in held {
-                note_held(id, &one, &mut found);
+                report_in_use(id, &one, &mut found);
                 lost.extend(one.paths.into_iter().map(|path| (id, path)));
             }
             let ids = || backup.snapshots.iter().copied().chain(&older).map(|part| part.id);
             for (file, kept) in used {
                 lost.extend(
-                    used::paths(&file, root).iter().flat_map(|path| ids().map(|id| (id, path.clone()))),
+                    modified::paths(&file, root).iter().flat_map(|path| ids().map(|id| (id, path.clone()))),
                 );
-                note_kept(file, &kept, root, &mut found);
+                report_preserved(file, &kept, root, &mut found);
             }
             plan = input.plan(context, &older, &lost, &mut found)?;
         }
     }
-    Ok(Host { name: name.to_owned(), plan, jobs: found, restored: input.restored })
+    Ok(HostRescue { name: name.to_owned(), plan, jobs: found, restored: input.restored })
 }
 
 /// Reports a database of the snapshot `id` that is not restored, because a program is using it.
-fn note_held(id: SnapshotId, held: &InUse, jobs: &mut [Rehearsal]) {
-    let why = format!("{}: it was not restored; {}, and repeat this", held.what, held.next);
-    let finding = Finding::of_path(Verdict::Partial, &held.below, why).because(Problem::Held);
-    jobs.iter_mut().filter(|job| job.uses(id)).for_each(|job| job.add(finding.clone()));
+fn report_in_use(id: SnapshotId, held: &DatabaseInUse, jobs: &mut [JobRecovery]) {
+    let why = format!("{}: it was not restored; {}, and repeat this", held.what, held.hint);
+    let finding =
+        RecoveryFinding::of_path(RecoveryVerdict::Partial, &held.below, why).with_cause(FindingCause::InUse);
+    jobs.iter_mut().filter(|job| job.uses(id)).for_each(|job| job.add_finding(finding.clone()));
 }
 
 /// Reports the database `file` under `root`, which stays as it is.
-fn note_kept(file: PathBuf, kept: &used::Kept, root: &Path, jobs: &mut [Rehearsal]) {
+fn report_preserved(
+    file: PathBuf,
+    kept: &modified::PreservedDatabase,
+    root: &Path,
+    jobs: &mut [JobRecovery],
+) {
     let Some(job) = jobs.iter_mut().find(|job| job.name == kept.job) else { return };
-    if kept.is_ours {
-        return job.leave_file(file);
+    if kept.was_restored {
+        return job.mark_file_in_use(file);
     }
-    let path = used::path_in(root, &file).unwrap_or_else(|| file.clone());
-    let mut finding = Finding::of_path(Verdict::Partial, &path, used::TAKEN).because(Problem::Taken(file));
+    let path = modified::snapshot_path(root, &file).unwrap_or_else(|| file.clone());
+    let mut finding = RecoveryFinding::of_path(RecoveryVerdict::Partial, &path, modified::EXISTING_DATABASE)
+        .with_cause(FindingCause::ExistingFile(file));
     if let Some(dump) = &kept.dump {
-        (finding.check, finding.subject) = (check_of(dump), Subject::Dump(dump.clone()));
+        (finding.check, finding.subject) = (dump_check_name(dump), FindingSubject::Dump(dump.clone()));
     }
-    job.add(finding);
+    job.add_finding(finding);
 }
 
 /// The input for the plan of one host.
 struct HostInput<'a> {
-    rescue: &'a Rescue,
+    rescue: &'a RescueState,
     name: &'a str,
     root: &'a Path,
     /// Pairs of (is the job's newest, snapshot trimmed to the parts to restore).
     parts: Vec<(bool, &'a Snapshot)>,
     /// Empty mount points of disks that a snapshot lacks.
-    gaps: Vec<Lost>,
+    gaps: Vec<DamagedPath>,
     /// Dumps that are skipped because their databases are in use.
-    left: BTreeSet<Loading>,
-    restored: Restored,
+    left: BTreeSet<DumpKey>,
+    restored: RestoredDatabases,
     /// The compose projects, by their snapshots.
-    projects: BTreeMap<SnapshotId, Project>,
+    projects: BTreeMap<SnapshotId, ProjectRescue>,
 }
 
 impl HostInput<'_> {
     /// Inspects the compose projects in the snapshots. Projects are started only when restoring to the running system.
     fn projects(
         &self,
-        context: &Context<'_>,
-        jobs: &mut [Rehearsal],
-    ) -> Result<BTreeMap<SnapshotId, Project>, RescueError> {
+        context: &RescueContext<'_>,
+        jobs: &mut [JobRecovery],
+    ) -> Result<BTreeMap<SnapshotId, ProjectRescue>, RescueError> {
         let has_state = |part: &Snapshot| part.attachments.iter().any(|one| one.kind == KIND_SYSTEM);
-        let installs = file::has_system(self.root) && self.parts.iter().any(|(_, part)| has_state(part));
+        let installs = plan_file::has_system(self.root) && self.parts.iter().any(|(_, part)| has_state(part));
         let configures = self
             .parts
             .iter()
             .any(|(_, part)| project::kind_in(context, part, DOCKER_SETTINGS.as_ref()).is_some());
-        let (wishes, mut projects) =
-            (Wishes { replaces: self.rescue.replaces, installs, configures }, BTreeMap::new());
+        let (project_options, mut projects) =
+            (ProjectOptions { replaces: self.rescue.replaces, installs, configures }, BTreeMap::new());
         // A snapshot of `/` already restores the container runtime's whole data directory.
-        let is_apart = |part: &Snapshot| part.source_paths().iter().all(|source| source != Path::new("/"));
-        for (_, part) in self.parts.iter().filter(|(_, part)| self.root == Path::new("/") && is_apart(part)) {
+        let is_partial_backup =
+            |part: &Snapshot| part.source_paths().iter().all(|source| source != Path::new("/"));
+        for (_, part) in
+            self.parts.iter().filter(|(_, part)| self.root == Path::new("/") && is_partial_backup(part))
+        {
             let Some(job) = jobs.iter_mut().find(|job| job.uses(part.id)) else { continue };
             let record = project::read(context, part, job)?;
-            projects
-                .extend(record.map(|record| (part.id, Project::here(context, record, part, wishes, job))));
+            projects.extend(record.map(|record| {
+                (part.id, ProjectRescue::inspect(context, record, part, project_options, job))
+            }));
         }
         Ok(projects)
     }
@@ -189,11 +207,11 @@ impl HostInput<'_> {
     /// Builds the plan, taking `lost` paths from `older` snapshots; `None` if nothing can be restored.
     fn plan(
         &self,
-        context: &Context<'_>,
+        context: &RescueContext<'_>,
         older: &[Snapshot],
-        lost: &[Lost],
-        found: &mut [Rehearsal],
-    ) -> Result<Option<Plan>, RescueError> {
+        lost: &[DamagedPath],
+        found: &mut [JobRecovery],
+    ) -> Result<Option<BuiltPlan>, RescueError> {
         let mut parts = self.parts.clone();
         parts.extend(older.iter().map(|part| (false, part)));
         // A project needs its runtime, whose program and settings come with the other jobs.
@@ -204,7 +222,7 @@ impl HostInput<'_> {
             return Ok(None);
         }
         let (rescue, host, root) = (self.rescue, self.name, self.root);
-        let spared = spared(context, &parts, root, found)?;
+        let spared = preserved_patterns(context, &parts, root, found)?;
         let source = RepositorySource::new(context.indexed).map_err(PlanError::from)?;
         let has_accounts =
             |part: &Snapshot| origin_of(part).is_ok_and(|origin| has_accounts(&source, &origin, None));
@@ -213,23 +231,24 @@ impl HostInput<'_> {
         let (left, restored) = (&self.left, &self.restored);
         let mut adapting = BTreeMap::new();
         for (_, part) in self.parts.iter().filter(|_| root == Path::new("/")) {
-            let step = installed::adapting(&reading(context.indexed, context.interrupt), part)?;
+            let step =
+                package_defaults::adapt_defaults_step(&reading(context.indexed, context.interrupt), part)?;
             adapting.extend(step.map(|step| (part.id, step)));
         }
-        let input = file::Context {
+        let input = plan_file::RescuePlanInput {
             rescue,
             host,
             root,
             parts,
-            spared,
+            preserved: spared,
             lost,
-            left,
+            skipped_dumps: left,
             restored,
             brings_accounts,
-            adapting,
+            post_restore_steps: adapting,
         };
-        let mut file = file::compose(&input)?;
-        let own_data: Vec<PathBuf> = self.projects.values().flat_map(Project::own_data).collect();
+        let mut file = plan_file::compose(&input)?;
+        let own_data: Vec<PathBuf> = self.projects.values().flat_map(ProjectRescue::own_data).collect();
         for (suffix, part) in parts {
             // The older parts of a project's job fill in what its newest snapshot lacks.
             let is_of_project =
@@ -237,7 +256,7 @@ impl HostInput<'_> {
             match (self.projects.get(&part.id), file.component.get_mut(&format!("files{suffix}"))) {
                 (Some(project), files) => {
                     let inner =
-                        Vec::from_iter(own_data.iter().filter(|path| project.surrounds(path)).cloned());
+                        Vec::from_iter(own_data.iter().filter(|path| project.merely_contains(path)).cloned());
                     if let Some(files) = files {
                         files.exclude.extend(inner.iter().map(literal_pattern));
                     }
@@ -250,25 +269,31 @@ impl HostInput<'_> {
             }
         }
         if !self.projects.is_empty() {
-            file::drop_idle(&mut file);
+            plan_file::drop_empty_components(&mut file);
         }
-        Ok(context.plan_possible(file, found)?)
+        Ok(context.plan_best_effort(file, found)?)
     }
 }
 
-fn begun(job: &Job<'_>, root: &Path, context: &Context<'_>) -> Result<Rehearsal, RescueError> {
-    let mut rehearsal = job.begun();
+fn initial_result(
+    job: &JobToRestore<'_>,
+    root: &Path,
+    context: &RescueContext<'_>,
+) -> Result<JobRecovery, RescueError> {
+    let mut rehearsal = job.initial_result();
     rehearsal.target = root.display().to_string();
-    rehearsal.rpo_seconds = age(&rehearsal, context.clock.now());
-    if !file::has_system(root) && job.newest.attachments.iter().any(|one| one.kind == KIND_SYSTEM) {
+    rehearsal.rpo_seconds = data_age_seconds(&rehearsal, context.clock.now());
+    if !plan_file::has_system(root) && job.newest.attachments.iter().any(|one| one.kind == KIND_SYSTEM) {
         rehearsal.not_compared.push(
             "packages, accounts and units: the target has no operating system (see lifeboat-rebuild(7))"
                 .into(),
         );
     }
-    for part in job.parts.iter().filter(|_| file::has_system(root)) {
+    for part in job.parts.iter().filter(|_| plan_file::has_system(root)) {
         rehearsal.not_restored.extend(
-            kept::paths(&reading(context.indexed, context.interrupt), part)?.into_iter().map(ExactPath),
+            system_paths::unrestored_paths(&reading(context.indexed, context.interrupt), part)?
+                .into_iter()
+                .map(ExactPath),
         );
     }
     rehearsal.not_compared.push(NEVER_COMPARED.into());
@@ -285,14 +310,15 @@ pub(super) fn suffix(number: usize, part: &Snapshot, is_newest: bool) -> String 
 
 /// Patterns of files not to restore: lifeboat's own files and, if the target is an installed system, database
 /// servers' data files.
-fn spared(
-    context: &Context<'_>,
+fn preserved_patterns(
+    context: &RescueContext<'_>,
     parts: &[(String, &Snapshot)],
     root: &Path,
-    jobs: &mut [Rehearsal],
+    jobs: &mut [JobRecovery],
 ) -> Result<Vec<String>, RescueError> {
-    let mut spared = file::below(root, context.safeguards.protected.left_alone().iter().map(AsRef::as_ref));
-    if !file::has_system(root) {
+    let mut spared =
+        plan_file::patterns_below(root, context.safeguards.protected.left_alone().iter().map(AsRef::as_ref));
+    if !plan_file::has_system(root) {
         return Ok(spared);
     }
     // A base backup restores the whole data directory; configuration outside it is restored with the files.
@@ -303,9 +329,10 @@ fn spared(
     for (_, part) in parts {
         let mut report = |directory: &Path, what: &str| {
             let why = format!("{what}: stop the server, restore them, and start it again");
-            let finding = Finding::of_path(Verdict::Partial, directory, why).because(Problem::ServerFiles);
-            let finding = Finding { check: SERVER_FILES.into(), ..finding };
-            jobs.iter_mut().filter(|job| job.uses(part.id)).for_each(|job| job.add(finding.clone()));
+            let finding = RecoveryFinding::of_path(RecoveryVerdict::Partial, directory, why)
+                .with_cause(FindingCause::ServerFiles);
+            let finding = RecoveryFinding { check: SERVER_FILES.into(), ..finding };
+            jobs.iter_mut().filter(|job| job.uses(part.id)).for_each(|job| job.add_finding(finding.clone()));
         };
         for directory in servers::directories(&reading, part)? {
             let is_dumped = parts.iter().any(|(_, other)| is_dumped(other, &directory));
@@ -322,6 +349,6 @@ fn spared(
             }
         }
     }
-    spared.extend(parts.iter().flat_map(|(_, part)| torn(part)));
+    spared.extend(parts.iter().flat_map(|(_, part)| data_dir_excludes(part)));
     Ok(spared)
 }

@@ -8,8 +8,8 @@ use std::slice;
 
 use database::engines;
 use engine::base::time::Timestamp;
-use engine::browse::reading::Reading;
-use engine::filter::Patterns;
+use engine::browse::browse_context::BrowseContext;
+use engine::filter::EntryPatterns;
 use engine::repo::snapshot::Snapshot;
 use engine::repo::snapshot::attachment::{Attachment, KIND_DATABASE, KIND_SYSTEM, dumps_in_instant};
 use engine::repo::snapshot::choose::{SnapshotList, series};
@@ -18,21 +18,23 @@ use engine::sys::exact_path::bytes_of;
 use engine::text::{escape, format};
 use machine::container::record::KIND as KIND_PROJECT;
 
-use crate::plan::forecast::Lost;
-use crate::rescue::file::kept_here;
-use crate::rescue::record::{FILES, Finding, Problem, Rehearsal, Tested, Verdict};
-use crate::rescue::servers::inside;
-use crate::rescue::whole::{has_data, name_of, note_incomplete, of_nothing};
+use crate::plan::forecast::DamagedPath;
+use crate::rescue::components::{empty_result, has_data, name_of, report_incomplete};
+use crate::rescue::plan_file::system_excludes;
+use crate::rescue::record::{
+    FILES, FindingCause, JobRecovery, RecoveryFinding, RecoveryVerdict, RestoredSnapshot,
+};
+use crate::rescue::servers::list_entries;
 
 /// A job to be restored.
-pub struct Job<'a> {
+pub struct JobToRestore<'a> {
     pub newest: &'a Snapshot,
     /// The snapshots to use, oldest first, each trimmed to the sources and dumps restored from it.
     pub parts: Vec<Snapshot>,
     /// All earlier snapshots, newest first.
     pub older: Vec<&'a Snapshot>,
     /// Empty mount points below the sources of `parts`, which are not restored from those snapshots.
-    pub gaps: Vec<Lost>,
+    pub gaps: Vec<DamagedPath>,
     /// Sources that no snapshot has.
     lost: BTreeSet<PathBuf>,
     /// Dumps that no snapshot has.
@@ -40,9 +42,9 @@ pub struct Job<'a> {
     /// Failed dumps whose databases are restored from their files instead.
     failed_dumps: Vec<MissingDump>,
     /// Missing disks that are not restored because an installed system keeps its own files there.
-    spared: Vec<PathBuf>,
+    preserved: Vec<PathBuf>,
     /// Dumps that are skipped because they would overwrite another dump's databases.
-    clashes: Vec<MissingDump>,
+    conflicts: Vec<MissingDump>,
 }
 
 /// The name of a dump, and why it is not restored.
@@ -51,26 +53,26 @@ type MissingDump = (String, String);
 /// The jobs whose newest snapshot `is_wanted`.
 pub fn jobs<'a>(
     snapshot_list: &'a SnapshotList,
-    reading: &Reading<'_>,
+    reading: &BrowseContext<'_>,
     now: Timestamp,
     is_wanted: impl Fn(&Snapshot) -> bool,
-) -> Vec<Job<'a>> {
+) -> Vec<JobToRestore<'a>> {
     snapshot_list
         .newest_of_each(now)
         .into_iter()
         .filter(|newest| is_wanted(newest))
-        .map(|newest| Job::of(newest, snapshot_list, reading))
+        .map(|newest| JobToRestore::of(newest, snapshot_list, reading))
         .collect()
 }
 
 /// Skips a dump if an earlier one in `jobs` loads a database of the same name into the same server.
-pub fn keep_apart<'a: 'j, 'j>(jobs: impl Iterator<Item = &'j mut Job<'a>>) {
+pub fn skip_conflicting_dumps<'a: 'j, 'j>(jobs: impl Iterator<Item = &'j mut JobToRestore<'a>>) {
     let mut taken: BTreeMap<Vec<String>, String> = BTreeMap::new();
-    for Job { newest, parts, clashes, .. } in jobs {
+    for JobToRestore { newest, parts, conflicts: clashes, .. } in jobs {
         let job = name_of(newest);
         for part in parts {
             part.attachments.retain(|dump| {
-                let places = places(dump);
+                let places = load_destinations(dump);
                 let clash = places.iter().find_map(|place| Some((place.last()?, taken.get(place)?)));
                 if let Some((database, other)) = clash {
                     let why = format!(
@@ -88,24 +90,24 @@ pub fn keep_apart<'a: 'j, 'j>(jobs: impl Iterator<Item = &'j mut Job<'a>>) {
 }
 
 /// The addresses and names of the databases in `dump` that are loaded into a server.
-fn places(dump: &Attachment) -> Vec<Vec<String>> {
-    let Some(server) = engines::server(dump.engine()).map(|server| server.usual().account) else {
+fn load_destinations(dump: &Attachment) -> Vec<Vec<String>> {
+    let Some(server) = engines::server(dump.engine()).map(|server| server.defaults().account) else {
         return Vec::new();
     };
     let address = ["host", "socket", "port", "container"]
         .map(|name| dump.details.get(name).cloned().unwrap_or_default());
     // Default databases, which every server has, are loaded in place and do not conflict.
-    let common = dump.engine().map_or(&[][..], |engine| engines::facts(engine).common);
+    let common = dump.engine().map_or(&[][..], |engine| engines::properties(engine).default_databases);
     let names = dump.files.iter().filter(|file| file.role == "dump" && !common.contains(&&*file.subject));
     let place = |name: &String| [&[server.to_owned()], &address[..], slice::from_ref(name)].concat();
     names.map(|file| place(&file.subject)).collect()
 }
 
-impl<'a> Job<'a> {
-    fn of(newest: &'a Snapshot, snapshot_list: &'a SnapshotList, reading: &Reading<'_>) -> Self {
+impl<'a> JobToRestore<'a> {
+    fn of(newest: &'a Snapshot, snapshot_list: &'a SnapshotList, reading: &BrowseContext<'_>) -> Self {
         // Damage is reported when the snapshot is restored.
         let is_bare =
-            |one: &Snapshot, path: &Path| inside(reading, one, path).is_ok_and(|all| all.is_empty());
+            |one: &Snapshot, path: &Path| list_entries(reading, one, path).is_ok_and(|all| all.is_empty());
         let mut lost: BTreeSet<PathBuf> = newest.missing_paths().into_iter().collect();
         let faults = newest.attachments.iter().filter_map(|one| Some((one.name.clone(), one.fault.clone()?)));
         let mut lost_dumps: Vec<MissingDump> = faults.collect();
@@ -131,11 +133,11 @@ impl<'a> Job<'a> {
             lost.retain(|path| !found.contains(path));
             lost.extend(missing.into_iter().filter(|path| is_within(path, &found)));
             let mut part = other.clone();
-            narrow(&mut part, &found);
+            set_sources(&mut part, &found);
             let is_lost = |one: &Attachment| lost_dumps.iter().any(|(name, _)| *name == one.name);
             part.attachments.retain(|one| one.fault.is_none() && is_lost(one));
             lost_dumps.retain(|(name, _)| part.attachments.iter().all(|one| one.name != *name));
-            if pieces(&part).next().is_some() {
+            if content_names(&part).next().is_some() {
                 parts.push(part);
             }
         }
@@ -145,7 +147,7 @@ impl<'a> Job<'a> {
             let (mut sources, mut bare) = (part.source_paths(), part.missing_paths());
             bare.retain(|path| is_bare(part, path));
             sources.retain(|source| !bare.contains(source));
-            narrow(part, &sources);
+            set_sources(part, &sources);
             gaps.extend(
                 bare.into_iter().filter(|path| is_within(path, &sources)).map(|path| (part.id, path)),
             );
@@ -167,73 +169,78 @@ impl<'a> Job<'a> {
             lost,
             lost_dumps,
             failed_dumps,
-            spared: Vec::new(),
-            clashes: Vec::new(),
+            preserved: Vec::new(),
+            conflicts: Vec::new(),
         }
     }
 
     /// Drops the fallback to an earlier snapshot for missing disks where an installed system keeps its own files, such
     /// as /boot. Otherwise the disk would count as an explicit source of the job and be restored.
-    pub fn spare_system(&mut self) {
+    pub fn preserve_system_paths(&mut self) {
         let named = self.newest.source_paths();
         // The patterns are built in, so they are valid.
-        let rule = Patterns::new(&kept_here(&named)).unwrap_or_default();
+        let rule = EntryPatterns::new(&system_excludes(&named)).unwrap_or_default();
         let is_kept =
             |path: &Path| is_within(path, &named) && rule.covers(bytes_of(&path.join("any")), 0, false);
         for part in self.parts.iter_mut().filter(|part| part.id != self.newest.id) {
             let mut sources = part.source_paths();
-            self.spared.extend(sources.extract_if(.., |path| is_kept(path)));
-            narrow(part, &sources);
+            self.preserved.extend(sources.extract_if(.., |path| is_kept(path)));
+            set_sources(part, &sources);
         }
-        self.parts.retain(|part| part.id == self.newest.id || pieces(part).next().is_some());
+        self.parts.retain(|part| part.id == self.newest.id || content_names(part).next().is_some());
     }
 
     /// The result of the job before anything is restored.
-    pub fn begun(&self) -> Rehearsal {
-        let mut rehearsal = of_nothing(self.newest);
+    pub fn initial_result(&self) -> JobRecovery {
+        let mut rehearsal = empty_result(self.newest);
         for part in self.parts.iter().rev().skip(1) {
             let (id, host, time) = (part.id, part.host.clone(), part.time);
-            rehearsal.snapshots.push(Tested { id, host, time });
-            let what = pieces(part).cloned().collect::<Vec<_>>().join(", ");
+            rehearsal.snapshots.push(RestoredSnapshot { id, host, time });
+            let what = content_names(part).cloned().collect::<Vec<_>>().join(", ");
             let (time, newest) = (format::timestamp(part.time), self.newest.id.short());
             rehearsal.not_compared.push(format!(
                 "changes to {what} since {time}: the newest snapshot, {newest}, has no complete copy"
             ));
         }
-        for path in self.spared.iter().map(escape::path) {
+        for path in self.preserved.iter().map(escape::path) {
             let why = "the newest snapshot lacks it, and the installed system keeps its own";
             rehearsal.not_compared.push(format!("{path}, which was not restored: {why}"));
         }
         for path in &self.lost {
             let why = "no snapshot has a complete copy: it was not there";
-            rehearsal.add(Finding::of_path(Verdict::Partial, path, why));
+            rehearsal.add_finding(RecoveryFinding::of_path(RecoveryVerdict::Partial, path, why));
         }
         for (what, why) in &self.lost_dumps {
-            rehearsal.find(Verdict::Partial, FILES, what, format!("no snapshot has a complete copy: {why}"));
+            rehearsal.report(
+                RecoveryVerdict::Partial,
+                FILES,
+                what,
+                format!("no snapshot has a complete copy: {why}"),
+            );
         }
         for (what, why) in &self.failed_dumps {
             let why =
                 format!("it comes back from its files, which may be damaged, for its dump has failed: {why}");
-            rehearsal.find(Verdict::Partial, FILES, what, why);
+            rehearsal.report(RecoveryVerdict::Partial, FILES, what, why);
         }
         let attachments = self.parts.iter().flat_map(|part| &part.attachments);
         for dump in attachments.filter(|one| [KIND_DATABASE, KIND_PROJECT].contains(&one.kind.as_str())) {
-            note_incomplete(dump, &mut rehearsal);
+            report_incomplete(dump, &mut rehearsal);
         }
-        for (name, why) in &self.clashes {
-            rehearsal.leave_out(name, why, Problem::Clash);
+        for (name, why) in &self.conflicts {
+            rehearsal.skip_dump(name, why, FindingCause::DumpConflict);
         }
         rehearsal
     }
 }
 
 /// Makes `paths` the only sources of `part`.
-fn narrow(part: &mut Snapshot, paths: &[PathBuf]) {
+fn set_sources(part: &mut Snapshot, paths: &[PathBuf]) {
     part.sources = paths.iter().map(|path| show_path(bytes_of(path))).collect();
 }
 
 /// The names of what is restored from `part`, for display.
-fn pieces(part: &Snapshot) -> impl Iterator<Item = &String> {
+fn content_names(part: &Snapshot) -> impl Iterator<Item = &String> {
     part.sources.iter().chain(part.attachments.iter().map(|one| &one.name))
 }
 

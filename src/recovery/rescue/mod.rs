@@ -10,23 +10,23 @@
 //! snapshots are used, and which databases did not exist before. A rescue that is repeated loads the databases that an
 //! earlier one did not, and only compares the others.
 
-mod again;
 pub mod compare;
+pub mod components;
 pub mod context;
 pub mod disks;
 pub mod error;
-pub mod file;
+pub mod evaluate;
+mod fallback;
 pub mod host;
-mod installed;
 pub mod jobs;
-pub mod judge;
-mod kept;
-mod older;
+pub mod modified;
+mod package_defaults;
+pub mod plan_file;
 pub mod project;
 pub mod record;
+mod resume;
 pub mod run;
 mod servers;
 pub mod state;
+mod system_paths;
 mod unchanged;
-pub mod used;
-pub mod whole;

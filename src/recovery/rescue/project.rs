@@ -6,65 +6,73 @@
 
 mod components;
 mod files;
+pub mod mode;
 mod sharing;
-pub mod start;
 pub mod steps;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use engine::base::check::{CheckRecord, CheckResult};
+use engine::browse::browse_context::root_of;
 use engine::browse::cat::cat;
 use engine::browse::path::SnapPath;
-use engine::browse::reading::root_of;
 use engine::browse::walk::look_up;
 use engine::repo::snapshot::Snapshot;
-use engine::repo::tree::{Entry, EntryKind};
+use engine::repo::tree::{EntryKind, TreeEntry};
 use engine::sys::exact_path::bytes_of;
-use machine::container::compose::{PROJECT, listed};
+use machine::container::compose::{PROJECT_LABEL, files_in_label};
 use machine::container::processes::supervisor;
-use machine::container::record::{Backing, DIRECTORY, FAULTS, FILE_NAME, KIND, RESOLVED_NAME, Record};
-use machine::container::{Runtime, release};
+use machine::container::record::{
+    DIRECTORY, FAULTS_KEY, FILE_NAME, KIND, ProjectRecord, RESOLVED_NAME, VolumeBacking,
+};
+use machine::container::{ContainerRuntime, release};
 use machine::model::containers::Container;
 
 use crate::plan::files::reading;
-use crate::rescue::context::Context;
+use crate::rescue::context::RescueContext;
 use crate::rescue::error::RescueError;
-use crate::rescue::project::files::Places;
-use crate::rescue::project::start::{Mark, Start};
-use crate::rescue::project::steps::words;
-use crate::rescue::record::{Finding, Problem, Rehearsal, Verdict};
+use crate::rescue::project::files::ProjectLayout;
+use crate::rescue::project::mode::{ProjectMarker, ProjectMode};
+use crate::rescue::project::steps::to_argv;
+use crate::rescue::record::{FindingCause, JobRecovery, RecoveryFinding, RecoveryVerdict};
 
 /// The id of the action that stops a project for `--replace`.
 pub const STOP: &str = "stop";
 
 /// The project of `snapshot`, if it has one and may be run here. Otherwise the reason is added to `job` as a finding.
 pub fn read(
-    context: &Context<'_>,
+    context: &RescueContext<'_>,
     snapshot: &Snapshot,
-    job: &mut Rehearsal,
-) -> Result<Option<Record>, RescueError> {
+    job: &mut JobRecovery,
+) -> Result<Option<ProjectRecord>, RescueError> {
     let Some(attachment) = snapshot.attachments.iter().find(|one| one.kind == KIND && one.fault.is_none())
     else {
         return Ok(None);
     };
     let found = context
         .safeguards
-        .admit_author(context.indexed, snapshot, "its author chose what the project runs")
-        .and_then(|()| attached(context, snapshot, FILE_NAME))
+        .authorize_author(context.indexed, snapshot, "its author chose what the project runs")
+        .and_then(|()| read_attachment_file(context, snapshot, FILE_NAME))
         .and_then(|bytes| {
             serde_json::from_slice(&bytes).map_err(|error| format!("its record cannot be read: {error}"))
         })
-        .map(|record: Record| record.with_faults(attachment.details.get(FAULTS).map_or("", String::as_str)));
+        .map(|record: ProjectRecord| {
+            record.with_faults(attachment.details.get(FAULTS_KEY).map_or("", String::as_str))
+        });
     Ok(found
         .inspect_err(|why| {
-            job.find(Verdict::Partial, KIND, &attachment.name, format!("it was not started: {why}"))
+            job.report(RecoveryVerdict::Partial, KIND, &attachment.name, format!("it was not started: {why}"))
         })
         .ok())
 }
 
 /// The file `name` of the project's attachment.
-pub fn attached(context: &Context<'_>, snapshot: &Snapshot, name: &str) -> Result<Vec<u8>, String> {
+pub fn read_attachment_file(
+    context: &RescueContext<'_>,
+    snapshot: &Snapshot,
+    name: &str,
+) -> Result<Vec<u8>, String> {
     let mut bytes = Vec::new();
     SnapPath::parse(format!("{DIRECTORY}/{name}").as_bytes())
         .and_then(|path| cat(&reading(context.indexed, context.interrupt), snapshot, &path, &mut bytes))
@@ -73,12 +81,12 @@ pub fn attached(context: &Context<'_>, snapshot: &Snapshot, name: &str) -> Resul
 }
 
 /// What `snapshot` has at `path`, if that lies in its sources.
-pub fn kind_in(context: &Context<'_>, snapshot: &Snapshot, path: &Path) -> Option<EntryKind> {
+pub fn kind_in(context: &RescueContext<'_>, snapshot: &Snapshot, path: &Path) -> Option<EntryKind> {
     Some(entry_in(context, snapshot, path)?.map_or(EntryKind::Dir, |entry| entry.kind))
 }
 
 /// The entry of `snapshot` at `path`, if that lies in its sources; the root has no entry.
-fn entry_in(context: &Context<'_>, snapshot: &Snapshot, path: &Path) -> Option<Option<Entry>> {
+fn entry_in(context: &RescueContext<'_>, snapshot: &Snapshot, path: &Path) -> Option<Option<TreeEntry>> {
     snapshot.source_paths().iter().find(|source| path.starts_with(source))?;
     let (reading, path) =
         (reading(context.indexed, context.interrupt), SnapPath::parse(bytes_of(path)).ok()?);
@@ -87,28 +95,33 @@ fn entry_in(context: &Context<'_>, snapshot: &Snapshot, path: &Path) -> Option<O
 
 /// Reports the containers that are not started: those that compose cannot create, and those that did not run at the
 /// backup. Their files are restored.
-pub fn note_unstarted(record: &Record, job: &mut Rehearsal) {
-    for one in
-        record.containers.iter().filter(|one| record.wanted().all(|other| other.service() != one.service()))
+pub fn report_unstarted(record: &ProjectRecord, job: &mut JobRecovery) {
+    for one in record
+        .containers
+        .iter()
+        .filter(|one| record.containers_to_start().all(|other| other.service() != one.service()))
     {
         let subject = format!("the service {}", one.service());
         match &one.fault {
             Some(fault) => {
                 let why = format!("it {fault} before the backup, and is not started; repair or remove it");
-                job.record(CheckRecord::required(subject, CheckResult::not_checked(why)));
+                job.record_check(CheckRecord::required(subject, CheckResult::not_checked(why)));
             }
             None => job.skip(subject, "it did not run at the backup; start it if it should"),
         }
     }
     for name in &record.orphans {
         let why = "it was not created, because no compose file has its service";
-        job.add(Finding::new(Verdict::Partial, KIND, name, why).because(Problem::Machine));
+        job.add_finding(
+            RecoveryFinding::new(RecoveryVerdict::Partial, KIND, name, why)
+                .with_cause(FindingCause::SystemSetup),
+        );
     }
 }
 
 /// What a rescue was asked to do with projects.
 #[derive(Clone, Copy)]
-pub struct Wishes {
+pub struct ProjectOptions {
     /// Whether data that a project has on this machine may be lost.
     pub replaces: bool,
     /// Whether the rescue installs the packages of the lost machine first.
@@ -118,12 +131,12 @@ pub struct Wishes {
 }
 
 /// A compose project to restore, with its current state on this machine.
-pub struct Project {
-    record: Record,
+pub struct ProjectRescue {
+    record: ProjectRecord,
     /// `None` if only the files can be restored.
-    runtime: Option<Runtime>,
+    runtime: Option<ContainerRuntime>,
     /// True if the runtime has yet to be installed or configured, so it cannot be queried yet.
-    is_awaited: bool,
+    is_runtime_pending: bool,
     /// The compose command for this project; `None` if there is none.
     compose: Option<Vec<String>>,
     /// The project's containers on this machine.
@@ -134,41 +147,42 @@ pub struct Project {
     /// Override files that compose reads implicitly, and that were added since the snapshot. They would undo
     /// `--replace` at the next start.
     overrides: BTreeSet<PathBuf>,
-    places: Places,
-    start: Start,
-    mark: Mark,
+    layout: ProjectLayout,
+    start: ProjectMode,
+    marker: ProjectMarker,
 }
 
-impl Project {
+impl ProjectRescue {
     /// Inspects the project's state on this machine. What cannot be done here becomes a finding of `job`.
-    pub fn here(
-        context: &Context<'_>,
-        mut record: Record,
+    pub fn inspect(
+        context: &RescueContext<'_>,
+        mut record: ProjectRecord,
         part: &Snapshot,
-        wishes: Wishes,
-        job: &mut Rehearsal,
+        options: ProjectOptions,
+        job: &mut JobRecovery,
     ) -> Self {
-        let mut runtimes = [record.runtime].into_iter().chain(Runtime::ALL);
-        let found = runtimes.find_map(|one| Some((one, one.volume_store()?)));
+        let mut runtimes = [record.runtime].into_iter().chain(ContainerRuntime::ALL);
+        let found = runtimes.find_map(|one| Some((one, one.volume_directory()?)));
         // A Docker that was installed a moment ago runs without the restored settings. One that is in use is not restarted.
-        let is_unused =
-            |runtime: Runtime| runtime.containers(&[]).is_ok_and(|all| all.is_none_or(|all| all.is_empty()));
+        let is_unused = |runtime: ContainerRuntime| {
+            runtime.containers(&[]).is_ok_and(|all| all.is_none_or(|all| all.is_empty()))
+        };
         let is_awaited = match &found {
             Some((runtime, _)) => {
-                wishes.configures
+                options.configures
                     && Path::new("/run/systemd/system").exists()
                     && !runtime.is_podman()
                     && is_unused(*runtime)
             }
-            None => wishes.installs,
+            None => options.installs,
         };
         let runtime = found.as_ref().map(|(runtime, _)| *runtime).or(is_awaited.then_some(record.runtime));
-        let label = format!("label={PROJECT}={}", record.name);
+        let label = format!("label={PROJECT_LABEL}={}", record.name);
         let present =
             found.as_ref().and_then(|(runtime, _)| runtime.containers(&["--filter", &label]).ok()?);
         let present = present.unwrap_or_default();
         // A service that was stopped for the backup, and runs now, must not be left down after the rollback.
-        if wishes.replaces && !record.is_stopped() {
+        if options.replaces && !record.is_stopped() {
             for one in record
                 .containers
                 .iter_mut()
@@ -177,48 +191,48 @@ impl Project {
                 one.is_running |= present.iter().any(|now| now.name == one.name && now.is_running);
             }
         }
-        let installed = found.as_ref().and_then(|(runtime, _)| runtime.compose());
+        let installed = found.as_ref().and_then(|(runtime, _)| runtime.compose_command());
         // Compose may be installed later, with the packages or the files.
         let program = installed
-            .unwrap_or_else(|| if wishes.installs { record.compose_program.clone() } else { Vec::new() });
+            .unwrap_or_else(|| if options.installs { record.compose_program.clone() } else { Vec::new() });
         let compose = record.compose_call(&program).filter(|_| runtime.is_some());
-        let mark = Mark::of(context.scratch, &record.name, part.id);
-        let resolved = attached(context, part, RESOLVED_NAME).unwrap_or_default();
-        let pins = release::pins(&record, &String::from_utf8_lossy(&resolved));
-        let pins = pins.map(|text| (mark.beside(release::PINS), text));
-        let pinning = pins.iter().flat_map(|(file, _)| words(["-f", &file.to_string_lossy()])).collect();
+        let mark = ProjectMarker::of(context.scratch, &record.name, part.id);
+        let resolved = read_attachment_file(context, part, RESOLVED_NAME).unwrap_or_default();
+        let pins = release::image_pins(&record, &String::from_utf8_lossy(&resolved));
+        let pins = pins.map(|text| (mark.sibling_path(release::PINS_FILE_SUFFIX), text));
+        let pinning = pins.iter().flat_map(|(file, _)| to_argv(["-f", &file.to_string_lossy()])).collect();
         let compose = compose.map(|(directory, call)| {
-            [words(["within", &directory.to_string_lossy()]), call, pinning].concat()
+            [to_argv(["within", &directory.to_string_lossy()]), call, pinning].concat()
         });
         let store = found.map(|(_, store)| store).filter(|_| !is_awaited);
-        if let Some(store) = store.as_ref().filter(|_| wishes.configures && present.is_empty()) {
+        if let Some(store) = store.as_ref().filter(|_| options.configures && present.is_empty()) {
             warn_of_other_store(&record, store, job);
         }
-        let mut places = Places::find(context, &record, part, store.as_deref(), &present);
-        let start = Start::decide(&mark, &record, &present, places.has_data(), wishes.replaces);
+        let mut places = ProjectLayout::find(context, &record, part, store.as_deref(), &present);
+        let start = ProjectMode::decide(&mark, &record, &present, places.has_data(), options.replaces);
         let mut project = Self {
             record,
             runtime,
-            is_awaited,
+            is_runtime_pending: is_awaited,
             compose,
             present,
             pins,
             overrides: BTreeSet::new(),
-            places: Places::default(),
+            layout: ProjectLayout::default(),
             start,
-            mark,
+            marker: mark,
         };
         let kept: Vec<Container> = project.present.iter().filter(|one| project.keeps(one)).cloned().collect();
         if kept.len() < project.present.len() {
-            places = Places::find(context, &project.record, part, store.as_deref(), &kept);
+            places = ProjectLayout::find(context, &project.record, part, store.as_deref(), &kept);
         }
-        project.places = places;
+        project.layout = places;
         match project.prepare_replacement(context, part, job) {
             Ok(()) => project.report(job),
             Err(why) => {
-                project.start = Start::Refuse;
-                job.find(
-                    Verdict::Partial,
+                project.start = ProjectMode::Refuse;
+                job.report(
+                    RecoveryVerdict::Partial,
                     KIND,
                     &project.record.name,
                     format!("nothing of it was changed: {why}"),
@@ -232,11 +246,11 @@ impl Project {
     /// the project cannot be replaced completely.
     fn prepare_replacement(
         &mut self,
-        context: &Context<'_>,
+        context: &RescueContext<'_>,
         part: &Snapshot,
-        job: &mut Rehearsal,
+        job: &mut JobRecovery,
     ) -> Result<(), String> {
-        if self.start != Start::Replace {
+        if self.start != ProjectMode::Replace {
             return Ok(());
         }
         if let Some(unit) = supervisor(&self.record) {
@@ -245,9 +259,9 @@ impl Project {
                  start that unit again"
             ));
         }
-        let runtime = self.runtime.filter(|_| !self.is_awaited);
+        let runtime = self.runtime.filter(|_| !self.is_runtime_pending);
         let all = runtime.map_or(Ok(None), |runtime| runtime.containers(&[]))?.unwrap_or_default();
-        let spared = self.places.share(context, &self.record, part, &all)?;
+        let spared = self.layout.resolve_sharing(context, &self.record, part, &all)?;
         let tell = |path: &PathBuf| format!("{}, which is shared, and stays as it is", path.display());
         job.not_compared.extend(spared.iter().map(tell));
         let mounts = self.present.iter().flat_map(|one| &one.mounts);
@@ -261,7 +275,7 @@ impl Project {
                 && kind_in(context, part, &file.canonicalize().unwrap_or_else(|_| file.clone())).is_none()
         };
         self.overrides =
-            self.present.iter().flat_map(|one| listed(one, "config_files")).filter(is_new).collect();
+            self.present.iter().flat_map(|one| files_in_label(one, "config_files")).filter(is_new).collect();
         let tell = |file: &PathBuf| {
             format!("{0}, which the snapshot lacks; it is renamed to {0}.replaced", file.display())
         };
@@ -269,20 +283,21 @@ impl Project {
         Ok(())
     }
 
-    fn report(&self, job: &mut Rehearsal) {
+    fn report(&self, job: &mut JobRecovery) {
         let (record, name) = (&self.record, job.name.clone());
         match self.start {
-            Start::Refuse => {
+            ProjectMode::Refuse => {
                 let why =
                     "it runs or has data on this machine, which may be newer; nothing of it was changed";
-                return job.add(
-                    Finding::new(Verdict::Partial, KIND, &record.name, why).because(Problem::ProjectHere),
+                return job.add_finding(
+                    RecoveryFinding::new(RecoveryVerdict::Partial, KIND, &record.name, why)
+                        .with_cause(FindingCause::ProjectExists),
                 );
             }
-            Start::Leave => job.leave(format!("the project {}", record.name)),
-            Start::Fill | Start::Replace => {}
+            ProjectMode::Keep => job.mark_in_use(format!("the project {}", record.name)),
+            ProjectMode::Restore | ProjectMode::Replace => {}
         }
-        let mut tell = |what: &str, why: String| job.find(Verdict::Partial, KIND, what, why);
+        let mut tell = |what: &str, why: String| job.report(RecoveryVerdict::Partial, KIND, what, why);
         if self.runtime.is_none() {
             let program = record.runtime.program();
             let why = format!(
@@ -300,7 +315,7 @@ impl Project {
             )
         });
         let unknown: Vec<String> = unknown.collect();
-        for (title, why) in self.places.elsewhere(record, &name) {
+        for (title, why) in self.layout.external_volume_hints(record, &name) {
             tell(&title, why);
         }
         if !self.can_start() {
@@ -313,16 +328,19 @@ impl Project {
             );
         }
         job.not_compared.extend(unknown);
-        if !record.written().is_empty() && self.start != Start::Leave {
+        if !record.writable_paths().is_empty() && self.start != ProjectMode::Keep {
             let why = "a rescue only starts its services; `lifeboat drill` reads their databases";
             job.skip(format!("the data files of {}", record.name), why);
         }
-        note_unstarted(record, job);
+        report_unstarted(record, job);
     }
 
     fn can_start(&self) -> bool {
         self.compose.is_some()
-            || self.record.wanted().all(|one| self.present.iter().any(|has| has.name == one.name))
+            || self
+                .record
+                .containers_to_start()
+                .all(|one| self.present.iter().any(|has| has.name == one.name))
     }
 
     /// Whether the container `one` of this machine is used. Others are removed, and compose creates them again.
@@ -330,54 +348,54 @@ impl Project {
         let is_other = |own: &Container| own.name == one.name && own.image_id != one.image_id;
         match self.start {
             _ if self.compose.is_none() => true,
-            Start::Replace => false,
-            Start::Fill => one.is_running || !self.record.containers.iter().any(is_other),
-            Start::Leave | Start::Refuse => true,
+            ProjectMode::Replace => false,
+            ProjectMode::Restore => one.is_running || !self.record.containers.iter().any(is_other),
+            ProjectMode::Keep | ProjectMode::Refuse => true,
         }
     }
 
     /// Where the project's own data lie in snapshots. No other job may restore them, because its copy is from a
     /// different point in time. A project that is left alone keeps its compose files and the mounts beside them too.
     pub fn own_data(&self) -> Vec<PathBuf> {
-        let (record, mut own) = (&self.record, self.places.own.clone());
-        if matches!(self.start, Start::Leave | Start::Refuse) {
+        let (record, mut own) = (&self.record, self.layout.own.clone());
+        if matches!(self.start, ProjectMode::Keep | ProjectMode::Refuse) {
             let is_beside =
                 |path: &PathBuf| record.directory.as_ref().is_some_and(|top| path.starts_with(top));
-            own.extend(record.files().chain(record.mounted().filter(is_beside)));
+            own.extend(record.files().chain(record.mounted_paths().filter(is_beside)));
         }
         own
     }
 
     /// Whether `path` only happens to lie in one of its folders.
-    pub fn surrounds(&self, path: &Path) -> bool {
-        self.record.surrounds(path)
+    pub fn merely_contains(&self, path: &Path) -> bool {
+        self.record.saves_incidentally(path)
     }
 
     /// Whether the rescue may write the file `path` of this machine, even if it is a database.
     pub fn overwrites(&self, path: &Path) -> bool {
         match self.start {
-            Start::Fill => self.places.has_file(&self.record, &self.places.own, path),
-            Start::Replace => self.places.has_file(&self.record, &self.record.written(), path),
-            Start::Leave | Start::Refuse => false,
+            ProjectMode::Restore => self.layout.has_file(&self.record, &self.layout.own, path),
+            ProjectMode::Replace => self.layout.has_file(&self.record, &self.record.writable_paths(), path),
+            ProjectMode::Keep | ProjectMode::Refuse => false,
         }
     }
 
     /// Whether the project's programs are stopped before its files are written.
     pub fn is_stopped(&self) -> bool {
-        self.start == Start::Replace
+        self.start == ProjectMode::Replace
     }
 }
 
 /// Adds a finding to `job` if the restored settings will make the runtime look for its volumes elsewhere than in
 /// `store`.
-fn warn_of_other_store(record: &Record, store: &Path, job: &mut Rehearsal) {
-    let mut volumes = record.volumes.iter().filter(|saved| saved.volume.backing() == Backing::Runtime);
+fn warn_of_other_store(record: &ProjectRecord, store: &Path, job: &mut JobRecovery) {
+    let mut volumes = record.volumes.iter().filter(|saved| saved.volume.backing() == VolumeBacking::Runtime);
     if volumes.any(|saved| !Path::new(&saved.volume.path).starts_with(store)) {
         let why = format!(
             "its volumes are restored to {}, but Docker's restored settings may name another place; correct \
              `data-root` in them before Docker restarts",
             store.display()
         );
-        job.find(Verdict::Partial, KIND, &record.name, why);
+        job.report(RecoveryVerdict::Partial, KIND, &record.name, why);
     }
 }

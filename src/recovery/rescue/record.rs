@@ -21,11 +21,11 @@ const PATTERNS_NAMED_MAX: usize = 5;
 
 /// The result of recovering one job or one plan.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct Rehearsal {
+pub struct JobRecovery {
     /// `HOST/JOB`, or the plan's name.
     pub name: String,
     pub job: Option<String>,
-    pub snapshots: Vec<Tested>,
+    pub snapshots: Vec<RestoredSnapshot>,
     /// Where the data was restored.
     pub target: String,
     /// True if only some files were restored, so the duration says nothing about a full recovery.
@@ -41,7 +41,7 @@ pub struct Rehearsal {
     /// The databases whose own files were read and found intact, for the summary.
     #[serde(skip)]
     pub intact: Vec<String>,
-    pub compared: Counts,
+    pub compared: ComparedTotals,
     /// Everything that was not compared, as sentences; never empty.
     pub not_compared: Vec<String>,
     /// Shorter forms of sentences in `not_compared`, for the summary.
@@ -67,7 +67,7 @@ pub struct Rehearsal {
     pub not_backed_up: Vec<String>,
     /// How the machine has started, in a drill that boots.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub boot: Option<Boot>,
+    pub boot: Option<BootResult>,
     /// The age of the newest data when the drill began.
     pub rpo_seconds: u64,
     pub rpo_wanted_seconds: Option<u64>,
@@ -78,14 +78,14 @@ pub struct Rehearsal {
     pub waited_seconds: f64,
     /// The duration of the comparison, which is not part of a recovery.
     pub compare_seconds: f64,
-    pub findings: Vec<Finding>,
+    pub findings: Vec<RecoveryFinding>,
     /// The number of findings that are not listed.
     pub more_findings: u64,
 }
 
 /// The result of booting a machine from its backup.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct Boot {
+pub struct BootResult {
     /// `BIOS` or `UEFI`.
     pub firmware: String,
     pub has_kvm: bool,
@@ -107,7 +107,7 @@ pub struct Boot {
 
 /// A snapshot that was restored.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Tested {
+pub struct RestoredSnapshot {
     pub id: SnapshotId,
     pub host: String,
     pub time: Timestamp,
@@ -115,7 +115,7 @@ pub struct Tested {
 
 /// Amounts that were compared.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Counts {
+pub struct ComparedTotals {
     /// Regular files, read whole.
     pub files: u64,
     pub bytes: u64,
@@ -131,7 +131,7 @@ pub struct Counts {
 /// The result of a drill, or the severity of a finding.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Verdict {
+pub enum RecoveryVerdict {
     /// Everything that was compared is correct.
     #[default]
     Passed,
@@ -143,30 +143,30 @@ pub enum Verdict {
     Damage,
 }
 
-impl Verdict {
+impl RecoveryVerdict {
     pub fn kind(self) -> Option<ErrorKind> {
         match self {
-            Verdict::Passed => None,
-            Verdict::ObjectiveMissed => Some(ErrorKind::Objective),
-            Verdict::Partial => Some(ErrorKind::Partial),
-            Verdict::Damage => Some(ErrorKind::Damage),
+            RecoveryVerdict::Passed => None,
+            RecoveryVerdict::ObjectiveMissed => Some(ErrorKind::Objective),
+            RecoveryVerdict::Partial => Some(ErrorKind::Partial),
+            RecoveryVerdict::Damage => Some(ErrorKind::Damage),
         }
     }
 
-    pub fn word(self) -> &'static str {
+    pub fn as_str(self) -> &'static str {
         match self {
-            Verdict::Passed => "passed",
-            Verdict::ObjectiveMissed => "objective missed",
-            Verdict::Partial => "partial",
-            Verdict::Damage => "damage",
+            RecoveryVerdict::Passed => "passed",
+            RecoveryVerdict::ObjectiveMissed => "objective missed",
+            RecoveryVerdict::Partial => "partial",
+            RecoveryVerdict::Damage => "damage",
         }
     }
 }
 
 /// A problem that needs someone's attention.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Finding {
-    pub verdict: Verdict,
+pub struct RecoveryFinding {
+    pub verdict: RecoveryVerdict,
     pub check: String,
     /// The path, database or objective.
     pub what: String,
@@ -179,15 +179,15 @@ pub struct Finding {
     pub is_not_checked: bool,
     /// The structured form of `what`; not stored.
     #[serde(skip)]
-    pub subject: Subject,
+    pub subject: FindingSubject,
     /// The structured form of `why`; not stored.
     #[serde(skip)]
-    pub problem: Problem,
+    pub problem: FindingCause,
 }
 
 /// What a finding is about.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub enum Subject {
+pub enum FindingSubject {
     /// A job, a step or an objective.
     #[default]
     Other,
@@ -199,7 +199,7 @@ pub enum Subject {
 
 /// The cause of a finding, which determines the advice given.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub enum Problem {
+pub enum FindingCause {
     #[default]
     Other,
     /// The job has no backup, and its configuration names no other repository.
@@ -207,21 +207,21 @@ pub enum Problem {
     /// The path is a database server's data directory, of which there is no dump.
     ServerFiles,
     /// The path was not restored, because a program is using it.
-    Held,
+    InUse,
     /// This file at the target is a database that no rescue is known to have restored.
-    Taken(PathBuf),
+    ExistingFile(PathBuf),
     /// Another dump loads a database of the same name into the same server.
-    Clash,
+    DumpConflict,
     /// The server has databases of the dump, which was therefore not loaded. It lacks the `absent` ones.
-    Occupied { snapshot: SnapshotId, absent: Vec<String> },
+    DatabaseExists { snapshot: SnapshotId, absent: Vec<String> },
     /// These databases of the dump are not in the server.
     Absent { snapshot: SnapshotId, databases: Vec<String> },
     /// An earlier rescue loaded the dump, and what the server has cannot be confirmed.
     Unconfirmed,
     /// A package, an account, a unit or a leftover container could not be set up. No data are missing for it.
-    Machine,
+    SystemSetup,
     /// The project has data on this machine, and the rescue was not asked to replace them.
-    ProjectHere,
+    ProjectExists,
     /// The database's programs are not on this machine.
     NotInstalled,
     /// The dump is loaded with these options, once the rebuilt machine has started.
@@ -231,26 +231,34 @@ pub enum Problem {
 }
 
 /// The name of the check that loads and compares `dump`.
-pub fn check_of(dump: &str) -> String {
+pub fn dump_check_name(dump: &str) -> String {
     format!("database {dump}")
 }
 
-impl Finding {
+impl RecoveryFinding {
     /// `Drill::conclude` gives it an owner and a date.
-    pub fn new(verdict: Verdict, check: &str, what: impl Into<String>, why: impl Into<String>) -> Self {
+    pub fn new(
+        verdict: RecoveryVerdict,
+        check: &str,
+        what: impl Into<String>,
+        why: impl Into<String>,
+    ) -> Self {
         Self { verdict, check: check.to_owned(), what: what.into(), why: why.into(), ..Self::default() }
     }
 
-    pub fn of_path(verdict: Verdict, path: &Path, why: impl Into<String>) -> Self {
-        let subject = Subject::Path(path.to_owned());
+    pub fn of_path(verdict: RecoveryVerdict, path: &Path, why: impl Into<String>) -> Self {
+        let subject = FindingSubject::Path(path.to_owned());
         Self { subject, ..Self::new(verdict, FILES, show(bytes_of(path)), why) }
     }
 
-    pub fn of_dump(verdict: Verdict, dump: &str, why: impl Into<String>) -> Self {
-        Self { subject: Subject::Dump(dump.to_owned()), ..Self::new(verdict, &check_of(dump), dump, why) }
+    pub fn of_dump(verdict: RecoveryVerdict, dump: &str, why: impl Into<String>) -> Self {
+        Self {
+            subject: FindingSubject::Dump(dump.to_owned()),
+            ..Self::new(verdict, &dump_check_name(dump), dump, why)
+        }
     }
 
-    pub fn because(self, problem: Problem) -> Self {
+    pub fn with_cause(self, problem: FindingCause) -> Self {
         Self { problem, ..self }
     }
 
@@ -259,28 +267,35 @@ impl Finding {
     }
 
     pub fn is_about(&self, dump: &str) -> bool {
-        matches!(&self.subject, Subject::Dump(name) if name == dump)
+        matches!(&self.subject, FindingSubject::Dump(name) if name == dump)
     }
 }
 
-impl Rehearsal {
+impl JobRecovery {
     /// Adds a finding that is about neither a path nor a dump.
-    pub fn find(&mut self, verdict: Verdict, check: &str, what: impl Into<String>, why: impl Into<String>) {
-        self.add(Finding::new(verdict, check, what, why));
+    pub fn report(
+        &mut self,
+        verdict: RecoveryVerdict,
+        check: &str,
+        what: impl Into<String>,
+        why: impl Into<String>,
+    ) {
+        self.add_finding(RecoveryFinding::new(verdict, check, what, why));
     }
 
-    pub fn add(&mut self, finding: Finding) {
-        self.check(&finding.check);
+    pub fn add_finding(&mut self, finding: RecoveryFinding) {
+        self.register_check(&finding.check);
         self.findings.push(finding);
     }
 
     /// Adds the result of a check. The recovery is partial if it has failed, or is required and has not run.
-    pub fn record(&mut self, check: CheckRecord) {
+    pub fn record_check(&mut self, check: CheckRecord) {
         match check.result.why() {
-            None => self.check(&check.subject),
+            None => self.register_check(&check.subject),
             Some(why) if check.prevents_success() => {
-                let finding = Finding::new(Verdict::Partial, &check.subject, &check.subject, why);
-                self.add(finding.not_checked(check.is_not_checked()));
+                let finding =
+                    RecoveryFinding::new(RecoveryVerdict::Partial, &check.subject, &check.subject, why);
+                self.add_finding(finding.not_checked(check.is_not_checked()));
             }
             Some(_) => self.results.push(check),
         }
@@ -288,7 +303,7 @@ impl Rehearsal {
 
     /// Lists `subject` as not checked, which does not make the recovery partial.
     pub fn skip(&mut self, subject: impl Into<String>, why: impl Into<String>) {
-        self.record(CheckRecord::optional(subject, CheckResult::not_checked(why)));
+        self.record_check(CheckRecord::optional(subject, CheckResult::not_checked(why)));
     }
 
     /// The result of each check. Records of earlier releases have only the names and the findings.
@@ -312,9 +327,13 @@ impl Rehearsal {
     }
 
     /// Records that `dump` is not loaded at all.
-    pub fn leave_out(&mut self, dump: &str, why: &str, problem: Problem) {
-        self.not_compared.push(check_of(dump));
-        self.add(Finding::of_dump(Verdict::Partial, dump, why).because(problem).not_checked(true));
+    pub fn skip_dump(&mut self, dump: &str, why: &str, problem: FindingCause) {
+        self.not_compared.push(dump_check_name(dump));
+        self.add_finding(
+            RecoveryFinding::of_dump(RecoveryVerdict::Partial, dump, why)
+                .with_cause(problem)
+                .not_checked(true),
+        );
     }
 
     /// Records that files which match `patterns` were neither restored nor compared.
@@ -328,30 +347,30 @@ impl Rehearsal {
     }
 
     /// Records that a database file at the target was skipped because it is in use.
-    pub fn leave_file(&mut self, file: PathBuf) {
-        self.leave(ExactPath(file.clone()).to_string());
+    pub fn mark_file_in_use(&mut self, file: PathBuf) {
+        self.mark_in_use(ExactPath(file.clone()).to_string());
         self.files_in_use.push(file);
     }
 
     /// Records that the database `what` was skipped because it has been used since an earlier rescue.
-    pub fn leave(&mut self, what: String) {
+    pub fn mark_in_use(&mut self, what: String) {
         self.not_compared
             .push(format!("{what}, which has been in use since an earlier rescue, and is left unchanged"));
         self.in_use.push(what);
     }
 
-    pub fn check(&mut self, name: &str) {
+    pub fn register_check(&mut self, name: &str) {
         if !self.checks.iter().any(|known| known == name) {
             self.checks.push(name.to_owned());
         }
     }
 
-    pub fn verdict(&self) -> Verdict {
+    pub fn verdict(&self) -> RecoveryVerdict {
         self.findings.iter().map(|finding| finding.verdict).max().unwrap_or_default()
     }
 
     /// The checks, each with its worst finding.
-    pub fn judged(&self) -> impl Iterator<Item = (&str, Verdict)> {
+    pub fn check_verdicts(&self) -> impl Iterator<Item = (&str, RecoveryVerdict)> {
         self.checks.iter().map(|check| {
             let own = self.findings.iter().filter(|finding| finding.check == *check);
             (check.as_str(), own.map(|finding| finding.verdict).max().unwrap_or_default())
@@ -359,19 +378,19 @@ impl Rehearsal {
     }
 
     /// Compares the measured times with the objectives, and adds a finding if nothing was compared.
-    pub fn judge(&mut self) {
+    pub fn evaluate_objectives(&mut self) {
         if let Some(wanted) = self.rpo_wanted_seconds {
-            self.check("recovery point");
+            self.register_check("recovery point");
             if self.rpo_seconds > wanted {
                 let why = format!(
                     "the data is {} old; the limit is {}",
                     seconds(self.rpo_seconds as f64),
                     seconds(wanted as f64)
                 );
-                self.find(Verdict::ObjectiveMissed, "recovery point", "RPO", why);
+                self.report(RecoveryVerdict::ObjectiveMissed, "recovery point", "RPO", why);
             }
         }
-        let is_incomplete = self.findings.iter().any(|found| found.verdict >= Verdict::Partial);
+        let is_incomplete = self.findings.iter().any(|found| found.verdict >= RecoveryVerdict::Partial);
         match self.rto_wanted_seconds {
             None => {}
             Some(_) if self.is_sample => self.skip(RECOVERY_TIME, "only a sample was restored"),
@@ -381,20 +400,22 @@ impl Rehearsal {
                     seconds(self.rto_seconds),
                     seconds(wanted as f64)
                 );
-                self.find(Verdict::ObjectiveMissed, RECOVERY_TIME, "RTO", why);
+                self.report(RecoveryVerdict::ObjectiveMissed, RECOVERY_TIME, "RTO", why);
             }
             Some(_) if is_incomplete => self.skip(RECOVERY_TIME, "the recovery was not complete"),
-            Some(_) => self.check(RECOVERY_TIME),
+            Some(_) => self.register_check(RECOVERY_TIME),
         }
-        let Counts { files, databases, .. } = self.compared;
+        let ComparedTotals { files, databases, .. } = self.compared;
         let is_idle = files == 0 && databases == 0 && self.in_use.is_empty() && self.survived.is_empty();
-        if is_idle && self.verdict() < Verdict::Partial {
+        if is_idle && self.verdict() < RecoveryVerdict::Partial {
             let why = if self.is_sample {
                 "nothing was compared: the sample has no files; use a larger one"
             } else {
                 "nothing was compared: the snapshot has no files"
             };
-            self.add(Finding::new(Verdict::Partial, FILES, &self.name, why).not_checked(true));
+            self.add_finding(
+                RecoveryFinding::new(RecoveryVerdict::Partial, FILES, &self.name, why).not_checked(true),
+            );
         }
         self.results = self.results();
     }

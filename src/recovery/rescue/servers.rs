@@ -6,33 +6,35 @@
 
 use std::path::{Path, PathBuf};
 
+use engine::browse::browse_context::{BrowseContext, root_of};
 use engine::browse::error::BrowseError;
 use engine::browse::path::SnapPath;
-use engine::browse::reading::{Reading, root_of};
 use engine::browse::walk::look_up;
 use engine::repo::snapshot::Snapshot;
 use engine::repo::tree::EntryKind;
-use engine::repo::tree::live_servers::Family;
+use engine::repo::tree::live_servers::ServerFamily;
 use engine::sys::exact_path::{bytes_of, path_of};
 
 /// Usual locations of data directories, as (base path, depth below it).
-const PLACES: [(&str, usize); 3] = [("/var/lib/postgresql", 2), ("/var/lib/pgsql", 1), ("/var/lib/mysql", 0)];
+const DATA_DIR_ROOTS: [(&str, usize); 3] =
+    [("/var/lib/postgresql", 2), ("/var/lib/pgsql", 1), ("/var/lib/mysql", 0)];
 /// Marker files that identify a data directory.
-const MARKS: [&str; 2] = ["PG_VERSION", "ibdata1"];
+const MARKER_FILES: [&str; 2] = ["PG_VERSION", "ibdata1"];
 
 /// The data directories in `snapshot`.
-pub fn directories(reading: &Reading<'_>, snapshot: &Snapshot) -> Result<Vec<PathBuf>, BrowseError> {
+pub fn directories(reading: &BrowseContext<'_>, snapshot: &Snapshot) -> Result<Vec<PathBuf>, BrowseError> {
     let mut found = Vec::new();
-    for (place, levels) in PLACES {
+    for (place, levels) in DATA_DIR_ROOTS {
         let mut level = vec![PathBuf::from(place)];
         for _ in 0..levels {
-            let inside: Result<Vec<_>, _> = level.iter().map(|dir| inside(reading, snapshot, dir)).collect();
+            let inside: Result<Vec<_>, _> =
+                level.iter().map(|dir| list_entries(reading, snapshot, dir)).collect();
             let dirs = inside?.into_iter().flatten().filter(|(_, kind)| *kind == EntryKind::Dir);
             level = dirs.map(|(path, _)| path).collect();
         }
         for dir in level {
-            let entries = inside(reading, snapshot, &dir)?;
-            if MARKS.iter().any(|mark| entries.iter().any(|(path, _)| path.ends_with(mark))) {
+            let entries = list_entries(reading, snapshot, &dir)?;
+            if MARKER_FILES.iter().any(|mark| entries.iter().any(|(path, _)| path.ends_with(mark))) {
                 found.push(dir);
             }
         }
@@ -41,15 +43,20 @@ pub fn directories(reading: &Reading<'_>, snapshot: &Snapshot) -> Result<Vec<Pat
 }
 
 /// Whether `snapshot` has the data of a server in `dir`, from a time at which it did not run.
-pub fn was_stopped(reading: &Reading<'_>, snapshot: &Snapshot, dir: &Path) -> Result<bool, BrowseError> {
-    let entries = inside(reading, snapshot, dir)?;
+pub fn was_stopped(
+    reading: &BrowseContext<'_>,
+    snapshot: &Snapshot,
+    dir: &Path,
+) -> Result<bool, BrowseError> {
+    let entries = list_entries(reading, snapshot, dir)?;
     let has = |name: &[u8]| entries.iter().any(|(path, _)| path.ends_with(path_of(name)));
-    Ok(Family::stored_in(has).is_some() && Family::running_in(|name| has(name).then_some(1)).is_none())
+    Ok(ServerFamily::stored_in(has).is_some()
+        && ServerFamily::running_in(|name| has(name).then_some(1)).is_none())
 }
 
 /// The path and kind of each entry in `dir`, or of `dir` itself if it is a file; empty if it does not exist.
-pub fn inside(
-    reading: &Reading<'_>,
+pub fn list_entries(
+    reading: &BrowseContext<'_>,
     snapshot: &Snapshot,
     dir: &Path,
 ) -> Result<Vec<(PathBuf, EntryKind)>, BrowseError> {

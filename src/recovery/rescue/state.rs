@@ -12,7 +12,7 @@ use engine::base::time::Timestamp;
 use engine::sys::file::{atomic_write, create_private_dir, read_json, read_json_files, remove_if_present};
 use serde::{Deserialize, Serialize};
 
-use crate::plan::artefact::Step;
+use crate::plan::artefact::PlanStep;
 use crate::rescue::error::RescueError;
 
 /// Maximum size of a rescue's state file.
@@ -25,26 +25,26 @@ const LOADED: &str = "loaded.json";
 const PARTLY_LOADED: &str = "partly-loaded.json";
 
 /// A dump: its snapshot and its name.
-pub type Loading = (SnapshotId, String);
+pub type DumpKey = (SnapshotId, String);
 /// The databases that are completely restored, by dump.
-pub type Restored = BTreeMap<Loading, BTreeSet<String>>;
+pub type RestoredDatabases = BTreeMap<DumpKey, BTreeSet<String>>;
 
 /// The dump that `step` works on.
-pub fn loading_of(step: &Step) -> Option<Loading> {
+pub fn dump_key_of(step: &PlanStep) -> Option<DumpKey> {
     step.dump().map(|dump| (step.snapshot, dump.name.clone()))
 }
 
 /// What one run has loaded into servers.
 #[derive(Debug, Default)]
-pub struct Loads {
-    pub whole: BTreeSet<Loading>,
+pub struct LoadedDumps {
+    pub complete: BTreeSet<DumpKey>,
     /// The other dumps that it began to load.
-    pub partly: Restored,
+    pub partial: RestoredDatabases,
 }
 
 /// A rescue that has begun.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Rescue {
+pub struct RescueState {
     pub id: String,
     pub began: Timestamp,
     /// The requested jobs and hosts; all if empty.
@@ -65,10 +65,10 @@ pub struct Rescue {
     /// The plan ids from the rescue's last session.
     pub plans: Vec<String>,
     /// Dumps whose databases did not exist when loading began, and may now be partly loaded.
-    pub loading: BTreeSet<Loading>,
+    pub loading: BTreeSet<DumpKey>,
 }
 
-impl Rescue {
+impl RescueState {
     fn file(&self, state_dir: &Path) -> PathBuf {
         directory(state_dir).join(format!("{}.json", self.id))
     }
@@ -81,8 +81,8 @@ impl Rescue {
 
     /// Permanently records `loads`. Their databases may be in use from now on, so no rescue may write to them
     /// again.
-    pub fn has_loaded(&mut self, loads: &Loads, state_dir: &Path) -> Result<(), RescueError> {
-        let dumps = &loads.whole;
+    pub fn record_loaded(&mut self, loads: &LoadedDumps, state_dir: &Path) -> Result<(), RescueError> {
+        let dumps = &loads.complete;
         let mut all = loaded(state_dir);
         if !dumps.is_subset(&all) {
             all.extend(dumps.iter().cloned());
@@ -91,7 +91,7 @@ impl Rescue {
         }
         let before = partly_loaded(state_dir);
         let mut partly = before.clone();
-        partly.extend(loads.partly.clone());
+        partly.extend(loads.partial.clone());
         partly.retain(|dump, _| !dumps.contains(dump));
         if partly != before {
             let text = serde_json::to_vec(&Vec::from_iter(partly)).map_err(RescueError::Encode)?;
@@ -111,21 +111,21 @@ fn directory(state_dir: &Path) -> PathBuf {
 }
 
 /// The dumps that rescues have loaded completely on this machine.
-pub fn loaded(state_dir: &Path) -> BTreeSet<Loading> {
+pub fn loaded(state_dir: &Path) -> BTreeSet<DumpKey> {
     // Losing the file is safe: an existing database is then treated as foreign and still left alone.
     read_json(&state_dir.join(LOADED), RESCUE_MAX_BYTES).unwrap_or_default()
 }
 
 /// The dumps of which rescues on this machine have loaded only a part. Losing the file is safe, too.
-pub fn partly_loaded(state_dir: &Path) -> Restored {
+pub fn partly_loaded(state_dir: &Path) -> RestoredDatabases {
     let pairs =
-        read_json::<Vec<(Loading, BTreeSet<String>)>>(&state_dir.join(PARTLY_LOADED), RESCUE_MAX_BYTES);
+        read_json::<Vec<(DumpKey, BTreeSet<String>)>>(&state_dir.join(PARTLY_LOADED), RESCUE_MAX_BYTES);
     pairs.into_iter().flatten().collect()
 }
 
 /// All unfinished rescues, oldest first. Unreadable files are skipped.
-pub fn unfinished(state_dir: &Path) -> Vec<Rescue> {
-    let mut all: Vec<Rescue> = read_json_files(&directory(state_dir), RESCUE_MAX_BYTES);
+pub fn unfinished(state_dir: &Path) -> Vec<RescueState> {
+    let mut all: Vec<RescueState> = read_json_files(&directory(state_dir), RESCUE_MAX_BYTES);
     all.sort_by(|one, other| one.id.cmp(&other.id));
     all
 }

@@ -6,22 +6,22 @@ use std::fs::{self, File};
 use std::io::{self, Read as _, Write};
 use std::path::Path;
 
+use engine::browse::browse_context::BrowseContext;
 use engine::browse::cat::cat;
 use engine::browse::path::SnapPath;
-use engine::browse::reading::Reading;
 use engine::repo::snapshot::Snapshot;
 use engine::sys::exact_path::bytes_of;
 
-use crate::rescue::used::{file_of, paths};
+use crate::rescue::modified::{paths, target_path};
 
 /// The snapshots that a rescue restores below `root`.
-pub struct Context<'a> {
-    pub reading: Reading<'a>,
+pub struct UnchangedCheck<'a> {
+    pub reading: BrowseContext<'a>,
     pub snapshots: Vec<&'a Snapshot>,
     pub root: &'a Path,
 }
 
-impl Context<'_> {
+impl UnchangedCheck<'_> {
     /// Whether the database `file` and its logs contain only data from the snapshots. False if unsure.
     pub fn is_unchanged(&self, file: &Path) -> bool {
         let paths = paths(file, self.root);
@@ -35,7 +35,7 @@ impl Context<'_> {
         {
             return true;
         }
-        let real = file_of(self.root, path);
+        let real = target_path(self.root, path);
         if let Ok(mut entries) = fs::read_dir(&real) {
             let inner = |entry: fs::DirEntry| path.join(entry.file_name());
             return entries.all(|entry| entry.is_ok_and(|entry| self.is_backed_up(&inner(entry), database)));
@@ -55,7 +55,7 @@ impl Context<'_> {
         let (Ok(file), Ok(source)) = (File::open(real), SnapPath::parse(bytes_of(source))) else {
             return false;
         };
-        let mut comparison = Comparison { file, matches: true };
+        let mut comparison = ChunkMatcher { file, matches: true };
         // If the source is missing or damaged, part of the file stays unread and the check below fails.
         let _ = cat(&self.reading, snapshot, &source, &mut comparison);
         comparison.matches && matches!(comparison.file.read(&mut [0]), Ok(0))
@@ -64,12 +64,12 @@ impl Context<'_> {
 
 /// Compares chunks with a file. A restore writes chunks in any order, so a chunk that is still all zeros also
 /// matches.
-struct Comparison {
+struct ChunkMatcher {
     file: File,
     matches: bool,
 }
 
-impl Write for Comparison {
+impl Write for ChunkMatcher {
     fn write(&mut self, chunk: &[u8]) -> io::Result<usize> {
         let mut own = Vec::with_capacity(chunk.len());
         self.matches &= (&self.file).take(chunk.len() as u64).read_to_end(&mut own).is_ok()

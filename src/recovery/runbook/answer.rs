@@ -15,13 +15,13 @@ use engine::sys::error::SysError;
 use engine::sys::file::{read_json, write_json};
 
 use crate::runbook::model::EvidenceForm;
-use crate::runbook::record::{Answer, Ask, AskKind, OperatorAction, StepEnd};
-use crate::runbook::state::{Progress, RunState};
+use crate::runbook::record::{OperatorAction, OperatorAnswer, OperatorQuestion, QuestionKind, StepEnd};
+use crate::runbook::state::{RunState, StepStatus};
 
 const ANSWER_MAX_BYTES: u64 = 256 << 10;
 pub const NOTE_MAX_CHARS: usize = 16_384;
 
-impl Answer {
+impl OperatorAnswer {
     /// A new answer with a random id.
     pub fn new(step: &str, deed: OperatorAction, by: &str, via: &str, time: Timestamp) -> Self {
         Self {
@@ -46,7 +46,7 @@ pub fn is_answer_id(id: &str) -> bool {
 }
 
 /// Writes an answer to the inbox of a run.
-pub fn leave(inbox: &Path, answer: &Answer) -> Result<(), SysError> {
+pub fn write_answer(inbox: &Path, answer: &OperatorAnswer) -> Result<(), SysError> {
     if !is_answer_id(&answer.id) {
         let why = "an answer's id has letters, digits, - and _ only";
         return Err(SysError::at("leave an answer in", inbox, Error::new(ErrorKind::InvalidInput, why)));
@@ -55,11 +55,11 @@ pub fn leave(inbox: &Path, answer: &Answer) -> Result<(), SysError> {
 }
 
 /// All answers that have arrived, oldest first. Files that are not answers are left where they are.
-pub fn read_inbox(inbox: &Path) -> Vec<(PathBuf, Answer)> {
+pub fn read_inbox(inbox: &Path) -> Vec<(PathBuf, OperatorAnswer)> {
     let files = std::fs::read_dir(inbox).into_iter().flatten().flatten().map(|entry| entry.path());
-    let is_whole = |path: &PathBuf| path.extension().is_some_and(|extension| extension == "json");
+    let is_json = |path: &PathBuf| path.extension().is_some_and(|extension| extension == "json");
     let read = |path: PathBuf| read_json(&path, ANSWER_MAX_BYTES).map(|answer| (path, answer));
-    let mut answers: Vec<(PathBuf, Answer)> = files.filter(is_whole).filter_map(read).collect();
+    let mut answers: Vec<(PathBuf, OperatorAnswer)> = files.filter(is_json).filter_map(read).collect();
     answers.sort_by(|(_, left), (_, right)| (left.time, &left.id).cmp(&(right.time, &right.id)));
     answers
 }
@@ -75,18 +75,18 @@ pub fn find_step(state: &RunState, name: &str) -> Option<String> {
     };
     let is_open = |path: &&String| {
         state.steps.get(*path).is_some_and(|step| {
-            matches!(step.progress, Progress::Waiting | Progress::InDoubt | Progress::Ended(_))
+            matches!(step.progress, StepStatus::Waiting | StepStatus::InDoubt | StepStatus::Ended(_))
         })
     };
-    let mut meant = state.order.iter().filter(is_selected).filter(is_open);
-    match (meant.next(), meant.next()) {
+    let mut candidates = state.order.iter().filter(is_selected).filter(is_open);
+    match (candidates.next(), candidates.next()) {
         (Some(path), None) => Some(path.clone()),
         _ => None,
     }
 }
 
 /// Checks whether an answer is valid; the error says why not.
-pub fn judge(state: &RunState, answer: &Answer) -> Result<(), String> {
+pub fn validate_answer(state: &RunState, answer: &OperatorAnswer) -> Result<(), String> {
     if let Some((end, _, _)) = &state.end {
         return Err(format!("run {} has ended: {}", state.header.run, end.as_str()));
     }
@@ -107,7 +107,7 @@ pub fn judge(state: &RunState, answer: &Answer) -> Result<(), String> {
     let path = &answer.step;
     let Some(step) = state.steps.get(path) else { return Err(format!("step {path} has not begun")) };
     if answer.deed == OperatorAction::Done
-        && let Some(approval) = approval_left(state, path)
+        && let Some(approval) = pending_approval(state, path)
     {
         return Err(format!(
             "step {approval} is an approval, which cannot be marked as done; resume the run to be asked \
@@ -115,7 +115,7 @@ pub fn judge(state: &RunState, answer: &Answer) -> Result<(), String> {
         ));
     }
     if matches!(answer.deed, OperatorAction::Done | OperatorAction::Repeat) {
-        let is_open = matches!(step.progress, Progress::InDoubt | Progress::Ended(_))
+        let is_open = matches!(step.progress, StepStatus::InDoubt | StepStatus::Ended(_))
             && state.ended(path).is_none_or(|end| end == StepEnd::Failed);
         return if is_open {
             Ok(())
@@ -123,15 +123,15 @@ pub fn judge(state: &RunState, answer: &Answer) -> Result<(), String> {
             Err(format!("step {path} is {}; there is nothing to decide", step.progress.as_str()))
         };
     }
-    let asked = step.asked.as_ref().filter(|_| step.progress == Progress::Waiting);
+    let asked = step.asked.as_ref().filter(|_| step.progress == StepStatus::Waiting);
     let Some(asked) = asked else {
         return Err(format!("step {path} is {} and needs no answer", step.progress.as_str()));
     };
-    fits(&asked.ask, answer, path)?;
+    check_answer_kind(&asked.ask, answer, path)?;
     if !asked.ask.who.is_empty() && !asked.ask.who.contains(&answer.by) {
         return Err(format!("{} is not among those who are asked: {}", answer.by, asked.ask.who.join(", ")));
     }
-    let same = |other: &&Answer| {
+    let same = |other: &&OperatorAnswer| {
         other.by == answer.by || (answer.slot.is_some() && other.slot.as_ref() == answer.slot.as_ref())
     };
     if answer.deed == OperatorAction::Approve && asked.answers.iter().any(|other| same(&other)) {
@@ -141,32 +141,32 @@ pub fn judge(state: &RunState, answer: &Answer) -> Result<(), String> {
 }
 
 /// An approval that is still missing for the step at `path`, or for a step inside it.
-fn approval_left<'a>(state: &'a RunState, path: &str) -> Option<&'a str> {
+fn pending_approval<'a>(state: &'a RunState, path: &str) -> Option<&'a str> {
     let is_part =
         |at: &str| at.strip_prefix(path).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'));
-    let is_left = |at: &str| !matches!(state.ended(at), Some(StepEnd::Done | StepEnd::Skipped));
+    let is_pending = |at: &str| !matches!(state.ended(at), Some(StepEnd::Done | StepEnd::Skipped));
     let mut approvals = state.steps.iter().filter(|(_, step)| step.kind == "approval");
-    approvals.find(|(at, _)| is_part(at) && is_left(at)).map(|(at, _)| at.as_str())
+    approvals.find(|(at, _)| is_part(at) && is_pending(at)).map(|(at, _)| at.as_str())
 }
 
 /// Whether the answer is valid for this question.
-fn fits(ask: &Ask, answer: &Answer, path: &str) -> Result<(), String> {
-    let deeds: &[OperatorAction] = match ask.kind {
-        AskKind::Approval => &[OperatorAction::Approve, OperatorAction::Refuse],
-        AskKind::Acknowledgement => &[OperatorAction::Ack],
-        AskKind::Manual => &[OperatorAction::Ack, OperatorAction::Fail],
-        AskKind::Choice => &[OperatorAction::Choose],
+fn check_answer_kind(ask: &OperatorQuestion, answer: &OperatorAnswer, path: &str) -> Result<(), String> {
+    let allowed: &[OperatorAction] = match ask.kind {
+        QuestionKind::Approval => &[OperatorAction::Approve, OperatorAction::Refuse],
+        QuestionKind::Acknowledgement => &[OperatorAction::Ack],
+        QuestionKind::Manual => &[OperatorAction::Ack, OperatorAction::Fail],
+        QuestionKind::Choice => &[OperatorAction::Choose],
     };
-    if !deeds.contains(&answer.deed) {
+    if !allowed.contains(&answer.deed) {
         let how = match ask.kind {
-            AskKind::Approval => "must be approved or refused",
-            AskKind::Acknowledgement => "must be acknowledged",
-            AskKind::Manual => "must be acknowledged when it is done, or reported as failed",
-            AskKind::Choice => "must be answered by a choice",
+            QuestionKind::Approval => "must be approved or refused",
+            QuestionKind::Acknowledgement => "must be acknowledged",
+            QuestionKind::Manual => "must be acknowledged when it is done, or reported as failed",
+            QuestionKind::Choice => "must be answered by a choice",
         };
         return Err(format!("step {path} {how}"));
     }
-    if ask.kind == AskKind::Choice {
+    if ask.kind == QuestionKind::Choice {
         let values: Vec<&str> = ask.options.iter().map(|(value, _)| value.as_str()).collect();
         let chosen = answer.value.as_deref().unwrap_or_default();
         if !values.contains(&chosen) {
@@ -195,18 +195,19 @@ fn fits(ask: &Ask, answer: &Answer, path: &str) -> Result<(), String> {
 mod tests {
     use engine::base::time::Timestamp;
 
-    use super::leave;
-    use crate::runbook::record::{Answer, OperatorAction};
+    use super::write_answer;
+    use crate::runbook::record::{OperatorAction, OperatorAnswer};
 
     #[test]
     fn an_answer_whose_id_is_no_plain_name_is_left_nowhere() {
         let dir = tempfile::tempdir().unwrap();
         let inbox = dir.path().join("inbox");
-        let mut answer = Answer::new("a", OperatorAction::Ack, "ann", "command", Timestamp::default());
-        leave(&inbox, &answer).unwrap();
+        let mut answer =
+            OperatorAnswer::new("a", OperatorAction::Ack, "ann", "command", Timestamp::default());
+        write_answer(&inbox, &answer).unwrap();
         for id in ["../evil", "/tmp/evil", "a/b", "..", "", &"x".repeat(129), "a\0b"] {
             answer.id = id.to_owned();
-            assert!(leave(&inbox, &answer).is_err(), "{id:?}");
+            assert!(write_answer(&inbox, &answer).is_err(), "{id:?}");
         }
         assert_eq!(std::fs::read_dir(dir.path()).unwrap().count(), 1);
         assert_eq!(std::fs::read_dir(&inbox).unwrap().count(), 1);

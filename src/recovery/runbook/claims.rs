@@ -12,13 +12,13 @@ use std::iter;
 
 use engine::base::role::Role;
 use engine::base::time::Timestamp;
-use engine::repo::objects::evidence::{self, Audience, EVIDENCE_PREFIX, EvidenceError};
-use engine::store::key::Key;
+use engine::repo::objects::evidence::{self, EVIDENCE_PREFIX, EvidenceAudience, EvidenceError};
+use engine::store::key::ObjectKey;
 use engine::sys::parallel;
 use serde::{Deserialize, Serialize};
 
 use crate::runbook::error::RunbookError;
-use crate::runbook::evidence::{Archive, number_of};
+use crate::runbook::evidence::{RunArchive, parse_sequence_number};
 
 /// Maximum gap between claim numbers. Without a limit, one claim could use up the number range.
 const GAP_MAX: u64 = 100;
@@ -26,11 +26,11 @@ const NUMBER_MAX: u64 = 99_999_999;
 /// Maximum numbers to try when invalid claims have taken the names.
 const TRIES: u32 = 100;
 /// Claims fetched concurrently, since the last valid claim may lie behind many invalid ones.
-const AT_ONCE: usize = 16;
+const CONCURRENCY: usize = 16;
 
 /// The claim of a run on its runbook.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Claim {
+pub struct RunClaim {
     pub run: String,
     /// The person running the runbook.
     pub operator: String,
@@ -41,65 +41,65 @@ pub struct Claim {
 
 /// The state of the claims on a runbook.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Standing {
+pub struct ClaimStatus {
     /// The highest claim number in sequence; 0 if there are no claims.
     pub number: u64,
     /// The last valid claim.
-    pub claim: Option<Claim>,
+    pub claim: Option<RunClaim>,
     /// Messages about the first few invalid objects, each with the key and the reason.
     pub ignored: Vec<String>,
 }
 
 /// The result of successfully claiming a runbook.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Claimed {
+pub struct AcquiredClaim {
     /// The claim of another run or host that was overridden.
-    pub passed_over: Option<Claim>,
-    /// See [`Standing`].
+    pub overridden: Option<RunClaim>,
+    /// See [`ClaimStatus`].
     pub ignored: Vec<String>,
 }
 
-impl Archive {
-    pub fn claim_of(&self, runbook: &str) -> Result<Standing, EvidenceError> {
+impl RunArchive {
+    pub fn claim_status(&self, runbook: &str) -> Result<ClaimStatus, EvidenceError> {
         let keys = evidence::list(&self.client, &claim_prefix(runbook))?;
-        let mut standing = Standing::default();
+        let mut status = ClaimStatus::default();
         let mut following = Vec::new();
         for key in &keys {
-            let Some(number) = number_of(key.split().1) else { continue };
-            if number.saturating_sub(standing.number) > GAP_MAX {
-                let last = standing.number;
-                standing.ignored.push(format!("{key} is ignored: its number does not follow {last:08}"));
+            let Some(number) = parse_sequence_number(key.split().1) else { continue };
+            if number.saturating_sub(status.number) > GAP_MAX {
+                let last = status.number;
+                status.ignored.push(format!("{key} is ignored: its number does not follow {last:08}"));
                 continue;
             }
-            standing.number = number;
+            status.number = number;
             following.push(key);
         }
         following.reverse();
         // Try the newest claim on its own first, as it is usually valid.
         let (last, earlier) = following.split_at(following.len().min(1));
-        'found: for keys in iter::once(last).chain(earlier.chunks(AT_ONCE)) {
+        'found: for keys in iter::once(last).chain(earlier.chunks(CONCURRENCY)) {
             for claim in self.trusted_claims(keys) {
                 match claim {
                     Ok(claim) => {
-                        standing.claim = Some(claim);
+                        status.claim = Some(claim);
                         break 'found;
                     }
-                    Err(error) if error.proves_nothing() => standing.ignored.push(error.to_string()),
+                    Err(error) if error.is_invalid_object() => status.ignored.push(error.to_string()),
                     Err(error) => return Err(error),
                 }
             }
         }
-        standing.ignored = evidence::summarise_ignored(standing.ignored, &claim_prefix(runbook));
-        Ok(standing)
+        status.ignored = evidence::summarise_ignored(status.ignored, &claim_prefix(runbook));
+        Ok(status)
     }
 
     /// Fetches and verifies the claims at `keys` concurrently.
-    fn trusted_claims(&self, keys: &[&Key]) -> Vec<Result<Claim, EvidenceError>> {
-        parallel::map(AT_ONCE, keys, |key| self.trusted_claim(key))
+    fn trusted_claims(&self, keys: &[&ObjectKey]) -> Vec<Result<RunClaim, EvidenceError>> {
+        parallel::map(CONCURRENCY, keys, |key| self.trusted_claim(key))
     }
 
     /// Fetches a claim, requiring a signature from a key slot that may run runbooks.
-    fn trusted_claim(&self, key: &Key) -> Result<Claim, EvidenceError> {
+    fn trusted_claim(&self, key: &ObjectKey) -> Result<RunClaim, EvidenceError> {
         let found = evidence::get_trusted(&self.client, &self.keyring, key, Role::Maintainer)?;
         Ok(found.record.body)
     }
@@ -108,23 +108,23 @@ impl Archive {
     pub fn claim(
         &self,
         runbook: &str,
-        claim: &Claim,
-        pass_over: bool,
+        claim: &RunClaim,
+        force: bool,
         time: Timestamp,
-    ) -> Result<Claimed, RunbookError> {
+    ) -> Result<AcquiredClaim, RunbookError> {
         for _ in 0..TRIES {
-            let Standing { number, claim: present, ignored } = self.claim_of(runbook)?;
-            let is_ours = |present: &Claim| present.run == claim.run && present.host == claim.host;
+            let ClaimStatus { number, claim: present, ignored } = self.claim_status(runbook)?;
+            let is_ours = |present: &RunClaim| present.run == claim.run && present.host == claim.host;
             let present = present.filter(|present| !present.released);
             if present.as_ref().is_some_and(is_ours) {
-                return Ok(Claimed { passed_over: None, ignored });
+                return Ok(AcquiredClaim { overridden: None, ignored });
             }
-            if let Some(present) = present.as_ref().filter(|_| !pass_over) {
+            if let Some(present) = present.as_ref().filter(|_| !force) {
                 return Err(busy(runbook, present));
             }
             let key = claim_key(runbook, number)?;
-            match self.put(&key, Audience::Everyone, time, claim) {
-                Ok(()) => return Ok(Claimed { passed_over: present, ignored }),
+            match self.put(&key, EvidenceAudience::Everyone, time, claim) {
+                Ok(()) => return Ok(AcquiredClaim { overridden: present, ignored }),
                 // An invalid claim must not block anybody, so try the next number.
                 Err(EvidenceError::Taken { .. }) if self.trusted_claim(&key).is_err() => {}
                 Err(EvidenceError::Taken { .. }) => {
@@ -142,13 +142,12 @@ impl Archive {
 
     pub fn release(&self, runbook: &str, run: &str, time: Timestamp) -> Result<(), EvidenceError> {
         for _ in 0..TRIES {
-            let standing = self.claim_of(runbook)?;
-            let Some(present) = standing.claim.filter(|present| present.run == run && !present.released)
-            else {
+            let status = self.claim_status(runbook)?;
+            let Some(present) = status.claim.filter(|present| present.run == run && !present.released) else {
                 return Ok(());
             };
-            let key = claim_key(runbook, standing.number)?;
-            match self.put(&key, Audience::Everyone, time, &Claim { released: true, ..present }) {
+            let key = claim_key(runbook, status.number)?;
+            match self.put(&key, EvidenceAudience::Everyone, time, &RunClaim { released: true, ..present }) {
                 // Check again: either somebody else now holds the claim, or the next number must be tried.
                 Err(EvidenceError::Taken { .. }) => {}
                 result => return result,
@@ -168,7 +167,7 @@ fn claim_prefix(runbook: &str) -> String {
 }
 
 /// The key of the claim after `number`.
-fn claim_key(runbook: &str, number: u64) -> Result<Key, EvidenceError> {
+fn claim_key(runbook: &str, number: u64) -> Result<ObjectKey, EvidenceError> {
     if number >= NUMBER_MAX {
         let what = "no claim number is left".to_owned();
         return Err(EvidenceError::Encode { key: claim_prefix(runbook), what });
@@ -176,8 +175,8 @@ fn claim_key(runbook: &str, number: u64) -> Result<Key, EvidenceError> {
     evidence::key(EVIDENCE_PREFIX, &["claims", runbook, &format!("{:08}", number + 1)])
 }
 
-fn busy(runbook: &str, present: &Claim) -> RunbookError {
-    let Claim { run, operator, host, .. } = present;
+fn busy(runbook: &str, present: &RunClaim) -> RunbookError {
+    let RunClaim { run, operator, host, .. } = present;
     RunbookError::Busy {
         what: format!(
             "{operator} on {host} is already running {runbook} (run {run}); watch it with `lifeboat \
@@ -193,27 +192,27 @@ mod tests {
 
     use engine::base::limits::RECORD_MAX_BYTES;
     use engine::base::role::Role;
-    use engine::repo::objects::evidence::{self, Audience, EVIDENCE_PREFIX};
-    use engine::store::key::Key;
+    use engine::repo::objects::evidence::{self, EVIDENCE_PREFIX, EvidenceAudience};
+    use engine::store::key::ObjectKey;
 
-    use super::{Claim, Standing};
+    use super::{ClaimStatus, RunClaim};
     use crate::runbook::error::RunbookError;
-    use crate::runbook::evidence::Archive;
+    use crate::runbook::evidence::RunArchive;
     use crate::runbook::fixture::{Site, TIME};
 
     impl Site {
         /// Writes a claim under that number, whatever stands there.
-        fn forge(&self, archive: &Archive, number: u64, claim: &Claim) {
-            archive.put(&key(number), Audience::Everyone, TIME, claim).unwrap();
+        fn forge(&self, archive: &RunArchive, number: u64, claim: &RunClaim) {
+            archive.put(&key(number), EvidenceAudience::Everyone, TIME, claim).unwrap();
         }
     }
 
-    fn key(number: u64) -> Key {
+    fn key(number: u64) -> ObjectKey {
         evidence::key(EVIDENCE_PREFIX, &["claims", "r", &format!("{number:08}")]).unwrap()
     }
 
-    fn claim(run: &str, host: &str) -> Claim {
-        Claim { run: run.into(), operator: "olga".into(), host: host.into(), released: false }
+    fn claim(run: &str, host: &str) -> RunClaim {
+        RunClaim { run: run.into(), operator: "olga".into(), host: host.into(), released: false }
     }
 
     #[test]
@@ -224,16 +223,16 @@ mod tests {
             fixture.forge(&writer, number, &claim("evil", "web1"));
         }
         let claimed = here.claim("r", &claim("r-1", "a"), false, TIME).unwrap();
-        assert_eq!((claimed.passed_over, claimed.ignored.len()), (None, 3), "{:?}", claimed.ignored);
+        assert_eq!((claimed.overridden, claimed.ignored.len()), (None, 3), "{:?}", claimed.ignored);
         assert!(claimed.ignored[0].contains("99999999 is ignored"), "{:?}", claimed.ignored);
         assert!(claimed.ignored[1].contains("only a maintainer"), "{:?}", claimed.ignored);
-        fixture.forge(&writer, 4, &Claim { released: true, ..claim("r-1", "a") });
+        fixture.forge(&writer, 4, &RunClaim { released: true, ..claim("r-1", "a") });
         let there = fixture.archive(Role::Maintainer, "b");
         let error = there.claim("r", &claim("r-2", "b"), false, TIME).unwrap_err();
         assert!(matches!(&error, RunbookError::Busy { what } if what.contains("run r-1")), "{error}");
         here.release("r", "r-1", TIME).unwrap();
-        assert_eq!(there.claim("r", &claim("r-2", "b"), false, TIME).unwrap().passed_over, None);
-        assert_eq!(here.claim_of("r").unwrap().claim, Some(claim("r-2", "b")));
+        assert_eq!(there.claim("r", &claim("r-2", "b"), false, TIME).unwrap().overridden, None);
+        assert_eq!(here.claim_status("r").unwrap().claim, Some(claim("r-2", "b")));
     }
 
     #[test]
@@ -243,7 +242,7 @@ mod tests {
         fixture.client.create(&key(1), "rubbish".into()).unwrap();
         let claimed = here.claim("r", &claim("r-1", "a"), false, TIME).unwrap();
         assert!(claimed.ignored[0].contains("is not valid evidence"), "{:?}", claimed.ignored);
-        assert_eq!(here.claim_of("r").unwrap().number, 2);
+        assert_eq!(here.claim_status("r").unwrap().number, 2);
     }
 
     #[test]
@@ -269,7 +268,7 @@ mod tests {
         for number in 2..=60 {
             fixture.client.create(&key(number), "rubbish".into()).unwrap();
         }
-        let Standing { number, claim: present, ignored } = here.claim_of("r").unwrap();
+        let ClaimStatus { number, claim: present, ignored } = here.claim_status("r").unwrap();
         assert_eq!((number, present, ignored.len()), (60, Some(claim("r-1", "a")), 4), "{ignored:?}");
         assert!(ignored[0].contains("00000060") && ignored[3].starts_with("56 more"), "{ignored:?}");
     }
@@ -282,8 +281,8 @@ mod tests {
         assert_eq!(here.claim("r", &claim("r-1", "a"), false, TIME).unwrap().ignored.len(), 1);
         here.release("r", "r-1", TIME).unwrap();
         here.claim("r", &claim("r-2", "a"), false, TIME).unwrap();
-        fixture.client.finish(fixture.client.store().delete(&key(2))).unwrap();
-        let Standing { number, claim: present, .. } = here.claim_of("r").unwrap();
+        fixture.client.block_on(fixture.client.store().delete(&key(2))).unwrap();
+        let ClaimStatus { number, claim: present, .. } = here.claim_status("r").unwrap();
         assert_eq!((number, present), (3, Some(claim("r-2", "a"))));
     }
 
@@ -294,7 +293,7 @@ mod tests {
         here.claim("r", &claim("r-1", "a"), false, TIME).unwrap();
         assert!(there.claim("r", &claim("r-1", "b"), false, TIME).is_err());
         let claimed = there.claim("r", &claim("r-1", "b"), true, TIME).unwrap();
-        assert_eq!(claimed.passed_over, Some(claim("r-1", "a")));
-        assert_eq!(there.claim("r", &claim("r-1", "b"), true, TIME).unwrap().passed_over, None);
+        assert_eq!(claimed.overridden, Some(claim("r-1", "a")));
+        assert_eq!(there.claim("r", &claim("r-1", "b"), true, TIME).unwrap().overridden, None);
     }
 }

@@ -16,7 +16,7 @@ pub enum RunbookError {
     #[error("the runbook {} {why}", show_path(path.as_os_str().as_encoded_bytes()))]
     File { path: PathBuf, why: String },
     #[error("the runbook {name} has mistakes, so it is not run")]
-    Mistakes { name: String },
+    Invalid { name: String },
     #[error("no run matches {spec:?}")]
     NoRun { spec: String },
     #[error("{spec:?} matches several runs: {}", runs.join(", "))]
@@ -28,13 +28,13 @@ pub enum RunbookError {
         what: String,
     },
     #[error("run {run} has ended: {how}")]
-    Over { run: String, how: String },
+    AlreadyEnded { run: String, how: String },
     /// The journal cannot be used, or was tampered with.
     #[error(transparent)]
     Journal(#[from] JournalError),
     /// The journal is intact, but does not describe a valid run.
     #[error("the journal of run {run} is invalid: {what}")]
-    Record { run: String, what: String },
+    InvalidJournal { run: String, what: String },
     /// The repository cannot be used.
     #[error(transparent)]
     Evidence(#[from] EvidenceError),
@@ -51,13 +51,13 @@ impl RunbookError {
         match self {
             RunbookError::NoRunbook { .. }
             | RunbookError::File { .. }
-            | RunbookError::Mistakes { .. }
+            | RunbookError::Invalid { .. }
             | RunbookError::NoRun { .. }
             | RunbookError::Ambiguous { .. }
-            | RunbookError::Over { .. } => ErrorKind::Usage,
+            | RunbookError::AlreadyEnded { .. } => ErrorKind::Usage,
             RunbookError::Busy { .. } => ErrorKind::Busy,
             RunbookError::Journal(error) => error.kind(),
-            RunbookError::Record { .. } => ErrorKind::Damage,
+            RunbookError::InvalidJournal { .. } => ErrorKind::Damage,
             RunbookError::Evidence(error) => error.kind(),
             RunbookError::Sys(error) => error.kind(),
             RunbookError::Serve { .. } => ErrorKind::Failed,

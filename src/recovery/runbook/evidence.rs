@@ -15,23 +15,25 @@ use engine::base::role::Role;
 use engine::base::time::Timestamp;
 use engine::repo::keys::certificate::Certificate;
 use engine::repo::keys::keyring::Keyring;
-use engine::repo::objects::evidence::{self, Audience, EVIDENCE_PREFIX, EvidenceError, New, Verified};
+use engine::repo::objects::evidence::{
+    self, EVIDENCE_PREFIX, EvidenceAudience, EvidenceError, NewEvidence, VerifiedEvidence,
+};
 use engine::store::client::Client;
-use engine::store::key::Key;
+use engine::store::key::ObjectKey;
 use engine::sys::journal;
 use serde::{Deserialize, Serialize};
 
-use crate::runbook::answer::{is_answer_id, leave};
+use crate::runbook::answer::{is_answer_id, write_answer};
 use crate::runbook::error::RunbookError;
-use crate::runbook::record::Answer;
-use crate::runbook::runs::understand;
+use crate::runbook::record::OperatorAnswer;
+use crate::runbook::runs::replay;
 
 /// Maximum journal bytes per object, unless a single line is longer.
 const PART_MAX_BYTES: usize = 1 << 20;
 
 /// A verbatim range of journal lines.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Part {
+pub struct JournalPart {
     pub first: u64,
     /// The lines, without their line feeds.
     pub lines: Vec<String>,
@@ -39,7 +41,7 @@ pub struct Part {
 
 /// The copy of a run's journal in the repository.
 #[derive(Clone, Debug)]
-pub struct Fetched {
+pub struct FetchedJournal {
     /// The journal's lines, verbatim.
     pub lines: Vec<u8>,
     /// The signer of the first part, which contains the runbooks' source text.
@@ -50,34 +52,34 @@ pub struct Fetched {
 
 /// A repository handle that writes records on behalf of one host.
 #[derive(Clone)]
-pub struct Archive {
+pub struct RunArchive {
     pub client: Client,
     pub keyring: Keyring,
     pub host: String,
 }
 
 /// Parses a name of exactly eight digits. Other names may come from any key slot, and are ignored.
-pub fn number_of(name: &str) -> Option<u64> {
+pub fn parse_sequence_number(name: &str) -> Option<u64> {
     let is_ours = name.len() == 8 && name.bytes().all(|byte| byte.is_ascii_digit());
     name.parse().ok().filter(|_| is_ours)
 }
 
-impl Archive {
+impl RunArchive {
     /// Writes a record, failing if the key already exists.
     pub fn put<T: Serialize>(
         &self,
-        key: &Key,
-        audience: Audience,
+        key: &ObjectKey,
+        audience: EvidenceAudience,
         time: Timestamp,
         body: &T,
     ) -> Result<(), EvidenceError> {
-        let new = New { key, audience, host: &self.host, time };
+        let new = NewEvidence { key, audience, host: &self.host, time };
         evidence::put(&self.client, &self.keyring, &new, body)
     }
 
-    fn parts(&self, run: &str) -> Result<Vec<(u64, Key)>, EvidenceError> {
+    fn parts(&self, run: &str) -> Result<Vec<(u64, ObjectKey)>, EvidenceError> {
         let keys = evidence::list(&self.client, &format!("{EVIDENCE_PREFIX}runs/{run}/"))?;
-        let number = |key: &Key| number_of(key.split().1.strip_prefix("journal-")?);
+        let number = |key: &ObjectKey| parse_sequence_number(key.split().1.strip_prefix("journal-")?);
         Ok(keys.into_iter().filter_map(|key| Some((number(&key)?, key))).collect())
     }
 
@@ -87,19 +89,19 @@ impl Archive {
     }
 
     /// Reads one part of a journal. Runs need at least a maintainer's slot, so a writer's part is invalid.
-    fn part(&self, key: &Key) -> Result<Verified<Part>, EvidenceError> {
+    fn part(&self, key: &ObjectKey) -> Result<VerifiedEvidence<JournalPart>, EvidenceError> {
         evidence::get_trusted(&self.client, &self.keyring, key, Role::Maintainer)
     }
 
     /// Reads the journal of a run from the repository.
-    pub fn fetch_journal(&self, run: &str) -> Result<Fetched, EvidenceError> {
+    pub fn fetch_journal(&self, run: &str) -> Result<FetchedJournal, EvidenceError> {
         let (mut bytes, mut ignored) = (Vec::new(), Vec::new());
         let (mut next, mut signer) = (0, None);
         for (number, key) in self.parts(run)? {
             let found = match self.part(&key) {
                 // An unauthorised object must not make the rest unreadable. If it replaced a real part, the
                 // gap is detected at the next part. If it comes after the last part, it is only reported.
-                Err(error) if error.proves_nothing() => {
+                Err(error) if error.is_invalid_object() => {
                     ignored.push(error.to_string());
                     continue;
                 }
@@ -120,30 +122,30 @@ impl Archive {
         let place = format!("{EVIDENCE_PREFIX}runs/{run}/");
         let ignored = evidence::summarise_ignored(ignored, &place);
         let signer = signer.ok_or(EvidenceError::NotFound { key: place })?;
-        Ok(Fetched { lines: bytes, signer, ignored })
+        Ok(FetchedJournal { lines: bytes, signer, ignored })
     }
 
     /// Stores an answer, to be collected by whichever machine is executing the run.
-    pub fn answer(&self, run: &str, answer: &Answer) -> Result<(), EvidenceError> {
+    pub fn answer(&self, run: &str, answer: &OperatorAnswer) -> Result<(), EvidenceError> {
         let key = evidence::key(EVIDENCE_PREFIX, &["runs", run, &format!("answer-{}", answer.id)])?;
-        self.put(&key, Audience::Everyone, answer.time, answer)
+        self.put(&key, EvidenceAudience::Everyone, answer.time, answer)
     }
 }
 
 /// Uploads a run's journal to the repository, and downloads people's answers.
 pub struct JournalSync {
-    archive: Archive,
+    archive: RunArchive,
     run: String,
     journal: PathBuf,
     inbox: PathBuf,
     /// The number of journal lines in the repository; `None` if not yet known.
     copied: Option<u64>,
     /// Answers that were already fetched.
-    seen: std::collections::BTreeSet<Key>,
+    seen: std::collections::BTreeSet<ObjectKey>,
 }
 
 impl JournalSync {
-    pub fn new(archive: Archive, run: &str, journal: &Path, inbox: &Path) -> Self {
+    pub fn new(archive: RunArchive, run: &str, journal: &Path, inbox: &Path) -> Self {
         Self {
             archive,
             run: run.to_owned(),
@@ -155,7 +157,7 @@ impl JournalSync {
     }
 
     /// Uploads complete lines that the repository lacks. Fails with `Taken` if another host has the run.
-    pub fn copy(&mut self, time: Timestamp) -> Result<u64, EvidenceError> {
+    pub fn upload(&mut self, time: Timestamp) -> Result<u64, EvidenceError> {
         let bytes = std::fs::read(&self.journal).unwrap_or_default();
         let whole = bytes.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);
         // A journal is JSON, so anything that is not UTF-8 is not a journal.
@@ -165,7 +167,7 @@ impl JournalSync {
             None => self.copied_lines(&lines)?,
         };
         while (copied as usize) < lines.len() {
-            let mut part = Part { first: copied, lines: Vec::new() };
+            let mut part = JournalPart { first: copied, lines: Vec::new() };
             let mut size = 0;
             for line in &lines[copied as usize..] {
                 if !part.lines.is_empty() && size + line.len() > PART_MAX_BYTES {
@@ -176,10 +178,10 @@ impl JournalSync {
             }
             let name = format!("journal-{copied:08}");
             let key = evidence::key(EVIDENCE_PREFIX, &["runs", &self.run, &name])?;
-            copied += match self.archive.put(&key, Audience::Keepers, time, &part) {
+            copied += match self.archive.put(&key, EvidenceAudience::Maintainers, time, &part) {
                 Ok(()) => part.lines.len() as u64,
                 Err(EvidenceError::Taken { .. }) => {
-                    self.present(&self.archive.part(&key)?, &lines[copied as usize..])?
+                    self.matching_lines(&self.archive.part(&key)?, &lines[copied as usize..])?
                 }
                 Err(error) => return Err(error),
             };
@@ -192,7 +194,11 @@ impl JournalSync {
     /// How many of `lines` an existing part contains. The part may be our own, if the store's response was
     /// lost. Only a different continuation, signed by a maintainer or restorer, proves that another host has
     /// the run.
-    fn present(&self, found: &Verified<Part>, lines: &[&str]) -> Result<u64, EvidenceError> {
+    fn matching_lines(
+        &self,
+        found: &VerifiedEvidence<JournalPart>,
+        lines: &[&str],
+    ) -> Result<u64, EvidenceError> {
         let key = &found.record.key;
         let there = &found.record.body.lines;
         let is_ours = lines.len() >= there.len() && there.iter().zip(lines).all(|(one, other)| one == other);
@@ -209,9 +215,9 @@ impl JournalSync {
 
     /// Whether another machine has claimed the runbook for this run.
     fn is_claimed_by_another(&self) -> Result<bool, EvidenceError> {
-        let read = journal::read(&self.journal).ok().and_then(|read| understand(&self.run, &read).ok());
+        let read = journal::read(&self.journal).ok().and_then(|read| replay(&self.run, &read).ok());
         let Some(state) = read.map(|read| read.state) else { return Ok(false) };
-        let claim = self.archive.claim_of(&state.header.runbook)?.claim;
+        let claim = self.archive.claim_status(&state.header.runbook)?.claim;
         Ok(claim.is_some_and(|claim| claim.run == self.run && claim.host != state.host))
     }
 
@@ -221,9 +227,9 @@ impl JournalSync {
             match self.archive.part(&key) {
                 Ok(part) => {
                     let own = lines.get(number as usize..).unwrap_or_default();
-                    return Ok(number + self.present(&part, own)?);
+                    return Ok(number + self.matching_lines(&part, own)?);
                 }
-                Err(error) if error.proves_nothing() => {}
+                Err(error) if error.is_invalid_object() => {}
                 Err(error) => return Err(error),
             }
         }
@@ -231,21 +237,21 @@ impl JournalSync {
     }
 
     /// Fetches new answers. An unreadable answer does not block the others, and is retried later.
-    pub fn collect(&mut self) -> Result<usize, RunbookError> {
+    pub fn fetch_answers(&mut self) -> Result<usize, RunbookError> {
         let prefix = format!("{EVIDENCE_PREFIX}runs/{}/", self.run);
         let (mut count, mut unread) = (0, None);
         for key in evidence::list(&self.archive.client, &prefix)? {
             if !key.split().1.starts_with("answer-") || self.seen.contains(&key) {
                 continue;
             }
-            match evidence::get::<Answer>(&self.archive.client, &self.archive.keyring, &key) {
+            match evidence::get::<OperatorAnswer>(&self.archive.client, &self.archive.keyring, &key) {
                 // The id is used as a file name and for deduplication, so it must match the object's key.
                 Ok(found) if key.split().1.strip_prefix("answer-") != Some(&found.record.body.id) => {}
                 Ok(found) if !is_answer_id(&found.record.body.id) => {}
                 Ok(found) => {
                     let slot = Some((found.signer.label.clone(), found.signer.role));
-                    let answer = Answer { via: "repository".into(), slot, ..found.record.body };
-                    leave(&self.inbox, &answer)?;
+                    let answer = OperatorAnswer { via: "repository".into(), slot, ..found.record.body };
+                    write_answer(&self.inbox, &answer)?;
                     count += 1;
                 }
                 // An invalid object must not hide the others.
@@ -266,35 +272,35 @@ mod tests {
 
     use engine::base::limits::RECORD_MAX_BYTES;
     use engine::base::role::Role;
-    use engine::repo::objects::evidence::{self, Audience, EVIDENCE_PREFIX, EvidenceError};
-    use engine::store::key::Key;
+    use engine::repo::objects::evidence::{self, EVIDENCE_PREFIX, EvidenceAudience, EvidenceError};
+    use engine::store::key::ObjectKey;
     use engine::sys::journal::Journal;
 
-    use super::{Archive, JournalSync, Part};
-    use crate::runbook::claims::Claim;
+    use super::{JournalPart, JournalSync, RunArchive};
+    use crate::runbook::claims::RunClaim;
     use crate::runbook::fixture::{Site, TIME};
-    use crate::runbook::record::{Answer, Header, OperatorAction, Record, SCHEMA};
-    use crate::runbook::runs::Runs;
+    use crate::runbook::record::{OperatorAction, OperatorAnswer, RunHeader, RunbookRecord, SCHEMA};
+    use crate::runbook::runs::RunStore;
 
     /// A run on the machine `here`, which carries it out with a maintainer's slot.
     struct Fixture {
         _dir: tempfile::TempDir,
-        runs: Runs,
+        runs: RunStore,
         journal: Journal,
         site: Site,
     }
 
     fn fixture() -> Fixture {
         let dir = tempfile::tempdir().unwrap();
-        let runs = Runs::of(&dir.path().join("state"));
-        let header = Header {
+        let runs = RunStore::of(&dir.path().join("state"));
+        let header = RunHeader {
             schema: SCHEMA.into(),
             run: "r-1".into(),
             runbook: "r".into(),
             operator: "olga".into(),
             host: "here".into(),
             tool: "test".into(),
-            ..Header::default()
+            ..RunHeader::default()
         };
         let (journal, _) = runs.begin(header, TIME).unwrap();
         Fixture { _dir: dir, runs, journal, site: Site::new() }
@@ -311,7 +317,7 @@ mod tests {
         }
 
         fn go_on(&mut self) {
-            let record = Record::Resumed { operator: "olga".into(), host: "here".into() };
+            let record = RunbookRecord::Resumed { operator: "olga".into(), host: "here".into() };
             self.journal.append(TIME, &record).unwrap();
         }
 
@@ -323,13 +329,13 @@ mod tests {
             String::from_utf8(self.own()).unwrap().lines().map(str::to_owned).collect()
         }
 
-        fn put(&self, archive: &Archive, first: u64, lines: Vec<String>) {
+        fn put(&self, archive: &RunArchive, first: u64, lines: Vec<String>) {
             let key = key(&format!("journal-{first:08}"));
-            archive.put(&key, Audience::Keepers, TIME, &Part { first, lines }).unwrap();
+            archive.put(&key, EvidenceAudience::Maintainers, TIME, &JournalPart { first, lines }).unwrap();
         }
     }
 
-    fn key(name: &str) -> Key {
+    fn key(name: &str) -> ObjectKey {
         evidence::key(EVIDENCE_PREFIX, &["runs", "r-1", name]).unwrap()
     }
 
@@ -338,7 +344,7 @@ mod tests {
         let mut fixture = fixture();
         fixture.put(&fixture.site.archive(Role::Maintainer, "here"), 0, fixture.lines());
         fixture.go_on();
-        assert_eq!(fixture.journal_sync().copy(TIME).unwrap(), 2);
+        assert_eq!(fixture.journal_sync().upload(TIME).unwrap(), 2);
         let archive = fixture.site.archive(Role::Maintainer, "here");
         assert_eq!(archive.fetch_journal("r-1").unwrap().lines, fixture.own());
     }
@@ -349,21 +355,21 @@ mod tests {
         let writer = fixture.site.archive(Role::Writer, "web1");
         let maintainer = fixture.site.archive(Role::Maintainer, "here");
         fixture.put(&writer, 0, vec!["{}".into()]);
-        let error = fixture.journal_sync().copy(TIME).unwrap_err();
+        let error = fixture.journal_sync().upload(TIME).unwrap_err();
         assert!(matches!(error, EvidenceError::Signer { .. }), "{error}");
         let error = maintainer.fetch_journal("r-1").unwrap_err();
         assert!(matches!(error, EvidenceError::NotFound { .. }), "{error}");
 
         fixture = self::fixture();
         let (writer, mut journal_sync) = (fixture.site.archive(Role::Writer, "web1"), fixture.journal_sync());
-        journal_sync.copy(TIME).unwrap();
+        journal_sync.upload(TIME).unwrap();
         fixture.put(&writer, 1, vec!["{}".into()]);
         let read = fixture.site.archive(Role::Maintainer, "here").fetch_journal("r-1").unwrap();
         assert_eq!((read.lines, read.signer.role), (fixture.own(), Role::Maintainer));
         assert!(read.ignored[0].contains("only a maintainer"), "{:?}", read.ignored);
         fixture.go_on();
         journal_sync.copied = None;
-        let error = journal_sync.copy(TIME).unwrap_err();
+        let error = journal_sync.upload(TIME).unwrap_err();
         assert!(matches!(error, EvidenceError::Signer { .. }), "{error}");
     }
 
@@ -372,14 +378,14 @@ mod tests {
         let mut fixture = fixture();
         let archive = fixture.site.archive(Role::Maintainer, "there");
         let mut journal_sync = fixture.journal_sync();
-        journal_sync.copy(TIME).unwrap();
+        journal_sync.upload(TIME).unwrap();
         fixture.go_on();
-        journal_sync.copy(TIME).unwrap();
+        journal_sync.upload(TIME).unwrap();
         fixture.site.client.create(&key("journal-99999999"), "rubbish".into()).unwrap();
         let read = archive.fetch_journal("r-1").unwrap();
         assert_eq!((read.lines, read.ignored.len()), (fixture.own(), 1));
         assert!(read.ignored[0].contains("journal-99999999 is not valid evidence"), "{:?}", read.ignored);
-        fixture.site.client.finish(fixture.site.client.store().delete(&key("journal-00000000"))).unwrap();
+        fixture.site.client.block_on(fixture.site.client.store().delete(&key("journal-00000000"))).unwrap();
         fixture.site.client.create(&key("journal-00000000"), "rubbish".into()).unwrap();
         let error = archive.fetch_journal("r-1").unwrap_err();
         assert!(error.to_string().contains("line 1 of the run is missing"), "{error}");
@@ -393,12 +399,12 @@ mod tests {
         fixture.site.client.create(&key("answer-0000000000000000"), huge.into()).unwrap();
         // What only a keeper may read is an error that stays, to a writer.
         let keeper = fixture.site.archive(Role::Maintainer, "m");
-        keeper.put(&key("answer-0000000000000001"), Audience::Keepers, TIME, &"x").unwrap();
-        let answer = Answer::new("a", OperatorAction::Ack, "ann", "command", TIME);
+        keeper.put(&key("answer-0000000000000001"), EvidenceAudience::Maintainers, TIME, &"x").unwrap();
+        let answer = OperatorAnswer::new("a", OperatorAction::Ack, "ann", "command", TIME);
         writer.answer("r-1", &answer).unwrap();
         let mut journal_sync = fixture.journal_sync();
         journal_sync.archive = writer;
-        let error = journal_sync.collect().unwrap_err();
+        let error = journal_sync.fetch_answers().unwrap_err();
         assert!(error.to_string().contains("maintainer"), "{error}");
         let brought = fixture.runs.inbox("r-1").join(format!("{}.json", answer.id));
         assert!(brought.exists(), "{}", brought.display());
@@ -414,7 +420,7 @@ mod tests {
         for copied in [Some(0), None] {
             let mut journal_sync = fixture.journal_sync();
             journal_sync.copied = copied;
-            let error = journal_sync.copy(TIME).unwrap_err();
+            let error = journal_sync.upload(TIME).unwrap_err();
             assert!(matches!(error, EvidenceError::Taken { .. }), "{error}");
         }
     }
@@ -424,18 +430,18 @@ mod tests {
         let fixture = fixture();
         let archive = fixture.site.archive(Role::Maintainer, "here");
         fixture.put(&archive, 0, vec!["lost".into()]);
-        let claim = |host: &str| Claim {
+        let claim = |host: &str| RunClaim {
             run: "r-1".into(),
             operator: "olga".into(),
             host: host.into(),
             released: false,
         };
         archive.claim("r", &claim("here"), false, TIME).unwrap();
-        let error = fixture.journal_sync().copy(TIME).unwrap_err();
+        let error = fixture.journal_sync().upload(TIME).unwrap_err();
         assert!(matches!(error, EvidenceError::Damaged { .. }), "{error}");
         // The same identity, on another machine.
         archive.claim("r", &claim("there"), true, TIME).unwrap();
-        let error = fixture.journal_sync().copy(TIME).unwrap_err();
+        let error = fixture.journal_sync().upload(TIME).unwrap_err();
         assert!(matches!(error, EvidenceError::Taken { .. }), "{error}");
     }
 
@@ -443,15 +449,15 @@ mod tests {
     fn an_answer_whose_id_is_not_that_of_its_key_is_not_brought() {
         let fixture = fixture();
         let writer = fixture.site.archive(Role::Writer, "web1");
-        let mut answer = Answer::new("a", OperatorAction::Ack, "ann", "command", TIME);
+        let mut answer = OperatorAnswer::new("a", OperatorAction::Ack, "ann", "command", TIME);
         for (name, id) in [("answer-1", "../evil"), ("answer-2", "another"), ("answer-a.b", "a.b")] {
             answer.id = id.into();
-            writer.put(&key(name), Audience::Everyone, TIME, &answer).unwrap();
+            writer.put(&key(name), EvidenceAudience::Everyone, TIME, &answer).unwrap();
         }
         answer.id = "good".into();
         writer.answer("r-1", &answer).unwrap();
         let mut journal_sync = fixture.journal_sync();
-        assert_eq!((journal_sync.collect().unwrap(), journal_sync.collect().unwrap()), (1, 0));
+        assert_eq!((journal_sync.fetch_answers().unwrap(), journal_sync.fetch_answers().unwrap()), (1, 0));
         let inbox = fixture.runs.inbox("r-1");
         let names = |dir: &std::path::Path| {
             let entries = std::fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().file_name());
@@ -473,9 +479,9 @@ mod tests {
 
     #[test]
     fn only_names_of_eight_digits_are_numbers() {
-        assert_eq!(super::number_of("00000007"), Some(7));
+        assert_eq!(super::parse_sequence_number("00000007"), Some(7));
         for name in ["18446744073709551615", "100000000", "7", "+0000007", "0000000x", ""] {
-            assert_eq!(super::number_of(name), None, "{name}");
+            assert_eq!(super::parse_sequence_number(name), None, "{name}");
         }
     }
 }

@@ -22,7 +22,7 @@ pub const TEXT_MAX_BYTES: usize = 1 << 20;
 
 /// A string with `{{ … }}` placeholders.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Template {
+pub struct TextTemplate {
     pub text: String,
     /// The template's byte range in the runbook file.
     pub span: Range<usize>,
@@ -30,7 +30,7 @@ pub struct Template {
 
 /// A boolean expression.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Expression {
+pub struct BoolExpression {
     pub text: String,
     /// The expression's byte range in the runbook file.
     pub span: Range<usize>,
@@ -38,7 +38,7 @@ pub struct Expression {
 
 /// A name in a template or expression.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Reference {
+pub struct NameReference {
     /// `inputs`, `vars`, `steps`, `run`, or an unknown word.
     pub root: String,
     /// The part after the first dot.
@@ -60,27 +60,27 @@ fn environment<'a>() -> Environment<'a> {
 }
 
 /// Says why the template or expression `text` cannot be evaluated.
-fn refuse(text: &str, why: impl std::fmt::Display) -> String {
+fn error_message(text: &str, why: impl std::fmt::Display) -> String {
     format!("`{}` {why}", text.chars().take(80).collect::<String>())
 }
 
 fn error(text: &str, error: &minijinja::Error) -> String {
     match error.kind() {
-        minijinja::ErrorKind::UndefinedError => refuse(text, "uses a name that does not exist"),
-        minijinja::ErrorKind::OutOfFuel => refuse(text, "takes too long"),
-        kind => refuse(text, format!("is invalid: {}", error.detail().unwrap_or(&kind.to_string()))),
+        minijinja::ErrorKind::UndefinedError => error_message(text, "uses a name that does not exist"),
+        minijinja::ErrorKind::OutOfFuel => error_message(text, "takes too long"),
+        kind => error_message(text, format!("is invalid: {}", error.detail().unwrap_or(&kind.to_string()))),
     }
 }
 
-fn references(names: impl IntoIterator<Item = String>) -> BTreeSet<Reference> {
+fn references(names: impl IntoIterator<Item = String>) -> BTreeSet<NameReference> {
     let reference = |name: String| {
         let mut parts = name.splitn(3, '.').map(str::to_owned);
-        Reference { root: parts.next().unwrap_or_default(), name: parts.next(), field: parts.next() }
+        NameReference { root: parts.next().unwrap_or_default(), name: parts.next(), field: parts.next() }
     };
     names.into_iter().map(reference).collect()
 }
 
-impl Template {
+impl TextTemplate {
     /// A template with no position in a file.
     pub fn of(text: impl Into<String>) -> Self {
         Self { text: text.into(), span: 0..0 }
@@ -96,12 +96,12 @@ impl Template {
         if self.is_plain() {
             return Ok(self.text.clone());
         }
-        size::check_template(&self.text).map_err(|why| refuse(&self.text, why))?;
+        size::check_template(&self.text).map_err(|why| error_message(&self.text, why))?;
         let rendered = environment()
             .render_str(&self.text, Serde(scope))
             .map_err(|source| error(&self.text, &source))?;
         if rendered.len() > TEXT_MAX_BYTES {
-            Err(refuse(&self.text, "gives a text that is too long"))
+            Err(error_message(&self.text, "gives a text that is too long"))
         } else {
             Ok(rendered)
         }
@@ -124,11 +124,11 @@ impl Template {
     }
 
     /// Every name that the template refers to.
-    pub fn references(&self) -> Result<BTreeSet<Reference>, String> {
+    pub fn references(&self) -> Result<BTreeSet<NameReference>, String> {
         if self.is_plain() {
             return Ok(BTreeSet::new());
         }
-        size::check_template(&self.text).map_err(|why| refuse(&self.text, why))?;
+        size::check_template(&self.text).map_err(|why| error_message(&self.text, why))?;
         let environment = environment();
         let template =
             environment.template_from_str(&self.text).map_err(|source| error(&self.text, &source))?;
@@ -136,21 +136,21 @@ impl Template {
     }
 }
 
-impl Expression {
+impl BoolExpression {
     /// Evaluates the expression in `scope`. A non-boolean result is an error.
-    pub fn holds(&self, scope: &Value) -> Result<bool, String> {
-        size::check_condition(&self.text).map_err(|why| refuse(&self.text, why))?;
+    pub fn evaluate(&self, scope: &Value) -> Result<bool, String> {
+        size::check_condition(&self.text).map_err(|why| error_message(&self.text, why))?;
         let environment = environment();
         let fail = |source: minijinja::Error| error(&self.text, &source);
         let compiled = environment.compile_expression(&self.text).map_err(fail)?;
         let value = compiled.eval(Serde(scope)).map_err(fail)?;
         bool::try_from(value.clone())
-            .map_err(|_| refuse(&self.text, format!("is neither true nor false but {value}")))
+            .map_err(|_| error_message(&self.text, format!("is neither true nor false but {value}")))
     }
 
     /// Every name that the expression refers to.
-    pub fn references(&self) -> Result<BTreeSet<Reference>, String> {
-        size::check_condition(&self.text).map_err(|why| refuse(&self.text, why))?;
+    pub fn references(&self) -> Result<BTreeSet<NameReference>, String> {
+        size::check_condition(&self.text).map_err(|why| error_message(&self.text, why))?;
         let environment = environment();
         let compiled =
             environment.compile_expression(&self.text).map_err(|source| error(&self.text, &source))?;
@@ -160,7 +160,7 @@ impl Expression {
     /// The expression's constant value, if it refers to no names.
     pub fn constant(&self) -> Option<bool> {
         let is_constant = self.references().is_ok_and(|references| references.is_empty());
-        if is_constant { self.holds(&Value::Null).ok() } else { None }
+        if is_constant { self.evaluate(&Value::Null).ok() } else { None }
     }
 }
 
@@ -175,22 +175,22 @@ pub fn is_name(name: &str) -> bool {
 mod tests {
     use serde_json::json;
 
-    use super::{Expression, Template};
+    use super::{BoolExpression, TextTemplate};
 
-    fn expression(text: &str) -> Expression {
-        Expression { text: text.into(), span: 0..0 }
+    fn expression(text: &str) -> BoolExpression {
+        BoolExpression { text: text.into(), span: 0..0 }
     }
 
     #[test]
     fn texts_are_filled_in_and_missing_names_are_errors() {
         let scope = json!({"inputs": {"site": "a'b; rm -rf /"}, "steps": {"x": {"output": {"id": 7}}}});
-        let text = Template::of("{{ inputs.site }} and {{ steps.x.output.id }}\n");
+        let text = TextTemplate::of("{{ inputs.site }} and {{ steps.x.output.id }}\n");
         assert_eq!(text.render(&scope).unwrap(), "a'b; rm -rf / and 7\n");
-        let missing = Template::of("{{ inputs.sit }}").render(&scope).unwrap_err();
+        let missing = TextTemplate::of("{{ inputs.sit }}").render(&scope).unwrap_err();
         assert!(missing.to_string().contains("does not exist"), "{missing}");
-        assert!(Template::of("{{ inputs.").render(&scope).is_err());
-        assert!(Template::of("{% include 'x' %}").render(&scope).is_err());
-        let partly = Template::of("{{ steps.x.output.id }}, {{ steps.y.output }}!").preview(&scope);
+        assert!(TextTemplate::of("{{ inputs.").render(&scope).is_err());
+        assert!(TextTemplate::of("{% include 'x' %}").render(&scope).is_err());
+        let partly = TextTemplate::of("{{ steps.x.output.id }}, {{ steps.y.output }}!").preview(&scope);
         assert_eq!(partly, "7, {{ steps.y.output }}!");
     }
 
@@ -202,10 +202,10 @@ mod tests {
             ("steps.pick.output == 'none'", false),
             ("not inputs.go or steps.pick.output in ['all', 'some']", true),
         ] {
-            assert_eq!(expression(text).holds(&scope), Ok(holds), "{text}");
+            assert_eq!(expression(text).evaluate(&scope), Ok(holds), "{text}");
         }
         for text in ["inputs.n +", "inputs.missing == 1", "1 / 0 == 1"] {
-            assert!(expression(text).holds(&scope).is_err(), "{text}");
+            assert!(expression(text).evaluate(&scope).is_err(), "{text}");
         }
         assert_eq!(expression("1 == 2").constant(), Some(false));
         assert_eq!(expression("inputs.go").constant(), None);
@@ -214,17 +214,17 @@ mod tests {
     #[test]
     fn work_is_bounded() {
         let long =
-            Template::of("{% for a in range(9999) %}{% for b in range(9999) %}x{% endfor %}{% endfor %}");
+            TextTemplate::of("{% for a in range(9999) %}{% for b in range(9999) %}x{% endfor %}{% endfor %}");
         assert!(long.render(&json!({})).unwrap_err().to_string().contains("too long"));
-        assert!(Template::of("{{ 'x' * 2000000 }}").render(&json!({})).is_err());
+        assert!(TextTemplate::of("{{ 'x' * 2000000 }}").render(&json!({})).is_err());
     }
 
     #[test]
     fn every_reference_is_told() {
-        let found = Template::of("{{ steps.a.output.b }} {{ vars.x }}").references().unwrap();
+        let found = TextTemplate::of("{{ steps.a.output.b }} {{ vars.x }}").references().unwrap();
         let shown: Vec<_> =
             found.iter().map(|r| (r.root.as_str(), r.name.as_deref(), r.field.as_deref())).collect();
         assert_eq!(shown, [("steps", Some("a"), Some("output.b")), ("vars", Some("x"), None)]);
-        assert!(Template::of("plain { brace }").references().unwrap().is_empty());
+        assert!(TextTemplate::of("plain { brace }").references().unwrap().is_empty());
     }
 }

@@ -7,7 +7,7 @@ use engine::repo::config::{ChunkerSpec, Config};
 use engine::repo::keys::{keyring::Keyring, slots::NewSlot};
 use engine::store::client::Client;
 
-use crate::runbook::{evidence::Archive, memory::MemoryStore};
+use crate::runbook::{evidence::RunArchive, memory::MemoryStore};
 
 pub const TIME: Timestamp = Timestamp { seconds: 7, nanos: 0 };
 
@@ -24,10 +24,10 @@ impl Site {
         Self { client: Client::new(Arc::new(MemoryStore::new())).unwrap(), config, owner }
     }
 
-    pub fn archive(&self, role: Role, host: &str) -> Archive {
+    pub fn archive(&self, role: Role, host: &str) -> RunArchive {
         let new = NewSlot { role, label: host, host, group: None, created: TIME };
         let contents = self.owner.contents_for(&new).unwrap();
         let keyring = Keyring::from_contents(contents, &self.config, host).unwrap();
-        Archive { client: self.client.clone(), keyring, host: host.to_owned() }
+        RunArchive { client: self.client.clone(), keyring, host: host.to_owned() }
     }
 }

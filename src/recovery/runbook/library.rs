@@ -11,23 +11,23 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use engine::base::role::Role;
-use engine::base::saved;
+use engine::base::text_decode;
 use engine::base::time::Timestamp;
 use engine::repo::keys::keyring::Keyring;
-use engine::repo::objects::evidence::{self, Audience, EvidenceError, New, RUNBOOKS_PREFIX};
-use engine::repo::objects::noted;
+use engine::repo::objects::evidence::{self, EvidenceAudience, EvidenceError, NewEvidence, RUNBOOKS_PREFIX};
+use engine::repo::objects::seen_published;
 use engine::repo::open::Repository;
 use engine::store::client::Client;
-use engine::store::key::Key;
+use engine::store::key::ObjectKey;
 use engine::sys::file::read_bounded;
 use serde::{Deserialize, Serialize};
 
 use crate::runbook::error::RunbookError;
-use crate::runbook::evidence::number_of;
+use crate::runbook::evidence::parse_sequence_number;
 use crate::runbook::read::{self, FILE_MAX_BYTES};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Published {
+pub struct PublishedFile {
     pub name: String,
     /// The version number, counted from 1.
     pub version: u64,
@@ -36,15 +36,15 @@ pub struct Published {
 
 /// A published runbook with its signer.
 #[derive(Clone, Debug)]
-pub struct Fetched {
-    pub published: Published,
+pub struct SignedRunbook {
+    pub published: PublishedFile,
     /// The label of the signing key slot.
     pub signer: String,
     pub time: Timestamp,
 }
 
 /// The name of a runbook or a file, and the result of copying it.
-pub type Copied = (String, Result<(), EvidenceError>);
+pub type PublishResult = (String, Result<(), EvidenceError>);
 
 /// Whether `name` is a valid runbook name. Names are used in file names and object keys.
 pub fn is_runbook_name(name: &str) -> bool {
@@ -71,21 +71,22 @@ pub fn files(dir: &Path) -> Vec<(String, PathBuf)> {
 pub fn load(path: &Path) -> Result<String, RunbookError> {
     let refuse = |why: &str| RunbookError::File { path: path.to_owned(), why: why.to_owned() };
     let bytes = read_bounded(path, FILE_MAX_BYTES)?;
-    let is_open = std::fs::metadata(path).is_ok_and(|found| found.is_file() && found.mode() & 0o002 != 0);
-    if is_open {
+    let is_world_writable =
+        std::fs::metadata(path).is_ok_and(|found| found.is_file() && found.mode() & 0o002 != 0);
+    if is_world_writable {
         return Err(refuse("can be written by anyone, so it is not used (see chmod o-w)"));
     }
-    saved::text(&bytes).map_err(|why| refuse(&format!("cannot be read: {why}")))
+    text_decode::text(&bytes).map_err(|why| refuse(&format!("cannot be read: {why}")))
 }
 
 /// The source of every readable runbook in a directory.
-pub fn texts(dir: &Path) -> BTreeMap<String, String> {
+pub fn load_all(dir: &Path) -> BTreeMap<String, String> {
     files(dir).into_iter().filter_map(|(name, path)| Some((name, load(&path).ok()?))).collect()
 }
 
 /// The source of the runbook `name` and of every runbook nested in it.
-pub fn closure(name: &str, dir: &Path) -> Result<BTreeMap<String, String>, RunbookError> {
-    let known = texts(dir);
+pub fn load_with_nested(name: &str, dir: &Path) -> Result<BTreeMap<String, String>, RunbookError> {
+    let known = load_all(dir);
     let mut found = BTreeMap::new();
     let mut open = vec![name.to_owned()];
     while let Some(name) = open.pop() {
@@ -108,7 +109,7 @@ pub fn closure(name: &str, dir: &Path) -> Result<BTreeMap<String, String>, Runbo
 /// Versions of the runbook `name` in a repository, oldest first.
 pub fn versions(client: &Client, name: &str) -> Result<Vec<u64>, EvidenceError> {
     let keys = evidence::list(client, &format!("{RUNBOOKS_PREFIX}{name}/"))?;
-    Ok(keys.iter().filter_map(|key| number_of(key.split().1)).collect())
+    Ok(keys.iter().filter_map(|key| parse_sequence_number(key.split().1)).collect())
 }
 
 pub fn published_names(client: &Client) -> Result<Vec<String>, EvidenceError> {
@@ -132,7 +133,7 @@ pub fn publish(
 ) -> Result<(u64, bool), EvidenceError> {
     let published = store(repository.client(), repository.keyring(), host, name, text, time)?;
     // Best effort: without this record, `check` detects a deletion only after it has seen the object.
-    let _ = noted::note(&repository.history_dir(), [key_of(name, published.0)?.to_string()]);
+    let _ = seen_published::remember(&repository.history_dir(), [key_of(name, published.0)?.to_string()]);
     Ok(published)
 }
 
@@ -143,7 +144,7 @@ pub fn copy(
     (source, target): (&Repository, &Repository),
     is_wanted: impl Fn(&str) -> bool,
     is_dry_run: bool,
-) -> Result<Vec<Copied>, EvidenceError> {
+) -> Result<Vec<PublishResult>, EvidenceError> {
     let names = evidence::names(source.client(), RUNBOOKS_PREFIX)?.into_iter();
     let copy = |name: &str| {
         let theirs = fetch(source.client(), source.keyring(), name, None)?;
@@ -170,24 +171,24 @@ fn store(
     text: &str,
     time: Timestamp,
 ) -> Result<(u64, bool), EvidenceError> {
-    keyring.need(Role::Restorer, "publishing a runbook or a configuration")?;
+    keyring.require_role(Role::Restorer, "publishing a runbook or a configuration")?;
     let latest = fetch(client, keyring, name, None);
     let next = match &latest {
         Ok(fetched) if fetched.published.text == text => return Ok((fetched.published.version, false)),
         _ => versions(client, name)?.last().map_or(1, |last| last + 1),
     };
-    let published = Published { name: name.to_owned(), version: next, text: text.to_owned() };
-    let new = New { key: &key_of(name, next)?, audience: Audience::Keepers, host, time };
+    let published = PublishedFile { name: name.to_owned(), version: next, text: text.to_owned() };
+    let new = NewEvidence { key: &key_of(name, next)?, audience: EvidenceAudience::Maintainers, host, time };
     evidence::put(client, keyring, &new, &published)?;
     Ok((next, true))
 }
 
-fn key_of(name: &str, version: u64) -> Result<Key, EvidenceError> {
+fn key_of(name: &str, version: u64) -> Result<ObjectKey, EvidenceError> {
     evidence::key(RUNBOOKS_PREFIX, &[name, &format!("{version:08}")])
 }
 
 /// The first untrusted runbook in `texts`: it matches neither a file in `dir` nor a published version.
-pub fn unknown<'a>(
+pub fn first_untrusted<'a>(
     texts: &'a BTreeMap<String, String>,
     dir: Option<&Path>,
     client: &Client,
@@ -195,8 +196,9 @@ pub fn unknown<'a>(
 ) -> Result<Option<&'a str>, EvidenceError> {
     for (name, text) in texts {
         let file = dir.filter(|_| is_runbook_name(name)).map(|dir| dir.join(format!("{name}.toml")));
-        let is_here = file
-            .is_some_and(|file| load(&file).is_ok_and(|own| saved::is_same(own.as_bytes(), text.as_bytes())));
+        let is_here = file.is_some_and(|file| {
+            load(&file).is_ok_and(|own| text_decode::is_same_text(own.as_bytes(), text.as_bytes()))
+        });
         if !is_here && !is_published(client, keyring, name, text)? {
             return Ok(Some(name));
         }
@@ -225,23 +227,23 @@ pub fn fetch(
     keyring: &Keyring,
     name: &str,
     version: Option<u64>,
-) -> Result<Fetched, EvidenceError> {
+) -> Result<SignedRunbook, EvidenceError> {
     let known = versions(client, name)?;
     let wanted = version.or_else(|| known.last().copied()).unwrap_or(1);
     let key = key_of(name, wanted)?;
-    let found = evidence::get_trusted::<Published>(client, keyring, &key, Role::Restorer)?;
+    let found = evidence::get_trusted::<PublishedFile>(client, keyring, &key, Role::Restorer)?;
     let published = found.record.body;
     if published.name != name || published.version != wanted {
         return Err(EvidenceError::Damaged { key: key.to_string(), what: "it is another runbook".into() });
     }
-    Ok(Fetched { published, signer: found.signer.label, time: found.record.time })
+    Ok(SignedRunbook { published, signer: found.signer.label, time: found.record.time })
 }
 
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeMap;
 
-    use super::{store, unknown};
+    use super::{first_untrusted, store};
     use crate::runbook::fixture::{Site, TIME};
 
     #[test]
@@ -262,10 +264,10 @@ mod tests {
             ("../here", "mine", false),
         ] {
             let texts = BTreeMap::from([(name.to_owned(), text.to_owned())]);
-            let found = unknown(&texts, Some(dir.path()), &client, &owner).unwrap();
+            let found = first_untrusted(&texts, Some(dir.path()), &client, &owner).unwrap();
             assert_eq!(found.is_none(), is_known, "{name} {text}");
         }
         let texts = BTreeMap::from([("here".to_owned(), "mine".to_owned())]);
-        assert_eq!(unknown(&texts, None, &client, &owner).unwrap(), Some("here"));
+        assert_eq!(first_untrusted(&texts, None, &client, &owner).unwrap(), Some("here"));
     }
 }

@@ -26,7 +26,7 @@ const KEY_TRIES: u32 = 10;
 
 /// The action that a link allows. An approval link can also be used to refuse.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Grant {
+pub struct LinkGrant {
     pub run: String,
     pub step: String,
     pub deed: OperatorAction,
@@ -66,17 +66,17 @@ fn read_key(path: &Path) -> Result<[u8; KEY_BYTES], SysError> {
 }
 
 #[derive(Clone)]
-pub struct Links {
+pub struct LinkSigner {
     key: hmac::Key,
 }
 
-impl std::fmt::Debug for Links {
+impl std::fmt::Debug for LinkSigner {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("Links(…)")
     }
 }
 
-impl Links {
+impl LinkSigner {
     /// Uses the key in this state directory; creates one if there is none.
     pub fn open(state_dir: &Path) -> Result<Self, SysError> {
         let dir = state_dir.join("runs");
@@ -93,8 +93,8 @@ impl Links {
     }
 
     /// A new grant with a random id.
-    pub fn grant(run: &str, step: &str, deed: OperatorAction, who: &str, expires: i64) -> Grant {
-        Grant {
+    pub fn grant(run: &str, step: &str, deed: OperatorAction, who: &str, expires: i64) -> LinkGrant {
+        LinkGrant {
             run: run.to_owned(),
             step: step.to_owned(),
             deed,
@@ -106,7 +106,7 @@ impl Links {
     }
 
     /// The token for a grant, which is part of the link.
-    pub fn token(&self, grant: &Grant) -> String {
+    pub fn token(&self, grant: &LinkGrant) -> String {
         // These types can always be serialised.
         let body = serde_json::to_vec(grant).unwrap_or_default();
         let mac = hmac::sign(&self.key, &body);
@@ -114,7 +114,7 @@ impl Links {
     }
 
     /// The action that a token allows, if it is valid at `now`.
-    pub fn read(&self, token: &str, now: Timestamp) -> Result<Grant, LinkError> {
+    pub fn verify(&self, token: &str, now: Timestamp) -> Result<LinkGrant, LinkError> {
         if token.len() > TOKEN_MAX_BYTES {
             return Err(LinkError::Forged);
         }
@@ -122,7 +122,7 @@ impl Links {
         let body = BASE64.decode(body).map_err(|_| LinkError::Forged)?;
         let mac = BASE64.decode(mac).map_err(|_| LinkError::Forged)?;
         hmac::verify(&self.key, &body, &mac).map_err(|_| LinkError::Forged)?;
-        let grant: Grant = serde_json::from_slice(&body).map_err(|_| LinkError::Forged)?;
+        let grant: LinkGrant = serde_json::from_slice(&body).map_err(|_| LinkError::Forged)?;
         if now.seconds > grant.expires { Err(LinkError::Expired) } else { Ok(grant) }
     }
 }
@@ -131,7 +131,7 @@ impl Links {
 mod tests {
     use engine::base::time::Timestamp;
 
-    use super::{LinkError, Links};
+    use super::{LinkError, LinkSigner};
     use crate::runbook::record::OperatorAction;
 
     const NOW: Timestamp = Timestamp { seconds: 1000, nanos: 0 };
@@ -139,36 +139,36 @@ mod tests {
     #[test]
     fn a_link_says_what_it_may_do_and_nothing_else_is_believed() {
         let dir = tempfile::tempdir().unwrap();
-        let links = Links::open(dir.path()).unwrap();
-        let grant = Links::grant("r", "approve_it", OperatorAction::Approve, "alice", 2000);
+        let links = LinkSigner::open(dir.path()).unwrap();
+        let grant = LinkSigner::grant("r", "approve_it", OperatorAction::Approve, "alice", 2000);
         let token = links.token(&grant);
-        assert_eq!(Links::open(dir.path()).unwrap().read(&token, NOW), Ok(grant));
+        assert_eq!(LinkSigner::open(dir.path()).unwrap().verify(&token, NOW), Ok(grant));
         for at in 0..token.len() {
             let mut other = token.clone().into_bytes();
             other[at] = if other[at] == b'A' { b'B' } else { b'A' };
             let other = String::from_utf8(other).unwrap();
-            assert_ne!(links.read(&other, NOW).ok().map(|grant| grant.who), Some("mallory".into()));
-            assert!(links.read(&other, NOW).is_err() || other.ends_with(&token[token.len() - 1..]), "{at}");
+            assert_ne!(links.verify(&other, NOW).ok().map(|grant| grant.who), Some("mallory".into()));
+            assert!(links.verify(&other, NOW).is_err() || other.ends_with(&token[token.len() - 1..]), "{at}");
         }
-        assert_eq!(links.read(&token, Timestamp { seconds: 2001, nanos: 0 }), Err(LinkError::Expired));
+        assert_eq!(links.verify(&token, Timestamp { seconds: 2001, nanos: 0 }), Err(LinkError::Expired));
         let elsewhere = tempfile::tempdir().unwrap();
-        assert_eq!(Links::open(elsewhere.path()).unwrap().read(&token, NOW), Err(LinkError::Forged));
+        assert_eq!(LinkSigner::open(elsewhere.path()).unwrap().verify(&token, NOW), Err(LinkError::Forged));
         for wrong in ["", ".", "a.b", &"x".repeat(5000)] {
-            assert_eq!(links.read(wrong, NOW), Err(LinkError::Forged));
+            assert_eq!(links.verify(wrong, NOW), Err(LinkError::Forged));
         }
     }
 
     #[test]
     fn a_key_that_was_cut_short_is_not_used() {
         let dir = tempfile::tempdir().unwrap();
-        Links::open(dir.path()).unwrap();
+        LinkSigner::open(dir.path()).unwrap();
         let file = dir.path().join("runs/links.key");
         for length in [0, 31, 33] {
             std::fs::write(&file, vec![0; length]).unwrap();
-            let error = Links::open(dir.path()).unwrap_err();
+            let error = LinkSigner::open(dir.path()).unwrap_err();
             assert!(error.source.to_string().contains("remove it"), "{length}: {error}");
         }
         std::fs::remove_file(&file).unwrap();
-        Links::open(dir.path()).unwrap();
+        LinkSigner::open(dir.path()).unwrap();
     }
 }

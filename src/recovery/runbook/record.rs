@@ -18,25 +18,25 @@ pub const SCHEMA: &str = "lifeboat.run/1";
 /// Whether a run is live or a drill.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Mode {
+pub enum RunMode {
     #[default]
     Live,
     /// A drill, whose messages are marked as such.
     Drill,
 }
 
-impl Mode {
+impl RunMode {
     pub fn as_str(self) -> &'static str {
         match self {
-            Mode::Live => "live",
-            Mode::Drill => "drill",
+            RunMode::Live => "live",
+            RunMode::Drill => "drill",
         }
     }
 }
 
 /// The first record of a run.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct Header {
+pub struct RunHeader {
     /// Always [`SCHEMA`].
     pub schema: String,
     pub run: String,
@@ -44,7 +44,7 @@ pub struct Header {
     /// The source of the runbook and all nested runbooks, as of the start of the run.
     pub texts: BTreeMap<String, String>,
     pub inputs: BTreeMap<String, Value>,
-    pub mode: Mode,
+    pub mode: RunMode,
     /// The person who started the run.
     pub operator: String,
     pub host: String,
@@ -58,7 +58,7 @@ pub const BY_TIME_OUT: &str = "time-out";
 /// The kind of answer that a question needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum AskKind {
+pub enum QuestionKind {
     Approval,
     Acknowledgement,
     /// Confirmation that a manual step is done.
@@ -69,8 +69,8 @@ pub enum AskKind {
 
 /// A question that a person must answer.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Ask {
-    pub kind: AskKind,
+pub struct OperatorQuestion {
+    pub kind: QuestionKind,
     pub question: String,
     /// Who may answer; empty means anybody.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -106,7 +106,7 @@ pub enum OperatorAction {
 
 impl OperatorAction {
     /// The action in the past tense, to follow a name: "alice approved".
-    pub fn past(self) -> &'static str {
+    pub fn past_tense(self) -> &'static str {
         match self {
             OperatorAction::Approve => "approved",
             OperatorAction::Refuse => "refused",
@@ -121,7 +121,7 @@ impl OperatorAction {
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Answer {
+pub struct OperatorAnswer {
     /// A unique id, so that the answer is used only once however often it arrives.
     pub id: String,
     /// The step's path; empty if the answer applies to the whole run.
@@ -164,7 +164,7 @@ pub enum StepEnd {
 /// Why a step was skipped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Skip {
+pub enum SkipReason {
     /// A step that it needs failed, or was blocked itself.
     Blocked,
     /// Its `when` is false.
@@ -173,13 +173,13 @@ pub enum Skip {
     Drill,
 }
 
-impl Skip {
+impl SkipReason {
     /// Decodes the `error` of a skipped step in a journal that has no `skip`. These strings are stored in journals.
-    pub fn of_older(error: &str) -> Self {
+    pub fn from_legacy_error(error: &str) -> Self {
         match error {
-            "this is a drill" => Skip::Drill,
-            _ if error.starts_with("it needs ") => Skip::Blocked,
-            _ => Skip::Condition,
+            "this is a drill" => SkipReason::Drill,
+            _ if error.starts_with("it needs ") => SkipReason::Blocked,
+            _ => SkipReason::Condition,
         }
     }
 }
@@ -220,7 +220,7 @@ impl RunEnd {
 
 /// The result of a step.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Ended {
+pub struct FinishedStep {
     pub step: String,
     pub end: StepEnd,
     #[serde(default, skip_serializing_if = "Value::is_null")]
@@ -236,10 +236,10 @@ pub struct Ended {
     pub by: Option<String>,
     /// Why the step was skipped. Older journals have only `error`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub skip: Option<Skip>,
+    pub skip: Option<SkipReason>,
 }
 
-impl Ended {
+impl FinishedStep {
     pub fn new(path: &str, end: StepEnd, error: Option<String>) -> Self {
         Self { step: path.to_owned(), end, output: Value::Null, status: None, error, by: None, skip: None }
     }
@@ -247,8 +247,8 @@ impl Ended {
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "event", rename_all = "kebab-case")]
-pub enum Record {
-    Began(Box<Header>),
+pub enum RunbookRecord {
+    Began(Box<RunHeader>),
     Resumed {
         operator: String,
         host: String,
@@ -286,15 +286,15 @@ pub enum Record {
     },
     Asked {
         step: String,
-        ask: Ask,
+        ask: OperatorQuestion,
     },
     /// A valid answer arrived.
     Answered {
-        answer: Answer,
+        answer: OperatorAnswer,
     },
     /// An invalid answer arrived.
     Ignored {
-        answer: Answer,
+        answer: OperatorAnswer,
         why: String,
     },
     /// Nobody answered in time, so an escalation step was run.
@@ -316,7 +316,7 @@ pub enum Record {
         /// How the doubt was resolved: by the step's check, by a person, or because repeating is safe.
         how: String,
     },
-    Ended(Ended),
+    Ended(FinishedStep),
     /// The run has stopped until a person resumes it.
     Halted {
         step: String,
@@ -337,7 +337,7 @@ pub enum Record {
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub struct Entry {
+pub struct RunbookEntry {
     pub time: Timestamp,
-    pub record: Record,
+    pub record: RunbookRecord,
 }

@@ -11,11 +11,11 @@ use engine::base::time::Timestamp;
 use engine::crypto::derive::random_bytes;
 use engine::sys::error::SysResult;
 use engine::sys::file::{atomic_write, create_private_dir, read_bounded, remove_if_present};
-use engine::sys::journal::{self, Contents, Journal, JournalError};
-use engine::sys::lock::{Lock, LockError};
+use engine::sys::journal::{self, Journal, JournalContents, JournalError};
+use engine::sys::lock::{FileLock, FileLockError};
 
 use crate::runbook::error::RunbookError;
-use crate::runbook::record::{Entry, Header, Record};
+use crate::runbook::record::{RunHeader, RunbookEntry, RunbookRecord};
 use crate::runbook::state::RunState;
 
 const REPOSITORY: &str = "repository";
@@ -23,20 +23,20 @@ const ADDRESS_MAX_BYTES: u64 = 64 << 10;
 
 /// The runs of one state directory.
 #[derive(Clone, Debug)]
-pub struct Runs {
+pub struct RunStore {
     dir: PathBuf,
 }
 
 /// A run as read from its journal.
 #[derive(Clone, Debug)]
-pub struct Read {
-    pub entries: Vec<Entry>,
+pub struct LoadedRun {
+    pub entries: Vec<RunbookEntry>,
     pub state: RunState,
     /// The hash of the journal's last line.
     pub head: [u8; 32],
 }
 
-impl Runs {
+impl RunStore {
     /// The runs below `state_dir`.
     pub fn of(state_dir: &Path) -> Self {
         Self { dir: state_dir.join("runs") }
@@ -109,8 +109,9 @@ impl Runs {
             return Ok(exact.clone());
         }
         let latest = || ids.last().filter(|_| spec == "latest");
-        let fits: Vec<&String> = ids.iter().filter(|id| !spec.is_empty() && id.starts_with(spec)).collect();
-        match (latest(), fits.as_slice()) {
+        let matching: Vec<&String> =
+            ids.iter().filter(|id| !spec.is_empty() && id.starts_with(spec)).collect();
+        match (latest(), matching.as_slice()) {
             (Some(latest), _) => Ok(latest.clone()),
             (None, [one]) => Ok((*one).clone()),
             (None, []) => Err(RunbookError::NoRun { spec: spec.to_owned() }),
@@ -122,8 +123,8 @@ impl Runs {
     }
 
     /// Reads a run, which may be active, and verifies its journal.
-    pub fn read(&self, run: &str) -> Result<Read, RunbookError> {
-        understand(run, &journal::read(&self.journal(run))?)
+    pub fn read(&self, run: &str) -> Result<LoadedRun, RunbookError> {
+        replay(run, &journal::read(&self.journal(run))?)
     }
 
     /// Whether a process is executing the run now.
@@ -141,23 +142,23 @@ impl Runs {
     }
 
     /// Prevents others from starting runs of `runbook` on this machine while the lock is held.
-    pub fn lock(&self, runbook: &str) -> Result<Lock, RunbookError> {
+    pub fn lock(&self, runbook: &str) -> Result<FileLock, RunbookError> {
         create_private_dir(&self.dir)?;
-        Lock::acquire(&self.dir.join(format!("{runbook}.lock"))).map_err(|error| match error {
-            LockError::Busy { .. } => {
+        FileLock::acquire(&self.dir.join(format!("{runbook}.lock"))).map_err(|error| match error {
+            FileLockError::Busy { .. } => {
                 RunbookError::Busy { what: format!("another process is starting a run of {runbook}") }
             }
-            LockError::Sys(error) => RunbookError::Sys(error),
+            FileLockError::Sys(error) => RunbookError::Sys(error),
         })
     }
 
     /// Begins a run: creates its journal with the first record.
-    pub fn begin(&self, header: Header, time: Timestamp) -> Result<(Journal, RunState), RunbookError> {
+    pub fn begin(&self, header: RunHeader, time: Timestamp) -> Result<(Journal, RunState), RunbookError> {
         let dir = self.dir(&header.run);
         create_private_dir(&dir)?;
         create_private_dir(&self.inbox(&header.run))?;
         let mut journal = Journal::create(&self.journal(&header.run))?;
-        journal.append(time, &Record::Began(Box::new(header.clone())))?;
+        journal.append(time, &RunbookRecord::Began(Box::new(header.clone())))?;
         Ok((journal, RunState::begin(header, time)))
     }
 
@@ -169,7 +170,7 @@ impl Runs {
         host: &str,
         time: Timestamp,
     ) -> Result<(Journal, RunState), RunbookError> {
-        let opened = open_patiently(&self.journal(run));
+        let opened = open_with_retries(&self.journal(run));
         let (mut journal, contents) = opened.map_err(|error| match error {
             JournalError::Busy { .. } => RunbookError::Busy {
                 what: format!(
@@ -179,26 +180,26 @@ impl Runs {
             },
             error => RunbookError::Journal(error),
         })?;
-        let mut state = understand(run, &contents)?.state;
+        let mut state = replay(run, &contents)?.state;
         if let Some((end, _, _)) = &state.end {
-            return Err(RunbookError::Over { run: run.to_owned(), how: end.as_str().to_owned() });
+            return Err(RunbookError::AlreadyEnded { run: run.to_owned(), how: end.as_str().to_owned() });
         }
-        let record = Record::Resumed { operator: operator.to_owned(), host: host.to_owned() };
+        let record = RunbookRecord::Resumed { operator: operator.to_owned(), host: host.to_owned() };
         journal.append(time, &record)?;
-        state.apply(&Entry { time, record });
+        state.apply(&RunbookEntry { time, record });
         create_private_dir(&self.inbox(run))?;
         Ok((journal, state))
     }
 
     /// Appends a run-level record before the run is resumed.
-    pub fn note(
+    pub fn append_record(
         journal: &mut Journal,
         state: &mut RunState,
         time: Timestamp,
-        record: Record,
+        record: RunbookRecord,
     ) -> Result<(), RunbookError> {
         journal.append(time, &record)?;
-        state.apply(&Entry { time, record });
+        state.apply(&RunbookEntry { time, record });
         Ok(())
     }
 
@@ -212,7 +213,7 @@ impl Runs {
         }
         if !lines.starts_with(&own) {
             let what = "the local journal and its copy in the repository have diverged".to_owned();
-            return Err(RunbookError::Record { run: run.to_owned(), what });
+            return Err(RunbookError::InvalidJournal { run: run.to_owned(), what });
         }
         journal::verify(lines, run)?;
         Ok(engine::sys::file::atomic_write(&path, lines)?)
@@ -220,7 +221,7 @@ impl Runs {
 }
 
 /// Opens a journal for writing, with retries: other processes lock it briefly to see if it is in use.
-fn open_patiently(path: &Path) -> Result<(Journal, Contents), JournalError> {
+fn open_with_retries(path: &Path) -> Result<(Journal, JournalContents), JournalError> {
     const TRIES: u32 = 20;
     for _ in 1..TRIES {
         match Journal::open(path) {
@@ -232,13 +233,13 @@ fn open_patiently(path: &Path) -> Result<(Journal, Contents), JournalError> {
 }
 
 /// Reconstructs a run's state from a verified journal.
-pub fn understand(run: &str, contents: &Contents) -> Result<Read, RunbookError> {
-    let unknown = |what: String| RunbookError::Record { run: run.to_owned(), what };
+pub fn replay(run: &str, contents: &JournalContents) -> Result<LoadedRun, RunbookError> {
+    let unknown = |what: String| RunbookError::InvalidJournal { run: run.to_owned(), what };
     let mut entries = Vec::with_capacity(contents.records.len());
     for line in &contents.records {
-        let record: Record =
+        let record: RunbookRecord =
             line.parse().map_err(|error| unknown(format!("line {}: {error}", line.sequence + 1)))?;
-        entries.push(Entry { time: line.time, record });
+        entries.push(RunbookEntry { time: line.time, record });
     }
     let state =
         RunState::of(&entries).ok_or_else(|| unknown("its first record is not the start of a run".into()))?;
@@ -246,7 +247,7 @@ pub fn understand(run: &str, contents: &Contents) -> Result<Read, RunbookError> 
     if state.header.run != run {
         return Err(unknown(format!("it is the journal of run {:?}", state.header.run)));
     }
-    Ok(Read { entries, state, head: contents.head })
+    Ok(LoadedRun { entries, state, head: contents.head })
 }
 
 /// A new run's id: the runbook name, the date, and a random suffix.

@@ -1,119 +1,132 @@
 //! Every key of a runbook. Used for validation and for the manual page lifeboat-runbook-file(5).
 
-use monitoring::notify::event::Severity;
+use monitoring::notify::event::EventSeverity;
 use support::schema::values::command;
-use support::schema::{Field, Kind, Variant, field, join, required, variant};
+use support::schema::{SchemaField, TableVariant, ValueKind, field, join, required, variant};
 use toml::de::DeValue;
 
 use crate::runbook::expr::is_name;
 use crate::runbook::model::{InputKind, Phase, SCHEMA};
 
-const ID: Kind = Kind::Checked("letters a-z, digits and _, beginning with a letter", |text| {
+const ID: ValueKind = ValueKind::Checked("letters a-z, digits and _, beginning with a letter", |text| {
     if is_name(text) { Ok(()) } else { Err(format!("`{text}` cannot be an id")) }
 });
-const TEMPLATE: Kind = Kind::Checked(
+const TEMPLATE: ValueKind = ValueKind::Checked(
     "text, in which {{ inputs.NAME }}, {{ vars.NAME }}, {{ steps.ID.output }} are filled in",
     |_| Ok(()),
 );
-const TEMPLATES: Kind =
-    Kind::CheckedList("a list of texts, such as [\"one\", \"two\"]; {{ … }} is filled in in each", |_| {
-        Ok(())
-    });
-const ARGUMENTS: Kind = Kind::Value(
+const TEMPLATES: ValueKind = ValueKind::CheckedList(
+    "a list of texts, such as [\"one\", \"two\"]; {{ … }} is filled in in each",
+    |_| Ok(()),
+);
+const ARGUMENTS: ValueKind = ValueKind::Value(
     "a list: the program and its arguments, such as [\"systemctl\", \"start\", \"nginx\"]",
     command,
 );
-const STEP: Kind = Kind::Checked("the id of another step of this runbook", |_| Ok(()));
-const STEPS: Kind =
-    Kind::CheckedList("a list of ids of steps, such as [\"declare\", \"restore\"]", |_| Ok(()));
-const EXPRESSION: Kind =
-    Kind::Checked("a condition, such as \"inputs.site == 'north' and not steps.ping.failed\"", |_| Ok(()));
-const CONDITION: Kind = Kind::Table(&CONDITION_KEYS);
-const CONDITION_KEYS: [Field; 17] = join(&[PROGRAM, CONDITION_FIELDS, CONDITION_HTTP]);
-const ENVIRONMENT: Kind =
-    Kind::Value("a table: NAME = \"value\", or NAME = { secret = \"NAME\" }", |value| {
+const STEP: ValueKind = ValueKind::Checked("the id of another step of this runbook", |_| Ok(()));
+const STEPS: ValueKind =
+    ValueKind::CheckedList("a list of ids of steps, such as [\"declare\", \"restore\"]", |_| Ok(()));
+const EXPRESSION: ValueKind =
+    ValueKind::Checked("a condition, such as \"inputs.site == 'north' and not steps.ping.failed\"", |_| {
+        Ok(())
+    });
+const CONDITION: ValueKind = ValueKind::Table(&CONDITION_KEYS);
+const CONDITION_KEYS: [SchemaField; 17] = join(&[PROGRAM, CONDITION_FIELDS, CONDITION_HTTP]);
+const ENVIRONMENT: ValueKind =
+    ValueKind::Value("a table: NAME = \"value\", or NAME = { secret = \"NAME\" }", |value| {
         let table = value.as_table().ok_or(String::new())?;
-        let fits = |value: &DeValue<'_>| value.is_str() || only(value, "secret").is_some_and(DeValue::is_str);
+        let fits =
+            |value: &DeValue<'_>| value.is_str() || sole_value(value, "secret").is_some_and(DeValue::is_str);
         match table.iter().find(|(_, value)| !fits(value.get_ref())) {
             Some((name, _)) => Err(format!("`{}` is neither text nor a secret", name.get_ref())),
             None => Ok(()),
         }
     });
-const ON_FAILURE: Kind =
-    Kind::Value("\"halt\", \"continue\", \"rollback\" or { step = \"ID\" }", |value| match value.as_str() {
-        Some("halt" | "continue" | "rollback") => Ok(()),
-        _ if only(value, "step").is_some_and(DeValue::is_str) => Ok(()),
-        _ => Err("not understood".into()),
+const ON_FAILURE: ValueKind =
+    ValueKind::Value("\"halt\", \"continue\", \"rollback\" or { step = \"ID\" }", |value| {
+        match value.as_str() {
+            Some("halt" | "continue" | "rollback") => Ok(()),
+            _ if sole_value(value, "step").is_some_and(DeValue::is_str) => Ok(()),
+            _ => Err("not understood".into()),
+        }
     });
-const DRILL: Kind = Kind::Value("\"run\" or \"skip\"", |value| match value.as_str() {
+const DRILL: ValueKind = ValueKind::Value("\"run\" or \"skip\"", |value| match value.as_str() {
     Some("run" | "skip") => Ok(()),
     _ => Err("not understood".into()),
 });
-const NOTIFY_DRILL: Kind =
-    Kind::Value("\"mark\", \"suppress\" or { redirect = [\"NAME\"] }", |value| match value.as_str() {
+const NOTIFY_DRILL: ValueKind =
+    ValueKind::Value("\"mark\", \"suppress\" or { redirect = [\"NAME\"] }", |value| match value.as_str() {
         Some("mark" | "run" | "suppress" | "skip") => Ok(()),
-        _ if only(value, "redirect").is_some() => Ok(()),
+        _ if sole_value(value, "redirect").is_some() => Ok(()),
         _ => Err("not understood".into()),
     });
 
 /// The value of `key`, if `value` is a table with only this key.
-pub fn only<'t, 'i>(value: &'t DeValue<'i>, key: &str) -> Option<&'t DeValue<'i>> {
+pub fn sole_value<'t, 'i>(value: &'t DeValue<'i>, key: &str) -> Option<&'t DeValue<'i>> {
     let table = value.as_table().filter(|table| table.len() == 1)?;
     table.get(key).map(|value| value.get_ref())
 }
 
-pub const FILE: &[Field] = &[
-    required("schema", Kind::Word(&[SCHEMA]), "The version of this format."),
-    required("title", Kind::Text, "The runbook's title."),
-    field("description", Kind::Text, "Its purpose, and when to use it."),
-    field("owner", Kind::Text, "The person or team responsible for it."),
-    field("rto", Kind::Duration, "The recovery time objective, for the report."),
-    field("rpo", Kind::Duration, "The recovery point objective, for the report."),
-    field("inputs", Kind::Named(INPUT), "Values that a run needs; scripts get them as INPUT_NAME."),
-    field("variables", Kind::Map, "Texts made from inputs; scripts get them as VAR_NAME."),
+pub const FILE: &[SchemaField] = &[
+    required("schema", ValueKind::Word(&[SCHEMA]), "The version of this format."),
+    required("title", ValueKind::Text, "The runbook's title."),
+    field("description", ValueKind::Text, "Its purpose, and when to use it."),
+    field("owner", ValueKind::Text, "The person or team responsible for it."),
+    field("rto", ValueKind::Duration, "The recovery time objective, for the report."),
+    field("rpo", ValueKind::Duration, "The recovery point objective, for the report."),
+    field("inputs", ValueKind::Named(INPUT), "Values that a run needs; scripts get them as INPUT_NAME."),
+    field("variables", ValueKind::Map, "Texts made from inputs; scripts get them as VAR_NAME."),
     field(
         "secrets",
-        Kind::Named(SECRET),
+        ValueKind::Named(SECRET),
         "Places of secrets. The secrets themselves are never written \
          down.",
     ),
     field(
         "outputs",
-        Kind::Map,
+        ValueKind::Map,
         "Values for a runbook that runs this one as a step; it gets them as \
          steps.ID.output.NAME.",
     ),
-    field("step", Kind::List(STEP_COMMON), "The steps, in this order unless `needs` or phases change it."),
+    field(
+        "step",
+        ValueKind::List(STEP_COMMON),
+        "The steps, in this order unless `needs` or phases change it.",
+    ),
 ];
 
-const INPUT: &[Field] = &[
-    field("type", Kind::Word(InputKind::WORDS), "The type (default: text)."),
-    field("choices", Kind::Texts, "The options, for the type choice."),
+const INPUT: &[SchemaField] = &[
+    field("type", ValueKind::Word(InputKind::WORDS), "The type (default: text)."),
+    field("choices", ValueKind::Texts, "The options, for the type choice."),
     field(
         "default",
-        Kind::Value("a value of that type", |_| Ok(())),
+        ValueKind::Value("a value of that type", |_| Ok(())),
         "The default value; an input without one is required.",
     ),
-    field("description", Kind::Text, "A description for the person who is asked."),
+    field("description", ValueKind::Text, "A description for the person who is asked."),
 ];
 
 /// Keys of `[secrets.NAME]`.
-const SECRET: &[Field] = &[
-    field("file", Kind::Text, "A file with the secret in its first line."),
-    field("variable", Kind::Text, "An environment variable of lifeboat."),
+const SECRET: &[SchemaField] = &[
+    field("file", ValueKind::Text, "A file with the secret in its first line."),
+    field("variable", ValueKind::Text, "An environment variable of lifeboat."),
     field("command", ARGUMENTS, "A program that prints the secret."),
-    field("credential", Kind::Text, "A file in systemd's $CREDENTIALS_DIRECTORY."),
+    field("credential", ValueKind::Text, "A file in systemd's $CREDENTIALS_DIRECTORY."),
 ];
 
-const STEP_COMMON: &[Field] = &[
+const STEP_COMMON: &[SchemaField] = &[
     required("id", ID, "Its id, unique in the runbook."),
-    required("kind", Kind::Variant(KINDS), "The kind."),
-    field("title", Kind::Text, "Its title, which may use inputs (default: the id)."),
-    field("phase", Kind::Word(Phase::WORDS), "Its phase (default: that of the step before)."),
+    required("kind", ValueKind::Variant(KINDS), "The kind."),
+    field("title", ValueKind::Text, "Its title, which may use inputs (default: the id)."),
+    field("phase", ValueKind::Word(Phase::WORDS), "Its phase (default: that of the step before)."),
     field("needs", STEPS, "Steps that must be done before; if one of them failed, this one is skipped."),
     field("when", EXPRESSION, "A condition; the step is skipped if it is false."),
-    field("timeout", Kind::Duration, "How long one attempt may take, or how long people have to answer."),
-    field("retry", Kind::Table(RETRY), "Further attempts if one fails."),
+    field(
+        "timeout",
+        ValueKind::Duration,
+        "How long one attempt may take, or how long people have to answer.",
+    ),
+    field("retry", ValueKind::Table(RETRY), "Further attempts if one fails."),
     field(
         "on_failure",
         ON_FAILURE,
@@ -129,7 +142,7 @@ const STEP_COMMON: &[Field] = &[
     ),
     field(
         "idempotent",
-        Kind::Bool,
+        ValueKind::Bool,
         "Whether it can safely be repeated after a crash that left unknown whether it was done. `command` \
          steps, changing `http` steps and `database` steps with `replace` cannot unless this says so; all others can.",
     ),
@@ -138,133 +151,138 @@ const STEP_COMMON: &[Field] = &[
 ];
 
 /// Keys of a step's `retry` table.
-const RETRY: &[Field] = &[
-    required("count", Kind::Integer(0, 100), "Attempts beyond the first."),
-    field("backoff", Kind::Duration, "The wait before the second (default: 5s)."),
-    field("factor", Kind::Number(1.0, 10.0), "How much longer each further wait is (default: 2)."),
-    field("max", Kind::Duration, "The longest wait (default: 5m)."),
-    field("jitter", Kind::Number(0.0, 1.0), "The random part of each wait (default: 0.1)."),
+const RETRY: &[SchemaField] = &[
+    required("count", ValueKind::Integer(0, 100), "Attempts beyond the first."),
+    field("backoff", ValueKind::Duration, "The wait before the second (default: 5s)."),
+    field("factor", ValueKind::Number(1.0, 10.0), "How much longer each further wait is (default: 2)."),
+    field("max", ValueKind::Duration, "The longest wait (default: 5m)."),
+    field("jitter", ValueKind::Number(0.0, 1.0), "The random part of each wait (default: 0.1)."),
 ];
 
 /// Keys of every step that waits for people.
-const ASKING: &[Field] = &[
+const ANSWER_POLICY: &[SchemaField] = &[
     field("who", TEMPLATES, "Who may answer, by name (default: anybody)."),
     field("notify", TEMPLATES, "Contacts, groups or channels that are notified that an answer is needed."),
     field("escalate", STEP, "A step that runs if nobody answers within `timeout`, which then starts again."),
     field(
         "on_timeout",
-        Kind::Checked("\"fail\", \"proceed\" or, of choice, a value", |_| Ok(())),
+        ValueKind::Checked("\"fail\", \"proceed\" or, of choice, a value", |_| Ok(())),
         "The reaction after that (default: fail).",
     ),
 ];
 
-const NOTIFY: &[Field] = &[
+const NOTIFY: &[SchemaField] = &[
     required("to", TEMPLATES, "Contacts, groups or channels."),
     required("message", TEMPLATE, "The text below the title."),
-    field("severity", Kind::Word(Severity::WORDS), "The severity (default: info)."),
-    field("required", Kind::Bool, "Whether the step fails if nobody can be reached."),
-    field("acknowledge", Kind::Bool, "Whether somebody has to acknowledge it, within `timeout`."),
+    field("severity", ValueKind::Word(EventSeverity::WORDS), "The severity (default: info)."),
+    field("required", ValueKind::Bool, "Whether the step fails if nobody can be reached."),
+    field("acknowledge", ValueKind::Bool, "Whether somebody has to acknowledge it, within `timeout`."),
     field("who", TEMPLATES, "Who may acknowledge, by name (default: anybody)."),
     field("escalate", STEP, "A step that runs if nobody does; `timeout` then starts again."),
-    field("on_timeout", Kind::Word(&["fail", "proceed"]), "The reaction after that (default: fail)."),
+    field("on_timeout", ValueKind::Word(&["fail", "proceed"]), "The reaction after that (default: fail)."),
     field("drill", NOTIFY_DRILL, "In a drill messages are marked [DRILL], unless suppressed or redirected."),
 ];
 
-const APPROVAL: &[Field] = &[
+const APPROVAL: &[SchemaField] = &[
     required("question", TEMPLATE, "The question."),
-    field("quorum", Kind::Integer(1, 100), "How many have to approve (default: 1). One refusal refuses."),
+    field(
+        "quorum",
+        ValueKind::Integer(1, 100),
+        "How many have to approve (default: 1). One refusal refuses.",
+    ),
 ];
 
 /// Keys of `command` steps and of conditions that run a program.
-const PROGRAM: &[Field] = &[
+const PROGRAM: &[SchemaField] = &[
     field("run", ARGUMENTS, "A program and its arguments; no shell is involved."),
     field(
         "script",
-        Kind::Text,
+        ValueKind::Text,
         "A script instead. Nothing is filled in: inputs and variables come as INPUT_X and VAR_X.",
     ),
-    field("shell", Kind::Text, "The shell for it (default: /bin/sh)."),
+    field("shell", ValueKind::Text, "The shell for it (default: /bin/sh)."),
     field("environment", ENVIRONMENT, "Further variables."),
     field("directory", TEMPLATE, "The working directory."),
     field("user", TEMPLATE, "The user that runs it; needs root."),
     field("group", TEMPLATE, "The group (default: the one with the user's name)."),
     field("stdin", TEMPLATE, "Its standard input."),
-    field("success", Kind::Integers(0, 255), "Exit statuses that mean success (default: [0])."),
+    field("success", ValueKind::Integers(0, 255), "Exit statuses that mean success (default: [0])."),
 ];
 
 /// Keys of `command` and `http` steps.
-const OUTPUT: &[Field] = &[field(
+const OUTPUT: &[SchemaField] = &[field(
     "output",
-    Kind::Word(&["text", "json"]),
+    ValueKind::Word(&["text", "json"]),
     "The format of its output, which later steps get as steps.ID.output or steps.ID.output.FIELD.",
 )];
 
-const HTTP: &[Field] = &[
+const HTTP: &[SchemaField] = &[
     required("url", TEMPLATE, "The URL."),
     field(
         "method",
-        Kind::Word(&["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE"]),
+        ValueKind::Word(&["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE"]),
         "The method (default: GET).",
     ),
     field("headers", ENVIRONMENT, "Headers."),
     field("body", TEMPLATE, "The body."),
-    field("expect", Kind::Integers(100, 599), "Statuses that mean success (default: any 2xx)."),
+    field("expect", ValueKind::Integers(100, 599), "Statuses that mean success (default: any 2xx)."),
     field("contains", TEMPLATE, "Text that the answer must contain."),
 ];
 
 /// Keys of a condition, used by `check` and `wait` steps and to test whether a step was done.
-const CONDITION_FIELDS: &[Field] = &[
+const CONDITION_FIELDS: &[SchemaField] = &[
     field("http", TEMPLATE, "A URL that answers as `expect` and `contains` say."),
     field("tcp", TEMPLATE, "HOST:PORT where something listens."),
     field("file", TEMPLATE, "The absolute path of something that exists."),
     field("expression", EXPRESSION, "An expression such as those of `when`."),
 ];
 
-const WAIT: &[Field] = &[
-    field("for", Kind::Duration, "A fixed time."),
+const WAIT: &[SchemaField] = &[
+    field("for", ValueKind::Duration, "A fixed time."),
     field("until", CONDITION, "A condition to wait for, within `timeout`."),
-    field("every", Kind::Duration, "The time between two checks (default: 5s)."),
+    field("every", ValueKind::Duration, "The time between two checks (default: 5s)."),
 ];
 
-const MANUAL: &[Field] = &[
+const MANUAL: &[SchemaField] = &[
     required("instruction", TEMPLATE, "The instruction."),
     field(
         "evidence",
-        Kind::Word(&["none", "text", "file"]),
+        ValueKind::Word(&["none", "text", "file"]),
         "Evidence that the person must provide (default: none).",
     ),
 ];
 
-const CHOICE: &[Field] = &[
+const CHOICE: &[SchemaField] = &[
     required("question", TEMPLATE, "The question."),
     required(
         "options",
-        Kind::Map,
+        ValueKind::Map,
         "The options with their meaning; later steps get the chosen one as \
          steps.ID.output.",
     ),
 ];
 
-const BACKUP: &[Field] = &[
+const BACKUP: &[SchemaField] = &[
     required("jobs", TEMPLATES, "Jobs of the configuration."),
     field("tags", TEMPLATES, "Tags of the snapshots."),
     field("repository", TEMPLATE, "The repository (default: that of each job)."),
 ];
 
-const TRUSTED: Field = field("trusted", Kind::Bool, "Trust snapshots whose key was removed, as `--trusted`.");
+const TRUSTED: SchemaField =
+    field("trusted", ValueKind::Bool, "Trust snapshots whose key was removed, as `--trusted`.");
 
-const RESTORE: &[Field] = &[
+const RESTORE: &[SchemaField] = &[
     field("snapshot", TEMPLATE, "A snapshot, named as on the command line (default: latest)."),
     field("path", TEMPLATE, "The path to restore (default: everything)."),
     field("target", TEMPLATE, "The directory to restore into; this or `in_place` is required."),
-    field("in_place", Kind::Bool, "Restore to the original place."),
-    field("verify", Kind::Bool, "Read everything back and compare it (default: true)."),
-    field("delete", Kind::Bool, "Remove files that the snapshot does not have."),
+    field("in_place", ValueKind::Bool, "Restore to the original place."),
+    field("verify", ValueKind::Bool, "Read everything back and compare it (default: true)."),
+    field("delete", ValueKind::Bool, "Remove files that the snapshot does not have."),
     TRUSTED,
     field("repository", TEMPLATE, "The repository (default: the run's)."),
 ];
 
-const RESCUE: &[Field] = &[
+const RESCUE: &[SchemaField] = &[
     field("names", TEMPLATES, "Hosts, jobs or HOST/JOB, as in `lifeboat rescue` (default: every host)."),
     field("before", TEMPLATE, "Take the newest snapshots until this time, such as that of an attack."),
     required("target", TEMPLATE, "The directory that gets them; \"/\" is the running system."),
@@ -272,17 +290,17 @@ const RESCUE: &[Field] = &[
     field("repository", TEMPLATE, "The repository (default: the run's)."),
 ];
 
-const RECOVER: &[Field] = &[
+const RECOVER: &[SchemaField] = &[
     field("as_of", TEMPLATE, "What was forgotten until this time stays so (default: all comes back)."),
     field("repository", TEMPLATE, "The repository (default: the run's)."),
 ];
 
-const REHEARSAL: &[Field] = &[
+const DRILL_STEP: &[SchemaField] = &[
     field("names", TEMPLATES, "Hosts, jobs or plan files, as in `lifeboat drill` (default: every job)."),
     field("repository", TEMPLATE, "The repository (default: the run's)."),
 ];
 
-const DATABASE: &[Field] = &[
+const DATABASE: &[SchemaField] = &[
     field("snapshot", TEMPLATE, "A snapshot, named as on the command line (default: latest)."),
     field("dump", TEMPLATE, "The dump, by its name in the job; may be left out if there is only one."),
     field("only", TEMPLATES, "Only these databases of the dump."),
@@ -294,41 +312,41 @@ const DATABASE: &[Field] = &[
     field("at", TEMPLATE, "Recover a PostgreSQL cluster to this point in time, unless it is empty."),
     field("as", TEMPLATE, "Load the one chosen database under this name, beside the live one."),
     field("tables", TEMPLATES, "Only these tables of the one chosen database."),
-    field("accept", Kind::Bool, "Put a load with known errors in place; the command then exits with 3."),
-    field("replace", Kind::Bool, "Replace an existing database; engine `command` always needs it."),
+    field("accept", ValueKind::Bool, "Put a load with known errors in place; the command then exits with 3."),
+    field("replace", ValueKind::Bool, "Replace an existing database; engine `command` always needs it."),
     TRUSTED,
-    field("dry_run", Kind::Bool, "Load nothing; `output.snapshot` is the snapshot that would be used."),
+    field("dry_run", ValueKind::Bool, "Load nothing; `output.snapshot` is the snapshot that would be used."),
     field("repository", TEMPLATE, "The repository (default: the run's)."),
 ];
 
-const PLAN: &[Field] = &[
+const PLAN: &[SchemaField] = &[
     required("file", TEMPLATE, "The plan: its file, or its id; to build one, the plan file."),
     field(
         "verb",
-        Kind::Word(&["apply", "verify", "build"]),
+        ValueKind::Word(&["apply", "verify", "build"]),
         "The command (default: apply). A plan made by `build` is applied by a later step with file = \
          \"{{ steps.ID.output.id }}\".",
     ),
     field("arguments", TEMPLATES, "Further arguments of `lifeboat plan`."),
 ];
 
-const PARALLEL: &[Field] =
-    &[required("step", Kind::Nested, "Steps that run at once, as far as their `needs` allow.")];
+const PARALLEL: &[SchemaField] =
+    &[required("step", ValueKind::Nested, "Steps that run at once, as far as their `needs` allow.")];
 
 /// Keys of `runbook` steps.
-const NESTED: &[Field] = &[
-    required("runbook", Kind::Text, "The name of another runbook of the same directory."),
-    field("inputs", Kind::Map, "Its inputs."),
+const NESTED: &[SchemaField] = &[
+    required("runbook", ValueKind::Text, "The name of another runbook of the same directory."),
+    field("inputs", ValueKind::Map, "Its inputs."),
 ];
 
-pub const KINDS: &[Variant] = &[
+pub const KINDS: &[TableVariant] = &[
     variant("notify", "Notifies people, and may wait for an acknowledgement.", &[NOTIFY]),
-    variant("approval", "Waits for approval.", &[APPROVAL, ASKING]),
+    variant("approval", "Waits for approval.", &[APPROVAL, ANSWER_POLICY]),
     variant("command", "Runs a program or a script.", &[PROGRAM, OUTPUT]),
     variant("http", "Sends an HTTP request.", &[HTTP, OUTPUT]),
     variant("check", "Checks a condition.", &[PROGRAM, CONDITION_FIELDS, CONDITION_HTTP]),
     variant("wait", "Waits for a time, or for a condition.", &[WAIT]),
-    variant("manual", "Asks a person to do something.", &[MANUAL, ASKING]),
+    variant("manual", "Asks a person to do something.", &[MANUAL, ANSWER_POLICY]),
     variant("backup", "Runs backup jobs.", &[BACKUP]),
     variant("restore", "Restores from a snapshot.", &[RESTORE]),
     variant(
@@ -343,18 +361,22 @@ pub const KINDS: &[Variant] = &[
          on if a part is lost for good. A drill changes nothing.",
         &[RECOVER],
     ),
-    variant("drill", "Restores into a sandbox, compares, and removes it again, in every mode.", &[REHEARSAL]),
+    variant(
+        "drill",
+        "Restores into a sandbox, compares, and removes it again, in every mode.",
+        &[DRILL_STEP],
+    ),
     variant("database", "Loads a database dump. A drill only shows the commands.", &[DATABASE]),
     variant("plan", "Builds a restore plan, verifies that it still fits, or carries it out.", &[PLAN]),
     variant("parallel", "Runs several steps at once.", &[PARALLEL]),
     variant("runbook", "Runs another runbook.", &[NESTED]),
-    variant("choice", "Asks a person to choose.", &[CHOICE, ASKING]),
+    variant("choice", "Asks a person to choose.", &[CHOICE, ANSWER_POLICY]),
 ];
 
 /// Keys that can accompany `http` in a condition.
-const CONDITION_HTTP: &[Field] = &[
-    field("method", Kind::Word(&["GET", "HEAD"]), "The method (default: GET)."),
+const CONDITION_HTTP: &[SchemaField] = &[
+    field("method", ValueKind::Word(&["GET", "HEAD"]), "The method (default: GET)."),
     field("headers", ENVIRONMENT, "Headers."),
-    field("expect", Kind::Integers(100, 599), "Statuses that mean success (default: any 2xx)."),
+    field("expect", ValueKind::Integers(100, 599), "Statuses that mean success (default: any 2xx)."),
     field("contains", TEMPLATE, "Text that the answer must contain."),
 ];

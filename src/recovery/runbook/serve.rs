@@ -18,26 +18,26 @@ use hyper::header::{CACHE_CONTROL, CONTENT_TYPE, HeaderValue};
 use hyper::{Method, Request, Response, StatusCode};
 use support::web;
 
-use crate::runbook::answer::{NOTE_MAX_CHARS, judge, leave};
+use crate::runbook::answer::{NOTE_MAX_CHARS, validate_answer, write_answer};
 use crate::runbook::error::RunbookError;
-use crate::runbook::link::{Grant, Links};
-use crate::runbook::record::{Answer, Mode, OperatorAction};
-use crate::runbook::runs::Runs;
-use crate::runbook::state::{RunState, StepState};
+use crate::runbook::link::{LinkGrant, LinkSigner};
+use crate::runbook::record::{OperatorAction, OperatorAnswer, RunMode};
+use crate::runbook::runs::RunStore;
+use crate::runbook::state::{RunState, RunStepState};
 
 const BODY_MAX_BYTES: usize = 128 << 10;
 const STEPS_SHOWN_MAX: usize = 3;
 
-pub struct Context {
-    pub runs: Runs,
-    pub links: Links,
+pub struct LinkServerContext {
+    pub runs: RunStore,
+    pub links: LinkSigner,
     pub clock: Box<dyn Clock>,
 }
 
 /// Serves requests until interrupted. Calls `ready` with the bound address.
 pub fn serve(
     address: SocketAddr,
-    context: Context,
+    context: LinkServerContext,
     interrupt: &Interrupt,
     ready: impl FnOnce(SocketAddr),
 ) -> Result<(), RunbookError> {
@@ -45,10 +45,14 @@ pub fn serve(
     let listener = TcpListener::bind(address).map_err(failed)?;
     ready(listener.local_addr().map_err(failed)?);
     let context = Arc::new(context);
-    web::serve(listener, interrupt, move |request| answer(Arc::clone(&context), request)).map_err(failed)
+    web::serve(listener, interrupt, move |request| handle_request(Arc::clone(&context), request))
+        .map_err(failed)
 }
 
-async fn answer(context: Arc<Context>, request: Request<Incoming>) -> Response<Full<Bytes>> {
+async fn handle_request(
+    context: Arc<LinkServerContext>,
+    request: Request<Incoming>,
+) -> Response<Full<Bytes>> {
     let (parts, body) = request.into_parts();
     let token = parts.uri.path().strip_prefix("/a/").map(str::to_owned);
     let Some(token) = token else {
@@ -82,15 +86,15 @@ async fn answer(context: Arc<Context>, request: Request<Incoming>) -> Response<F
 
 /// Shows a link's form, or submits the answer if `note` is `Some`. An approval link may also refuse.
 fn handle(
-    context: &Context,
+    context: &LinkServerContext,
     token: &str,
     note: Option<Option<String>>,
     refuses: bool,
 ) -> Response<Full<Bytes>> {
     let now = context.clock.now();
-    let grant = match context.links.read(token, now) {
+    let grant = match context.links.verify(token, now) {
         Ok(grant) if refuses && grant.deed == OperatorAction::Approve => {
-            Grant { deed: OperatorAction::Refuse, ..grant }
+            LinkGrant { deed: OperatorAction::Refuse, ..grant }
         }
         Ok(grant) => grant,
         Err(error) => {
@@ -104,27 +108,27 @@ fn handle(
             return page(StatusCode::NOT_FOUND, "The run cannot be read", &html(&error.to_string()));
         }
     };
-    if read.state.taken.contains(&grant.id) {
+    if read.state.processed_answers.contains(&grant.id) {
         return page(StatusCode::CONFLICT, "This link has been used", "<p>It works once.</p>");
     }
-    let mut answer = Answer::new(&grant.step, grant.deed, &grant.who, "link", now);
+    let mut answer = OperatorAnswer::new(&grant.step, grant.deed, &grant.who, "link", now);
     (answer.id, answer.value) = (grant.id.clone(), grant.value.clone());
     answer.note = note.clone().flatten();
-    let mut judged = judge(&read.state, &answer);
-    if note.is_none() && judged.is_err() && grant.deed == OperatorAction::Ack {
+    let mut validated = validate_answer(&read.state, &answer);
+    if note.is_none() && validated.is_err() && grant.deed == OperatorAction::Ack {
         // If only the note is missing, still show the form, where it can be entered.
-        let with_note = Answer { note: Some("x".into()), ..answer.clone() };
-        judged = judge(&read.state, &with_note);
+        let with_note = OperatorAnswer { note: Some("x".into()), ..answer.clone() };
+        validated = validate_answer(&read.state, &with_note);
     }
-    if let Err(why) = judged {
+    if let Err(why) = validated {
         return page(StatusCode::CONFLICT, "This cannot be answered now", &format!("<p>{}</p>", html(&why)));
     }
     if note.is_none() {
         return form(&grant, &read.state);
     }
-    match leave(&context.runs.inbox(&grant.run), &answer) {
+    match write_answer(&context.runs.inbox(&grant.run), &answer) {
         Ok(()) => {
-            let text = format!("<p>{} {}. Thank you.</p>", html(&grant.who), grant.deed.past());
+            let text = format!("<p>{} {}. Thank you.</p>", html(&grant.who), grant.deed.past_tense());
             page(StatusCode::OK, "Your answer was recorded", &text)
         }
         Err(error) => page(
@@ -136,7 +140,7 @@ fn handle(
 }
 
 /// The answer form, with the question at the top and the run's details at the bottom.
-fn form(grant: &Grant, state: &RunState) -> Response<Full<Bytes>> {
+fn form(grant: &LinkGrant, state: &RunState) -> Response<Full<Bytes>> {
     let step = state.steps.get(&grant.step);
     let title = step.map_or("", |step| step.title.as_str());
     let question = step.and_then(|step| step.asked.as_ref()).map_or("", |asked| asked.ask.question.as_str());
@@ -153,14 +157,14 @@ fn form(grant: &Grant, state: &RunState) -> Response<Full<Bytes>> {
     } else {
         ""
     };
-    let drill = if state.header.mode == Mode::Drill { "<p><b>This is a drill.</b></p>" } else { "" };
+    let drill = if state.header.mode == RunMode::Drill { "<p><b>This is a drill.</b></p>" } else { "" };
     let body = format!(
         "{drill}<p style=\"white-space:pre-wrap\">{}</p>{}\
          <form method=\"post\"><p><label>Remarks<br><textarea name=\"note\" rows=\"4\" cols=\"60\" \
          maxlength=\"{NOTE_MAX_CHARS}\"></textarea></label></p><p><button>{}</button>{refuse}</p></form>\
          <p>You are {}. Runbook {}, run {}, step {}.</p>",
         html(question),
-        evidence(state),
+        recent_steps_html(state),
         html(&button),
         html(&grant.who),
         html(&state.header.runbook),
@@ -172,8 +176,8 @@ fn form(grant: &Grant, state: &RunState) -> Response<Full<Bytes>> {
 
 /// HTML for the most recently finished steps, with people's answers and rescue or drill summaries. Program
 /// output is omitted, because a link can be opened without a key.
-fn evidence(state: &RunState) -> String {
-    let item = |step: &StepState| {
+fn recent_steps_html(state: &RunState) -> String {
+    let item = |step: &RunStepState| {
         let by = step.by.as_ref().map(|by| format!(" ({by})")).unwrap_or_default();
         let answers = step.asked.iter().flat_map(|asked| &asked.answers);
         let texts = answers.flat_map(|answer| [answer.value.as_deref(), answer.note.as_deref()]).flatten();

@@ -5,15 +5,15 @@
 
 use engine::base::secret::SecretText;
 use engine::sys::command::Invocation;
-use engine::sys::home::Home;
-use monitoring::notify::event::Severity;
+use engine::sys::home::HomeDir;
+use monitoring::notify::event::EventSeverity;
 use monitoring::notify::model::SecretSource;
 
-use crate::runbook::record::{Ask, Entry};
+use crate::runbook::record::{OperatorQuestion, RunbookEntry};
 use crate::runbook::state::RunState;
 
 #[derive(Clone, Debug, PartialEq)]
-pub struct Message {
+pub struct RunMessage {
     /// An idempotency key: a message submitted twice is sent only once.
     pub id: String,
     /// The run that sends it.
@@ -23,32 +23,32 @@ pub struct Message {
     pub title: String,
     /// The text below the title.
     pub text: String,
-    pub severity: Severity,
+    pub severity: EventSeverity,
     /// Whether the message is part of a drill, in which case the sender marks it as such.
     pub is_drill: bool,
     /// The question that the message asks, if any.
-    pub asks: Option<OpenQuestion>,
+    pub question: Option<OpenQuestion>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct OpenQuestion {
     pub run: String,
     pub step: String,
-    pub ask: Ask,
+    pub ask: OperatorQuestion,
 }
 
 /// The result of submitting a message.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Delivery {
+pub struct SubmitResult {
     /// The recipients who were, or may have been, reached.
     pub recipients: Vec<String>,
     /// Describes who was not reached and why. Delivery to them is retried.
     pub unreached: Option<String>,
 }
 
-pub trait Services: Sync {
+pub trait RunServices: Sync {
     /// Queues a message durably, and waits briefly for its delivery. Each id is sent only once.
-    fn notify(&self, message: &Message) -> Result<Delivery, String>;
+    fn notify(&self, message: &RunMessage) -> Result<SubmitResult, String>;
 
     /// Prepares `lifeboat ARGUMENTS` with the same configuration and repository.
     fn lifeboat(&self, arguments: &[String], repository: Option<&str>) -> Invocation;
@@ -56,15 +56,15 @@ pub trait Services: Sync {
     fn secret(&self, source: &SecretSource) -> Result<SecretText, String>;
 
     /// The home directory that `~` expands to in step paths.
-    fn home(&self) -> Home {
-        Home::default()
+    fn home(&self) -> HomeDir {
+        HomeDir::default()
     }
 }
 
 /// Receives the events of a run.
-pub trait Watcher: Sync {
+pub trait RunObserver: Sync {
     /// Called after a record was written, with the new state of the run.
-    fn on_entry(&self, entry: &Entry, state: &RunState);
+    fn on_entry(&self, entry: &RunbookEntry, state: &RunState);
 
     /// Reports a message that is not recorded in the run's journal.
     fn note(&self, text: &str);

@@ -2,20 +2,20 @@
 //!
 //! Checklists have known values filled in, and blanks for the rest. Text from a runbook is escaped.
 
-pub mod paper;
+pub mod checklist;
 
 use std::fmt::Write as _;
 
-use engine::base::duration::spell;
+use engine::base::duration::format_duration;
 use engine::text::escape;
 use serde_json::json;
 
-use crate::runbook::engine::{PlannedStep, Scope};
-use crate::runbook::model::{Action, OnFailure, Phase, Runbook, Step};
+use crate::runbook::engine::{PlannedStep, RunbookScope};
+use crate::runbook::model::{Phase, Runbook, RunbookFailurePolicy, RunbookStep, StepAction};
 use crate::runbook::order::order;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Format {
+pub enum RunbookFormat {
     Tree,
     Markdown,
     Html,
@@ -25,24 +25,29 @@ pub enum Format {
 
 /// A runbook recipient and their contact details, for printing.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Person {
+pub struct ContactLine {
     pub name: String,
     /// Full name, phone number and mail address, or the members of a group.
-    pub how: String,
+    pub details: String,
 }
 
-pub fn show(runbook: &Runbook, planned: &[PlannedStep], people: &[Person], format: Format) -> String {
+pub fn show(
+    runbook: &Runbook,
+    planned: &[PlannedStep],
+    people: &[ContactLine],
+    format: RunbookFormat,
+) -> String {
     match format {
-        Format::Tree => tree(runbook),
-        Format::Markdown => paper::checklist(runbook, planned, people).markdown(),
-        Format::Html => paper::checklist(runbook, planned, people).html(),
-        Format::Mermaid => mermaid(runbook),
+        RunbookFormat::Tree => tree(runbook),
+        RunbookFormat::Markdown => checklist::checklist(runbook, planned, people).markdown(),
+        RunbookFormat::Html => checklist::checklist(runbook, planned, people).html(),
+        RunbookFormat::Mermaid => mermaid(runbook),
     }
 }
 
 fn objectives(runbook: &Runbook) -> Vec<String> {
-    let rto = runbook.rto.map(|rto| format!("recovery within {}", spell(rto)));
-    let rpo = runbook.rpo.map(|rpo| format!("at most {} of data lost", spell(rpo)));
+    let rto = runbook.rto.map(|rto| format!("recovery within {}", format_duration(rto)));
+    let rpo = runbook.rpo.map(|rpo| format!("at most {} of data lost", format_duration(rpo)));
     let owner = runbook.owner.as_ref().map(|owner| format!("owner: {owner}"));
     rto.into_iter().chain(rpo).chain(owner).collect()
 }
@@ -53,18 +58,19 @@ fn tree(runbook: &Runbook) -> String {
         let _ = writeln!(text, "  {}", escape::text(&objective));
     }
     for input in &runbook.inputs {
-        let _ = writeln!(text, "  --input {}=…  {}", input.name, escape::text(&paper::meaning(input)));
+        let _ =
+            writeln!(text, "  --input {}=…  {}", input.name, escape::text(&checklist::describe_input(input)));
     }
     let handlers = runbook.handler_ids();
     let ordered = order(&runbook.steps, &handlers).unwrap_or_else(|_| runbook.steps.iter().collect());
     for phase in Phase::ALL {
-        let steps: Vec<&Step> = ordered.iter().copied().filter(|step| step.phase == phase).collect();
+        let steps: Vec<&RunbookStep> = ordered.iter().copied().filter(|step| step.phase == phase).collect();
         if !steps.is_empty() {
             let _ = writeln!(text, "{}", phase.title());
             branches(&steps, "", &mut text);
         }
     }
-    let only: Vec<&Step> = runbook.steps.iter().filter(|step| handlers.contains(&step.id)).collect();
+    let only: Vec<&RunbookStep> = runbook.steps.iter().filter(|step| handlers.contains(&step.id)).collect();
     if !only.is_empty() {
         let _ = writeln!(text, "Only if needed");
         branches(&only, "", &mut text);
@@ -72,7 +78,7 @@ fn tree(runbook: &Runbook) -> String {
     text
 }
 
-fn branches(steps: &[&Step], indent: &str, text: &mut String) {
+fn branches(steps: &[&RunbookStep], indent: &str, text: &mut String) {
     for (index, step) in steps.iter().enumerate() {
         let is_last = index + 1 == steps.len();
         let (branch, below) = if is_last { ("└─", "  ") } else { ("├─", "│ ") };
@@ -82,13 +88,13 @@ fn branches(steps: &[&Step], indent: &str, text: &mut String) {
             let needs: Vec<&str> = step.needs.iter().map(|need| need.name.as_str()).collect();
             remarks.push(format!("after {}", needs.join(", ")));
         }
-        remarks.extend(step.timeout.map(|time| format!("within {}", spell(time))));
+        remarks.extend(step.timeout.map(|time| format!("within {}", format_duration(time))));
         remarks.extend((step.retry.count > 0).then(|| format!("{} retries", step.retry.count)));
         match &step.on_failure {
-            OnFailure::Halt => {}
-            OnFailure::Continue => remarks.push("may fail".into()),
-            OnFailure::Rollback => remarks.push("undoes all if it fails".into()),
-            OnFailure::Step(handler) => remarks.push(format!("{} if it fails", handler.name)),
+            RunbookFailurePolicy::Halt => {}
+            RunbookFailurePolicy::Continue => remarks.push("may fail".into()),
+            RunbookFailurePolicy::Rollback => remarks.push("undoes all if it fails".into()),
+            RunbookFailurePolicy::Step(handler) => remarks.push(format!("{} if it fails", handler.name)),
         }
         let remarks = if remarks.is_empty() { String::new() } else { format!("  ({})", remarks.join("; ")) };
         let _ = writeln!(
@@ -99,7 +105,7 @@ fn branches(steps: &[&Step], indent: &str, text: &mut String) {
             escape::text(&step.title),
             escape::text(&remarks)
         );
-        let children: Vec<&Step> = step.children().iter().collect();
+        let children: Vec<&RunbookStep> = step.children().iter().collect();
         branches(&children, &format!("{indent}{below} "), text);
     }
 }
@@ -113,7 +119,7 @@ fn mermaid(runbook: &Runbook) -> String {
     let handlers = runbook.handler_ids();
     let ordered = order(&runbook.steps, &handlers).unwrap_or_else(|_| runbook.steps.iter().collect());
     for phase in Phase::ALL {
-        let steps: Vec<&&Step> = ordered.iter().filter(|step| step.phase == phase).collect();
+        let steps: Vec<&&RunbookStep> = ordered.iter().filter(|step| step.phase == phase).collect();
         if steps.is_empty() {
             continue;
         }
@@ -139,11 +145,11 @@ fn mermaid(runbook: &Runbook) -> String {
     text
 }
 
-fn node(step: &Step, label: &dyn Fn(&str) -> String, text: &mut String) {
+fn node(step: &RunbookStep, label: &dyn Fn(&str) -> String, text: &mut String) {
     let title = format!("{}: {}", step.action.kind(), label(&step.title));
     let (open, close) = match &step.action {
-        Action::Approval(_) | Action::Choice(_) => ("{{", "}}"),
-        Action::Manual(_) | Action::Notify(_) => ("([", "])"),
+        StepAction::Approval(_) | StepAction::Choice(_) => ("{{", "}}"),
+        StepAction::Manual(_) | StepAction::Notify(_) => ("([", "])"),
         _ => ("[", "]"),
     };
     if step.children().is_empty() {
@@ -156,11 +162,11 @@ fn node(step: &Step, label: &dyn Fn(&str) -> String, text: &mut String) {
 }
 
 /// The steps of a runbook before any value is known, for printing.
-pub fn on_paper(
+pub fn plan_for_printing(
     runbook: &Runbook,
     runbooks: &std::collections::BTreeMap<String, Runbook>,
 ) -> Vec<PlannedStep> {
     let inputs = runbook.inputs.iter().map(|input| (input.name.clone(), json!(format!("<{}>", input.name))));
-    let scope = Scope { runbook, prefix: String::new(), inputs: inputs.collect(), depth: 0 };
+    let scope = RunbookScope { runbook, prefix: String::new(), inputs: inputs.collect(), depth: 0 };
     crate::runbook::engine::plan_scope(&scope, runbooks)
 }

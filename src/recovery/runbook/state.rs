@@ -6,15 +6,16 @@ use std::time::Duration;
 use engine::base::time::Timestamp;
 use serde_json::{Value, json};
 
-use crate::runbook::model::Action;
+use crate::runbook::model::StepAction;
+use crate::runbook::partial::PartialSuccess;
 use crate::runbook::read;
 use crate::runbook::record::{
-    Answer, Ask, BY_TIME_OUT, Ended, Entry, Header, OperatorAction, Record, RunEnd, Skip, StepEnd,
+    BY_TIME_OUT, FinishedStep, OperatorAction, OperatorAnswer, OperatorQuestion, RunEnd, RunHeader,
+    RunbookEntry, RunbookRecord, SkipReason, StepEnd,
 };
-use crate::runbook::shortfall::Shortfall;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Progress {
+pub enum StepStatus {
     /// The step is running, or was running when the journal ended.
     #[default]
     Running,
@@ -26,24 +27,24 @@ pub enum Progress {
     Ended(StepEnd),
 }
 
-impl Progress {
+impl StepStatus {
     pub fn as_str(self) -> &'static str {
         match self {
-            Progress::Running => "running",
-            Progress::Waiting => "waiting",
-            Progress::Retrying => "retrying",
-            Progress::InDoubt => "in doubt",
-            Progress::Ended(end) => end.as_str(),
+            StepStatus::Running => "running",
+            StepStatus::Waiting => "waiting",
+            StepStatus::Retrying => "retrying",
+            StepStatus::InDoubt => "in doubt",
+            StepStatus::Ended(end) => end.as_str(),
         }
     }
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct StepState {
+pub struct RunStepState {
     pub kind: String,
     pub title: String,
     pub phase: String,
-    pub progress: Progress,
+    pub progress: StepStatus,
     /// Attempts since the run began or was last resumed.
     pub attempts: u32,
     /// When the first attempt began.
@@ -52,41 +53,41 @@ pub struct StepState {
     pub attempt_began: Timestamp,
     pub ended: Option<Timestamp>,
     /// The open question.
-    pub asked: Option<Asked>,
+    pub asked: Option<QuestionState>,
     pub output: Value,
     /// The exit status of a command, or the status code of a response.
     pub status: Option<i64>,
     /// Why the step failed or was skipped.
     pub error: Option<String>,
-    pub skip: Option<Skip>,
+    pub skip: Option<SkipReason>,
     /// The person who decided the step's outcome.
     pub by: Option<String>,
     /// Time spent waiting for people.
-    pub people: Duration,
+    pub answer_wait: Duration,
     /// The id of the latest answer that asked for this step to be repeated.
     pub repeated: Option<String>,
 }
 
 /// A question, open or answered.
 #[derive(Clone, Debug)]
-pub struct Asked {
-    pub ask: Ask,
+pub struct QuestionState {
+    pub ask: OperatorQuestion,
     /// When the question was asked, or asked again after an escalation.
     pub since: Timestamp,
     /// When the question was first asked.
     pub first: Timestamp,
     pub escalated: bool,
-    pub answers: Vec<Answer>,
+    pub answers: Vec<OperatorAnswer>,
 }
 
 #[derive(Clone, Debug, Default)]
 pub struct RunState {
     /// The run's first record.
-    pub header: Header,
+    pub header: RunHeader,
     pub began: Timestamp,
     /// The time of the last event.
     pub latest: Timestamp,
-    pub steps: BTreeMap<String, StepState>,
+    pub steps: BTreeMap<String, RunStepState>,
     /// The paths of the steps, in the order in which they began.
     pub order: Vec<String>,
     /// How, when and why the run ended.
@@ -96,18 +97,18 @@ pub struct RunState {
     /// The step whose failure caused the rollback.
     pub rolling_back: Option<String>,
     /// Answers that have been processed.
-    pub taken: BTreeSet<String>,
+    pub processed_answers: BTreeSet<String>,
     /// Operators' decisions on steps that failed or are in doubt, by step path.
-    pub decisions: BTreeMap<String, Answer>,
+    pub decisions: BTreeMap<String, OperatorAnswer>,
     /// The answer that ends the run, if there is one.
-    pub abort: Option<Answer>,
+    pub abort: Option<OperatorAnswer>,
     /// The person who started or last resumed the run.
     pub operator: String,
     pub host: String,
 }
 
 /// The time from `from` to `to`, or zero if `to` is earlier.
-pub fn between(from: Timestamp, to: Timestamp) -> Duration {
+pub fn duration_between(from: Timestamp, to: Timestamp) -> Duration {
     let nanos = |time: Timestamp| i128::from(time.seconds) * 1_000_000_000 + i128::from(time.nanos);
     let nanos = (nanos(to) - nanos(from)).max(0);
     Duration::from_nanos(u64::try_from(nanos).unwrap_or(u64::MAX))
@@ -115,29 +116,29 @@ pub fn between(from: Timestamp, to: Timestamp) -> Duration {
 
 impl RunState {
     /// Computes the state from `entries`; `None` if the first one is not the beginning of a run.
-    pub fn of(entries: &[Entry]) -> Option<Self> {
+    pub fn of(entries: &[RunbookEntry]) -> Option<Self> {
         let (first, rest) = entries.split_first()?;
-        let Record::Began(header) = &first.record else { return None };
+        let RunbookRecord::Began(header) = &first.record else { return None };
         let mut state = Self::begin(header.as_ref().clone(), first.time);
         rest.iter().for_each(|entry| state.apply(entry));
         Some(state)
     }
 
     pub fn has_failed_steps(&self) -> bool {
-        self.steps.values().any(|step| step.progress == Progress::Ended(StepEnd::Failed))
+        self.steps.values().any(|step| step.progress == StepStatus::Ended(StepEnd::Failed))
     }
 
     /// One sentence for each step that was done only in part.
-    pub fn missing(&self) -> Vec<String> {
+    pub fn incomplete_steps(&self) -> Vec<String> {
         let sentence = |path: &String| {
-            let why = self.steps.get(path)?.shortfall()?.missing()?;
+            let why = self.steps.get(path)?.partial_success()?.incomplete_reason()?;
             Some(format!("step {path} fell short: {why}"))
         };
         self.order.iter().filter_map(sentence).collect()
     }
 
     /// The state of a run that has just begun.
-    pub fn begin(header: Header, time: Timestamp) -> Self {
+    pub fn begin(header: RunHeader, time: Timestamp) -> Self {
         Self {
             operator: header.operator.clone(),
             host: header.host.clone(),
@@ -149,31 +150,32 @@ impl RunState {
     }
 
     /// Updates the state with one more record.
-    pub fn apply(&mut self, entry: &Entry) {
+    pub fn apply(&mut self, entry: &RunbookEntry) {
         let time = entry.time;
         self.latest = self.latest.max(time);
         match &entry.record {
-            Record::Began(_) => {}
-            Record::Resumed { operator, host } => self.resume(operator, host),
-            Record::Intent { step, kind, title, phase, attempt, .. } => {
+            RunbookRecord::Began(_) => {}
+            RunbookRecord::Resumed { operator, host } => self.resume(operator, host),
+            RunbookRecord::Intent { step, kind, title, phase, attempt, .. } => {
                 let order = &mut self.order;
-                let known = self.steps.entry(step.clone()).or_insert_with(|| {
+                let step_state = self.steps.entry(step.clone()).or_insert_with(|| {
                     order.push(step.clone());
-                    StepState::new(kind, title, phase, time)
+                    RunStepState::new(kind, title, phase, time)
                 });
-                (known.progress, known.attempts, known.attempt_began) = (Progress::Running, *attempt, time);
+                (step_state.progress, step_state.attempts, step_state.attempt_began) =
+                    (StepStatus::Running, *attempt, time);
                 // A new attempt asks its question again: an earlier refusal or timeout no longer applies.
-                (known.ended, known.error, known.asked) = (None, None, None);
+                (step_state.ended, step_state.error, step_state.asked) = (None, None, None);
                 self.halted = None;
                 self.decisions.remove(step);
             }
-            Record::Retrying { step, error, .. } => self.change(step, |known| {
-                known.progress = Progress::Retrying;
-                known.error = Some(error.clone());
+            RunbookRecord::Retrying { step, error, .. } => self.update_step(step, |step_state| {
+                step_state.progress = StepStatus::Retrying;
+                step_state.error = Some(error.clone());
             }),
-            Record::Asked { step, ask } => self.change(step, |known| {
-                known.progress = Progress::Waiting;
-                known.asked = Some(Asked {
+            RunbookRecord::Asked { step, ask } => self.update_step(step, |step_state| {
+                step_state.progress = StepStatus::Waiting;
+                step_state.asked = Some(QuestionState {
                     ask: ask.clone(),
                     since: time,
                     first: time,
@@ -181,35 +183,37 @@ impl RunState {
                     answers: Vec::new(),
                 });
             }),
-            Record::Answered { answer } => self.answer(answer),
-            Record::Ignored { answer, .. } => {
-                self.taken.insert(answer.id.clone());
+            RunbookRecord::Answered { answer } => self.answer(answer),
+            RunbookRecord::Ignored { answer, .. } => {
+                self.processed_answers.insert(answer.id.clone());
             }
-            Record::Escalated { step, .. } => self.change(step, |known| {
-                if let Some(asked) = &mut known.asked {
+            RunbookRecord::Escalated { step, .. } => self.update_step(step, |step_state| {
+                if let Some(asked) = &mut step_state.asked {
                     (asked.escalated, asked.since) = (true, time);
                 }
             }),
-            Record::Doubt { step, why } => self.change(step, |known| {
-                known.progress = Progress::InDoubt;
-                known.error = Some(why.clone());
+            RunbookRecord::Doubt { step, why } => self.update_step(step, |step_state| {
+                step_state.progress = StepStatus::InDoubt;
+                step_state.error = Some(why.clone());
             }),
-            Record::Settled { .. } | Record::PassedOver { .. } => {}
-            Record::Ended(Ended { step, end, output, status, error, by, skip }) => {
-                self.change(step, |known| {
-                    if let Some(asked) = &known.asked {
-                        known.people = between(asked.first, time);
+            RunbookRecord::Settled { .. } | RunbookRecord::PassedOver { .. } => {}
+            RunbookRecord::Ended(FinishedStep { step, end, output, status, error, by, skip }) => self
+                .update_step(step, |step_state| {
+                    if let Some(asked) = &step_state.asked {
+                        step_state.answer_wait = duration_between(asked.first, time);
                     }
-                    (known.progress, known.ended) = (Progress::Ended(*end), Some(time));
-                    (known.output, known.status) = (output.clone(), *status);
-                    (known.error, known.by) = (error.clone(), by.clone());
-                    let older = error.as_deref().filter(|_| *end == StepEnd::Skipped).map(Skip::of_older);
-                    known.skip = skip.or(older);
-                })
-            }
-            Record::Halted { step, why } => self.halted = Some((step.clone(), why.clone())),
-            Record::RollingBack { step } => self.rolling_back = Some(step.clone()),
-            Record::Finished { end, why, .. } => {
+                    (step_state.progress, step_state.ended) = (StepStatus::Ended(*end), Some(time));
+                    (step_state.output, step_state.status) = (output.clone(), *status);
+                    (step_state.error, step_state.by) = (error.clone(), by.clone());
+                    let older = error
+                        .as_deref()
+                        .filter(|_| *end == StepEnd::Skipped)
+                        .map(SkipReason::from_legacy_error);
+                    step_state.skip = skip.or(older);
+                }),
+            RunbookRecord::Halted { step, why } => self.halted = Some((step.clone(), why.clone())),
+            RunbookRecord::RollingBack { step } => self.rolling_back = Some(step.clone()),
+            RunbookRecord::Finished { end, why, .. } => {
                 self.end = Some((*end, time, why.clone()));
                 self.halted = None;
             }
@@ -220,24 +224,24 @@ impl RunState {
     fn resume(&mut self, operator: &str, host: &str) {
         (self.operator, self.host) = (operator.to_owned(), host.to_owned());
         for step in self.steps.values_mut() {
-            if step.progress == Progress::Running {
-                step.progress = Progress::InDoubt;
+            if step.progress == StepStatus::Running {
+                step.progress = StepStatus::InDoubt;
             }
         }
     }
 
-    fn change(&mut self, step: &str, change: impl FnOnce(&mut StepState)) {
+    fn update_step(&mut self, step: &str, change: impl FnOnce(&mut RunStepState)) {
         let order = &mut self.order;
-        let known = self.steps.entry(step.to_owned()).or_insert_with(|| {
+        let step_state = self.steps.entry(step.to_owned()).or_insert_with(|| {
             order.push(step.to_owned());
-            let (kind, phase) = declared(&self.header, step).unwrap_or_default();
-            StepState::new(kind, step, phase, self.latest)
+            let (kind, phase) = declared_kind_and_phase(&self.header, step).unwrap_or_default();
+            RunStepState::new(kind, step, phase, self.latest)
         });
-        change(known);
+        change(step_state);
     }
 
-    fn answer(&mut self, answer: &Answer) {
-        self.taken.insert(answer.id.clone());
+    fn answer(&mut self, answer: &OperatorAnswer) {
+        self.processed_answers.insert(answer.id.clone());
         match answer.deed {
             OperatorAction::Abort => self.abort = Some(answer.clone()),
             OperatorAction::Done | OperatorAction::Repeat => {
@@ -259,23 +263,23 @@ impl RunState {
     /// How the step at `path` ended; `None` if it has not ended.
     pub fn ended(&self, path: &str) -> Option<StepEnd> {
         match self.steps.get(path)?.progress {
-            Progress::Ended(end) => Some(end),
+            StepStatus::Ended(end) => Some(end),
             _ => None,
         }
     }
 
     /// Steps that wait for an answer or a decision.
-    pub fn waiting(&self) -> impl Iterator<Item = (&str, &StepState)> {
-        let open = |step: &StepState| matches!(step.progress, Progress::Waiting | Progress::InDoubt);
+    pub fn waiting(&self) -> impl Iterator<Item = (&str, &RunStepState)> {
+        let open = |step: &RunStepState| matches!(step.progress, StepStatus::Waiting | StepStatus::InDoubt);
         self.steps.iter().filter(move |(_, step)| open(step)).map(|(path, step)| (path.as_str(), step))
     }
 
     /// The values of finished steps that later steps at `prefix` (empty, or ending in `/`) can use.
-    pub fn visible(&self, prefix: &str) -> Value {
+    pub fn step_values(&self, prefix: &str) -> Value {
         let mut steps = serde_json::Map::new();
         for (path, step) in &self.steps {
             let Some(id) = path.strip_prefix(prefix).filter(|id| !id.contains('/')) else { continue };
-            let end = if let Progress::Ended(end) = step.progress { Some(end) } else { None };
+            let end = if let StepStatus::Ended(end) = step.progress { Some(end) } else { None };
             let seen = json!({
                 "output": step.output,
                 "state": step.progress.as_str(),
@@ -291,7 +295,7 @@ impl RunState {
         Value::Object(steps)
     }
 
-    pub fn word(&self) -> &'static str {
+    pub fn status_label(&self) -> &'static str {
         match (&self.end, &self.halted) {
             (Some((end, _, _)), _) => end.as_str(),
             (None, Some(_)) => "halted",
@@ -302,23 +306,23 @@ impl RunState {
 }
 
 /// The kind and phase of the step at `path`. The journal records them only for steps that start.
-fn declared(header: &Header, path: &str) -> Option<(&'static str, &'static str)> {
+fn declared_kind_and_phase(header: &RunHeader, path: &str) -> Option<(&'static str, &'static str)> {
     let (mut name, mut found) = (header.runbook.clone(), None);
     for part in path.split('/') {
         let (runbook, _) = read::read(&name, header.texts.get(&name)?);
         let step = runbook.step(part.split('@').next()?)?;
         found = Some((step.action.kind(), step.phase.as_str()));
-        if let Action::Nested(nested) = &step.action {
+        if let StepAction::Nested(nested) = &step.action {
             name.clone_from(&nested.name);
         }
     }
     found
 }
 
-impl StepState {
+impl RunStepState {
     /// Whether the step was skipped because a dependency failed.
     pub fn is_blocked(&self) -> bool {
-        self.progress == Progress::Ended(StepEnd::Skipped) && self.skip == Some(Skip::Blocked)
+        self.progress == StepStatus::Ended(StepEnd::Skipped) && self.skip == Some(SkipReason::Blocked)
     }
 
     /// Whether the step continued because nobody answered. A person who answers under the name "time-out" does not
@@ -329,9 +333,9 @@ impl StepState {
     }
 
     /// Why the step was not a full success, if it counts as done.
-    pub fn shortfall(&self) -> Option<Shortfall> {
-        let is_done = self.progress == Progress::Ended(StepEnd::Done);
-        Shortfall::of(&self.kind, self.status.filter(|_| is_done), &self.output)
+    pub fn partial_success(&self) -> Option<PartialSuccess> {
+        let is_done = self.progress == StepStatus::Ended(StepEnd::Done);
+        PartialSuccess::of(&self.kind, self.status.filter(|_| is_done), &self.output)
     }
 
     fn new(kind: &str, title: &str, phase: &str, time: Timestamp) -> Self {

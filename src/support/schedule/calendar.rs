@@ -5,7 +5,7 @@ use std::time::Duration;
 use chrono::NaiveDate;
 use engine::text::zone::Zone;
 
-use crate::schedule::cron::{self, Expression, WEEK};
+use crate::schedule::cron::{self, CronExpression, WEEK};
 
 /// A human-readable description of the schedule syntax.
 pub const EXPECTED: &str = "\"hourly\", or days and times such as \"daily 02:17\", \"daily 06:00,18:00\", \
@@ -16,19 +16,19 @@ pub const FORGET_WEEKLY: &str = "sun 04:20";
 
 /// The times at which a scheduled run starts.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Calendar {
+pub struct CalendarSchedule {
     /// Values of `OnCalendar=`.
     pub systemd: Vec<String>,
     /// The five time fields of each crontab line.
     pub cron: Vec<String>,
     /// Runs are at most this far apart.
     gap_hours: u64,
-    days: Expression,
+    days: CronExpression,
     /// Hour and minute of each run on these days, in ascending order.
     times: Vec<(u32, u32)>,
 }
 
-impl Calendar {
+impl CalendarSchedule {
     pub fn parse(text: &str) -> Result<Self, String> {
         let text = text.trim().to_lowercase();
         if text == "hourly" {
@@ -53,7 +53,7 @@ impl Calendar {
         let mut calendar = Self { systemd: Vec::new(), cron: Vec::new(), times: Vec::new(), ..of_days };
         for time in times.split(',') {
             let (hour, minute) =
-                clock(time.trim()).ok_or_else(|| format!("`{time}` is not a time of day"))?;
+                parse_clock_time(time.trim()).ok_or_else(|| format!("`{time}` is not a time of day"))?;
             calendar.systemd.push(format!("{date} {hour:02}:{minute:02}"));
             calendar.cron.push(format!("{minute} {hour} {cron_days}"));
             calendar.times.push((hour, minute));
@@ -64,7 +64,7 @@ impl Calendar {
 
     fn of_cron(text: &str) -> Result<Self, String> {
         let line = cron::normalise(text)?;
-        let days = Expression::parse(&line)?;
+        let days = CronExpression::parse(&line)?;
         let gap_days = days.gap_days().ok_or("that day never comes")?;
         let gap_hours = if gap_days == 1 && days.hours.len() == 24 { 1 } else { gap_days * 24 };
         let times =
@@ -74,18 +74,18 @@ impl Calendar {
 
     /// The runs after `seconds` since 1970, in ascending order, with times of day in `zone`.
     pub fn runs_after(&self, seconds: i64, zone: Zone) -> impl Iterator<Item = i64> {
-        let days = zone.clock(seconds).into_iter().flat_map(|clock| clock.date().iter_days());
+        let days = zone.to_local(seconds).into_iter().flat_map(|clock| clock.date().iter_days());
         let of_day = move |day: NaiveDate| {
             self.times
                 .iter()
-                .filter_map(move |(hour, minute)| zone.seconds(day.and_hms_opt(*hour, *minute, 0)?))
+                .filter_map(move |(hour, minute)| zone.to_seconds(day.and_hms_opt(*hour, *minute, 0)?))
         };
         days.filter(|day| self.days.runs_on(*day)).flat_map(of_day).filter(move |run| *run > seconds)
     }
 
     /// The schedule of `forget` for a job with this backup schedule: weekly, unless there are several backups a day.
     /// One run forgets only a limited number of snapshots, so a week of those would pile up.
-    pub fn forgetting(&self) -> &'static str {
+    pub fn forget_schedule(&self) -> &'static str {
         if self.times.len() > 1 { FORGET_DAILY } else { FORGET_WEEKLY }
     }
 
@@ -95,7 +95,7 @@ impl Calendar {
     }
 }
 
-fn clock(time: &str) -> Option<(u32, u32)> {
+fn parse_clock_time(time: &str) -> Option<(u32, u32)> {
     let (hour, minute) = time.split_once(':')?;
     let (hour, minute) = (hour.parse().ok()?, minute.parse().ok()?);
     (hour < 24 && minute < 60).then_some((hour, minute))
@@ -103,7 +103,7 @@ fn clock(time: &str) -> Option<(u32, u32)> {
 
 /// The least frequent schedule whose runs are never more than `interval` apart, with some hours to spare for
 /// jitter and for the run itself. It runs at `minute` past an hour of the morning.
-pub fn within(interval: Duration, hour: u8, minute: u8) -> String {
+pub fn schedule_within(interval: Duration, hour: u8, minute: u8) -> String {
     let days = match interval.as_secs() / 86_400 {
         0 => return "hourly".into(),
         1 => return format!("daily {hour:02}:{minute:02},{:02}:{minute:02}", (hour + 12) % 24),
@@ -132,21 +132,21 @@ mod tests {
             ("monthly 04:30", "*-*-01 04:30", "30 4 1 * *"),
             ("daily 06:00, 18:05", "*-*-* 06:00|*-*-* 18:05", "0 6 * * *|5 18 * * *"),
         ] {
-            let calendar = Calendar::parse(text).unwrap();
+            let calendar = CalendarSchedule::parse(text).unwrap();
             assert_eq!((calendar.systemd.join("|"), calendar.cron.join("|")), (systemd.into(), cron.into()));
         }
         for (text, hours) in
             [("7 * * * *", 3), ("0 2 * * 1-5", 74), ("0 0 31 * *", 61 * 24 + 2), ("monthly 1:00", 746)]
         {
-            assert_eq!(Calendar::parse(text).unwrap().overdue_hours(), hours, "{text}");
+            assert_eq!(CalendarSchedule::parse(text).unwrap().overdue_hours(), hours, "{text}");
         }
         for text in
             ["@reboot", "* * * *", "60 * * * *", "0 0 30 2 *", "*/0 * * * *", "5/2 * * * *", "0 5-1 * * *"]
         {
-            assert!(Calendar::parse(text).is_err(), "{text}");
+            assert!(CalendarSchedule::parse(text).is_err(), "{text}");
         }
         for text in ["", "daily", "daily 24:00", "daily 2", "someday 02:00", "mon,,tue 02:00", "02:17"] {
-            assert!(Calendar::parse(text).is_err(), "{text}");
+            assert!(CalendarSchedule::parse(text).is_err(), "{text}");
         }
     }
 
@@ -160,7 +160,7 @@ mod tests {
             ("sun,thu 02:30", ["03-29 03:30 CEST", "04-02 02:30 CEST", "04-05 02:30 CEST"]),
             ("monthly 04:30", ["04-01 04:30 CEST", "05-01 04:30 CEST", "06-01 04:30 CEST"]),
         ] {
-            let calendar = Calendar::parse(text).unwrap();
+            let calendar = CalendarSchedule::parse(text).unwrap();
             let runs: Vec<String> =
                 calendar.runs_after(friday, zone).take(3).map(|run| zone.show(run)).collect();
             assert_eq!(runs, wanted.map(|run| format!("2026-{run}")), "{text}");
@@ -172,7 +172,7 @@ mod tests {
         for (days, gap) in
             [(1, 0.5), (2, 1.0), (5, 4.0), (7, 4.0), (8, 7.0), (31, 7.0), (32, 31.0), (90, 31.0)]
         {
-            let text = within(Duration::from_secs(days * 86_400), 5, 10);
+            let text = schedule_within(Duration::from_secs(days * 86_400), 5, 10);
             let longest = match text.split(' ').next().unwrap() {
                 "daily" if text.contains(',') => 0.5,
                 "daily" => 1.0,
@@ -180,7 +180,10 @@ mod tests {
                 "sun" => 7.0,
                 _ => 31.0,
             };
-            assert!(longest == gap && gap < days as f64 && Calendar::parse(&text).is_ok(), "{days}: {text}");
+            assert!(
+                longest == gap && gap < days as f64 && CalendarSchedule::parse(&text).is_ok(),
+                "{days}: {text}"
+            );
         }
     }
 }

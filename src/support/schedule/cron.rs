@@ -9,7 +9,7 @@ const MONTHS: [&str; 12] =
     ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Expression {
+pub struct CronExpression {
     pub minutes: BTreeSet<u32>,
     pub hours: BTreeSet<u32>,
     days: BTreeSet<u32>,
@@ -17,7 +17,7 @@ pub struct Expression {
     /// Sunday is 0.
     weekdays: BTreeSet<u32>,
     /// If neither the day of the month nor the weekday begins with `*`, a match of one of them is enough.
-    takes_either: bool,
+    matches_either_day: bool,
 }
 
 /// The five fields of `text`, which is in lower case, with names replaced by numbers, because not every cron accepts
@@ -46,7 +46,7 @@ fn fields(text: &str) -> Result<[&str; 5], String> {
     Vec::from_iter(text.split_whitespace()).try_into().map_err(|_| "a cron expression has five fields".into())
 }
 
-impl Expression {
+impl CronExpression {
     /// Reads what [`normalise`] returns.
     pub fn parse(text: &str) -> Result<Self, String> {
         let [minute, hour, day, month, weekday] = fields(text)?;
@@ -56,7 +56,7 @@ impl Expression {
             days: values(day, "day", 1, 31)?,
             months: values(month, "month", 1, 12)?,
             weekdays: values(weekday, "weekday", 0, 7)?.into_iter().map(|day| day % 7).collect(),
-            takes_either: !day.starts_with('*') && !weekday.starts_with('*'),
+            matches_either_day: !day.starts_with('*') && !weekday.starts_with('*'),
         })
     }
 
@@ -64,7 +64,7 @@ impl Expression {
         let by_day = self.days.contains(&date.day());
         let by_weekday = self.weekdays.contains(&date.weekday().num_days_from_sunday());
         self.months.contains(&date.month())
-            && if self.takes_either { by_day || by_weekday } else { by_day && by_weekday }
+            && if self.matches_either_day { by_day || by_weekday } else { by_day && by_weekday }
     }
 
     /// The most days from one day with a run to the next; `None` if it hardly ever runs.
@@ -87,7 +87,7 @@ impl Expression {
         let time = format!("{}:{}", list(&self.hours, 24), list(&self.minutes, 60));
         let dated = format!("*-{months}-{days} {time}");
         match self.weekdays.len() {
-            _ if self.takes_either => vec![dated, format!("{weekdays} *-{months}-* {time}")],
+            _ if self.matches_either_day => vec![dated, format!("{weekdays} *-{months}-* {time}")],
             7 => vec![dated],
             _ => vec![format!("{weekdays} {dated}")],
         }

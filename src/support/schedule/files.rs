@@ -6,11 +6,11 @@ use std::path::{Path, PathBuf};
 
 use engine::text::escape;
 
-use crate::schedule::calendar::Calendar;
+use crate::schedule::calendar::CalendarSchedule;
 use crate::schedule::quote::{self, unit_argument, unit_word};
 
 /// The first line of every generated file, which identifies the file as ours.
-pub const MARK: &str = "# Written by `lifeboat schedule install`";
+pub const GENERATED_HEADER: &str = "# Written by `lifeboat schedule install`";
 
 /// The task that reports missed objectives.
 pub const WATCH: &str = "watch";
@@ -20,7 +20,7 @@ const KEEP_SERVERS: &str = "# A server that a hook has started must outlive the 
 const RESUME: &str = "# Resumes the project even if every process of the backup was killed.\n\
     ExecStopPost=-/bin/sh -c 'test ! -e \"$$1\" || sh \"$$1\" orphaned' sh";
 /// The capabilities needed to write in other users' directories, and to give those users access to new files.
-const GUEST: &str = " CAP_CHOWN CAP_FSETID CAP_DAC_OVERRIDE";
+const FOREIGN_DIR_CAPABILITIES: &str = " CAP_CHOWN CAP_FSETID CAP_DAC_OVERRIDE";
 const SERVICE: &str = include_str!("lifeboat.service");
 const TIMER: &str = include_str!("lifeboat.timer");
 const CRON: &str = include_str!("lifeboat.cron");
@@ -29,7 +29,7 @@ const SYSTEM: &str = include_str!("system.conf");
 
 #[derive(Debug, thiserror::Error)]
 #[error("systemd and cron cannot be given the path {}: it is not printable text", escape::path(.0))]
-pub struct UnfitPath(PathBuf);
+pub struct UnprintablePath(PathBuf);
 
 /// The program that starts the runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,7 +40,7 @@ pub enum Scheduler {
 
 /// The permissions of a run on the machine.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Rights {
+pub enum TaskPrivileges {
     /// Read every file, and write only below these directories.
     Files(Vec<PathBuf>),
     /// Nearly all permissions of root.
@@ -48,15 +48,15 @@ pub enum Rights {
 }
 
 #[derive(Clone, Debug)]
-pub struct Task {
+pub struct ScheduledTask {
     /// Such as `backup-home`. Only letters, digits, `-` and `_`, so it is safe in any file name.
     pub name: String,
     /// The arguments of `lifeboat`.
-    pub words: Vec<String>,
+    pub arguments: Vec<String>,
     pub repository: String,
     pub when: String,
-    pub calendar: Calendar,
-    pub rights: Rights,
+    pub calendar: CalendarSchedule,
+    pub privileges: TaskPrivileges,
     /// The script that resumes what the task has paused, if it pauses anything.
     pub resume: Option<PathBuf>,
 }
@@ -72,15 +72,15 @@ pub struct Installation {
     pub state_dir: PathBuf,
     pub cache_dir: PathBuf,
     /// Whether the run writes to a directory owned by another user.
-    pub is_guest: bool,
+    pub writes_foreign_dirs: bool,
     /// Whether tasks run as root and use the system-wide directories.
     pub is_root: bool,
 }
 
-impl Task {
+impl ScheduledTask {
     /// The job that this task backs up; `None` if the task is not a backup.
     pub fn job(&self) -> Option<&String> {
-        self.words.get(1).filter(|_| self.words[0] == "backup")
+        self.arguments.get(1).filter(|_| self.arguments[0] == "backup")
     }
 
     /// The name and contents of each file that `scheduler` needs for this task.
@@ -88,15 +88,17 @@ impl Task {
         &self,
         scheduler: Scheduler,
         installation: &Installation,
-    ) -> Result<Vec<(String, String)>, UnfitPath> {
-        let writable = match &self.rights {
-            Rights::Files(paths) if scheduler == Scheduler::Systemd && installation.is_root => &paths[..],
+    ) -> Result<Vec<(String, String)>, UnprintablePath> {
+        let writable = match &self.privileges {
+            TaskPrivileges::Files(paths) if scheduler == Scheduler::Systemd && installation.is_root => {
+                &paths[..]
+            }
             _ => &[],
         };
         let values = installation.variables.iter().map(|(_, value)| value);
         let mut paths = values.chain(writable).chain([&installation.program]);
-        if let Some(path) = paths.find(|path| !quote::can_hold(path)) {
-            return Err(UnfitPath(path.clone()));
+        if let Some(path) = paths.find(|path| !quote::is_representable(path)) {
+            return Err(UnprintablePath(path.clone()));
         }
         let name = &self.name;
         Ok(match scheduler {
@@ -113,7 +115,7 @@ impl Task {
 
     /// Fills in each `{name}` of `template`. It takes one pass, so braces in a value stay as they are.
     fn fill(&self, template: &str, values: &[(&str, &str)]) -> String {
-        let (what, when) = (quote::description(&self.words.join(" ")), quote::description(&self.when));
+        let (what, when) = (quote::description(&self.arguments.join(" ")), quote::description(&self.when));
         let own = [("what", what.as_str()), ("when", when.as_str()), ("name", self.name.as_str())];
         let mut parts = template.split('{');
         let mut text = parts.next().unwrap_or_default().to_owned();
@@ -127,29 +129,34 @@ impl Task {
     fn service(&self, installation: &Installation) -> String {
         let variable = |(name, value): &(&str, PathBuf)| unit_word(&format!("{name}={}", value.display()));
         let variables: Vec<String> = installation.variables.iter().map(variable).collect();
-        let rights = match &self.rights {
+        let privileges = match &self.privileges {
             _ if !installation.is_root => String::new(),
-            Rights::System => SYSTEM.to_owned(),
-            Rights::Files(writable) => {
+            TaskPrivileges::System => SYSTEM.to_owned(),
+            TaskPrivileges::Files(writable) => {
                 // `-` makes a path optional, so the run still starts and can report a missing disk.
                 let paths = writable.iter().map(|path| unit_word(&format!("-{}", path.display())));
                 let paths = paths.collect::<Vec<_>>().join(" ");
                 let own = [&installation.state_dir, &installation.cache_dir];
                 let own = own.map(|path| unit_argument(&path.to_string_lossy())).join(" ");
-                let (more, no_setgid) = if installation.is_guest { (GUEST, "false") } else { ("", "true") };
+                let (more, no_setgid) = if installation.writes_foreign_dirs {
+                    (FOREIGN_DIR_CAPABILITIES, "false")
+                } else {
+                    ("", "true")
+                };
                 self.fill(
                     FILES,
                     &[("override", more), ("no_setgid", no_setgid), ("own", &own), ("writable", &paths)],
                 )
             }
         };
-        let servers = if self.rights == Rights::System && self.job().is_some() { KEEP_SERVERS } else { "" };
+        let servers =
+            if self.privileges == TaskPrivileges::System && self.job().is_some() { KEEP_SERVERS } else { "" };
         let (program, variables) = (executable(&installation.program), lines("Environment=", &variables));
         let resume = |script: &PathBuf| format!("{RESUME} {}\n", unit_argument(&script.to_string_lossy()));
         let resume = self.resume.as_ref().map(resume).unwrap_or_default();
-        let rights = format!("{}\n{servers}{resume}{rights}", lines("", &installation.credentials));
+        let privileges = format!("{}\n{servers}{resume}{privileges}", lines("", &installation.credentials));
         let text =
-            self.fill(SERVICE, &[("program", &program), ("variables", &variables), ("rights", &rights)]);
+            self.fill(SERVICE, &[("program", &program), ("variables", &variables), ("rights", &privileges)]);
         format!("{}\n", text.trim_end())
     }
 
@@ -189,11 +196,11 @@ pub fn configuration_of(text: &str) -> Option<PathBuf> {
     let value = |start: &str| text.lines().find_map(|line| line.strip_prefix(start));
     let quoted = |start: &str| value(start)?.strip_suffix('"');
     let of_cron = || quoted("LIFEBOAT_CONFIG=\"").or_else(|| value("LIFEBOAT_CONFIG=")).map(str::to_owned);
-    quoted("Environment=\"LIFEBOAT_CONFIG=").map(quote::of_unit_word).or_else(of_cron).map(PathBuf::from)
+    quoted("Environment=\"LIFEBOAT_CONFIG=").map(quote::unquote_unit_word).or_else(of_cron).map(PathBuf::from)
 }
 
 /// Whether a generated service may write into directories of other users.
-pub fn is_guest(text: &str) -> bool {
+pub fn writes_foreign_dirs(text: &str) -> bool {
     text.lines().any(|line| line.starts_with("CapabilityBoundingSet=") && line.ends_with(" CAP_DAC_OVERRIDE"))
 }
 
@@ -203,9 +210,9 @@ pub fn program_of(text: &str) -> Option<PathBuf> {
     let (command, _) = lines.find_map(|line| line.rsplit_once(" schedule run "))?;
     if let Some(command) = command.strip_suffix('"') {
         let word = command.strip_prefix("ExecStart=\"").or_else(|| Some(command.split_once(" sh \"")?.1))?;
-        return Some(quote::of_unit_word(&word.replace("$$", "$")).into());
+        return Some(quote::unquote_unit_word(&word.replace("$$", "$")).into());
     }
-    Some(quote::of_cron_word(command.split_once("ionice -c 3 ")?.1).into())
+    Some(quote::unquote_cron_word(command.split_once("ionice -c 3 ")?.1).into())
 }
 
 /// The program part of a systemd command. Uses `sh` if the path has characters that systemd refuses.

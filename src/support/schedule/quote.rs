@@ -1,13 +1,13 @@
 //! Quotes names and paths for systemd units and cron files, and reads them back.
 //!
 //! Both formats are made of lines, and neither allows control characters everywhere that a path can appear. Callers
-//! refuse such paths first, with [`can_hold`].
+//! refuse such paths first, with [`is_representable`].
 
 use std::path::Path;
 
 use engine::text::escape;
 
-pub fn can_hold(path: &Path) -> bool {
+pub fn is_representable(path: &Path) -> bool {
     path.to_str().is_some_and(|text| !text.contains(char::is_control))
 }
 
@@ -27,7 +27,7 @@ pub fn unit_argument(word: &str) -> String {
 }
 
 /// Undoes [`unit_word`], given the text between the quotes.
-pub fn of_unit_word(inside: &str) -> String {
+pub fn unquote_unit_word(inside: &str) -> String {
     let mut chars = inside.chars();
     std::iter::from_fn(|| {
         chars.next().and_then(|c| if matches!(c, '\\' | '%') { chars.next() } else { Some(c) })
@@ -51,7 +51,7 @@ pub fn cron_word(word: &str) -> String {
 }
 
 /// Undoes [`cron_word`].
-pub fn of_cron_word(quoted: &str) -> String {
+pub fn unquote_cron_word(quoted: &str) -> String {
     let (mut word, mut is_inside) = (String::new(), false);
     let quoted = quoted.replace("\\%", "%");
     let mut chars = quoted.chars();

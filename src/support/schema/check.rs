@@ -6,54 +6,60 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use engine::base::{duration, saved, size};
+use engine::base::{duration, size, text_decode};
 use serde::de::DeserializeOwned;
 use toml::Spanned;
 use toml::de::{DeString, DeTable, DeValue};
 
-use crate::schema::mistake::{MISTAKES_MAX, Mistake, UNCLOSED, in_order};
+use crate::schema::diagnostic::{DIAGNOSTICS_MAX, Diagnostic, UNCLOSED, locate_and_sort};
 use crate::schema::values::{integer, items, number};
-use crate::schema::{Field, Kind, doubts, either};
+use crate::schema::{SchemaField, ValueKind, join_alternatives, lints};
 
-pub type Key<'i> = Spanned<DeString<'i>>;
-pub type Value<'i> = Spanned<DeValue<'i>>;
+pub type TomlKey<'i> = Spanned<DeString<'i>>;
+pub type TomlValue<'i> = Spanned<DeValue<'i>>;
 
 /// Parses as much of the file as possible, and finds the errors and warnings that the schema alone can.
-pub fn parse<'s>(source: &'s str, fields: &[Field]) -> (Spanned<DeTable<'s>>, Vec<Mistake>) {
+pub fn parse<'s>(source: &'s str, fields: &[SchemaField]) -> (Spanned<DeTable<'s>>, Vec<Diagnostic>) {
     let (document, errors) = DeTable::parse_recoverable(source);
-    if let Some(mistake) = unclosed(&errors) {
-        return (document, vec![mistake]);
+    if let Some(diagnostic) = unclosed(&errors) {
+        return (document, vec![diagnostic]);
     }
-    let mistakes =
-        errors.iter().take(MISTAKES_MAX + 1).map(|error| explain(of_parser(error), source)).collect();
-    let mut walk = Walk { file: document.get_ref(), mistakes, warnings: Vec::new() };
-    walk.table(document.get_ref(), fields, "the file", 0..0);
-    let mistakes = [walk.mistakes, walk.warnings].concat();
-    (document, mistakes)
+    let diagnostics = errors
+        .iter()
+        .take(DIAGNOSTICS_MAX + 1)
+        .map(|error| explain(from_parse_error(error), source))
+        .collect();
+    let mut checker = SchemaChecker { file: document.get_ref(), errors: diagnostics, warnings: Vec::new() };
+    checker.table(document.get_ref(), fields, "the file", 0..0);
+    let diagnostics = [checker.errors, checker.warnings].concat();
+    (document, diagnostics)
 }
 
 /// Deserialises the file if it has no errors; otherwise returns them all in line order.
-pub fn finish<T: DeserializeOwned>(source: &str, mut mistakes: Vec<Mistake>) -> Result<T, Vec<Mistake>> {
-    mistakes.retain(|mistake| !mistake.is_warning);
-    if mistakes.is_empty() {
+pub fn finish<T: DeserializeOwned>(
+    source: &str,
+    mut diagnostics: Vec<Diagnostic>,
+) -> Result<T, Vec<Diagnostic>> {
+    diagnostics.retain(|diagnostic| !diagnostic.is_warning);
+    if diagnostics.is_empty() {
         match toml::from_str(source) {
             Ok(values) => return Ok(values),
-            Err(error) => mistakes.push(of_parser(&error)),
+            Err(error) => diagnostics.push(from_parse_error(&error)),
         }
     }
-    Err(in_order(source, only_first(mistakes)))
+    Err(locate_and_sort(source, dedup_by_position(diagnostics)))
 }
 
 /// Keeps one error per position, because the schema check also fails wherever the parser did.
-fn only_first(mut mistakes: Vec<Mistake>) -> Vec<Mistake> {
+fn dedup_by_position(mut diagnostics: Vec<Diagnostic>) -> Vec<Diagnostic> {
     let mut seen = BTreeSet::new();
-    mistakes.retain(|mistake| seen.insert(mistake.span.start));
-    mistakes
+    diagnostics.retain(|diagnostic| seen.insert(diagnostic.span.start));
+    diagnostics
 }
 
 /// Finds an unclosed bracket, which makes the parser's later errors meaningless.
-fn unclosed(errors: &[toml::de::Error]) -> Option<Mistake> {
-    let mut unclosed = of_parser(
+fn unclosed(errors: &[toml::de::Error]) -> Option<Diagnostic> {
+    let mut unclosed = from_parse_error(
         errors
             .iter()
             .find(|error| UNCLOSED.iter().any(|beginning| error.message().starts_with(beginning)))?,
@@ -67,56 +73,56 @@ fn unclosed(errors: &[toml::de::Error]) -> Option<Mistake> {
     Some(unclosed)
 }
 
-fn of_parser(error: &toml::de::Error) -> Mistake {
-    Mistake::at(error.span().unwrap_or(0..0), error.message().lines().next().unwrap_or("not TOML"))
+fn from_parse_error(error: &toml::de::Error) -> Diagnostic {
+    Diagnostic::at(error.span().unwrap_or(0..0), error.message().lines().next().unwrap_or("not TOML"))
 }
 
 /// Explains an error caused by a typographic quote or an invisible space from a word processor, since these look
 /// correct on screen.
-fn explain(mistake: Mistake, source: &str) -> Mistake {
-    let why = match source.get(mistake.span.start..).and_then(|rest| rest.chars().next()) {
+fn explain(diagnostic: Diagnostic, source: &str) -> Diagnostic {
+    let why = match source.get(diagnostic.span.start..).and_then(|rest| rest.chars().next()) {
         Some('“' | '”' | '„' | '‘' | '’') => "this is a typographic quote; write \" or '",
-        Some(c) if !c.is_ascii() && saved::is_blank(c) => {
+        Some(c) if !c.is_ascii() && text_decode::is_blank(c) => {
             "this is a non-breaking or invisible space; write a plain one"
         }
-        _ => return mistake,
+        _ => return diagnostic,
     };
-    Mistake::at(mistake.span, why)
+    Diagnostic::at(diagnostic.span, why)
 }
 
 /// The named tables of one kind, such as all `[job.NAME]` tables.
-pub fn named<'t, 'i>(file: &'t DeTable<'i>, sort: &str) -> Vec<(&'t Key<'i>, &'t DeTable<'i>)> {
+pub fn named_tables<'t, 'i>(file: &'t DeTable<'i>, sort: &str) -> Vec<(&'t TomlKey<'i>, &'t DeTable<'i>)> {
     let all = file.get(sort).and_then(|value| value.get_ref().as_table());
     let items = all.into_iter().flat_map(|all| all.iter());
     items.filter_map(|(key, value)| Some((key, value.get_ref().as_table()?))).collect()
 }
 
 /// The tables in `value` (one table or a list), each with its position.
-pub fn listed<'t, 'i>(value: Option<&'t Value<'i>>) -> Vec<(&'t DeTable<'i>, Range<usize>)> {
+pub fn listed_tables<'t, 'i>(value: Option<&'t TomlValue<'i>>) -> Vec<(&'t DeTable<'i>, Range<usize>)> {
     let items = value.map(items).unwrap_or_default();
     items.iter().filter_map(|item| Some((item.get_ref().as_table()?, item.span()))).collect()
 }
 
 /// The strings in `value` (one string or a list), each with its position.
-pub fn texts<'t, 'i>(value: Option<&'t Value<'i>>) -> Vec<(&'t str, Range<usize>)> {
+pub fn spanned_strings<'t, 'i>(value: Option<&'t TomlValue<'i>>) -> Vec<(&'t str, Range<usize>)> {
     let items = value.map(items).unwrap_or_default();
     items.iter().filter_map(|item| Some((item.get_ref().as_str()?, item.span()))).collect()
 }
 
-struct Walk<'a, 'i> {
+struct SchemaChecker<'a, 'i> {
     file: &'a DeTable<'i>,
-    mistakes: Vec<Mistake>,
-    warnings: Vec<Mistake>,
+    errors: Vec<Diagnostic>,
+    warnings: Vec<Diagnostic>,
 }
 
-impl Walk<'_, '_> {
+impl SchemaChecker<'_, '_> {
     /// True if no further error would be shown.
     fn is_full(&self) -> bool {
-        self.mistakes.len() > MISTAKES_MAX
+        self.errors.len() > DIAGNOSTICS_MAX
     }
 
     /// Checks a table against its fields. Missing keys are reported at `span`.
-    fn table(&mut self, table: &DeTable<'_>, fields: &[Field], of: &str, span: Range<usize>) {
+    fn table(&mut self, table: &DeTable<'_>, fields: &[SchemaField], of: &str, span: Range<usize>) {
         let (known, of) = known_fields(table, fields, of);
         for (key, value) in table {
             if self.is_full() {
@@ -128,45 +134,45 @@ impl Walk<'_, '_> {
                 None => {
                     let current = known.iter().filter(|field| !field.is_former);
                     let names: Vec<&str> = current.map(|field| field.name).collect();
-                    let mistake = Mistake::at(key.span(), format!("{of} has no key `{name}`"));
+                    let diagnostic = Diagnostic::at(key.span(), format!("{of} has no key `{name}`"));
                     let expected = format!("one of {}", names.join(", "));
-                    self.mistakes.push(mistake.expected(expected).suggest(name, names));
+                    self.errors.push(diagnostic.expected(expected).suggest(name, names));
                 }
             }
         }
         for field in known.iter().filter(|field| field.is_required && !table.contains_key(field.name)) {
-            let mistake = Mistake::at(span.clone(), format!("{of} lacks the key `{}`", field.name));
-            self.mistakes.push(mistake.expected(field.kind.expected()));
+            let diagnostic = Diagnostic::at(span.clone(), format!("{of} lacks the key `{}`", field.name));
+            self.errors.push(diagnostic.expected(field.kind.expected()));
         }
     }
 
-    fn value(&mut self, value: &Value<'_>, kind: Kind, name: &str, siblings: &[Field]) {
+    fn value(&mut self, value: &TomlValue<'_>, kind: ValueKind, name: &str, siblings: &[SchemaField]) {
         let (inner, of) = (value.get_ref(), format!("`{name}`"));
         match (kind, inner) {
-            (Kind::Table(fields) | Kind::Rules(fields), DeValue::Table(table)) => {
+            (ValueKind::Table(fields) | ValueKind::Rules(fields), DeValue::Table(table)) => {
                 self.table(table, fields, &of, value.span());
             }
-            (Kind::List(fields) | Kind::Rules(fields), DeValue::Array(items)) => {
+            (ValueKind::List(fields) | ValueKind::Rules(fields), DeValue::Array(items)) => {
                 items.iter().for_each(|item| self.item(item, kind, fields, name));
             }
-            (Kind::Nested, DeValue::Array(items)) => {
+            (ValueKind::Nested, DeValue::Array(items)) => {
                 items.iter().for_each(|item| self.item(item, kind, siblings, name));
             }
-            (Kind::Named(fields), DeValue::Table(tables)) => {
+            (ValueKind::Named(fields), DeValue::Table(tables)) => {
                 tables.iter().for_each(|(key, value)| self.named(key, value, fields, name));
             }
-            (Kind::Map, DeValue::Table(texts)) => {
+            (ValueKind::Map, DeValue::Table(texts)) => {
                 for value in texts.values().filter(|value| !value.get_ref().is_str()) {
-                    self.wrong(value, kind, name);
+                    self.type_error(value, kind, name);
                 }
             }
             (
-                Kind::Texts
-                | Kind::Paths
-                | Kind::CheckedList(..)
-                | Kind::Words(_)
-                | Kind::Names(_)
-                | Kind::Integers(..),
+                ValueKind::Texts
+                | ValueKind::Paths
+                | ValueKind::CheckedList(..)
+                | ValueKind::Words(_)
+                | ValueKind::Names(_)
+                | ValueKind::Integers(..),
                 DeValue::Array(items),
             ) => items.iter().for_each(|item| self.scalar(item, kind, name)),
             _ => self.scalar(value, kind, name),
@@ -174,141 +180,146 @@ impl Walk<'_, '_> {
     }
 
     /// Checks one table in a list. Messages identify the table by its id or name, if it has either.
-    fn item(&mut self, item: &Value<'_>, kind: Kind, fields: &[Field], name: &str) {
-        let Some(table) = item.get_ref().as_table() else { return self.wrong(item, kind, name) };
-        let own = ["id", "name"].iter().find_map(|key| texts(table.get(*key)).into_iter().next());
+    fn item(&mut self, item: &TomlValue<'_>, kind: ValueKind, fields: &[SchemaField], name: &str) {
+        let Some(table) = item.get_ref().as_table() else { return self.type_error(item, kind, name) };
+        let own = ["id", "name"].iter().find_map(|key| spanned_strings(table.get(*key)).into_iter().next());
         match own {
             Some((own, span)) => self.table(table, fields, &format!("{name} {own}"), span),
             None => self.table(table, fields, &format!("`{name}`"), item.span()),
         }
     }
 
-    fn named(&mut self, key: &Key<'_>, value: &Value<'_>, fields: &[Field], sort: &str) {
+    fn named(&mut self, key: &TomlKey<'_>, value: &TomlValue<'_>, fields: &[SchemaField], sort: &str) {
         let name = key.get_ref().as_ref();
         if name.is_empty() || name.contains('/') || name.starts_with(['.', '-']) {
-            let mistake = Mistake::at(key.span(), format!("a {sort} cannot be called `{name}`"));
+            let diagnostic = Diagnostic::at(key.span(), format!("a {sort} cannot be called `{name}`"));
             let expected = "a name without a slash that begins neither with a dot nor with a dash";
-            self.mistakes.push(mistake.expected(expected));
+            self.errors.push(diagnostic.expected(expected));
         }
         match value.get_ref().as_table() {
             Some(table) => self.table(table, fields, &format!("[{sort}.{name}]"), key.span()),
             None => {
-                let mistake = Mistake::at(value.span(), format!("`{sort}.{name}` must be a table"));
+                let diagnostic = Diagnostic::at(value.span(), format!("`{sort}.{name}` must be a table"));
                 let expected = format!("[{sort}.NAME] with its keys on lines of their own");
-                self.mistakes.push(mistake.expected(expected));
+                self.errors.push(diagnostic.expected(expected));
             }
         }
     }
 
     /// Checks a single value or list item.
-    fn scalar(&mut self, value: &Value<'_>, kind: Kind, name: &str) {
+    fn scalar(&mut self, value: &TomlValue<'_>, kind: ValueKind, name: &str) {
         if self.is_full() {
             return;
         }
         let inner = value.get_ref();
         let text = inner.as_str().filter(|text| !text.is_empty());
         let fault = match kind {
-            Kind::Bool => inner.as_bool().map(|_| Ok(())),
-            Kind::Integer(low, high) | Kind::Integers(low, high) => {
+            ValueKind::Bool => inner.as_bool().map(|_| Ok(())),
+            ValueKind::Integer(low, high) | ValueKind::Integers(low, high) => {
                 integer(inner).filter(|number| (low..=high).contains(number)).map(|_| Ok(()))
             }
-            Kind::Number(low, high) => {
+            ValueKind::Number(low, high) => {
                 number(inner).filter(|number| (low..=high).contains(number)).map(|_| Ok(()))
             }
-            Kind::Size if integer(inner).is_some_and(|bytes| bytes >= 0) => Some(Ok(())),
-            Kind::Size => text.map(|text| size::parse(text).map(drop)),
-            Kind::Duration => text.map(|text| duration::parse(text).map(drop)),
-            Kind::Checked(_, judge) | Kind::CheckedList(_, judge) => text.map(judge),
-            Kind::Value(_, judge) => Some(judge(inner)),
-            Kind::Text | Kind::Texts | Kind::Path | Kind::Paths => text.map(|_| Ok(())),
-            Kind::Word(words) | Kind::Words(words) => return self.word(value, words, kind, name),
-            Kind::Variant(variants) if variants.iter().any(|variant| variant.is_called(text)) => return,
-            Kind::Variant(variants) => {
+            ValueKind::Size if integer(inner).is_some_and(|bytes| bytes >= 0) => Some(Ok(())),
+            ValueKind::Size => text.map(|text| size::parse(text).map(drop)),
+            ValueKind::Duration => text.map(|text| duration::parse(text).map(drop)),
+            ValueKind::Checked(_, validate) | ValueKind::CheckedList(_, validate) => text.map(validate),
+            ValueKind::Value(_, validate) => Some(validate(inner)),
+            ValueKind::Text | ValueKind::Texts | ValueKind::Path | ValueKind::Paths => text.map(|_| Ok(())),
+            ValueKind::Word(words) | ValueKind::Words(words) => return self.word(value, words, kind, name),
+            ValueKind::Variant(variants) if variants.iter().any(|variant| variant.has_name(text)) => return,
+            ValueKind::Variant(variants) => {
                 let words: Vec<&str> = variants.iter().map(|variant| variant.word).collect();
                 return self.word(value, &words, kind, name);
             }
-            Kind::Name(sorts) | Kind::Names(sorts) => return self.reference(value, sorts, kind, name),
+            ValueKind::Name(sorts) | ValueKind::Names(sorts) => {
+                return self.reference(value, sorts, kind, name);
+            }
             _ => None,
         };
         match fault {
-            Some(Ok(())) => self.question(value, kind, name),
+            Some(Ok(())) => self.lint(value, kind, name),
             Some(Err(why)) if !why.is_empty() => {
-                let mistake = Mistake::at(value.span(), format!("`{name}`: {why}"));
-                self.mistakes.push(mistake.expected(kind.expected()));
+                let diagnostic = Diagnostic::at(value.span(), format!("`{name}`: {why}"));
+                self.errors.push(diagnostic.expected(kind.expected()));
             }
-            _ => self.wrong(value, kind, name),
+            _ => self.type_error(value, kind, name),
         }
     }
 
     /// Warns if a valid value is probably unintended.
-    fn question(&mut self, value: &Value<'_>, kind: Kind, name: &str) {
+    fn lint(&mut self, value: &TomlValue<'_>, kind: ValueKind, name: &str) {
         let number = integer(value.get_ref()).map(|number| number.to_string());
         let Some(text) = value.get_ref().as_str().or(number.as_deref()) else { return };
-        let is_path =
-            matches!(kind, Kind::Path | Kind::Paths) || matches!(kind, Kind::Checked(..)) && name == "url";
-        let doubt =
-            doubts::of_value(name, text).or_else(|| doubts::of_written_path(text).filter(|_| is_path));
-        self.warnings.extend(doubt.map(|doubt| Mistake::warning(value.span(), format!("`{name}`: {doubt}"))));
+        let is_path = matches!(kind, ValueKind::Path | ValueKind::Paths)
+            || matches!(kind, ValueKind::Checked(..)) && name == "url";
+        let lint =
+            lints::lint_value(name, text).or_else(|| lints::lint_unexpanded_path(text).filter(|_| is_path));
+        self.warnings.extend(lint.map(|lint| Diagnostic::warning(value.span(), format!("`{name}`: {lint}"))));
     }
 
-    fn word(&mut self, value: &Value<'_>, words: &[&str], kind: Kind, name: &str) {
+    fn word(&mut self, value: &TomlValue<'_>, words: &[&str], kind: ValueKind, name: &str) {
         match value.get_ref().as_str().filter(|text| !text.is_empty()) {
             Some(text) if words.contains(&text) => {}
             Some(text) => {
-                let mistake = Mistake::at(value.span(), format!("`{name}` cannot be `{text}`"));
-                self.mistakes.push(mistake.expected(kind.expected()).suggest(text, words));
+                let diagnostic = Diagnostic::at(value.span(), format!("`{name}` cannot be `{text}`"));
+                self.errors.push(diagnostic.expected(kind.expected()).suggest(text, words));
             }
-            None => self.wrong(value, kind, name),
+            None => self.type_error(value, kind, name),
         }
     }
 
-    fn reference(&mut self, value: &Value<'_>, sorts: &[&str], kind: Kind, name: &str) {
-        let Some(text) = value.get_ref().as_str() else { return self.wrong(value, kind, name) };
+    fn reference(&mut self, value: &TomlValue<'_>, sorts: &[&str], kind: ValueKind, name: &str) {
+        let Some(text) = value.get_ref().as_str() else { return self.type_error(value, kind, name) };
         let file = self.file;
         let tables = sorts.iter().filter_map(|sort| file.get(*sort)?.get_ref().as_table());
         if !tables.clone().any(|table| table.contains_key(text)) {
             let known = tables.flat_map(|table| table.keys()).map(|key| -> &str { key.get_ref() });
-            let message = format!("there is no {} named `{text}` in this file", either(sorts));
-            self.mistakes.push(Mistake::at(value.span(), message).suggest(text, known));
+            let message = format!("there is no {} named `{text}` in this file", join_alternatives(sorts));
+            self.errors.push(Diagnostic::at(value.span(), message).suggest(text, known));
         }
     }
 
-    fn wrong(&mut self, value: &Value<'_>, kind: Kind, name: &str) {
+    fn type_error(&mut self, value: &TomlValue<'_>, kind: ValueKind, name: &str) {
         let message = match (value.get_ref(), kind) {
             (DeValue::String(text), _) if text.trim().is_empty() => format!("`{name}` is empty"),
             (DeValue::Array(items), _) if items.is_empty() => format!("`{name}` is empty"),
-            (DeValue::Integer(_), Kind::Integer(..) | Kind::Integers(..) | Kind::Number(..))
-            | (DeValue::Float(_), Kind::Number(..)) => format!("`{name}` is out of range"),
+            (
+                DeValue::Integer(_),
+                ValueKind::Integer(..) | ValueKind::Integers(..) | ValueKind::Number(..),
+            )
+            | (DeValue::Float(_), ValueKind::Number(..)) => format!("`{name}` is out of range"),
             (other, _) => {
                 let sort = other.type_str();
                 let article = if sort.starts_with(['a', 'e', 'i', 'o', 'u']) { "an" } else { "a" };
                 format!("`{name}` cannot be {article} {sort}")
             }
         };
-        self.mistakes.push(Mistake::at(value.span(), message).expected(kind.expected()));
+        self.errors.push(Diagnostic::at(value.span(), message).expected(kind.expected()));
     }
 }
 
 /// Returns the fields allowed in a table and the name that messages use for it. Fields of the table's variant
 /// override the common fields. If the variant is unknown, the keys of all variants are allowed, but none is
 /// required.
-fn known_fields(table: &DeTable<'_>, fields: &[Field], of: &str) -> (Vec<Field>, String) {
+fn known_fields(table: &DeTable<'_>, fields: &[SchemaField], of: &str) -> (Vec<SchemaField>, String) {
     let tag = fields.iter().find_map(|field| match field.kind {
-        Kind::Variant(variants) => Some((field.name, variants)),
+        ValueKind::Variant(variants) => Some((field.name, variants)),
         _ => None,
     });
     let Some((tag, variants)) = tag else { return (fields.to_vec(), of.to_owned()) };
     let word = table.get(tag).and_then(|value| value.get_ref().as_str());
-    match variants.iter().find(|variant| variant.is_called(word)) {
+    match variants.iter().find(|variant| variant.has_name(word)) {
         Some(variant) => {
-            let own: Vec<Field> = variant.fields.concat();
+            let own: Vec<SchemaField> = variant.fields.concat();
             let common = fields.iter().filter(|field| !own.iter().any(|own| own.name == field.name));
             let known = own.iter().chain(common).copied().collect();
             (known, format!("{of} of {tag} `{}`", variant.word))
         }
         None => {
             let all = variants.iter().flat_map(|variant| variant.fields.concat());
-            let all = all.map(|field| Field { is_required: false, ..field });
+            let all = all.map(|field| SchemaField { is_required: false, ..field });
             (fields.iter().copied().chain(all).collect(), of.to_owned())
         }
     }

@@ -4,54 +4,54 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use engine::maintain::retention::interval::Keep;
+use engine::maintain::retention::interval::KeepRule;
 use serde::de::{DeserializeOwned, Error as _};
 use serde::{Deserialize as _, Deserializer};
 
 use crate::schema::values::{integer, parse_percent};
-use crate::schema::{Kind, values};
+use crate::schema::{ValueKind, values};
 
 /// A type that can be read from a hand-written file.
-pub trait Written: DeserializeOwned {
+pub trait SchemaValue: DeserializeOwned {
     /// The corresponding schema type; a key may restrict it further.
-    const KIND: Kind;
+    const KIND: ValueKind;
 
     fn read<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         Self::deserialize(deserializer)
     }
 }
 
-/// Deserialises any `Written` value.
-pub fn read<'de, T: Written, D: Deserializer<'de>>(deserializer: D) -> Result<T, D::Error> {
+/// Deserialises any `SchemaValue` value.
+pub fn read<'de, T: SchemaValue, D: Deserializer<'de>>(deserializer: D) -> Result<T, D::Error> {
     T::read(deserializer)
 }
 
 macro_rules! plain {
     ($($type:ty: $kind:expr),* $(,)?) => {
-        $(impl Written for $type { const KIND: Kind = $kind; })*
+        $(impl SchemaValue for $type { const KIND: ValueKind = $kind; })*
     };
 }
 
 plain! {
-    String: Kind::Text,
-    PathBuf: Kind::Path,
-    bool: Kind::Bool,
-    i32: Kind::Integer(i32::MIN as i64, i32::MAX as i64),
-    u16: Kind::Integer(0, u16::MAX as i64),
-    u32: Kind::Integer(0, u32::MAX as i64),
-    usize: Kind::Integer(0, i64::MAX),
+    String: ValueKind::Text,
+    PathBuf: ValueKind::Path,
+    bool: ValueKind::Bool,
+    i32: ValueKind::Integer(i32::MIN as i64, i32::MAX as i64),
+    u16: ValueKind::Integer(0, u16::MAX as i64),
+    u32: ValueKind::Integer(0, u32::MAX as i64),
+    usize: ValueKind::Integer(0, i64::MAX),
 }
 
-impl Written for Duration {
-    const KIND: Kind = Kind::Duration;
+impl SchemaValue for Duration {
+    const KIND: ValueKind = ValueKind::Duration;
 
     fn read<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         values::duration(deserializer).map(Option::unwrap_or_default)
     }
 }
 
-impl Written for u64 {
-    const KIND: Kind = Kind::Size;
+impl SchemaValue for u64 {
+    const KIND: ValueKind = ValueKind::Size;
 
     fn read<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         values::size(deserializer).map(Option::unwrap_or_default)
@@ -59,38 +59,40 @@ impl Written for u64 {
 }
 
 /// Fractions are written as percentages.
-impl Written for f64 {
-    const KIND: Kind = Kind::Checked("a percentage such as \"25%\"", |text| parse_percent(text).map(drop));
+impl SchemaValue for f64 {
+    const KIND: ValueKind =
+        ValueKind::Checked("a percentage such as \"25%\"", |text| parse_percent(text).map(drop));
 
     fn read<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         parse_percent(&String::deserialize(deserializer)?).map_err(D::Error::custom)
     }
 }
 
-impl Written for Keep {
-    const KIND: Kind = Kind::Value("a number of periods, or an interval such as \"30d\"", |value| {
-        match (integer(value), value.as_str()) {
-            (Some(count), _) if u32::try_from(count).is_ok() => Ok(()),
-            (_, Some(text)) => Keep::parse(text).map(drop),
-            // An empty reason selects the default message, which describes the value found.
-            _ => Err(String::new()),
-        }
-    });
+impl SchemaValue for KeepRule {
+    const KIND: ValueKind =
+        ValueKind::Value("a number of periods, or an interval such as \"30d\"", |value| {
+            match (integer(value), value.as_str()) {
+                (Some(count), _) if u32::try_from(count).is_ok() => Ok(()),
+                (_, Some(text)) => KeepRule::parse(text).map(drop),
+                // An empty reason selects the default message, which describes the value found.
+                _ => Err(String::new()),
+            }
+        });
 }
 
-impl<T: Written> Written for Option<T> {
-    const KIND: Kind = T::KIND;
+impl<T: SchemaValue> SchemaValue for Option<T> {
+    const KIND: ValueKind = T::KIND;
 
     fn read<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         T::read(deserializer).map(Some)
     }
 }
 
-impl<T: Written> Written for Vec<T> {
-    const KIND: Kind = match T::KIND {
-        Kind::Text => Kind::Texts,
-        Kind::Path => Kind::Paths,
-        Kind::Table(keys) => Kind::List(keys),
+impl<T: SchemaValue> SchemaValue for Vec<T> {
+    const KIND: ValueKind = match T::KIND {
+        ValueKind::Text => ValueKind::Texts,
+        ValueKind::Path => ValueKind::Paths,
+        ValueKind::Table(keys) => ValueKind::List(keys),
         other => other,
     };
 
@@ -99,15 +101,15 @@ impl<T: Written> Written for Vec<T> {
     }
 }
 
-impl<T: Written> Written for BTreeMap<String, T> {
-    const KIND: Kind = match T::KIND {
-        Kind::Table(keys) => Kind::Named(keys),
+impl<T: SchemaValue> SchemaValue for BTreeMap<String, T> {
+    const KIND: ValueKind = match T::KIND {
+        ValueKind::Table(keys) => ValueKind::Named(keys),
         other => other,
     };
 }
 
 /// Defines the struct and the schema keys of each table. A key's doc comment becomes its description in the
-/// manual. Its Rust type determines the accepted values, unless a `Kind` restricts them, as in `port:
+/// manual. Its Rust type determines the accepted values, unless a `ValueKind` restricts them, as in `port:
 /// Option<u16> = Kind::Integer(1, 65_535)`. `[required]` after the type makes the key mandatory,
 /// `[former]` hides it, and `=> #[arg(…)]` at the end also makes it a command-line option.
 #[macro_export]
@@ -131,7 +133,7 @@ macro_rules! keys {
         }
 
         impl $table {
-            pub const KEYS: &'static [$crate::schema::Field] = &[$($crate::schema::Field {
+            pub const KEYS: &'static [$crate::schema::SchemaField] = &[$($crate::schema::SchemaField {
                 name: stringify!($key),
                 kind: $crate::keys!(@kind $type $(, $kind)?),
                 // Strip the doc comment's leading space.
@@ -141,10 +143,10 @@ macro_rules! keys {
             }),*];
         }
 
-        impl $crate::schema::keys::Written for $table {
-            const KIND: $crate::schema::Kind = $crate::schema::Kind::Table(Self::KEYS);
+        impl $crate::schema::keys::SchemaValue for $table {
+            const KIND: $crate::schema::ValueKind = $crate::schema::ValueKind::Table(Self::KEYS);
         })+
     };
-    (@kind $type:ty) => { <$type as $crate::schema::keys::Written>::KIND };
+    (@kind $type:ty) => { <$type as $crate::schema::keys::SchemaValue>::KIND };
     (@kind $type:ty, $kind:expr) => { $kind };
 }

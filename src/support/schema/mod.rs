@@ -2,12 +2,12 @@
 //!
 //! A schema table lists every key with its type and purpose. Both the validation of a file (`check`) and its
 //! manual page are derived from that table, so they always agree on the keys. Errors and "did you mean"
-//! suggestions are in `mistake`. The types here are shared by all files; each file adds its own as functions.
+//! suggestions are in `diagnostic`. The types here are shared by all files; each file adds its own as functions.
 
 pub mod check;
-pub mod doubts;
+pub mod diagnostic;
 pub mod keys;
-pub mod mistake;
+pub mod lints;
 pub mod values;
 
 use toml::de::DeValue;
@@ -20,7 +20,7 @@ pub type Validator = fn(&str) -> Result<(), String>;
 
 /// The type of a value.
 #[derive(Clone, Copy, Debug)]
-pub enum Kind {
+pub enum ValueKind {
     Text,
     /// A list of strings. As with all lists, a single item may be written without brackets.
     Texts,
@@ -52,27 +52,27 @@ pub enum Kind {
     /// Text such as `"90s"`.
     Duration,
     /// A table with keys of its own.
-    Table(&'static [Field]),
+    Table(&'static [SchemaField]),
     /// Tables in a list: `[[repository.main.replica]]`.
-    List(&'static [Field]),
+    List(&'static [SchemaField]),
     /// A table, or a list of tables: `notify = { to = "oncall" }`.
-    Rules(&'static [Field]),
+    Rules(&'static [SchemaField]),
     /// A list of tables that have the same keys as the enclosing table.
     Nested,
     /// Tables, each with a name of its own: `[job.home]`.
-    Named(&'static [Field]),
+    Named(&'static [SchemaField]),
     /// A table of strings with arbitrary keys: `{ LANG = "C" }`.
     Map,
     /// A tag that selects the variant of the enclosing table, and so which other keys are allowed.
-    Variant(&'static [Variant]),
+    Variant(&'static [TableVariant]),
     /// Any value that passes a check, with a human-readable description of what is expected.
     Value(&'static str, fn(&DeValue<'_>) -> Result<(), String>),
 }
 
 #[derive(Clone, Copy, Debug)]
-pub struct Field {
+pub struct SchemaField {
     pub name: &'static str,
-    pub kind: Kind,
+    pub kind: ValueKind,
     /// The key's description in the manual.
     pub help: &'static str,
     pub is_required: bool,
@@ -82,73 +82,79 @@ pub struct Field {
 
 /// A kind of table, with the keys that only this kind has.
 #[derive(Clone, Copy, Debug)]
-pub struct Variant {
+pub struct TableVariant {
     pub word: &'static str,
     /// What an earlier release called it; accepted, but neither documented nor suggested.
     pub former_word: Option<&'static str>,
     /// The variant's description in the manual.
     pub help: &'static str,
     /// The variant's keys, in groups that can be shared between variants.
-    pub fields: &'static [&'static [Field]],
+    pub fields: &'static [&'static [SchemaField]],
 }
 
 /// An optional key.
-pub const fn field(name: &'static str, kind: Kind, help: &'static str) -> Field {
-    Field { name, kind, help, is_required: false, is_former: false }
+pub const fn field(name: &'static str, kind: ValueKind, help: &'static str) -> SchemaField {
+    SchemaField { name, kind, help, is_required: false, is_former: false }
 }
 
-pub const fn required(name: &'static str, kind: Kind, help: &'static str) -> Field {
-    Field { name, kind, help, is_required: true, is_former: false }
+pub const fn required(name: &'static str, kind: ValueKind, help: &'static str) -> SchemaField {
+    SchemaField { name, kind, help, is_required: true, is_former: false }
 }
 
 /// A key of an earlier release.
-pub const fn former(name: &'static str, kind: Kind) -> Field {
-    Field { name, kind, help: "", is_required: false, is_former: true }
+pub const fn former(name: &'static str, kind: ValueKind) -> SchemaField {
+    SchemaField { name, kind, help: "", is_required: false, is_former: true }
 }
 
-pub const fn variant(word: &'static str, help: &'static str, fields: &'static [&'static [Field]]) -> Variant {
-    Variant { word, former_word: None, help, fields }
+pub const fn variant(
+    word: &'static str,
+    help: &'static str,
+    fields: &'static [&'static [SchemaField]],
+) -> TableVariant {
+    TableVariant { word, former_word: None, help, fields }
 }
 
-impl Variant {
+impl TableVariant {
     pub const fn formerly(self, word: &'static str) -> Self {
         Self { former_word: Some(word), ..self }
     }
 
-    pub fn is_called(&self, word: Option<&str>) -> bool {
+    pub fn has_name(&self, word: Option<&str>) -> bool {
         word.is_some_and(|word| word == self.word || Some(word) == self.former_word)
     }
 }
 
-impl Kind {
+impl ValueKind {
     /// Describes the type for the manual and for error messages.
     pub fn expected(self) -> String {
         match self {
-            Kind::Text => "text in quotes".into(),
-            Kind::Texts => "a list of texts, such as [\"one\", \"two\"]".into(),
-            Kind::Path => "a path in quotes".into(),
-            Kind::Paths => "a list of paths, such as [\"/etc\", \"/home\"]".into(),
-            Kind::Checked(expected, _) | Kind::CheckedList(expected, _) | Kind::Value(expected, _) => {
-                expected.into()
+            ValueKind::Text => "text in quotes".into(),
+            ValueKind::Texts => "a list of texts, such as [\"one\", \"two\"]".into(),
+            ValueKind::Path => "a path in quotes".into(),
+            ValueKind::Paths => "a list of paths, such as [\"/etc\", \"/home\"]".into(),
+            ValueKind::Checked(expected, _)
+            | ValueKind::CheckedList(expected, _)
+            | ValueKind::Value(expected, _) => expected.into(),
+            ValueKind::Word([only]) => format!("\"{only}\""),
+            ValueKind::Word(words) => format!("one of {}", words.join(", ")),
+            ValueKind::Words(words) => format!("a list of some of {}", words.join(", ")),
+            ValueKind::Name(sorts) => format!("the name of a {} of this file", join_alternatives(sorts)),
+            ValueKind::Names(sorts) => format!("a list of names of {}s of this file", sorts.join("s, ")),
+            ValueKind::Bool => "true or false".into(),
+            ValueKind::Integer(low, high) if high == i64::MAX => format!("a whole number, at least {low}"),
+            ValueKind::Integer(low, high) => format!("a whole number from {low} to {high}"),
+            ValueKind::Integers(low, high) => format!("a list of whole numbers from {low} to {high}"),
+            ValueKind::Number(low, high) => format!("a number from {low} to {high}"),
+            ValueKind::Size => "a size such as \"100M\", or a number of bytes".into(),
+            ValueKind::Duration => "a duration such as \"90s\" or \"1h30m\"".into(),
+            ValueKind::Table(_) => "a table".into(),
+            ValueKind::List(_) | ValueKind::Nested => {
+                "a list of tables, each with a header in double brackets".into()
             }
-            Kind::Word([only]) => format!("\"{only}\""),
-            Kind::Word(words) => format!("one of {}", words.join(", ")),
-            Kind::Words(words) => format!("a list of some of {}", words.join(", ")),
-            Kind::Name(sorts) => format!("the name of a {} of this file", either(sorts)),
-            Kind::Names(sorts) => format!("a list of names of {}s of this file", sorts.join("s, ")),
-            Kind::Bool => "true or false".into(),
-            Kind::Integer(low, high) if high == i64::MAX => format!("a whole number, at least {low}"),
-            Kind::Integer(low, high) => format!("a whole number from {low} to {high}"),
-            Kind::Integers(low, high) => format!("a list of whole numbers from {low} to {high}"),
-            Kind::Number(low, high) => format!("a number from {low} to {high}"),
-            Kind::Size => "a size such as \"100M\", or a number of bytes".into(),
-            Kind::Duration => "a duration such as \"90s\" or \"1h30m\"".into(),
-            Kind::Table(_) => "a table".into(),
-            Kind::List(_) | Kind::Nested => "a list of tables, each with a header in double brackets".into(),
-            Kind::Rules(_) => "a table, or a list of tables".into(),
-            Kind::Named(_) => "tables, each with a unique name in its header".into(),
-            Kind::Map => "a table of texts, such as { LANG = \"C\" }".into(),
-            Kind::Variant(variants) => {
+            ValueKind::Rules(_) => "a table, or a list of tables".into(),
+            ValueKind::Named(_) => "tables, each with a unique name in its header".into(),
+            ValueKind::Map => "a table of texts, such as { LANG = \"C\" }".into(),
+            ValueKind::Variant(variants) => {
                 format!("one of {}", variants.iter().map(|one| one.word).collect::<Vec<_>>().join(", "))
             }
         }
@@ -156,7 +162,7 @@ impl Kind {
 }
 
 /// Joins alternatives, as in `contact, group or channel`.
-fn either(words: &[&str]) -> String {
+fn join_alternatives(words: &[&str]) -> String {
     match words {
         [first @ .., last] if !first.is_empty() => format!("{} or {last}", first.join(", ")),
         words => words.concat(),
@@ -164,7 +170,7 @@ fn either(words: &[&str]) -> String {
 }
 
 /// Joins groups of keys into one table. `N` is the total number of keys.
-pub const fn join<const N: usize>(groups: &[&[Field]]) -> [Field; N] {
+pub const fn join<const N: usize>(groups: &[&[SchemaField]]) -> [SchemaField; N] {
     let mut all = [groups[0][0]; N];
     let (mut at, mut group) = (0, 0);
     while group < groups.len() {

@@ -7,30 +7,30 @@ use engine::browse::path::SnapPath;
 use engine::text::format;
 use engine::text::html::escape;
 
-use crate::catalogue::Shown;
-use crate::pages::frame::{self, DAY_AND_MINUTE, ROWS_MAX, calendar_href, link, local};
-use crate::visit::{Page, Refusal, Spot, Visit};
+use crate::catalogue::SiteSnapshot;
+use crate::pages::layout::{self, DAY_AND_MINUTE, ROWS_MAX, calendar_href, link, local_time};
+use crate::request::{BrowseLocation, HtmlPage, PageRequest, PortalError};
 
 /// Months on one page. Those without a snapshot are left out.
 const MONTHS_MAX: usize = 6;
 
-struct Calendar<'a> {
-    days: BTreeMap<NaiveDate, Vec<&'a Shown>>,
+struct SnapshotCalendar<'a> {
+    days: BTreeMap<NaiveDate, Vec<&'a SiteSnapshot>>,
     /// The folder from which it was opened.
-    spot: Option<Spot<'a>>,
+    spot: Option<BrowseLocation<'a>>,
     href: String,
 }
 
-pub fn page<'a>(visit: &Visit<'a>, host: &'a str) -> Result<Page, Refusal> {
-    let spot = visit.query.has("s").then(|| visit.spot()).transpose()?;
+pub fn page<'a>(visit: &PageRequest<'a>, host: &'a str) -> Result<HtmlPage, PortalError> {
+    let spot = visit.query.has("s").then(|| visit.location()).transpose()?;
     let (all, href) = match &spot {
-        Some(spot) => (visit.catalogue.line(spot.shown, &spot.path), spot.href("calendar")),
+        Some(spot) => (visit.catalogue.timeline(spot.shown, &spot.path), spot.href("calendar")),
         None => (visit.catalogue.of_host(host).collect(), calendar_href(host)),
     };
     let path = SnapPath::default();
-    let newest = all.iter().rfind(|one| one.covers(&path)).or(all.last()).ok_or(Refusal::NotFound)?;
-    let here = spot.clone().unwrap_or(Spot { shown: newest, path });
-    let mut calendar = Calendar { days: BTreeMap::new(), spot, href };
+    let newest = all.iter().rfind(|one| one.covers(&path)).or(all.last()).ok_or(PortalError::NotFound)?;
+    let here = spot.clone().unwrap_or(BrowseLocation { shown: newest, path });
+    let mut calendar = SnapshotCalendar { days: BTreeMap::new(), spot, href };
     for shown in &all {
         let time = Local.timestamp_opt(shown.snapshot.time.seconds, 0).single().unwrap_or_default();
         calendar.days.entry(time.date_naive()).or_default().push(shown);
@@ -38,47 +38,50 @@ pub fn page<'a>(visit: &Visit<'a>, host: &'a str) -> Result<Page, Refusal> {
     let day =
         visit.query.text("day").parse::<NaiveDate>().ok().and_then(|day| calendar.days.get_key_value(&day));
     let mut jobs = HashSet::new();
-    let (heading, listed): (String, Vec<&Shown>) = match day {
+    let (heading, listed): (String, Vec<&SiteSnapshot>) = match day {
         Some((day, own)) => (day.format("%A %Y-%m-%d").to_string(), own.iter().rev().copied().collect()),
         None => (
             "Newest".into(),
             all.iter().rev().copied().filter(|one| jobs.insert(&one.series)).take(ROWS_MAX).collect(),
         ),
     };
-    let row = |shown: &Shown| {
-        let state = flaw(shown)
+    let row = |shown: &SiteSnapshot| {
+        let state = warning_tag(shown)
             .map(|(class, what)| format!("<span class=\"tag {class}\">{what}</span>"))
             .unwrap_or_default();
-        let when = link(&calendar.href_of(shown), &local(shown.snapshot.time, DAY_AND_MINUTE));
+        let when = link(&calendar.href_of(shown), &local_time(shown.snapshot.time, DAY_AND_MINUTE));
         vec![format!("{when} {state}<small>{}</small>", escape(&shown.label)), shown.snapshot.id.short()]
     };
     let body = format!(
         "<h2>{heading}</h2>{}<h2>Choose a day</h2>{}",
-        frame::table(&["Snapshot", "Id"], listed.into_iter().map(row)),
+        layout::table(&["Snapshot", "Id"], listed.into_iter().map(row)),
         calendar.months(visit.query.text("skip").parse().unwrap_or(0)),
     );
     let host = &here.shown.host;
     let top = format!(
         "<div class=\"row\">{}{}</div>",
-        frame::crumbs(visit, host, Some(&here), "folder"),
-        frame::search_form(visit, &here)
+        layout::breadcrumbs(visit, host, Some(&here), "folder"),
+        layout::search_form(visit, &here)
     );
-    let title = match visit.site.on_host(&here.path) {
+    let title = match visit.site.host_path(&here.path) {
         path if path.is_root() => format!("Snapshots of {host}"),
         path => format!("Snapshots of {path} on {host}"),
     };
-    Ok(frame::whole(visit, &title, &top, &body))
+    Ok(layout::full_page(visit, &title, &top, &body))
 }
 
 /// The class and the words for what is wrong with a snapshot. The worse class sorts first.
-fn flaw(shown: &Shown) -> Option<(&'static str, &'static str)> {
-    shown.is_marked.then_some(("bad", "mass change")).or(shown.is_partial.then_some(("warn", "incomplete")))
+fn warning_tag(shown: &SiteSnapshot) -> Option<(&'static str, &'static str)> {
+    shown
+        .has_mass_change
+        .then_some(("bad", "mass change"))
+        .or(shown.is_partial.then_some(("warn", "incomplete")))
 }
 
-impl Calendar<'_> {
-    fn href_of(&self, shown: &Shown) -> String {
+impl SnapshotCalendar<'_> {
+    fn href_of(&self, shown: &SiteSnapshot) -> String {
         match &self.spot {
-            Some(spot) => spot.within(shown).href("folder"),
+            Some(spot) => spot.in_snapshot(shown).href("folder"),
             None => format!("folder?s={}", shown.snapshot.id),
         }
     }
@@ -107,7 +110,7 @@ impl Calendar<'_> {
             let Some(own) = self.days.get(&day) else { return format!("<td>{}</td>", day.day()) };
             let href =
                 if let [only] = own[..] { self.href_of(only) } else { format!("{href}&amp;day={day}") };
-            let worst = own.iter().filter_map(|one| flaw(one)).min();
+            let worst = own.iter().filter_map(|one| warning_tag(one)).min();
             let (class, state) =
                 worst.map_or(("good", String::new()), |(class, what)| (class, format!(", {what}")));
             let title = format!(

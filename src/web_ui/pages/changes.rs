@@ -1,37 +1,37 @@
 //! What a snapshot has added, changed and removed below a folder.
 
-use engine::browse::diff::{Change, ChangeKind, DiffOptions, diff_snapshots};
-use engine::browse::directory::Directory;
+use engine::browse::diff::{DiffEntry, DiffKind, DiffOptions, diff_snapshots};
+use engine::browse::directory::DirectoryReader;
 use engine::browse::error::BrowseError;
 use engine::browse::path::SnapPath;
 use engine::browse::row::decode_path;
-use engine::repo::tree::{EntryKind, LeftOut};
+use engine::repo::tree::{EntryKind, OmittedEntries};
 use engine::text::figure::note;
 use engine::text::format;
 
-use crate::pages::frame::{self, DAY_AND_MINUTE, ROWS_MAX, link, local};
-use crate::visit::{Occupant, Page, Refusal, Spot, Visit};
+use crate::pages::layout::{self, DAY_AND_MINUTE, ROWS_MAX, link, local_time};
+use crate::request::{BrowseLocation, HtmlPage, PageRequest, PathTarget, PortalError};
 
-struct Listed {
+struct ChangeRow {
     path: SnapPath,
-    change: Change,
+    change: DiffEntry,
     is_unsaved: bool,
 }
 
-pub fn page(visit: &Visit<'_>) -> Result<Page, Refusal> {
-    let new = visit.spot()?;
-    let show = |body: &str| Ok(frame::of_spot(visit, &new, "changes", body));
+pub fn page(visit: &PageRequest<'_>) -> Result<HtmlPage, PortalError> {
+    let new = visit.location()?;
+    let show = |body: &str| Ok(layout::location_page(visit, &new, "changes", body));
     let [Some(old), _] = visit.neighbours(&new) else {
         return show("<p>There is no earlier snapshot to compare with.</p>");
     };
     let skip: usize = visit.query.text("skip").parse().unwrap_or(0);
     let (mut count, mut changes) = (0, Vec::new());
     let (mut unsaved, mut folder) = (0, None);
-    let mut see = |change: Change| {
+    let mut see = |change: DiffEntry| {
         let path = SnapPath::parse(&decode_path(&change.path, change.path_base64.as_deref()))?;
         let is_unsaved =
-            change.change == ChangeKind::Removed && is_left_out(visit, &new.at(path.clone()), &mut folder)?;
-        changes.extend((count >= skip && changes.len() < ROWS_MAX).then_some(Listed {
+            change.change == DiffKind::Removed && is_left_out(visit, &new.at(path.clone()), &mut folder)?;
+        changes.extend((count >= skip && changes.len() < ROWS_MAX).then_some(ChangeRow {
             path,
             change,
             is_unsaved,
@@ -63,7 +63,7 @@ pub fn page(visit: &Visit<'_>) -> Result<Page, Refusal> {
         format!(
             "<div class=\"number\"><b>{}</b><span>{word}</span>{}</div>",
             format::count(value),
-            frame::bar(class, value, count as u64)
+            layout::bar(class, value, count as u64)
         )
     };
     let most =
@@ -72,11 +72,11 @@ pub fn page(visit: &Visit<'_>) -> Result<Page, Refusal> {
     let at = |skip: usize| format!("{}&amp;skip={skip}", new.href("changes"));
     show(&format!(
         "<p>Since {}:</p>{}<div class=\"numbers\">{}</div>{}{}{}",
-        link(&old.href("folder"), &local(old.shown.snapshot.time, DAY_AND_MINUTE)),
-        frame::read_past(visit, &summary.unreadable),
+        link(&old.href("folder"), &local_time(old.shown.snapshot.time, DAY_AND_MINUTE)),
+        layout::damage_warning(visit, &summary.unreadable),
         counts.map(number).concat(),
-        frame::table(&["Name", "Size", "", ""], rows),
-        frame::pager(
+        layout::table(&["Name", "Size", "", ""], rows),
+        layout::pager(
             (skip > 0).then(|| at(skip.saturating_sub(ROWS_MAX))),
             (count.saturating_sub(skip) > ROWS_MAX).then(|| at(skip + ROWS_MAX))
         ),
@@ -87,18 +87,18 @@ pub fn page(visit: &Visit<'_>) -> Result<Page, Refusal> {
 }
 
 fn row(
-    visit: &Visit<'_>,
-    [old, new]: [&Spot<'_>; 2],
-    Listed { path, change, is_unsaved }: Listed,
+    visit: &PageRequest<'_>,
+    [old, new]: [&BrowseLocation<'_>; 2],
+    ChangeRow { path, change, is_unsaved }: ChangeRow,
     most: u64,
 ) -> Vec<String> {
     let (class, word, spot) = match change.change {
-        ChangeKind::Added => ("good", "added", new.at(path)),
-        ChangeKind::Removed if is_unsaved => ("warn", "not saved", old.at(path)),
-        ChangeKind::Removed => ("bad", "removed", old.at(path)),
-        ChangeKind::Modified | ChangeKind::Type | ChangeKind::Metadata => ("dim", "changed", new.at(path)),
+        DiffKind::Added => ("good", "added", new.at(path)),
+        DiffKind::Removed if is_unsaved => ("warn", "not saved", old.at(path)),
+        DiffKind::Removed => ("bad", "removed", old.at(path)),
+        DiffKind::Modified | DiffKind::Type | DiffKind::Metadata => ("dim", "changed", new.at(path)),
     };
-    let name = frame::name_below(&spot.path, &new.path);
+    let name = layout::name_below(&spot.path, &new.path);
     let kind = change.new_type.or(change.old_type);
     let title = match kind {
         Some(EntryKind::Dir) => link(&spot.href("folder"), &format!("<b>{name}/</b>")),
@@ -106,8 +106,8 @@ fn row(
     };
     let sizes: Vec<String> =
         [change.old_bytes, change.new_bytes].into_iter().flatten().map(format::size).collect();
-    let bar = change.new_bytes.or(change.old_bytes).map(|bytes| frame::bar(class, bytes, most));
-    let action = (kind == Some(EntryKind::File)).then(|| frame::download_link(visit, &spot));
+    let bar = change.new_bytes.or(change.old_bytes).map(|bytes| layout::bar(class, bytes, most));
+    let action = (kind == Some(EntryKind::File)).then(|| layout::download_link(visit, &spot));
     vec![
         format!("<span class=\"tag {class}\">{word}</span> {title}"),
         sizes.join(" → "),
@@ -119,15 +119,16 @@ fn row(
 /// True if the missing entry may have existed on the host, but was not backed up. `last` caches the record of one
 /// folder.
 fn is_left_out(
-    visit: &Visit<'_>,
-    spot: &Spot<'_>,
-    last: &mut Option<(SnapPath, LeftOut)>,
+    visit: &PageRequest<'_>,
+    spot: &BrowseLocation<'_>,
+    last: &mut Option<(SnapPath, OmittedEntries)>,
 ) -> Result<bool, BrowseError> {
     let above = spot.at(spot.path.parent());
     if last.as_ref().is_none_or(|(path, _)| *path != above.path) {
-        let Occupant::Folder { tree, .. } = visit.occupant(&above)? else { return Ok(false) };
-        let mut left_out = Directory::open(&visit.reading, &above.path.to_bytes(), &tree)?.left_out()?;
-        left_out.rest &= spot.shown.snapshot.knows_left_out();
+        let PathTarget::Folder { tree, .. } = visit.resolve(&above)? else { return Ok(false) };
+        let mut left_out =
+            DirectoryReader::open(&visit.reading, &above.path.to_bytes(), &tree)?.left_out()?;
+        left_out.rest &= spot.shown.snapshot.records_exclusions();
         *last = Some((above.path, left_out));
     }
     Ok(last.as_ref().is_some_and(|(_, left_out)| left_out.covers(&visit.name_of(spot))))

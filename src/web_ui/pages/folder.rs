@@ -1,43 +1,48 @@
 //! The entries of a folder, a page at a time, with boxes to choose some for an archive.
 
 use engine::base::hex::percent_encode;
-use engine::browse::archive::Gaps;
-use engine::browse::directory::Directory;
+use engine::browse::archive::ArchiveOmissions;
+use engine::browse::directory::DirectoryReader;
 use engine::browse::path::SnapPath;
 use engine::browse::row::kind_word;
-use engine::repo::tree::{Entry, EntryKind};
+use engine::repo::tree::{EntryKind, TreeEntry};
 use engine::text::figure::note;
 use engine::text::html::escape;
 use engine::text::{self, format};
 use hyper::StatusCode;
 
-use crate::pages::frame::{self, MINUTE, ROWS_MAX, link, local, name};
+use crate::pages::layout::{self, MINUTE, ROWS_MAX, link, local_time, name};
 use crate::pages::versions;
 use crate::query::field;
-use crate::visit::{Occupant, Page, Refusal, Spot, Visit};
+use crate::request::{BrowseLocation, HtmlPage, PageRequest, PathTarget, PortalError};
 
-pub fn page(visit: &Visit<'_>) -> Result<Page, Refusal> {
-    let spot = if visit.query.has("path") { visit.spot()? } else { entrance(visit, visit.spot()?)? };
-    let (tree, fault) = match visit.occupant(&spot)? {
-        Occupant::Folder { tree, fault } => (tree, fault),
-        Occupant::Other(_) => return versions::page(visit, &spot),
-        Occupant::Nothing => {
+pub fn page(visit: &PageRequest<'_>) -> Result<HtmlPage, PortalError> {
+    let spot = if visit.query.has("path") {
+        visit.location()?
+    } else {
+        common_source_folder(visit, visit.location()?)?
+    };
+    let (tree, fault) = match visit.resolve(&spot)? {
+        PathTarget::Folder { tree, fault } => (tree, fault),
+        PathTarget::Other(_) => return versions::page(visit, &spot),
+        PathTarget::Missing => {
             let body = format!(
                 "<p>This snapshot does not have it. {}</p>",
                 link(&spot.href("versions"), "Which ones do?")
             );
-            return Ok(Page {
+            return Ok(HtmlPage {
                 status: StatusCode::NOT_FOUND,
-                ..frame::of_spot(visit, &spot, "folder", &body)
+                ..layout::location_page(visit, &spot, "folder", &body)
             });
         }
     };
-    let directory = Directory::open(&visit.reading, &spot.path.to_bytes(), &tree)?;
+    let directory = DirectoryReader::open(&visit.reading, &spot.path.to_bytes(), &tree)?;
     let from = visit.query.bytes("from");
-    let mut entries = directory.from(from, ROWS_MAX + 1)?;
-    let href = |first: &Entry| format!("{}&amp;from={}", spot.href("folder"), percent_encode(&first.name));
+    let mut entries = directory.entries_from(from, ROWS_MAX + 1)?;
+    let href =
+        |first: &TreeEntry| format!("{}&amp;from={}", spot.href("folder"), percent_encode(&first.name));
     let (previous, next) =
-        (directory.before(from, ROWS_MAX)?.last().map(href), entries.get(ROWS_MAX).map(href));
+        (directory.entries_before(from, ROWS_MAX)?.last().map(href), entries.get(ROWS_MAX).map(href));
     entries.truncate(ROWS_MAX);
     let is_whole = previous.is_none() && next.is_none();
     if is_whole {
@@ -46,15 +51,15 @@ pub fn page(visit: &Visit<'_>) -> Result<Page, Refusal> {
         });
     }
     visit.site.count_sizes(&entries);
-    let mut gaps = Gaps::default();
-    frame::gaps_at(&spot, b"", fault.as_deref(), &mut gaps);
+    let mut gaps = ArchiveOmissions::default();
+    layout::gaps_at(&spot, b"", fault.as_deref(), &mut gaps);
     gaps.add_left_out(&directory, b"", &spot.shown.snapshot)?;
-    let mut body = frame::list_gaps(&gaps) + &listing(visit, &spot, &entries);
+    let mut body = layout::list_gaps(&gaps) + &listing(visit, &spot, &entries);
     if !is_whole {
         body.push_str(&format!(
             "{}<form action=\"folder\" class=\"row\">{}<label>Go to names from <input name=\"from\"></label><button>Go</button></form>",
-            frame::pager(previous, next),
-            frame::fields(&spot),
+            layout::pager(previous, next),
+            layout::fields(&spot),
         ));
     }
     let left_out = directory.left_out()?;
@@ -63,29 +68,32 @@ pub fn page(visit: &Visit<'_>) -> Result<Page, Refusal> {
             left_out.names.iter().take(ROWS_MAX).map(|one| text::escape::bytes(one)).collect();
         body.push_str(&note(&format!("Excluded from the backup: {}", names.join(", "))));
     }
-    body.push_str(&frame::command(visit, &spot));
-    Ok(frame::of_spot(visit, &spot, "folder", &body))
+    body.push_str(&layout::restore_command(visit, &spot));
+    Ok(layout::location_page(visit, &spot, "folder", &body))
 }
 
 /// The deepest folder that has all sources of the snapshot.
-fn entrance<'a>(visit: &Visit<'a>, top: Spot<'a>) -> Result<Spot<'a>, Refusal> {
+fn common_source_folder<'a>(
+    visit: &PageRequest<'a>,
+    top: BrowseLocation<'a>,
+) -> Result<BrowseLocation<'a>, PortalError> {
     let sources = &top.shown.sources;
     let mut spot = top.at(sources.first().cloned().unwrap_or_default());
     while !sources.iter().all(|source| source.below(&spot.path).is_some())
-        || !matches!(visit.occupant(&spot)?, Occupant::Folder { .. })
+        || !matches!(visit.resolve(&spot)?, PathTarget::Folder { .. })
     {
         spot.path = spot.path.parent();
     }
     Ok(spot)
 }
 
-fn listing(visit: &Visit<'_>, spot: &Spot<'_>, entries: &[Entry]) -> String {
+fn listing(visit: &PageRequest<'_>, spot: &BrowseLocation<'_>, entries: &[TreeEntry]) -> String {
     if entries.is_empty() {
         return "<p>There is nothing here.</p>".into();
     }
     let is_counted = entries.iter().all(|one| visit.site.sizes.known(one).is_some());
     let mut table =
-        frame::table(&["Name", "Size", "Modified", ""], entries.iter().map(|entry| row(visit, spot, entry)));
+        layout::table(&["Name", "Size", "Modified", ""], entries.iter().map(|entry| row(visit, spot, entry)));
     table.extend(
         (!is_counted).then(|| note("Sizes shown as … are not counted yet. Load the page again to see them.")),
     );
@@ -95,17 +103,17 @@ fn listing(visit: &Visit<'_>, spot: &Spot<'_>, entries: &[Entry]) -> String {
     format!(
         "<form method=\"post\" action=\"download\">{}<p class=\"row\"><span>Download the whole folder, or what you tick:</span>\
          <span><button name=\"as\" value=\"zip\">As zip</button> <button name=\"as\" value=\"tar\">As tar</button></span></p>{table}</form>",
-        frame::fields(spot),
+        layout::fields(spot),
     )
 }
 
-fn row(visit: &Visit<'_>, folder: &Spot<'_>, entry: &Entry) -> Vec<String> {
+fn row(visit: &PageRequest<'_>, folder: &BrowseLocation<'_>, entry: &TreeEntry) -> Vec<String> {
     let (spot, shown) = (folder.at(folder.path.child(&entry.name)), name(&entry.name));
     let size = visit.site.sizes.known(entry).map_or("…".into(), format::size);
     let (title, size, action) = match (entry.kind, &entry.target) {
         (EntryKind::Dir, _) => (link(&spot.href("folder"), &format!("<b>{shown}/</b>")), size, String::new()),
         (EntryKind::File, _) => {
-            (link(&spot.href("versions"), &shown), size, frame::download_link(visit, &spot))
+            (link(&spot.href("versions"), &shown), size, layout::download_link(visit, &spot))
         }
         (_, Some(target)) => {
             let to = destination(visit, folder, target)
@@ -124,29 +132,30 @@ fn row(visit: &Visit<'_>, folder: &Spot<'_>, entry: &Entry) -> Vec<String> {
         .then(|| format!("<input type=\"checkbox\" {} aria-label=\"{label}\">", field("name", &entry.name)));
     let state = match entry.fault {
         Some(_) => " <span class=\"tag warn\">incomplete</span>",
-        None if only_looks_empty(visit, folder, entry) => " <span class=\"tag warn\">not saved</span>",
+        None if is_skipped_mount(visit, folder, entry) => " <span class=\"tag warn\">not saved</span>",
         None => "",
     };
-    vec![format!("{}{title}{state}", tick.unwrap_or_default()), size, local(entry.mtime, MINUTE), action]
+    vec![format!("{}{title}{state}", tick.unwrap_or_default()), size, local_time(entry.mtime, MINUTE), action]
 }
 
 /// True for a mount point that the backup did not enter.
-fn only_looks_empty(visit: &Visit<'_>, folder: &Spot<'_>, entry: &Entry) -> bool {
+fn is_skipped_mount(visit: &PageRequest<'_>, folder: &BrowseLocation<'_>, entry: &TreeEntry) -> bool {
     let read = || visit.reading.repository.read_directory(&entry.chunks);
     entry.kind == EntryKind::Dir
-        && folder.shown.snapshot.knows_left_out()
+        && folder.shown.snapshot.records_exclusions()
         && visit.site.sizes.known(entry) == Some(0)
         && !entry.chunks.indirect
         && read().is_ok_and(|(entries, left_out)| entries.is_empty() && left_out.rest)
 }
 
 /// Where on the site a link in `folder` points.
-fn destination(visit: &Visit<'_>, folder: &Spot<'_>, target: &[u8]) -> Option<SnapPath> {
-    let start = if target.starts_with(b"/") { SnapPath::default() } else { visit.site.on_host(&folder.path) };
+fn destination(visit: &PageRequest<'_>, folder: &BrowseLocation<'_>, target: &[u8]) -> Option<SnapPath> {
+    let start =
+        if target.starts_with(b"/") { SnapPath::default() } else { visit.site.host_path(&folder.path) };
     let path = target.split(|byte| *byte == b'/').fold(start, |path, step| match step {
         b"" | b"." => path,
         b".." => path.parent(),
         name => path.child(name),
     });
-    path.below(&visit.site.on_host(&SnapPath::default()))
+    path.below(&visit.site.host_path(&SnapPath::default()))
 }

@@ -8,26 +8,26 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use engine::base::time::Timestamp;
-use engine::browse::growth::{Growth, growth};
+use engine::browse::growth::{GrowthReport, growth};
 use engine::browse::path::SnapPath;
 use engine::repo::snapshot::Snapshot;
 use engine::sys::parallel::lock;
 use engine::text::figure::note;
 use engine::text::format;
 
-use crate::catalogue::Shown;
-use crate::pages::frame::{self, link, local};
-use crate::visit::{Page, Refusal, Spot, Visit};
+use crate::catalogue::SiteSnapshot;
+use crate::pages::layout::{self, link, local_time};
+use crate::request::{BrowseLocation, HtmlPage, PageRequest, PortalError};
 
 const DAY_SECONDS: i64 = 86_400;
 const PERIODS: [(i64, &str); 3] = [(0, "This snapshot"), (30, "30 days"), (365, "A year")];
 const BARS_MAX: usize = 20;
 
-pub fn page(visit: &Visit<'_>) -> Result<Page, Refusal> {
-    let spot = visit.spot()?;
+pub fn page(visit: &PageRequest<'_>) -> Result<HtmlPage, PortalError> {
+    let spot = visit.location()?;
     let days = visit.query.text("days").parse::<i64>().unwrap_or(30).clamp(0, 365);
     let end = &spot.shown.snapshot;
-    let mut own: Vec<&Shown> =
+    let mut own: Vec<&SiteSnapshot> =
         visit.catalogue.of_host(&spot.shown.host).take_while(|one| one.snapshot.id != end.id).collect();
     // The first backup is no growth, and would dwarf the others.
     let begin = own.partition_point(|one| {
@@ -44,17 +44,21 @@ pub fn page(visit: &Visit<'_>) -> Result<Page, Refusal> {
     let body = format!(
         "<nav class=\"tabs\" aria-label=\"Period\">{}</nav>{}{}{}{}",
         PERIODS.map(choice).concat(),
-        frame::read_past(visit, &found.unreadable),
+        layout::damage_warning(visit, &found.unreadable),
         bars(&spot, &found, days),
         columns(&spot, &found, period),
         note(
             "New data before compression, up to this snapshot. A copied or renamed file adds nothing, and a large one only the parts that have changed."
         ),
     );
-    Ok(frame::of_spot(visit, &spot, "growth", &body))
+    Ok(layout::location_page(visit, &spot, "growth", &body))
 }
 
-fn count(visit: &Visit<'_>, before: &[&Shown], period: &[&Shown]) -> Result<Arc<Growth>, Refusal> {
+fn count(
+    visit: &PageRequest<'_>,
+    before: &[&SiteSnapshot],
+    period: &[&SiteSnapshot],
+) -> Result<Arc<GrowthReport>, PortalError> {
     let mut jobs = HashSet::new();
     let bases = before.iter().rev().filter(|one| jobs.insert(&one.series));
     let all: Vec<Snapshot> = bases.chain(period).map(|one| one.snapshot.clone()).collect();
@@ -74,7 +78,7 @@ fn count(visit: &Visit<'_>, before: &[&Shown], period: &[&Shown]) -> Result<Arc<
     Ok(found)
 }
 
-fn bars(spot: &Spot<'_>, found: &Growth, days: i64) -> String {
+fn bars(spot: &BrowseLocation<'_>, found: &GrowthReport, days: i64) -> String {
     let top = if spot.path.is_root() { Vec::new() } else { spot.path.to_bytes() };
     let total = found.directories.get(&top).map_or(0, |added| added.added_bytes);
     let start = [&top[..], b"/"].concat();
@@ -87,36 +91,36 @@ fn bars(spot: &Spot<'_>, found: &Growth, days: i64) -> String {
     parts.sort_by_key(|(_, bytes)| Reverse(*bytes));
     let row = |(path, bytes): (Option<SnapPath>, u64)| {
         let title = path.map(|path| {
-            let name = frame::name_below(&path, &spot.path);
+            let name = layout::name_below(&path, &spot.path);
             link(&format!("{}&amp;days={days}", spot.at(path).href("growth")), &format!("<b>{name}/</b>"))
         });
         vec![
             title.unwrap_or("Files in this folder".into()),
             format::size(bytes),
-            frame::bar("long", bytes, total),
+            layout::bar("long", bytes, total),
         ]
     };
     format!(
         "<h2>{} added in this folder</h2>{}",
         format::size(total),
-        frame::table(&["Folder", "Added", ""], parts.into_iter().take(BARS_MAX).map(row))
+        layout::table(&["Folder", "Added", ""], parts.into_iter().take(BARS_MAX).map(row))
     )
 }
 
 /// Each column leads to the changes of its day's largest snapshot.
-fn columns(spot: &Spot<'_>, found: &Growth, period: &[&Shown]) -> String {
-    let day = |time: Timestamp| local(time, "%Y-%m-%d");
-    let added = |shown: &&Shown| found.snapshots.get(&shown.snapshot.id).copied().unwrap_or(0);
-    let mut days: HashMap<String, Vec<&Shown>> = HashMap::new();
+fn columns(spot: &BrowseLocation<'_>, found: &GrowthReport, period: &[&SiteSnapshot]) -> String {
+    let day = |time: Timestamp| local_time(time, "%Y-%m-%d");
+    let added = |shown: &&SiteSnapshot| found.snapshots.get(&shown.snapshot.id).copied().unwrap_or(0);
+    let mut days: HashMap<String, Vec<&SiteSnapshot>> = HashMap::new();
     period.iter().for_each(|shown| days.entry(day(shown.snapshot.time)).or_default().push(shown));
-    let mut days: Vec<(String, u64, Vec<&Shown>)> =
+    let mut days: Vec<(String, u64, Vec<&SiteSnapshot>)> =
         days.into_iter().map(|(day, own)| (day, own.iter().map(added).sum(), own)).collect();
     days.sort_by(|one, other| one.0.cmp(&other.0));
     let [(first, ..), .., (last, ..)] = &days[..] else { return String::new() };
     let most = days.iter().map(|(_, bytes, _)| *bytes).max().unwrap_or(0);
-    let column = |(day, bytes, own): &(String, u64, Vec<&Shown>)| {
+    let column = |(day, bytes, own): &(String, u64, Vec<&SiteSnapshot>)| {
         let href =
-            spot.within(own.iter().copied().max_by_key(added)?).at(SnapPath::default()).href("changes");
+            spot.in_snapshot(own.iter().copied().max_by_key(added)?).at(SnapPath::default()).href("changes");
         let height = *bytes as f64 * 100.0 / most.max(1) as f64;
         Some(format!(
             "<a href=\"{href}\" title=\"{day}: {}\"><i style=\"height:{height:.1}%\"></i></a>",

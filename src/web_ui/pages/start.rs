@@ -8,13 +8,13 @@ use engine::text::html::escape;
 use monitoring::health::overview::hosts;
 use monitoring::health::page::summary;
 
-use crate::pages::frame::{self, DAY_AND_MINUTE, calendar_href, link, local};
-use crate::visit::{Page, Visit};
+use crate::pages::layout::{self, DAY_AND_MINUTE, calendar_href, link, local_time};
+use crate::request::{HtmlPage, PageRequest};
 
-pub fn page(visit: &Visit<'_>) -> Page {
+pub fn page(visit: &PageRequest<'_>) -> HtmlPage {
     // For a host whose snapshots are not loaded yet, only the name is known.
     let mut saved: BTreeMap<&str, Option<(u64, Timestamp)>> =
-        visit.catalogue.closed.keys().map(|host| (host.as_str(), None)).collect();
+        visit.catalogue.unloaded_hosts.keys().map(|host| (host.as_str(), None)).collect();
     for shown in &visit.catalogue.shown {
         let (count, newest) = saved.entry(&shown.host).or_default().get_or_insert_default();
         (*count, *newest) = (*count + 1, shown.snapshot.time);
@@ -39,16 +39,16 @@ pub fn page(visit: &Visit<'_>) -> Page {
             known.map_or("not counted yet".into(), |(count, _)| {
                 format::counted(count, "snapshot", "snapshots")
             }),
-            known.map(|(_, newest)| local(newest, DAY_AND_MINUTE)).unwrap_or_default(),
+            known.map(|(_, newest)| local_time(newest, DAY_AND_MINUTE)).unwrap_or_default(),
         ]
     };
-    if visit.catalogue.shown.is_empty() && visit.catalogue.closed.is_empty() {
+    if visit.catalogue.shown.is_empty() && visit.catalogue.unloaded_hosts.is_empty() {
         body.push_str("<p>The repository has no snapshots yet.</p>");
     } else if !saved.is_empty() {
         body.push_str(&format!(
             "<h2>{heading}</h2>{}",
-            frame::table(&["Host", "Kept", "Newest"], saved.iter().map(row))
+            layout::table(&["Host", "Kept", "Newest"], saved.iter().map(row))
         ));
     }
-    frame::whole(visit, "Backups: choose a host", "", &body)
+    layout::full_page(visit, "Backups: choose a host", "", &body)
 }

@@ -1,39 +1,39 @@
 //! One file: as the chosen snapshot has it, and each version with the day on which it was first saved.
 
-use engine::browse::history::{Change, Version, history};
+use engine::browse::history::{PathVersion, VersionChange, history};
 use engine::browse::row::kind_word;
 use engine::repo::snapshot::Snapshot;
 use engine::repo::tree::EntryKind;
 use engine::text::format;
 use hyper::StatusCode;
 
-use crate::pages::frame::{self, DAY_AND_MINUTE, MINUTE, ROWS_MAX, link, local};
-use crate::visit::{Occupant, Page, Refusal, Spot, Visit};
+use crate::pages::layout::{self, DAY_AND_MINUTE, MINUTE, ROWS_MAX, link, local_time};
+use crate::request::{BrowseLocation, HtmlPage, PageRequest, PathTarget, PortalError};
 
-pub fn page<'a>(visit: &Visit<'a>, spot: &Spot<'a>) -> Result<Page, Refusal> {
+pub fn page<'a>(visit: &PageRequest<'a>, spot: &BrowseLocation<'a>) -> Result<HtmlPage, PortalError> {
     let snapshots: Vec<Snapshot> =
         visit.catalogue.of_host(&spot.shown.host).map(|one| one.snapshot.clone()).collect();
     let found = history(&visit.reading, &snapshots, &spot.path)?;
-    let mut body = match visit.occupant(spot)? {
-        Occupant::Other(entry) if entry.kind == EntryKind::File => format!(
+    let mut body = match visit.resolve(spot)? {
+        PathTarget::Other(entry) if entry.kind == EntryKind::File => format!(
             "<p class=\"row offer\"><span><b>{}</b>, modified on {}</span>{}</p>{}",
             format::size(entry.size),
-            local(entry.mtime, DAY_AND_MINUTE),
-            frame::download_link(visit, spot),
+            local_time(entry.mtime, DAY_AND_MINUTE),
+            layout::download_link(visit, spot),
             entry
                 .fault
                 .iter()
-                .map(|why| frame::warning(&format!("It is incomplete: {why}.")))
+                .map(|why| layout::warning(&format!("It is incomplete: {why}.")))
                 .collect::<String>(),
         ),
-        Occupant::Other(entry) => format!(
+        PathTarget::Other(entry) => format!(
             "<p>In this snapshot it is a {}.</p>",
             link(&spot.at(spot.path.parent()).href("folder"), kind_word(entry.kind))
         ),
-        Occupant::Folder { .. } => {
+        PathTarget::Folder { .. } => {
             format!("<p>In this snapshot it is a {}.</p>", link(&spot.href("folder"), "folder"))
         }
-        Occupant::Nothing => "<p>This snapshot does not have it.</p>".into(),
+        PathTarget::Missing => "<p>This snapshot does not have it.</p>".into(),
     };
     let count = found.versions.len();
     let skip = visit.query.text("skip").parse().unwrap_or(0).min(count);
@@ -42,48 +42,48 @@ pub fn page<'a>(visit: &Visit<'a>, spot: &Spot<'a>) -> Result<Page, Refusal> {
     let at = |skip: usize| format!("{}&amp;skip={skip}", spot.href("versions"));
     body.push_str(&format!(
         "<h2>Versions</h2>{}{}{}",
-        frame::read_past(visit, &found.unreadable),
+        layout::damage_warning(visit, &found.unreadable),
         if count == 0 {
             "<p>None was found.</p>".into()
         } else {
-            frame::table(&["First saved", "Size", "Modified", ""], rows)
+            layout::table(&["First saved", "Size", "Modified", ""], rows)
         },
-        frame::pager(
+        layout::pager(
             (skip > 0).then(|| at(skip.saturating_sub(ROWS_MAX))),
             (skip + ROWS_MAX < count).then(|| at(skip + ROWS_MAX))
         ),
     ));
-    body.push_str(&frame::command(visit, spot));
+    body.push_str(&layout::restore_command(visit, spot));
     let status = if count == 0 { StatusCode::NOT_FOUND } else { StatusCode::OK };
-    Ok(Page { status, ..frame::of_spot(visit, spot, "versions", &body) })
+    Ok(HtmlPage { status, ..layout::location_page(visit, spot, "versions", &body) })
 }
 
-fn row(visit: &Visit<'_>, chosen: &Spot<'_>, version: &Version) -> Option<Vec<String>> {
-    let spot = chosen.within(visit.catalogue.get(version.first.0)?);
+fn row(visit: &PageRequest<'_>, chosen: &BrowseLocation<'_>, version: &PathVersion) -> Option<Vec<String>> {
+    let spot = chosen.in_snapshot(visit.catalogue.get(version.first.0)?);
     let (class, word) = match version.change {
         _ if version.entry.as_ref().is_some_and(|entry| entry.fault.is_some()) => ("warn", "incomplete"),
-        Change::New => ("good", "new"),
-        Change::Changed => ("dim", "changed"),
-        Change::Unchanged => ("dim", "saved again"),
-        Change::Gone => ("bad", "deleted"),
-        Change::Unreadable => ("warn", "unreadable"),
-        Change::Excluded => ("warn", "excluded"),
+        VersionChange::New => ("good", "new"),
+        VersionChange::Changed => ("dim", "changed"),
+        VersionChange::Unchanged => ("dim", "saved again"),
+        VersionChange::Gone => ("bad", "deleted"),
+        VersionChange::Unreadable => ("warn", "unreadable"),
+        VersionChange::Excluded => ("warn", "excluded"),
     };
     let (when, tag) =
-        (local(version.first.1, DAY_AND_MINUTE), format!("<span class=\"tag {class}\">{word}</span>"));
+        (local_time(version.first.1, DAY_AND_MINUTE), format!("<span class=\"tag {class}\">{word}</span>"));
     let Some(entry) = &version.entry else {
         return Some(vec![format!("{when} {tag}"), String::new(), String::new(), String::new()]);
     };
     let until = (version.snapshots > 1)
-        .then(|| format!("<small>the same until {}</small>", local(version.last.1, DAY_AND_MINUTE)));
+        .then(|| format!("<small>the same until {}</small>", local_time(version.last.1, DAY_AND_MINUTE)));
     let (page, size, action) = match entry.kind {
-        EntryKind::File => ("versions", format::size(entry.size), frame::download_link(visit, &spot)),
+        EntryKind::File => ("versions", format::size(entry.size), layout::download_link(visit, &spot)),
         kind => ("folder", kind_word(kind).into(), String::new()),
     };
     Some(vec![
         format!("{} {tag}{}", link(&spot.href(page), &when), until.unwrap_or_default()),
         size,
-        local(entry.mtime, MINUTE),
+        local_time(entry.mtime, MINUTE),
         action,
     ])
 }

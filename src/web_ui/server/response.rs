@@ -13,15 +13,15 @@ use hyper::{Response, StatusCode};
 use ring::digest::{SHA256, digest};
 
 use crate::download::Download;
-use crate::transfer::Streamed;
-use crate::visit::Page;
+use crate::request::HtmlPage;
+use crate::transfer::StreamedBody;
 
-pub type Content = Either<Full<Bytes>, Streamed>;
-pub type Answer = Response<Content>;
+pub type PortalBody = Either<Full<Bytes>, StreamedBody>;
+pub type PortalResponse = Response<PortalBody>;
 
 static STYLE: LazyLock<String> = LazyLock::new(|| [html::STYLE, include_str!("../pages/style.css")].concat());
 /// Inline style attributes are allowed because they size the bars; nothing can be loaded through them.
-static POLICY: LazyLock<String> = LazyLock::new(|| {
+static CONTENT_SECURITY_POLICY: LazyLock<String> = LazyLock::new(|| {
     let style = BASE64.encode(digest(&SHA256, STYLE.as_bytes()));
     format!(
         "default-src 'none'; style-src 'sha256-{style}'; style-src-attr 'unsafe-inline'; form-action 'self'; \
@@ -29,13 +29,13 @@ static POLICY: LazyLock<String> = LazyLock::new(|| {
     )
 });
 
-pub fn page(page: Page) -> Answer {
+pub fn page(page: HtmlPage) -> PortalResponse {
     let text = html::styled(&page.title, &STYLE, &page.body);
     respond(page.status, Either::Left(text.into()), &[("content-type", "text/html; charset=utf-8")])
 }
 
 /// Takes the token out of the address bar.
-pub fn welcome(cookie: &str) -> Answer {
+pub fn redirect_with_cookie(cookie: &str) -> PortalResponse {
     respond(
         StatusCode::SEE_OTHER,
         Either::Left(Full::default()),
@@ -43,7 +43,7 @@ pub fn welcome(cookie: &str) -> Answer {
     )
 }
 
-pub fn attachment(download: &Download, content: Content) -> Answer {
+pub fn attachment(download: &Download, content: PortalBody) -> PortalResponse {
     let name = &download.file_name;
     let plain = name.replace(|c: char| !c.is_ascii_alphanumeric() && !" ._-()".contains(c), "_");
     let disposition =
@@ -62,9 +62,9 @@ pub fn attachment(download: &Download, content: Content) -> Answer {
     answer
 }
 
-fn respond(status: StatusCode, content: Content, headers: &[(&'static str, &str)]) -> Answer {
+fn respond(status: StatusCode, content: PortalBody, headers: &[(&'static str, &str)]) -> PortalResponse {
     let always = [
-        ("content-security-policy", POLICY.as_str()),
+        ("content-security-policy", CONTENT_SECURITY_POLICY.as_str()),
         ("cache-control", "no-store"),
         ("x-content-type-options", "nosniff"),
         // With `no-referrer`, our own forms would come from the origin `null`.

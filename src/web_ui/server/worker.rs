@@ -6,37 +6,37 @@ use engine::base::error_kind::ErrorKind;
 use engine::base::monitor::Interrupt;
 use engine::base::time::Clock as _;
 use engine::browse::error::BrowseError;
-use engine::repo::following::Unread;
+use engine::repo::reloading::ReadFailure;
 use engine::sys::clock::SystemClock;
 use engine::text::format;
 use http_body_util::{Either, Full};
 
 use crate::download::Download;
 use crate::pages;
-use crate::query::Query;
-use crate::server::outlet::{Caller, Outlet};
+use crate::query::RequestParams;
+use crate::request::{BUSY, PageRequest, PortalError, snapshot_id};
+use crate::server::download_writer::{DownloadWriter, Responder};
 use crate::server::response;
-use crate::site::{Site, reading};
-use crate::transfer::Transfers;
-use crate::visit::{BUSY, Refusal, Visit, snapshot_id};
+use crate::site::{PortalSite, reading};
+use crate::transfer::ActiveDownloads;
 
-pub struct Worker<'a> {
-    pub site: &'a Arc<Site>,
-    pub transfers: &'a Transfers,
-    pub query: &'a Query,
+pub struct RequestHandler<'a> {
+    pub site: &'a Arc<PortalSite>,
+    pub transfers: &'a ActiveDownloads,
+    pub query: &'a RequestParams,
     pub interrupt: &'a Interrupt,
     pub client: &'a str,
     pub is_head: bool,
 }
 
-impl Worker<'_> {
-    pub fn answer(&self, name: &str, caller: Caller) {
-        let is_listing = !self.query.has("s") && !self.site.source.repository().client().is_distant();
-        let entered = self.site.enter(self.query.text("host"), snapshot_id(self.query));
-        let entered = entered.inspect_err(|unread| self.site.report(unread.kind, &unread.why));
-        let made = entered.map_err(|unread| Refusal::Unread(unread, None)).and_then(|()| {
-            self.site.look(is_listing || self.is_unlisted());
-            self.visit(|visit| match name {
+impl RequestHandler<'_> {
+    pub fn handle(&self, name: &str, caller: Responder) {
+        let is_listing = !self.query.has("s") && !self.site.source.repository().client().is_remote();
+        let entered = self.site.load_host(self.query.text("host"), snapshot_id(self.query));
+        let entered = entered.inspect_err(|unread| self.site.report(unread.kind, &unread.reason));
+        let made = entered.map_err(|unread| PortalError::Unreadable(unread, None)).and_then(|()| {
+            self.site.refresh(is_listing || self.is_unlisted());
+            self.with_request(|visit| match name {
                 "download" => Download::prepare(visit),
                 _ => pages::page(name, visit).map(Err),
             })
@@ -47,23 +47,23 @@ impl Worker<'_> {
             }
             Ok(Ok(download)) => return self.send(&download, caller),
             Ok(Err(page)) => response::page(page),
-            Err(refusal) => response::page(pages::refused(self.site, &refusal)),
+            Err(refusal) => response::page(pages::error_page(self.site, &refusal)),
         };
         // The visitor may have left.
-        let _ = caller.answer(answer);
+        let _ = caller.respond(answer);
     }
 
-    fn send(&self, download: &Download, caller: Caller) {
+    fn send(&self, download: &Download, caller: Responder) {
         let log = |what: &str| {
             let now = format::utc(SystemClock.now());
             (self.site.options.log)(&format!("{now} {} {}: {what}", self.client, download.subject));
         };
         log("begun");
-        let mut outlet = Outlet::new(download, self.transfers, caller);
-        let written = self.visit(|visit| {
-            outlet.rewind();
-            match download.write(&visit.reading, &mut outlet) {
-                Ok(()) => Ok(outlet.finish()),
+        let mut writer = DownloadWriter::new(download, self.transfers, caller);
+        let written = self.with_request(|visit| {
+            writer.rewind();
+            match download.write(&visit.reading, &mut writer) {
+                Ok(()) => Ok(writer.finish()),
                 Err(BrowseError::Output(error)) => Ok(Err(error)),
                 Err(error) => Err(error.into()),
             }
@@ -72,28 +72,36 @@ impl Worker<'_> {
             Ok(Ok(bytes)) => return log(&format!("sent {bytes} bytes")),
             // Before the response begins, the only possible error is that no transfer slot is free.
             Ok(Err(error)) => (error.to_string(), &BUSY),
-            Err(refusal @ Refusal::Unread(unread, _)) => (unread.why.clone(), refusal),
+            Err(refusal @ PortalError::Unreadable(unread, _)) => (unread.reason.clone(), refusal),
             Err(refusal) => ("the snapshot was forgotten and pruned".to_owned(), refusal),
         };
         log(&format!("broken off: {why}"));
-        match outlet.caller.take() {
-            Some(caller) => drop(caller.answer(response::page(pages::refused(self.site, refusal)))),
-            None => outlet.break_off(),
+        match writer.caller.take() {
+            Some(caller) => drop(caller.respond(response::page(pages::error_page(self.site, refusal)))),
+            None => writer.abort(),
         }
     }
 
     /// Runs `act`, and retries if apparent damage was caused by a concurrent `prune`. Real damage is reported.
-    fn visit<T>(&self, mut act: impl FnMut(&Visit<'_>) -> Result<T, Refusal>) -> Result<T, Refusal> {
-        let (site, catalogue, mut last) = (self.site, self.site.catalogue(), Err(Refusal::NotFound));
+    fn with_request<T>(
+        &self,
+        mut act: impl FnMut(&PageRequest<'_>) -> Result<T, PortalError>,
+    ) -> Result<T, PortalError> {
+        let (site, catalogue, mut last) = (self.site, self.site.catalogue(), Err(PortalError::NotFound));
         let read = site.source.read(|indexed| {
             snapshot_id(self.query).inspect(|id| indexed.expect_snapshot(*id));
             let reading = reading(indexed, self.interrupt);
-            let visit =
-                Visit { site, catalogue: &catalogue, reading, query: self.query, damage: Default::default() };
+            let visit = PageRequest {
+                site,
+                catalogue: &catalogue,
+                reading,
+                query: self.query,
+                damage: Default::default(),
+            };
             last = act(&visit);
             match (&last, visit.damage.take()) {
-                (Err(Refusal::Unread(unread, _)), _) => Err(unread.clone()),
-                (_, Some(why)) => Err(Unread::new(ErrorKind::Damage, why)),
+                (Err(PortalError::Unreadable(unread, _)), _) => Err(unread.clone()),
+                (_, Some(why)) => Err(ReadFailure::new(ErrorKind::Damage, why)),
                 _ => Ok(()),
             }
         });
@@ -101,14 +109,14 @@ impl Worker<'_> {
             return last;
         };
         if unread.kind != ErrorKind::Damage {
-            site.report(unread.kind, &unread.why);
-            return Err(Refusal::Unread(unread, None));
+            site.report(unread.kind, &unread.reason);
+            return Err(PortalError::Unreadable(unread, None));
         }
-        site.look(true);
+        site.refresh(true);
         if self.is_unlisted() {
-            return Err(Refusal::NotFound);
+            return Err(PortalError::NotFound);
         }
-        site.report(unread.kind, &unread.why);
+        site.report(unread.kind, &unread.reason);
         last
     }
 

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::fs;
 
 use engine::base::time::Timestamp;
-use engine::repo::hosts::notes::{self, Body, Deed, Duty, Mark};
-use engine::repo::objects::evidence::{self, Audience, New};
-use engine::store::key::Key;
+use engine::repo::hosts::notes::{self, HostAction, HostDirective, HostNoteBody, JobReport};
+use engine::repo::objects::evidence::{self, EvidenceAudience, NewEvidence};
+use engine::store::key::ObjectKey;
 
 use super::scale::open;
 use super::{ADMIN, Fleet, NIGHTLY};
@@ -88,16 +88,23 @@ fn a_writer_neither_speaks_for_another_host_nor_silences_any() {
     let stolen = open(&fleet.world.path("repo"), &fleet.path("thief", "key"));
     let (client, keyring, time) =
         (stolen.client(), stolen.keyring(), Timestamp { seconds: 1 << 32, nanos: 0 });
-    let duty =
-        Duty { name: "files".into(), rpo_seconds: Some(u64::MAX), dropped: Some(time), ..Duty::default() };
-    let retired = Body::Mark(Mark::new(Deed::Retire, time));
-    let lies =
-        [("victim", Body::Statement { jobs: vec![duty] }), ("victim", retired.clone()), ("thief", retired)];
+    let duty = JobReport {
+        name: "files".into(),
+        rpo_seconds: Some(u64::MAX),
+        dropped: Some(time),
+        ..JobReport::default()
+    };
+    let retired = HostNoteBody::Mark(HostDirective::new(HostAction::Retire, time));
+    let lies = [
+        ("victim", HostNoteBody::Statement { jobs: vec![duty] }),
+        ("victim", retired.clone()),
+        ("thief", retired),
+    ];
     for (number, (host, body)) in lies.iter().enumerate() {
         assert!(notes::write(client, keyring, (host, &[]), body, time).is_err());
         // A directory takes whatever is put there.
-        let key = Key::new(format!("hosts/{host}/99999999-{number:016x}")).unwrap();
-        let new = New { key: &key, audience: Audience::Keepers, host: "thief", time };
+        let key = ObjectKey::new(format!("hosts/{host}/99999999-{number:016x}")).unwrap();
+        let new = NewEvidence { key: &key, audience: EvidenceAudience::Maintainers, host: "thief", time };
         evidence::put(client, keyring, &new, body).unwrap();
     }
     for file in fleet.world.objects("keys").iter().filter(|file| file.to_string_lossy().contains("victim")) {

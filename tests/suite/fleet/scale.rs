@@ -6,21 +6,21 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use engine::base::ids::ObjectHash;
-use engine::base::monitor::Listener;
+use engine::base::monitor::SharedMonitor;
 use engine::base::role::Role;
 use engine::base::secret::SecretText;
 use engine::crypto::identities::IdentitySet;
-use engine::crypto::prompts::{NoPrompts, Prompts};
+use engine::crypto::prompts::{KeyPrompts, NoPrompts};
 use engine::crypto::recipients::SlotRecipient;
 use engine::crypto::x25519::Identity;
 use engine::repo::config::Config;
-use engine::repo::hosts::notes::{self, Body, Duty};
+use engine::repo::hosts::notes::{self, HostNoteBody, JobReport};
 use engine::repo::keys::slots::open::{SlotPreference, open_any};
 use engine::repo::keys::slots::{NewSlot, create_slot};
 use engine::repo::open::{LocalPaths, Repository};
 use engine::repo::snapshot::{self, Snapshot, listing};
 use engine::store::client::Client;
-use engine::store::tuning::Tuning;
+use engine::store::options::StoreOptions;
 use engine::sys::parallel;
 use serde_json::Value;
 
@@ -28,18 +28,18 @@ use crate::cold::fake::Fake;
 use crate::program::finish;
 use crate::world::{World, files_below};
 
-fn prompts() -> Arc<dyn Prompts> {
+fn prompts() -> Arc<dyn KeyPrompts> {
     Arc::new(NoPrompts)
 }
 
 /// Opens the repository in `directory` by the library's own functions.
 pub fn open(directory: &Path, key: &Path) -> Repository {
-    let store = engine::store::open(directory.to_str().unwrap(), false, &Tuning::default());
+    let store = engine::store::open(directory.to_str().unwrap(), false, &StoreOptions::default());
     let client = Client::new(store.unwrap()).unwrap();
     let config = Config::load(&client).unwrap();
     let identities = IdentitySet::parse(&fs::read(key).unwrap(), "key", &prompts()).unwrap();
     let (cache, state) = (key.with_extension("cache"), key.with_extension("state"));
-    let paths = LocalPaths { cache, state, listener: Listener::default() };
+    let paths = LocalPaths { cache, state, listener: SharedMonitor::default() };
     Repository::open(client, config, &identities, Role::Writer, None, paths).unwrap()
 }
 
@@ -65,8 +65,9 @@ fn populate(world: &World, hosts: usize, each: u64) -> Vec<PathBuf> {
             IdentitySet::parse(identity.to_secret_text().expose().as_bytes(), host, &prompts()).unwrap();
         let preference = SlotPreference { role: Role::Writer, slot: Some(&slot) };
         let keyring = open_any(client, repository.config(), &own, &preference).unwrap();
-        let jobs = vec![Duty { name: "files".into(), rpo_seconds: Some(30 * 86_400), ..Duty::default() }];
-        notes::write(client, &keyring, (host, &[]), &Body::Statement { jobs }, model.time).unwrap();
+        let jobs =
+            vec![JobReport { name: "files".into(), rpo_seconds: Some(30 * 86_400), ..JobReport::default() }];
+        notes::write(client, &keyring, (host, &[]), &HostNoteBody::Statement { jobs }, model.time).unwrap();
         let (mut previous, mut file) = (None, world.path("repo/snapshots").join(host));
         fs::create_dir(&file).unwrap();
         file.push("newest");

@@ -76,15 +76,15 @@ fn a_program_loads_a_dump_only_if_it_may_replace_and_its_author_is_trusted() {
 
 #[test]
 fn a_plan_that_was_built_without_the_permission_to_replace_is_refused() {
-    use recovery::plan::artefact::{Plan, Work};
+    use recovery::plan::artefact::{BuiltPlan, StepWork};
     let scene = appending();
     write_plan(&scene, true);
     scene.ok(&["plan", "build", "plan.toml", "--output", "built.plan"]);
     // Older programs built this from `method = "keep"`.
-    let Plan { mut content, forecast, .. } = Plan::read(&scene.path("built.plan")).unwrap();
-    let Work::Action(load) = &mut content.steps[0].work else { panic!("the step is no action") };
+    let BuiltPlan { mut content, forecast, .. } = BuiltPlan::read(&scene.path("built.plan")).unwrap();
+    let StepWork::Action(load) = &mut content.steps[0].work else { panic!("the step is no action") };
     load.repeatable = false;
-    Plan::new(content, forecast).unwrap().write(&scene.path("built.plan")).unwrap();
+    BuiltPlan::new(content, forecast).unwrap().write(&scene.path("built.plan")).unwrap();
     let run = enter(&scene, BuiltPlan, false, false);
     assert!(run.status == Some(2) && run.stderr.contains("--replace"), "{run:?}");
     let run = scene.run(&["database", "restore", "latest", "db", "--replace", "--to", "elsewhere"]);

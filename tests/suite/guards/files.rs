@@ -359,18 +359,18 @@ fn a_drill_without_the_program_needs_a_trusted_author() {
 
 #[test]
 fn accounts_packages_and_services_need_a_trusted_author() {
-    use machine::action::Stage;
-    use recovery::plan::artefact::{Plan, Work};
+    use machine::action::RestoreStage;
+    use recovery::plan::artefact::{BuiltPlan, StepWork};
     let scene = scene(&[]);
     let mark = scene.text("mark");
     scene.write_plan(&scene.text("source"), &format!("kind = 'command'\nrun = ['touch', '{mark}']\n"));
     scene.ok(&["plan", "build", "plan.toml", "--output", "built.plan"]);
     scene.remove_key();
-    for stage in [Stage::Users, Stage::Packages, Stage::Services, Stage::Boot] {
-        let Plan { mut content, forecast, .. } = Plan::read(&scene.path("built.plan")).unwrap();
-        let Work::Action(action) = &mut content.steps[0].work else { panic!("the step is no action") };
+    for stage in [RestoreStage::Users, RestoreStage::Packages, RestoreStage::Services, RestoreStage::Boot] {
+        let BuiltPlan { mut content, forecast, .. } = BuiltPlan::read(&scene.path("built.plan")).unwrap();
+        let StepWork::Action(action) = &mut content.steps[0].work else { panic!("the step is no action") };
         action.stage = stage;
-        Plan::new(content, forecast).unwrap().write(&scene.path("built.plan")).unwrap();
+        BuiltPlan::new(content, forecast).unwrap().write(&scene.path("built.plan")).unwrap();
         let run = enter(&scene, BuiltPlan, PLAIN);
         assert!(run.status == Some(2) && run.stderr.contains("--trusted"), "{run:?}");
         assert!(!scene.path("mark").exists());

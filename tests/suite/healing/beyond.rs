@@ -8,11 +8,11 @@ use engine::crypto::sealed;
 use engine::crypto::x25519::Recipient;
 use engine::store::BlockingStore as _;
 use engine::store::directory::DirectoryStore;
-use engine::store::key::Key;
-use engine::store::kind::Side;
-use engine::store::side::file::encode;
-use engine::store::side::layout::Layout;
-use engine::store::side::share::Share;
+use engine::store::key::ObjectKey;
+use engine::store::kind::SidecarKind;
+use engine::store::sidecar::file::encode;
+use engine::store::sidecar::layout::ShardLayout;
+use engine::store::sidecar::ratio::ParityRatio;
 
 use super::{
     FETCH, FIXTURE, FailingDisk, SEGMENT, change, expect_every_byte, expect_sound, json, largest, site_with,
@@ -88,14 +88,14 @@ fn forgeries(key: &str) -> Vec<Vec<u8>> {
     let len = altered.len();
     altered[len / 3] ^= 1;
     let other = FIXTURE.objects[largest("packs/0")].clone();
-    let forge = |(side, body): (Side, Vec<u8>)| {
-        encode(Layout::choose(side, Share::USUAL, body.len() as u64).unwrap(), &body).to_vec()
+    let forge = |(side, body): (SidecarKind, Vec<u8>)| {
+        encode(ShardLayout::choose(side, ParityRatio::DEFAULT, body.len() as u64).unwrap(), &body).to_vec()
     };
     [
-        (Side::Parity, noise(len, 1)),
-        (Side::Spare, empty_pack(len)),
-        (Side::Spare, other),
-        (Side::Parity, altered),
+        (SidecarKind::Parity, noise(len, 1)),
+        (SidecarKind::Spare, empty_pack(len)),
+        (SidecarKind::Spare, other),
+        (SidecarKind::Parity, altered),
     ]
     .map(forge)
     .into()
@@ -174,10 +174,10 @@ fn a_disk_that_is_unplugged_has_no_bad_sectors() {
     if !FailingDisk::is_possible() {
         return;
     }
-    let (site, key) = (site_with(&FIXTURE.objects), Key::new(largest("packs/")).unwrap());
+    let (site, key) = (site_with(&FIXTURE.objects), ObjectKey::new(largest("packs/")).unwrap());
     let disk = FailingDisk::mount(&site, key.as_str(), 5, 1);
     let store = DirectoryStore::open(&disk.0).unwrap();
-    assert_eq!(store.get_now(&key, u64::MAX).unwrap_err().kind(), ErrorKind::Damage);
+    assert_eq!(store.blocking_get(&key, u64::MAX).unwrap_err().kind(), ErrorKind::Damage);
     fs::write(site.sandbox.path("one/unplugged"), "").unwrap();
-    assert_eq!(store.get_now(&key, u64::MAX).unwrap_err().kind(), ErrorKind::Failed);
+    assert_eq!(store.blocking_get(&key, u64::MAX).unwrap_err().kind(), ErrorKind::Failed);
 }

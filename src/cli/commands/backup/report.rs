@@ -3,33 +3,33 @@
 use std::io::Write as _;
 use std::time::Duration;
 
-use config::model::Job;
+use config::model::NamedJob;
 use context::Context;
-use context::exit::{CommandResult, Failure, Outcome};
+use context::exit::{CommandOutcome, CommandResult, Failure};
 use context::opening;
 use context::replicas::WithReplicas;
 use engine::backup::options::BackupOptions;
-use engine::backup::prepare::Resolved;
+use engine::backup::prepare::PreparedSources;
 use engine::backup::report::{BackupReport, DryRunEntry};
-use engine::backup::{Context as BackupContext, run};
+use engine::backup::{BackupContext, run};
 use engine::base::role::Role;
-use engine::store::replicas::status::SetState;
-use engine::sys::status_line::Stdout;
+use engine::store::replicas::status::ReplicaSetState;
+use engine::sys::status_line::StatusAwareStdout;
 use engine::text::{escape, format};
 
 /// Prints the summary of a finished backup.
 pub fn print_result(
     context: &Context,
-    job: Option<Job<'_>>,
+    job: Option<NamedJob<'_>>,
     report: &BackupReport,
-    replicas: Option<&SetState>,
+    replicas: Option<&ReplicaSetState>,
 ) -> CommandResult {
     let output = &context.output;
     if output.json {
         return output.document(&WithReplicas { report, replicas });
     }
     if output.quiet {
-        return Ok(Outcome::Done);
+        return Ok(CommandOutcome::Done);
     }
     let counts = &report.statistics;
     let job = job.map(|(name, _)| format!("{name}: ")).unwrap_or_default();
@@ -76,22 +76,22 @@ pub fn print_result(
         text.push_str(&format!("replicas {} down or behind: safe, but degraded\n", format::count(down)));
     }
     // Cron mails all output, so without a terminal the summary is printed only with `--verbose`.
-    if output.width.is_some() || output.verbose > 0 { output.text(&text) } else { Ok(Outcome::Done) }
+    if output.width.is_some() || output.verbose > 0 { output.text(&text) } else { Ok(CommandOutcome::Done) }
 }
 
 /// Walks the sources and prints what would be included and left out; stores nothing.
 pub fn dry_run(
     context: &Context,
-    job: Option<Job<'_>>,
+    job: Option<NamedJob<'_>>,
     options: &BackupOptions,
-    resolved: Resolved,
+    resolved: PreparedSources,
 ) -> CommandResult {
     let interrupt = context.interrupt()?;
     let repository = opening::repository(context, job.map(|(_, job)| job), Role::Writer)?;
     let progress = context.output.progress();
     let engine = BackupContext { monitor: &*progress, interrupt, clock: context.clock };
     let json = context.output.json;
-    let mut out = std::io::BufWriter::new(Stdout::lock());
+    let mut out = std::io::BufWriter::new(StatusAwareStdout::lock());
     let mut broken: Option<std::io::Error> = None;
     let mut see = |entry: &DryRunEntry<'_>| {
         let written = if json {
@@ -135,5 +135,5 @@ pub fn dry_run(
             format::counted(counts.excluded, "entry", "entries"),
         ));
     }
-    Ok(Outcome::Done)
+    Ok(CommandOutcome::Done)
 }

@@ -6,10 +6,10 @@ use context::Context;
 use context::exit::CommandResult;
 use engine::base::check::CheckRecord;
 use engine::base::error_kind::ErrorKind;
-use engine::maintain::check::report::{CheckReport, Severity};
-use engine::repo::remedy::{Remedy, Step};
+use engine::maintain::check::report::{CheckReport, CheckSeverity};
+use engine::repo::remedy::{Remedy, RemedyCommand};
 use engine::text::{escape, format};
-use monitoring::notify::alarm::advice;
+use monitoring::notify::alarm::alarm_body;
 
 /// Maximum findings per notification, and paths per finding. The suggested command shows the rest.
 const ALARM_FINDINGS: usize = 5;
@@ -20,11 +20,11 @@ pub fn print_result(context: &Context, report: &CheckReport, away: &[&str]) -> C
     let (mut text, next) = (String::new(), report.remedy());
     for finding in &report.findings {
         let severity = match finding.severity {
-            Severity::Damage if finding.is_mendable => style.yellow("mendable"),
-            Severity::Damage => style.red("damage"),
-            Severity::Warning => style.yellow("warning"),
-            Severity::Accepted if context.output.verbose == 0 => continue,
-            Severity::Accepted => "accepted".into(),
+            CheckSeverity::Damage if finding.is_mendable => style.yellow("mendable"),
+            CheckSeverity::Damage => style.red("damage"),
+            CheckSeverity::Warning => style.yellow("warning"),
+            CheckSeverity::Accepted if context.output.verbose == 0 => continue,
+            CheckSeverity::Accepted => "accepted".into(),
         };
         // Writing to a string cannot fail.
         let _ =
@@ -57,7 +57,7 @@ pub fn print_result(context: &Context, report: &CheckReport, away: &[&str]) -> C
         let count = format::counted(counts.unprotected_objects, "object lacks", "objects lack");
         let _ = writeln!(text, "{count} parity or a spare; `lifeboat repair` adds them");
     }
-    let looked = format!(
+    let totals = format!(
         "{}, {}, {}, {}; {}; {} read ({})",
         format::counted(counts.snapshots, "snapshot", "snapshots"),
         format::counted(counts.packs, "pack", "packs"),
@@ -67,34 +67,35 @@ pub fn print_result(context: &Context, report: &CheckReport, away: &[&str]) -> C
         format::counted(counts.packs_read, "pack", "packs"),
         format::size(counts.pack_bytes_read),
     );
-    let looked = format!("{looked}\n{}", covered(report));
+    let totals = format!("{totals}\n{}", coverage_summary(report));
     if report.failure() == Some(ErrorKind::Damage) {
-        let _ = writeln!(text, "{}: {}\n{looked}", style.red("DAMAGED"), extent(report));
+        let _ = writeln!(text, "{}: {}\n{totals}", style.red("DAMAGED"), damage_summary(report));
     } else if report.lacks_key {
-        let _ = writeln!(text, "{}", of_names(report));
+        let _ = writeln!(text, "{}", listing_only_summary(report));
     } else if report.withheld.is_some() {
-        let _ = writeln!(text, "not all snapshots could be checked; no damage found in the rest\n{looked}");
+        let _ = writeln!(text, "not all snapshots could be checked; no damage found in the rest\n{totals}");
     } else if report.is_partial() {
-        let _ = writeln!(text, "not everything was checked; no damage found in the rest\n{looked}");
+        let _ = writeln!(text, "not everything was checked; no damage found in the rest\n{totals}");
     } else if !context.output.quiet {
         let away =
             if away.is_empty() { String::new() } else { format!("; not compared: {}", away.join(", ")) };
-        let verdict = match report.findings.iter().filter(|one| one.severity == Severity::Accepted).count() {
-            0 if report.findings.iter().any(|one| one.code == "mended") => "no damage is left".to_owned(),
-            0 => "no damage found".to_owned(),
-            count => {
-                let count =
-                    format::counted(count as u64, "accepted finding remains", "accepted findings remain");
-                format!("no new damage found; {count} (-v shows what is lost)")
-            }
-        };
-        let _ = writeln!(text, "{verdict}{}\n{looked}", escape::text(&away));
+        let verdict =
+            match report.findings.iter().filter(|one| one.severity == CheckSeverity::Accepted).count() {
+                0 if report.findings.iter().any(|one| one.code == "mended") => "no damage is left".to_owned(),
+                0 => "no damage found".to_owned(),
+                count => {
+                    let count =
+                        format::counted(count as u64, "accepted finding remains", "accepted findings remain");
+                    format!("no new damage found; {count} (-v shows what is lost)")
+                }
+            };
+        let _ = writeln!(text, "{verdict}{}\n{totals}", escape::text(&away));
     }
     context.output.text(&(text + &next_step(context, &next)))
 }
 
 /// How much damage there is, how much of it can be repaired, and what is lost.
-fn extent(report: &CheckReport) -> String {
+fn damage_summary(report: &CheckReport) -> String {
     let mendable = match report.mendable_count {
         0 => String::new(),
         count if count == report.damage_count => ", which can be mended".into(),
@@ -103,7 +104,7 @@ fn extent(report: &CheckReport) -> String {
     format!(
         "{} of damage{mendable}; {}",
         format::counted(report.damage_count, "finding", "findings"),
-        report.losses()
+        report.describe_losses()
     )
 }
 
@@ -116,13 +117,13 @@ pub fn next_step(context: &Context, remedy: &Remedy) -> String {
 }
 
 /// The notification text for damage: its extent, the first findings and advice. Otherwise, what was not checked.
-pub fn alarm(report: &CheckReport, remedy: &Remedy, repository: &str) -> String {
+pub fn alarm_text(report: &CheckReport, remedy: &Remedy, repository: &str) -> String {
     if report.failure() != Some(ErrorKind::Damage) {
         let missed = report.checks.iter().filter(|check| check.is_not_checked() && check.is_required);
         return Vec::from_iter(missed.map(CheckRecord::to_string)).join("\n");
     }
-    let mut text = format!("{}.\n", extent(report));
-    let damage = || report.findings.iter().filter(|finding| finding.severity == Severity::Damage);
+    let mut text = format!("{}.\n", damage_summary(report));
+    let damage = || report.findings.iter().filter(|finding| finding.severity == CheckSeverity::Damage);
     for finding in damage().take(ALARM_FINDINGS) {
         let _ = writeln!(text, "- {}: {}", finding.object, finding.what);
         finding.consequence.paths.iter().take(ALARM_FINDINGS).for_each(|path| {
@@ -131,13 +132,13 @@ pub fn alarm(report: &CheckReport, remedy: &Remedy, repository: &str) -> String 
     }
     let command = match remedy {
         Remedy::None => format!("lifeboat check --repo {}", escape::shell(repository)),
-        remedy => Step::from(remedy.clone()).harmless_line(Some(repository)),
+        remedy => RemedyCommand::from(remedy.clone()).safe_command_line(Some(repository)),
     };
-    advice(format!("{text}\n{}", remedy.advice(Some(repository))).trim_end(), &command)
+    alarm_body(format!("{text}\n{}", remedy.advice(Some(repository))).trim_end(), &command)
 }
 
 /// The result of a check whose key cannot read snapshots.
-fn of_names(report: &CheckReport) -> String {
+fn listing_only_summary(report: &CheckReport) -> String {
     format!(
         "no snapshot was checked; {} and {} of the index are there, and no damage was found in them",
         format::counted(report.counts.packs, "pack", "packs"),
@@ -146,7 +147,7 @@ fn of_names(report: &CheckReport) -> String {
 }
 
 /// How much of the repository was read completely, now and by earlier checks.
-fn covered(report: &CheckReport) -> String {
+fn coverage_summary(report: &CheckReport) -> String {
     let coverage = &report.readings.coverage;
     let packs = format::counted(coverage.packs, "pack", "packs");
     let mut text = match coverage.oldest {

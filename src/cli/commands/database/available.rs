@@ -3,28 +3,28 @@
 use std::collections::BTreeMap;
 
 use context::Context;
-use context::browsing::Opened;
-use context::choosing::FilterArgs;
-use context::exit::{CommandResult, Outcome};
+use context::browsing::BrowseSession;
+use context::exit::{CommandOutcome, CommandResult};
+use context::selection::FilterArgs;
 use engine::base::ids::SnapshotId;
 use engine::base::time::Timestamp;
 use engine::repo::snapshot::Snapshot;
 use engine::repo::snapshot::attachment::Attachment;
 use engine::repo::snapshot::choose::name::SnapshotName;
-use engine::repo::snapshot::engine::Engine;
+use engine::repo::snapshot::engine::DatabaseEngine;
 use engine::repo::wal::base::has_window;
 use engine::text::escape;
 use engine::text::format;
-use engine::text::table::Table;
+use engine::text::table::TextTable;
 use machine::action::CommandLine;
-use monitoring::health::picture::ago;
+use monitoring::health::report::ago;
 use serde::Serialize;
 
 use crate::cli::commands::database::databases_of;
 
 /// The newest complete dump of a database.
 #[derive(Serialize)]
-struct Available<'a> {
+struct AvailableDump<'a> {
     name: &'a str,
     engine: &'a str,
     host: &'a str,
@@ -37,7 +37,7 @@ struct Available<'a> {
     command: String,
 }
 
-impl<'a> Available<'a> {
+impl<'a> AvailableDump<'a> {
     fn new(snapshot: &'a Snapshot, dump: &'a Attachment, snapshots: u64) -> Self {
         let (host, job) = (&snapshot.host, snapshot.job.as_deref());
         let latest =
@@ -48,7 +48,7 @@ impl<'a> Available<'a> {
         // A base backup of a whole cluster has no default destination.
         words.extend(
             dump.engine()
-                .is_some_and(Engine::is_base_backup)
+                .is_some_and(DatabaseEngine::is_base_backup)
                 .then_some(["--to", "DIR"])
                 .into_iter()
                 .flatten(),
@@ -67,19 +67,19 @@ impl<'a> Available<'a> {
     }
 }
 
-pub fn show(filter: &FilterArgs, opened: &Opened<'_>, context: &Context) -> CommandResult {
+pub fn show(filter: &FilterArgs, opened: &BrowseSession<'_>, context: &Context) -> CommandResult {
     let snapshots = opened.snapshots(&[], filter)?;
     opened.finish();
-    let mut newest: BTreeMap<(&str, &Option<String>, &str), Available<'_>> = BTreeMap::new();
+    let mut newest: BTreeMap<(&str, &Option<String>, &str), AvailableDump<'_>> = BTreeMap::new();
     // Snapshots are sorted oldest first, so the newest dump wins.
     for snapshot in &snapshots {
         for dump in databases_of(snapshot).filter(|dump| dump.fault.is_none()) {
             let key = (snapshot.host.as_str(), &snapshot.job, dump.name.as_str());
             let before = newest.get(&key).map_or(0, |one| one.snapshots);
-            newest.insert(key, Available::new(snapshot, dump, before + 1));
+            newest.insert(key, AvailableDump::new(snapshot, dump, before + 1));
         }
     }
-    let dumps: Vec<Available<'_>> = newest.into_values().collect();
+    let dumps: Vec<AvailableDump<'_>> = newest.into_values().collect();
     if context.output.json {
         return context.output.document(&object! { schema: "lifeboat.database-dumps/1", dumps });
     }
@@ -88,9 +88,9 @@ pub fn show(filter: &FilterArgs, opened: &Opened<'_>, context: &Context) -> Comm
         let text =
             format!("no snapshot{chosen} has a complete database dump; [[job.NAME.database]] makes them");
         context.output.note(&escape::text(&text));
-        return Ok(Outcome::Done);
+        return Ok(CommandOutcome::Done);
     }
-    let mut table = Table::of("NAME  ENGINE  SNAPSHOT  TAKEN  #SIZE  #DUMPS  RESTORED BY");
+    let mut table = TextTable::from_header("NAME  ENGINE  SNAPSHOT  TAKEN  #SIZE  #DUMPS  RESTORED BY");
     for one in dumps {
         table.row([
             one.name.to_owned(),

@@ -2,16 +2,16 @@
 
 use config::values::parse_snapshot;
 use context::Context;
-use context::browsing::Opened;
-use context::choosing::FilterArgs;
-use context::exit::{CommandResult, Outcome};
-use database::cluster::CONFIGURATION;
+use context::browsing::BrowseSession;
+use context::exit::{CommandOutcome, CommandResult};
+use context::selection::FilterArgs;
+use database::cluster::CONFIG_ROLE;
 use database::manifest;
 use engine::base::role::Role;
 use engine::repo::snapshot::attachment::Attachment;
 use engine::repo::snapshot::choose::name::SnapshotName;
 use engine::text::format;
-use engine::text::table::Table;
+use engine::text::table::TextTable;
 
 use crate::cli::commands::database::databases_of;
 
@@ -21,7 +21,7 @@ use crate::cli::commands::database::databases_of;
     "lifeboat database list latest": "Show the dumps in the newest snapshot: engines, versions, positions, \
                                       files.",
 })]
-pub struct ListArgs {
+pub struct DatabaseListArgs {
     /// The snapshot: `latest`, `latest@HOST`, `latest~1`, a time, or the beginning of an id
     #[arg(value_name = "SNAP", value_parser = parse_snapshot)]
     pub snapshot: SnapshotName,
@@ -30,8 +30,8 @@ pub struct ListArgs {
     pub filter: FilterArgs,
 }
 
-pub fn run(args: &ListArgs, context: &Context) -> CommandResult {
-    let opened = Opened::new(context, Role::Maintainer, "listing a snapshot's dumps")?;
+pub fn run(args: &DatabaseListArgs, context: &Context) -> CommandResult {
+    let opened = BrowseSession::new(context, Role::Maintainer, "listing a snapshot's dumps")?;
     let snapshot = opened.snapshot(&args.snapshot, &args.filter)?;
     let databases: Vec<&Attachment> = databases_of(&snapshot).collect();
     opened.finish();
@@ -40,17 +40,17 @@ pub fn run(args: &ListArgs, context: &Context) -> CommandResult {
         return context.output.document(&object! { schema, snapshot: snapshot.id, databases });
     }
     if databases.is_empty() {
-        let other = opened.other(|other| databases_of(other).next().is_some());
+        let other = opened.suggest_other(|other| databases_of(other).next().is_some());
         let other = other.map(|other| format!("; {other}")).unwrap_or_default();
         context.output.note(&format!("snapshot {} has no database dump{other}", snapshot.id.short()));
-        return Ok(Outcome::Done);
+        return Ok(CommandOutcome::Done);
     }
-    let mut table = Table::of("NAME  ENGINE  VERSION…  POSITION…  FILES…  #SIZE");
+    let mut table = TextTable::from_header("NAME  ENGINE  VERSION…  POSITION…  FILES…  #SIZE");
     for database in databases {
         let files: Vec<&str> = database
             .files
             .iter()
-            .filter(|file| file.role != manifest::ROLE && file.role != CONFIGURATION)
+            .filter(|file| file.role != manifest::ROLE && file.role != CONFIG_ROLE)
             .map(|file| file.path.as_str())
             .collect();
         let fault = database.fault.as_ref().map(|why| format!(" (incomplete: {why})")).unwrap_or_default();

@@ -8,55 +8,59 @@ use database::{engines, load};
 use engine::base::error_kind::ErrorKind;
 use engine::base::monitor::Interrupt;
 use engine::repo::snapshot::attachment::Attachment;
-use engine::repo::snapshot::engine::Engine;
+use engine::repo::snapshot::engine::DatabaseEngine;
 use engine::text::escape;
-use machine::action::recovery::Occupant;
-use machine::action::task::{Cause, Task};
-use machine::action::{Action, Operation};
+use machine::action::recovery::ExistingClusterPolicy;
+use machine::action::task::{FailureCause, LoadTask};
+use machine::action::{ActionOperation, PlanAction};
 use operations::database_server;
-use recovery::plan::load::{Loaded, Loader};
-use recovery::plan::surroundings::Inherited;
+use recovery::plan::command_env::InheritedEnvironment;
+use recovery::plan::load::{DumpLoader, LoadOutcome};
 
 use crate::cli::commands::database::report::ActionRow;
 
-const RELOADS: &str =
+const RELOAD_WARNING: &str =
     "with --replace, that loads the tables again, and discards what was written to them since";
 
-pub struct Loading<'a> {
-    pub loader: &'a Loader<'a>,
+pub struct LoadRunner<'a> {
+    pub loader: &'a DumpLoader<'a>,
     pub interrupt: &'a Interrupt,
     pub attachment: &'a Attachment,
-    pub inherited: Inherited,
+    pub inherited: InheritedEnvironment,
     /// Called before the first change if the load is not atomic, because a killed process cannot print a warning
     /// afterwards.
     pub before_first_change: &'a dyn Fn(),
 }
 
-impl Loading<'_> {
+impl LoadRunner<'_> {
     /// Passes every action whose dependencies have completed to the executor. Returns the failures as `Ok` if
     /// something was restored despite them, and fails otherwise.
-    pub fn execute(&self, actions: &[Action], rows: &mut [ActionRow<'_>]) -> Result<Vec<Failure>, Failure> {
-        let (mut failures, mut said) = (Vec::new(), BTreeSet::new());
+    pub fn execute(
+        &self,
+        actions: &[PlanAction],
+        rows: &mut [ActionRow<'_>],
+    ) -> Result<Vec<Failure>, Failure> {
+        let (mut failures, mut reported) = (Vec::new(), BTreeSet::new());
         let mut done: BTreeSet<&str> = BTreeSet::new();
-        let half_loaded = self.attachment.engine().and_then(|engine| engines::facts(engine).half_loaded);
+        let half_loaded = self.attachment.engine().and_then(|engine| engines::properties(engine).half_loaded);
         let mut warning = half_loaded.map(|_| self.before_first_change);
         for (action, rows) in actions.iter().zip(rows) {
             if !action.needs.iter().all(|need| done.contains(need.as_str())) {
                 continue;
             }
-            if let Some(warn) = warning.take_if(|_| matches!(action.task(), Some(Task::Place(_)))) {
+            if let Some(warn) = warning.take_if(|_| matches!(action.task(), Some(LoadTask::Finalize(_)))) {
                 warn();
             }
             let begun = Instant::now();
-            let instead = action.instead(|id| !done.contains(id));
+            let instead = action.triggered_fallback(|id| !done.contains(id));
             match self.loader.execute(instead.as_ref().unwrap_or(action), &self.inherited) {
                 Ok(loaded) => {
-                    let was_done = loaded == Loaded::Before;
+                    let was_done = loaded == LoadOutcome::AlreadyDone;
                     (rows.was_done, rows.duration_seconds) = (was_done, Some(begun.elapsed().as_secs_f64()));
                     match loaded {
-                        Loaded::Flawed(errors) => rows.accepted = Some(errors),
-                        Loaded::Recovered(cluster) => rows.cluster = Some(*cluster),
-                        Loaded::Now | Loaded::Before => {}
+                        LoadOutcome::DoneWithErrors(errors) => rows.accepted = Some(errors),
+                        LoadOutcome::Recovered(cluster) => rows.cluster = Some(*cluster),
+                        LoadOutcome::Done | LoadOutcome::AlreadyDone => {}
                     }
                     done.insert(&action.id);
                 }
@@ -65,7 +69,9 @@ impl Loading<'_> {
                     rows.failed = Some(failure.message().to_owned());
                     let hint = hint(self.attachment, &failure, cause);
                     // Grants are tried twice.
-                    if said.insert(failure.message().to_owned()) || action.task() != Some(&Task::Rights) {
+                    if reported.insert(failure.message().to_owned())
+                        || action.task() != Some(&LoadTask::Grants)
+                    {
                         failures.push((failure.context(format!("cannot {}", action.title)), hint, action));
                     }
                     if self.interrupt.is_set() {
@@ -76,12 +82,12 @@ impl Loading<'_> {
         }
         let of = |is_there: bool| {
             let own = actions.iter().filter(|action| done.contains(action.id.as_str()) == is_there);
-            own.filter_map(|action| load::completes(action.task()?, actions)).collect::<Vec<_>>()
+            own.filter_map(|action| load::completed_database(action.task()?, actions)).collect::<Vec<_>>()
         };
         // A database whose tables are in place may still lack its views and routines.
         let open = actions.iter().filter(|action| !done.contains(action.id.as_str()));
         let open = open.filter_map(|action| match action.task()? {
-            Task::Programs(name) => Some(name.as_str()),
+            LoadTask::StoredPrograms(name) => Some(name.as_str()),
             _ => None,
         });
         let open: BTreeSet<&str> = open.chain(of(false)).collect();
@@ -89,7 +95,7 @@ impl Loading<'_> {
         let missing: String = open.iter().map(|name| format!(" --only {}", escape::shell(name))).collect();
         if (of(true).is_empty() || self.interrupt.is_set()) && !failures.is_empty() {
             let (first, hint, action) = failures.swap_remove(0);
-            return Err(first.hint(hint.unwrap_or_else(|| next(action, self.attachment.engine()))));
+            return Err(first.hint(hint.unwrap_or_else(|| retry_hint(action, self.attachment.engine()))));
         }
         let rows = |(failure, hint, _): (Failure, Option<String>, _)| match hint {
             Some(hint) => failure.hint(hint),
@@ -100,31 +106,31 @@ impl Loading<'_> {
             let what = format!("{lacking}; fix the cause, and repeat the command with{missing}");
             let failure = Failure::new(ErrorKind::Partial, what);
             let is_in_use = |name: &&str| of(true).contains(name);
-            failures.push(if open.iter().any(is_in_use) { failure.hint(RELOADS) } else { failure });
+            failures.push(if open.iter().any(is_in_use) { failure.hint(RELOAD_WARNING) } else { failure });
         }
         Ok(failures)
     }
 }
 
 /// Suggests what to do about `failure`, if its reason is known.
-fn hint(attachment: &Attachment, failure: &Failure, cause: Option<Cause>) -> Option<String> {
+fn hint(attachment: &Attachment, failure: &Failure, cause: Option<FailureCause>) -> Option<String> {
     let engine = attachment.engine();
     let driver = engine.map(engines::driver);
-    let suspected = driver.and_then(|driver| driver.suspect(failure.message()));
-    if cause.is_some_and(Cause::is_acceptable) {
+    let suspected = driver.and_then(|driver| driver.diagnose(failure.message()));
+    if cause.is_some_and(FailureCause::is_acceptable) {
         let how =
             "remove the cause and repeat the command, or add --accept to put in place what could be loaded";
         let loss = "with --replace, what could not be loaded is then gone from the live database too";
         return Some(format!("{}{how}; {loss}", suspected.map(|why| why + "; or ").unwrap_or_default()));
     }
     // Servers report "already exists" for a conflicting object when a database is loaded in place.
-    if cause == Some(Cause::Exists) || failure.message().contains("already exists") {
+    if cause == Some(FailureCause::Exists) || failure.message().contains("already exists") {
         let how = "--to loads it into another place; --replace replaces the existing data, once the new data \
                    are loaded and compared";
         return Some(how.into());
     }
     if let Some(hint) =
-        database_server::how_to_start(engine, failure.message(), cause == Some(Cause::NotInstalled))
+        database_server::start_hint(engine, failure.message(), cause == Some(FailureCause::NotInstalled))
     {
         let wait =
             |name: &String| format!("wait until the server in the container {name} answers, and repeat this");
@@ -140,22 +146,22 @@ fn hint(attachment: &Attachment, failure: &Failure, cause: Option<Cause>) -> Opt
             "a snapshot holds no passwords: add --password-file FILE, or name another user with --to".into(),
         );
     }
-    driver?.as_administrator(attachment, failure.message())
+    driver?.administrator_hint(attachment, failure.message())
 }
 
 /// Suggests what to do if nothing was restored because `action` has failed.
-fn next(action: &Action, engine: Option<Engine>) -> String {
-    if action.task().is_some_and(load::touches_nothing) {
+fn retry_hint(action: &PlanAction, engine: Option<DatabaseEngine>) -> String {
+    if action.task().is_some_and(load::leaves_data_unchanged) {
         return "the existing data are unchanged; the same command continues where this one ended".into();
     }
-    if let Some(state) = engine.and_then(|engine| engines::facts(engine).half_loaded) {
-        return format!("{state}; repeat the command to complete it ({RELOADS})");
+    if let Some(state) = engine.and_then(|engine| engines::properties(engine).half_loaded) {
+        return format!("{state}; repeat the command to complete it ({RELOAD_WARNING})");
     }
     match &action.operation {
-        Operation::Recover(recovery) if recovery.occupant == Occupant::Overwrite => {
+        ActionOperation::Recover(recovery) if recovery.occupant == ExistingClusterPolicy::Overwrite => {
             return "if the delta has begun, no server starts there until this command has succeeded".into();
         }
-        Operation::Recover(_) => return "a cluster that was there is unchanged".into(),
+        ActionOperation::Recover(_) => return "a cluster that was there is unchanged".into(),
         _ => {}
     }
     "earlier steps are not undone; --dry-run shows all commands".into()

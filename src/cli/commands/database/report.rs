@@ -4,25 +4,25 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use context::Context;
-use context::exit::{CommandResult, Outcome};
-use database::cluster::recover::Recovered;
-use database::manifest::Manifest;
+use context::exit::{CommandOutcome, CommandResult};
+use database::cluster::recover::RecoveredCluster;
+use database::manifest::DumpManifest;
 use engine::repo::snapshot::Snapshot;
 use engine::repo::snapshot::attachment::Attachment;
 use engine::text::escape;
 use engine::text::format;
-use machine::action::task::Task;
-use machine::action::{Action, CommandLine, Operation};
+use machine::action::task::LoadTask;
+use machine::action::{ActionOperation, CommandLine, PlanAction};
 use serde::Serialize;
 
-use crate::cli::commands::database::moment::Reached;
+use crate::cli::commands::database::point_in_time::RecoveryPointOutput;
 
 /// An action for display.
 #[derive(Serialize)]
 pub struct ActionRow<'a> {
     id: &'a str,
     #[serde(skip)]
-    task: Option<&'a Task>,
+    task: Option<&'a LoadTask>,
     title: &'a str,
     commands: Vec<String>,
     /// Omitted if nothing was run.
@@ -38,15 +38,15 @@ pub struct ActionRow<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub accepted: Option<String>,
     #[serde(skip)]
-    pub cluster: Option<Recovered>,
+    pub cluster: Option<RecoveredCluster>,
     #[serde(skip)]
     compares_contents: bool,
 }
 
 /// An action for display, with commands that read from `snapshot`.
-pub fn row_of<'a>(action: &'a Action, snapshot: &str) -> ActionRow<'a> {
+pub fn row_of<'a>(action: &'a PlanAction, snapshot: &str) -> ActionRow<'a> {
     let commands = match &action.operation {
-        Operation::Run { commands } => {
+        ActionOperation::Run { commands } => {
             let shown = |command: &CommandLine| command.display_with(snapshot);
             let other = action.other_way.iter().flat_map(|way| {
                 [format!("# instead, if {}:", way.condition)]
@@ -55,7 +55,7 @@ pub fn row_of<'a>(action: &'a Action, snapshot: &str) -> ActionRow<'a> {
             });
             commands.iter().map(shown).chain(other).collect()
         }
-        Operation::Recover(recovery) => recovery.outline(),
+        ActionOperation::Recover(recovery) => recovery.outline(),
         _ => Vec::new(),
     };
     ActionRow {
@@ -75,9 +75,9 @@ pub fn row_of<'a>(action: &'a Action, snapshot: &str) -> ActionRow<'a> {
 pub fn show(
     context: &Context,
     snapshot: &Snapshot,
-    (attachment, manifest): (&Attachment, Option<&Manifest>),
+    (attachment, manifest): (&Attachment, Option<&DumpManifest>),
     actions: Vec<ActionRow<'_>>,
-    recovery: Option<Reached>,
+    recovery: Option<RecoveryPointOutput>,
     dry_run: bool,
 ) -> CommandResult {
     let not_compared = not_compared(attachment, manifest, &actions);
@@ -109,13 +109,13 @@ pub fn show(
     if dry_run || !context.output.quiet {
         context.output.text(&text)?;
     }
-    Ok(Outcome::Done)
+    Ok(CommandOutcome::Done)
 }
 
 /// The databases that were loaded but could not be compared.
 fn not_compared<'a>(
     attachment: &'a Attachment,
-    manifest: Option<&'a Manifest>,
+    manifest: Option<&'a DumpManifest>,
     actions: &[ActionRow<'_>],
 ) -> Vec<&'a str> {
     // These engines' file formats have their own checksums.
@@ -123,14 +123,14 @@ fn not_compared<'a>(
         return Vec::new();
     }
     let is_compared = |name: &str| {
-        actions.iter().any(|one| one.compares_contents && one.task.and_then(Task::database) == Some(name))
+        actions.iter().any(|one| one.compares_contents && one.task.and_then(LoadTask::database) == Some(name))
     };
     let Some(manifest) = manifest else {
         let is_compared = actions.iter().any(|one| one.compares_contents);
         return if is_compared { Vec::new() } else { vec![&attachment.name] };
     };
     let is_loaded = |name: &str| {
-        let loads = [Task::Load(name.to_owned()), Task::Whole];
+        let loads = [LoadTask::Load(name.to_owned()), LoadTask::LoadWhole];
         actions.iter().any(|action| action.task.is_some_and(|task| loads.contains(task)))
     };
     let unknown = manifest.databases.iter().filter(|one| one.expect.is_empty());

@@ -6,34 +6,34 @@ use config::database::DatabaseSettings;
 use config::environment;
 use config::values::parse_snapshot;
 use context::Context;
-use context::browsing::Opened;
-use context::choosing::{self, FilterArgs};
-use context::exit::{CommandResult, Failure, Outcome};
-use context::guarding::{self, TrustedArg};
+use context::browsing::BrowseSession;
+use context::exit::{CommandOutcome, CommandResult, Failure};
 use context::passwords;
-use database::manifest::{self, Manifest};
-use database::restore::Target;
+use context::safeguards::{self, TrustedArg};
+use context::selection::{self, FilterArgs};
+use database::manifest::{self, DumpManifest};
+use database::restore::LoadTarget;
 use database::{caveats, load};
 use engine::base::error_kind::ErrorKind;
 use engine::base::role::Role;
+use engine::browse::browse_context::BrowseContext;
 use engine::browse::path::SnapPath;
 use engine::browse::pipe::with_contents;
-use engine::browse::reading::Reading;
 use engine::repo::snapshot::Snapshot;
 use engine::repo::snapshot::attachment::Attachment;
 use engine::repo::snapshot::choose::describe;
-use engine::repo::snapshot::choose::name::{Base, SnapshotName};
-use engine::repo::snapshot::engine::Engine;
+use engine::repo::snapshot::choose::name::{SnapshotName, SnapshotSelector};
+use engine::repo::snapshot::engine::DatabaseEngine;
 use engine::sys::file::absolute;
 use engine::text::escape;
-use machine::container::inside::Inside;
+use machine::container::exec::ContainerExec;
 use operations::database_server;
-use recovery::plan::load::Loader;
-use recovery::plan::surroundings::Inherited;
+use recovery::plan::command_env::InheritedEnvironment;
+use recovery::plan::load::DumpLoader;
 
-use crate::cli::commands::database::loading::Loading;
-use crate::cli::commands::database::moment::{self, MomentArgs, Reached};
-use crate::cli::commands::database::place::parse_place;
+use crate::cli::commands::database::destination::parse_destination;
+use crate::cli::commands::database::loading::LoadRunner;
+use crate::cli::commands::database::point_in_time::{self, PointInTimeArgs, RecoveryPointOutput};
 use crate::cli::commands::database::report::{self, ActionRow};
 use crate::cli::commands::database::{available, databases_of};
 
@@ -60,7 +60,7 @@ const MANIFEST_MAX_BYTES: u64 = 64 << 20;
     "lifeboat restore latest:/.lifeboat/databases/main --target dumps":
         "Only fetch the plain dumps; manifest.json has the commands that load them.",
 })]
-pub struct RestoreArgs {
+pub struct DatabaseRestoreArgs {
     /// The snapshot: `latest`, `latest@HOST`, `latest~1`, a time, or the beginning of an id
     ///
     /// `latest` is the newest one with the dump. Without a snapshot and a name, the dumps that can be
@@ -118,7 +118,7 @@ pub struct RestoreArgs {
     pub jobs: Option<u16>,
 
     #[command(flatten)]
-    pub moment: MomentArgs,
+    pub moment: PointInTimeArgs,
 
     /// Replace existing data
     ///
@@ -164,20 +164,24 @@ pub struct RestoreArgs {
     pub program: Vec<String>,
 }
 
-pub fn run(args: &RestoreArgs, context: &Context) -> CommandResult {
-    let opened = Opened::new(context, Role::Restorer, "restoring databases")?;
-    let Some((name, dump)) = args.wanted()? else { return available::show(&args.filter, &opened, context) };
-    let (reading, wanted) = (opened.reading()?, dump.unwrap_or_default());
-    let choice = (wanted, args.to.is_none());
-    let snapshot = choosing::choose_dump(context, &reading, &name, &args.filter, choice)?;
-    args.trust.apply(context);
-    let safeguards = guarding::safeguards(&context.repository(None)?, context)?;
-    let (named, is_pinned) = (chosen(&snapshot, dump)?.clone(), matches!(name.base, Base::Id(_)));
-    let (snapshot, stop) = match args.moment.settle(&reading, &safeguards, (&snapshot, &named), is_pinned)? {
-        Some((base, stop)) => (base, Some(stop)),
-        None => (snapshot, None),
+pub fn run(args: &DatabaseRestoreArgs, context: &Context) -> CommandResult {
+    let opened = BrowseSession::new(context, Role::Restorer, "restoring databases")?;
+    let Some((name, dump)) = args.requested_dump()? else {
+        return available::show(&args.filter, &opened, context);
     };
-    let attachment = chosen(&snapshot, Some(&named.name))?;
+    let (reading, wanted) = (opened.browse_context()?, dump.unwrap_or_default());
+    let choice = (wanted, args.to.is_none());
+    let snapshot = selection::choose_dump(context, &reading, &name, &args.filter, choice)?;
+    args.trust.apply(context);
+    let safeguards = safeguards::safeguards(&context.repository(None)?, context)?;
+    let (named, is_pinned) =
+        (find_dump(&snapshot, dump)?.clone(), matches!(name.base, SnapshotSelector::Id(_)));
+    let (snapshot, stop) =
+        match args.moment.choose_base_backup(&reading, &safeguards, (&snapshot, &named), is_pinned)? {
+            Some((base, stop)) => (base, Some(stop)),
+            None => (snapshot, None),
+        };
+    let attachment = find_dump(&snapshot, Some(&named.name))?;
     for gap in attachment.fault.iter().chain(&attachment.omissions) {
         context.output.warn(&escape::lines(&format!("the dump of {} is incomplete: {gap}", attachment.name)));
     }
@@ -190,15 +194,15 @@ pub fn run(args: &RestoreArgs, context: &Context) -> CommandResult {
         context.output.warn(&format!("nothing can be compared: {}", escape::lines(failure.message())));
     }
     let target =
-        args.moment.aim(target(args, &snapshot, attachment)?, stop, (&snapshot, attachment), context)?;
-    args.moment.mind_later_segments(&reading, &target, (attachment, manifest.as_ref()), context)?;
+        args.moment.apply_to(target(args, &snapshot, attachment)?, stop, (&snapshot, attachment), context)?;
+    args.moment.check_later_segments(&reading, &target, (attachment, manifest.as_ref()), context)?;
     let actions = load::actions(attachment, manifest.as_ref(), &target)
         .map_err(|error| Failure::of(ErrorKind::Usage, &error))?;
     let id = snapshot.id.short();
     let mut rows: Vec<ActionRow<'_>> = actions.iter().map(|action| report::row_of(action, &id)).collect();
-    let mut is_whole = true;
-    let loader = Loader::new(reading, &snapshot, &safeguards);
-    match actions.iter().try_for_each(|action| loader.admit(action)) {
+    let mut is_complete = true;
+    let loader = DumpLoader::new(reading, &snapshot, &safeguards);
+    match actions.iter().try_for_each(|action| loader.authorize(action)) {
         Err(refusal) if args.dry_run => context.output.warn(&escape::text(&refusal.why)),
         admitted => admitted?,
     }
@@ -209,13 +213,14 @@ pub fn run(args: &RestoreArgs, context: &Context) -> CommandResult {
         if args.rename.is_some() && !args.tables.is_empty() {
             context.output.note("a new database gets foreign keys only between the tables that are named");
         }
-        let inherited = args.surroundings(attachment)?;
+        let inherited = args.child_environment(attachment)?;
         let warn = || {
-            context
-                .output
-                .note(&format!("if this is cut off from here on, complete it with: {}", args.repeated(&id)))
+            context.output.note(&format!(
+                "if this is cut off from here on, complete it with: {}",
+                args.retry_command(&id)
+            ))
         };
-        let loading = Loading {
+        let loading = LoadRunner {
             loader: &loader,
             interrupt: reading.interrupt,
             attachment,
@@ -235,29 +240,34 @@ pub fn run(args: &RestoreArgs, context: &Context) -> CommandResult {
             opened.finish();
         }
         let failures = failures?;
-        moment::connect_standby(&target, attachment, &reading, context);
-        failures.iter().for_each(|failure| context.output.warn(failure.with_its_hint().trim_end()));
+        point_in_time::connect_standby(&target, attachment, &reading, context);
+        failures.iter().for_each(|failure| context.output.warn(failure.message_with_hint().trim_end()));
         let accepted: Vec<&String> = rows.iter().filter_map(|row| row.accepted.as_ref()).collect();
         for errors in &accepted {
             context.output.warn(&format!("accepted with errors: {}", escape::lines(errors)));
         }
         let flaw = rows.iter().find_map(|row| row.cluster.as_ref()?.flaw.as_ref());
         flaw.iter().for_each(|flaw| context.output.warn(&escape::lines(flaw)));
-        is_whole = failures.is_empty() && accepted.is_empty() && flaw.is_none();
+        is_complete = failures.is_empty() && accepted.is_empty() && flaw.is_none();
     }
     opened.finish();
-    let (reached, cluster) = (Reached::of(&target.cluster), rows.iter().find_map(|row| row.cluster.clone()));
+    let (reached, cluster) =
+        (RecoveryPointOutput::of(&target.cluster), rows.iter().find_map(|row| row.cluster.clone()));
     let shown =
         report::show(context, &snapshot, (attachment, manifest.as_ref()), rows, reached, args.dry_run)?;
     if let Some(recovered) = &cluster {
-        moment::advise(&target.cluster, recovered, attachment, context);
+        point_in_time::print_next_steps(&target.cluster, recovered, attachment, context);
     }
-    let is_whole = is_whole && attachment.fault.is_none();
-    Ok(if is_whole && unread.is_none() { shown } else { Outcome::Told(ErrorKind::Partial) })
+    let is_complete = is_complete && attachment.fault.is_none();
+    Ok(if is_complete && unread.is_none() { shown } else { CommandOutcome::Reported(ErrorKind::Partial) })
 }
 
-fn target(args: &RestoreArgs, snapshot: &Snapshot, attachment: &Attachment) -> Result<Target, Failure> {
-    let mut target = Target {
+fn target(
+    args: &DatabaseRestoreArgs,
+    snapshot: &Snapshot,
+    attachment: &Attachment,
+) -> Result<LoadTarget, Failure> {
+    let mut target = LoadTarget {
         run_as: args.run_as.clone(),
         credentials_file: args.credentials_file.as_ref().map(|file| file.to_string_lossy().into_owned()),
         bin_dir: args.bin_dir.as_ref().map(|dir| dir.to_string_lossy().into_owned()),
@@ -269,34 +279,34 @@ fn target(args: &RestoreArgs, snapshot: &Snapshot, attachment: &Attachment) -> R
         accept: args.accept,
         jobs: args.jobs,
         snapshot: snapshot.id.short(),
-        ..Target::default()
+        ..LoadTarget::default()
     };
     target.container = args.container.as_deref().map(running_container).transpose()?;
     let Some(place) = &args.to else { return Ok(target) };
     if attachment.engine().is_some_and(|engine| !engine.has_server()) {
-        let is_cluster = attachment.engine().is_some_and(Engine::is_base_backup);
+        let is_cluster = attachment.engine().is_some_and(DatabaseEngine::is_base_backup);
         // The programs that run as the server's account start in `/`.
         target.path =
             Some(if is_cluster { absolute(place).to_string_lossy().into_owned() } else { place.clone() });
         return Ok(target);
     }
-    parse_place(place, &mut target).ok_or_else(|| {
+    parse_destination(place, &mut target).ok_or_else(|| {
         Failure::usage(format!("--to {place:?} is neither [USER@]HOST[:PORT] nor [USER@]SOCKET[:PORT]"))
     })?;
     Ok(target)
 }
 
-fn running_container(name: &str) -> Result<Inside, Failure> {
-    Inside::find(name, None).map(|(inside, _)| inside).map_err(|error| {
+fn running_container(name: &str) -> Result<ContainerExec, Failure> {
+    ContainerExec::find(name, None).map(|(inside, _)| inside).map_err(|error| {
         let how = "start the database's container, as with `docker compose up -d`, and repeat this; --container \
                    names another one, and --to a server outside";
         Failure::of(ErrorKind::Failed, &error).hint(how)
     })
 }
 
-impl RestoreArgs {
+impl DatabaseRestoreArgs {
     /// The requested snapshot and dump, if any. A lone argument that is not a snapshot name names the dump.
-    fn wanted(&self) -> Result<Option<(SnapshotName, Option<&str>)>, Failure> {
+    fn requested_dump(&self) -> Result<Option<(SnapshotName, Option<&str>)>, Failure> {
         let (first, second) = (self.snapshot.as_deref(), self.name.as_deref());
         let Some(first) = first else {
             return Ok(self.moment.is_given().then_some((SnapshotName::LATEST, None)));
@@ -309,8 +319,8 @@ impl RestoreArgs {
     }
 
     /// This command line, pinned to the snapshot `id`, because a newer snapshot may exist when it is retried.
-    fn repeated(&self, id: &str) -> String {
-        let mut words: Vec<String> = environment::typed_words().collect();
+    fn retry_command(&self, id: &str) -> String {
+        let mut words: Vec<String> = environment::command_line_args().collect();
         if let Some(at) =
             words.windows(2).position(|pair| pair[0] == "restore" && Some(&pair[1]) == self.snapshot.as_ref())
         {
@@ -325,7 +335,7 @@ impl RestoreArgs {
         words.iter().map(shown).collect::<Vec<_>>().join(" ")
     }
 
-    fn surroundings(&self, attachment: &Attachment) -> Result<Inherited, Failure> {
+    fn child_environment(&self, attachment: &Attachment) -> Result<InheritedEnvironment, Failure> {
         let password = passwords::password(&DatabaseSettings {
             name: attachment.name.clone(),
             engine: attachment.engine.clone().unwrap_or_default(),
@@ -334,11 +344,11 @@ impl RestoreArgs {
             password_command: self.password_command.clone(),
             ..DatabaseSettings::default()
         })?;
-        Ok(Inherited::new(attachment.engine(), password))
+        Ok(InheritedEnvironment::new(attachment.engine(), password))
     }
 }
 
-fn chosen<'s>(snapshot: &'s Snapshot, name: Option<&str>) -> Result<&'s Attachment, Failure> {
+fn find_dump<'s>(snapshot: &'s Snapshot, name: Option<&str>) -> Result<&'s Attachment, Failure> {
     let all: Vec<&Attachment> = databases_of(snapshot).collect();
     let names = all.iter().map(|one| one.name.as_str()).collect::<Vec<_>>().join(", ");
     let id = snapshot.id.short();
@@ -354,10 +364,10 @@ fn chosen<'s>(snapshot: &'s Snapshot, name: Option<&str>) -> Result<&'s Attachme
 }
 
 pub fn manifest_of(
-    reading: &Reading<'_>,
+    reading: &BrowseContext<'_>,
     snapshot: &Snapshot,
     attachment: &Attachment,
-) -> Result<Option<Manifest>, Failure> {
+) -> Result<Option<DumpManifest>, Failure> {
     let Some(file) = attachment.files.iter().find(|file| file.role == manifest::ROLE) else {
         return Ok(None);
     };

@@ -18,16 +18,16 @@ const HOLE_BYTES: u64 = 1 << 20;
 
 /// Every entry of a tree, by its path.
 #[derive(Debug, Default)]
-pub struct Manifest {
-    facts: BTreeMap<PathBuf, Facts>,
+pub struct TreeListing {
+    properties: BTreeMap<PathBuf, EntryProperties>,
     /// Bytes of all files, including holes.
     pub bytes: u64,
 }
 
 /// An entry's properties as name-value pairs.
-type Facts = Vec<(&'static str, String)>;
+type EntryProperties = Vec<(&'static str, String)>;
 
-impl Manifest {
+impl TreeListing {
     /// Records everything below `root`, or a single file. Omits the directory `root` itself, whose time
     /// changes with any new entry.
     pub fn of(root: &Path) -> io::Result<Self> {
@@ -52,60 +52,61 @@ impl Manifest {
             if metadata.is_file() && *first == relative {
                 manifest.bytes += metadata.len();
             }
-            let mut facts = facts(&path, &metadata)?;
-            facts.push(("hard links", first.display().to_string()));
-            manifest.facts.insert(relative, facts);
+            let mut properties = properties_of(&path, &metadata)?;
+            properties.push(("hard links", first.display().to_string()));
+            manifest.properties.insert(relative, properties);
         }
         Ok(manifest)
     }
 
     pub fn entries(&self) -> u64 {
-        self.facts.len() as u64
+        self.properties.len() as u64
     }
 
     /// The differences from `other`, one line per entry.
     pub fn differences(&self, other: &Self) -> Vec<String> {
         let mut lines = Vec::new();
-        for (path, facts) in &self.facts {
-            match other.facts.get(path) {
-                None => lines.push(format!("{} is missing", shown(path))),
-                Some(found) if found != facts => {
-                    let differing = facts.iter().filter(|fact| !found.contains(fact)).map(|(name, _)| *name);
+        for (path, properties) in &self.properties {
+            match other.properties.get(path) {
+                None => lines.push(format!("{} is missing", display_path(path))),
+                Some(found) if found != properties => {
+                    let differing =
+                        properties.iter().filter(|fact| !found.contains(fact)).map(|(name, _)| *name);
                     let names: Vec<&str> = differing.collect();
-                    lines.push(format!("{} differs in {}", shown(path), names.join(", ")));
+                    lines.push(format!("{} differs in {}", display_path(path), names.join(", ")));
                 }
                 Some(_) => {}
             }
         }
-        let added = other.facts.keys().filter(|path| !self.facts.contains_key(*path));
-        lines.extend(added.map(|path| format!("{} should not be there", shown(path))));
+        let added = other.properties.keys().filter(|path| !self.properties.contains_key(*path));
+        lines.extend(added.map(|path| format!("{} should not be there", display_path(path))));
         lines
     }
 }
 
-fn shown(path: &Path) -> String {
+fn display_path(path: &Path) -> String {
     if path.as_os_str().is_empty() { "the directory itself".into() } else { escape::path(path) }
 }
 
-fn facts(path: &Path, metadata: &Metadata) -> io::Result<Facts> {
-    let mut facts = vec![
+fn properties_of(path: &Path, metadata: &Metadata) -> io::Result<EntryProperties> {
+    let mut properties = vec![
         ("kind", format!("{:?}", metadata.file_type())),
         ("permissions", metadata.mode().to_string()),
         ("owner", format!("{}:{}", metadata.uid(), metadata.gid())),
     ];
     if metadata.is_symlink() {
         // Skip the time of symlinks: not every file system can set it.
-        facts.push(("its link target", fs::read_link(path)?.display().to_string()));
+        properties.push(("its link target", fs::read_link(path)?.display().to_string()));
     } else {
-        facts.push(("time", format!("{}.{:09}", metadata.mtime(), metadata.mtime_nsec())));
+        properties.push(("time", format!("{}.{:09}", metadata.mtime(), metadata.mtime_nsec())));
     }
     if metadata.is_file() {
         let file = File::open(path)?;
         let has_holes = !sparse::holes(&file, metadata.len(), HOLE_BYTES, 1)?.is_empty();
-        facts.push(("contents", blake3::Hasher::new().update_reader(&file)?.finalize().to_string()));
-        facts.push(("holes", has_holes.to_string()));
+        properties.push(("contents", blake3::Hasher::new().update_reader(&file)?.finalize().to_string()));
+        properties.push(("holes", has_holes.to_string()));
     }
-    Ok(facts)
+    Ok(properties)
 }
 
 #[cfg(test)]
@@ -121,9 +122,9 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let tree = directory.path().join("tree");
         sample::make(&tree).unwrap();
-        let before = Manifest::of(&tree).unwrap();
+        let before = TreeListing::of(&tree).unwrap();
         assert!(before.entries() > 200 && before.bytes > 4 << 20);
-        assert_eq!(before.differences(&Manifest::of(&tree).unwrap()), Vec::<String>::new());
+        assert_eq!(before.differences(&TreeListing::of(&tree).unwrap()), Vec::<String>::new());
         let touch = |name: &str| {
             let file = File::options().write(true).open(tree.join(name)).unwrap();
             file.set_modified(SystemTime::UNIX_EPOCH + Duration::from_nanos(1)).unwrap();
@@ -133,7 +134,7 @@ mod tests {
         fs::remove_file(tree.join(sample::EMPTY)).unwrap();
         fs::remove_file(tree.join(sample::LINK)).unwrap();
         std::os::unix::fs::symlink("elsewhere", tree.join(sample::LINK)).unwrap();
-        let differences = before.differences(&Manifest::of(&tree).unwrap()).join("\n");
+        let differences = before.differences(&TreeListing::of(&tree).unwrap()).join("\n");
         for line in [
             format!("{} differs in time", sample::PHOTO),
             format!("{} differs in permissions", sample::TOOL),
@@ -152,16 +153,16 @@ mod tests {
             fs::write(path, vec![0; 3 << 20]).unwrap();
             File::open(path).unwrap().set_modified(SystemTime::UNIX_EPOCH).unwrap();
         }
-        let whole = Manifest::of(&left).unwrap();
-        assert!(whole.differences(&Manifest::of(&right).unwrap()).is_empty());
+        let whole = TreeListing::of(&left).unwrap();
+        assert!(whole.differences(&TreeListing::of(&right).unwrap()).is_empty());
         let sparse = File::create(&right).unwrap();
         sparse.set_len(3 << 20).unwrap();
         sparse.set_modified(SystemTime::UNIX_EPOCH).unwrap();
-        let lines = whole.differences(&Manifest::of(&right).unwrap());
+        let lines = whole.differences(&TreeListing::of(&right).unwrap());
         assert_eq!(lines, ["the directory itself differs in holes"]);
         std::os::unix::fs::FileExt::write_all_at(&sparse, &[1], 5000).unwrap();
         sparse.set_modified(SystemTime::UNIX_EPOCH).unwrap();
-        let lines = whole.differences(&Manifest::of(&right).unwrap());
+        let lines = whole.differences(&TreeListing::of(&right).unwrap());
         assert_eq!(lines, ["the directory itself differs in contents, holes"]);
     }
 }

@@ -26,7 +26,7 @@ const WORDS: [&str; 16] = [
 ];
 
 /// `count` bytes that look random, and are always the same for the same `seed`.
-fn noise(seed: &str, count: usize) -> Vec<u8> {
+fn pseudo_random_bytes(seed: &str, count: usize) -> Vec<u8> {
     let mut bytes = vec![0; count];
     blake3::Hasher::new().update(seed.as_bytes()).finalize_xof().fill(&mut bytes);
     bytes
@@ -34,16 +34,16 @@ fn noise(seed: &str, count: usize) -> Vec<u8> {
 
 /// Lines of words, which compress like text.
 fn text(seed: &str) -> String {
-    let length = noise(seed, 2).iter().fold(200, |sum, byte| sum + 12 * usize::from(*byte));
+    let length = pseudo_random_bytes(seed, 2).iter().fold(200, |sum, byte| sum + 12 * usize::from(*byte));
     let mut text = String::new();
-    for (index, byte) in noise(seed, length).iter().enumerate() {
+    for (index, byte) in pseudo_random_bytes(seed, length).iter().enumerate() {
         text.push_str(WORDS[usize::from(byte % 16)]);
         text.push(if index % 12 == 11 { '\n' } else { ' ' });
     }
     text
 }
 
-fn date(path: &Path, days: u64) -> io::Result<()> {
+fn set_mtime(path: &Path, days: u64) -> io::Result<()> {
     let time = Duration::new(1_600_000_000 + days * 86_400, 123_456_789);
     File::open(path)?.set_modified(SystemTime::UNIX_EPOCH + time)
 }
@@ -57,11 +57,11 @@ pub fn make(root: &Path) -> io::Result<()> {
             let name = format!("{folder}/{}-{file:02}.txt", WORDS[file % WORDS.len()]);
             let path = root.join(&name);
             fs::write(&path, text(&name))?;
-            date(&path, number * 100 + file as u64)?;
+            set_mtime(&path, number * 100 + file as u64)?;
         }
-        date(&directory, number)?;
+        set_mtime(&directory, number)?;
     }
-    fs::write(root.join(PHOTO), noise(PHOTO, PHOTO_BYTES))?;
+    fs::write(root.join(PHOTO), pseudo_random_bytes(PHOTO, PHOTO_BYTES))?;
     let disk = File::create_new(root.join(DISK))?;
     disk.set_len(DISK_BYTES)?;
     disk.write_all_at(text(DISK).as_bytes(), DISK_BYTES / 2)?;
@@ -76,7 +76,7 @@ pub fn make(root: &Path) -> io::Result<()> {
     symlink("nowhere at all", root.join("dangling"))?;
     [PHOTO, DISK, TOOL, EMPTY, "nothing in it", "notes", "projects", ""]
         .iter()
-        .try_for_each(|name| date(&root.join(name), 900))
+        .try_for_each(|name| set_mtime(&root.join(name), 900))
 }
 
 /// Changes the data as an hour of work would.
@@ -100,7 +100,7 @@ pub fn damage_files(root: &Path) -> io::Result<()> {
     fs::remove_dir_all(root.join("letters"))?;
     for file in 0..FILES / 2 {
         let path = root.join(format!("accounts/{}-{file:02}.txt", WORDS[file % WORDS.len()]));
-        fs::write(path, noise("ransom", 4096))?;
+        fs::write(path, pseudo_random_bytes("ransom", 4096))?;
     }
     fs::write(root.join("READ ME TO GET YOUR FILES BACK.txt"), "pay up\n")?;
     fs::remove_file(root.join(LINK))?;

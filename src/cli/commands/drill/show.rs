@@ -3,45 +3,53 @@
 use std::path::{Path, PathBuf};
 
 use context::Context;
-use context::exit::{CommandResult, Failure, Outcome};
+use context::exit::{CommandOutcome, CommandResult, Failure};
 use engine::base::error_kind::ErrorKind;
 use engine::repo::open::pin;
 use engine::sys::file::read_bounded;
-use engine::text::table::{Shrink, Table};
+use engine::text::table::{TextTable, Truncation};
 use engine::text::{escape, format};
-use operations::finish::{objectives, system};
-use recovery::drill::due::{Circumstances, EVERY, due, last};
-use recovery::drill::evidence::{self, Read};
-use recovery::drill::record::Drill;
+use operations::finish::{objectives, os_name};
+use recovery::drill::due::{DEFAULT_INTERVAL, DrillConditions, due, last};
+use recovery::drill::evidence::{self, VerifiedDrill};
+use recovery::drill::record::RecoveryRecord;
 use recovery::drill::report::{brief, junit, report};
 use recovery::drill::saved::{self, RECORD_MAX_BYTES};
-use recovery::rescue::record::Rehearsal;
+use recovery::rescue::record::JobRecovery;
 use serde_json::json;
 
-use crate::cli::commands::drill::{Format, ShowArgs, VerifyArgs};
+use crate::cli::commands::drill::{DrillReportFormat, DrillShowArgs, DrillVerifyArgs};
 
 /// Why `one` must be drilled again, if it is due. `plan` is the current plan's hash, if known.
-pub fn due_now(context: &Context, drill: &Drill, one: &Rehearsal, plan: Option<&str>) -> Option<String> {
-    let every = objectives(context, one.job.as_deref()).drill_every.unwrap_or(EVERY);
-    let (time, tool, system) = (context.clock.now(), env!("CARGO_PKG_VERSION"), system());
-    due(drill, one, &Circumstances { time, every, tool, system: &system, plan })
+pub fn due_reason(
+    context: &Context,
+    drill: &RecoveryRecord,
+    one: &JobRecovery,
+    plan: Option<&str>,
+) -> Option<String> {
+    let every = objectives(context, one.job.as_deref()).drill_every.unwrap_or(DEFAULT_INTERVAL);
+    let (time, tool, system) = (context.clock.now(), env!("CARGO_PKG_VERSION"), os_name());
+    due(drill, one, &DrillConditions { time, every, tool, system: &system, plan })
 }
 
 pub fn list(context: &Context) -> CommandResult {
     let drills = saved::all(&context.state_dir()?);
-    let mut table = Table::of("ID  WHAT…");
-    table = table.words("RESULT", Shrink::Never).numbers("RECOVERY").words("STATE", Shrink::End);
+    let mut table = TextTable::from_header("ID  WHAT…");
+    table = table
+        .text_column("RESULT", Truncation::Never)
+        .number_column("RECOVERY")
+        .text_column("STATE", Truncation::End);
     let mut rows = Vec::new();
     for (drill, one) in drills.iter().flat_map(|drill| drill.rehearsals.iter().map(move |one| (drill, one))) {
         let is_last = last(&drills, &one.name).is_some_and(|(newest, _)| newest.id == drill.id);
-        let due = due_now(context, drill, one, None).filter(|_| is_last);
+        let due = due_reason(context, drill, one, None).filter(|_| is_last);
         let state = match &due {
             Some(why) => format!("due: {why}"),
             None if is_last => "drilled".into(),
             None => String::new(),
         };
         let took = format::seconds(one.rto_seconds);
-        let result = one.verdict().word();
+        let result = one.verdict().as_str();
         table.row([drill.id.as_str(), &one.name, result, &took, &state]);
         rows.push(json!({
             "id": drill.id, "name": one.name, "finished": drill.finished, "result": result,
@@ -55,10 +63,10 @@ pub fn list(context: &Context) -> CommandResult {
     } else {
         context.output.table(&table)?;
     }
-    Ok(Outcome::Done)
+    Ok(CommandOutcome::Done)
 }
 
-fn find(name: &str, context: &Context) -> Result<(Read, PathBuf), Failure> {
+fn find(name: &str, context: &Context) -> Result<(VerifiedDrill, PathBuf), Failure> {
     let path = if Path::new(name).is_file() {
         PathBuf::from(name)
     } else {
@@ -76,27 +84,29 @@ fn find(name: &str, context: &Context) -> Result<(Read, PathBuf), Failure> {
 }
 
 /// Shows or writes a drill; `--json` is the same as the format `json`.
-pub fn show(args: &ShowArgs, context: &Context) -> CommandResult {
-    let (Read { drill, signer, fingerprint }, path) = find(&args.drill, context)?;
+pub fn show(args: &DrillShowArgs, context: &Context) -> CommandResult {
+    let (VerifiedDrill { drill, signer, fingerprint }, path) = find(&args.drill, context)?;
     let slot = signer.label;
     let report =
         report(&drill, &format!("key slot {slot} of the repository {fingerprint}; {}", path.display()));
     match args.format {
         _ if context.output.json => context.output.document(&drill),
-        Format::Text => context.output.text(&report.text(context.output.width, context.output.style)),
-        Format::Json => context.output.document(&drill),
-        Format::Html => context.output.text(&report.html()),
-        Format::Md => context.output.text(&report.markdown()),
-        Format::Junit => context.output.text(&junit(&drill)),
+        DrillReportFormat::Text => {
+            context.output.text(&report.text(context.output.width, context.output.style))
+        }
+        DrillReportFormat::Json => context.output.document(&drill),
+        DrillReportFormat::Html => context.output.text(&report.html()),
+        DrillReportFormat::Md => context.output.text(&report.markdown()),
+        DrillReportFormat::Junit => context.output.text(&junit(&drill)),
     }
 }
 
-pub fn verify(args: &VerifyArgs, context: &Context) -> CommandResult {
+pub fn verify(args: &DrillVerifyArgs, context: &Context) -> CommandResult {
     let bytes = read_bounded(&args.file, RECORD_MAX_BYTES)?;
-    let Read { drill, signer, fingerprint } = evidence::read(&bytes, &escape::path(&args.file))?;
+    let VerifiedDrill { drill, signer, fingerprint } = evidence::read(&bytes, &escape::path(&args.file))?;
     let is_known = match &args.fingerprint {
         Some(given) => fingerprint.check_pinned(given, "--fingerprint").map(|()| true)?,
-        None => pin::is_known(&context.state_dir()?, &fingerprint),
+        None => pin::is_pinned(&context.state_dir()?, &fingerprint),
     };
     if !is_known {
         return Err(Failure::new(
@@ -114,14 +124,14 @@ pub fn verify(args: &VerifyArgs, context: &Context) -> CommandResult {
         escape::text(&drill.id),
         escape::text(&drill.host),
         format::utc(drill.finished),
-        drill.result.word(),
+        drill.result.as_str(),
         escape::text(&signer.label),
         signer.role,
     ))
 }
 
 /// Shows a drill or rescue that has just ended, and whose record is in `file`.
-pub fn kept(drill: &Drill, file: &Path, context: &Context) -> CommandResult {
+pub fn print_finished(drill: &RecoveryRecord, file: &Path, context: &Context) -> CommandResult {
     let file = escape::shell(&file.to_string_lossy());
     let report = if drill.is_rescue || context.output.verbose > 0 {
         report(drill, &format!("to check it: lifeboat drill verify {file}"))

@@ -4,34 +4,35 @@ use std::path::{Path, PathBuf};
 
 use context::Context;
 use context::exit::{CommandResult, Failure};
-use context::joining::Invitation;
+use context::join_file::JoinFile;
 use context::new_keys::{read_recipients, slot_label};
 use context::rotation;
 use context::{host_key, opening, replicas};
 use engine::base::role::Role;
 use engine::crypto::recipients::SlotRecipient;
 use engine::repo::keys::slots::NewSlot;
-use engine::repo::keys::slots::repeat::{self};
+use engine::repo::keys::slots::idempotent::{self};
 use engine::store::{check_url, directory_of};
 use engine::sys::file::{absolute, atomic_write};
 use engine::text::escape;
 use operations::schedule;
 use operations::status::{fleet, health};
 
-use crate::cli::commands::host::{AddArgs, login};
+use crate::cli::commands::host::{HostAddArgs, authorized_keys};
 
-pub fn run(args: &AddArgs, context: &Context) -> CommandResult {
+pub fn run(args: &HostAddArgs, context: &Context) -> CommandResult {
     let (host, choice) = (args.host.as_str(), context.repository(None)?);
     let file = args.output.clone().unwrap_or_else(|| PathBuf::from(format!("{host}.join")));
-    let earlier = earlier(&file, host)?;
+    let earlier = read_existing(&file, host)?;
     let given = args.recipient.as_ref().map(|text| one_recipient(text)).transpose()?;
     args.url.as_deref().map(check_url).transpose()?;
-    let address = |url: &str| args.url.clone().filter(|_| url == choice.url).unwrap_or_else(|| for_host(url));
-    let authorized_keys = login::lines(args, choice.urls().map(address))?;
-    let repository = opening::changing(context, None, Role::Restorer, "adding a host")?;
+    let address =
+        |url: &str| args.url.clone().filter(|_| url == choice.url).unwrap_or_else(|| portable_url(url));
+    let authorized_keys = authorized_keys::lines(args, choice.urls().map(address))?;
+    let repository = opening::for_modification(context, None, Role::Restorer, "adding a host")?;
     let fingerprint = repository.config().fingerprint().to_hex();
     if earlier.as_ref().is_some_and(|earlier| earlier.fingerprint != fingerprint) {
-        return Err(in_the_way(&file, "is for another repository"));
+        return Err(file_exists_error(&file, "is for another repository"));
     }
     let (label, created) = (slot_label(None, host)?, context.clock.now());
     let new = NewSlot { role: Role::Writer, label: &label, host, group: args.group.as_deref(), created };
@@ -43,24 +44,24 @@ pub fn run(args: &AddArgs, context: &Context) -> CommandResult {
             (SlotRecipient::X25519(identity.to_recipient()), Some(identity))
         }
     };
-    let invitation = Invitation::new(host, (&choice, fingerprint), identity.as_ref(), address);
+    let invitation = JoinFile::new(host, (&choice, fingerprint), identity.as_ref(), address);
     // Write the join file first: if that fails, no backups must be expected from the host.
     let is_file_new = earlier.is_none_or(|earlier| earlier.text() != invitation.text());
     if is_file_new {
         atomic_write(&file, invitation.text().as_bytes())?;
     }
-    let (slot, is_new) = repeat::ensure(&repository, &recipient, &new, &opening::prompts())?;
+    let (slot, is_new) = idempotent::ensure(&repository, &recipient, &new, &opening::prompts())?;
     if is_new {
         rotation::keys_changed(context, &repository);
     }
-    health::learn_or_warn(context, &repository, &choice.title());
+    health::update_view_or_warn(context, &repository, &choice.title());
     let (schema, slot) = ("lifeboat.host-add/1", slot.to_string());
     let changed = is_new || is_file_new;
     context.output.report(
         &object! { schema, host, slot: &slot, file: &file, changed, authorized_keys: &authorized_keys },
         || {
             let (file, name) = (escape::path(&file), file.file_name().unwrap_or_default().to_string_lossy());
-            let logins = login::text(&authorized_keys);
+            let logins = authorized_keys::instructions(&authorized_keys);
             let done = if is_new { "added" } else { "already has" };
             let (secret, key) =
                 if identity.is_some() { (", which holds its key,", "") } else { ("", " --identity KEY") };
@@ -84,19 +85,19 @@ pub fn run(args: &AddArgs, context: &Context) -> CommandResult {
     if let Some(problem) = schedule::uninstalled(context) {
         context.output.note(&format!("For this machine to watch its hosts, run: {}", problem.command));
     }
-    Ok(replicas::ended(context, repository.client()))
+    Ok(replicas::finish(context, repository.client()))
 }
 
 /// Reads the join file of an earlier run. Fails if `file` holds anything else, so that it is not overwritten.
-fn earlier(file: &Path, host: &str) -> Result<Option<Invitation>, Failure> {
+fn read_existing(file: &Path, host: &str) -> Result<Option<JoinFile>, Failure> {
     if file.symlink_metadata().is_err() {
         return Ok(None);
     }
-    let found = Invitation::read(file).ok().filter(|found| found.host == host);
-    found.map(Some).ok_or_else(|| in_the_way(file, &format!("is not the file of {host}")))
+    let found = JoinFile::read(file).ok().filter(|found| found.host == host);
+    found.map(Some).ok_or_else(|| file_exists_error(file, &format!("is not the file of {host}")))
 }
 
-fn in_the_way(file: &Path, why: &str) -> Failure {
+fn file_exists_error(file: &Path, why: &str) -> Failure {
     Failure::usage(format!("{} exists, and {why}", escape::path(file)))
         .hint("name another file with --output")
 }
@@ -108,7 +109,7 @@ fn one_recipient(text: &str) -> Result<SlotRecipient, Failure> {
 }
 
 /// `url` without the parts that are valid only on this machine: a relative path, a profile, or paths of SSH files.
-fn for_host(url: &str) -> String {
+fn portable_url(url: &str) -> String {
     if let Some(directory) = directory_of(url) {
         return absolute(directory).to_string_lossy().into_owned();
     }

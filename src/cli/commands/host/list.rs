@@ -5,18 +5,18 @@ use context::exit::CommandResult;
 use context::opening;
 use engine::base::role::Role;
 use engine::base::time::Timestamp;
-use engine::text::table::Table;
+use engine::text::table::TextTable;
 use monitoring::health::goals::goals;
-use monitoring::health::knowledge::Knowledge;
-use monitoring::health::picture::{RepositoryHealth, ago, span};
-use monitoring::health::roster::{Entry, State};
+use monitoring::health::host_list::{ExpectedJob, MuteKind};
+use monitoring::health::inputs::HealthInputs;
+use monitoring::health::report::{RepositoryHealth, ago, format_span};
 use monitoring::health::screen;
-use monitoring::health::seen::{NO_JOB, Seen};
+use monitoring::health::view::{NO_JOB, RepositoryView};
 use operations::status::health;
 use serde::Serialize;
 
 #[derive(Serialize)]
-struct Row {
+struct HostJobRow {
     host: String,
     job: Option<String>,
     state: &'static str,
@@ -32,10 +32,11 @@ struct Row {
 }
 
 pub fn run(context: &Context) -> CommandResult {
-    let repository = opening::able(context, None, Role::Maintainer, "listing hosts")?;
-    let seen = health::learn(context, &repository, &context.repository(None)?.title())?.0;
-    let knowledge = health::knowledge(context, false)?;
-    let rows: Vec<Row> = knowledge.roster(&seen).iter().map(|entry| row(entry, &seen, &knowledge)).collect();
+    let repository = opening::with_role(context, None, Role::Maintainer, "listing hosts")?;
+    let seen = health::update_view(context, &repository, &context.repository(None)?.title())?.0;
+    let knowledge = health::collect_inputs(context, false)?;
+    let rows: Vec<HostJobRow> =
+        knowledge.host_list(&seen).iter().map(|entry| row(entry, &seen, &knowledge)).collect();
     if context.output.json {
         return context
             .output
@@ -46,11 +47,12 @@ pub fn run(context: &Context) -> CommandResult {
             .output
             .text("No host has a writer's key or a snapshot; `lifeboat host add NAME` adds one.\n");
     }
-    let mut table = Table::of("HOST…  JOB…  STATE  AGE / LIMIT  KEPT…  DRILLED  REMARK…");
+    let mut table = TextTable::from_header("HOST…  JOB…  STATE  AGE / LIMIT  KEPT…  DRILLED  REMARK…");
     for row in rows {
         let since = |time: Option<Timestamp>| time.map_or("never".to_owned(), |time| ago(time, seen.asked));
-        let limit =
-            row.rpo_seconds.map(|limit| format!(" / {}", span(i64::try_from(limit).unwrap_or(i64::MAX))));
+        let limit = row
+            .rpo_seconds
+            .map(|limit| format!(" / {}", format_span(i64::try_from(limit).unwrap_or(i64::MAX))));
         let (age, job) = (since(row.backed_up) + &limit.unwrap_or_default(), row.job.unwrap_or("-".into()));
         table.row([
             row.host,
@@ -65,7 +67,7 @@ pub fn run(context: &Context) -> CommandResult {
     context.output.table(&table)
 }
 
-fn row(entry: &Entry, seen: &Seen, knowledge: &Knowledge) -> Row {
+fn row(entry: &ExpectedJob, seen: &RepositoryView, knowledge: &HealthInputs) -> HostJobRow {
     let mut job = knowledge.other_job(seen, entry);
     if knowledge.is_own(entry) {
         let drills =
@@ -75,18 +77,18 @@ fn row(entry: &Entry, seen: &Seen, knowledge: &Knowledge) -> Row {
     let goals = goals(&job, &RepositoryHealth::default(), &knowledge.host, knowledge.now);
     let is_overdue = goals.iter().any(|goal| goal.kind == "backup" && goal.is_missed);
     let failure = job.remote_failure(knowledge.now).map(|problem| problem.text);
-    let state = match entry.rest.as_ref().map(|rest| rest.state) {
-        Some(State::Paused) => "paused",
-        Some(State::Retired) => "retired",
-        Some(State::KeyRemoved) => "key-removed",
-        Some(State::Dropped) => "dropped",
+    let state = match entry.mute.as_ref().map(|rest| rest.state) {
+        Some(MuteKind::Paused) => "paused",
+        Some(MuteKind::Retired) => "retired",
+        Some(MuteKind::KeyRemoved) => "key-removed",
+        Some(MuteKind::Dropped) => "dropped",
         None if is_overdue => "overdue",
         None if failure.is_some() => "failing",
         None if job.objectives.rpo.is_none() => "no-objective",
         None => "ok",
     };
-    Row {
-        kept: screen::kept(&job),
+    HostJobRow {
+        kept: screen::retention_cell(&job),
         host: job.host,
         job: Some(job.job).filter(|job| job != NO_JOB),
         state,
@@ -95,7 +97,7 @@ fn row(entry: &Entry, seen: &Seen, knowledge: &Knowledge) -> Row {
         snapshots: job.snapshots.unwrap_or(0),
         retention: job.retention,
         drilled: job.drilled,
-        until: entry.rest.as_ref().and_then(|rest| rest.until),
-        remark: entry.rest.as_ref().map(ToString::to_string).or(failure),
+        until: entry.mute.as_ref().and_then(|rest| rest.until),
+        remark: entry.mute.as_ref().map(ToString::to_string).or(failure),
     }
 }

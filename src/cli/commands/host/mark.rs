@@ -5,116 +5,130 @@ use context::Context;
 use context::exit::{CommandResult, Failure};
 use context::{opening, replicas};
 use engine::base::role::Role;
-use engine::repo::hosts::notes::{self, Body, Deed, Mark};
-use engine::repo::snapshot::twins;
+use engine::repo::hosts::notes::{self, HostAction, HostDirective, HostNoteBody};
+use engine::repo::snapshot::machines;
 use engine::text::{escape, format};
-use monitoring::health::roster::{Entry, State, host_name};
+use monitoring::health::host_list::{ExpectedJob, MuteKind, host_name};
 use operations::status::health;
-use support::schema::mistake::nearest;
+use support::schema::diagnostic::closest_match;
 
-use crate::cli::commands::host::MarkArgs;
+use crate::cli::commands::host::HostMarkArgs;
 
 /// A host, one of several machines that share its name, or a single job of either.
-struct Subject<'a> {
+struct MarkTarget<'a> {
     name: &'a str,
     host: &'a str,
     machine: Option<String>,
     job: Option<&'a str>,
 }
 
-impl Subject<'_> {
-    fn covers(&self, entry: &Entry) -> bool {
+impl MarkTarget<'_> {
+    fn covers(&self, entry: &ExpectedJob) -> bool {
         let own = entry.series.as_ref().and_then(|series| series.machine.as_ref());
         let is_machine =
-            self.machine.as_ref().is_none_or(|one| own.is_some_and(|own| twins::is_same(own, one)));
+            self.machine.as_ref().is_none_or(|one| own.is_some_and(|own| machines::is_same(own, one)));
         host_name(&entry.host) == self.host && is_machine && self.job.is_none_or(|job| job == entry.job)
     }
 }
 
 /// Writes the given mark for each host or job in `args`.
-pub fn run(args: &MarkArgs, meant: &Mark, context: &Context) -> CommandResult {
-    let Mark { deed, until, time: now, .. } = *meant;
+pub fn run(args: &HostMarkArgs, intended: &HostDirective, context: &Context) -> CommandResult {
+    let HostDirective { deed, until, time: now, .. } = *intended;
     if until.is_some_and(|until| until <= now) {
         return Err(Failure::usage("this pause would already have ended").hint("give a time in the future"));
     }
-    let repository = opening::changing(context, None, Role::Maintainer, "retiring or pausing a host")?;
+    let repository =
+        opening::for_modification(context, None, Role::Maintainer, "retiring or pausing a host")?;
     let (client, title) = (repository.client(), context.repository(None)?.title());
-    let seen = health::learn(context, &repository, &title)?.0;
-    let roster = health::knowledge(context, false)?.roster(&seen);
-    let subjects = args.names.iter().map(|name| subject(name, &roster)).collect::<Result<Vec<_>, _>>()?;
+    let seen = health::update_view(context, &repository, &title)?.0;
+    let host_list = health::collect_inputs(context, false)?.host_list(&seen);
+    let subjects =
+        args.names.iter().map(|name| resolve_target(name, &host_list)).collect::<Result<Vec<_>, _>>()?;
     let mut changed: Vec<&str> = Vec::new();
     for subject in &subjects {
         let marks = seen.members.iter().filter(|one| one.host == subject.host).flat_map(|one| &one.marks);
         let (machine, job) = (subject.machine.clone(), subject.job.map(str::to_owned));
-        let mark = Mark { machine, job, reason: args.reason.clone(), ..meant.clone() };
+        let mark = HostDirective { machine, job, reason: args.reason.clone(), ..intended.clone() };
         let last = marks.into_iter().find(|last| last.subject() == mark.subject());
-        if !repeats(&mark, last, roster.iter().filter(|entry| subject.covers(entry))) {
+        if !is_redundant(&mark, last, host_list.iter().filter(|entry| subject.covers(entry))) {
             let earlier = notes::list(client, Some(subject.host))?;
-            notes::write(client, repository.keyring(), (subject.host, &earlier), &Body::of(mark), now)?;
+            notes::write(
+                client,
+                repository.keyring(),
+                (subject.host, &earlier),
+                &HostNoteBody::of(mark),
+                now,
+            )?;
             changed.push(subject.name);
         }
     }
-    let seen = health::learn(context, &repository, &title)?.0;
-    let roster = health::knowledge(context, false)?.roster(&seen);
+    let seen = health::update_view(context, &repository, &title)?.0;
+    let host_list = health::collect_inputs(context, false)?.host_list(&seen);
     let (schema, names) = ("lifeboat.host-mark/1", &args.names);
     context.output.report(&object! { schema, deed, names, until, changed: &changed }, || {
-        subjects.iter().map(|subject| told(subject, meant, &roster)).collect()
+        subjects.iter().map(|subject| status_line(subject, intended, &host_list)).collect()
     })?;
     let has_key = |host: &str| seen.members.iter().any(|one| one.host == host && one.key_since.is_some());
-    if let Some(new) = meant.renamed_to.as_ref().filter(|new| has_key(subjects[0].host) && !has_key(new)) {
+    if let Some(new) = intended.renamed_to.as_ref().filter(|new| has_key(subjects[0].host) && !has_key(new)) {
         context.output.note(&format!(
             "its key signs only the old name; next: lifeboat host add {}",
             escape::shell(new)
         ));
     }
-    Ok(replicas::ended(context, client))
+    Ok(replicas::finish(context, client))
 }
 
 /// Rejects a name that is not in the host list, so that a typo does not look like a successful retirement.
-fn subject<'a>(name: &'a str, roster: &[Entry]) -> Result<Subject<'a>, Failure> {
+fn resolve_target<'a>(name: &'a str, host_list: &[ExpectedJob]) -> Result<MarkTarget<'a>, Failure> {
     let (host, job) = name.split_once('/').map_or((name, None), |(host, job)| (host, Some(job)));
     let is_machine = host_name(host) != host;
-    let series = roster
+    let series = host_list
         .iter()
         .filter(|entry| is_machine && entry.host == host)
         .find_map(|entry| entry.series.as_ref());
     let subject =
-        Subject { name, host: host_name(host), machine: series.and_then(|one| one.machine.clone()), job };
-    if is_machine == subject.machine.is_some() && roster.iter().any(|entry| subject.covers(entry)) {
+        MarkTarget { name, host: host_name(host), machine: series.and_then(|one| one.machine.clone()), job };
+    if is_machine == subject.machine.is_some() && host_list.iter().any(|entry| subject.covers(entry)) {
         return Ok(subject);
     }
-    let spell = |entry: &Entry| match job {
+    let spell = |entry: &ExpectedJob| match job {
         Some(_) => format!("{}/{}", host_name(&entry.host), entry.job),
         None => host_name(&entry.host).to_owned(),
     };
-    let names: Vec<String> = roster.iter().map(spell).collect();
-    let meant = nearest(name, names.iter().map(String::as_str)).map(|near| format!("did you mean {near}? "));
+    let names: Vec<String> = host_list.iter().map(spell).collect();
+    let intended =
+        closest_match(name, names.iter().map(String::as_str)).map(|near| format!("did you mean {near}? "));
     let what = if job.is_some() { "job" } else { "host" };
     Err(Failure::usage(format!("the repository has no {what} {name}"))
-        .hint(format!("{}`lifeboat host list` shows them", meant.unwrap_or_default())))
+        .hint(format!("{}`lifeboat host list` shows them", intended.unwrap_or_default())))
 }
 
 /// Whether `mark` would change nothing after the `last` one.
-fn repeats<'a>(mark: &Mark, last: Option<&Mark>, mut entries: impl Iterator<Item = &'a Entry>) -> bool {
-    let Some(last) = last else { return mark.deed == Deed::Resume };
+fn is_redundant<'a>(
+    mark: &HostDirective,
+    last: Option<&HostDirective>,
+    mut entries: impl Iterator<Item = &'a ExpectedJob>,
+) -> bool {
+    let Some(last) = last else { return mark.deed == HostAction::Resume };
     let is_same = (last.deed, last.until) == (mark.deed, mark.until)
         && (mark.reason.is_none() || mark.reason == last.reason);
     // A retirement may have ended automatically.
-    let is_retired = |entry: &Entry| entry.rest.as_ref().is_some_and(|rest| rest.state == State::Retired);
-    is_same && (mark.deed != Deed::Retire || entries.all(is_retired))
+    let is_retired =
+        |entry: &ExpectedJob| entry.mute.as_ref().is_some_and(|rest| rest.state == MuteKind::Retired);
+    is_same && (mark.deed != HostAction::Retire || entries.all(is_retired))
 }
 
 /// One line that describes the target's new state.
-fn told(subject: &Subject<'_>, mark: &Mark, roster: &[Entry]) -> String {
-    let entries = roster.iter().filter(|entry| subject.covers(entry));
+fn status_line(subject: &MarkTarget<'_>, mark: &HostDirective, host_list: &[ExpectedJob]) -> String {
+    let entries = host_list.iter().filter(|entry| subject.covers(entry));
     let rests: Vec<String> =
-        entries.filter_map(|entry| Some(format!("{}: {}", entry.job, entry.rest.as_ref()?))).collect();
+        entries.filter_map(|entry| Some(format!("{}: {}", entry.job, entry.mute.as_ref()?))).collect();
     let state = match (mark.deed, mark.until) {
         _ if mark.renamed_to.is_some() => {
             format!("goes on as {}", mark.renamed_to.as_deref().unwrap_or_default())
         }
-        (Deed::Retire, _) => "is retired; its snapshots stay".to_owned(),
-        (Deed::Pause, Some(until)) => format!("is paused until {}", format::timestamp(until)),
+        (HostAction::Retire, _) => "is retired; its snapshots stay".to_owned(),
+        (HostAction::Pause, Some(until)) => format!("is paused until {}", format::timestamp(until)),
         _ if rests.is_empty() => "is watched".to_owned(),
         _ => format!("is resumed, but still raises no alarms for {}", rests.join("; ")),
     };

@@ -1,75 +1,81 @@
 //! Reports the result of an import for each snapshot, and determines the exit status.
 
 use context::Context;
-use context::exit::{CommandResult, Outcome};
+use context::exit::{CommandOutcome, CommandResult};
 use context::{locks, replicas};
 use engine::base::error_kind::ErrorKind;
 use engine::base::time::Timestamp;
-use engine::remake::import::{self, Fate};
+use engine::remake::import::{self, ImportStatus};
 use engine::repo::open::Repository;
 use engine::text::{escape, format};
 use serde::Serialize;
 
 /// Maximum number of lost paths printed per snapshot.
-const SHOWN: usize = 10;
+const LOST_PATHS_SHOWN: usize = 10;
 
 #[derive(Serialize)]
-pub struct Row {
+pub struct ImportRow {
     /// The snapshot's id in restic, or the archive's name.
     pub name: String,
     pub host: Option<String>,
     pub time: Option<Timestamp>,
     #[serde(flatten)]
-    pub outcome: import::Outcome,
+    pub outcome: import::ImportOutcome,
     /// The name used in messages.
     #[serde(skip)]
     pub title: String,
 }
 
-pub struct Report {
+pub struct ImportReport {
     pub from: String,
     pub dry_run: bool,
     pub read_bytes: Option<u64>,
-    pub rows: Vec<Row>,
+    pub rows: Vec<ImportRow>,
 }
 
-impl Report {
+impl ImportReport {
     /// Adds `row`, and shows it at once: an import may take days.
-    pub fn add(&mut self, context: &Context, row: Row) -> CommandResult {
-        let (output, import::Outcome { result, snapshot, stored_bytes, lost, .. }) =
+    pub fn add(&mut self, context: &Context, row: ImportRow) -> CommandResult {
+        let (output, import::ImportOutcome { result, snapshot, stored_bytes, lost, .. }) =
             (&context.output, &row.outcome);
         let (title, id) = (&row.title, snapshot.map(|id| id.short()).unwrap_or_default());
         let line = match result {
-            Fate::Imported => Some(format!("imported {title}: {id}, {} stored", format::size(*stored_bytes))),
-            Fate::Planned => Some(format!("would import {title}")),
-            Fate::Present => (output.verbose > 0).then(|| format!("{title} was imported before: {id}")),
-            Fate::Incomplete => Some(format!("{title} was imported before, incomplete: {id}")),
-            Fate::Forgotten => {
+            ImportStatus::Imported => {
+                Some(format!("imported {title}: {id}, {} stored", format::size(*stored_bytes)))
+            }
+            ImportStatus::Planned => Some(format!("would import {title}")),
+            ImportStatus::Present => {
+                (output.verbose > 0).then(|| format!("{title} was imported before: {id}"))
+            }
+            ImportStatus::Incomplete => Some(format!("{title} was imported before, incomplete: {id}")),
+            ImportStatus::Forgotten => {
                 Some(format!("{title} was forgotten here; `lifeboat undelete {id}` brings it back"))
             }
-            Fate::Unreadable => None,
+            ImportStatus::Unreadable => None,
         };
         if let Some(line) = line.filter(|_| !output.json && !output.quiet) {
             output.text(&format!("{}\n", escape::text(&line)))?;
         }
-        for loss in lost.named.iter().take(SHOWN) {
+        for loss in lost.named.iter().take(LOST_PATHS_SHOWN) {
             match result {
-                Fate::Unreadable => output.warning(&format!("{title} cannot be imported: {}", loss.why)),
+                ImportStatus::Unreadable => {
+                    output.warning(&format!("{title} cannot be imported: {}", loss.why))
+                }
                 _ => output.warning(&format!("{id}:{}: {}", loss.path, loss.why)),
             }
         }
-        if lost.count > SHOWN as u64 {
+        if lost.count > LOST_PATHS_SHOWN as u64 {
             output.warning(&format!(
                 "{id}: {} entries in all are incomplete or left out",
                 format::count(lost.count)
             ));
         }
         self.rows.push(row);
-        Ok(Outcome::Done)
+        Ok(CommandOutcome::Done)
     }
 
-    fn count(&self, fates: &[Fate]) -> u64 {
-        self.rows.iter().filter(|row| fates.contains(&row.outcome.result)).count() as u64
+    fn count(&self, results: &[ImportStatus]) -> u64 {
+        self.rows.iter().filter(|row| results.contains(&row.outcome.result)).count() as u64
     }
 
     /// Prints the summary, and renews the locks of the `repository` that was imported into.
@@ -78,8 +84,12 @@ impl Report {
         let incomplete = rows.iter().filter(|row| row.outcome.lost.count > 0).count() as u64;
         let document = object! { schema: "lifeboat.import/1", from, dry_run, read_bytes, snapshots: rows };
         context.output.report(&document, || {
-            let new = format::counted(self.count(&[Fate::Imported, Fate::Planned]), "snapshot", "snapshots");
-            let there = format::count(self.count(&[Fate::Present, Fate::Incomplete]));
+            let new = format::counted(
+                self.count(&[ImportStatus::Imported, ImportStatus::Planned]),
+                "snapshot",
+                "snapshots",
+            );
+            let there = format::count(self.count(&[ImportStatus::Present, ImportStatus::Incomplete]));
             let lacking = if incomplete > 0 {
                 format!("; {incomplete} incomplete or unreadable")
             } else {
@@ -90,15 +100,15 @@ impl Report {
                 if *dry_run { "to import" } else { "imported" }
             )
         })?;
-        if self.count(&[Fate::Imported]) > 0 && !context.output.json {
+        if self.count(&[ImportStatus::Imported]) > 0 && !context.output.json {
             context.output.note(
                 "no retention policy forgets imported snapshots, except with `lifeboat forget --imported`",
             );
         }
-        let mut ended = Outcome::Done;
+        let mut ended = CommandOutcome::Done;
         if !*dry_run {
-            locks::renew(context, repository, context.repository(None)?.windows)?;
-            ended = replicas::ended(context, repository.client());
+            locks::renew(context, repository, context.repository(None)?.lock_windows)?;
+            ended = replicas::finish(context, repository.client());
         }
         Ok(match incomplete {
             0 => ended,
@@ -107,9 +117,9 @@ impl Report {
                     "restic's repository is damaged, or `restic prune` ran meanwhile; after `restic repair index`, \
                      or with an intact copy, the same command completes what is incomplete",
                 );
-                Outcome::Told(ErrorKind::Damage)
+                CommandOutcome::Reported(ErrorKind::Damage)
             }
-            _ => Outcome::Told(ErrorKind::Partial),
+            _ => CommandOutcome::Reported(ErrorKind::Partial),
         })
     }
 }

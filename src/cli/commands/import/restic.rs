@@ -2,28 +2,28 @@
 
 use std::path::{Path, PathBuf};
 
-use config::values::{parse_end, parse_time};
+use config::values::{parse_end_time, parse_time};
 use context::Context;
-use context::choosing::time_options;
 use context::exit::{CommandResult, Failure};
 use context::opening;
-use context::restic::{Request, find, password};
+use context::restic::{ResticSourceOptions, find, password};
+use context::selection::time_options;
 use engine::base::error_kind::ErrorKind;
 use engine::base::role::Role;
 use engine::base::time::Timestamp;
 use engine::maintain::repair::lost_packs;
 use engine::remake;
-use engine::remake::import::restic::listing::{Listing, Original};
-use engine::remake::import::restic::{Importer, unreadable};
+use engine::remake::import::restic::listing::{ResticSnapshot, ResticSnapshots};
+use engine::remake::import::restic::{ResticImporter, unreadable};
 use engine::repo::layout::host_for_key;
 use engine::repo::open::Repository;
-use engine::repo::snapshot::choose::name::Filter;
+use engine::repo::snapshot::choose::name::SnapshotFilter;
 use engine::sys::clock::SystemClock;
 use engine::sys::file::absolute;
 use engine::sys::{parallel, process};
 use engine::text::{escape, format};
 
-use crate::cli::commands::import::report::{Report, Row};
+use crate::cli::commands::import::report::{ImportReport, ImportRow};
 
 /// Copy the snapshots of a restic repository
 ///
@@ -86,7 +86,7 @@ pub struct Args {
     pub since: Option<Timestamp>,
 
     /// Only snapshots up to this time
-    #[arg(long, value_name = "TIME", value_parser = parse_end)]
+    #[arg(long, value_name = "TIME", value_parser = parse_end_time)]
     pub until: Option<Timestamp>,
 
     /// Show what would be imported, and import nothing
@@ -107,26 +107,27 @@ impl Args {
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
     let (interrupt, args) = (context.interrupt()?, &args.clone().with_first_id());
-    let request = request!(args => Request { from, password_file, password_command, insecure_no_password });
+    let request =
+        request!(args => ResticSourceOptions { from, password_file, password_command, insecure_no_password });
     let (_, locked) = find(&request, context)?;
     let password = password(&request, context)?;
     // Key derivation is deliberately slow, so open both repositories in parallel.
-    let open_own = || opening::able(context, None, Role::Maintainer, "importing snapshots");
-    let (files, target) = process::beside(|| locked.open(&password), open_own);
+    let open_own = || opening::with_role(context, None, Role::Maintainer, "importing snapshots");
+    let (files, target) = process::run_concurrently(|| locked.open(&password), open_own);
     let (target, files) = (target?, files?);
-    let listing = Listing::read(&files)?;
+    let listing = ResticSnapshots::read(&files)?;
     let chosen = choose(args, &listing)?;
     let progress = context.output.progress();
     let remaking =
-        remake::Context { monitor: &*progress, clock: &SystemClock, threads: parallel::workers(0) };
+        remake::RemakeContext { monitor: &*progress, clock: &SystemClock, threads: parallel::workers(0) };
 
-    let mut importer = Importer::new(&files, &listing.snapshots, target.clone(), &remaking, interrupt)?;
+    let mut importer = ResticImporter::new(&files, &listing.snapshots, target.clone(), &remaking, interrupt)?;
     importer.heals = !args.dry_run && has_losses(&importer, &target)?;
     let mut report =
-        Report { from: files.location(), dry_run: args.dry_run, read_bytes: None, rows: Vec::new() };
+        ImportReport { from: files.location(), dry_run: args.dry_run, read_bytes: None, rows: Vec::new() };
     let imported = chosen.into_iter().try_for_each(|original| {
         let outcome = if args.dry_run { importer.plan(original) } else { importer.import(original)? };
-        let Original { id, host, time, paths, .. } = original;
+        let ResticSnapshot { id, host, time, paths, .. } = original;
         let title =
             format!("{} of {host} ({}), {}", id.short(), format::paths(paths), format::timestamp(*time));
         if let (Some(ours), tags @ [_, ..]) = (outcome.snapshot, &importer.missing_tags(original)[..]) {
@@ -135,7 +136,8 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
             let command = format!("lifeboat rewrite {} {}", ours.short(), options.join(" "));
             context.output.warning(&format!("{title} has tags that its import lacks; `{command}` adds them"));
         }
-        let row = Row { name: id.to_string(), host: Some(host.clone()), time: Some(*time), outcome, title };
+        let row =
+            ImportRow { name: id.to_string(), host: Some(host.clone()), time: Some(*time), outcome, title };
         report.add(context, row).map(drop)
     });
     let finished = if args.dry_run { Ok(()) } else { importer.finish() };
@@ -155,15 +157,15 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     Ok(ended)
 }
 
-fn has_losses(importer: &Importer<'_>, target: &Repository) -> Result<bool, Failure> {
+fn has_losses(importer: &ResticImporter<'_>, target: &Repository) -> Result<bool, Failure> {
     Ok(!lost_packs(target)?.is_empty() || !importer.has_roots(&target.clone().load_index()?))
 }
 
 fn add_unreadable(
     args: &Args,
     context: &Context,
-    listing: &Listing,
-    report: &mut Report,
+    listing: &ResticSnapshots,
+    report: &mut ImportReport,
 ) -> Result<(), Failure> {
     // It is unknown whether an unreadable snapshot matches the filters.
     for (id, why) in &listing.unreadable {
@@ -174,24 +176,24 @@ fn add_unreadable(
             let title = format!("restic's snapshot {}", id.short());
             report.add(
                 context,
-                Row { name, host: None, time: None, outcome: unreadable(why.clone()), title },
+                ImportRow { name, host: None, time: None, outcome: unreadable(why.clone()), title },
             )?;
         }
     }
     Ok(())
 }
 
-fn choose<'l>(args: &Args, listing: &'l Listing) -> Result<Vec<&'l Original>, Failure> {
+fn choose<'l>(args: &Args, listing: &'l ResticSnapshots) -> Result<Vec<&'l ResticSnapshot>, Failure> {
     let is_below =
-        |one: &Original, path: &PathBuf| one.paths.iter().any(|own| absolute(path).starts_with(own));
-    let fits = |one: &&Original| {
+        |one: &ResticSnapshot, path: &PathBuf| one.paths.iter().any(|own| absolute(path).starts_with(own));
+    let fits = |one: &&ResticSnapshot| {
         (args.host.is_empty() || args.host.iter().any(|host| host_for_key(host) == one.host))
             && args.tag.iter().all(|tag| one.tags.contains(tag))
             && (args.path.is_empty() || args.path.iter().any(|path| is_below(one, path)))
             && args.since.is_none_or(|since| one.time >= since)
             && args.until.is_none_or(|until| one.time <= until)
     };
-    let mut chosen: Vec<&Original> = listing.snapshots.iter().filter(fits).collect();
+    let mut chosen: Vec<&ResticSnapshot> = listing.snapshots.iter().filter(fits).collect();
     let refuse = |text: String| Err(Failure::usage(text).hint("--dry-run lists restic's snapshots"));
     let mut named = Vec::new();
     for name in &args.snapshots {
@@ -207,11 +209,11 @@ fn choose<'l>(args: &Args, listing: &'l Listing) -> Result<Vec<&'l Original>, Fa
         }
     }
     if chosen.is_empty() && named.is_empty() && !listing.snapshots.is_empty() {
-        let filter = Filter {
+        let filter = SnapshotFilter {
             hosts: args.host.clone(),
             tags: args.tag.clone(),
             paths: args.path.clone(),
-            ..Filter::default()
+            ..SnapshotFilter::default()
         };
         let period = time_options([("--since", args.since), ("--until", args.until)]);
         return refuse(format!("no snapshot of restic matches{filter}{period}"));

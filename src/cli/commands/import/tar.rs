@@ -6,20 +6,20 @@ use std::path::{Path, PathBuf};
 
 use config::values::{parse_host, parse_tag, parse_time};
 use context::Context;
-use context::choosing::{own_host, path_of};
 use context::exit::{CommandResult, Failure};
 use context::opening;
+use context::selection::{own_host, path_of};
 use engine::base::limits;
 use engine::base::role::Role;
 use engine::base::time::{Clock as _, Timestamp};
 use engine::remake;
-use engine::remake::import::tar::{Archive, import};
+use engine::remake::import::tar::{TarImportOptions, import};
+use engine::sys::child_session::InterruptibleStdin;
 use engine::sys::clock::SystemClock;
-use engine::sys::dialogue::PatientStdin;
 use engine::sys::parallel;
 use engine::text::{escape, format};
 
-use crate::cli::commands::import::report::{Report, Row};
+use crate::cli::commands::import::report::{ImportReport, ImportRow};
 
 /// Make a snapshot of a tar archive
 ///
@@ -64,18 +64,18 @@ pub struct Args {
 pub fn run(args: &Args, context: &Context) -> CommandResult {
     let is_stdin = args.file == Path::new("-");
     let name = if is_stdin { "standard input".to_owned() } else { escape::path(&args.file) };
-    let written = if is_stdin { None } else { written(&args.file, &name)? };
+    let written = if is_stdin { None } else { modified_time(&args.file, &name)? };
     let top = path_of(Some(&args.below))?.to_bytes();
     if top.split(|byte| *byte == b'/').any(|name| name.len() > limits::NAME_MAX_BYTES) {
         return Err(Failure::usage("--below has a name that is too long"));
     }
     let host = args.host.clone().map_or_else(|| own_host(context), Ok)?;
-    let archive = Archive { name, top, host, tags: args.tag.clone(), time: args.time.or(written) };
+    let archive = TarImportOptions { name, top, host, tags: args.tag.clone(), time: args.time.or(written) };
     let interrupt = context.interrupt()?;
-    let target = opening::able(context, None, Role::Maintainer, "importing snapshots")?;
+    let target = opening::with_role(context, None, Role::Maintainer, "importing snapshots")?;
     let progress = context.output.progress();
     let remaking =
-        remake::Context { monitor: &*progress, clock: context.clock, threads: parallel::workers(0) };
+        remake::RemakeContext { monitor: &*progress, clock: context.clock, threads: parallel::workers(0) };
     let mut was_read = false;
     let open = || -> io::Result<Box<dyn Read>> {
         if std::mem::replace(&mut was_read, true) && written.is_none() {
@@ -84,22 +84,22 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
             ));
         }
         Ok(if is_stdin {
-            Box::new(PatientStdin::open(interrupt)?)
+            Box::new(InterruptibleStdin::open(interrupt)?)
         } else {
             Box::new(File::open(&args.file)?)
         })
     };
     let (outcome, time) = import(target.clone(), &archive, open, &remaking, interrupt)?;
     progress.finish();
-    let Archive { name, host, .. } = archive;
+    let TarImportOptions { name, host, .. } = archive;
     let title = format!("{name} as of {host}, {}", format::timestamp(time));
-    let mut report = Report { from: name.clone(), dry_run: false, read_bytes: None, rows: Vec::new() };
-    report.add(context, Row { name, host: Some(host), time: Some(time), outcome, title })?;
+    let mut report = ImportReport { from: name.clone(), dry_run: false, read_bytes: None, rows: Vec::new() };
+    report.add(context, ImportRow { name, host: Some(host), time: Some(time), outcome, title })?;
     report.finish(context, &target)
 }
 
 /// When `file` was written; `None` for a pipe or a tape.
-fn written(file: &Path, name: &str) -> Result<Option<Timestamp>, Failure> {
+fn modified_time(file: &Path, name: &str) -> Result<Option<Timestamp>, Failure> {
     let refuse = |error: io::Error| Failure::usage(format!("cannot open {name}: {error}"));
     let stat = fs::metadata(file).map_err(refuse)?;
     if stat.is_dir() {

@@ -10,27 +10,29 @@ use context::rotation;
 use context::secrets::PassphraseSource;
 use engine::base::role::Role;
 use engine::repo::config::Config;
-use engine::repo::early::{self, SigningKeys};
-use engine::repo::hosts::members;
-use engine::repo::hosts::notes::Deed;
+use engine::repo::hosts::info;
+use engine::repo::hosts::notes::HostAction;
 use engine::repo::keys::certificate::ANY_HOST;
 use engine::repo::keys::revoke::revoke;
 use engine::repo::keys::rotate;
-use engine::repo::keys::slots::{NewSlot, change_recipient, check_removable, find_slot, remove_slot, repeat};
+use engine::repo::keys::slots::{
+    NewSlot, change_recipient, check_removable, find_slot, idempotent, remove_slot,
+};
+use engine::repo::legacy::{self, SigningKeys};
 use engine::repo::open::Repository;
 use engine::repo::open::check_fingerprint;
-use engine::repo::open::stores::Expect;
+use engine::repo::open::stores::ExpectedContents;
 use engine::repo::snapshot::listing;
 use engine::repo::validity::epoch_store;
 use engine::sys::process;
 use engine::text::{escape, format};
-use operations::kit::{self, Affected};
+use operations::kit::{self, AffectedKit};
 use serde::Serialize;
 
-use crate::cli::commands::key::{AddArgs, PasswdArgs, RemoveArgs};
+use crate::cli::commands::key::{KeyAddArgs, KeyRemoveArgs, PasswdArgs};
 
 #[derive(Serialize)]
-struct Added {
+struct AddedSlot {
     name: String,
     role: Role,
     label: String,
@@ -42,28 +44,29 @@ struct Added {
 }
 
 /// `lifeboat key add`: adds a slot for each recipient that has no equivalent one. Validates all arguments first.
-pub fn add(args: &AddArgs, context: &Context) -> CommandResult {
+pub fn add(args: &KeyAddArgs, context: &Context) -> CommandResult {
     let mut recipients = read_recipients(&args.recipient)?;
     let role = args.role;
     let fallback = args.host.clone().unwrap_or_else(process::host_name);
     let label = slot_label(args.label.as_deref(), &fallback)?;
-    let repository = opening::changing(context, None, Role::Restorer, "adding a key slot")?;
+    let repository = opening::for_modification(context, None, Role::Restorer, "adding a key slot")?;
     recipients.extend(args.passphrase.recipient()?);
     let host = args.host.as_deref().unwrap_or(ANY_HOST);
     let new =
         NewSlot { role, label: &label, host, group: args.group.as_deref(), created: context.clock.now() };
-    let mut slots: Vec<Added> = Vec::new();
+    let mut slots: Vec<AddedSlot> = Vec::new();
     for recipient in &recipients {
-        let (name, is_new) = repeat::ensure(&repository, recipient, &new, &prompts()).map_err(|error| {
-            let failure = Failure::from(&error);
-            let made: Vec<&str> = slots.iter().map(|slot| slot.name.as_str()).collect();
-            if made.is_empty() {
-                failure
-            } else {
-                failure.hint(format!("key slots added before the failure: {}", made.join(", ")))
-            }
-        })?;
-        slots.push(Added {
+        let (name, is_new) =
+            idempotent::ensure(&repository, recipient, &new, &prompts()).map_err(|error| {
+                let failure = Failure::from(&error);
+                let made: Vec<&str> = slots.iter().map(|slot| slot.name.as_str()).collect();
+                if made.is_empty() {
+                    failure
+                } else {
+                    failure.hint(format!("key slots added before the failure: {}", made.join(", ")))
+                }
+            })?;
+        slots.push(AddedSlot {
             name: name.to_string(),
             role,
             label: label.clone(),
@@ -74,18 +77,18 @@ pub fn add(args: &AddArgs, context: &Context) -> CommandResult {
         });
     }
     context.output.report(&object! { schema: "lifeboat.key-add/1", slots: &slots }, || {
-        let line = |slot: &Added| {
+        let line = |slot: &AddedSlot| {
             let done = if slot.is_new { "added" } else { "there is already" };
             format!("{done} {} for {}\n", slot.name, escape::text(&slot.recipient))
         };
         slots.iter().map(line).collect()
     })?;
-    ended(context, &repository)
+    finish_change(context, &repository)
 }
 
 /// `lifeboat key remove`: looks up all the slots first, then revokes their keys and removes them.
-pub fn remove(args: &RemoveArgs, context: &Context) -> CommandResult {
-    let repository = opening::changing(context, None, Role::Restorer, "removing a key slot")?;
+pub fn remove(args: &KeyRemoveArgs, context: &Context) -> CommandResult {
+    let repository = opening::for_modification(context, None, Role::Restorer, "removing a key slot")?;
     let (client, keyring) = (repository.client(), repository.keyring());
     let mut names: Vec<String> = Vec::new();
     for text in &args.slots {
@@ -98,10 +101,10 @@ pub fn remove(args: &RemoveArgs, context: &Context) -> CommandResult {
     let (mut snapshots, mut keys) = (0, SigningKeys::default());
     if !args.not_stolen {
         let listed = || listing::list_all(client, keyring).map_err(Failure::from);
-        keys = early::signing_keys(&repository, &names, listed)?;
+        keys = legacy::signing_keys(&repository, &names, listed)?;
         let _lock = lock_epochs(&repository)?;
-        for (host, mark) in members::adopt_marks(&repository, &keys.known, context.clock.now())? {
-            if mark.deed == Deed::Retire || mark.until > Some(context.clock.now()) {
+        for (host, mark) in info::re_sign_directives(&repository, &keys.known, context.clock.now())? {
+            if mark.deed == HostAction::Retire || mark.until > Some(context.clock.now()) {
                 let name = escape::shell(&mark.job.map_or(host.clone(), |job| format!("{host}/{job}")));
                 context.output.note(&format!(
                     "this key has silenced {name}, which stays so; to undo that: lifeboat host resume {name}"
@@ -110,7 +113,7 @@ pub fn remove(args: &RemoveArgs, context: &Context) -> CommandResult {
         }
         snapshots = revoke(client, keyring, repository.config(), &keys.known, context.clock.now())?;
     }
-    let (mut removed, mut spoiled): (Vec<String>, Vec<Affected>) = (Vec::new(), Vec::new());
+    let (mut removed, mut affected_kits): (Vec<String>, Vec<AffectedKit>) = (Vec::new(), Vec::new());
     for name in names {
         remove_slot(client, keyring, &name).map_err(|error| {
             let failure = Failure::from(&error);
@@ -120,7 +123,7 @@ pub fn remove(args: &RemoveArgs, context: &Context) -> CommandResult {
                 failure.hint(format!("key slots removed before the failure: {}", removed.join(", ")))
             }
         })?;
-        spoiled.extend(told(kit::after_removal(&name, context), context));
+        affected_kits.extend(warn_of_kits(kit::after_removal(&name, context), context));
         removed.push(name);
     }
     for slot in &keys.unknown {
@@ -132,24 +135,24 @@ pub fn remove(args: &RemoveArgs, context: &Context) -> CommandResult {
     let revoked = !args.not_stolen && keys.unknown.is_empty();
     let schema = "lifeboat.key-remove/1";
     context.output.report(
-        &object! { schema, removed: &removed, revoked, snapshots, kits: &spoiled },
+        &object! { schema, removed: &removed, revoked, snapshots, kits: &affected_kits },
         || {
             let line = |name: &String| format!("removed {}\n", escape::text(name));
-            let consequences = if revoked { consequences(snapshots) } else { String::new() };
+            let consequences = if revoked { revocation_advice(snapshots) } else { String::new() };
             removed.iter().map(line).collect::<String>() + &consequences
         },
     )?;
     // An unreachable replica may still have the slot.
-    ended(context, &repository)
+    finish_change(context, &repository)
 }
 
 /// Warns about each kit that a change of keys has affected.
-fn told(affected: Vec<Affected>, context: &Context) -> Vec<Affected> {
+fn warn_of_kits(affected: Vec<AffectedKit>, context: &Context) -> Vec<AffectedKit> {
     affected.iter().for_each(|kit| context.output.warning(&kit.text));
     affected
 }
 
-fn consequences(snapshots: usize) -> String {
+fn revocation_advice(snapshots: usize) -> String {
     let stay = match snapshots {
         0 => String::new(),
         count => {
@@ -163,7 +166,7 @@ fn consequences(snapshots: usize) -> String {
 
 /// `lifeboat key rotate`: new keys for everything that is stored from now on.
 pub fn rotate(context: &Context) -> CommandResult {
-    let repository = opening::changing(context, None, Role::Restorer, "rotating the keys")?;
+    let repository = opening::for_modification(context, None, Role::Restorer, "rotating the keys")?;
     let (client, keyring) = (repository.client(), repository.keyring());
     let revoked = epoch_store::newest(client, keyring)?.epoch.revoked.into_iter().collect();
     let rotated = rotate::rotate(client, repository.config(), keyring, &revoked)?;
@@ -178,7 +181,7 @@ pub fn rotate(context: &Context) -> CommandResult {
              what was stored before.\nExported keys do not open new data: lifeboat key export\n"
         )
     })?;
-    ended(context, &repository)
+    finish_change(context, &repository)
 }
 
 /// `lifeboat key passwd`: replaces the old passphrase's slot with a slot for the new passphrase.
@@ -186,7 +189,7 @@ pub fn rotate(context: &Context) -> CommandResult {
 /// Identity files are ignored, because the passphrase determines which slot to change.
 pub fn passwd(args: &PasswdArgs, context: &Context) -> CommandResult {
     let choice = context.repository(None)?;
-    let client = store(context, &choice, Expect::Repository)?;
+    let client = store(context, &choice, ExpectedContents::Repository)?;
     let paths = context.local_paths()?;
     let config = Config::load(&client)?;
     let pinned = choice.fingerprint.as_deref();
@@ -203,18 +206,18 @@ pub fn passwd(args: &PasswdArgs, context: &Context) -> CommandResult {
     let old = repository.keyring().origin();
     let new =
         change_recipient(repository.client(), repository.keyring(), old, &recipient, &prompts())?.to_string();
-    let affected = told(kit::after_passwd(old, &new, context), context);
+    let affected = warn_of_kits(kit::after_passwd(old, &new, context), context);
     context
         .output
         .report(&object! { schema: "lifeboat.key-passwd/1", old, new: &new, kits: &affected }, || {
             format!("changed the passphrase: {new} replaces {old}\n")
         })?;
     // The old passphrase still opens a replica that could not be reached.
-    ended(context, &repository)
+    finish_change(context, &repository)
 }
 
 /// Reports the disks and replicas that did not receive the change.
-fn ended(context: &Context, repository: &Repository) -> CommandResult {
+fn finish_change(context: &Context, repository: &Repository) -> CommandResult {
     rotation::keys_changed(context, repository);
-    Ok(replicas::ended(context, repository.client()))
+    Ok(replicas::finish(context, repository.client()))
 }

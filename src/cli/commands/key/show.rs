@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use context::exit::{CommandResult, Failure, Outcome};
+use context::exit::{CommandOutcome, CommandResult, Failure};
 use context::opening::{self, Credentials, open_with, prompts, store};
 use context::{Context, RepositoryChoice};
 use engine::base::error_kind::ErrorKind;
@@ -13,21 +13,21 @@ use engine::repo::keys::keyring::Keyring;
 use engine::repo::keys::slots::certificates::certificate_of;
 use engine::repo::keys::slots::export::export_text;
 use engine::repo::keys::slots::{SlotInfo, list_slots, slot_kind};
-use engine::repo::open::pin::Known;
-use engine::repo::open::stores::Expect;
+use engine::repo::open::pin::LocationPin;
+use engine::repo::open::stores::ExpectedContents;
 use engine::repo::open::{check_fingerprint, history_dir};
 use engine::repo::validity::epoch_store;
 use engine::store::client::Client;
 use engine::sys::file::create_private;
 use engine::sys::terminal;
-use engine::text::table::{Shrink, Table};
+use engine::text::table::{TextTable, Truncation};
 use engine::text::{escape, format};
 use serde::Serialize;
 
-use crate::cli::commands::key::{ExportArgs, TrustArgs};
+use crate::cli::commands::key::{ExportArgs, KeyTrustArgs};
 
 #[derive(Serialize)]
-struct Slot {
+struct SlotRow {
     name: String,
     role: Option<Role>,
     label: Option<String>,
@@ -43,7 +43,7 @@ struct Slot {
 /// `lifeboat key list`: lists the key slots. It only reads the store, and neither needs nor asks for a key.
 pub fn list(context: &Context) -> CommandResult {
     let choice = context.repository(None)?;
-    let client = store(context, &choice, Expect::Repository)?;
+    let client = store(context, &choice, ExpectedContents::Repository)?;
     let config = Config::load(&client)?;
     let listed = list_slots(&client)?;
     let keyring = match open_if_possible(context, &choice, &client, &config) {
@@ -56,7 +56,7 @@ pub fn list(context: &Context) -> CommandResult {
     };
     let open = keyring.as_ref();
     let describe = |slot| describe(&client, &config, slot, open);
-    let slots: Vec<Slot> = listed.into_iter().map(describe).collect();
+    let slots: Vec<SlotRow> = listed.into_iter().map(describe).collect();
     if context.output.json {
         let open = open.map(|keyring| {
             object! {
@@ -88,16 +88,17 @@ pub fn list(context: &Context) -> CommandResult {
         }
         context.output.text(&text)?;
     }
-    Ok(Outcome::Done)
+    Ok(CommandOutcome::Done)
 }
 
-fn show(context: &Context, slots: &[Slot]) -> CommandResult {
+fn show(context: &Context, slots: &[SlotRow]) -> CommandResult {
     let has_groups = slots.iter().any(|slot| slot.group.is_some());
-    let mut table = Table::of("  SLOT  ROLE  LABEL…");
+    let mut table = TextTable::from_header("  SLOT  ROLE  LABEL…");
     if has_groups {
-        table = table.words("GROUP", Shrink::End);
+        table = table.text_column("GROUP", Truncation::End);
     }
-    let mut table = table.words("OPENS WITH", Shrink::End).words("WRITTEN", Shrink::Never);
+    let mut table =
+        table.text_column("OPENS WITH", Truncation::End).text_column("WRITTEN", Truncation::Never);
     for slot in slots {
         let written = slot.written.map(format::timestamp).unwrap_or_default();
         let mut row = vec![
@@ -112,15 +113,15 @@ fn show(context: &Context, slots: &[Slot]) -> CommandResult {
     }
     if slots.is_empty() {
         context.output.note("no key slots: only an exported key opens this repository");
-        Ok(Outcome::Done)
+        Ok(CommandOutcome::Done)
     } else {
         context.output.table(&table)
     }
 }
 
-fn describe(client: &Client, config: &Config, slot: SlotInfo, open: Option<&Keyring>) -> Slot {
+fn describe(client: &Client, config: &Config, slot: SlotInfo, open: Option<&Keyring>) -> SlotRow {
     let certificate = certificate_of(client, &config.public, &slot.name).ok();
-    Slot {
+    SlotRow {
         // List the slot even if it cannot be read.
         opens_with: slot_kind(client, &slot.name).ok().flatten(),
         role: slot.parts.as_ref().map(|parts| parts.role),
@@ -197,9 +198,9 @@ pub fn export(args: &ExportArgs, context: &Context) -> CommandResult {
 }
 
 /// `lifeboat key trust`: pins the repository's fingerprint if it matches the argument.
-pub fn trust(args: &TrustArgs, context: &Context) -> CommandResult {
+pub fn trust(args: &KeyTrustArgs, context: &Context) -> CommandResult {
     let choice = context.repository(None)?;
-    let client = store(context, &choice, Expect::Repository)?;
+    let client = store(context, &choice, ExpectedContents::Repository)?;
     let paths = context.local_paths()?;
     let config = Config::load(&client)?;
     let (found, location) = (config.fingerprint(), client.location());
@@ -213,7 +214,7 @@ pub fn trust(args: &TrustArgs, context: &Context) -> CommandResult {
         )
         .hint("nothing was changed; compare both with what `lifeboat init` showed"),
     })?;
-    let known = Known::of(&paths.state, &location);
+    let known = LocationPin::of(&paths.state, &location);
     let previous = known.pinned()?;
     known.pin(&found)?;
     // Accepting the repository includes accepting its present state.
@@ -225,5 +226,5 @@ pub fn trust(args: &TrustArgs, context: &Context) -> CommandResult {
     if choice.fingerprint.is_some_and(|pinned| found.check_pinned(&pinned, "").is_err()) {
         context.output.note("lifeboat: warning: the configuration pins another fingerprint: correct it too");
     }
-    Ok(Outcome::Done)
+    Ok(CommandOutcome::Done)
 }

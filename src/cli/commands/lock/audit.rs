@@ -4,45 +4,45 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use context::Context;
-use context::exit::{CommandResult, Outcome};
+use context::exit::{CommandOutcome, CommandResult};
 use context::{locks, opening};
 use engine::base::error_kind::ErrorKind;
 use engine::base::role::Role;
-use engine::maintain::lock::audit::{self, Cover, PlaceAudit, Question, SnapshotCover};
+use engine::maintain::lock::audit::{self, AuditOptions, LockStatus, SnapshotLockStatus, StoreAudit};
 use engine::maintain::lock::chosen::ChosenSnapshots;
-use engine::maintain::lock::references::References;
-use engine::maintain::lock::{self, LockError, Place};
-use engine::repo::census::kept::Kept;
-use engine::repo::census::take;
+use engine::maintain::lock::references::PackReferences;
+use engine::maintain::lock::{self, LockStore, ObjectLockError};
+use engine::repo::status::compute;
+use engine::repo::status::retained::RetainedSet;
 use engine::text::{escape, format};
 use operations::notify::Activity;
 
 use crate::cli::commands::lock::AuditArgs;
 
 /// Maximum number of objects listed by name.
-const SHOWN: usize = 10;
+const OBJECTS_SHOWN: usize = 10;
 const WITHIN_DEFAULT: Duration = Duration::from_secs(7 * 86_400);
 
 /// Runs the command; shortfalls are also written to the activity, for notifications.
 pub fn run(args: &AuditArgs, context: &Context, activity: &mut Activity) -> CommandResult {
     let choice = context.repository(None)?;
-    let places = locks::places(context, &choice)?;
+    let places = locks::open_stores(context, &choice)?;
     let window = locks::ages(args.window.window, &choice, &places).snapshots;
     let within = args.within.unwrap_or_else(|| within_default(&places));
 
     let interrupt = context.interrupt()?;
     let repository =
-        opening::able(context, None, Role::Maintainer, "determining which packs a snapshot needs")?;
-    let census = take::now(&repository)?;
-    let kept = Kept::of(&census, context.clock.now());
+        opening::with_role(context, None, Role::Maintainer, "determining which packs a snapshot needs")?;
+    let statuses = compute::current(&repository)?;
+    let kept = RetainedSet::of(&statuses, context.clock.now());
     let indexed = lock::load_index(repository)?;
     let keep_evidence = locks::ages(None, &choice, &places).evidence;
-    let question = Question { within, keep_evidence, judge: Some((indexed.repository(), &kept)) };
+    let question = AuditOptions { within, keep_evidence, retained: Some((indexed.repository(), &kept)) };
     let progress = context.output.progress();
-    let locking = lock::Context { monitor: &*progress, interrupt };
-    let audits: Vec<PlaceAudit> = References::of(
+    let locking = lock::LockContext { monitor: &*progress, interrupt };
+    let audits: Vec<StoreAudit> = PackReferences::of(
         &indexed,
-        ChosenSnapshots::of(&census, &kept, window),
+        ChosenSnapshots::of(&statuses, &kept, window),
         &locking,
     )
     .and_then(|references| {
@@ -53,12 +53,13 @@ pub fn run(args: &AuditArgs, context: &Context, activity: &mut Activity) -> Comm
         (audits.iter().filter(|audit| audit.is_locking), places.len() < choice.urls().count());
     let snapshots = locking.clone().flat_map(|audit| &audit.snapshots);
     // An unlocked object is treated as expiring now.
-    let expiry = |one: &SnapshotCover| one.until.map_or_else(|| context.clock.now().seconds, |at| at.seconds);
-    activity.figures.lock_expiry = snapshots.map(expiry).min();
-    let is_met = locking.clone().next().is_some() && locking.clone().all(PlaceAudit::is_met);
-    audits.iter().for_each(|audit| activity.found.push_str(&shortfall(audit, within)));
+    let expiry =
+        |one: &SnapshotLockStatus| one.until.map_or_else(|| context.clock.now().seconds, |at| at.seconds);
+    activity.metrics.lock_expiry = snapshots.map(expiry).min();
+    let is_met = locking.clone().next().is_some() && locking.clone().all(StoreAudit::is_met);
+    audits.iter().for_each(|audit| activity.findings.push_str(&shortfall(audit, within)));
     if locking.clone().next().is_none() {
-        activity.found.push_str("no store of this repository locks its objects\n");
+        activity.findings.push_str("no store of this repository locks its objects\n");
     }
     if context.output.json {
         context.output.document(&object! {
@@ -78,26 +79,26 @@ pub fn run(args: &AuditArgs, context: &Context, activity: &mut Activity) -> Comm
         }
     }
     Ok(match (is_met, left_out) {
-        (false, _) => Outcome::Told(ErrorKind::Objective),
-        (true, true) => Outcome::Told(ErrorKind::Degraded),
-        (true, false) => Outcome::Done,
+        (false, _) => CommandOutcome::Reported(ErrorKind::Objective),
+        (true, true) => CommandOutcome::Reported(ErrorKind::Degraded),
+        (true, false) => CommandOutcome::Done,
     })
 }
 
 /// The default for `--within`: a week, or less if that would flag regularly renewed locks. Such locks can
 /// have as little as half of `lock-for` left, minus the renewal interval.
-fn within_default(places: &[Place]) -> Duration {
+fn within_default(places: &[LockStore]) -> Duration {
     let renewals = places.iter().filter_map(|place| Some(place.policy()?.renew_below / 2));
     renewals.min().map_or(WITHIN_DEFAULT, |half| half.min(WITHIN_DEFAULT))
 }
 
 fn audit_one(
-    question: Question<'_>,
+    question: AuditOptions<'_>,
     context: &Context,
-    place: &Place,
-    references: &References,
-    locking: &lock::Context<'_>,
-) -> Result<PlaceAudit, LockError> {
+    place: &LockStore,
+    references: &PackReferences,
+    locking: &lock::LockContext<'_>,
+) -> Result<StoreAudit, ObjectLockError> {
     let now = context.clock.now();
     let mut ledger = locks::ledger(context, place);
     let audit = audit::audit(place, references, question, &mut ledger, now, locking)?;
@@ -106,7 +107,7 @@ fn audit_one(
 }
 
 /// Summarises the gaps in a store's protection. Empty if there are none or the store is not meant to lock.
-fn shortfall(audit: &PlaceAudit, within: Duration) -> String {
+fn shortfall(audit: &StoreAudit, within: Duration) -> String {
     if !audit.is_locking || audit.is_met() {
         return String::new();
     }
@@ -114,7 +115,7 @@ fn shortfall(audit: &PlaceAudit, within: Duration) -> String {
     if audit.snapshots.is_empty() {
         return format!("{name}: there is no snapshot; if any were deleted, see lifeboat recover\n");
     }
-    let missed = audit.snapshots.iter().filter(|snapshot| snapshot.cover != Cover::Covered).count();
+    let missed = audit.snapshots.iter().filter(|snapshot| snapshot.cover != LockStatus::Covered).count();
     let mut text = format!(
         "{name}: {missed} of {} not locked for {}; {} their lock before that, {} none or missing\n",
         format::counted(audit.snapshots.len() as u64, "snapshot is", "snapshots are"),
@@ -126,13 +127,14 @@ fn shortfall(audit: &PlaceAudit, within: Duration) -> String {
     text
 }
 
-fn describe_audit(context: &Context, audit: &PlaceAudit, within: Duration) -> String {
+fn describe_audit(context: &Context, audit: &StoreAudit, within: Duration) -> String {
     let style = context.output.style;
     let name = escape::text(audit.name.as_deref().unwrap_or(&audit.location)).into_owned();
     let objects = format::counted(audit.objects, "object", "objects");
     let snapshots = format::counted(audit.snapshots.len() as u64, "snapshot", "snapshots");
     let asked = format::duration(within);
-    let missed = audit.snapshots.iter().filter(|snapshot| snapshot.cover != Cover::Covered).count() as u64;
+    let missed =
+        audit.snapshots.iter().filter(|snapshot| snapshot.cover != LockStatus::Covered).count() as u64;
     let verdict = match (audit.is_met(), audit.is_locking) {
         (true, _) => format!("{snapshots} locked for longer than {asked} ({objects})"),
         (false, true) if audit.snapshots.is_empty() => {
@@ -154,10 +156,11 @@ fn describe_audit(context: &Context, audit: &PlaceAudit, within: Duration) -> St
         (false, false) => format!("locks nothing, and is not meant to ({snapshots}, {objects})"),
     };
     let mut text = format!("{name}: {verdict}\n");
-    let is_told = |snapshot: &&SnapshotCover| snapshot.cover != Cover::Covered || context.output.verbose > 0;
+    let is_shown =
+        |snapshot: &&SnapshotLockStatus| snapshot.cover != LockStatus::Covered || context.output.verbose > 0;
     if audit.is_locking {
-        for snapshot in audit.snapshots.iter().filter(is_told) {
-            let _ = writeln!(text, "    {}", of_snapshot(snapshot));
+        for snapshot in audit.snapshots.iter().filter(is_shown) {
+            let _ = writeln!(text, "    {}", snapshot_line(snapshot));
         }
         list_uncovered(audit, &mut text);
         for line in advice(audit, within) {
@@ -168,13 +171,13 @@ fn describe_audit(context: &Context, audit: &PlaceAudit, within: Duration) -> St
 }
 
 /// Lists the objects that are not covered. Writing to a string cannot fail.
-fn list_uncovered(audit: &PlaceAudit, text: &mut String) {
+fn list_uncovered(audit: &StoreAudit, text: &mut String) {
     let named = audit.losing + audit.uncovered;
     if named > 0 {
         let (losing, uncovered) = (format::count(audit.losing), format::count(audit.uncovered));
         let _ = writeln!(text, "    objects: {losing} lose their lock, {uncovered} have none or are missing");
     }
-    for object in audit.named.iter().take(SHOWN) {
+    for object in audit.named.iter().take(OBJECTS_SHOWN) {
         let state = match (object.is_missing, object.until) {
             _ if object.is_overwritten => "was overwritten: see lifeboat recover".to_owned(),
             (true, _) => "is missing: see lifeboat recover".to_owned(),
@@ -183,13 +186,13 @@ fn list_uncovered(audit: &PlaceAudit, text: &mut String) {
         };
         let _ = writeln!(text, "    {} {state}", escape::text(&object.key));
     }
-    if let Some(more) = named.checked_sub(SHOWN as u64).filter(|more| *more > 0) {
+    if let Some(more) = named.checked_sub(OBJECTS_SHOWN as u64).filter(|more| *more > 0) {
         let _ = writeln!(text, "    and {} more; --json names up to a thousand", format::count(more));
     }
 }
 
 /// Suggests fixes. Renewing helps only objects that are due, and no lock lasts longer than `lock-for`.
-fn advice(audit: &PlaceAudit, within: Duration) -> Vec<String> {
+fn advice(audit: &StoreAudit, within: Duration) -> Vec<String> {
     let mut lines = Vec::new();
     let (Some(lock_for), Some(renew)) = (audit.lock_for_seconds, audit.renew_below_seconds) else {
         return lines;
@@ -218,12 +221,12 @@ fn advice(audit: &PlaceAudit, within: Duration) -> Vec<String> {
     lines
 }
 
-fn of_snapshot(snapshot: &SnapshotCover) -> String {
+fn snapshot_line(snapshot: &SnapshotLockStatus) -> String {
     let id = snapshot.id.chars().take(8).collect::<String>();
     let host = escape::text(&snapshot.host);
     let time = snapshot.time.map_or_else(|| "of an unknown time".into(), format::timestamp);
     let state = match (snapshot.cover, snapshot.until, &snapshot.fault) {
-        (Cover::Unreadable, _, fault) => {
+        (LockStatus::Unreadable, _, fault) => {
             format!("cannot be restored: {}", escape::text(fault.as_deref().unwrap_or_default()))
         }
         (_, Some(until), _) => format!("locked until {}", format::timestamp(until)),

@@ -1,20 +1,20 @@
 //! `lifeboat lock sweep`: permanently deletes versions that were hidden long ago.
 
-use context::exit::{CommandResult, Failure, Outcome};
-use context::stranger::Stranger;
+use context::exit::{CommandOutcome, CommandResult, Failure};
+use context::fresh_opener::FreshOpener;
 use context::{Context, RepositoryChoice};
 use context::{locks, opening};
 use engine::base::error_kind::ErrorKind;
 use engine::base::role::Role;
 use engine::maintain::collect::replicas;
 use engine::maintain::lock::extend::ObjectFailure;
-use engine::maintain::lock::{self, Place};
-use engine::maintain::recover::Request;
-use engine::maintain::recover::history::History;
-use engine::maintain::recover::survey::Survey;
-use engine::maintain::recover::sweep::{self, Ages, SweepPlan, Swept};
-use engine::repo::census::clearance::Revoked;
-use engine::repo::census::take;
+use engine::maintain::lock::{self, LockStore};
+use engine::maintain::recover::RecoverOptions;
+use engine::maintain::recover::history::VersionHistory;
+use engine::maintain::recover::survey::VersionSurvey;
+use engine::maintain::recover::sweep::{self, SweepAges, SweepPlan, VersionSweepStats};
+use engine::repo::status::compute;
+use engine::repo::status::permit::RevokedPolicy;
 use engine::text::{escape, format};
 use serde::Serialize;
 
@@ -22,7 +22,7 @@ use crate::cli::commands::lock::SweepArgs;
 use crate::cli::commands::recover::{recover_failure, survey_failure};
 
 #[derive(Serialize)]
-struct Row {
+struct SweepRow {
     name: Option<String>,
     location: String,
     versions: u64,
@@ -37,7 +37,7 @@ struct Row {
 
 pub fn run(args: &SweepArgs, context: &Context) -> CommandResult {
     let choice = context.repository(None)?;
-    let places = locks::places(context, &choice)?;
+    let places = locks::open_stores(context, &choice)?;
     if !places.iter().any(|place| place.client.store().vault().is_some()) {
         return Err(Failure::usage("no store of this repository keeps versions: there is nothing to sweep"));
     }
@@ -56,30 +56,32 @@ pub fn run(args: &SweepArgs, context: &Context) -> CommandResult {
         }
         context.output.text(&rows.iter().map(|row| describe_row(args, row)).collect::<String>())?;
     }
-    Ok(if failed { Outcome::Told(ErrorKind::Failed) } else { Outcome::Done })
+    Ok(if failed { CommandOutcome::Reported(ErrorKind::Failed) } else { CommandOutcome::Done })
 }
 
 fn sweep_all(
     args: &SweepArgs,
     context: &Context,
     choice: &RepositoryChoice,
-    places: Vec<Place>,
-) -> Result<Vec<Row>, Failure> {
+    places: Vec<LockStore>,
+) -> Result<Vec<SweepRow>, Failure> {
     const DOING: &str = "destroying old versions";
-    let repository = opening::changing(context, None, Role::Maintainer, DOING)?;
-    repository.keyring().need_newest()?;
-    replicas::demand_all(repository.client())?;
-    let clearance = take::now(&repository)?
-        .clearance(Revoked::Keep)
+    let repository = opening::for_modification(context, None, Role::Maintainer, DOING)?;
+    repository.keyring().require_newest_keys()?;
+    replicas::require_all(repository.client())?;
+    let clearance = compute::current(&repository)?
+        .prune_permit(RevokedPolicy::Keep)
         .map_err(|_| refusal("a snapshot is lost or unreadable"))?;
-    let ages = Ages { hidden: args.older_than, evidence: locks::ages(None, choice, &places).evidence };
+    let ages = SweepAges { hidden: args.older_than, evidence: locks::ages(None, choice, &places).evidence };
     let progress = context.output.progress();
-    let working = lock::Context { monitor: &*progress, interrupt: context.interrupt()? };
-    let stranger = Stranger::with_key_of(context, choice, &repository)?;
-    let request =
-        Request { pinned: Some(repository.config().fingerprint().to_string()), ..Request::default() };
-    let (survey, _) =
-        Survey::take(History::read(places, None)?, &request, &stranger, &working).map_err(survey_failure)?;
+    let working = lock::LockContext { monitor: &*progress, interrupt: context.interrupt()? };
+    let opener = FreshOpener::with_key_of(context, choice, &repository)?;
+    let request = RecoverOptions {
+        pinned: Some(repository.config().fingerprint().to_string()),
+        ..RecoverOptions::default()
+    };
+    let (survey, _) = VersionSurvey::take(VersionHistory::read(places, None)?, &request, &opener, &working)
+        .map_err(survey_failure)?;
     let opened = survey.opened.as_ref().ok_or_else(|| refusal("a rotation of the keys is hidden"))?;
     if let Some(earlier) =
         sweep::displaced(&survey, opened).map_err(recover_failure)?.filter(|_| !args.earlier_repositories)
@@ -93,14 +95,15 @@ fn sweep_all(
         return Err(refusal(&format!("{key} was deleted or overwritten, and may be needed")));
     }
     let versioned =
-        survey.history.places.iter().zip(&plans).filter(|(place, _)| place.client.store().vault().is_some());
-    let sweep = |(place, plan): (&Place, &SweepPlan)| {
-        let foreseen = Swept { versions: plan.versions, bytes: plan.bytes, ..Swept::default() };
+        survey.history.stores.iter().zip(&plans).filter(|(place, _)| place.client.store().vault().is_some());
+    let sweep = |(place, plan): (&LockStore, &SweepPlan)| {
+        let predicted =
+            VersionSweepStats { versions: plan.versions, bytes: plan.bytes, ..VersionSweepStats::default() };
         Ok(row(
             place,
             plan,
             if args.dry_run {
-                foreseen
+                predicted
             } else {
                 plan.execute(place, &clearance, &working).map_err(recover_failure)?
             },
@@ -116,8 +119,8 @@ fn refusal(why: &str) -> Failure {
         .hint("`lifeboat recover` shows what can be brought back, and `lifeboat check` what is lost")
 }
 
-fn row(place: &Place, plan: &SweepPlan, swept: Swept) -> Row {
-    Row {
+fn row(place: &LockStore, plan: &SweepPlan, swept: VersionSweepStats) -> SweepRow {
+    SweepRow {
         name: place.name.clone(),
         location: place.client.location(),
         versions: swept.versions,
@@ -127,7 +130,7 @@ fn row(place: &Place, plan: &SweepPlan, swept: Swept) -> Row {
         kept: plan.kept,
         overwritten: plan.overwritten.iter().map(ToString::to_string).collect(),
         deleted: plan.deleted.iter().map(ToString::to_string).collect(),
-        failures: swept.troubles,
+        failures: swept.failures,
     }
 }
 
@@ -146,7 +149,7 @@ fn report_kept(context: &Context, keys: &[String], what: &str) {
     }
 }
 
-fn describe_row(args: &SweepArgs, row: &Row) -> String {
+fn describe_row(args: &SweepArgs, row: &SweepRow) -> String {
     let name = escape::text(row.name.as_deref().unwrap_or(&row.location)).into_owned();
     let versions = format::counted(row.versions, "hidden version", "hidden versions");
     let (done, size) = (if args.dry_run { "would be deleted" } else { "deleted" }, format::size(row.bytes));

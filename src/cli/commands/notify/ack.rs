@@ -1,45 +1,45 @@
 //! `lifeboat notify ack`: stops the reminders for a problem, and closes a problem that needs a human decision.
 
 use context::Context;
-use context::exit::{CommandResult, Failure, Outcome};
+use context::exit::{CommandOutcome, CommandResult, Failure};
 use engine::text::{escape, format};
-use monitoring::health::acknowledged::Acknowledged;
-use monitoring::health::picture::{Health, Problem};
-use monitoring::notify::entry::{Acknowledgement, Entry};
-use monitoring::notify::event::{Action, Event, Outcome as EventOutcome};
+use monitoring::health::acknowledged::AcknowledgedProblems;
+use monitoring::health::report::{HealthProblem, HealthReport};
+use monitoring::notify::entry::{Acknowledgement, OutboxEntry};
+use monitoring::notify::event::{AlertAction, EventOutcome, NotifyEvent};
 use monitoring::notify::notifier::Notifier;
 use operations::notify::{self, Notifications};
 use operations::status::health;
 
-use crate::cli::commands::notify::{AckArgs, outbox};
+use crate::cli::commands::notify::{NotifyAckArgs, outbox};
 
-fn tells_of(entry: &Entry, problem: &Problem) -> bool {
+fn is_about(entry: &OutboxEntry, problem: &HealthProblem) -> bool {
     problem.alarms.iter().any(|alarm| alarm.event.key == entry.event.key)
 }
 
 /// The outbox entries and problems that `name` refers to. If several problems have that name, prefers those that can be
 /// closed.
-fn chosen<'h>(
+fn resolve_name<'h>(
     name: Option<&str>,
-    health: &'h Health,
+    health: &'h HealthReport,
     notifier: &Notifier<'_>,
-) -> Result<(Vec<Entry>, Vec<&'h Problem>), Failure> {
-    let mut open = notifier.unsettled()?;
-    let mut problems: Vec<&Problem> =
+) -> Result<(Vec<OutboxEntry>, Vec<&'h HealthProblem>), Failure> {
+    let mut open = notifier.unresolved()?;
+    let mut problems: Vec<&HealthProblem> =
         health.problems.iter().filter(|one| name.is_none_or(|name| one.about == name)).collect();
     if name.is_none() || problems.iter().any(|one| one.occasion.is_some()) {
         problems.retain(|one| one.occasion.is_some());
     }
     match name {
         Some(name) if health.jobs.iter().any(|job| job.title() == name) || !problems.is_empty() => {
-            open.retain(|entry| problems.iter().any(|problem| tells_of(entry, problem)));
+            open.retain(|entry| problems.iter().any(|problem| is_about(entry, problem)));
         }
         Some(id) => open = vec![notifier.status(id)?],
         None => {
             open.retain(|entry| entry.acknowledged.is_empty());
-            problems.retain(|problem| !open.iter().any(|entry| tells_of(entry, problem)));
-            let told = open.iter().map(|entry| format!("{}: {}", entry.event.id, entry.event.title));
-            let all = told.chain(problems.iter().map(|one| format!("{}: {}", one.about, one.text)));
+            problems.retain(|problem| !open.iter().any(|entry| is_about(entry, problem)));
+            let notified = open.iter().map(|entry| format!("{}: {}", entry.event.id, entry.event.title));
+            let all = notified.chain(problems.iter().map(|one| format!("{}: {}", one.about, one.text)));
             let all: Vec<String> = all.map(|line| escape::text(&line).into_owned()).collect();
             if all.len() > 1 {
                 return Err(Failure::usage(format!("{} problems are open: name one", all.len()))
@@ -50,10 +50,10 @@ fn chosen<'h>(
     Ok((open, problems))
 }
 
-pub fn run(args: &AckArgs, context: &Context) -> CommandResult {
+pub fn run(args: &NotifyAckArgs, context: &Context) -> CommandResult {
     let notifications = Notifications::open(context)?;
-    let (notifier, health) = (notifications.notifier()?, health::picture(context, false)?);
-    let (told, named) = chosen(args.event.as_deref(), &health, &notifier)?;
+    let (notifier, health) = (notifications.notifier()?, health::health_report(context, false)?);
+    let (notified, named) = resolve_name(args.event.as_deref(), &health, &notifier)?;
     let user = || context.environment.get("USER").map(|user| user.to_string_lossy().into_owned());
     let by = args.by.clone().or_else(user).unwrap_or_else(|| "somebody".into());
     let ack = Acknowledgement {
@@ -62,26 +62,32 @@ pub fn run(args: &AckArgs, context: &Context) -> CommandResult {
         via: "command".into(),
         note: args.note.clone(),
     };
-    let mut entries: Vec<Entry> =
-        told.iter().map(|one| notifier.acknowledge(&one.event.id, ack.clone())).collect::<Result<_, _>>()?;
+    let mut entries: Vec<OutboxEntry> = notified
+        .iter()
+        .map(|one| notifier.acknowledge(&one.event.id, ack.clone()))
+        .collect::<Result<_, _>>()?;
     for problem in &health.problems {
-        let is_told = entries.iter().any(|entry| entry.is_open() && tells_of(entry, problem));
-        let Some(occasion) = problem.occasion.as_ref().filter(|_| is_told || named.contains(&problem)) else {
+        let was_notified = entries.iter().any(|entry| entry.is_open() && is_about(entry, problem));
+        let Some(occasion) = problem.occasion.as_ref().filter(|_| was_notified || named.contains(&problem))
+        else {
             continue;
         };
-        Acknowledged::add(&context.state_dir()?, occasion)?;
+        AcknowledgedProblems::add(&context.state_dir()?, occasion)?;
         for alarm in &problem.alarms {
             let text = format!("{by} has closed this. {}", args.note.as_deref().unwrap_or_default());
             notify::await_delivery(
                 context,
-                Ok(notifier.raise(health.end_of(&alarm.event).with_text(text.trim()), &[])?),
+                Ok(notifier.raise(health.resolution_of(&alarm.event).with_text(text.trim()), &[])?),
             );
         }
-        if !is_told {
-            let (kind, about) = (problem.kind.word(), &problem.about);
+        if !was_notified {
+            let (kind, about) = (problem.kind.as_str(), &problem.about);
             let event =
-                Event::new(health.time, &health.host, kind, EventOutcome::Notice, about, &problem.text);
-            entries.push(Entry { acknowledged: vec![ack.clone()], ..Entry::new(event, Action::Notice) });
+                NotifyEvent::new(health.time, &health.host, kind, EventOutcome::Notice, about, &problem.text);
+            entries.push(OutboxEntry {
+                acknowledged: vec![ack.clone()],
+                ..OutboxEntry::new(event, AlertAction::Notice)
+            });
         }
     }
     let first = entries.first().ok_or_else(|| Failure::usage("there is nothing to acknowledge"))?;
@@ -95,5 +101,5 @@ pub fn run(args: &AckArgs, context: &Context) -> CommandResult {
         };
         context.output.note(&escape::text(&format!("acknowledged by {by}{also}: {}", entry.event.title)));
     }
-    Ok(Outcome::Done)
+    Ok(CommandOutcome::Done)
 }

@@ -4,15 +4,15 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use context::Context;
-use context::choosing;
-use context::exit::{CommandResult, Failure, Outcome};
+use context::exit::{CommandOutcome, CommandResult, Failure};
+use context::selection;
 use engine::base::error_kind::ErrorKind;
-use engine::text::table::Table;
+use engine::text::table::TextTable;
 use engine::text::{escape, format};
-use monitoring::notify::entry::{Entry, State};
+use monitoring::notify::entry::{DeliveryState, OutboxEntry};
 use monitoring::notify::error::NotifyError;
-use monitoring::notify::event::{Action, Event, EventId, Outcome as EventOutcome};
-use monitoring::notify::model::Named;
+use monitoring::notify::event::{AlertAction, EventId, EventOutcome, NotifyEvent};
+use monitoring::notify::model::NamedRecipient;
 use monitoring::notify::notifier::Notifier;
 use operations::notify::Notifications;
 use serde::Serialize;
@@ -20,11 +20,11 @@ use serde::Serialize;
 use crate::cli::commands::notify::CallTreeArgs;
 
 /// Interval between two checks for acknowledgements.
-const POLL: Duration = Duration::from_secs(2);
-const LOOK_LIMIT: Duration = Duration::from_secs(20);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
+const DELIVERY_TIMEOUT: Duration = Duration::from_secs(20);
 
 #[derive(Serialize)]
-struct Answered {
+struct ContactResponse {
     contact: String,
     event: String,
     reached: bool,
@@ -42,42 +42,43 @@ pub fn run(args: &CallTreeArgs, context: &Context) -> CommandResult {
     let contacts = contacts(args, &notifications)?;
     let notifier = notifications.notifier()?;
     let interrupt = context.interrupt()?;
-    let host = choosing::host(context);
+    let host = selection::event_host(context);
     let mut events: Vec<(String, EventId)> = Vec::new();
     for contact in contacts {
         let title = format!("Drill of the contact list of {host}");
-        let mut event = Event::new(notifier.now(), &host, "call-tree", EventOutcome::Notice, &contact, title);
+        let mut event =
+            NotifyEvent::new(notifier.now(), &host, "call-tree", EventOutcome::Notice, &contact, title);
         event.text.clone_from(&args.text);
         event.is_drill = true;
         let to = [contact.clone()];
-        let id = notifier.send(event, Action::Trigger, &to, None)?;
+        let id = notifier.send(event, AlertAction::Trigger, &to, None)?;
         let word = escape::shell(&contact);
         context.output.note(&escape::text(&format!("{contact}: lifeboat notify ack {id} --by {word}")));
         events.push((contact, id));
     }
     let begun = Instant::now();
     loop {
-        notifier.run(LOOK_LIMIT.min(args.wait.max(POLL)))?;
+        notifier.run(DELIVERY_TIMEOUT.min(args.wait.max(POLL_INTERVAL)))?;
         let entries = read(&notifier, &events)?;
         let is_over = entries.iter().all(|entry| !entry.acknowledged.is_empty());
         if is_over || begun.elapsed() >= args.wait || interrupt.is_set() {
             break;
         }
-        thread::sleep(POLL.min(args.wait.saturating_sub(begun.elapsed())));
+        thread::sleep(POLL_INTERVAL.min(args.wait.saturating_sub(begun.elapsed())));
     }
     let entries = read(&notifier, &events)?;
-    let answers: Vec<Answered> =
-        events.iter().zip(&entries).map(|((contact, id), entry)| answered(contact, id, entry)).collect();
+    let answers: Vec<ContactResponse> =
+        events.iter().zip(&entries).map(|((contact, id), entry)| response_of(contact, id, entry)).collect();
     for (_, id) in &events {
         // The drill is over, so cancel its pending messages and resolve its events.
         notifier.drop_pending(id)?;
-        notifier.outbox.change(id, |entry| entry.resolved = Some(id.clone()))?;
+        notifier.outbox.update(id, |entry| entry.resolved = Some(id.clone()))?;
     }
     print_result(context, &answers, begun.elapsed())?;
     match interrupt.is_set() {
         true => Err(Failure::new(ErrorKind::Interrupted, "interrupted; the report above is incomplete")),
-        false if answers.iter().all(|one| one.acknowledged) => Ok(Outcome::Done),
-        false => Ok(Outcome::Told(ErrorKind::Objective)),
+        false if answers.iter().all(|one| one.acknowledged) => Ok(CommandOutcome::Done),
+        false => Ok(CommandOutcome::Reported(ErrorKind::Objective)),
     }
 }
 
@@ -85,14 +86,14 @@ pub fn run(args: &CallTreeArgs, context: &Context) -> CommandResult {
 fn contacts(args: &CallTreeArgs, notifications: &Notifications) -> Result<Vec<String>, Failure> {
     let mut contacts: Vec<String> = Vec::new();
     for name in &args.names {
-        match notifications.directory.find(name) {
-            Some(Named::Contact(_)) => contacts.push(name.clone()),
-            Some(Named::Group(group)) => contacts.extend(group.members.iter().cloned()),
-            Some(Named::Channel(_)) => {
+        match notifications.config.find(name) {
+            Some(NamedRecipient::Contact(_)) => contacts.push(name.clone()),
+            Some(NamedRecipient::Group(group)) => contacts.extend(group.members.iter().cloned()),
+            Some(NamedRecipient::Channel(_)) => {
                 return Err(Failure::usage(format!("{name} is a channel; name contacts or groups")));
             }
             None => {
-                let error = NotifyError::Nobody(name.clone());
+                let error = NotifyError::NoRecipient(name.clone());
                 return Err(error.into());
             }
         }
@@ -102,16 +103,16 @@ fn contacts(args: &CallTreeArgs, notifications: &Notifications) -> Result<Vec<St
     Ok(contacts)
 }
 
-fn read(notifier: &Notifier<'_>, events: &[(String, EventId)]) -> Result<Vec<Entry>, Failure> {
+fn read(notifier: &Notifier<'_>, events: &[(String, EventId)]) -> Result<Vec<OutboxEntry>, Failure> {
     let entries = events.iter().map(|(_, id)| notifier.outbox.load(id)).collect::<Result<Vec<_>, _>>();
     entries.map_err(Failure::from)
 }
 
-fn answered(contact: &str, id: &EventId, entry: &Entry) -> Answered {
+fn response_of(contact: &str, id: &EventId, entry: &OutboxEntry) -> ContactResponse {
     let since = |time: engine::base::time::Timestamp| time.seconds - entry.event.time.seconds;
-    let reached = entry.deliveries.iter().find(|one| one.state == State::Delivered);
+    let reached = entry.deliveries.iter().find(|one| one.state == DeliveryState::Delivered);
     let ack = entry.acknowledged.first();
-    Answered {
+    ContactResponse {
         contact: contact.to_owned(),
         event: id.to_string(),
         reached: reached.is_some(),
@@ -128,7 +129,7 @@ fn answered(contact: &str, id: &EventId, entry: &Entry) -> Answered {
     }
 }
 
-fn print_result(context: &Context, answers: &[Answered], waited: Duration) -> CommandResult {
+fn print_result(context: &Context, answers: &[ContactResponse], waited: Duration) -> CommandResult {
     let ok = answers.iter().all(|one| one.acknowledged);
     if context.output.json {
         return context.output.document(&object! {
@@ -138,7 +139,7 @@ fn print_result(context: &Context, answers: &[Answered], waited: Duration) -> Co
             contacts: answers,
         });
     }
-    let mut table = Table::of("CONTACT  REACHED BY  AFTER  ACKNOWLEDGED  AFTER  TROUBLE…");
+    let mut table = TextTable::from_header("CONTACT  REACHED BY  AFTER  ACKNOWLEDGED  AFTER  TROUBLE…");
     let after = |seconds: Option<i64>| {
         let seconds = seconds.and_then(|seconds| u64::try_from(seconds).ok());
         seconds.map(|seconds| format::duration(Duration::from_secs(seconds))).unwrap_or_default()
@@ -156,5 +157,5 @@ fn print_result(context: &Context, answers: &[Answered], waited: Duration) -> Co
     context.output.table(&table)?;
     let count = answers.iter().filter(|one| one.acknowledged).count();
     context.output.note(&format!("{count} of {} acknowledged", answers.len()));
-    Ok(Outcome::Done)
+    Ok(CommandOutcome::Done)
 }

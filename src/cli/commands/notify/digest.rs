@@ -4,8 +4,8 @@ use context::Context;
 use context::exit::CommandResult;
 use engine::text::escape;
 use monitoring::health::digest::digest;
-use monitoring::notify::entry::Entry;
-use monitoring::notify::event::Action;
+use monitoring::notify::entry::OutboxEntry;
+use monitoring::notify::event::AlertAction;
 use operations::notify::{self, Notifications};
 
 use crate::cli::commands::notify::{DigestArgs, outbox, outcome_of};
@@ -14,15 +14,15 @@ use crate::cli::commands::status;
 pub fn run(args: &DigestArgs, context: &Context) -> CommandResult {
     let notifications = Notifications::open(context)?;
     let notifier = notifications.notifier()?;
-    let event = digest(&status::picture(context)?, &notifier.unsettled()?);
+    let event = digest(&status::health_report(context)?, &notifier.unresolved()?);
     if args.to.is_empty() && context.output.json {
-        return outbox::document(context, &Entry::new(event, Action::Notice));
+        return outbox::document(context, &OutboxEntry::new(event, AlertAction::Notice));
     }
     if args.to.is_empty() {
         return context.output.text(&escape::lines(&format!("{}\n\n{}\n", event.title, event.text)));
     }
-    let id = notifier.send(event, Action::Notice, &args.to, None)?;
-    notify::warn(context, &notifier.run(notifications.directory.wait)?);
+    let id = notifier.send(event, AlertAction::Notice, &args.to, None)?;
+    notify::warn(context, &notifier.run(notifications.config.wait)?);
     let entry = notifier.status(id.as_str())?;
     if context.output.json {
         outbox::document(context, &entry)?;

@@ -3,12 +3,12 @@
 use std::fmt::Write as _;
 
 use context::Context;
-use context::exit::{CommandResult, Failure, Outcome};
-use engine::text::table::Table;
+use context::exit::{CommandOutcome, CommandResult, Failure};
+use engine::text::table::TextTable;
 use engine::text::zone::Zone;
 use engine::text::{escape, format};
-use monitoring::notify::disabled::Disabled;
-use monitoring::notify::entry::{Delivery, Entry, State};
+use monitoring::notify::disabled::DisabledChannel;
+use monitoring::notify::entry::{Delivery, DeliveryState, OutboxEntry};
 use monitoring::notify::error::NotifyError;
 use monitoring::notify::notifier::Notifier;
 use operations::notify::Notifications;
@@ -16,7 +16,7 @@ use serde::Serialize;
 
 use crate::cli::commands::notify::{OutboxAction, OutboxArgs};
 
-fn event_row(entry: &Entry) -> impl Serialize {
+fn event_row(entry: &OutboxEntry) -> impl Serialize {
     object! {
         event: &entry.event,
         action: entry.action.as_str(),
@@ -40,15 +40,16 @@ fn delivery_row(one: &Delivery) -> impl Serialize {
         at: one.at,
         receipt: one.receipt.as_deref(),
         error: one.error.as_deref(),
-        due: (one.state == State::Pending).then_some(one.due),
+        due: (one.state == DeliveryState::Pending).then_some(one.due),
     }
 }
 
 /// The event's state in one word: the worst of its deliveries.
-fn state(entry: &Entry) -> &'static str {
-    let any = |state: State| entry.deliveries.iter().any(|one| one.state == state);
-    let order = [State::Failed, State::InDoubt, State::Pending, State::Delivered];
-    order.into_iter().find(|state| any(*state)).unwrap_or(State::Dropped).as_str()
+fn state(entry: &OutboxEntry) -> &'static str {
+    let any = |state: DeliveryState| entry.deliveries.iter().any(|one| one.state == state);
+    let order =
+        [DeliveryState::Failed, DeliveryState::InDoubt, DeliveryState::Pending, DeliveryState::Delivered];
+    order.into_iter().find(|state| any(*state)).unwrap_or(DeliveryState::Dropped).as_str()
 }
 
 fn failed(error: NotifyError) -> Failure {
@@ -61,7 +62,7 @@ fn failed(error: NotifyError) -> Failure {
 }
 
 /// Prints one event.
-pub fn document(context: &Context, entry: &Entry) -> CommandResult {
+pub fn document(context: &Context, entry: &OutboxEntry) -> CommandResult {
     context
         .output
         .document(&object! { schema: "lifeboat.notify-event/1", #[serde(flatten)] row: event_row(entry) })
@@ -88,30 +89,30 @@ pub fn run(args: &OutboxArgs, context: &Context) -> CommandResult {
     context
         .output
         .note(&format!("{} {what}", format::counted(found as u64, "delivery is", "deliveries are")));
-    Ok(Outcome::Done)
+    Ok(CommandOutcome::Done)
 }
 
 /// Channels that are disabled because the receiver wants no more messages.
-fn disabled(notifier: &Notifier<'_>) -> Result<Vec<Disabled>, Failure> {
+fn disabled(notifier: &Notifier<'_>) -> Result<Vec<DisabledChannel>, Failure> {
     let known =
-        |name: &String| notifier.disabled.get(name, notifier.directory.channels.get(name)?, notifier.secrets);
+        |name: &String| notifier.disabled.get(name, notifier.config.channels.get(name)?, notifier.secrets);
     Ok(notifier.disabled.names().map_err(failed)?.iter().filter_map(known).collect())
 }
 
 fn list(args: &OutboxArgs, context: &Context, notifier: &Notifier<'_>) -> CommandResult {
     let found = notifier.outbox.list().map_err(failed)?;
     let disabled = disabled(notifier)?;
-    let is_shown = |entry: &&Entry| {
-        let is_undelivered =
-            |one: &Delivery| matches!(one.state, State::Pending | State::Failed | State::InDoubt);
+    let is_shown = |entry: &&OutboxEntry| {
+        let is_undelivered = |one: &Delivery| {
+            matches!(one.state, DeliveryState::Pending | DeliveryState::Failed | DeliveryState::InDoubt)
+        };
         args.all || entry.deliveries.iter().any(is_undelivered) || entry.is_open()
     };
-    let shown: Vec<&Entry> = found.entries.iter().filter(is_shown).collect();
+    let shown: Vec<&OutboxEntry> = found.entries.iter().filter(is_shown).collect();
     let damaged: Vec<String> =
         found.damaged.iter().map(|(path, why)| format!("{}: {why}", escape::path(path))).collect();
     if context.output.json {
-        let row =
-            |one: &Disabled| object! { channel: one.channel.clone(), since: one.since, why: one.why.clone() };
+        let row = |one: &DisabledChannel| object! { channel: one.channel.clone(), since: one.since, why: one.why.clone() };
         let disabled: Vec<_> = disabled.iter().map(row).collect();
         return context.output.document(&object! {
             schema: "lifeboat.notify-outbox/1",
@@ -121,9 +122,9 @@ fn list(args: &OutboxArgs, context: &Context, notifier: &Notifier<'_>) -> Comman
         });
     }
     let zone = Zone::default();
-    let mut table = Table::of("EVENT  TIME  DELIVERY  STATUS  REACHED  TITLE…");
+    let mut table = TextTable::from_header("EVENT  TIME  DELIVERY  STATUS  REACHED  TITLE…");
     for entry in &shown {
-        let delivered = entry.deliveries.iter().filter(|one| one.state == State::Delivered).count();
+        let delivered = entry.deliveries.iter().filter(|one| one.state == DeliveryState::Delivered).count();
         table.row([
             entry.event.id.to_string(),
             zone.show(entry.event.time.seconds),
@@ -149,10 +150,10 @@ fn list(args: &OutboxArgs, context: &Context, notifier: &Notifier<'_>) -> Comman
         )));
     }
     damaged.iter().for_each(|one| context.output.warning(one));
-    Ok(Outcome::Done)
+    Ok(CommandOutcome::Done)
 }
 
-fn status(entry: &Entry) -> &'static str {
+fn status(entry: &OutboxEntry) -> &'static str {
     match (entry.is_open(), entry.acknowledged.is_empty()) {
         (true, true) => "open",
         (true, false) => "acknowledged",
@@ -161,7 +162,7 @@ fn status(entry: &Entry) -> &'static str {
     }
 }
 
-fn show(context: &Context, entry: &Entry) -> CommandResult {
+fn show(context: &Context, entry: &OutboxEntry) -> CommandResult {
     if context.output.json {
         return document(context, entry);
     }
@@ -204,14 +205,14 @@ fn show(context: &Context, entry: &Entry) -> CommandResult {
         let channels: Vec<&str> = one.route.iter().map(|hop| hop.channel.as_str()).collect();
         let how = match (&one.by, one.state) {
             (Some(by), _) => format!("{} by {by}", one.state.as_str()),
-            (None, State::Pending) => format!("pending, due at {}", zone.show(one.due)),
+            (None, DeliveryState::Pending) => format!("pending, due at {}", zone.show(one.due)),
             (None, state) => state.as_str().to_owned(),
         };
         line("sent to", &format!("{} ({}): {how}", one.recipient(), channels.join(", ")));
-        if let Some(error) = one.error.as_ref().filter(|_| one.state != State::Delivered) {
+        if let Some(error) = one.error.as_ref().filter(|_| one.state != DeliveryState::Delivered) {
             line("", error);
         }
-        if let Some(why) = one.left_out() {
+        if let Some(why) = one.rejected_addresses() {
             line("but not to", why);
         }
     }

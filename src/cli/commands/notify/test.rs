@@ -1,22 +1,22 @@
 //! `lifeboat notify test`: tests whether a channel works.
 
 use context::Context;
-use context::choosing;
-use context::exit::{CommandResult, Failure, Outcome};
+use context::exit::{CommandOutcome, CommandResult, Failure};
+use context::selection;
 use engine::base::error_kind::ErrorKind;
 use engine::text::escape;
-use engine::text::table::Table;
-use monitoring::notify::channel::{Attempt, Message, Verdict};
-use monitoring::notify::event::{Action, Event, Outcome as EventOutcome};
-use monitoring::notify::model::{Contact, Named};
-use monitoring::notify::template::words;
+use engine::text::table::TextTable;
+use monitoring::notify::channel::{ChannelMessage, SendAttempt, SendResult};
+use monitoring::notify::event::{AlertAction, EventOutcome, NotifyEvent};
+use monitoring::notify::model::{Contact, NamedRecipient};
+use monitoring::notify::template::render_message;
 use operations::notify::{CliSecrets, Notifications};
 use serde::Serialize;
 
-use crate::cli::commands::notify::TestArgs;
+use crate::cli::commands::notify::NotifyTestArgs;
 
 #[derive(Serialize)]
-struct TestResult {
+struct ChannelTestResult {
     channel: String,
     contact: Option<String>,
     ok: bool,
@@ -25,17 +25,21 @@ struct TestResult {
     is_gone: bool,
 }
 
-pub fn run(args: &TestArgs, context: &Context) -> CommandResult {
+pub fn run(args: &NotifyTestArgs, context: &Context) -> CommandResult {
     let notifications = Notifications::open(context)?;
-    let directory = &notifications.directory;
+    let directory = &notifications.config;
     let mut tried = Vec::new();
     match directory.find(&args.name) {
-        Some(Named::Channel(_)) => tried.push(attempt(context, &notifications, &args.name, None)),
-        Some(Named::Contact(contact)) => each(context, &notifications, &args.name, contact, &mut tried),
-        Some(Named::Group(group)) => {
+        Some(NamedRecipient::Channel(_)) => {
+            tried.push(test_channel(context, &notifications, &args.name, None))
+        }
+        Some(NamedRecipient::Contact(contact)) => {
+            test_contact(context, &notifications, &args.name, contact, &mut tried)
+        }
+        Some(NamedRecipient::Group(group)) => {
             for name in &group.members {
                 if let Some(contact) = directory.contacts.get(name) {
-                    each(context, &notifications, name, contact, &mut tried);
+                    test_contact(context, &notifications, name, contact, &mut tried);
                 }
             }
         }
@@ -43,7 +47,7 @@ pub fn run(args: &TestArgs, context: &Context) -> CommandResult {
             let names = directory.names();
             let failure =
                 Failure::usage(format!("there is no channel, contact or group named {}", args.name));
-            let nearest = support::schema::mistake::nearest(&args.name, names.iter().copied());
+            let nearest = support::schema::diagnostic::closest_match(&args.name, names.iter().copied());
             return Err(match nearest {
                 Some(name) => failure.hint(format!("did you mean {name}?")),
                 None if names.is_empty() => {
@@ -53,12 +57,12 @@ pub fn run(args: &TestArgs, context: &Context) -> CommandResult {
             });
         }
     }
-    remember(context, &notifications, &mut tried)?;
+    update_disabled(context, &notifications, &mut tried)?;
     let ok = tried.iter().all(|one| one.ok);
     if context.output.json {
         context.output.document(&object! { schema: "lifeboat.notify-test/1", ok, attempts: &tried })?;
     } else {
-        let mut table = Table::of("CHANNEL  CONTACT  RESULT  SAID…");
+        let mut table = TextTable::from_header("CHANNEL  CONTACT  RESULT  SAID…");
         for one in &tried {
             let contact = one.contact.clone().unwrap_or_default();
             let said = one.said.clone().unwrap_or_default();
@@ -71,18 +75,18 @@ pub fn run(args: &TestArgs, context: &Context) -> CommandResult {
             context.output.warn(&escape::text(&format!("{}: {said}", one.channel)));
         }
     }
-    Ok(if ok { Outcome::Done } else { Outcome::Told(ErrorKind::Failed) })
+    Ok(if ok { CommandOutcome::Done } else { CommandOutcome::Reported(ErrorKind::Failed) })
 }
 
 /// Enables a channel that works, and disables one whose receiver wants no more messages.
-fn remember(
+fn update_disabled(
     context: &Context,
     notifications: &Notifications,
-    tried: &mut [TestResult],
+    tried: &mut [ChannelTestResult],
 ) -> Result<(), Failure> {
     let notifier = notifications.notifier()?;
     for one in tried {
-        let Some(channel) = notifications.directory.channels.get(&one.channel) else { continue };
+        let Some(channel) = notifications.config.channels.get(&one.channel) else { continue };
         if one.is_gone {
             let why = one.said.clone().unwrap_or_default();
             notifier.disable_channel(&one.channel, channel, &why)?;
@@ -95,56 +99,59 @@ fn remember(
     Ok(())
 }
 
-fn each(
+fn test_contact(
     context: &Context,
     notifications: &Notifications,
     name: &str,
     contact: &Contact,
-    tried: &mut Vec<TestResult>,
+    tried: &mut Vec<ChannelTestResult>,
 ) {
     for channel in &contact.channels {
-        tried.push(attempt(context, notifications, channel, Some((name, contact))));
+        tried.push(test_channel(context, notifications, channel, Some((name, contact))));
     }
 }
 
-fn attempt(
+fn test_channel(
     context: &Context,
     notifications: &Notifications,
     name: &str,
     contact: Option<(&str, &Contact)>,
-) -> TestResult {
-    let answer = |ok, said| TestResult {
+) -> ChannelTestResult {
+    let answer = |ok, said| ChannelTestResult {
         channel: name.to_owned(),
         contact: contact.map(|(name, _)| name.to_owned()),
         ok,
         said,
         is_gone: false,
     };
-    let Some(channel) = notifications.directory.channels.get(name) else {
+    let Some(channel) = notifications.config.channels.get(name) else {
         return answer(false, Some("there is no such channel".into()));
     };
     let now = engine::base::time::Clock::now(&engine::sys::clock::SystemClock);
-    let host = choosing::host(context);
+    let host = selection::event_host(context);
     let title = format!("Test from lifeboat on {host}");
     let text = format!("If you can read this, the channel `{name}` works.");
-    let event = Event::new(now, &host, "test", EventOutcome::Notice, name, title).with_text(text);
+    let event = NotifyEvent::new(now, &host, "test", EventOutcome::Notice, name, title).with_text(text);
     let person = contact.map(|(_, contact)| contact);
     let audience = person.map_or(channel.audience, |contact| contact.audience);
     let zone = person.map(|contact| contact.zone).unwrap_or_default();
     // An incident service can only be tested by opening an incident, so resolve it immediately.
-    let actions: &[Action] =
-        if channel.kind.has_incidents() { &[Action::Trigger, Action::Resolve] } else { &[Action::Notice] };
+    let actions: &[AlertAction] = if channel.kind.has_incidents() {
+        &[AlertAction::Trigger, AlertAction::Resolve]
+    } else {
+        &[AlertAction::Notice]
+    };
     let secrets = CliSecrets::of(context);
     let mut said = None;
     for action in actions {
         // This tests the channel and not the templates, so it uses the default text.
-        let message = Message {
+        let message = ChannelMessage {
             event: &event,
             trigger: None,
             action: *action,
-            words: words(&[], &event, *action, None, "", audience, &zone),
+            content: render_message(&[], &event, *action, None, "", audience, &zone),
             key: format!("{}.0", event.id),
-            answers: None,
+            in_reply_to: None,
             ack_url: None,
             token: "",
             contact: person,
@@ -152,13 +159,13 @@ fn attempt(
             check_down: None,
             now,
         };
-        match (Attempt { channel, secrets: &secrets, limit: channel.timeout }).send(&message) {
-            Verdict::Delivered(receipt) => said = receipt,
-            Verdict::Later(_, why) | Verdict::Refused(why) | Verdict::Partly { why, .. } => {
+        match (SendAttempt { channel, secrets: &secrets, timeout: channel.timeout }).send(&message) {
+            SendResult::Delivered(receipt) => said = receipt,
+            SendResult::Retry(_, why) | SendResult::Refused(why) | SendResult::Partial { why, .. } => {
                 return answer(false, Some(why));
             }
-            Verdict::Gone(why) => return TestResult { is_gone: true, ..answer(false, Some(why)) },
-            Verdict::InDoubt(why) => return answer(false, Some(format!("it may have arrived: {why}"))),
+            SendResult::Gone(why) => return ChannelTestResult { is_gone: true, ..answer(false, Some(why)) },
+            SendResult::InDoubt(why) => return answer(false, Some(format!("it may have arrived: {why}"))),
         }
     }
     answer(true, said)

@@ -3,34 +3,34 @@
 use std::path::Path;
 
 use context::Context;
-use context::exit::{CommandResult, Failure, Outcome};
-use context::operator::People;
-use context::{choosing, guarding, opening};
+use context::exit::{CommandOutcome, CommandResult, Failure};
+use context::operator::ConsoleOperator;
+use context::{opening, safeguards, selection};
 use engine::base::error_kind::ErrorKind;
 use engine::base::role::Role;
-use engine::repo::open::prefetch::Purpose;
+use engine::repo::open::prefetch::OpenPurpose;
 use engine::text::{escape, format};
-use machine::action::task::Cause;
+use machine::action::task::FailureCause;
 use operations::notify::{self, Activity};
-use recovery::plan::apply::context::{Context as RunContext, Options};
+use recovery::plan::apply::context::{ApplyContext, ApplyOptions};
 use recovery::plan::apply::predecessors::{self, RepeatedLoads};
-use recovery::plan::apply::record::{Outcome as RunOutcome, RunRecord};
-use recovery::plan::apply::{apply, choose};
-use recovery::plan::artefact::Plan;
+use recovery::plan::apply::record::{PlanOutcome, RunRecord};
+use recovery::plan::apply::{apply, select};
+use recovery::plan::artefact::BuiltPlan;
 use recovery::plan::explain::{estimate, verdict};
-use recovery::plan::forecast::State;
+use recovery::plan::forecast::VerdictState;
 use recovery::plan::{explain, saved};
 
-use crate::cli::commands::plan::ApplyArgs;
-use crate::cli::commands::plan::build::of_file;
+use crate::cli::commands::plan::PlanApplyArgs;
+use crate::cli::commands::plan::build::build_or_resume;
 
 /// Runs the command, and sends notifications as for a restore with the plan's name.
-pub fn run(args: &ApplyArgs, context: &Context) -> CommandResult {
+pub fn run(args: &PlanApplyArgs, context: &Context) -> CommandResult {
     args.trust.apply(context);
     let state_dir = context.state_dir()?;
     let plan = match &args.plan {
         None => saved::newest(&state_dir)?,
-        Some(path) if is_plan_file(path) => of_file(path, args.restart, context)?,
+        Some(path) if is_plan_file(path) => build_or_resume(path, args.restart, context)?,
         Some(path) => saved::find(&state_dir, path)?,
     };
     let options = options(args);
@@ -38,19 +38,19 @@ pub fn run(args: &ApplyArgs, context: &Context) -> CommandResult {
         return dry_run(&plan, &options, context);
     }
     if let Some(loads) = predecessors::repeated_loads(&state_dir, &plan, &options)? {
-        return Err(refusal(&loads));
+        return Err(repeated_loads_error(&loads));
     }
     let of_repository = Activity::of_repository("restore", &context.repository(None)?);
     let mut activity = Activity { name: plan.content.name.clone(), ..of_repository };
-    activity.fact("plan", plan.short());
-    notify::reported(context, activity, |activity| {
-        let outcome = execute(args, context, &plan, &options, &mut activity.found)?;
+    activity.add_detail("plan", plan.short_id());
+    notify::run_and_report(context, activity, |activity| {
+        let outcome = execute(args, context, &plan, &options, &mut activity.findings)?;
         predecessors::supersede(&state_dir, &plan)?;
         Ok(outcome)
     })
 }
 
-fn refusal(loads: &RepeatedLoads) -> Failure {
+fn repeated_loads_error(loads: &RepeatedLoads) -> Failure {
     let text = format!(
         "nothing was changed: the unfinished run of {} ({}) may have done this already, and doing it again would discard \
          what was written since: {}",
@@ -71,22 +71,22 @@ fn is_plan_file(path: &Path) -> bool {
 
 /// Applies the plan; errors are also written to `found`, for notifications.
 fn execute(
-    args: &ApplyArgs,
+    args: &PlanApplyArgs,
     context: &Context,
-    plan: &Plan,
-    options: &Options,
+    plan: &BuiltPlan,
+    options: &ApplyOptions,
     found: &mut String,
 ) -> CommandResult {
     let state_dir = context.state_dir()?;
     let interrupt = context.interrupt()?;
     let choice = context.repository(None)?;
-    let repository = opening::able(context, None, Role::Restorer, "restoring files")?;
-    let indexed = repository.load_for_reading(Purpose::Other)?;
-    let safeguards = guarding::safeguards(&choice, context)?;
-    let host = choosing::host(context);
-    let people = People::new(context.output, args.secret.clone());
+    let repository = opening::with_role(context, None, Role::Restorer, "restoring files")?;
+    let indexed = repository.load_for_reading(OpenPurpose::Other)?;
+    let safeguards = safeguards::safeguards(&choice, context)?;
+    let host = selection::event_host(context);
+    let people = ConsoleOperator::new(context.output, args.secret.clone());
     let progress = context.output.progress();
-    let run_context = RunContext {
+    let run_context = ApplyContext {
         plan,
         options,
         indexed: &indexed,
@@ -98,10 +98,11 @@ fn execute(
         clock: context.clock,
         host: &host,
     };
-    let record = args.cold.warming(&choice, &*progress, interrupt, |warming| apply(&run_context, warming))?;
+    let record =
+        args.cold.with_warm_up(&choice, &*progress, interrupt, |warming| apply(&run_context, warming))?;
     progress.finish();
     warn(&record, context);
-    if record.outcome != RunOutcome::Done {
+    if record.outcome != PlanOutcome::Done {
         found.push_str(&summary(&record));
     }
     if context.output.json {
@@ -109,13 +110,13 @@ fn execute(
     } else {
         context.output.text(&summary(&record))?;
     }
-    let missed = record.verdicts.iter().any(|verdict| verdict.state == State::Missed);
+    let missed = record.verdicts.iter().any(|verdict| verdict.state == VerdictState::Missed);
     let stays = record.sandbox.as_ref().is_some_and(|removal| !removal.left.is_empty());
     Ok(match record.outcome.kind() {
-        Some(kind) => Outcome::Told(kind),
-        None if stays => Outcome::Told(ErrorKind::Failed),
-        None if missed => Outcome::Told(ErrorKind::Objective),
-        None => Outcome::Done,
+        Some(kind) => CommandOutcome::Reported(kind),
+        None if stays => CommandOutcome::Reported(ErrorKind::Failed),
+        None if missed => CommandOutcome::Reported(ErrorKind::Objective),
+        None => CommandOutcome::Done,
     })
 }
 
@@ -125,13 +126,13 @@ fn warn(record: &RunRecord, context: &Context) {
         let (run, when) = (escape::text(&record.run), format::timestamp(record.finished));
         context.output.warn(&format!("run {run} already applied this plan at {when}; nothing was done now"));
     }
-    if record.steps.iter().any(|step| step.cause == Some(Cause::Exists)) {
+    if record.steps.iter().any(|step| step.cause == Some(FailureCause::Exists)) {
         context.output.warn(
             "to replace existing databases, and LOSE what they have now, set `method = \"replace\"` in \
              their component and apply the plan file again; `lifeboat database restore` loads single ones",
         );
     }
-    if record.steps.iter().any(|step| step.cause.is_some_and(Cause::is_acceptable)) {
+    if record.steps.iter().any(|step| step.cause.is_some_and(FailureCause::is_acceptable)) {
         context.output.warn("`accept = true` in its component puts a database with these errors in place");
     }
     for warning in &record.warnings {
@@ -139,8 +140,8 @@ fn warn(record: &RunRecord, context: &Context) {
     }
 }
 
-fn options(args: &ApplyArgs) -> Options {
-    Options {
+fn options(args: &PlanApplyArgs) -> ApplyOptions {
+    ApplyOptions {
         only: args.step.clone(),
         from: args.from.clone(),
         until: args.until.clone(),
@@ -154,14 +155,14 @@ fn options(args: &ApplyArgs) -> Options {
     }
 }
 
-fn dry_run(plan: &Plan, options: &Options, context: &Context) -> CommandResult {
-    let chosen = choose::choose(plan, options)?;
+fn dry_run(plan: &BuiltPlan, options: &ApplyOptions, context: &Context) -> CommandResult {
+    let chosen = select::select_steps(plan, options)?;
     if context.output.json {
         return context.output.document(&plan.document()?);
     }
     let mut text = String::new();
     if !plan.forecast.warm_up.is_empty() {
-        text.push_str(&cold(plan));
+        text.push_str(&warm_up_line(plan));
     }
     for step in plan.content.steps.iter().filter(|step| chosen.contains(&step.id)) {
         text.push_str(&format!("# {}: {}\n", escape::text(&step.id), escape::text(&step.title)));
@@ -174,11 +175,11 @@ fn dry_run(plan: &Plan, options: &Options, context: &Context) -> CommandResult {
     }
     context.output.text(&text)?;
     context.output.note("nothing was done");
-    Ok(Outcome::Done)
+    Ok(CommandOutcome::Done)
 }
 
 /// Describes the packs that had to be warmed up when the plan was built.
-fn cold(plan: &Plan) -> String {
+fn warm_up_line(plan: &BuiltPlan) -> String {
     let bytes = plan.forecast.warm_up.iter().map(|pack| pack.bytes).sum();
     format!(
         "# first, with --warm-up: {}, {}, in cold storage when the plan was built\n",
@@ -195,7 +196,7 @@ pub fn summary(record: &RunRecord) -> String {
          predicted {}\n",
         escape::text(&record.run),
         escape::text(&record.name),
-        record.outcome.word(),
+        record.outcome.as_str(),
         format::count(done.count() as u64),
         format::count(record.steps.len() as u64),
         format::seconds(record.machine_seconds + record.waited_seconds + record.warm_up_seconds),

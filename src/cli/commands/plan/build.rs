@@ -3,28 +3,28 @@
 use std::path::Path;
 
 use context::Context;
-use context::exit::{CommandResult, Failure, Outcome};
+use context::exit::{CommandOutcome, CommandResult, Failure};
 use context::plan_file::read;
-use context::{choosing, guarding, opening};
+use context::{opening, safeguards, selection};
 use engine::base::error_kind::ErrorKind;
 use engine::base::role::Role;
-use engine::repo::open::prefetch::Purpose;
+use engine::repo::open::prefetch::OpenPurpose;
 use engine::text::{escape, format};
-use recovery::plan::apply::cut_off::cut_off;
-use recovery::plan::apply::keep::PLANS_KEPT;
+use recovery::plan::apply::housekeeping::PLANS_KEPT;
+use recovery::plan::apply::interrupted::interrupted_runs;
 use recovery::plan::apply::record::history;
-use recovery::plan::artefact::{Plan, Step};
-use recovery::plan::build::{Context as BuildContext, build, hash};
-use recovery::plan::explain::{cold, estimate, judgements};
+use recovery::plan::artefact::{BuiltPlan, PlanStep};
+use recovery::plan::build::{BuildContext, build, hash};
+use recovery::plan::explain::{describe_warm_up, estimate, verdict_lines};
 use recovery::plan::file::model::PlanFile;
 use recovery::plan::saved;
 
-use crate::cli::commands::plan::BuildArgs;
+use crate::cli::commands::plan::PlanBuildArgs;
 
-pub fn run(args: &BuildArgs, context: &Context) -> CommandResult {
+pub fn run(args: &PlanBuildArgs, context: &Context) -> CommandResult {
     args.trust.apply(context);
     let (source, file) = read(&args.file, context)?;
-    let plan = made(&source, &file, context)?;
+    let plan = build_and_save(&source, &file, context)?;
     if let Some(path) = &args.output {
         plan.write(path)?;
     }
@@ -34,19 +34,19 @@ pub fn run(args: &BuildArgs, context: &Context) -> CommandResult {
         context.output.text(&summary(&plan))?;
     }
     Ok(match () {
-        () if !plan.forecast.fits() => Outcome::Told(ErrorKind::Failed),
-        () if plan.forecast.missing > 0 => Outcome::Told(ErrorKind::Partial),
-        () if plan.forecast.is_missed() => Outcome::Told(ErrorKind::Objective),
-        () => Outcome::Done,
+        () if !plan.forecast.fits() => CommandOutcome::Reported(ErrorKind::Failed),
+        () if plan.forecast.missing > 0 => CommandOutcome::Reported(ErrorKind::Partial),
+        () if plan.forecast.is_missed() => CommandOutcome::Reported(ErrorKind::Objective),
+        () => CommandOutcome::Done,
     })
 }
 
 /// Builds the plan file at `path`, or reuses the plan of an interrupted run of that file.
-pub fn of_file(path: &Path, restart: bool, context: &Context) -> Result<Plan, Failure> {
+pub fn build_or_resume(path: &Path, restart: bool, context: &Context) -> Result<BuiltPlan, Failure> {
     let (source, file) = read(path, context)?;
     let state_dir = context.state_dir()?;
     let hash = hash(&source);
-    for run in cut_off(&state_dir).iter().rev().filter(|_| !restart) {
+    for run in interrupted_runs(&state_dir).iter().rev().filter(|_| !restart) {
         let plan = saved::find(&state_dir, Path::new(&run.plan))?;
         if plan.content.file == hash {
             let began = format::timestamp(run.began);
@@ -54,7 +54,7 @@ pub fn of_file(path: &Path, restart: bool, context: &Context) -> Result<Plan, Fa
             return Ok(plan);
         }
     }
-    let plan = made(&source, &file, context)?;
+    let plan = build_and_save(&source, &file, context)?;
     if !context.output.json {
         context.output.note(summary(&plan).trim_end());
     }
@@ -65,10 +65,10 @@ pub fn of_file(path: &Path, restart: bool, context: &Context) -> Result<Plan, Fa
     }
 }
 
-fn made(source: &str, file: &PlanFile, context: &Context) -> Result<Plan, Failure> {
+fn build_and_save(source: &str, file: &PlanFile, context: &Context) -> Result<BuiltPlan, Failure> {
     let interrupt = context.interrupt()?;
-    let repository = opening::able(context, None, Role::Restorer, "planning a restore")?;
-    let indexed = repository.load_for_reading(Purpose::Other)?;
+    let repository = opening::with_role(context, None, Role::Restorer, "planning a restore")?;
+    let indexed = repository.load_for_reading(OpenPurpose::Other)?;
     let state_dir = context.state_dir()?;
     let past = history(&state_dir)?;
     let progress = context.output.progress();
@@ -76,8 +76,8 @@ fn made(source: &str, file: &PlanFile, context: &Context) -> Result<Plan, Failur
         file,
         source,
         indexed: &indexed,
-        own_hosts: &choosing::own_hosts(context)?,
-        safeguards: &guarding::safeguards(&context.repository(None)?, context)?,
+        own_hosts: &selection::own_hosts(context)?,
+        safeguards: &safeguards::safeguards(&context.repository(None)?, context)?,
         state_dir: &state_dir,
         history: &past,
         now: context.clock.now(),
@@ -99,9 +99,9 @@ fn made(source: &str, file: &PlanFile, context: &Context) -> Result<Plan, Failur
     Ok(plan)
 }
 
-fn summary(plan: &Plan) -> String {
+fn summary(plan: &BuiltPlan) -> String {
     let content = &plan.content;
-    let amounts = content.steps.iter().map(Step::amount);
+    let amounts = content.steps.iter().map(PlanStep::amount);
     let (mut bytes, mut fetch, mut requests, mut entries) = (0, 0, 0, 0);
     for amount in amounts {
         bytes += amount.bytes;
@@ -109,7 +109,7 @@ fn summary(plan: &Plan) -> String {
         requests += amount.requests;
         entries += amount.entries;
     }
-    let mut text = format!("plan      {} {}\n", plan.short(), escape::text(&content.name));
+    let mut text = format!("plan      {} {}\n", plan.short_id(), escape::text(&content.name));
     for pinned in &content.snapshots {
         let when = format::timestamp(pinned.time);
         text.push_str(&format!(
@@ -129,9 +129,9 @@ fn summary(plan: &Plan) -> String {
         estimate(&plan.forecast.total),
     ));
     if !plan.forecast.warm_up.is_empty() {
-        text.push_str(&format!("cold      {}\n", cold(&plan.forecast)));
+        text.push_str(&format!("cold      {}\n", describe_warm_up(&plan.forecast)));
     }
-    for line in judgements(&plan.forecast) {
+    for line in verdict_lines(&plan.forecast) {
         text.push_str(&format!("{}\n", escape::text(&line)));
     }
     text

@@ -1,42 +1,42 @@
 //! `lifeboat plan init`: writes a plan file for a snapshot.
 
 use context::Context;
-use context::exit::{CommandResult, Outcome};
-use context::system_state::{self, StateName};
-use context::{choosing, opening};
-use engine::base::monitor::Silent;
+use context::exit::{CommandOutcome, CommandResult};
+use context::system_state::{self, SystemStateSource};
+use context::{opening, selection};
+use engine::base::monitor::NullMonitor;
 use engine::base::role::Role;
-use engine::browse::reading::Reading;
+use engine::browse::browse_context::BrowseContext;
 use engine::repo::layout;
-use engine::repo::open::prefetch::Purpose;
+use engine::repo::open::prefetch::OpenPurpose;
 use engine::repo::snapshot::attachment::KIND_SYSTEM;
 use engine::repo::snapshot::choose::host_of;
-use engine::repo::snapshot::choose::name::{Base, SnapshotName};
+use engine::repo::snapshot::choose::name::{SnapshotName, SnapshotSelector};
 use engine::sys::file::create_private;
 use engine::sys::quote;
 use engine::text::escape;
 use recovery::plan::file::model::TargetKind;
-use recovery::plan::init::{Context as Origin, write};
+use recovery::plan::init::{InitContext, write};
 
-use crate::cli::commands::plan::InitArgs;
+use crate::cli::commands::plan::PlanInitArgs;
 
-pub fn run(args: &InitArgs, context: &Context) -> CommandResult {
+pub fn run(args: &PlanInitArgs, context: &Context) -> CommandResult {
     let repository = opening::repository(context, None, Role::Restorer)?;
-    let indexed = repository.load_for_reading(Purpose::Other)?;
+    let indexed = repository.load_for_reading(OpenPurpose::Other)?;
     let interrupt = context.interrupt()?;
-    let reading = Reading { repository: &indexed, monitor: &Silent, interrupt, threads: 1 };
-    let snapshot = choosing::choose(context, &reading, &args.snapshot, &args.filter)?;
+    let reading = BrowseContext { repository: &indexed, monitor: &NullMonitor, interrupt, threads: 1 };
+    let snapshot = selection::choose(context, &reading, &args.snapshot, &args.filter)?;
     let name = args.name.clone().unwrap_or_else(|| layout::host_for_key(&snapshot.host));
     // `latest` stays symbolic and is resolved at build time; any other name is pinned to this snapshot.
     let named = match args.snapshot.base {
-        Base::Latest if args.snapshot.back == 0 => {
+        SnapshotSelector::Latest if args.snapshot.back == 0 => {
             let (host, job) = (Some(host_of(&snapshot)), snapshot.job.clone());
             SnapshotName { host, job, ..SnapshotName::LATEST }.to_string()
         }
         _ => snapshot.id.to_string(),
     };
-    let id = Base::Id(snapshot.id.to_string());
-    let this = StateName::Snapshot(SnapshotName { base: id, ..SnapshotName::LATEST });
+    let id = SnapshotSelector::Id(snapshot.id.to_string());
+    let this = SystemStateSource::Snapshot(SnapshotName { base: id, ..SnapshotName::LATEST });
     let has_state = snapshot.attachments.iter().any(|one| one.kind == KIND_SYSTEM);
     let state = match args.target {
         TargetKind::Sandbox => None,
@@ -49,12 +49,17 @@ pub fn run(args: &InitArgs, context: &Context) -> CommandResult {
         }
         _ => Some(system_state::load(&this, &args.filter, context)?.0),
     };
-    let origin =
-        Origin { name: &name, named: &named, snapshot: &snapshot, kind: args.target, state: state.as_ref() };
+    let origin = InitContext {
+        name: &name,
+        snapshot_spec: &named,
+        snapshot: &snapshot,
+        kind: args.target,
+        state: state.as_ref(),
+    };
     let text = write(&origin);
     let Some(path) = &args.output else { return context.output.text(&text) };
     create_private(path, text.as_bytes())?;
-    let (path, word) = (escape::path(path), quote::printed(path));
+    let (path, word) = (escape::path(path), quote::for_display(path));
     context.output.note(&format!("wrote {path}; edit it, then run: lifeboat plan build {word}"));
-    Ok(Outcome::Done)
+    Ok(CommandOutcome::Done)
 }

@@ -3,22 +3,22 @@
 use std::path::Path;
 
 use context::Context;
-use context::exit::{CommandResult, Failure, Outcome};
+use context::exit::{CommandOutcome, CommandResult, Failure};
 use context::opening;
 use engine::base::error_kind::ErrorKind;
 use engine::base::role::Role;
 use engine::repo::objects::evidence::{EVIDENCE_PREFIX, summarise_ignored};
 use engine::repo::open::Repository;
-use engine::text::table::Table;
+use engine::text::table::TextTable;
 use engine::text::{escape, format};
-use recovery::plan::apply::cut_off::{InterruptedRun, cut_off};
 use recovery::plan::apply::evidence;
+use recovery::plan::apply::interrupted::{InterruptedRun, interrupted_runs};
 use recovery::plan::apply::record::directory;
 use recovery::plan::apply::record::{self, RunRecord, read_one};
 use recovery::plan::error::PlanError;
 use serde::Serialize;
 
-use crate::cli::commands::plan::RunsArgs;
+use crate::cli::commands::plan::PlanRunsArgs;
 use crate::cli::commands::plan::apply::summary;
 
 /// Position of the `T` in a run's id: `20260412T031500Z-5be1c9d0`.
@@ -33,29 +33,29 @@ pub fn id_of(name: &Path) -> Option<&str> {
     (is_run && !name.is_file()).then_some(text)
 }
 
-pub fn list(args: &RunsArgs, context: &Context) -> CommandResult {
+pub fn list(args: &PlanRunsArgs, context: &Context) -> CommandResult {
     let records = if args.repository {
-        signed(&repository(context)?, context)?
+        signed_records(&repository(context)?, context)?
     } else {
         let paths = record::runs(&context.state_dir()?)?;
         paths.iter().filter_map(|path| read_one(path)).collect()
     };
-    let unfinished = if args.repository { Vec::new() } else { cut_off(&context.state_dir()?) };
+    let unfinished = if args.repository { Vec::new() } else { interrupted_runs(&context.state_dir()?) };
     if context.output.json {
         let runs: Vec<_> = records.iter().map(row).collect();
         return context.output.document(&object! { schema: "lifeboat.plan-runs/1", runs, unfinished });
     }
     if records.is_empty() && unfinished.is_empty() {
         context.output.note("no plan has been applied yet");
-        return Ok(Outcome::Done);
+        return Ok(CommandOutcome::Done);
     }
-    let mut table = Table::of("RUN  PLAN…  OUTCOME  #TOOK  #EXPECTED  SIGNED");
+    let mut table = TextTable::from_header("RUN  PLAN…  OUTCOME  #TOOK  #EXPECTED  SIGNED");
     for record in &records {
         let signed = if record.evidence.is_some() { "yes" } else { "no" };
         table.row([
             record.run.clone(),
             record.name.clone(),
-            record.outcome.word().to_owned(),
+            record.outcome.as_str().to_owned(),
             format::seconds(record.machine_seconds + record.waited_seconds),
             format::seconds(record.predicted.expected_seconds),
             signed.to_owned(),
@@ -75,7 +75,7 @@ pub fn list(args: &RunsArgs, context: &Context) -> CommandResult {
         let lines: String = unfinished.iter().map(line).collect();
         context.output.text(&format!("\nNot finished; to continue:\n{lines}"))?;
     }
-    Ok(Outcome::Done)
+    Ok(CommandOutcome::Done)
 }
 
 fn row(record: &RunRecord) -> impl Serialize {
@@ -85,7 +85,7 @@ fn row(record: &RunRecord) -> impl Serialize {
         name: &record.name,
         started: record.started,
         finished: record.finished,
-        outcome: record.outcome.word(),
+        outcome: record.outcome.as_str(),
         machine_seconds: record.machine_seconds,
         waited_seconds: record.waited_seconds,
         predicted: &record.predicted,
@@ -94,11 +94,11 @@ fn row(record: &RunRecord) -> impl Serialize {
 }
 
 /// The signed records in the repository; an invalid one does not hide the others.
-fn signed(repository: &Repository, context: &Context) -> Result<Vec<RunRecord>, Failure> {
+fn signed_records(repository: &Repository, context: &Context) -> Result<Vec<RunRecord>, Failure> {
     let to_failure = |error| Failure::from(PlanError::Evidence(error));
     let (mut records, mut ignored) = (Vec::new(), Vec::new());
     for run in evidence::runs(repository).map_err(to_failure)? {
-        let last = evidence::last(repository, &run).map_err(to_failure)?;
+        let last = evidence::latest_evidence(repository, &run).map_err(to_failure)?;
         records.extend(last.found.map(|found| found.record.body.record));
         ignored.extend(last.ignored);
     }
@@ -115,11 +115,11 @@ fn repository(context: &Context) -> Result<Repository, Failure> {
 /// Runs `plan show` for a run: from this machine if it has the record, else from the signed copy.
 pub fn show(name: &str, context: &Context) -> CommandResult {
     let state_dir = context.state_dir()?;
-    let run = whole(name, context, &state_dir)?;
+    let run = resolve_run_id(name, context, &state_dir)?;
     let record = match read_one(&record::path_of(&state_dir, &run)) {
         Some(record) => record,
         None => {
-            let found = evidence::last(&repository(context)?, &run);
+            let found = evidence::latest_evidence(&repository(context)?, &run);
             let found = found.map_err(|error| Failure::from(PlanError::Evidence(error)))?;
             let nothing = || Failure::usage(format!("there is no run {}", escape::text(&run)));
             found.found.ok_or_else(nothing)?.record.body.record
@@ -128,7 +128,7 @@ pub fn show(name: &str, context: &Context) -> CommandResult {
     if context.output.json {
         return context.output.document(&record);
     }
-    let mut table = Table::of("STEP…  STATE  #TOOK  #EXPECTED");
+    let mut table = TextTable::from_header("STEP…  STATE  #TOOK  #EXPECTED");
     for step in &record.steps {
         let expected =
             step.predicted.as_ref().map(|bar| format::seconds(bar.expected_seconds)).unwrap_or_default();
@@ -140,7 +140,7 @@ pub fn show(name: &str, context: &Context) -> CommandResult {
 
 pub fn verify(name: &str, context: &Context) -> CommandResult {
     let state_dir = context.state_dir()?;
-    let run = whole(name, context, &state_dir)?;
+    let run = resolve_run_id(name, context, &state_dir)?;
     let repository = repository(context)?;
     let finding = evidence::verify(&state_dir, &repository, &run)?;
     let holds = finding.faults.is_empty();
@@ -171,11 +171,11 @@ pub fn verify(name: &str, context: &Context) -> CommandResult {
         }
         context.output.text(&text)?;
     }
-    Ok(if holds { Outcome::Done } else { Outcome::Told(ErrorKind::Damage) })
+    Ok(if holds { CommandOutcome::Done } else { CommandOutcome::Reported(ErrorKind::Damage) })
 }
 
 /// Expands the prefix `name` to a unique run id, searching this machine and then the repository.
-fn whole(name: &str, context: &Context, state_dir: &Path) -> Result<String, Failure> {
+fn resolve_run_id(name: &str, context: &Context, state_dir: &Path) -> Result<String, Failure> {
     let here = record::runs(state_dir)?;
     let run = |path: &Path| path.file_stem()?.to_str()?.strip_prefix("run-").map(str::to_owned);
     let mut known: Vec<String> = here.iter().filter_map(|path| run(path)).collect();

@@ -1,23 +1,23 @@
 //! `lifeboat plan show`, `diff` and `verify`: show a plan, compare plans, check that a plan is still valid.
 
 use context::Context;
-use context::exit::{CommandResult, Failure, Outcome};
-use context::{guarding, opening};
+use context::exit::{CommandOutcome, CommandResult, Failure};
+use context::{opening, safeguards};
 use engine::base::error_kind::ErrorKind;
 use engine::base::role::Role;
 use engine::text::escape;
-use engine::text::report::Report;
-use recovery::plan::apply::keep;
+use engine::text::report::ReportDocument;
+use recovery::plan::apply::housekeeping;
 use recovery::plan::disks;
 use recovery::plan::verify::changes;
 use recovery::plan::{explain, saved};
 
-use crate::cli::commands::plan::{DiffArgs, Format, ShowArgs, VerifyArgs, runs};
+use crate::cli::commands::plan::{PlanDiffArgs, PlanFormat, PlanShowArgs, PlanVerifyArgs, runs};
 
-pub fn show(args: &ShowArgs, context: &Context) -> CommandResult {
+pub fn show(args: &PlanShowArgs, context: &Context) -> CommandResult {
     if let Some(run) = args.plan.as_deref().and_then(runs::id_of) {
         return match args.format {
-            Format::Tree => runs::show(run, context),
+            PlanFormat::Tree => runs::show(run, context),
             _ => Err(Failure::usage("--format is for plans; a run has one format")),
         };
     }
@@ -28,10 +28,10 @@ pub fn show(args: &ShowArgs, context: &Context) -> CommandResult {
     };
     let output = &context.output;
     // A plan can be read without its repository.
-    let holds = guarding::protected(context.repository(None).ok().as_ref(), context)?.in_use();
+    let holds = safeguards::protected(context.repository(None).ok().as_ref(), context)?.in_use();
     let target = &plan.content.target;
     for disk in &target.disks {
-        if let Err(error) = disks::expect_unused(&disk.disk.place, &target.root, &holds) {
+        if let Err(error) = disks::ensure_unused(&disk.disk.place, &target.root, &holds) {
             output.warn(&format!(
                 "warning: this plan cannot be applied now: {}",
                 escape::text(&error.to_string())
@@ -40,17 +40,17 @@ pub fn show(args: &ShowArgs, context: &Context) -> CommandResult {
     }
     match args.format {
         _ if output.json => output.document(&plan.document()?),
-        Format::Tree => output.text(&explain::report(&plan, args.whole).text(output.width, output.style)),
-        Format::Timeline => {
-            let mut report = Report::new(format!("Timeline of {}", plan.content.name));
-            report.more(explain::timeline(&plan));
+        PlanFormat::Tree => output.text(&explain::report(&plan, args.whole).text(output.width, output.style)),
+        PlanFormat::Timeline => {
+            let mut report = ReportDocument::new(format!("Timeline of {}", plan.content.name));
+            report.continue_section(explain::timeline(&plan));
             output.text(&report.text(output.width, output.style))
         }
-        Format::Html => output.text(&explain::html(&plan, args.whole)),
+        PlanFormat::Html => output.text(&explain::html(&plan, args.whole)),
     }
 }
 
-pub fn diff(args: &DiffArgs, context: &Context) -> CommandResult {
+pub fn diff(args: &PlanDiffArgs, context: &Context) -> CommandResult {
     let state_dir = context.state_dir()?;
     let find = |name| saved::find(&state_dir, name).map_err(Failure::from);
     let (old, new) = (find(&args.old)?, find(&args.new)?);
@@ -71,10 +71,10 @@ pub fn diff(args: &DiffArgs, context: &Context) -> CommandResult {
     if found.changes.is_empty() {
         context.output.note("the plans are equivalent");
     }
-    Ok(Outcome::Done)
+    Ok(CommandOutcome::Done)
 }
 
-pub fn verify(args: &VerifyArgs, context: &Context) -> CommandResult {
+pub fn verify(args: &PlanVerifyArgs, context: &Context) -> CommandResult {
     if let Some(run) = runs::id_of(&args.plan) {
         return runs::verify(run, context);
     }
@@ -82,17 +82,17 @@ pub fn verify(args: &VerifyArgs, context: &Context) -> CommandResult {
     let plan = saved::find(&state_dir, &args.plan)?;
     let repository = opening::repository(context, None, Role::Restorer)?;
     let indexed = repository.load_index()?;
-    let is_begun = keep::open_journal(&state_dir, &plan.id).exists();
+    let is_begun = housekeeping::active_journal_path(&state_dir, &plan.id).exists();
     let found = changes(&plan, &indexed, is_begun)?;
     if context.output.json {
         let schema = "lifeboat.plan-verify/1";
         let document = object! { schema, plan: &plan.id, fits: found.is_empty(), changes: &found };
         context.output.document(&document)?;
     } else if found.is_empty() {
-        context.output.text(&format!("plan {} still fits\n", plan.short()))?;
+        context.output.text(&format!("plan {} still fits\n", plan.short_id()))?;
     } else {
         let lines: Vec<String> = found.iter().map(|line| format!("{}\n", escape::text(line))).collect();
         context.output.text(&lines.concat())?;
     }
-    Ok(if found.is_empty() { Outcome::Done } else { Outcome::Told(ErrorKind::Failed) })
+    Ok(if found.is_empty() { CommandOutcome::Done } else { CommandOutcome::Reported(ErrorKind::Failed) })
 }

@@ -6,24 +6,24 @@ use context::Context;
 use context::exit::{CommandResult, Failure};
 use engine::base::error_kind::ErrorKind;
 use engine::base::time::{Clock as _, Timestamp};
-use engine::maintain::check::report::Severity;
+use engine::maintain::check::report::CheckSeverity;
 use engine::maintain::lock::extend::ObjectFailure;
-use engine::maintain::recover::apply::{Copied, Recovered};
-use engine::maintain::recover::history::{Change, Stack};
-use engine::maintain::recover::plan::Plan;
-use engine::maintain::recover::proof::Proof;
-use engine::maintain::recover::revive::GivenUp;
+use engine::maintain::recover::apply::{RecoverCopyStats, RecoverStats};
+use engine::maintain::recover::history::{ObjectChange, VersionStack};
+use engine::maintain::recover::plan::RecoverPlan;
+use engine::maintain::recover::revive::DroppedSnapshot;
+use engine::maintain::recover::verify::RecoverVerification;
+use engine::store::as_of;
 use engine::store::kind::ObjectKind;
-use engine::store::past;
 use engine::sys::clock::SystemClock;
 use engine::text::{escape, format};
 use serde::Serialize;
 
 /// Maximum number of lines in a list without `--verbose`.
-const SHOWN: usize = 10;
-const NAMED_MAX: usize = 100_000;
+const LINES_SHOWN: usize = 10;
+const JSON_CHANGES_MAX: usize = 100_000;
 
-pub enum Ending {
+pub enum RecoverOutcome {
     /// Nothing was changed.
     Planned,
     /// An object could not be written.
@@ -31,22 +31,22 @@ pub enum Ending {
     /// The objects were recovered, but a later step failed.
     Stopped(Failure),
     /// No key is available to verify the result.
-    Unproven,
-    Proven {
-        proof: Box<Proof>,
+    Unverified,
+    Verified {
+        proof: Box<RecoverVerification>,
         is_behind: bool,
     },
 }
 
-pub struct Report<'a> {
-    pub plan: &'a Plan,
+pub struct RecoverReport<'a> {
+    pub plan: &'a RecoverPlan,
     pub as_of: Option<Timestamp>,
     /// The indices of the stores to repair.
     pub chosen: &'a [usize],
     /// One for each of `chosen`, with `--apply`.
-    pub applied: Vec<Recovered>,
-    pub copied: Option<(Copied, &'a String)>,
-    pub ending: Ending,
+    pub applied: Vec<RecoverStats>,
+    pub copied: Option<(RecoverCopyStats, &'a String)>,
+    pub outcome: RecoverOutcome,
 }
 
 /// A `lifeboat recover` command line with `words` and the user's options for the repository and its key.
@@ -67,29 +67,29 @@ pub fn command(words: &[&str]) -> String {
     format!("lifeboat {}", all.map(escape::shell).collect::<Vec<_>>().join(" "))
 }
 
-impl Report<'_> {
+impl RecoverReport<'_> {
     pub fn has_failures(&self) -> bool {
-        self.applied.iter().any(|done| !done.troubles.is_empty())
-            || self.copied.as_ref().is_some_and(|(copied, _)| !copied.troubles.is_empty())
+        self.applied.iter().any(|done| !done.failures.is_empty())
+            || self.copied.as_ref().is_some_and(|(copied, _)| !copied.failures.is_empty())
     }
 
     pub fn failure(&self) -> Option<ErrorKind> {
-        match &self.ending {
-            Ending::Planned => None,
-            Ending::Failed => Some(ErrorKind::Failed),
-            Ending::Stopped(failure) => Some(failure.kind()),
-            Ending::Unproven => Some(ErrorKind::Key),
-            Ending::Proven { proof, .. } if !proof.holds() || self.has_lost(proof) => {
+        match &self.outcome {
+            RecoverOutcome::Planned => None,
+            RecoverOutcome::Failed => Some(ErrorKind::Failed),
+            RecoverOutcome::Stopped(failure) => Some(failure.kind()),
+            RecoverOutcome::Unverified => Some(ErrorKind::Key),
+            RecoverOutcome::Verified { proof, .. } if !proof.is_ok() || self.has_lost_snapshots(proof) => {
                 Some(proof.report.failure().unwrap_or(ErrorKind::Damage))
             }
-            Ending::Proven { is_behind, .. } => is_behind.then_some(ErrorKind::Degraded),
+            RecoverOutcome::Verified { is_behind, .. } => is_behind.then_some(ErrorKind::Degraded),
         }
     }
 
     /// Without `--as-of`, a snapshot whose data is gone may have been pruned on purpose. It still counts as lost if it
     /// was protected, or if no snapshot is left.
-    fn has_lost(&self, proof: &Proof) -> bool {
-        let is_record = |stack: &Stack| stack.key().kind() == ObjectKind::Snapshot;
+    fn has_lost_snapshots(&self, proof: &RecoverVerification) -> bool {
+        let is_record = |stack: &VersionStack| stack.key().kind() == ObjectKind::Snapshot;
         !self.plan.revival.broken.is_empty() && self.as_of.is_some()
             || self.plan.revival.has_broken_protected
             || proof.snapshots == 0 && self.plan.history.stacks().any(is_record)
@@ -97,7 +97,8 @@ impl Report<'_> {
 
     /// `--as-of`, or else one second before the earliest change that is undone.
     pub fn time(&self) -> Timestamp {
-        let changes = self.chosen.iter().flat_map(|at| self.plan.steps(*at)).map(|(stack, _)| stack.since());
+        let changes =
+            self.chosen.iter().flat_map(|at| self.plan.steps(*at)).map(|(stack, _)| stack.changed_at());
         let first = changes.chain(self.plan.revival.revived.iter().filter_map(|one| one.since)).min();
         self.as_of
             .or(first.map(|time| time.minus(Duration::from_secs(1))))
@@ -108,7 +109,7 @@ impl Report<'_> {
         if context.output.json {
             return context.output.document(&self.document());
         }
-        let shown = if context.output.verbose > 0 { usize::MAX } else { SHOWN };
+        let shown = if context.output.verbose > 0 { usize::MAX } else { LINES_SHOWN };
         let mut text: String =
             (0..self.chosen.len()).map(|number| self.describe_store(number, shown)).collect();
         text.push_str(&self.describe_snapshots(shown));
@@ -119,21 +120,23 @@ impl Report<'_> {
                 "{}: {objects} copied ({size}), {present} already present\n",
                 escape::text(to)
             ));
-            text.push_str(&list(copied.troubles.iter().map(describe_failure), shown));
+            text.push_str(&list(copied.failures.iter().map(describe_failure), shown));
         }
-        text.push_str(&self.describe_ending(shown));
+        text.push_str(&self.describe_outcome(shown));
         context.output.text(&text)
     }
 
     fn document(&self) -> impl Serialize {
         let revival = &self.plan.revival;
-        let ids = |all: &[GivenUp]| all.iter().map(|one| one.snapshot.id.to_string()).collect::<Vec<_>>();
-        let proof = if let Ending::Proven { proof, .. } = &self.ending { Some(proof) } else { None };
+        let ids =
+            |all: &[DroppedSnapshot]| all.iter().map(|one| one.snapshot.id.to_string()).collect::<Vec<_>>();
+        let proof =
+            if let RecoverOutcome::Verified { proof, .. } = &self.outcome { Some(proof) } else { None };
         object! {
             schema: "lifeboat.recover/1",
             as_of: format::rfc3339(self.time()),
             stores: (0..self.chosen.len()).map(|number| self.row(number)).collect::<Vec<_>>(),
-            summary: self.describe_ending(SHOWN).lines().next().map(str::to_owned),
+            summary: self.describe_outcome(LINES_SHOWN).lines().next().map(str::to_owned),
             revived: ids(&revival.revived),
             incomplete: ids(&revival.broken),
             forgotten_earlier: revival.earlier,
@@ -142,10 +145,10 @@ impl Report<'_> {
                 objects: copied.objects,
                 bytes: copied.bytes,
                 present: copied.present,
-                failures: copied.troubles.clone(),
+                failures: copied.failures.clone(),
             }),
             proof: proof.map(|proof| object! {
-                holds: proof.holds() && !self.has_lost(proof),
+                holds: proof.is_ok() && !self.has_lost_snapshots(proof),
                 snapshots: proof.snapshots,
                 missing: proof.missing.iter().map(ToString::to_string).collect::<Vec<_>>(),
                 absent: proof.absent.iter().map(ToString::to_string).collect::<Vec<_>>(),
@@ -156,22 +159,24 @@ impl Report<'_> {
 
     fn row(&self, number: usize) -> impl Serialize {
         let (at, time) = (self.chosen[number], self.time());
-        let place = &self.plan.history.places[at];
-        let own = self.plan.history.stacks().filter(|stack| stack.place == at);
-        let lasting: Vec<&Stack> = own.filter(|stack| !stack.key().kind().traits().is_temporary).collect();
-        let then: Vec<_> = lasting.iter().filter_map(|stack| past::at(&stack.versions, time)).collect();
+        let place = &self.plan.history.stores[at];
+        let own = self.plan.history.stacks().filter(|stack| stack.store == at);
+        let lasting: Vec<&VersionStack> =
+            own.filter(|stack| !stack.key().kind().properties().is_temporary).collect();
+        let then: Vec<_> =
+            lasting.iter().filter_map(|stack| as_of::version_at(&stack.versions, time)).collect();
         let is_added =
-            |stack: &&Stack| stack.change().is_none() && !stack.is_hidden() && stack.created() > time;
-        let added = lasting.iter().copied().filter(is_added).map(|stack| (stack, Change::Added));
-        let changes: Vec<(&Stack, Change)> = self.plan.steps(at).chain(added).collect();
-        let count = |wanted: Change| changes.iter().filter(|(_, change)| *change == wanted).count();
-        let times = || self.plan.steps(at).map(|(stack, _)| stack.since());
-        let of = |(stack, change): &(&Stack, Change)| {
+            |stack: &&VersionStack| stack.change().is_none() && !stack.is_hidden() && stack.created() > time;
+        let added = lasting.iter().copied().filter(is_added).map(|stack| (stack, ObjectChange::Added));
+        let changes: Vec<(&VersionStack, ObjectChange)> = self.plan.steps(at).chain(added).collect();
+        let count = |wanted: ObjectChange| changes.iter().filter(|(_, change)| *change == wanted).count();
+        let times = || self.plan.steps(at).map(|(stack, _)| stack.changed_at());
+        let of = |(stack, change): &(&VersionStack, ObjectChange)| {
             object! {
                 key: stack.key().to_string(),
                 change: *change,
-                since: format::rfc3339(stack.since()),
-                version: stack.sound().filter(|_| *change != Change::Added).map(|sound| sound.id.0.clone()),
+                since: format::rfc3339(stack.changed_at()),
+                version: stack.valid().filter(|_| *change != ObjectChange::Added).map(|sound| sound.id.0.clone()),
             }
         };
         object! {
@@ -181,64 +186,68 @@ impl Report<'_> {
             // Saturate, because a server may report any size.
             bytes_then: then.iter().map(|one| one.size).fold(0, u64::saturating_add),
             snapshots_then: then.iter().filter(|one| one.key.kind() == ObjectKind::Snapshot).count(),
-            deleted: count(Change::Deleted),
-            overwritten: count(Change::Overwritten),
-            planted: count(Change::Planted),
-            added: count(Change::Added),
+            deleted: count(ObjectChange::Deleted),
+            overwritten: count(ObjectChange::Overwritten),
+            planted: count(ObjectChange::Planted),
+            added: count(ObjectChange::Added),
             first_change: times().min().map(format::rfc3339),
             last_change: times().max().map(format::rfc3339),
-            changes: changes.iter().take(NAMED_MAX).map(of).collect::<Vec<_>>(),
+            changes: changes.iter().take(JSON_CHANGES_MAX).map(of).collect::<Vec<_>>(),
             applied: self.applied.get(number).map(|done| object! {
-                unhidden: done.unhidden,
+                unhidden: done.undeleted,
                 rewritten: done.rewritten,
                 rewritten_bytes: done.rewritten_bytes,
                 hidden: done.hidden,
                 left_out: self.plan.left_out.iter().map(ToString::to_string).collect::<Vec<_>>(),
-                failures: done.troubles.clone(),
+                failures: done.failures.clone(),
             }),
         }
     }
 
     fn describe_store(&self, number: usize, shown: usize) -> String {
         let at = self.chosen[number];
-        let title = escape::text(&self.plan.history.places[at].title()).into_owned();
-        let mut steps: Vec<(&Stack, Change)> = self.plan.steps(at).collect();
-        steps.sort_by_key(|(stack, _)| stack.since());
+        let title = escape::text(&self.plan.history.stores[at].display_name()).into_owned();
+        let mut steps: Vec<(&VersionStack, ObjectChange)> = self.plan.steps(at).collect();
+        steps.sort_by_key(|(stack, _)| stack.changed_at());
         let (Some((first, _)), Some((last, _))) = (steps.first(), steps.last()) else {
             return format!("{title}: nothing that is needed was deleted or overwritten\n");
         };
-        let count = |wanted: Change| {
+        let count = |wanted: ObjectChange| {
             format::count(steps.iter().filter(|(_, change)| *change == wanted).count() as u64)
         };
         let mut text = format!(
             "{title}: {} deleted, {} overwritten, {} planted, from {} to {}\n",
-            count(Change::Deleted),
-            count(Change::Overwritten),
-            count(Change::Planted),
-            format::timestamp(first.since()),
-            format::timestamp(last.since()),
+            count(ObjectChange::Deleted),
+            count(ObjectChange::Overwritten),
+            count(ObjectChange::Planted),
+            format::timestamp(first.changed_at()),
+            format::timestamp(last.changed_at()),
         );
-        let line = |(stack, change): &(&Stack, Change)| {
+        let line = |(stack, change): &(&VersionStack, ObjectChange)| {
             let what = format!("{change:?}").to_lowercase();
-            format!("{what:11} {} {}", format::timestamp(stack.since()), escape::text(stack.key().as_str()))
+            format!(
+                "{what:11} {} {}",
+                format::timestamp(stack.changed_at()),
+                escape::text(stack.key().as_str())
+            )
         };
         text.push_str(&list(steps.iter().map(line), shown));
         if let Some(done) = self.applied.get(number) {
             text.push_str(&format!(
                 "    brought back: {} by removing markers, {} by writing them again ({}); {} hidden\n",
-                format::count(done.unhidden),
+                format::count(done.undeleted),
                 format::count(done.rewritten),
                 format::size(done.rewritten_bytes),
                 format::count(done.hidden),
             ));
-            text.push_str(&list(done.troubles.iter().map(describe_failure), shown));
+            text.push_str(&list(done.failures.iter().map(describe_failure), shown));
         }
         text
     }
 
     fn describe_snapshots(&self, shown: usize) -> String {
         let (revival, mut text) = (&self.plan.revival, String::new());
-        let line = |GivenUp { snapshot, since }: &GivenUp| {
+        let line = |DroppedSnapshot { snapshot, since }: &DroppedSnapshot| {
             let since =
                 since.map(|time| format!(", given up at {}", format::timestamp(time))).unwrap_or_default();
             let (id, host) = (snapshot.id.short(), escape::text(&snapshot.host));
@@ -276,43 +285,46 @@ impl Report<'_> {
         text
     }
 
-    fn describe_ending(&self, shown: usize) -> String {
+    fn describe_outcome(&self, shown: usize) -> String {
         let as_of = self.as_of.map(format::rfc3339);
         let mut again: Vec<&str> = as_of.iter().flat_map(|time| ["--as-of", time]).collect();
         again.extend(std::env::args_os().any(|word| word == "--keys").then_some("--keys"));
         again.extend(self.copied.as_ref().map_or(vec!["--apply"], |(_, to)| vec!["--to", to]));
         let again = command(&again);
-        match &self.ending {
-            Ending::Planned if self.plan.is_empty() => String::new(),
-            Ending::Planned => format!(
+        match &self.outcome {
+            RecoverOutcome::Planned if self.plan.is_empty() => String::new(),
+            RecoverOutcome::Planned => format!(
                 "nothing was changed; to bring it back: {again}\nto read it as it was, give other commands --as-of {}\n",
                 format::rfc3339(self.time())
             ),
-            Ending::Failed | Ending::Stopped(_) => {
+            RecoverOutcome::Failed | RecoverOutcome::Stopped(_) => {
                 format!("the recovery is not complete; to go on: {again}\n")
             }
-            Ending::Unproven => {
+            RecoverOutcome::Unverified => {
                 format!(
                     "the objects are back, but the recovery is not complete or proved; with a maintainer's or restorer's key: {again}\n"
                 )
             }
-            Ending::Proven { proof, is_behind } => self.describe_proof(proof, *is_behind, shown),
+            RecoverOutcome::Verified { proof, is_behind } => {
+                self.describe_verification(proof, *is_behind, shown)
+            }
         }
     }
 
-    fn describe_proof(&self, proof: &Proof, is_behind: bool, shown: usize) -> String {
+    fn describe_verification(&self, proof: &RecoverVerification, is_behind: bool, shown: usize) -> String {
         let snapshots = format::counted(proof.snapshots, "snapshot", "snapshots");
-        let with =
-            |severity: Severity| proof.report.findings.iter().filter(move |one| one.severity == severity);
-        if proof.holds() && !self.has_lost(proof) {
-            let accepted = match with(Severity::Accepted).count() {
+        let with = |severity: CheckSeverity| {
+            proof.report.findings.iter().filter(move |one| one.severity == severity)
+        };
+        if proof.is_ok() && !self.has_lost_snapshots(proof) {
+            let accepted = match with(CheckSeverity::Accepted).count() {
                 0 => "",
                 _ => " but that which somebody has accepted, see `lifeboat check`",
             };
             let behind = if is_behind { "a replica is still behind: lifeboat replica sync\n" } else { "" };
             return format!("opened as on a new machine: {snapshots}, no damage{accepted}\n{behind}");
         }
-        let damage = with(Severity::Damage).map(|one| format!("{}: {}", one.object, one.what));
+        let damage = with(CheckSeverity::Damage).map(|one| format!("{}: {}", one.object, one.what));
         let missing = proof.missing.iter().map(|id| format!("snapshot {} is not listed", id.short()));
         let absent = proof.absent.iter().map(|key| format!("{key} is not there"));
         let lines = damage.chain(missing).chain(absent).map(|line| escape::text(&line).into_owned());

@@ -1,45 +1,56 @@
 //! Human-readable output of `lifeboat repair`: its plan, and what it has done.
 
 use context::Context;
-use context::exit::{CommandResult, Outcome};
-use engine::maintain::check::report::{CheckReport, Finding, Severity};
+use context::exit::{CommandOutcome, CommandResult};
+use engine::maintain::check::report::{CheckFinding, CheckReport, CheckSeverity};
 use engine::maintain::repair::RepairReport;
 use engine::repo::remedy::Remedy;
 use engine::text::{escape, format};
 
-use crate::cli::commands::check::mending;
-use crate::cli::commands::repair::copies::Copies;
+use crate::cli::commands::check::repair_objects;
+use crate::cli::commands::repair::replica_copies::ReplicaRepairs;
 
 /// Maximum number of findings that are listed; `check` lists all.
-const SHOWN: usize = 20;
+const FINDINGS_SHOWN: usize = 20;
 
 /// Lists the findings that the repair will try to fix.
-pub fn plan(context: &Context, found: &CheckReport) -> CommandResult {
+pub fn print_plan(context: &Context, found: &CheckReport) -> CommandResult {
     if context.output.json || context.output.quiet {
-        return Ok(Outcome::Done);
+        return Ok(CommandOutcome::Done);
     }
-    let is_planned = |one: &&Finding| one.severity != Severity::Accepted && one.remedy == Remedy::Repair;
-    context.output.text(&listed("to repair", found.findings.iter().filter(is_planned).collect()))
+    let is_planned =
+        |one: &&CheckFinding| one.severity != CheckSeverity::Accepted && one.remedy == Remedy::Repair;
+    context.output.text(&format_findings("to repair", found.findings.iter().filter(is_planned).collect()))
 }
 
 /// Lists the damage that the repair leaves.
-pub fn left(found: &CheckReport, is_dry_run: bool) -> String {
-    let is_left =
-        |one: &&Finding| one.severity == Severity::Damage && (!is_dry_run || one.remedy.needs_decision());
-    listed("not repaired", found.findings.iter().filter(is_left).collect())
+pub fn remaining_damage(found: &CheckReport, is_dry_run: bool) -> String {
+    let is_left = |one: &&CheckFinding| {
+        one.severity == CheckSeverity::Damage && (!is_dry_run || one.remedy.needs_decision())
+    };
+    format_findings("not repaired", found.findings.iter().filter(is_left).collect())
 }
 
-fn listed(heading: &str, findings: Vec<&Finding>) -> String {
-    let line =
-        |one: &&Finding| format!("{heading}: {}: {}\n", escape::text(&one.object), escape::text(&one.what));
-    let mut text: String = findings.iter().take(SHOWN).map(line).collect();
-    if findings.len() > SHOWN {
-        text.push_str(&format!("{heading}: {} more\n", format::count((findings.len() - SHOWN) as u64)));
+fn format_findings(heading: &str, findings: Vec<&CheckFinding>) -> String {
+    let line = |one: &&CheckFinding| {
+        format!("{heading}: {}: {}\n", escape::text(&one.object), escape::text(&one.what))
+    };
+    let mut text: String = findings.iter().take(FINDINGS_SHOWN).map(line).collect();
+    if findings.len() > FINDINGS_SHOWN {
+        text.push_str(&format!(
+            "{heading}: {} more\n",
+            format::count((findings.len() - FINDINGS_SHOWN) as u64)
+        ));
     }
     text
 }
 
-pub fn done(context: &Context, report: &RepairReport, copies: &Copies, is_dry_run: bool) -> CommandResult {
+pub fn print_result(
+    context: &Context,
+    report: &RepairReport,
+    copies: &ReplicaRepairs,
+    is_dry_run: bool,
+) -> CommandResult {
     if report.decisions_dropped > 0 {
         let (one, many) = ("decision about snapshots", "decisions about snapshots");
         context.output.warn(&format!(
@@ -52,7 +63,7 @@ pub fn done(context: &Context, report: &RepairReport, copies: &Copies, is_dry_ru
         context.output.warn(&format!("pack {name} cannot be added to the index: {why}"));
     }
     if context.output.quiet {
-        return Ok(Outcome::Done);
+        return Ok(CommandOutcome::Done);
     }
     let mut lines: Vec<String> = Vec::new();
     lines.extend(copies.replaced.iter().map(|name| format!("bad copies of {name} replaced")));
@@ -62,7 +73,7 @@ pub fn done(context: &Context, report: &RepairReport, copies: &Copies, is_dry_ru
     }
     lines.extend(report.objects_mended.iter().map(|name| format!("{name} written again")));
     lines.extend(report.leftovers_deleted.iter().map(|name| format!("what was left of {name} removed")));
-    lines.extend(mending::added(report.sides_added));
+    lines.extend(repair_objects::sidecars_added_line(report.sides_added));
     if report.chunks_rescued > 0 {
         let chunks = format::counted(report.chunks_rescued, "intact chunk", "intact chunks");
         lines.push(format!("{chunks} copied out of damaged packs"));

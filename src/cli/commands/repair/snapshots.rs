@@ -4,31 +4,31 @@ use context::Context;
 use context::exit::Failure;
 use engine::base::error_kind::ErrorKind;
 use engine::base::ids::SnapshotId;
-use engine::base::monitor::Event;
-use engine::browse::reading::Reading;
+use engine::base::monitor::MonitorEvent;
+use engine::browse::browse_context::BrowseContext;
 use engine::remake;
 use engine::remake::error::RemakeError;
-use engine::remake::rebuild::Losses;
+use engine::remake::rebuild::LostEntries;
 use engine::remake::salvage::Salvager;
-use engine::repo::census::protections;
 use engine::repo::open::Repository;
 use engine::repo::remedy::Remedy;
 use engine::repo::snapshot::Snapshot;
 use engine::repo::snapshot::choose::{SnapshotList, describe};
+use engine::repo::status::protections;
 use engine::sys::parallel;
 use engine::text::{escape, format};
 use serde::Serialize;
 
 /// Maximum number of lost paths printed per snapshot.
-const SHOWN: usize = 20;
+const LOST_PATHS_SHOWN: usize = 20;
 
 /// A snapshot that has lost data.
 #[derive(Serialize)]
-pub struct Damaged {
+pub struct DamagedSnapshot {
     snapshot: SnapshotId,
     /// Its replacement; `None` in a dry run, or if there is a `fault`.
     new: Option<SnapshotId>,
-    lost: Losses,
+    lost: LostEntries,
     /// Why the snapshot cannot be replaced.
     fault: Option<String>,
     #[serde(skip)]
@@ -46,7 +46,7 @@ pub fn repair(
     context: &Context,
     repository: &Repository,
     is_dry_run: bool,
-    found: &mut Vec<Damaged>,
+    found: &mut Vec<DamagedSnapshot>,
 ) -> Result<(), Failure> {
     let (client, keyring) = (repository.client(), repository.keyring());
     let protected = protections::read(repository, context.clock.now())?;
@@ -55,10 +55,10 @@ pub fn repair(
     };
     // The index is read after the snapshots were listed, so it contains everything that they need.
     let SnapshotList { snapshots, unreadable, .. } = SnapshotList::read(client, keyring)?;
-    found.extend(unreadable.into_iter().filter(|one| !one.is_withheld).map(|one| Damaged {
+    found.extend(unreadable.into_iter().filter(|one| !one.is_withheld).map(|one| DamagedSnapshot {
         snapshot: one.id,
         new: None,
-        lost: Losses::default(),
+        lost: LostEntries::default(),
         fault: Some("its record cannot be read".into()),
         remedy: unless_protected(one.id, Remedy::forget(one.id)),
         backup_of: None,
@@ -67,24 +67,24 @@ pub fn repair(
     let indexed = repository.clone().load_index()?;
     let progress = context.output.progress();
     let (monitor, interrupt, threads) = (&*progress, context.interrupt()?, parallel::workers(0));
-    let reading = Reading { repository: &indexed, monitor, interrupt, threads };
-    let remaking = remake::Context::of(&reading, context.clock);
+    let reading = BrowseContext { repository: &indexed, monitor, interrupt, threads };
+    let remaking = remake::RemakeContext::of(&reading, context.clock);
     let mut salvager = Salvager::new(&reading, &snapshots, &remaking);
-    progress.event(Event::Stage("looking for lost data"));
+    progress.event(MonitorEvent::Stage("looking for lost data"));
     for old in &snapshots {
         let (mut lost, fault, remedy) = match salvager.losses(old) {
             Ok(lost) if lost.count == 0 => continue,
             Ok(lost) if protected.contains_key(&old.id) => {
                 (lost, Some("it is protected"), Remedy::GiveUpData)
             }
-            Err(error) if error.is_of_one_snapshot() && error.kind() == ErrorKind::Damage => {
-                (Losses::default(), Some("its top directory cannot be read"), Remedy::forget(old.id))
+            Err(error) if error.affects_one_snapshot() && error.kind() == ErrorKind::Damage => {
+                (LostEntries::default(), Some("its top directory cannot be read"), Remedy::forget(old.id))
             }
             lost => (lost?, None, Remedy::GiveUpData),
         };
-        let away = client.away();
+        let away = client.unreachable_replicas();
         if !away.is_empty() {
-            return Err(RemakeError::Away { away: away.join(", ") }.into());
+            return Err(RemakeError::ReplicaUnreachable { away: away.join(", ") }.into());
         }
         let mut new = None;
         if fault.is_none() && !is_dry_run {
@@ -96,24 +96,26 @@ pub fn repair(
         let backup_of = (new.is_none() && !snapshots.iter().any(is_later)).then(|| old.host.clone());
         let remedy = if new.is_some() { Remedy::None } else { unless_protected(old.id, remedy) };
         let (fault, name) = (fault.map(str::to_owned), describe(old));
-        found.push(Damaged { snapshot: old.id, new, lost, fault, name, remedy, backup_of });
+        found.push(DamagedSnapshot { snapshot: old.id, new, lost, fault, name, remedy, backup_of });
     }
     progress.finish();
     Ok(())
 }
 
 /// Names what each snapshot has lost.
-pub fn text(found: &[Damaged]) -> String {
+pub fn text(found: &[DamagedSnapshot]) -> String {
     let mut lines = Vec::new();
-    for Damaged { new, lost, fault, name, .. } in found {
+    for DamagedSnapshot { new, lost, fault, name, .. } in found {
         lines.push(match (fault, new) {
             (Some(why), _) => format!("{name} is not replaced: {why}"),
             (None, Some(new)) => format!("{name} is replaced by {}", new.short()),
             (None, None) => format!("{name} would be replaced"),
         });
-        lines.extend(lost.named.iter().take(SHOWN).map(|loss| format!("    {}: {}", loss.path, loss.why)));
-        if lost.count > SHOWN as u64 {
-            lines.push(format!("    and {} more", format::count(lost.count - SHOWN as u64)));
+        lines.extend(
+            lost.named.iter().take(LOST_PATHS_SHOWN).map(|loss| format!("    {}: {}", loss.path, loss.why)),
+        );
+        if lost.count > LOST_PATHS_SHOWN as u64 {
+            lines.push(format!("    and {} more", format::count(lost.count - LOST_PATHS_SHOWN as u64)));
         }
     }
     if !found.is_empty() && found.iter().all(|one| one.new.is_some()) {

@@ -3,24 +3,24 @@
 use std::collections::BTreeSet;
 
 use context::Context;
-use context::exit::{CommandResult, Failure, Outcome};
+use context::exit::{CommandOutcome, CommandResult, Failure};
 use context::{opening, replicas};
 use engine::base::error_kind::ErrorKind;
 use engine::base::hex;
 use engine::crypto::derive::random_bytes;
-use engine::repo::census::clearance::{Clearance, Redundant};
+use engine::repo::status::permit::{PrunePermit, ReplicaPurgePermit};
 use engine::store::client::Client;
-use engine::store::key::Key;
+use engine::store::key::ObjectKey;
 use engine::store::kind::ObjectKind;
-use engine::store::replicas::compare::{Compared, Comparison, Depth};
+use engine::store::replicas::compare::{CompareDepth, ReplicaComparison, ReplicaDiff};
 use engine::store::replicas::spec;
 use engine::text::{escape, format};
 
-use crate::cli::commands::replica::{RemoveArgs, status};
+use crate::cli::commands::replica::{ReplicaRemoveArgs, status};
 
-pub fn run(args: &RemoveArgs, context: &Context) -> CommandResult {
+pub fn run(args: &ReplicaRemoveArgs, context: &Context) -> CommandResult {
     let choice = context.repository(None)?;
-    let (client, _) = opening::in_use(context, &choice)?;
+    let (client, _) = opening::store_and_config(context, &choice)?;
     let members = replicas::set_of(&client)?.members();
     let at = members
         .iter()
@@ -28,19 +28,19 @@ pub fn run(args: &RemoveArgs, context: &Context) -> CommandResult {
         .ok_or_else(|| Failure::usage(format!("there is no replica `{}`", args.name)))?;
     let left: Vec<_> =
         members.iter().map(|one| one.spec.clone()).filter(|one| one.name != args.name).collect();
-    if let Some(why) = spec::fault(&left, None) {
+    if let Some(why) = spec::validation_error(&left, None) {
         return Err(Failure::usage(format!("without `{}`, {why}", args.name)));
     }
     let (comparison, clearance) =
-        status::compare_and_clear(context, &client, Depth::deep_if(args.delete_objects))?;
+        status::compare_with_clearance(context, &client, CompareDepth::deep_if(args.delete_objects))?;
     if !comparison.replicas[at].is_reachable {
         return Err(unreadable(&args.name));
     }
-    let redundant = judge(&comparison, clearance.as_ref(), at, &client)?;
+    let redundant = check_redundant(&comparison, clearance.as_ref(), at, &client)?;
     let only_here = redundant.as_ref().err().cloned().unwrap_or_default();
     let mut deleted = 0;
     if args.delete_objects {
-        if comparison.replicas.iter().any(Compared::is_damaged) {
+        if comparison.replicas.iter().any(ReplicaDiff::is_damaged) {
             return Err(Failure::new(ErrorKind::Damage, "the replicas' copies differ: nothing was deleted")
                 .hint("`lifeboat replica sync --deep` replaces bad copies with good ones"));
         }
@@ -80,7 +80,7 @@ pub fn run(args: &RemoveArgs, context: &Context) -> CommandResult {
         }
         context.output.text(&text)?;
     }
-    Ok(if only_here.is_empty() { Outcome::Done } else { Outcome::Told(ErrorKind::Damage) })
+    Ok(if only_here.is_empty() { CommandOutcome::Done } else { CommandOutcome::Reported(ErrorKind::Damage) })
 }
 
 /// The error for an unreadable replica, which may hold the last copy of an object.
@@ -98,21 +98,21 @@ fn counted(keys: &[String]) -> String {
 
 /// Returns proof that the replica at index `at` may be emptied, or else the objects that only it has, excluding
 /// garbage.
-fn judge(
-    comparison: &Comparison,
-    clearance: Option<&Clearance>,
+fn check_redundant(
+    comparison: &ReplicaComparison,
+    clearance: Option<&PrunePermit>,
     at: usize,
     client: &Client,
-) -> Result<Result<Redundant, Vec<String>>, Failure> {
+) -> Result<Result<ReplicaPurgePermit, Vec<String>>, Failure> {
     let set = replicas::set_of(client)?;
     let garbage: BTreeSet<String> = comparison.replicas[at].garbage.iter().cloned().collect();
-    let mut elsewhere: BTreeSet<Key> = BTreeSet::new();
+    let mut elsewhere: BTreeSet<ObjectKey> = BTreeSet::new();
     for (other, one) in comparison.replicas.iter().enumerate() {
         if other != at && one.is_reachable {
             let listed = client
                 .with_replicas(|set| set.members()[other].list(""))
                 .ok_or_else(replicas::no_replicas)?;
-            let is_good = |key: &Key| !one.different.iter().any(|other| other == key.as_str());
+            let is_good = |key: &ObjectKey| !one.different.iter().any(|other| other == key.as_str());
             elsewhere.extend(listed?.into_iter().map(|meta| meta.key).filter(is_good));
         }
     }
@@ -120,23 +120,24 @@ fn judge(
     let store = member.store().ok_or_else(|| unreadable(&member.spec.name))?;
     let held = Client::new(store)?.list("")?.into_iter().map(|meta| meta.key).collect();
     // Ignore objects that are queued for deletion on this replica.
-    let is_elsewhere = |key: &Key| elsewhere.contains(key) || member.queue.hides(key);
-    Ok(Redundant::of(held, is_elsewhere, &garbage, clearance))
+    let is_elsewhere = |key: &ObjectKey| elsewhere.contains(key) || member.queue.has_pending_delete(key);
+    Ok(ReplicaPurgePermit::of(held, is_elsewhere, &garbage, clearance))
 }
 
 /// Fails if an object written to `single`, the replica `at`, appears on another replica: a link, a mount or
 /// a second host name can give one store two addresses.
 fn refuse_alias(client: &Client, at: usize, single: &Client) -> Result<(), Failure> {
-    let probe = Key::new(format!("{}{}", ObjectKind::Probe.prefix(), hex::encode(&random_bytes::<16>())))?;
+    let probe =
+        ObjectKey::new(format!("{}{}", ObjectKind::Probe.prefix(), hex::encode(&random_bytes::<16>())))?;
     single.create(&probe, "lifeboat replica remove".into())?;
     let members = replicas::set_of(client)?.members();
     let mut others = (0..members.len()).filter(|other| *other != at && members[*other].store().is_some());
-    let look = |other| match client.with_replicas(|set| set.copy(other, &probe, 64))? {
+    let find_probe = |other| match client.with_replicas(|set| set.read_copy(other, &probe, 64))? {
         Err(error) if error.is_not_found() => None,
         // A replica that does not answer may be the same store too.
         copy => Some(copy.map(|_| other)),
     };
-    let alias = others.find_map(look);
+    let alias = others.find_map(find_probe);
     engine::store::probe::remove(single, &probe)?;
     let alias = alias.transpose()?;
     alias.map_or(Ok(()), |other| {
@@ -146,7 +147,7 @@ fn refuse_alias(client: &Client, at: usize, single: &Client) -> Result<(), Failu
     })
 }
 
-fn delete_all(client: &Client, at: usize, redundant: Redundant) -> Result<u64, Failure> {
+fn delete_all(client: &Client, at: usize, redundant: ReplicaPurgePermit) -> Result<u64, Failure> {
     let members = replicas::set_of(client)?.members();
     let Some(store) = members[at].store() else {
         return Err(Failure::new(ErrorKind::Failed, "the replica cannot be reached: nothing was deleted"));

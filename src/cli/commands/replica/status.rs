@@ -1,26 +1,26 @@
 //! `lifeboat replica list` and `status`: the replicas as configured, and their actual state.
 
 use context::Context;
-use context::exit::{CommandResult, Failure, Outcome};
+use context::exit::{CommandOutcome, CommandResult, Failure};
 use context::{opening, replicas};
 use engine::base::error_kind::ErrorKind;
 use engine::base::role::Role;
 use engine::maintain::needs;
-use engine::maintain::needs::Needs;
+use engine::maintain::needs::ObjectNeeds;
 use engine::maintain::replicas::heal;
-use engine::repo::census::clearance::Clearance;
-use engine::repo::census::kept::Need;
+use engine::repo::status::permit::PrunePermit;
+use engine::repo::status::retained::ObjectNeed;
 use engine::store::client::Client;
-use engine::store::replicas::compare::{Compared, Comparison, Depth};
+use engine::store::replicas::compare::{CompareDepth, ReplicaComparison, ReplicaDiff};
 use engine::store::replicas::spec::ReplicaSpec;
 use engine::store::replicas::status::ReplicaState;
-use engine::text::table::Table;
+use engine::text::table::TextTable;
 use engine::text::{escape, format};
-use monitoring::health::record::{Figures, Replica};
+use monitoring::health::record::{ReplicaHealth, RunMetrics};
 use serde::Serialize;
 
 /// Maximum number of objects listed per category in text output.
-const NAMED: usize = 5;
+const OBJECTS_SHOWN: usize = 5;
 
 pub fn list(context: &Context) -> CommandResult {
     let choice = context.repository(None)?;
@@ -28,16 +28,16 @@ pub fn list(context: &Context) -> CommandResult {
         return Err(replicas::no_replicas());
     }
     let required = choice.replicas.iter().filter(|spec| spec.role.as_str() == "required").count();
-    let quorum = choice.set.write_quorum.unwrap_or(required / 2 + 1);
+    let quorum = choice.replica_options.write_quorum.unwrap_or(required / 2 + 1);
     if context.output.json {
         return context.output.document(&object! {
             schema: "lifeboat.replica-list/1",
             write_quorum: quorum,
-            read_policy: choice.set.read_policy.as_str(),
+            read_policy: choice.replica_options.read_policy.as_str(),
             replicas: choice.replicas.iter().map(configured).collect::<Vec<_>>(),
         });
     }
-    let mut table = Table::of("NAME  ROLE  ZONE…  #WEIGHT  …URL");
+    let mut table = TextTable::from_header("NAME  ROLE  ZONE…  #WEIGHT  …URL");
     for spec in &choice.replicas {
         table.row([
             spec.name.clone(),
@@ -49,8 +49,8 @@ pub fn list(context: &Context) -> CommandResult {
     }
     context.output.table(&table)?;
     context.output.note(&format!("a write succeeds when {quorum} of {required} required replicas have it"));
-    context.output.note(&format!("read policy: {}", choice.set.read_policy.as_str()));
-    Ok(Outcome::Done)
+    context.output.note(&format!("read policy: {}", choice.replica_options.read_policy.as_str()));
+    Ok(CommandOutcome::Done)
 }
 
 fn configured(spec: &ReplicaSpec) -> impl Serialize {
@@ -58,27 +58,27 @@ fn configured(spec: &ReplicaSpec) -> impl Serialize {
     object! { name, url, zone: zone.as_deref(), role: role.as_str(), weight: *weight }
 }
 
-pub fn status(context: &Context, is_deep: bool, figures: &mut Figures) -> CommandResult {
+pub fn status(context: &Context, is_deep: bool, metrics: &mut RunMetrics) -> CommandResult {
     let choice = context.repository(None)?;
-    let (client, config) = opening::in_use(context, &choice)?;
+    let (client, config) = opening::store_and_config(context, &choice)?;
     let set = replicas::set_of(&client)?;
-    let compared = compare(context, &client, Depth::deep_if(is_deep))?;
+    let compared = compare(context, &client, CompareDepth::deep_if(is_deep))?;
     if compared.objects == 0 {
         config.map_err(|error| Failure::from(&error))?;
     }
     let mut state = set.state();
     for (state, one) in state.replicas.iter_mut().zip(&compared.replicas) {
-        state.state = word(state.state, one);
+        state.state = state_label(state.state, one);
     }
-    let replica = |(state, one): (&ReplicaState, &Compared)| Replica {
+    let replica = |(state, one): (&ReplicaState, &ReplicaDiff)| ReplicaHealth {
         name: state.name.clone(),
         is_up: one.is_reachable,
         missing_objects: one.missing.len() as u64,
     };
-    figures.replicas = Some(state.replicas.iter().zip(&compared.replicas).map(replica).collect());
-    figures.repository_bytes = Some(compared.bytes);
+    metrics.replicas = Some(state.replicas.iter().zip(&compared.replicas).map(replica).collect());
+    metrics.repository_bytes = Some(compared.bytes);
     let outcome = match outcome(&compared) {
-        Outcome::Done if state.is_degraded() => Outcome::Told(ErrorKind::Degraded),
+        CommandOutcome::Done if state.is_degraded() => CommandOutcome::Reported(ErrorKind::Degraded),
         outcome => outcome,
     };
     if context.output.json {
@@ -104,8 +104,8 @@ pub fn status(context: &Context, is_deep: bool, figures: &mut Figures) -> Comman
         context.output.document(&object! {
             schema: "lifeboat.replica-status/1",
             state: match outcome {
-                Outcome::Done => "ok",
-                Outcome::Told(ErrorKind::Damage) => "damaged",
+                CommandOutcome::Done => "ok",
+                CommandOutcome::Reported(ErrorKind::Damage) => "damaged",
                 _ => "degraded",
             },
             write_quorum: state.write_quorum,
@@ -116,29 +116,33 @@ pub fn status(context: &Context, is_deep: bool, figures: &mut Figures) -> Comman
         })?;
     } else {
         show(context, &state.replicas, &compared.replicas)?;
-        context.output.text(&told(&compared))?;
+        context.output.text(&summary(&compared))?;
     }
     Ok(outcome)
 }
 
-pub fn compare(context: &Context, client: &Client, depth: Depth) -> Result<Comparison, Failure> {
-    Ok(compare_and_clear(context, client, depth)?.0)
+pub fn compare(
+    context: &Context,
+    client: &Client,
+    depth: CompareDepth,
+) -> Result<ReplicaComparison, Failure> {
+    Ok(compare_with_clearance(context, client, depth)?.0)
 }
 
 /// Like [`compare`], but also returns the permission to delete the objects that it classifies as garbage.
-pub fn compare_and_clear(
+pub fn compare_with_clearance(
     context: &Context,
     client: &Client,
-    depth: Depth,
-) -> Result<(Comparison, Option<Clearance>), Failure> {
+    depth: CompareDepth,
+) -> Result<(ReplicaComparison, Option<PrunePermit>), Failure> {
     replicas::set_of(client)?;
     let interrupt = context.interrupt()?;
     let mut compared = heal::compare(client, depth, &*context.output.progress(), interrupt)?;
     let extra = compared.extra();
-    let mut needs = Needs::without_key(&extra);
-    if !needs.with(Need::Unknown).is_empty() {
+    let mut needs = ObjectNeeds::without_key(&extra);
+    if !needs.with(ObjectNeed::Unknown).is_empty() {
         let opened = opening::repository(context, None, Role::Maintainer);
-        match opened.and_then(|repository| Ok(needs::judge_now(&repository, &extra, interrupt)?)) {
+        match opened.and_then(|repository| Ok(needs::classify_now(&repository, &extra, interrupt)?)) {
             Ok(judged) => needs = judged,
             Err(failure) => context.output.warning(&format!(
                 "too few replicas have {}; a maintainer's key is needed to tell loss from deletion: {}",
@@ -147,23 +151,27 @@ pub fn compare_and_clear(
             )),
         }
     }
-    compared.settle(&needs.with(Need::Needed), &needs.with(Need::Garbage), &needs.with(Need::Optional));
-    Ok((compared, needs.clearance))
+    compared.classify_extra(
+        &needs.with(ObjectNeed::Needed),
+        &needs.with(ObjectNeed::Garbage),
+        &needs.with(ObjectNeed::Optional),
+    );
+    Ok((compared, needs.permit))
 }
 
 /// Maps a comparison to the command's outcome.
-pub fn outcome(comparison: &Comparison) -> Outcome {
-    if comparison.replicas.iter().any(Compared::is_damaged) {
-        Outcome::Told(ErrorKind::Damage)
-    } else if comparison.is_same() && comparison.is_settled() {
-        Outcome::Done
+pub fn outcome(comparison: &ReplicaComparison) -> CommandOutcome {
+    if comparison.replicas.iter().any(ReplicaDiff::is_damaged) {
+        CommandOutcome::Reported(ErrorKind::Damage)
+    } else if comparison.is_in_sync() && comparison.is_classified() {
+        CommandOutcome::Done
     } else {
-        Outcome::Told(ErrorKind::Degraded)
+        CommandOutcome::Reported(ErrorKind::Degraded)
     }
 }
 
 /// A replica's state in one word: the set's `state`, corrected by the comparison result `one`.
-fn word(state: &'static str, one: &Compared) -> &'static str {
+fn state_label(state: &'static str, one: &ReplicaDiff) -> &'static str {
     match state {
         _ if !one.is_reachable => "down",
         "ok" if one.is_damaged() => "damaged",
@@ -172,8 +180,8 @@ fn word(state: &'static str, one: &Compared) -> &'static str {
     }
 }
 
-fn show(context: &Context, states: &[ReplicaState], compared: &[Compared]) -> CommandResult {
-    let mut table = Table::of("NAME  ROLE  STATE  #OBJECTS  #SIZE  #MISSING  #QUEUED  LAG");
+fn show(context: &Context, states: &[ReplicaState], compared: &[ReplicaDiff]) -> CommandResult {
+    let mut table = TextTable::from_header("NAME  ROLE  STATE  #OBJECTS  #SIZE  #MISSING  #QUEUED  LAG");
     for (state, one) in states.iter().zip(compared) {
         let lag = std::time::Duration::from_secs(state.lag_seconds);
         let known = |text: String| if one.is_reachable { text } else { "?".into() };
@@ -192,7 +200,7 @@ fn show(context: &Context, states: &[ReplicaState], compared: &[Compared]) -> Co
 }
 
 /// A human-readable summary of the differences, with advice.
-pub fn told(comparison: &Comparison) -> String {
+pub fn summary(comparison: &ReplicaComparison) -> String {
     let mut text = String::new();
     let away: Vec<&str> =
         comparison.replicas.iter().filter(|one| !one.is_reachable).map(|one| one.name.as_str()).collect();
@@ -214,8 +222,8 @@ pub fn told(comparison: &Comparison) -> String {
             (&one.unjudged, unjudged.as_str()),
         ] {
             if !keys.is_empty() {
-                let named: Vec<&str> = keys.iter().take(NAMED).map(String::as_str).collect();
-                let more = if keys.len() > NAMED { ", …" } else { "" };
+                let named: Vec<&str> = keys.iter().take(OBJECTS_SHOWN).map(String::as_str).collect();
+                let more = if keys.len() > OBJECTS_SHOWN { ", …" } else { "" };
                 let count = format::counted(keys.len() as u64, "object", "objects");
                 line(format!("{count} {what} ({}{more})", named.join(", ")));
             }
@@ -230,11 +238,11 @@ pub fn told(comparison: &Comparison) -> String {
     }
     let how = if comparison.is_deep { "contents compared" } else { "listings and sizes compared" };
     let has_extra = comparison.replicas.iter().any(|one| !one.extra.is_empty());
-    if comparison.is_same() {
+    if comparison.is_in_sync() {
         let has_garbage = comparison.replicas.iter().any(|one| !one.garbage.is_empty());
         let rest = if has_extra || has_garbage { "apart from that, " } else { "" };
         text.push_str(&format!("{rest}all replicas are the same ({how})\n"));
-    } else if comparison.replicas.iter().any(Compared::is_damaged) {
+    } else if comparison.replicas.iter().any(ReplicaDiff::is_damaged) {
         text.push_str("`lifeboat replica sync --deep` replaces bad copies with good ones\n");
     } else if comparison.replicas.iter().any(|one| !one.missing.is_empty()) {
         text.push_str("`lifeboat replica sync` brings the replicas up to date\n");

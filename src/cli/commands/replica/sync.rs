@@ -2,36 +2,36 @@
 
 use std::collections::BTreeSet;
 
-use context::exit::{CommandResult, Failure, Outcome};
+use context::exit::{CommandOutcome, CommandResult, Failure};
 use context::{Context, RepositoryChoice};
 use context::{disks, rotation};
 use context::{opening, replicas};
 use engine::base::error_kind::{ErrorKind, chain};
-use engine::base::monitor::Event;
+use engine::base::monitor::MonitorEvent;
 use engine::base::role::Role;
 use engine::maintain::needs;
 use engine::maintain::replicas::catch_up;
-use engine::maintain::replicas::heal::{Healed, heal};
-use engine::repo::census::clearance::Clearance;
+use engine::maintain::replicas::heal::{HealReport, heal};
 use engine::repo::keys::slots::removal;
 use engine::repo::objects::spare;
-use engine::repo::open::stores::Expect;
+use engine::repo::open::stores::ExpectedContents;
 use engine::repo::open::stores::load_config;
+use engine::repo::status::permit::PrunePermit;
 use engine::store::client::Client;
-use engine::store::key::Key;
-use engine::store::replicas::compare::{Compared, Depth};
+use engine::store::key::ObjectKey;
+use engine::store::replicas::compare::{CompareDepth, ReplicaDiff};
 use engine::store::replicas::status::ReplicaState;
-use engine::store::replicas::{DEEP_ADVICE, FillContext, Filled};
+use engine::store::replicas::{DEEP_SYNC_HINT, SyncContext, SyncStats};
 use engine::text::{escape, format};
-use monitoring::health::record::{Figures, Replica};
-use operations::status::rotation::expect_mounted;
+use monitoring::health::record::{ReplicaHealth, RunMetrics};
+use operations::status::rotation::ensure_mounted;
 use serde::Serialize;
 
-use crate::cli::commands::replica::{SyncArgs, status};
+use crate::cli::commands::replica::{ReplicaSyncArgs, status};
 
 /// The result of syncing one replica.
 #[derive(Serialize)]
-pub(super) struct Synced {
+pub(super) struct ReplicaSyncResult {
     name: String,
     /// True if the replica now has every object.
     is_complete: bool,
@@ -46,8 +46,8 @@ pub(super) struct Synced {
     failures: Vec<String>,
 }
 
-pub fn run(args: &SyncArgs, context: &Context, figures: &mut Figures) -> CommandResult {
-    run_with(args, &context.repository(None)?, context, figures, |replicas, healed| {
+pub fn run(args: &ReplicaSyncArgs, context: &Context, metrics: &mut RunMetrics) -> CommandResult {
+    run_with(args, &context.repository(None)?, context, metrics, |replicas, healed| {
         let (repaired, unrepaired) = (&healed.repaired, &healed.unrepaired);
         context
             .output
@@ -57,11 +57,11 @@ pub fn run(args: &SyncArgs, context: &Context, figures: &mut Figures) -> Command
 
 /// Syncs the replicas of `choice`. With `--json`, `document` prints the result.
 pub(super) fn run_with(
-    args: &SyncArgs,
+    args: &ReplicaSyncArgs,
     choice: &RepositoryChoice,
     context: &Context,
-    figures: &mut Figures,
-    document: impl FnOnce(&[Synced], &Healed) -> CommandResult,
+    metrics: &mut RunMetrics,
+    document: impl FnOnce(&[ReplicaSyncResult], &HealReport) -> CommandResult,
 ) -> CommandResult {
     let names: Vec<&str> = choice.replicas.iter().map(|spec| spec.name.as_str()).collect();
     if names.is_empty() {
@@ -72,34 +72,35 @@ pub(super) fn run_with(
             .hint(format!("there are: {}", names.join(", "))));
     }
     for spec in choice.replicas.iter().filter(|spec| args.names.contains(&spec.name)) {
-        expect_mounted(context, &spec.url)?;
+        ensure_mounted(context, &spec.url)?;
     }
-    let client = opening::store(context, choice, Expect::RepositoryToFill(&args.names))?;
+    let client = opening::store(context, choice, ExpectedContents::RepositoryToFill(&args.names))?;
     // Replay key slot removals first, so that the sync cannot copy removed slots back.
-    for slot in removal::repeat(&client)? {
+    for slot in removal::delete_all_leftovers(&client)? {
         context.output.note(&format!(
             "key slot {} was removed before, and a replica still had it",
             escape::text(&slot)
         ));
     }
-    client.with_replicas(|set| set.leave_out_small_mirrors());
+    client.with_replicas(|set| set.exclude_small_mirrors());
     let mut synced = sync(args, context, &client)?;
     let healed = if args.deep {
         let repository = opening::repository(context, None, Role::Restorer)?;
 
         heal(
             &repository,
-            Depth::Contents,
+            CompareDepth::Contents,
             false,
             (&*context.output.progress(), context.interrupt()?),
             &mut |_, _| true,
         )?
     } else {
-        Healed::default()
+        HealReport::default()
     };
     // Reading the index repairs segments too, without a report.
-    let may_be_mended = |one: &Synced| !healed.repaired.is_empty() || args.deep && !one.failures.is_empty();
-    if synced.iter().any(|one| !one.is_complete && may_be_mended(one)) {
+    let may_be_repaired =
+        |one: &ReplicaSyncResult| !healed.repaired.is_empty() || args.deep && !one.failures.is_empty();
+    if synced.iter().any(|one| !one.is_complete && may_be_repaired(one)) {
         // Sync again, now that differing copies have been repaired.
         let before = std::mem::replace(&mut synced, sync(args, context, &client)?);
         for (one, before) in synced.iter_mut().zip(before) {
@@ -111,17 +112,17 @@ pub(super) fn run_with(
     }
     if let Ok(config) = load_config(&client) {
         disks::remember(context, choice);
-        rotation::note_replicas(context, (&client, &config), |name| {
+        rotation::record_replicas(context, (&client, &config), |name| {
             synced.iter().any(|one| one.name == name && one.is_complete)
         });
     }
     let replica = |state: &ReplicaState| match synced.iter().find(|one| one.name == state.name) {
-        Some(one) => Replica {
+        Some(one) => ReplicaHealth {
             name: one.name.clone(),
             is_up: one.failures.is_empty(),
             missing_objects: one.left_objects,
         },
-        None => Replica::from(state),
+        None => ReplicaHealth::from(state),
     };
     // Nothing new is known about replicas that were not named, except a required one with a write quorum of 1, which
     // counts as complete.
@@ -130,39 +131,43 @@ pub(super) fn run_with(
         args.names.contains(&one.name) || state.write_quorum == 1 && one.role == "required"
     };
     if args.names.is_empty() || state.replicas.iter().all(is_known) {
-        figures.replicas = Some(state.replicas.iter().map(replica).collect());
+        metrics.replicas = Some(state.replicas.iter().map(replica).collect());
     }
     if context.output.json {
         document(&synced, &healed)?;
     } else {
         // Unreachable replicas are reported in a warning instead.
         let away = replicas::unreachable(&client);
-        let reached: Vec<&Synced> =
+        let reached: Vec<&ReplicaSyncResult> =
             synced.iter().filter(|one| away.iter().all(|other| other.name != one.name)).collect();
-        context.output.text(&told(args, &reached, &healed))?;
+        context.output.text(&summary(args, &reached, &healed))?;
     }
     replicas::warn(context, &client, None);
     Ok(if !healed.unrepaired.is_empty() {
-        Outcome::Told(ErrorKind::Damage)
+        CommandOutcome::Reported(ErrorKind::Damage)
     } else if synced.iter().all(|one| one.is_complete) {
-        Outcome::Done
+        CommandOutcome::Done
     } else {
-        Outcome::Told(ErrorKind::Degraded)
+        CommandOutcome::Reported(ErrorKind::Degraded)
     })
 }
 
-fn sync(args: &SyncArgs, context: &Context, client: &Client) -> Result<Vec<Synced>, Failure> {
+fn sync(
+    args: &ReplicaSyncArgs,
+    context: &Context,
+    client: &Client,
+) -> Result<Vec<ReplicaSyncResult>, Failure> {
     let members = replicas::set_of(client)?.members();
     let which: Vec<usize> = (0..members.len())
         .filter(|at| args.names.is_empty() || args.names.contains(&members[*at].spec.name))
         .collect();
-    let (compared, clearance) = status::compare_and_clear(context, client, Depth::Listings)?;
+    let (compared, clearance) = status::compare_with_clearance(context, client, CompareDepth::Listings)?;
     let from = compared.replicas.iter().filter(|one| Some(&one.name) == args.from.as_ref());
     let asked = from.flat_map(|one| one.extra.iter().chain(&one.unjudged));
     let also: BTreeSet<String> =
         compared.replicas.iter().flat_map(|one| &one.missing).chain(asked).cloned().collect();
     // Extra objects that are not copied may be the last copies of data that the other replicas lost.
-    let is_sure = compared.unsettled().is_subset(&also);
+    let is_sure = compared.unclassified().is_subset(&also);
     if !is_sure {
         context
             .output
@@ -175,8 +180,9 @@ fn sync(args: &SyncArgs, context: &Context, client: &Client) -> Result<Vec<Synce
     let mut early = Vec::new();
     let interrupt = context.interrupt()?;
     let progress = context.output.progress();
-    progress.event(Event::Stage("copying"));
-    let filling = FillContext { vouching: spare::VOUCHING, monitor: &*progress, interrupt, until: None };
+    progress.event(MonitorEvent::Stage("copying"));
+    let filling =
+        SyncContext { spare_rules: spare::SPARE_RULES, monitor: &*progress, interrupt, until: None };
     if let Some(clearance) = clearance.as_ref().filter(|_| !garbage.is_empty()) {
         early = client.with_replicas(|set| set.sync(&which, &also, &filling)).unwrap_or_default();
         if interrupt.is_set() {
@@ -200,14 +206,17 @@ fn sync(args: &SyncArgs, context: &Context, client: &Client) -> Result<Vec<Synce
         one.deleted_objects += early.deleted_objects;
     }
     progress.finish();
-    let synced = |((at, deleted), filled): ((usize, u64), Filled)| Synced {
+    let synced = |((at, deleted), filled): ((usize, u64), SyncStats)| ReplicaSyncResult {
         name: members[at].spec.name.clone(),
-        is_complete: is_sure && filled.left_objects == 0 && filled.failures.is_empty() && !interrupt.is_set(),
+        is_complete: is_sure
+            && filled.remaining_objects == 0
+            && filled.failures.is_empty()
+            && !interrupt.is_set(),
         copied_objects: filled.copied_objects,
         copied_bytes: filled.copied_bytes,
         uncompared_objects: filled.uncompared_objects,
         deleted_objects: deleted + filled.deleted_objects,
-        left_objects: filled.left_objects,
+        left_objects: filled.remaining_objects,
         failures: filled.failures,
     };
     Ok(which.into_iter().zip(deleted).zip(filled.unwrap_or_default()).map(synced).collect())
@@ -215,12 +224,12 @@ fn sync(args: &SyncArgs, context: &Context, client: &Client) -> Result<Vec<Synce
 
 /// Deletes the records that `prune` deleted while this replica was offline; returns their number. Other hosts cannot
 /// tell them from records that most replicas have lost, and would raise an alarm after every backup.
-fn delete_records(context: &Context, client: &Client, clearance: &Clearance, replica: &Compared) -> u64 {
-    let records = replica.garbage.iter().filter(|key| needs::goes_at_once(key));
+fn delete_records(context: &Context, client: &Client, clearance: &PrunePermit, replica: &ReplicaDiff) -> u64 {
+    let records = replica.garbage.iter().filter(|key| needs::is_directly_deletable(key));
     let mut count = 0;
     // Reverse order deletes a snapshot before the decision that hides it, and a redundant copy before its original.
     for name in records.rev() {
-        if let Err(error) = Key::new(name).and_then(|key| clearance.delete(client, &[key])) {
+        if let Err(error) = ObjectKey::new(name).and_then(|key| clearance.delete(client, &[key])) {
             context.output.warning(&format!("{name} is left for `lifeboat prune`: {}", chain(&error)));
             break;
         }
@@ -229,7 +238,7 @@ fn delete_records(context: &Context, client: &Client, clearance: &Clearance, rep
     count
 }
 
-fn told(args: &SyncArgs, synced: &[&Synced], healed: &Healed) -> String {
+fn summary(args: &ReplicaSyncArgs, synced: &[&ReplicaSyncResult], healed: &HealReport) -> String {
     let mut text = String::new();
     for one in synced {
         let name = escape::text(&one.name);
@@ -251,7 +260,7 @@ fn told(args: &SyncArgs, synced: &[&Synced], healed: &Healed) -> String {
         }
         for failure in &one.failures {
             // The advice would be to repeat this command.
-            let advice = if args.deep { DEEP_ADVICE } else { "" };
+            let advice = if args.deep { DEEP_SYNC_HINT } else { "" };
             let failure = failure.strip_suffix(advice).unwrap_or(failure);
             text.push_str(&format!("    FAILED {}\n", escape::text(failure)));
         }

@@ -5,33 +5,33 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 
 use context::Context;
-use context::browsing::{followed, remember_met};
-use context::exit::{CommandResult, Failure, Outcome};
-use context::guarding;
+use context::browsing::{resolve_entry, save_new_damage};
+use context::exit::{CommandOutcome, CommandResult, Failure};
 use context::hints::DAMAGE_HINT;
-use context::operator::People;
+use context::operator::ConsoleOperator;
+use context::safeguards;
 use engine::base::error_kind::ErrorKind;
+use engine::browse::browse_context::BrowseContext;
 use engine::browse::error::BrowseError;
-use engine::browse::reading::Reading;
 use engine::browse::row::kind_word;
 use engine::repo::snapshot::Snapshot;
-use engine::repo::tree::{Entry, EntryKind};
+use engine::repo::tree::{EntryKind, TreeEntry};
 use engine::restore::cold::warming::warm;
 use engine::restore::cold::{self, ColdCounts};
-use engine::restore::device::{DeviceError, Differences, Lost, Target, Watch};
+use engine::restore::device::{DeviceDiff, DeviceError, DeviceProgress, DeviceTarget, LostRanges};
 use engine::restore::error::RestoreError;
-use engine::restore::guard::Guards;
-use engine::restore::guard::trust::{Consent, Trust};
+use engine::restore::guard::RestoreGuards;
+use engine::restore::guard::trust::{AuthorTrust, TrustOverrides};
 use engine::restore::repository::RepositorySource;
 use engine::sys::error::show_path;
 use engine::text::{escape, format};
 use recovery::plan::apply::context::Operator as _;
-use recovery::plan::disks::{Candidate, identity_of, signatures};
+use recovery::plan::disks::{DiskToOverwrite, identity_of, signatures};
 
 use crate::cli::commands::restore::Args;
 
 /// Maximum number of lost ranges listed in text output.
-const RANGES_NAMED: usize = 5;
+const RANGES_SHOWN: usize = 5;
 
 fn failure(error: DeviceError) -> Failure {
     let failure = Failure::of(error.kind(), &error);
@@ -48,17 +48,21 @@ fn failure(error: DeviceError) -> Failure {
 pub fn run(
     args: &Args,
     context: &Context,
-    reading: &Reading<'_>,
+    reading: &BrowseContext<'_>,
     snapshot: &Snapshot,
     to: &Path,
 ) -> CommandResult {
     let (path, entry) = image(args, reading, snapshot)?;
-    let guards = Guards {
-        protected: &guarding::protected(Some(&context.repository(None)?), context)?,
-        trust: Trust::of(reading.repository.repository(), snapshot, Consent::to_all(args.trust.answer())),
+    let guards = RestoreGuards {
+        protected: &safeguards::protected(Some(&context.repository(None)?), context)?,
+        trust: AuthorTrust::of(
+            reading.repository.repository(),
+            snapshot,
+            TrustOverrides::to_all(args.trust.is_trusted()),
+        ),
         typed_excludes: &[],
     };
-    let target = Target::open(reading.repository, &entry, to, guards).map_err(failure)?;
+    let target = DeviceTarget::open(reading.repository, &entry, to, guards).map_err(failure)?;
     if target.is_incomplete() {
         let why = entry.fault.as_deref().unwrap_or("the repository has lost parts of it");
         context.output.warning(&format!("{path} is incomplete in the snapshot: {why}"));
@@ -67,13 +71,13 @@ pub fn run(
         confirm(args, context, &target, to)?;
     }
     let progress = context.output.progress();
-    let watch = Watch { monitor: &*progress, interrupt: reading.interrupt };
+    let watch = DeviceProgress { monitor: &*progress, interrupt: reading.interrupt };
     let differences = target.compare(watch).map_err(failure)?;
-    let mut lost = Lost::default();
+    let mut lost = LostRanges::default();
     if !args.dry_run {
         warm_packs(args, context, reading, (&target, &differences), watch)?;
         let written = target.write(&differences, watch);
-        remember_met(context, reading.repository);
+        save_new_damage(context, reading.repository);
         lost = written.map_err(failure)?;
         let wrong = if args.verify { target.compare(watch).map_err(failure)?.bytes() } else { 0 };
         if wrong > lost.bytes() {
@@ -110,27 +114,31 @@ pub fn run(
             if document.verified { "; read back and verified" } else { "" },
         )
     })?;
-    Ok(ending(args, context, &entry, &lost))
+    Ok(report_outcome(args, context, &entry, &lost))
 }
 
-fn ending(args: &Args, context: &Context, entry: &Entry, lost: &Lost) -> Outcome {
+fn report_outcome(args: &Args, context: &Context, entry: &TreeEntry, lost: &LostRanges) -> CommandOutcome {
     let Some(why) = &lost.why else {
         let is_partial = entry.fault.is_some() && !args.dry_run;
-        return if is_partial { Outcome::Told(ErrorKind::Partial) } else { Outcome::Done };
+        return if is_partial { CommandOutcome::Reported(ErrorKind::Partial) } else { CommandOutcome::Done };
     };
     let named =
-        lost.ranges.iter().take(RANGES_NAMED).map(|range| format!("{}-{}", range.start, range.end - 1));
-    let more = if lost.ranges.len() > RANGES_NAMED { " and more (--json lists all)" } else { "" };
+        lost.ranges.iter().take(RANGES_SHOWN).map(|range| format!("{}-{}", range.start, range.end - 1));
+    let more = if lost.ranges.len() > RANGES_SHOWN { " and more (--json lists all)" } else { "" };
     context.output.warning(&format!(
         "{} are lost, and the device keeps its old contents at the bytes {}{more}: {why}; {DAMAGE_HINT}",
         format::size(lost.bytes()),
         named.collect::<Vec<_>>().join(", "),
     ));
-    Outcome::Told(ErrorKind::Damage)
+    CommandOutcome::Reported(ErrorKind::Damage)
 }
 
 /// The file to write, and its path: the one that is named, or else the snapshot's only source.
-fn image(args: &Args, reading: &Reading<'_>, snapshot: &Snapshot) -> Result<(String, Entry), Failure> {
+fn image(
+    args: &Args,
+    reading: &BrowseContext<'_>,
+    snapshot: &Snapshot,
+) -> Result<(String, TreeEntry), Failure> {
     let path = match (&args.snapshot.path, &snapshot.source_paths()[..]) {
         (Some(path), _) | (None, [path]) => path.clone(),
         _ => {
@@ -140,7 +148,7 @@ fn image(args: &Args, reading: &Reading<'_>, snapshot: &Snapshot) -> Result<(Str
         }
     };
     let shown = show_path(path.as_os_str().as_bytes());
-    match followed(reading, snapshot, &path)? {
+    match resolve_entry(reading, snapshot, &path)? {
         Some(entry) if entry.kind == EntryKind::File => Ok((shown, entry)),
         other => {
             let kind = kind_word(other.map_or(EntryKind::Dir, |entry| entry.kind));
@@ -150,14 +158,14 @@ fn image(args: &Args, reading: &Reading<'_>, snapshot: &Snapshot) -> Result<(Str
     }
 }
 
-fn confirm(args: &Args, context: &Context, target: &Target<'_>, to: &Path) -> Result<(), Failure> {
+fn confirm(args: &Args, context: &Context, target: &DeviceTarget<'_>, to: &Path) -> Result<(), Failure> {
     let disk = target.disk();
-    let candidate = |holds| Candidate {
+    let candidate = |holds| DiskToOverwrite {
         name: disk.name.clone(),
         device: disk.path.clone(),
         identity: identity_of(disk),
         size_bytes: disk.size_bytes,
-        holds,
+        contents: holds,
         is_image: false,
     };
     if args.confirm.as_ref().is_some_and(|name| Path::new(name) == to || candidate(Vec::new()).is_named(name))
@@ -166,7 +174,9 @@ fn confirm(args: &Args, context: &Context, target: &Target<'_>, to: &Path) -> Re
     }
     // A wrong `--confirm` value is an error, so do not prompt in that case.
     let holds = || signatures(disk).unwrap_or_else(|_| vec!["something unknown".into()]);
-    if args.confirm.is_none() && People::new(context.output, Vec::new()).confirm(&candidate(holds())) {
+    if args.confirm.is_none()
+        && ConsoleOperator::new(context.output, Vec::new()).confirm_disk(&candidate(holds()))
+    {
         return Ok(());
     }
     let to = escape::path(to);
@@ -179,13 +189,13 @@ fn confirm(args: &Args, context: &Context, target: &Target<'_>, to: &Path) -> Re
 fn warm_packs(
     args: &Args,
     context: &Context,
-    reading: &Reading<'_>,
-    (target, differences): (&Target<'_>, &Differences),
-    watch: Watch<'_>,
+    reading: &BrowseContext<'_>,
+    (target, differences): (&DeviceTarget<'_>, &DeviceDiff),
+    watch: DeviceProgress<'_>,
 ) -> Result<(), Failure> {
     let (source, packs) = (RepositorySource::new(reading.repository)?, target.packs(differences));
     let mut cold = cold::find(&source, &packs)?;
-    args.cold.warming(&context.repository(None)?, watch.monitor, watch.interrupt, |warming| {
+    args.cold.with_warm_up(&context.repository(None)?, watch.monitor, watch.interrupt, |warming| {
         warming.map_or(Ok(()), |warming| warm(&source, &packs, &mut cold, warming))
     })?;
     if cold.is_empty() {

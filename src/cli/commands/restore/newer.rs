@@ -11,17 +11,17 @@ use engine::text::{escape, format};
 
 use crate::cli::commands::restore::Args;
 
-const NAMED_MAX: usize = 10;
+const PATHS_SHOWN: usize = 10;
 
 /// Fails if the person declines. Without a terminal, nobody is asked.
 pub fn confirm(args: &Args, context: &Context, plan: &RestorePlan) -> Result<(), Failure> {
-    let can_ask = terminal::is_attended() || terminal::is_typed();
+    let can_ask = terminal::is_interactive() || terminal::is_run_from_prompt();
     if args.yes || context.output.json || !can_ask || !is_in_place(args) {
         return Ok(());
     }
     let mut newer = plan.overwritten_newer();
     let named: Vec<String> =
-        newer.by_ref().take(NAMED_MAX).map(|path| format!("\n  {}", escape::path(&path))).collect();
+        newer.by_ref().take(PATHS_SHOWN).map(|path| format!("\n  {}", escape::path(&path))).collect();
     if named.is_empty() {
         return Ok(());
     }

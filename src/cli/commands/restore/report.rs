@@ -5,29 +5,29 @@ use std::io;
 use std::time::Duration;
 
 use context::Context;
-use context::exit::{CommandResult, Outcome};
+use context::exit::{CommandOutcome, CommandResult};
 use context::hints::DAMAGE_HINT;
 use context::replicas::WithReplicas;
 use engine::restore::databases::in_use;
 use engine::restore::plan::RestorePlan;
-use engine::restore::plan::items::Action;
-use engine::restore::summary::{Failure as Failed, RestoreSummary};
-use engine::store::replicas::status::SetState;
+use engine::restore::plan::items::EntryAction;
+use engine::restore::summary::{EntryFailure, RestoreSummary};
+use engine::store::replicas::status::ReplicaSetState;
 use engine::text::{escape, format};
 
 /// Maximum number of failures printed as text; the JSON document lists them all.
 const FAILURES_LISTED_MAX: usize = 50;
 
-fn action_word(action: Action) -> &'static str {
+fn action_word(action: EntryAction) -> &'static str {
     match action {
-        Action::Create => "create",
-        Action::Update => "update",
-        Action::Metadata => "metadata",
-        Action::Unchanged => "unchanged",
-        Action::Kept => "keep",
-        Action::Delete => "delete",
-        Action::Refuse => "refuse",
-        Action::Lost => "lost",
+        EntryAction::Create => "create",
+        EntryAction::Update => "update",
+        EntryAction::Metadata => "metadata",
+        EntryAction::Unchanged => "unchanged",
+        EntryAction::Kept => "keep",
+        EntryAction::Delete => "delete",
+        EntryAction::Refuse => "refuse",
+        EntryAction::Lost => "lost",
     }
 }
 
@@ -37,7 +37,7 @@ pub fn show(context: &Context, plan: &RestorePlan) -> CommandResult {
     }
     context.output.write(|out| {
         let mut result: io::Result<()> = Ok(());
-        plan.each(|path, action, reason| {
+        plan.for_each_change(|path, action, reason| {
             let why = reason.map(|reason| format!(" ({})", escape::text(reason))).unwrap_or_default();
             if result.is_ok() {
                 result = writeln!(out, "{:<9} {}{why}", action_word(action), escape::bytes(path));
@@ -49,10 +49,10 @@ pub fn show(context: &Context, plan: &RestorePlan) -> CommandResult {
         context.output.note(&format!("warning: {}", escape::text(warning)));
     }
     for used in in_use::databases(plan) {
-        context.output.warn(&format!("{}: {} before the restore", used.what, used.next));
+        context.output.warn(&format!("{}: {} before the restore", used.what, used.hint));
     }
     list(context, "incomplete:", &plan.incomplete().named, plan.incomplete().count, &|one| {
-        plan.place_of(one)
+        plan.full_path_of(one)
     });
     for pattern in plan.unmatched() {
         context.output.note(&format!("nothing in the snapshot matches --include {}", escape::text(pattern)));
@@ -70,11 +70,17 @@ pub fn show(context: &Context, plan: &RestorePlan) -> CommandResult {
         format::counted(counts.requests, "request", "requests"),
         format::counted(counts.packs, "pack", "packs"),
     ));
-    Ok(Outcome::Done)
+    Ok(CommandOutcome::Done)
 }
 
 /// Lists the first few of the `count` entries that were not restored exactly.
-fn list(context: &Context, word: &str, failures: &[Failed], count: u64, place: &dyn Fn(&Failed) -> String) {
+fn list(
+    context: &Context,
+    word: &str,
+    failures: &[EntryFailure],
+    count: u64,
+    place: &dyn Fn(&EntryFailure) -> String,
+) {
     for failure in failures.iter().take(FAILURES_LISTED_MAX) {
         let path = place(failure);
         let (path, why) = (escape::text(&path), escape::text(&failure.why));
@@ -89,12 +95,12 @@ fn list(context: &Context, word: &str, failures: &[Failed], count: u64, place: &
 pub fn print_result(
     context: &Context,
     summary: &RestoreSummary,
-    replicas: Option<&SetState>,
+    replicas: Option<&ReplicaSetState>,
 ) -> CommandResult {
     if context.output.json {
         return context.output.document(&WithReplicas { report: summary, replicas });
     }
-    let place = |one: &Failed| one.place(&summary.target);
+    let place = |one: &EntryFailure| one.full_path(&summary.target);
     list(context, "not restored:", &summary.failed, summary.failed.len() as u64, &place);
     list(context, "refused:", &summary.refusals, summary.refused, &place);
     list(context, "incomplete:", &summary.incomplete, summary.incomplete_count, &place);
@@ -105,7 +111,7 @@ pub fn print_result(
         context.output.note(&format!("nothing in the snapshot matches --include {}", escape::text(pattern)));
     }
     if context.output.quiet {
-        return Ok(Outcome::Done);
+        return Ok(CommandOutcome::Done);
     }
     let elapsed = Duration::from_secs_f64(summary.duration_seconds);
     let id = summary.snapshot.short();

@@ -6,8 +6,8 @@
 use std::path::PathBuf;
 
 use context::Context;
-use context::exit::{CommandResult, Failure, Outcome};
-use context::operator::operator;
+use context::exit::{CommandOutcome, CommandResult, Failure};
+use context::operator::operator_name;
 use engine::base::error_kind::ErrorKind;
 use engine::base::role::Role;
 use engine::base::time::Clock as _;
@@ -15,15 +15,15 @@ use engine::sys::clock::SystemClock;
 use engine::sys::file::read_bounded;
 use engine::sys::journal::Journal;
 use engine::text::escape;
-use operations::notify::{Notifications, announce};
+use operations::notify::{Notifications, runbook_events};
 use operations::runbook::close_questions;
-use recovery::runbook::answer::{find_step, judge, leave};
+use recovery::runbook::answer::{find_step, validate_answer, write_answer};
 use recovery::runbook::error::RunbookError;
-use recovery::runbook::record::{Answer, FileEvidence, OperatorAction, Record, RunEnd};
-use recovery::runbook::runs::{Read, Runs};
+use recovery::runbook::record::{FileEvidence, OperatorAction, OperatorAnswer, RunEnd, RunbookRecord};
+use recovery::runbook::runs::{LoadedRun, RunStore};
 
 use crate::cli::commands::runbook::archive::archive;
-use crate::cli::commands::runbook::status::of_repository;
+use crate::cli::commands::runbook::status::find_in_repository;
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct ApproveArgs {
@@ -45,7 +45,7 @@ pub struct ApproveArgs {
 }
 
 #[derive(Clone, Debug, clap::Args)]
-pub struct AckArgs {
+pub struct RunbookAckArgs {
     /// The run (default: the only one that waits)
     #[arg(value_name = "RUN")]
     pub run: Option<String>,
@@ -85,21 +85,21 @@ pub struct AbortArgs {
 const FILE_MAX_BYTES: u64 = 1 << 30;
 
 pub fn approve(args: &ApproveArgs, context: &Context) -> CommandResult {
-    let deed = if args.refuse { OperatorAction::Refuse } else { OperatorAction::Approve };
+    let action = if args.refuse { OperatorAction::Refuse } else { OperatorAction::Approve };
     let (run, step) = resolve(args.run.as_deref(), args.step.as_deref(), context)?;
-    let mut answer = draft(&step, deed, args.name.as_ref());
+    let mut answer = new_answer(&step, action, args.name.as_ref());
     answer.note = args.note.clone();
-    give(&run, answer, context)
+    submit(&run, answer, context)
 }
 
-pub fn ack(args: &AckArgs, context: &Context) -> CommandResult {
-    let deed = match (&args.choose, args.failed) {
+pub fn ack(args: &RunbookAckArgs, context: &Context) -> CommandResult {
+    let action = match (&args.choose, args.failed) {
         (Some(_), _) => OperatorAction::Choose,
         (None, true) => OperatorAction::Fail,
         (None, false) => OperatorAction::Ack,
     };
     let (run, step) = resolve(args.run.as_deref(), args.step.as_deref(), context)?;
-    let mut answer = draft(&step, deed, args.name.as_ref());
+    let mut answer = new_answer(&step, action, args.name.as_ref());
     (answer.note, answer.value) = (args.note.clone(), args.choose.clone());
     if let Some(file) = &args.file {
         let bytes =
@@ -110,45 +110,50 @@ pub fn ack(args: &AckArgs, context: &Context) -> CommandResult {
             hash: blake3::hash(&bytes).to_hex().to_string(),
         });
     }
-    give(&run, answer, context)
+    submit(&run, answer, context)
 }
 
 pub fn abort(args: &AbortArgs, context: &Context) -> CommandResult {
-    let mut answer = draft("", OperatorAction::Abort, args.name.as_ref());
+    let mut answer = new_answer("", OperatorAction::Abort, args.name.as_ref());
     answer.note = args.reason.clone();
-    let runs = Runs::of(&context.state_dir()?);
+    let runs = RunStore::of(&context.state_dir()?);
     let found = runs.find(&args.run);
-    let Ok(run) = found else { return give(&args.run, answer, context) };
+    let Ok(run) = found else { return submit(&args.run, answer, context) };
     let read = runs.read(&run)?;
-    judge(&read.state, &answer).map_err(Failure::usage)?;
+    validate_answer(&read.state, &answer).map_err(Failure::usage)?;
     // If no other process is executing the run, end it directly.
     match Journal::open(&runs.journal(&run)) {
         Ok((mut journal, _)) => {
             let now = context.clock.now();
             let (why, by) = (answer.note.clone(), Some(answer.by.clone()));
             let records = [
-                Record::Answered { answer: answer.clone() },
-                Record::Finished { end: RunEnd::Aborted, why, by },
+                RunbookRecord::Answered { answer: answer.clone() },
+                RunbookRecord::Finished { end: RunEnd::Aborted, why, by },
             ];
             for record in records {
                 journal.append(now, &record)?;
             }
             drop(journal);
-            settle_evidence(context, &runs, &run, &read);
-            if let Ok(Read { state, .. }) = runs.read(&run) {
-                announce::over(context, &announce::activity(context, &state), &state, RunEnd::Aborted);
+            upload_and_release(context, &runs, &run, &read);
+            if let Ok(LoadedRun { state, .. }) = runs.read(&run) {
+                runbook_events::report_unsuccessful_end(
+                    context,
+                    &runbook_events::activity(context, &state),
+                    &state,
+                    RunEnd::Aborted,
+                );
                 Notifications::open(context)
                     .iter()
                     .for_each(|notifications| close_questions(notifications, &run));
             }
             report_answer(context, &run, &answer, false, "it is over")
         }
-        Err(_) => give(&run, answer, context),
+        Err(_) => submit(&run, answer, context),
     }
 }
 
 /// Copies the journal to the repository, and releases the claim on the runbook there.
-fn settle_evidence(context: &Context, runs: &Runs, run: &str, read: &Read) {
+fn upload_and_release(context: &Context, runs: &RunStore, run: &str, read: &LoadedRun) {
     let Ok(Some(archive)) = archive(context, Role::Maintainer) else { return };
     let now = context.clock.now();
     let mut journal_sync = recovery::runbook::evidence::JournalSync::new(
@@ -157,7 +162,7 @@ fn settle_evidence(context: &Context, runs: &Runs, run: &str, read: &Read) {
         &runs.journal(run),
         &runs.inbox(run),
     );
-    let done = journal_sync.copy(now).and_then(|_| archive.release(&read.state.header.runbook, run, now));
+    let done = journal_sync.upload(now).and_then(|_| archive.release(&read.state.header.runbook, run, now));
     if let Err(error) = done {
         let why = Failure::from(&error);
         context
@@ -166,14 +171,14 @@ fn settle_evidence(context: &Context, runs: &Runs, run: &str, read: &Read) {
     }
 }
 
-fn draft(step: &str, deed: OperatorAction, name: Option<&String>) -> Answer {
-    Answer::new(step, deed, &operator(name), "command", SystemClock.now())
+fn new_answer(step: &str, action: OperatorAction, name: Option<&String>) -> OperatorAnswer {
+    OperatorAnswer::new(step, action, &operator_name(name), "command", SystemClock.now())
 }
 
 /// Resolves the run and the step. The run defaults to the only local run waiting for an answer. A missing
 /// step stays empty and is resolved when the run is read.
 fn resolve(run: Option<&str>, step: Option<&str>, context: &Context) -> Result<(String, String), Failure> {
-    let runs = Runs::of(&context.state_dir()?);
+    let runs = RunStore::of(&context.state_dir()?);
     let waits = |run: &String, step: &str| {
         runs.read(run).is_ok_and(|read| read.state.waiting().any(|(path, _)| step.is_empty() || path == step))
     };
@@ -198,14 +203,14 @@ fn resolve(run: Option<&str>, step: Option<&str>, context: &Context) -> Result<(
 }
 
 /// Delivers an answer to a run, locally or through the repository.
-fn give(spec: &str, mut answer: Answer, context: &Context) -> CommandResult {
-    let runs = Runs::of(&context.state_dir()?);
+fn submit(spec: &str, mut answer: OperatorAnswer, context: &Context) -> CommandResult {
+    let runs = RunStore::of(&context.state_dir()?);
     match runs.find(spec) {
         Ok(run) => {
             let read = runs.read(&run)?;
-            complete(&mut answer, &read)?;
-            judge(&read.state, &answer).map_err(Failure::usage)?;
-            leave(&runs.inbox(&run), &answer)?;
+            resolve_step(&mut answer, &read)?;
+            validate_answer(&read.state, &answer).map_err(Failure::usage)?;
+            write_answer(&runs.inbox(&run), &answer)?;
             let is_active = runs.is_active(&run);
             let then = if is_active {
                 "the run continues with this answer".to_owned()
@@ -214,12 +219,12 @@ fn give(spec: &str, mut answer: Answer, context: &Context) -> CommandResult {
             };
             report_answer(context, &run, &answer, is_active, &then)
         }
-        Err(error @ RunbookError::NoRun { .. }) => by_repository(spec, answer, context, &error),
+        Err(error @ RunbookError::NoRun { .. }) => submit_via_repository(spec, answer, context, &error),
         Err(error) => Err(Failure::from(&error)),
     }
 }
 
-fn complete(answer: &mut Answer, read: &Read) -> Result<(), Failure> {
+fn resolve_step(answer: &mut OperatorAnswer, read: &LoadedRun) -> Result<(), Failure> {
     if answer.deed == OperatorAction::Abort {
         return Ok(());
     }
@@ -244,15 +249,20 @@ fn complete(answer: &mut Answer, read: &Read) -> Result<(), Failure> {
     Ok(())
 }
 
-fn by_repository(spec: &str, mut answer: Answer, context: &Context, missing: &RunbookError) -> CommandResult {
+fn submit_via_repository(
+    spec: &str,
+    mut answer: OperatorAnswer,
+    context: &Context,
+    missing: &RunbookError,
+) -> CommandResult {
     let Some(archive) = archive(context, Role::Maintainer)? else { return Err(Failure::from(missing)) };
-    let run = match of_repository(spec, context) {
+    let run = match find_in_repository(spec, context) {
         Ok(Some((run, read))) => {
-            complete(&mut answer, &read)?;
+            resolve_step(&mut answer, &read)?;
             // The repository's copy may be stale, so the run validates the answer again; catch obvious errors now.
-            judge(
+            validate_answer(
                 &read.state,
-                &Answer {
+                &OperatorAnswer {
                     slot: Some((archive.keyring.label().to_owned(), archive.keyring.role())),
                     ..answer.clone()
                 },
@@ -270,7 +280,7 @@ fn by_repository(spec: &str, mut answer: Answer, context: &Context, missing: &Ru
 fn report_answer(
     context: &Context,
     run: &str,
-    answer: &Answer,
+    answer: &OperatorAnswer,
     is_active: bool,
     then: &str,
 ) -> CommandResult {
@@ -283,7 +293,7 @@ fn report_answer(
     context.output.note(&format!(
         "{} {}:{step} run {run}; {then}",
         escape::text(&answer.by),
-        answer.deed.past()
+        answer.deed.past_tense()
     ));
-    Ok(Outcome::Done)
+    Ok(CommandOutcome::Done)
 }

@@ -2,16 +2,16 @@
 
 use context::Context;
 use context::exit::Failure;
-use context::{choosing, opening};
+use context::{opening, selection};
 use engine::base::role::Role;
 use engine::sys::file::absolute;
 use engine::sys::home::is_url;
 use engine::text::escape;
-use recovery::runbook::claims::Claim;
+use recovery::runbook::claims::RunClaim;
 use recovery::runbook::error::RunbookError;
-use recovery::runbook::evidence::Archive;
-use recovery::runbook::record::{Header, Record};
-use recovery::runbook::runs::Runs;
+use recovery::runbook::evidence::RunArchive;
+use recovery::runbook::record::{RunHeader, RunbookRecord};
+use recovery::runbook::runs::RunStore;
 
 /// Options that `run` and `resume` share.
 #[derive(Clone, Debug, Default, clap::Args)]
@@ -39,13 +39,13 @@ fn named_repository(context: &Context) -> Result<Option<String>, Failure> {
 }
 
 /// Records the repository that the steps of `run` are about to use, for [`expect_same_repository`].
-pub fn remember_repository(context: &Context, runs: &Runs, run: &str) -> Result<(), Failure> {
+pub fn remember_repository(context: &Context, runs: &RunStore, run: &str) -> Result<(), Failure> {
     let Some(named) = named_repository(context)? else { return Ok(()) };
     Ok(runs.set_repository(run, &named)?)
 }
 
 /// Refuses to resume `run` with another repository, unless `--repo` asks for that.
-pub fn expect_same_repository(context: &Context, runs: &Runs, run: &str) -> Result<(), Failure> {
+pub fn expect_same_repository(context: &Context, runs: &RunStore, run: &str) -> Result<(), Failure> {
     let Some(before) = runs.repository(run)? else { return Ok(()) };
     let used = format!("run {run} has used the repository {before} so far");
     match named_repository(context)? {
@@ -62,19 +62,19 @@ pub fn expect_same_repository(context: &Context, runs: &Runs, run: &str) -> Resu
 }
 
 /// Opens the repository, if there is one that opens without asking for a passphrase.
-pub fn archive(context: &Context, role: Role) -> Result<Option<Archive>, Failure> {
+pub fn archive(context: &Context, role: Role) -> Result<Option<RunArchive>, Failure> {
     let Ok(choice) = context.repository(None) else { return Ok(None) };
     if choice.identity_files.is_empty() && choice.passphrase.is_none() {
         return Ok(None);
     }
     let repository = opening::repository(context, None, role)?;
     let keyring = repository.keyring().clone();
-    let host = keyring.host_or(&choosing::host(context));
-    Ok(Some(Archive { client: repository.client().clone(), keyring, host }))
+    let host = keyring.host_or(&selection::event_host(context));
+    Ok(Some(RunArchive { client: repository.client().clone(), keyring, host }))
 }
 
 /// Opens the repository for a command that requires it.
-pub fn needed_archive(context: &Context) -> Result<Archive, Failure> {
+pub fn require_archive(context: &Context) -> Result<RunArchive, Failure> {
     archive(context, Role::Maintainer)?.ok_or_else(|| {
         Failure::usage("no repository can be opened without a prompt")
             .hint("name it with --repo and --identity")
@@ -82,7 +82,7 @@ pub fn needed_archive(context: &Context) -> Result<Archive, Failure> {
 }
 
 /// Opens the archive for a run. Failure is only a warning, because the archive is optional.
-pub fn archive_of_run(context: &Context, execution: &ExecutionArgs) -> Option<Archive> {
+pub fn archive_of_run(context: &Context, execution: &ExecutionArgs) -> Option<RunArchive> {
     if execution.no_repository {
         return None;
     }
@@ -99,9 +99,9 @@ pub fn archive_of_run(context: &Context, execution: &ExecutionArgs) -> Option<Ar
 }
 
 /// The journal's record that another open run on this machine was ignored.
-pub fn passed_over_here(runs: &Runs, run: &str, why: Option<&String>) -> Option<Record> {
+pub fn local_override_record(runs: &RunStore, run: &str, why: Option<&String>) -> Option<RunbookRecord> {
     let state = runs.read(run).ok()?.state;
-    Some(Record::PassedOver {
+    Some(RunbookRecord::PassedOver {
         run: run.to_owned(),
         operator: state.operator,
         host: state.host,
@@ -113,13 +113,13 @@ pub fn passed_over_here(runs: &Runs, run: &str, why: Option<&String>) -> Option<
 /// claim is overridden, returns a journal record with the reason `why`.
 pub fn claim(
     context: &Context,
-    archive: Option<&Archive>,
-    header: &Header,
+    archive: Option<&RunArchive>,
+    header: &RunHeader,
     pass_over: bool,
     why: Option<&String>,
-) -> Result<Option<Record>, Failure> {
+) -> Result<Option<RunbookRecord>, Failure> {
     let Some(archive) = archive else { return Ok(None) };
-    let claim = Claim {
+    let claim = RunClaim {
         run: header.run.clone(),
         operator: header.operator.clone(),
         host: header.host.clone(),
@@ -130,7 +130,7 @@ pub fn claim(
             for what in &claimed.ignored {
                 context.output.warn(&format!("warning: {}", escape::text(what)));
             }
-            Ok(claimed.passed_over.map(|other| Record::PassedOver {
+            Ok(claimed.overridden.map(|other| RunbookRecord::PassedOver {
                 run: other.run,
                 operator: other.operator,
                 host: other.host,

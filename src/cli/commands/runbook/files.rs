@@ -3,19 +3,19 @@
 use std::path::Path;
 
 use context::Context;
-use context::exit::{CommandResult, Failure, Outcome};
-use context::published::Row;
-use context::{choosing, opening};
+use context::exit::{CommandOutcome, CommandResult, Failure};
+use context::published::PublishedRow;
+use context::{opening, selection};
 use engine::base::error_kind::ErrorKind;
 use engine::base::role::Role;
-use engine::base::saved;
+use engine::base::text_decode;
 use engine::repo::objects::evidence::EvidenceError;
 use engine::repo::open::Repository;
 use engine::sys::file::{atomic_write, create_private_dir};
 use engine::text::{escape, format};
 use recovery::runbook::{library, lint};
 
-use crate::cli::commands::runbook::library::{DirArgs, NamesArgs, dir};
+use crate::cli::commands::runbook::library::{RunbookDirArgs, RunbookNamesArgs, dir};
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct FetchArgs {
@@ -29,18 +29,18 @@ pub struct FetchArgs {
     #[arg(long)]
     pub force: bool,
     #[command(flatten)]
-    pub place: DirArgs,
+    pub place: RunbookDirArgs,
 }
 
-pub fn publish(args: &NamesArgs, context: &Context) -> CommandResult {
+pub fn publish(args: &RunbookNamesArgs, context: &Context) -> CommandResult {
     let dir = dir(&args.place, context)?;
-    let texts = library::texts(&dir);
+    let texts = library::load_all(&dir);
     let names: Vec<String> =
         if args.names.is_empty() { texts.keys().cloned().collect() } else { args.names.clone() };
     if names.is_empty() {
         return Err(Failure::usage(format!("there are no runbooks in {}", escape::path(&dir))));
     }
-    let known = lint::Context { runbooks: texts.clone(), ..lint::Context::default() };
+    let known = lint::LintContext { runbooks: texts.clone(), ..lint::LintContext::default() };
     for name in &names {
         let path = dir.join(format!("{name}.toml"));
         if !texts.contains_key(name) {
@@ -56,18 +56,18 @@ pub fn publish(args: &NamesArgs, context: &Context) -> CommandResult {
     }
     let repository = opening::repository(context, None, Role::Restorer)?;
     let keyring = repository.keyring();
-    let host = keyring.host_or(&choosing::host(context));
+    let host = keyring.host_or(&selection::event_host(context));
     let mut rows = Vec::new();
     for name in names {
         let Some(text) = texts.get(&name) else { continue };
         let (version, is_new) = library::publish(&repository, &host, &name, text, context.clock.now())?;
-        rows.push(Row { name, version, is_new });
+        rows.push(PublishedRow { name, version, is_new });
     }
     if context.output.json {
         return context.output.document(&object! { schema: "lifeboat.runbook-publish/1", runbooks: rows });
     }
-    rows.iter().for_each(|row| context.output.note(&row.sentence()));
-    Ok(Outcome::Done)
+    rows.iter().for_each(|row| context.output.note(&row.describe()));
+    Ok(CommandOutcome::Done)
 }
 
 pub fn fetch(args: &FetchArgs, context: &Context) -> CommandResult {
@@ -86,9 +86,9 @@ pub fn fetch(args: &FetchArgs, context: &Context) -> CommandResult {
     let mut failures = Vec::new();
     for name in names {
         match fetch_one(name, args, &repository, &dir) {
-            Ok((row, told)) => {
+            Ok((row, message)) => {
                 if !context.output.json {
-                    context.output.note(&told);
+                    context.output.note(&message);
                 }
                 rows.push(row);
             }
@@ -107,7 +107,7 @@ pub fn fetch(args: &FetchArgs, context: &Context) -> CommandResult {
         let next = format!("next: `lifeboat runbook show {name}`, then `lifeboat runbook run {name}`");
         context.output.note(&next);
     }
-    Ok(failures.first().map_or(Outcome::Done, |failure| Outcome::Told(failure.kind())))
+    Ok(failures.first().map_or(CommandOutcome::Done, |failure| CommandOutcome::Reported(failure.kind())))
 }
 
 /// Fetches one runbook into `dir`; returns its row and a human-readable message.
@@ -116,7 +116,7 @@ fn fetch_one(
     args: &FetchArgs,
     repository: &Repository,
     dir: &Path,
-) -> Result<(Row, String), Failure> {
+) -> Result<(PublishedRow, String), Failure> {
     if !library::is_runbook_name(name) {
         return Err(Failure::usage(format!("{name:?} is not a name for a runbook")));
     }
@@ -134,7 +134,8 @@ fn fetch_one(
     }
     let path = dir.join(format!("{name}.toml"));
     let present = std::fs::read(&path).ok();
-    let is_new = !present.as_ref().is_some_and(|own| saved::is_same(own, found.published.text.as_bytes()));
+    let is_new =
+        !present.as_ref().is_some_and(|own| text_decode::is_same_text(own, found.published.text.as_bytes()));
     if present.is_some() && is_new && !args.force {
         return Err(Failure::new(ErrorKind::Usage, format!("{} exists and differs", escape::path(&path)))
             .hint("--force replaces it"));
@@ -142,12 +143,12 @@ fn fetch_one(
     if is_new {
         atomic_write(&path, found.published.text.as_bytes())?;
     }
-    let told = format!(
+    let message = format!(
         "{}: version {}, published {} with the key slot {}",
         escape::path(&path),
         found.published.version,
         format::timestamp(found.time),
         escape::text(&found.signer)
     );
-    Ok((Row { name: name.to_owned(), version: found.published.version, is_new }, told))
+    Ok((PublishedRow { name: name.to_owned(), version: found.published.version, is_new }, message))
 }

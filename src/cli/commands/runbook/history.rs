@@ -1,16 +1,16 @@
 //! `runbook history`: lists runs.
 
 use context::Context;
-use context::exit::{CommandResult, Outcome};
+use context::exit::{CommandOutcome, CommandResult};
 use engine::base::time::Timestamp;
 use engine::text::format;
-use engine::text::table::Table;
-use recovery::runbook::runs::{Read, Runs};
-use recovery::runbook::state::between;
+use engine::text::table::TextTable;
+use recovery::runbook::runs::{LoadedRun, RunStore};
+use recovery::runbook::state::duration_between;
 use serde::Serialize;
 
-use crate::cli::commands::runbook::archive::needed_archive;
-use crate::cli::commands::runbook::status::of_repository;
+use crate::cli::commands::runbook::archive::require_archive;
+use crate::cli::commands::runbook::status::find_in_repository;
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct HistoryArgs {
@@ -23,7 +23,7 @@ pub struct HistoryArgs {
 }
 
 #[derive(Default, Serialize)]
-struct Row {
+struct RunHistoryRow {
     run: String,
     runbook: String,
     mode: &'static str,
@@ -35,37 +35,37 @@ struct Row {
     place: &'static str,
 }
 
-fn row(run: &str, read: Result<Read, String>, place: &'static str) -> Row {
+fn row(run: &str, read: Result<LoadedRun, String>, place: &'static str) -> RunHistoryRow {
     match read {
         Ok(read) => {
             let state = &read.state;
             let end = state.end.as_ref().map_or(state.latest, |(_, time, _)| *time);
-            Row {
+            RunHistoryRow {
                 run: run.to_owned(),
                 runbook: state.header.runbook.clone(),
                 mode: state.header.mode.as_str(),
-                state: state.word().to_owned(),
+                state: state.status_label().to_owned(),
                 began: Some(state.began),
-                seconds: Some(between(state.began, end).as_secs_f64()),
+                seconds: Some(duration_between(state.began, end).as_secs_f64()),
                 operator: state.header.operator.clone(),
                 host: state.header.host.clone(),
                 place,
             }
         }
-        Err(why) => Row { run: run.to_owned(), state: why, place, ..Row::default() },
+        Err(why) => RunHistoryRow { run: run.to_owned(), state: why, place, ..RunHistoryRow::default() },
     }
 }
 
 pub fn run(args: &HistoryArgs, context: &Context) -> CommandResult {
-    let runs = Runs::of(&context.state_dir()?);
+    let runs = RunStore::of(&context.state_dir()?);
     let ids = runs.ids();
     let read = |run: &String| runs.read(run).map_err(|error| error.to_string());
-    let mut rows: Vec<Row> = ids.iter().map(|run| row(run, read(run), "here")).collect();
+    let mut rows: Vec<RunHistoryRow> = ids.iter().map(|run| row(run, read(run), "here")).collect();
     if args.repository {
-        let archive = needed_archive(context)?;
+        let archive = require_archive(context)?;
         let known = archive.runs()?;
         for run in known.iter().filter(|run| !ids.contains(run)) {
-            let read = match of_repository(run, context) {
+            let read = match find_in_repository(run, context) {
                 Ok(Some((_, read))) => Ok(read),
                 Ok(None) => continue,
                 Err(failure) => Err(failure.message().to_owned()),
@@ -80,9 +80,9 @@ pub fn run(args: &HistoryArgs, context: &Context) -> CommandResult {
     }
     if rows.is_empty() {
         context.output.note("no runbook has been run yet");
-        return Ok(Outcome::Done);
+        return Ok(CommandOutcome::Done);
     }
-    let mut table = Table::of("RUN  MODE  STATE…  BEGAN  TOOK  BY…  WHERE");
+    let mut table = TextTable::from_header("RUN  MODE  STATE…  BEGAN  TOOK  BY…  WHERE");
     for one in &rows {
         let took = one.seconds.map(|seconds| format::duration(std::time::Duration::from_secs_f64(seconds)));
         table.row([

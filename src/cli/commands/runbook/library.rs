@@ -3,29 +3,29 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use config::environment::Base;
+use config::environment::BaseDirectory;
 use context::Context;
-use context::exit::{CommandResult, Failure, Outcome};
+use context::exit::{CommandOutcome, CommandResult, Failure};
 use engine::base::error_kind::ErrorKind;
 use engine::sys::file::{create_private_dir, read_bounded};
-use engine::text::table::Table;
+use engine::text::table::TextTable;
 use engine::text::{escape, format};
-use operations::notify::people::people;
+use operations::notify::contacts::contact_list;
 use operations::runbook;
 use recovery::runbook::error::RunbookError;
 use recovery::runbook::model::Runbook;
-use recovery::runbook::runs::Runs;
-use recovery::runbook::show::{Format, on_paper, show as render};
+use recovery::runbook::runs::RunStore;
+use recovery::runbook::show::{RunbookFormat, plan_for_printing, show as render};
 use recovery::runbook::templates::{STARTERS, starter};
 use recovery::runbook::{library, lint, read};
 use serde::Serialize;
-use support::schema::mistake::{Mistake, in_order};
+use support::schema::diagnostic::{Diagnostic, locate_and_sort};
 
-use crate::cli::values::{Words, one_of};
+use crate::cli::values::{Choices, one_of};
 
 /// Option for the directory of the runbooks.
 #[derive(Clone, Debug, Default, clap::Args)]
-pub struct DirArgs {
+pub struct RunbookDirArgs {
     /// The directory of the runbooks (default: `runbooks` beside lifeboat.toml)
     #[arg(long, value_name = "DIR")]
     pub dir: Option<PathBuf>,
@@ -33,52 +33,52 @@ pub struct DirArgs {
 
 /// Options that choose runbooks.
 #[derive(Clone, Debug, clap::Args)]
-pub struct NamesArgs {
+pub struct RunbookNamesArgs {
     /// Names of runbooks (default: all)
     #[arg(value_name = "RUNBOOK")]
     pub names: Vec<String>,
     #[command(flatten)]
-    pub place: DirArgs,
+    pub place: RunbookDirArgs,
 }
 
 #[derive(Clone, Debug, clap::Args)]
-pub struct InitArgs {
+pub struct RunbookInitArgs {
     /// The examples to write: full-site-loss, one-host, database-corruption, ransomware, backup-overdue
     #[arg(value_name = "STARTER")]
     pub names: Vec<String>,
     #[command(flatten)]
-    pub place: DirArgs,
+    pub place: RunbookDirArgs,
 }
 
 #[derive(Clone, Debug, clap::Args)]
-pub struct ShowArgs {
+pub struct RunbookShowArgs {
     /// The runbook
     #[arg(value_name = "RUNBOOK")]
     pub name: String,
     /// The format
     #[arg(long, value_name = "FORMAT", value_parser = one_of(FORMATS), default_value = "tree")]
-    pub format: Format,
+    pub format: RunbookFormat,
     /// Write it to a file
     #[arg(long, short, value_name = "FILE")]
     pub output: Option<PathBuf>,
     #[command(flatten)]
-    pub place: DirArgs,
+    pub place: RunbookDirArgs,
 }
 
-const FORMATS: &Words<Format> = &[
-    ("tree", Format::Tree, "A tree, for terminals"),
-    ("markdown", Format::Markdown, "A checklist in Markdown"),
-    ("html", Format::Html, "An HTML page"),
-    ("mermaid", Format::Mermaid, "A Mermaid diagram"),
+const FORMATS: &Choices<RunbookFormat> = &[
+    ("tree", RunbookFormat::Tree, "A tree, for terminals"),
+    ("markdown", RunbookFormat::Markdown, "A checklist in Markdown"),
+    ("html", RunbookFormat::Html, "An HTML page"),
+    ("mermaid", RunbookFormat::Mermaid, "A Mermaid diagram"),
 ];
 
-pub fn dir(args: &DirArgs, context: &Context) -> Result<PathBuf, Failure> {
+pub fn dir(args: &RunbookDirArgs, context: &Context) -> Result<PathBuf, Failure> {
     if let Some(dir) = &args.dir {
         return Ok(dir.clone());
     }
     let beside = config::locate(context.global.config.as_deref(), &context.environment);
     let base = beside.as_deref().and_then(Path::parent).map(Path::to_owned);
-    let own = context.environment.base(Base::Configuration);
+    let own = context.environment.default_dir(BaseDirectory::Configuration);
     let base = base.or(own).ok_or_else(|| {
         Failure::usage("there is no configuration directory for runbooks").hint("name a directory with --dir")
     })?;
@@ -86,7 +86,7 @@ pub fn dir(args: &DirArgs, context: &Context) -> Result<PathBuf, Failure> {
 }
 
 /// The named runbooks (all by default), each with its path.
-fn chosen(names: &[String], dir: &Path) -> Result<Vec<(String, PathBuf)>, Failure> {
+fn select_runbooks(names: &[String], dir: &Path) -> Result<Vec<(String, PathBuf)>, Failure> {
     let there = library::files(dir);
     if names.is_empty() {
         return if there.is_empty() {
@@ -104,13 +104,13 @@ fn chosen(names: &[String], dir: &Path) -> Result<Vec<(String, PathBuf)>, Failur
 }
 
 /// The names that a runbook may refer to: other runbooks, jobs and recipients.
-fn known(dir: &Path, context: &Context) -> lint::Context {
+fn lint_context(dir: &Path, context: &Context) -> lint::LintContext {
     let jobs = context.settings().ok().filter(|settings| !settings.job.is_empty());
     let jobs = jobs.map(|settings| settings.job.keys().cloned().collect::<BTreeSet<String>>());
-    lint::Context { runbooks: library::texts(dir), jobs, recipients: runbook::recipients(context) }
+    lint::LintContext { runbooks: library::load_all(dir), jobs, recipients: runbook::recipients(context) }
 }
 
-pub fn init(args: &InitArgs, context: &Context) -> CommandResult {
+pub fn init(args: &RunbookInitArgs, context: &Context) -> CommandResult {
     let dir = dir(&args.place, context)?;
     let mut wanted = Vec::new();
     for name in &args.names {
@@ -147,24 +147,24 @@ pub fn init(args: &InitArgs, context: &Context) -> CommandResult {
     context
         .output
         .note("adapt them, then run `lifeboat runbook lint` and `lifeboat runbook run NAME --dry-run`");
-    Ok(Outcome::Done)
+    Ok(CommandOutcome::Done)
 }
 
-pub fn list(args: &DirArgs, context: &Context) -> CommandResult {
+pub fn list(args: &RunbookDirArgs, context: &Context) -> CommandResult {
     let dir = dir(args, context)?;
-    let known = known(&dir, context);
-    let runs = Runs::of(&context.state_dir()?);
+    let known = lint_context(&dir, context);
+    let runs = RunStore::of(&context.state_dir()?);
     let mut last: BTreeMap<String, (String, &'static str)> = BTreeMap::new();
     for run in runs.ids() {
         if let Ok(read) = runs.read(&run) {
-            last.insert(read.state.header.runbook.clone(), (run, read.state.word()));
+            last.insert(read.state.header.runbook.clone(), (run, read.state.status_label()));
         }
     }
     let mut runbooks = Vec::new();
     for (name, path) in library::files(&dir) {
         let (runbook, findings) = match library::load(&path) {
             Ok(text) => lint::lint(&name, &text, &known),
-            Err(error) => (Runbook::default(), vec![Mistake::at(0..0, error.to_string())]),
+            Err(error) => (Runbook::default(), vec![Diagnostic::at(0..0, error.to_string())]),
         };
         let errors = findings.iter().filter(|finding| !finding.is_warning).count();
         let (last_run, last_state) = last.get(&name).cloned().unzip();
@@ -185,9 +185,9 @@ pub fn list(args: &DirArgs, context: &Context) -> CommandResult {
         context
             .output
             .note(&format!("no runbooks in {}; `lifeboat runbook init` writes starters", escape::path(&dir)));
-        return Ok(Outcome::Done);
+        return Ok(CommandOutcome::Done);
     }
-    let mut table = Table::of("RUNBOOK  TITLE…  #STEPS  LINT  LAST RUN…");
+    let mut table = TextTable::from_header("RUNBOOK  TITLE…  #STEPS  LINT  LAST RUN…");
     for listed in &runbooks {
         let lint = match (listed.errors, listed.warnings) {
             (0, 0) => "ok".to_owned(),
@@ -204,36 +204,37 @@ pub fn list(args: &DirArgs, context: &Context) -> CommandResult {
 }
 
 #[derive(Serialize)]
-struct Linted {
+struct LintResult {
     name: String,
     file: PathBuf,
-    mistakes: Vec<Mistake>,
-    warnings: Vec<Mistake>,
+    mistakes: Vec<Diagnostic>,
+    warnings: Vec<Diagnostic>,
 }
 
-pub fn lint(args: &NamesArgs, context: &Context) -> CommandResult {
+pub fn lint(args: &RunbookNamesArgs, context: &Context) -> CommandResult {
     let dir = dir(&args.place, context)?;
-    let known = known(&dir, context);
+    let known = lint_context(&dir, context);
     let mut linted = Vec::new();
-    for (name, file) in chosen(&args.names, &dir)? {
+    for (name, file) in select_runbooks(&args.names, &dir)? {
         // A file that is refused, e.g. because others can write to it, is reported as a lint error.
         let source = match library::load(&file) {
             Ok(source) => source,
             Err(RunbookError::File { why, .. }) => {
                 let bytes = read_bounded(&file, read::FILE_MAX_BYTES).unwrap_or_default();
                 let source = String::from_utf8_lossy(&bytes).into_owned();
-                let mistakes = in_order(&source, vec![Mistake::at(0..0, format!("the file {why}"))]);
-                linted.push(Linted { name, file, mistakes, warnings: Vec::new() });
+                let mistakes =
+                    locate_and_sort(&source, vec![Diagnostic::at(0..0, format!("the file {why}"))]);
+                linted.push(LintResult { name, file, mistakes, warnings: Vec::new() });
                 continue;
             }
             Err(error) => return Err(error.into()),
         };
         let (_, findings) = lint::lint(&name, &source, &known);
         let (warnings, mistakes) = findings.into_iter().partition(|finding| finding.is_warning);
-        linted.push(Linted { name, file, mistakes, warnings });
+        linted.push(LintResult { name, file, mistakes, warnings });
     }
     let is_ok = linted.iter().all(|one| one.mistakes.is_empty());
-    let outcome = if is_ok { Outcome::Done } else { Outcome::Told(ErrorKind::Usage) };
+    let outcome = if is_ok { CommandOutcome::Done } else { CommandOutcome::Reported(ErrorKind::Usage) };
     if context.output.json {
         let document = object! { schema: "lifeboat.runbook-lint/1", ok: is_ok, runbooks: linted };
         context.output.document(&document)?;
@@ -242,7 +243,7 @@ pub fn lint(args: &NamesArgs, context: &Context) -> CommandResult {
     let mut text = String::new();
     for one in &linted {
         for mistake in one.mistakes.iter().chain(&one.warnings) {
-            text.push_str(&mistake.for_people(&one.file, context.output.style));
+            text.push_str(&mistake.render(&one.file, context.output.style));
         }
         if one.mistakes.is_empty() && !context.output.quiet {
             let warnings = match one.warnings.len() as u64 {
@@ -256,15 +257,15 @@ pub fn lint(args: &NamesArgs, context: &Context) -> CommandResult {
     Ok(outcome)
 }
 
-pub fn show(args: &ShowArgs, context: &Context) -> CommandResult {
+pub fn show(args: &RunbookShowArgs, context: &Context) -> CommandResult {
     let dir = dir(&args.place, context)?;
-    let texts = library::closure(&args.name, &dir)?;
+    let texts = library::load_with_nested(&args.name, &dir)?;
     let runbooks = read::read_all(&texts);
-    let (runbook, findings) = lint::lint(&args.name, &texts[&args.name], &known(&dir, context));
+    let (runbook, findings) = lint::lint(&args.name, &texts[&args.name], &lint_context(&dir, context));
     if lint::has_errors(&findings) {
         context.output.warn(&format!("warning: {} has mistakes; see `lifeboat runbook lint`", args.name));
     }
-    let planned = on_paper(&runbook, &runbooks);
+    let planned = plan_for_printing(&runbook, &runbooks);
     if context.output.json {
         return context.output.document(&object! {
             schema: "lifeboat.runbook/1",
@@ -275,12 +276,12 @@ pub fn show(args: &ShowArgs, context: &Context) -> CommandResult {
             steps: &planned,
         });
     }
-    let people = people(context);
-    deliver(&render(&runbook, &planned, &people, args.format), args.output.as_deref(), context)
+    let people = contact_list(context);
+    write_output(&render(&runbook, &planned, &people, args.format), args.output.as_deref(), context)
 }
 
 /// Writes text to a file, or to standard output.
-pub fn deliver(text: &str, file: Option<&Path>, context: &Context) -> CommandResult {
+pub fn write_output(text: &str, file: Option<&Path>, context: &Context) -> CommandResult {
     match file {
         None => context.output.text(text),
         Some(file) => {
@@ -288,7 +289,7 @@ pub fn deliver(text: &str, file: Option<&Path>, context: &Context) -> CommandRes
                 Failure::new(ErrorKind::Failed, format!("cannot write {}: {error}", escape::path(file)))
             })?;
             context.output.note(&format!("wrote {}", escape::path(file)));
-            Ok(Outcome::Done)
+            Ok(CommandOutcome::Done)
         }
     }
 }

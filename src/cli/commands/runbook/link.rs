@@ -3,15 +3,15 @@
 use std::net::{IpAddr, SocketAddr};
 
 use context::Context;
-use context::exit::{CommandResult, Failure, Outcome};
+use context::exit::{CommandOutcome, CommandResult, Failure};
 use engine::sys::clock::SystemClock;
 use engine::sys::file::create_private_dir;
 use engine::text::escape;
 use operations::runbook::grants;
 use recovery::runbook::answer::find_step;
-use recovery::runbook::link::Links;
-use recovery::runbook::runs::Runs;
-use recovery::runbook::serve::{Context as ServerContext, serve as serve_links};
+use recovery::runbook::link::LinkSigner;
+use recovery::runbook::runs::RunStore;
+use recovery::runbook::serve::{LinkServerContext, serve as serve_links};
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct LinkArgs {
@@ -34,7 +34,7 @@ pub struct LinkArgs {
 }
 
 #[derive(Clone, Debug, clap::Args)]
-pub struct ServeArgs {
+pub struct RunbookServeArgs {
     /// The address to listen at
     #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1:8390")]
     pub listen: SocketAddr,
@@ -47,7 +47,8 @@ pub struct ServeArgs {
 }
 
 /// Why links need https, unless they lead to this machine.
-const IN_THE_CLEAR: &str = "links would be sent unencrypted, and anybody who sees one can answer with it";
+const UNENCRYPTED_WARNING: &str =
+    "links would be sent unencrypted, and anybody who sees one can answer with it";
 
 /// True if a URL's host, with its port if any, is this machine.
 fn is_loopback(authority: &str) -> bool {
@@ -70,7 +71,7 @@ fn parse_base_url(text: &str) -> Result<String, String> {
         |rest: &str| text.starts_with("http://") && !is_loopback(rest.split('/').next().unwrap_or_default());
     match rest.filter(|rest| is_fit(rest)) {
         // Anyone who intercepts a link could use it to answer.
-        Some(rest) if is_clear(rest) => Err(format!("{IN_THE_CLEAR}; use https://")),
+        Some(rest) if is_clear(rest) => Err(format!("{UNENCRYPTED_WARNING}; use https://")),
         Some(_) => Ok(text.trim_end_matches('/').to_owned()),
         None => Err("not the beginning of a URL such as https://ops.example.com/lifeboat".into()),
     }
@@ -78,7 +79,7 @@ fn parse_base_url(text: &str) -> Result<String, String> {
 
 pub fn run(args: &LinkArgs, context: &Context) -> CommandResult {
     let state_dir = context.state_dir()?;
-    let runs = Runs::of(&state_dir);
+    let runs = RunStore::of(&state_dir);
     let run = runs.find(&args.run)?;
     let state = runs.read(&run)?.state;
     let path = find_step(&state, &args.step);
@@ -90,7 +91,7 @@ pub fn run(args: &LinkArgs, context: &Context) -> CommandResult {
         Failure::usage("no server is running for answers by link")
             .hint("run `lifeboat runbook serve`, or give its address with --public-url")
     })?;
-    let links = Links::open(&state_dir)?;
+    let links = LinkSigner::open(&state_dir)?;
     let expires = context.clock.now().seconds.saturating_add_unsigned(args.within.as_secs());
     let made = grants(&run, path, asked.ask.kind, &asked.ask.options, &args.whose, expires);
     let rows: Vec<_> = made
@@ -110,7 +111,7 @@ pub fn run(args: &LinkArgs, context: &Context) -> CommandResult {
     context.output.text(&text)
 }
 
-pub fn serve(args: &ServeArgs, context: &Context) -> CommandResult {
+pub fn serve(args: &RunbookServeArgs, context: &Context) -> CommandResult {
     if !args.listen.ip().to_canonical().is_loopback() && !args.behind_proxy {
         let message = format!(
             "links to {} would be sent unencrypted, and anybody who sees one can answer with it",
@@ -121,11 +122,11 @@ pub fn serve(args: &ServeArgs, context: &Context) -> CommandResult {
         ));
     }
     let state_dir = context.state_dir()?;
-    let runs = Runs::of(&state_dir);
+    let runs = RunStore::of(&state_dir);
     let interrupt = context.interrupt()?;
     create_private_dir(&runs.root())?;
-    let links = Links::open(&state_dir)?;
-    let server = ServerContext { runs: runs.clone(), links, clock: Box::new(SystemClock) };
+    let links = LinkSigner::open(&state_dir)?;
+    let server = LinkServerContext { runs: runs.clone(), links, clock: Box::new(SystemClock) };
     let served = serve_links(args.listen, server, interrupt, |address| {
         let url = args.public_url.clone().unwrap_or_else(|| format!("http://{address}"));
         let url = url.trim_end_matches('/').to_owned();
@@ -145,7 +146,7 @@ pub fn serve(args: &ServeArgs, context: &Context) -> CommandResult {
     // Stop advertising the URL (best effort): links are dead once the server stops.
     let _ = runs.set_served_url(None);
     served?;
-    Ok(Outcome::Done)
+    Ok(CommandOutcome::Done)
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use engine::text::escape;
 use recovery::runbook::engine::plan;
 use recovery::runbook::model::Runbook;
 use recovery::runbook::read;
-use recovery::runbook::record::Header;
+use recovery::runbook::record::RunHeader;
 use serde_json::Value;
 
 /// Collects the inputs from the command line, and prompts for missing ones if `may_ask`.
@@ -49,7 +49,7 @@ pub fn inputs(
                 };
                 let answer = context
                     .output
-                    .answer(&format!("{} ({}): ", input.name, escape::text(&help)), "give it with --input")?;
+                    .prompt(&format!("{} ({}): ", input.name, escape::text(&help)), "give it with --input")?;
                 let value = input.value.kind.parse(&answer);
                 given.insert(input.name.clone(), value.map_err(Failure::usage)?);
             }
@@ -64,7 +64,7 @@ pub fn inputs(
     }
 }
 
-pub fn dry_run(header: &Header, context: &Context) -> CommandResult {
+pub fn dry_run(header: &RunHeader, context: &Context) -> CommandResult {
     let runbooks = read::read_all(&header.texts);
     let steps = plan(header, &runbooks)?;
     if context.output.json {

@@ -3,16 +3,16 @@
 use std::path::PathBuf;
 
 use context::Context;
-use context::exit::{CommandResult, Failure, Outcome};
+use context::exit::{CommandOutcome, CommandResult, Failure};
 use engine::base::error_kind::ErrorKind;
 use engine::sys::journal;
 use recovery::runbook::read;
-use recovery::runbook::report::{Report, document, report};
-use recovery::runbook::runs::{Runs, understand};
+use recovery::runbook::report::{RunReport, document, report};
+use recovery::runbook::runs::{RunStore, replay};
 
-use crate::cli::commands::runbook::archive::needed_archive;
-use crate::cli::commands::runbook::library::deliver;
-use crate::cli::commands::runbook::resume::warn_of;
+use crate::cli::commands::runbook::archive::require_archive;
+use crate::cli::commands::runbook::library::write_output;
+use crate::cli::commands::runbook::resume::warn_of_ignored;
 use crate::cli::commands::runbook::status::find;
 
 #[derive(Clone, Debug, clap::Args)]
@@ -22,7 +22,7 @@ pub struct ReportArgs {
     pub run: String,
     /// The format; --json gives a document
     #[arg(long, value_name = "FORMAT", value_enum, default_value = "markdown")]
-    pub format: ReportFormat,
+    pub format: RunbookReportFormat,
     /// Write it to a file
     #[arg(long, short, value_name = "FILE")]
     pub output: Option<PathBuf>,
@@ -33,7 +33,7 @@ pub struct ReportArgs {
 
 /// Formats for reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-pub enum ReportFormat {
+pub enum RunbookReportFormat {
     /// Markdown
     Markdown,
     /// An HTML page
@@ -43,13 +43,13 @@ pub enum ReportFormat {
 }
 
 /// Compares the journal with the repository's copy; returns the number of matching lines.
-fn compare(run: &str, runs: &Runs, context: &Context) -> Result<usize, Failure> {
-    let archive = needed_archive(context)?;
+fn compare(run: &str, runs: &RunStore, context: &Context) -> Result<usize, Failure> {
+    let archive = require_archive(context)?;
     let copy = archive.fetch_journal(run)?;
-    warn_of(&copy.ignored, context);
+    warn_of_ignored(&copy.ignored, context);
     let copy = copy.lines;
     let contents = journal::verify(&copy, "in the repository")?;
-    understand(run, &contents)?;
+    replay(run, &contents)?;
     let own = std::fs::read(runs.journal(run)).unwrap_or_default();
     if own.is_empty() || own.starts_with(&copy) {
         return Ok(contents.records.len());
@@ -69,27 +69,27 @@ fn compare(run: &str, runs: &Runs, context: &Context) -> Result<usize, Failure> 
 }
 
 pub fn run(args: &ReportArgs, context: &Context) -> CommandResult {
-    let runs = Runs::of(&context.state_dir()?);
+    let runs = RunStore::of(&context.state_dir()?);
     let (run, found) = find(&args.run, &runs, context)?;
     let copied = if args.repository { Some(compare(&run, &runs, context)?) } else { None };
     let header = &found.state.header;
     let runbook = header.texts.get(&header.runbook).map(|text| read::read(&header.runbook, text).0);
     let report = report(&found, runbook.as_ref(), copied);
     let outcome = match report.rto_met {
-        Some(false) => Outcome::Told(ErrorKind::Objective),
-        _ => Outcome::Done,
+        Some(false) => CommandOutcome::Reported(ErrorKind::Objective),
+        _ => CommandOutcome::Done,
     };
     write(args, context, &report)?;
     Ok(outcome)
 }
 
-fn write(args: &ReportArgs, context: &Context, report: &Report) -> CommandResult {
-    let format = if context.output.json { ReportFormat::Json } else { args.format };
+fn write(args: &ReportArgs, context: &Context, report: &RunReport) -> CommandResult {
+    let format = if context.output.json { RunbookReportFormat::Json } else { args.format };
     let text = match format {
-        ReportFormat::Markdown => document(report).markdown(),
-        ReportFormat::Html => document(report).html(),
+        RunbookReportFormat::Markdown => document(report).markdown(),
+        RunbookReportFormat::Html => document(report).html(),
         // Strings, numbers and lists always serialise to JSON.
-        ReportFormat::Json => format!("{}\n", serde_json::to_string(report).unwrap_or_default()),
+        RunbookReportFormat::Json => format!("{}\n", serde_json::to_string(report).unwrap_or_default()),
     };
-    deliver(&text, args.output.as_deref(), context)
+    write_output(&text, args.output.as_deref(), context)
 }

@@ -3,26 +3,26 @@
 use std::collections::BTreeMap;
 
 use context::Context;
-use context::choosing;
 use context::exit::{CommandResult, Failure};
-use context::operator::operator;
+use context::operator::operator_name;
+use context::selection;
 use engine::base::error_kind::ErrorKind;
 use engine::base::role::Role;
 use engine::repo::keys::certificate::Certificate;
 use engine::sys::journal;
 use engine::text::escape;
 use engine::text::format::counted;
-use recovery::runbook::answer::{find_step, judge, leave};
-use recovery::runbook::evidence::{Archive, Fetched};
+use recovery::runbook::answer::{find_step, validate_answer, write_answer};
+use recovery::runbook::evidence::{FetchedJournal, RunArchive};
 use recovery::runbook::library;
-use recovery::runbook::record::{Answer, Header, OperatorAction, Record};
-use recovery::runbook::runs::{Runs, understand};
+use recovery::runbook::record::{OperatorAction, OperatorAnswer, RunHeader, RunbookRecord};
+use recovery::runbook::runs::{RunStore, replay};
 
 use crate::cli::commands::runbook::archive::{
     ExecutionArgs, archive, archive_of_run, claim, expect_same_repository,
 };
-use crate::cli::commands::runbook::begin::go;
-use crate::cli::commands::runbook::library::{DirArgs, dir};
+use crate::cli::commands::runbook::execution::execute_run;
+use crate::cli::commands::runbook::library::{RunbookDirArgs, dir};
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct ResumeArgs {
@@ -46,8 +46,8 @@ pub struct ResumeArgs {
 }
 
 pub fn resume(args: &ResumeArgs, context: &Context) -> CommandResult {
-    let runs = Runs::of(&context.state_dir()?);
-    let by = operator(args.execution.name.as_ref());
+    let runs = RunStore::of(&context.state_dir()?);
+    let by = operator_name(args.execution.name.as_ref());
     let archive = if args.take_over {
         archive(context, Role::Maintainer)?
     } else {
@@ -60,7 +60,7 @@ pub fn resume(args: &ResumeArgs, context: &Context) -> CommandResult {
                 .hint("name it with --repo, and its key with --identity"));
         }
         (false, _) if args.run.is_none() => only_open(&runs)?,
-        (false, _) => runs.find(named(args)).map_err(|error| {
+        (false, _) => runs.find(run_argument(args)).map_err(|error| {
             let failure = Failure::from(&error);
             failure.hint("this run belongs to another host; add --take-over to continue it here")
         })?,
@@ -73,11 +73,12 @@ pub fn resume(args: &ResumeArgs, context: &Context) -> CommandResult {
         expect_same_repository(context, &runs, &run)?;
     }
     let now = context.clock.now();
-    let opened = runs.resume(&run, &by, &choosing::host(context), now)?;
-    let header = Header { operator: by.clone(), host: choosing::host(context), ..read.state.header };
+    let opened = runs.resume(&run, &by, &selection::event_host(context), now)?;
+    let header =
+        RunHeader { operator: by.clone(), host: selection::event_host(context), ..read.state.header };
     let passed_over = claim(context, archive.as_ref(), &header, args.take_over, args.reason.as_ref())?;
     // Always record a takeover, even if the other host held no claim or shares this machine's name.
-    let taken_over = || Record::PassedOver {
+    let taken_over = || RunbookRecord::PassedOver {
         run: run.clone(),
         operator: read.state.operator.clone(),
         host: read.state.host.clone(),
@@ -86,32 +87,33 @@ pub fn resume(args: &ResumeArgs, context: &Context) -> CommandResult {
     let passed_over = passed_over.or_else(|| args.take_over.then(taken_over));
     let (mut journal, mut state) = opened;
     if let Some(record) = passed_over {
-        Runs::note(&mut journal, &mut state, now, record)?;
+        RunStore::append_record(&mut journal, &mut state, now, record)?;
     }
-    for (names, deed) in [(&args.done, OperatorAction::Done), (&args.repeat, OperatorAction::Repeat)] {
+    for (names, action) in [(&args.done, OperatorAction::Done), (&args.repeat, OperatorAction::Repeat)] {
         for word in names {
             let (name, output) =
                 word.split_once('=').map_or((word.as_str(), None), |(name, output)| (name, Some(output)));
             let step = find_step(&state, name).ok_or_else(|| {
                 Failure::usage(format!("run {run} has no step {name} that is in doubt or failed"))
             })?;
-            let mut answer = Answer::new(&step, deed, &by, "command", now);
+            let mut answer = OperatorAnswer::new(&step, action, &by, "command", now);
             answer.value = output.map(str::to_owned);
-            judge(&state, &answer).map_err(Failure::usage)?;
-            leave(&runs.inbox(&run), &answer)?;
+            validate_answer(&state, &answer).map_err(Failure::usage)?;
+            write_answer(&runs.inbox(&run), &answer)?;
         }
     }
-    go(context, &args.execution, &runs, archive, journal, state)
+    execute_run(context, &args.execution, &runs, archive, journal, state)
 }
 
 /// Updates the local journal from the repository's copy, so that no step runs twice. Host names cannot be relied on,
 /// because a replacement machine has the same name. An unreadable copy does not block the run.
-fn catch_up(run: &str, runs: &Runs, archive: &Archive) -> Result<(), Failure> {
-    let Ok(Fetched { lines, .. }) = archive.fetch_journal(run) else { return Ok(()) };
-    let copy = journal::verify(&lines, run).ok().and_then(|contents| understand(run, &contents).ok());
+fn catch_up(run: &str, runs: &RunStore, archive: &RunArchive) -> Result<(), Failure> {
+    let Ok(FetchedJournal { lines, .. }) = archive.fetch_journal(run) else { return Ok(()) };
+    let copy = journal::verify(&lines, run).ok().and_then(|contents| replay(run, &contents).ok());
     let (Some(copy), own) = (copy, runs.read(run)?.entries) else { return Ok(()) };
     let shared = copy.entries.iter().zip(&own).take_while(|(one, other)| one == other).count();
-    let is_taken = copy.entries[shared..].iter().any(|entry| matches!(entry.record, Record::Resumed { .. }));
+    let is_taken =
+        copy.entries[shared..].iter().any(|entry| matches!(entry.record, RunbookRecord::Resumed { .. }));
     if shared == own.len() && (!is_taken || copy.state.end.is_some()) {
         return Ok(runs.adopt(run, &lines)?);
     }
@@ -128,12 +130,12 @@ fn catch_up(run: &str, runs: &Runs, archive: &Archive) -> Result<(), Failure> {
 }
 
 /// The run given on the command line.
-fn named(args: &ResumeArgs) -> &str {
+fn run_argument(args: &ResumeArgs) -> &str {
     args.run.as_deref().unwrap_or_default()
 }
 
 /// The only unfinished run on this machine.
-fn only_open(runs: &Runs) -> Result<String, Failure> {
+fn only_open(runs: &RunStore) -> Result<String, Failure> {
     let open = runs.open_runs(None);
     match open.as_slice() {
         [one] => Ok(one.clone()),
@@ -147,34 +149,34 @@ fn only_open(runs: &Runs) -> Result<String, Failure> {
 /// Fetches the journal of another host's run.
 fn take_over(
     args: &ResumeArgs,
-    runs: &Runs,
-    archive: &Archive,
+    runs: &RunStore,
+    archive: &RunArchive,
     context: &Context,
 ) -> Result<String, Failure> {
     let known = archive.runs()?;
-    let fits: Vec<&String> = known.iter().filter(|run| run.starts_with(named(args))).collect();
+    let fits: Vec<&String> = known.iter().filter(|run| run.starts_with(run_argument(args))).collect();
     let [run] = fits.as_slice() else {
         return Err(Failure::usage(format!(
             "{:?} matches {} in the repository",
-            named(args),
+            run_argument(args),
             counted(fits.len() as u64, "run", "runs")
         ))
         .hint("`lifeboat runbook history --repository` lists them"));
     };
-    let Fetched { lines, signer, ignored } = archive.fetch_journal(run)?;
-    warn_of(&ignored, context);
+    let FetchedJournal { lines, signer, ignored } = archive.fetch_journal(run)?;
+    warn_of_ignored(&ignored, context);
     let contents = journal::verify(&lines, run)?;
-    let header = understand(run, &contents)?.state.header;
+    let header = replay(run, &contents)?.state.header;
     // A local journal is trusted. A fetched journal must be vetted, because it could run commands here.
     if runs.read(run).is_err() {
-        require_vouched(run, &header.texts, &signer, archive, context)?;
+        require_trusted(run, &header.texts, &signer, archive, context)?;
     }
     runs.adopt(run, &lines)?;
     Ok((*run).clone())
 }
 
 /// Warns about invalid records beside a run's journal in the repository.
-pub fn warn_of(ignored: &[String], context: &Context) {
+pub fn warn_of_ignored(ignored: &[String], context: &Context) {
     for what in ignored {
         let what = escape::text(what);
         context.output.warn(&format!("warning: ignored while reading the run's journal: {what}"));
@@ -182,18 +184,18 @@ pub fn warn_of(ignored: &[String], context: &Context) {
 }
 
 /// Refuses runbook texts not signed by a restorer, unless identical texts exist locally or are published.
-fn require_vouched(
+fn require_trusted(
     run: &str,
     texts: &BTreeMap<String, String>,
     signer: &Certificate,
-    archive: &Archive,
+    archive: &RunArchive,
     context: &Context,
 ) -> Result<(), Failure> {
     if signer.role >= Role::Restorer {
         return Ok(());
     }
-    let dir = dir(&DirArgs { dir: None }, context).ok();
-    let unknown = library::unknown(texts, dir.as_deref(), &archive.client, &archive.keyring);
+    let dir = dir(&RunbookDirArgs { dir: None }, context).ok();
+    let unknown = library::first_untrusted(texts, dir.as_deref(), &archive.client, &archive.keyring);
     let Some(name) = unknown? else { return Ok(()) };
     let name = escape::text(name);
     let message = format!(

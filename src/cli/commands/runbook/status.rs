@@ -4,26 +4,26 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use context::Context;
-use context::exit::{CommandResult, Failure, Outcome};
+use context::exit::{CommandOutcome, CommandResult, Failure};
 use engine::base::role::Role;
 use engine::base::time::Clock as _;
 use engine::sys::clock::SystemClock;
 use engine::sys::journal;
 use engine::text::{escape, format};
 use recovery::runbook::error::RunbookError;
-use recovery::runbook::record::Entry;
+use recovery::runbook::record::RunbookEntry;
 use recovery::runbook::report::line;
-use recovery::runbook::runs::{Read, Runs, understand};
-use recovery::runbook::services::Watcher as _;
-use recovery::runbook::state::{Progress, RunState, between};
+use recovery::runbook::runs::{LoadedRun, RunStore, replay};
+use recovery::runbook::services::RunObserver as _;
+use recovery::runbook::state::{RunState, StepStatus, duration_between};
 use serde::Serialize;
 
 use crate::cli::commands::runbook::archive::archive;
-use crate::cli::commands::runbook::resume::warn_of;
-use crate::cli::commands::runbook::view::{View, waiting_lines};
+use crate::cli::commands::runbook::resume::warn_of_ignored;
+use crate::cli::commands::runbook::view::{RunView, waiting_lines};
 
 #[derive(Clone, Debug, clap::Args)]
-pub struct StatusArgs {
+pub struct RunbookStatusArgs {
     /// The run: its id, the beginning of one, or `latest` (default: all open runs)
     #[arg(value_name = "RUN")]
     pub run: Option<String>,
@@ -33,18 +33,18 @@ pub struct StatusArgs {
 }
 
 /// Polling interval for a local run.
-const WATCH_EVERY: Duration = Duration::from_millis(500);
+const LOCAL_POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Polling interval for a run in the repository; longer, because each poll costs requests.
-const WATCH_REPOSITORY_EVERY: Duration = Duration::from_secs(5);
+const REPOSITORY_POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Finds a run on this machine, or else in the repository.
-pub fn find(spec: &str, runs: &Runs, context: &Context) -> Result<(String, Read), Failure> {
+pub fn find(spec: &str, runs: &RunStore, context: &Context) -> Result<(String, LoadedRun), Failure> {
     match runs.find(spec) {
         Ok(run) => {
             let read = runs.read(&run)?;
             Ok((run, read))
         }
-        Err(error @ RunbookError::NoRun { .. }) => match of_repository(spec, context)? {
+        Err(error @ RunbookError::NoRun { .. }) => match find_in_repository(spec, context)? {
             Some(found) => Ok(found),
             None => Err(Failure::from(&error)),
         },
@@ -52,18 +52,18 @@ pub fn find(spec: &str, runs: &Runs, context: &Context) -> Result<(String, Read)
     }
 }
 
-pub fn of_repository(spec: &str, context: &Context) -> Result<Option<(String, Read)>, Failure> {
+pub fn find_in_repository(spec: &str, context: &Context) -> Result<Option<(String, LoadedRun)>, Failure> {
     let Some(archive) = archive(context, Role::Maintainer)? else { return Ok(None) };
     let known = archive.runs()?;
     let fits: Vec<&String> = known.iter().filter(|run| run.starts_with(spec)).collect();
     let [run] = fits.as_slice() else { return Ok(None) };
     let fetched = archive.fetch_journal(run)?;
-    warn_of(&fetched.ignored, context);
+    warn_of_ignored(&fetched.ignored, context);
     let contents = journal::verify(&fetched.lines, run)?;
-    Ok(Some(((*run).clone(), understand(run, &contents)?)))
+    Ok(Some(((*run).clone(), replay(run, &contents)?)))
 }
 
-fn shown<'a>(run: &'a str, state: &'a RunState, runs: &Runs) -> impl Serialize {
+fn run_document<'a>(run: &'a str, state: &'a RunState, runs: &RunStore) -> impl Serialize {
     let step = |path: &'a String| {
         let step = state.steps.get(path)?;
         let ask = step.asked.as_ref().map(|asked| &asked.ask);
@@ -85,7 +85,7 @@ fn shown<'a>(run: &'a str, state: &'a RunState, runs: &Runs) -> impl Serialize {
         run,
         runbook: &state.header.runbook,
         mode: state.header.mode.as_str(),
-        state: state.word(),
+        state: state.status_label(),
         is_active: runs.is_active(run),
         operator: &state.operator,
         host: &state.host,
@@ -99,12 +99,12 @@ fn text_of(run: &str, state: &RunState, is_active: bool) -> String {
     let now = SystemClock.now();
     let end = state.end.as_ref().map_or(now, |(_, time, _)| *time);
     // Without a local lock, the run was either interrupted or is running on another machine.
-    let is_cut_off = state.word() == "running" && !is_active;
+    let is_cut_off = state.status_label() == "running" && !is_active;
     let mut text = format!(
         "{run}  {}{}, {} after it began\n  {} by {} on {}{}\n",
-        if is_cut_off { "unfinished" } else { state.word() },
-        if state.header.mode == recovery::runbook::record::Mode::Drill { " (drill)" } else { "" },
-        format::duration(between(state.began, end)),
+        if is_cut_off { "unfinished" } else { state.status_label() },
+        if state.header.mode == recovery::runbook::record::RunMode::Drill { " (drill)" } else { "" },
+        format::duration(duration_between(state.began, end)),
         state.header.runbook,
         escape::text(&state.operator),
         escape::text(&state.host),
@@ -116,10 +116,10 @@ fn text_of(run: &str, state: &RunState, is_active: bool) -> String {
     for path in &state.order {
         let Some(step) = state.steps.get(path) else { continue };
         let (word, until) = match step.progress {
-            Progress::Running | Progress::Retrying if !is_active => ("unfinished", state.latest),
+            StepStatus::Running | StepStatus::Retrying if !is_active => ("unfinished", state.latest),
             progress => (progress.as_str(), step.ended.unwrap_or(end)),
         };
-        let time = format::duration(between(step.began, until));
+        let time = format::duration(duration_between(step.began, until));
         let error = step.error.as_ref().map(|error| format!(": {error}")).unwrap_or_default();
         let title = if step.title == *path { String::new() } else { format!("  {}", step.title) };
         let line = format!("  {word:<10} {path}{title}, {time}{error}");
@@ -138,23 +138,23 @@ fn text_of(run: &str, state: &RunState, is_active: bool) -> String {
     text
 }
 
-pub fn run(args: &StatusArgs, context: &Context) -> CommandResult {
-    let runs = Runs::of(&context.state_dir()?);
-    let Some(spec) = &args.run else { return all(&runs, context) };
+pub fn run(args: &RunbookStatusArgs, context: &Context) -> CommandResult {
+    let runs = RunStore::of(&context.state_dir()?);
+    let Some(spec) = &args.run else { return show_open_runs(&runs, context) };
     if args.watch {
         return watch(spec, &runs, context);
     }
     let (run, read) = find(spec, &runs, context)?;
     if context.output.json {
-        let shown = vec![shown(&run, &read.state, &runs)];
+        let shown = vec![run_document(&run, &read.state, &runs)];
         context.output.document(&object! { schema: "lifeboat.runbook-status/1", runs: shown })?;
     } else {
         context.output.text(&text_of(&run, &read.state, runs.is_active(&run)))?;
     }
-    Ok(Outcome::Done)
+    Ok(CommandOutcome::Done)
 }
 
-fn all(runs: &Runs, context: &Context) -> CommandResult {
+fn show_open_runs(runs: &RunStore, context: &Context) -> CommandResult {
     let mut open = Vec::new();
     for run in runs.ids() {
         match runs.read(&run) {
@@ -168,7 +168,7 @@ fn all(runs: &Runs, context: &Context) -> CommandResult {
         }
     }
     if context.output.json {
-        let runs: Vec<_> = open.iter().map(|(run, read)| shown(run, &read.state, runs)).collect();
+        let runs: Vec<_> = open.iter().map(|(run, read)| run_document(run, &read.state, runs)).collect();
         return context.output.document(&object! { schema: "lifeboat.runbook-status/1", runs });
     }
     if open.is_empty() {
@@ -177,13 +177,13 @@ fn all(runs: &Runs, context: &Context) -> CommandResult {
     for (run, read) in &open {
         context.output.text(&text_of(run, &read.state, runs.is_active(run)))?;
     }
-    Ok(Outcome::Done)
+    Ok(CommandOutcome::Done)
 }
 
 /// Prints records until the run is over; on a terminal, shows the current steps below.
-fn watch(spec: &str, runs: &Runs, context: &Context) -> CommandResult {
+fn watch(spec: &str, runs: &RunStore, context: &Context) -> CommandResult {
     let (run, read) = find(spec, runs, context)?;
-    let view = View::watch(&context.output, &read.state);
+    let view = RunView::watch(&context.output, &read.state);
     let over = AtomicBool::new(false);
     std::thread::scope(|threads| {
         threads.spawn(|| view.tick(&over));
@@ -194,10 +194,16 @@ fn watch(spec: &str, runs: &Runs, context: &Context) -> CommandResult {
     })
 }
 
-fn follow(run: &str, mut read: Read, runs: &Runs, context: &Context, view: &View) -> CommandResult {
+fn follow(
+    run: &str,
+    mut read: LoadedRun,
+    runs: &RunStore,
+    context: &Context,
+    view: &RunView,
+) -> CommandResult {
     let interrupt = context.interrupt()?;
     let is_here = runs.find(run).is_ok();
-    let every = if is_here { WATCH_EVERY } else { WATCH_REPOSITORY_EVERY };
+    let every = if is_here { LOCAL_POLL_INTERVAL } else { REPOSITORY_POLL_INTERVAL };
     let (mut seen, mut has_problems) = (0, false);
     loop {
         for entry in &read.entries[seen.min(read.entries.len())..] {
@@ -205,11 +211,11 @@ fn follow(run: &str, mut read: Read, runs: &Runs, context: &Context, view: &View
         }
         seen = read.entries.len();
         if read.state.end.is_some() || interrupt.is_set() {
-            return Ok(Outcome::Done);
+            return Ok(CommandOutcome::Done);
         }
-        let looked = Instant::now();
-        while looked.elapsed() < every && !interrupt.is_set() {
-            std::thread::sleep(WATCH_EVERY.min(every));
+        let polled_at = Instant::now();
+        while polled_at.elapsed() < every && !interrupt.is_set() {
+            std::thread::sleep(LOCAL_POLL_INTERVAL.min(every));
         }
         // A bad connection is reported, and watching continues.
         match find(run, runs, context) {
@@ -224,10 +230,16 @@ fn follow(run: &str, mut read: Read, runs: &Runs, context: &Context, view: &View
     }
 }
 
-fn show_entry(run: &str, entry: &Entry, state: &RunState, context: &Context, view: &View) -> CommandResult {
+fn show_entry(
+    run: &str,
+    entry: &RunbookEntry,
+    state: &RunState,
+    context: &Context,
+    view: &RunView,
+) -> CommandResult {
     if view.is_live() {
         view.on_entry(entry, state);
-        return Ok(Outcome::Done);
+        return Ok(CommandOutcome::Done);
     }
     let text = if context.output.json {
         let event = serde_json::json!({

@@ -17,15 +17,15 @@ use engine::sys::status_line::{self, StatusLine};
 use engine::sys::terminal;
 use engine::text::{escape, format};
 use operations::runbook::commands_for;
-use recovery::runbook::answer::{find_step, judge, leave};
-use recovery::runbook::record::{Answer, Entry, OperatorAction, Record};
+use recovery::runbook::answer::{find_step, validate_answer, write_answer};
+use recovery::runbook::record::{OperatorAction, OperatorAnswer, RunbookEntry, RunbookRecord};
 use recovery::runbook::report::line;
-use recovery::runbook::runs::Runs;
-use recovery::runbook::services::Watcher;
-use recovery::runbook::state::{Progress, RunState, between};
+use recovery::runbook::runs::RunStore;
+use recovery::runbook::services::RunObserver;
+use recovery::runbook::state::{RunState, StepStatus, duration_between};
 use unicode_width::UnicodeWidthStr as _;
 
-pub struct View {
+pub struct RunView {
     output: Output,
     bar: Option<StatusLine>,
     state: Mutex<RunState>,
@@ -33,19 +33,19 @@ pub struct View {
     is_own: bool,
 }
 
-const DRAW_EVERY: Duration = Duration::from_secs(1);
+const REDRAW_INTERVAL: Duration = Duration::from_secs(1);
 /// Interval for checking whether the run is over.
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-impl View {
+impl RunView {
     /// Shows a run that this process executes.
     pub fn begin(output: &Output, state: &RunState) -> Self {
-        Self::show(output, state, true, output.draws && !output.json)
+        Self::show(output, state, true, output.shows_progress && !output.json)
     }
 
     /// Shows a run that another process executes. The status area is drawn only if stdout is a terminal.
     pub fn watch(output: &Output, state: &RunState) -> Self {
-        let is_live = output.draws && !output.json && std::io::stdout().is_terminal();
+        let is_live = output.shows_progress && !output.json && std::io::stdout().is_terminal();
         Self::show(output, state, false, is_live)
     }
 
@@ -53,14 +53,14 @@ impl View {
         let bar = is_live.then(StatusLine::open);
         let view = Self { output: *output, bar, state: Mutex::new(state.clone()), is_own };
         if is_own || is_live {
-            view.say(&format!("run {} of {}", state.header.run, state.header.runbook));
+            view.print(&format!("run {} of {}", state.header.run, state.header.runbook));
         }
         view.draw();
         view
     }
 
     /// True if people can answer at this terminal.
-    pub fn listens(&self) -> bool {
+    pub fn accepts_input(&self) -> bool {
         self.is_own && self.bar.is_some() && std::io::stdin().is_terminal()
     }
 
@@ -76,15 +76,15 @@ impl View {
         }
         let mut drawn = Instant::now();
         while !over.load(Ordering::Acquire) {
-            thread::sleep(LOOK_EVERY);
-            if drawn.elapsed() >= DRAW_EVERY {
+            thread::sleep(POLL_INTERVAL);
+            if drawn.elapsed() >= REDRAW_INTERVAL {
                 drawn = Instant::now();
                 self.draw();
             }
         }
     }
 
-    fn say(&self, text: &str) {
+    fn print(&self, text: &str) {
         if !self.output.json {
             self.output.note(&escape::text(text));
         }
@@ -95,11 +95,11 @@ impl View {
         let Some(bar) = &self.bar else { return };
         let state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let now = SystemClock.now();
-        let done = state.steps.values().filter(|step| matches!(step.progress, Progress::Ended(_))).count();
+        let done = state.steps.values().filter(|step| matches!(step.progress, StepStatus::Ended(_))).count();
         let mut lines =
             vec![format!("{}: {done} steps ended, {}", state.header.run, elapsed(state.began, now))];
         for (path, step) in state.order.iter().filter_map(|path| Some((path, state.steps.get(path)?))) {
-            if matches!(step.progress, Progress::Ended(_)) {
+            if matches!(step.progress, StepStatus::Ended(_)) {
                 continue;
             }
             let since = elapsed(step.attempt_began, now);
@@ -110,10 +110,10 @@ impl View {
                     format!(" for {}", asked.ask.who.join(", "))
                 }
             });
-            let recipients = recipients.filter(|_| step.progress == Progress::Waiting).unwrap_or_default();
+            let recipients = recipients.filter(|_| step.progress == StepStatus::Waiting).unwrap_or_default();
             lines.push(format!("  {path} {}{recipients}, {since}: {}", step.progress.as_str(), step.title));
         }
-        match self.listens() {
+        match self.accepts_input() {
             true if state.waiting().next().is_some() => {
                 lines.push("  answer: approve|refuse|ack|fail|choose STEP [TEXT]".into());
             }
@@ -142,7 +142,7 @@ pub fn waiting_lines(state: &RunState) -> Vec<String> {
     let run = &state.header.run;
     let mut lines = Vec::new();
     for (path, step) in state.waiting() {
-        if step.progress == Progress::InDoubt {
+        if step.progress == StepStatus::InDoubt {
             let why = step.error.clone().unwrap_or_default();
             lines.push(format!("step {path} is in doubt: {why}"));
             lines.push(format!(
@@ -165,14 +165,14 @@ pub fn waiting_lines(state: &RunState) -> Vec<String> {
 
 /// Formats the elapsed time in whole seconds, because fractions would flicker.
 fn elapsed(since: Timestamp, now: Timestamp) -> String {
-    match between(since, now).as_secs() {
+    match duration_between(since, now).as_secs() {
         seconds @ 0..10 => format!("{seconds} s"),
         seconds => format::duration(Duration::from_secs(seconds)),
     }
 }
 
-impl Watcher for View {
-    fn on_entry(&self, entry: &Entry, state: &RunState) {
+impl RunObserver for RunView {
+    fn on_entry(&self, entry: &RunbookEntry, state: &RunState) {
         *self.state.lock().unwrap_or_else(PoisonError::into_inner) = state.clone();
         if self.output.json {
             let event = object! {
@@ -187,16 +187,16 @@ impl Watcher for View {
             return;
         }
         // On a terminal, a running step appears in the status area and gets its own line only when it ends.
-        let is_below = self.bar.is_some() && matches!(entry.record, Record::Intent { .. });
-        if !is_below && !matches!(entry.record, Record::Began(_)) {
+        let is_below = self.bar.is_some() && matches!(entry.record, RunbookRecord::Intent { .. });
+        if !is_below && !matches!(entry.record, RunbookRecord::Began(_)) {
             let clock = format::timestamp(entry.time);
-            self.say(&format!("{clock}  {}", line(entry)));
+            self.print(&format!("{clock}  {}", line(entry)));
         }
-        if let Record::Asked { step, ask } = &entry.record
+        if let RunbookRecord::Asked { step, ask } = &entry.record
             && self.bar.is_none()
         {
             for command in commands_for(&state.header.run, step, ask) {
-                self.say(&format!("  answer from any terminal: lifeboat runbook {command}"));
+                self.print(&format!("  answer from any terminal: lifeboat runbook {command}"));
             }
         }
         self.draw();
@@ -208,7 +208,7 @@ impl Watcher for View {
 }
 
 /// Accepts answers at the terminal, in a thread that ends with the process.
-pub fn listen(runs: &Runs, run: &str, by: String) -> thread::JoinHandle<()> {
+pub fn listen(runs: &RunStore, run: &str, by: String) -> thread::JoinHandle<()> {
     let (runs, run) = (runs.clone(), run.to_owned());
     thread::spawn(move || {
         for typed in std::io::stdin().lock().lines().map_while(Result::ok) {
@@ -216,19 +216,19 @@ pub fn listen(runs: &Runs, run: &str, by: String) -> thread::JoinHandle<()> {
             if typed.trim().is_empty() {
                 continue;
             }
-            if let Err(why) = take(&runs, &run, &by, &typed) {
-                status_line::say(&format!("lifeboat: {}", escape::text(&why)));
+            if let Err(why) = handle_input(&runs, &run, &by, &typed) {
+                status_line::print_line(&format!("lifeboat: {}", escape::text(&why)));
             }
         }
     })
 }
 
 /// Handles one line of input: a verb, a step and optional text.
-fn take(runs: &Runs, run: &str, by: &str, typed: &str) -> Result<(), String> {
+fn handle_input(runs: &RunStore, run: &str, by: &str, typed: &str) -> Result<(), String> {
     let mut words = typed.trim().splitn(3, ' ');
     let (word, step) = (words.next().unwrap_or_default(), words.next().unwrap_or_default());
     let rest = words.next().map(str::trim).filter(|rest| !rest.is_empty()).map(str::to_owned);
-    let deed = match word {
+    let action = match word {
         "approve" => OperatorAction::Approve,
         "refuse" => OperatorAction::Refuse,
         "ack" | "done" => OperatorAction::Ack,
@@ -238,15 +238,15 @@ fn take(runs: &Runs, run: &str, by: &str, typed: &str) -> Result<(), String> {
         _ => return Err(format!("{word} is not one of approve, refuse, ack, fail, choose, abort")),
     };
     let state = runs.read(run).map_err(|error| error.to_string())?.state;
-    let path = match deed {
+    let path = match action {
         OperatorAction::Abort => String::new(),
         _ => find_step(&state, step).ok_or_else(|| format!("step {step} is not waiting"))?,
     };
-    let mut answer = Answer::new(&path, deed, by, "terminal", SystemClock.now());
-    match deed {
+    let mut answer = OperatorAnswer::new(&path, action, by, "terminal", SystemClock.now());
+    match action {
         OperatorAction::Choose => answer.value = rest,
         _ => answer.note = rest,
     }
-    judge(&state, &answer)?;
-    leave(&runs.inbox(run), &answer).map_err(|error| error.to_string())
+    validate_answer(&state, &answer)?;
+    write_answer(&runs.inbox(run), &answer).map_err(|error| error.to_string())
 }

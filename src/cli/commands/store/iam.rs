@@ -1,4 +1,4 @@
-//! Translates a role's permissions (`repo::keys::rights`) into IAM policy statements, using only conditions that the
+//! Translates a role's permissions (`repo::keys::permissions`) into IAM policy statements, using only conditions that the
 //! server enforces.
 //!
 //! With Object Lock, a role can set and renew retention, but only in the configured mode and up to the configured
@@ -9,76 +9,88 @@
 //! denials for the rest.
 
 use engine::base::role::Role;
-use engine::repo::keys::rights;
+use engine::repo::keys::permissions;
 use engine::store::kind::ObjectKind;
-use engine::store::rights::{Act, Grant};
-use engine::store::s3::maker::Maker;
+use engine::store::permissions::{ObjectAction, ObjectGrant};
+use engine::store::s3::vendor::S3Vendor;
 use engine::store::vault::LockMode;
 use serde_json::{Value, json};
 
 /// The locks that a role may set: the mode (`None` for any) and the maximum number of days.
-pub type Locks = (Option<LockMode>, u64);
+pub type LockLimits = (Option<LockMode>, u64);
 
-pub struct Bucket<'a> {
-    pub maker: Maker,
+pub struct BucketPolicyBuilder<'a> {
+    pub maker: S3Vendor,
     pub arn: String,
     /// Empty, or ending in `/`.
     pub prefix: &'a str,
-    pub locks: Option<Locks>,
+    pub locks: Option<LockLimits>,
 }
 
-fn actions(act: Act) -> &'static [&'static str] {
+fn actions(act: ObjectAction) -> &'static [&'static str] {
     match act {
-        Act::ListVersions => &["s3:ListBucketVersions"],
-        Act::Create => &["s3:PutObject"],
-        Act::Read => &["s3:GetObject"],
-        Act::ReadVersions => &["s3:GetObject", "s3:GetObjectVersion"],
-        Act::Delete => &["s3:DeleteObject"],
-        Act::DeleteVersions => &["s3:DeleteObjectVersion"],
-        Act::WarmUp => &["s3:RestoreObject"],
+        ObjectAction::ListVersions => &["s3:ListBucketVersions"],
+        ObjectAction::Create => &["s3:PutObject"],
+        ObjectAction::Read => &["s3:GetObject"],
+        ObjectAction::ReadVersions => &["s3:GetObject", "s3:GetObjectVersion"],
+        ObjectAction::Delete => &["s3:DeleteObject"],
+        ObjectAction::DeleteVersions => &["s3:DeleteObjectVersion"],
+        ObjectAction::WarmUp => &["s3:RestoreObject"],
     }
 }
 
 /// The key patterns of the object kinds that `prune` must never delete and for which `grants` do not allow `act`.
-fn closed(grants: &[Grant], act: Act) -> Vec<String> {
+fn denied_patterns(grants: &[ObjectGrant], act: ObjectAction) -> Vec<String> {
     let lasting = [ObjectKind::Config, ObjectKind::Slot, ObjectKind::Runbook, ObjectKind::Evidence];
     let is_open = |kind: &ObjectKind| {
         grants
             .iter()
-            .filter(|grant| grant.act == act)
+            .filter(|grant| grant.action == act)
             .flat_map(|grant| &grant.keys)
             .any(|key| key.starts_with(kind.prefix()))
     };
     lasting.into_iter().filter(|kind| !is_open(kind)).map(ObjectKind::pattern).collect()
 }
 
-impl Bucket<'_> {
+impl BucketPolicyBuilder<'_> {
     pub fn statements(&self, role: Role, host: &str) -> Vec<Value> {
-        let (grants, all) = (rights::grants(role, host), ["*".to_owned()]);
+        let (grants, all) = (permissions::grants(role, host), ["*".to_owned()]);
         let mut statements = vec![self.list(role)];
         if role == Role::Writer {
-            statements
-                .extend(grants.iter().map(|grant| self.allow(grant.name, actions(grant.act), &grant.keys)));
+            statements.extend(
+                grants.iter().map(|grant| self.allow(grant.name, actions(grant.action), &grant.keys)),
+            );
         } else {
-            let others = grants.iter().filter(|grant| !matches!(grant.act, Act::Create | Act::ListVersions));
-            let mut others: Vec<&str> = others.flat_map(|grant| actions(grant.act)).copied().collect();
+            let others = grants
+                .iter()
+                .filter(|grant| !matches!(grant.action, ObjectAction::Create | ObjectAction::ListVersions));
+            let mut others: Vec<&str> = others.flat_map(|grant| actions(grant.action)).copied().collect();
             others.dedup();
-            statements
-                .extend([self.allow("Add", actions(Act::Create), &all), self.allow("Use", &others, &all)]);
-            for (name, act) in [("NeverAdd", Act::Create), ("NeverDelete", Act::Delete)] {
+            statements.extend([
+                self.allow("Add", actions(ObjectAction::Create), &all),
+                self.allow("Use", &others, &all),
+            ]);
+            for (name, act) in [("NeverAdd", ObjectAction::Create), ("NeverDelete", ObjectAction::Delete)] {
                 // On MinIO, denying deletes would also stop `lock sweep` from deleting the versions of removed keys.
-                let keys = if (self.maker, act) == (Maker::Minio, Act::Delete) {
+                let keys = if (self.maker, act) == (S3Vendor::Minio, ObjectAction::Delete) {
                     Vec::new()
                 } else {
-                    closed(&grants, act)
+                    denied_patterns(&grants, act)
                 };
                 statements
                     .extend((!keys.is_empty()).then(|| self.on_objects(name, "Deny", actions(act), &keys)));
             }
         }
         // On MinIO, permission to delete objects implies permission to delete their versions.
-        if self.maker == Maker::Minio && grants.iter().all(|grant| grant.act != Act::DeleteVersions) {
-            statements.push(self.on_objects("NeverDestroy", "Deny", actions(Act::DeleteVersions), &all));
+        if self.maker == S3Vendor::Minio
+            && grants.iter().all(|grant| grant.action != ObjectAction::DeleteVersions)
+        {
+            statements.push(self.on_objects(
+                "NeverDestroy",
+                "Deny",
+                actions(ObjectAction::DeleteVersions),
+                &all,
+            ));
         }
         let mut see = vec!["s3:GetBucketVersioning", "s3:GetBucketObjectLockConfiguration"];
         if let Some(locks) = self.locks {
@@ -98,13 +110,13 @@ impl Bucket<'_> {
     }
 
     fn list(&self, role: Role) -> Value {
-        let versions = if role == Role::Writer { &[] } else { actions(Act::ListVersions) };
+        let versions = if role == Role::Writer { &[] } else { actions(ObjectAction::ListVersions) };
         let actions = [&["s3:ListBucket"], versions].concat();
         let mut statement =
             json!({ "Sid": "List", "Effect": "Allow", "Action": actions, "Resource": [self.arn] });
         if !self.prefix.is_empty() {
             // Without `IfExists`, servers other than MinIO report a missing object as access denied.
-            let like = if self.maker == Maker::Minio { "StringLike" } else { "StringLikeIfExists" };
+            let like = if self.maker == S3Vendor::Minio { "StringLike" } else { "StringLikeIfExists" };
             statement["Condition"] = json!({ like: { "s3:prefix": [format!("{}*", self.prefix)] } });
         }
         statement
@@ -123,20 +135,20 @@ impl Bucket<'_> {
     /// An Allow statement. Where the server supports it, writes must be conditional, so they cannot overwrite.
     fn allow(&self, name: &str, allowed: &[&str], keys: &[String]) -> Value {
         let mut statement = self.on_objects(name, "Allow", allowed, keys);
-        if allowed == actions(Act::Create) && self.maker == Maker::Amazon {
+        if allowed == actions(ObjectAction::Create) && self.maker == S3Vendor::Amazon {
             statement["Condition"] = json!({ "Null": { "s3:if-none-match": "false" } });
         }
         statement
     }
 
-    fn lock(&self, (mode, days): Locks) -> Value {
+    fn lock(&self, (mode, days): LockLimits) -> Value {
         let mut statement = self.allow("Lock", &["s3:PutObjectRetention"], &["*".into()]);
-        if let Some(mode) = mode.filter(|_| self.maker != Maker::Ceph) {
+        if let Some(mode) = mode.filter(|_| self.maker != S3Vendor::Ceph) {
             statement["Condition"]["StringEquals"] =
                 json!({ "s3:object-lock-mode": mode.as_str().to_uppercase() });
         }
         // Ceph ignores this, and MinIO would refuse every upload. One day is for clock skew.
-        if self.maker == Maker::Amazon {
+        if self.maker == S3Vendor::Amazon {
             statement["Condition"]["NumericLessThanEquals"] =
                 json!({ "s3:object-lock-remaining-retention-days": (days + 1).to_string() });
         }
@@ -147,15 +159,15 @@ impl Bucket<'_> {
 #[cfg(test)]
 mod tests {
     use engine::base::role::Role;
-    use engine::store::s3::maker::Maker;
+    use engine::store::s3::vendor::S3Vendor;
     use engine::store::vault::LockMode;
     use serde_json::Value;
 
-    use super::Bucket;
+    use super::BucketPolicyBuilder;
 
-    fn locked(name: &str, prefix: &'static str) -> Bucket<'static> {
-        Bucket {
-            maker: Maker::Amazon,
+    fn locked(name: &str, prefix: &'static str) -> BucketPolicyBuilder<'static> {
+        BucketPolicyBuilder {
+            maker: S3Vendor::Amazon,
             arn: format!("arn:aws:s3:::{name}"),
             prefix,
             locks: Some((Some(LockMode::Governance), 30)),
@@ -220,8 +232,10 @@ mod tests {
             assert_eq!(allows(role, "s3:GetObjectVersion", version), reads, "{role:?}");
             assert_eq!(allows(role, "s3:DeleteObjectVersion", version), deletes, "{role:?}");
         }
-        let text = Value::from(Bucket { locks: None, ..locked("b", "") }.statements(Role::Writer, "web1"))
-            .to_string();
+        let text = Value::from(
+            BucketPolicyBuilder { locks: None, ..locked("b", "") }.statements(Role::Writer, "web1"),
+        )
+        .to_string();
         assert!(!text.contains("Retention"), "nothing of locks where nothing is locked: {text}");
     }
 

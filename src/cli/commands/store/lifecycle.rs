@@ -7,7 +7,7 @@ use context::Context;
 use context::exit::{CommandResult, Failure};
 use engine::base::limits::META_PACK_DIGIT;
 use engine::store::kind::ObjectKind;
-use engine::store::place;
+use engine::store::location;
 use serde_json::{Value, json};
 
 const CLASSES: [&str; 6] =
@@ -44,7 +44,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         Some(url) => url.clone(),
         None => context.repository(None)?.url,
     };
-    let parsed = place::bucket(&url).ok_or_else(|| {
+    let parsed = location::bucket(&url).ok_or_else(|| {
         Failure::usage("lifecycle rules are for an S3 bucket").hint("name one as s3://BUCKET/PREFIX")
     })?;
     let options = parsed.map_err(Failure::usage)?;

@@ -9,36 +9,38 @@ use engine::base::error_kind::{ErrorKind, chain};
 use engine::base::role::Role;
 use engine::repo::config::Config;
 use engine::store::client::Client;
-use engine::store::place;
+use engine::store::location;
 use engine::store::s3::S3Store;
-use engine::store::s3::maker::Maker;
 use engine::store::s3::options::S3Options;
+use engine::store::s3::vendor::S3Vendor;
 use engine::text::escape::shell;
 use serde_json::{Value, json};
 
 use crate::cli::commands::store::PolicyArgs;
-use crate::cli::commands::store::iam::{Bucket, Locks};
+use crate::cli::commands::store::iam::{BucketPolicyBuilder, LockLimits};
 
 /// Amazon's limit on the total length of a user's inline policies, excluding whitespace.
 const INLINE_MAX: usize = 2048;
 /// Lock limits for a bucket of which only the name is known: the default of `lock-for`, in either mode.
-const ANY_LOCKS: Locks = (None, 30);
+const ANY_LOCKS: LockLimits = (None, 30);
 
 pub fn run(args: &PolicyArgs, context: &Context) -> CommandResult {
     let (options, is_whole_address) = options(args, context)?;
-    let store = Arc::new(S3Store::new(context.tuning(None).complete(options.clone()), false));
+    let store = Arc::new(S3Store::new(context.store_options(None).apply_to(options.clone()), false));
     let client = Client::new(store.clone())?;
-    let found = args.server.map_or_else(|| client.finish(store.maker()), |named| Ok(Some(named)));
+    let found = args.server.map_or_else(|| client.block_on(store.vendor()), |named| Ok(Some(named)));
     let maker = found.as_ref().ok().copied().flatten();
     refuse_without_policies(maker)?;
     // Hosts apply the lock policy in the repository's config, even if their URL has none.
-    let is_reached =
-        options.endpoint.is_some() && args.server.is_none() && found.is_ok() && maker != Some(Maker::Amazon);
+    let is_reached = options.endpoint.is_some()
+        && args.server.is_none()
+        && found.is_ok()
+        && maker != Some(S3Vendor::Amazon);
     let recorded = is_reached.then(|| Config::load(&client).ok()?.lock_policy()).flatten();
     let lock = recorded.map(|recorded| recorded.or_stronger(options.lock)).or(options.lock);
     let locks = lock.map(|lock| (Some(lock.mode), lock.duration.as_secs().div_ceil(86_400)));
-    let bucket = Bucket {
-        maker: maker.unwrap_or(Maker::Amazon),
+    let bucket = BucketPolicyBuilder {
+        maker: maker.unwrap_or(S3Vendor::Amazon),
         arn: format!("arn:{}:s3:::{}", args.partition, options.bucket),
         prefix: &options.prefix,
         locks: locks.or((!is_whole_address).then_some(ANY_LOCKS)),
@@ -46,13 +48,13 @@ pub fn run(args: &PolicyArgs, context: &Context) -> CommandResult {
     let host = args.host.as_deref().filter(|_| args.role == Role::Writer);
     let user = args.user.as_deref().or(host).unwrap_or(args.role.as_str());
     let mut statements = bucket.statements(args.role, host.unwrap_or_default());
-    if maker == Some(Maker::Ceph) {
-        let present = client.finish(store.owner_and_policy()).map_err(|error| {
+    if maker == Some(S3Vendor::Ceph) {
+        let present = client.block_on(store.owner_and_policy()).map_err(|error| {
             Failure::from(error).hint(
                 "Ceph has one policy for all users of a bucket; run this with the access key of its owner",
             )
         })?;
-        statements = with_others(&bucket, (user, statements), present)?;
+        statements = merge_policy(&bucket, (user, statements), present)?;
     }
     let policy = json!({ "Version": "2012-10-17", "Statement": statements });
     if maker.is_none() {
@@ -64,7 +66,7 @@ pub fn run(args: &PolicyArgs, context: &Context) -> CommandResult {
     if !is_whole_address {
         context.output.note("This allows locks of up to 30 days. For longer ones, give the repository's address instead of --bucket.");
     }
-    advise(&bucket, (&options, user), &policy, context);
+    print_instructions(&bucket, (&options, user), &policy, context);
     if context.output.json {
         context.output.document(&policy)
     } else {
@@ -81,12 +83,12 @@ fn options(args: &PolicyArgs, context: &Context) -> Result<(S3Options, bool), Fa
             let (named, configured) = (context.named_repository()?, context.settings()?.repository.values());
             let urls =
                 configured.flat_map(|one| one.replica.iter().map(|replica| &replica.url).chain([&one.url]));
-            let mut known = named.iter().chain(urls).filter_map(|url| place::bucket(url)?.ok());
+            let mut known = named.iter().chain(urls).filter_map(|url| location::bucket(url)?.ok());
             let known = known.find(|one| (&one.bucket, &one.prefix) == (&bare.bucket, &bare.prefix));
             return Ok(known.map_or((bare, false), |known| (known, true)));
         }
-        (None, Some(url)) => place::bucket(url),
-        (None, None) => context.repository(None)?.urls().find_map(place::bucket),
+        (None, Some(url)) => location::bucket(url),
+        (None, None) => context.repository(None)?.urls().find_map(location::bucket),
     };
     let parsed = parsed.ok_or_else(|| {
         Failure::usage("a policy is for an S3 bucket")
@@ -95,23 +97,23 @@ fn options(args: &PolicyArgs, context: &Context) -> Result<(S3Options, bool), Fa
     Ok((parsed.map_err(Failure::usage)?, true))
 }
 
-fn refuse_without_policies(maker: Option<Maker>) -> Result<(), Failure> {
+fn refuse_without_policies(maker: Option<S3Vendor>) -> Result<(), Failure> {
     let (name, instead) = match maker {
-        None | Some(Maker::Amazon | Maker::Minio | Maker::Ceph) => return Ok(()),
-        Some(Maker::Garage) => (
+        None | Some(S3Vendor::Amazon | S3Vendor::Minio | S3Vendor::Ceph) => return Ok(()),
+        Some(S3Vendor::Garage) => (
             "Garage",
             "give the key its rights with `garage bucket allow --read --write`; it can then delete \
             everything, so let another machine `lifeboat copy` to a place that the hosts cannot reach",
         ),
-        Some(Maker::Backblaze) => {
+        Some(S3Vendor::Backblaze) => {
             ("Backblaze B2", "make an application key for this bucket alone, and use `lock=compliance`")
         }
-        Some(Maker::Cloudflare) => (
+        Some(S3Vendor::Cloudflare) => (
             "Cloudflare R2",
             "make a token for this bucket alone; it can delete everything, so let another \
             machine `lifeboat copy` to a place that the hosts cannot reach",
         ),
-        Some(Maker::Google) => (
+        Some(S3Vendor::Google) => (
             "Google Cloud Storage",
             "give the service account a role on this bucket alone, and keep soft delete on",
         ),
@@ -120,8 +122,8 @@ fn refuse_without_policies(maker: Option<Maker>) -> Result<(), Failure> {
 }
 
 /// The statements of the bucket's `present` policy, with `own` replacing those generated earlier for `user`.
-fn with_others(
-    bucket: &Bucket<'_>,
+fn merge_policy(
+    bucket: &BucketPolicyBuilder<'_>,
     (user, own): (&str, Vec<Value>),
     (owner, present): (String, Option<String>),
 ) -> Result<Vec<Value>, Failure> {
@@ -153,16 +155,21 @@ fn with_others(
 }
 
 /// Says how to attach the policy, and what it does not prevent.
-fn advise(bucket: &Bucket<'_>, (options, user): (&S3Options, &str), policy: &Value, context: &Context) {
+fn print_instructions(
+    bucket: &BucketPolicyBuilder<'_>,
+    (options, user): (&S3Options, &str),
+    policy: &Value,
+    context: &Context,
+) {
     let (user, name, endpoint) = (shell(user), &options.bucket, options.endpoint.as_deref().unwrap_or("URL"));
     let (server, commands) = match bucket.maker {
-        Maker::Minio => (
+        S3Vendor::Minio => (
             "MinIO",
             format!(
                 "mc admin policy create ALIAS {user} FILE && mc admin policy attach ALIAS {user} --user {user}"
             ),
         ),
-        Maker::Ceph => (
+        S3Vendor::Ceph => (
             "Ceph",
             format!(
                 "aws s3api put-bucket-policy --endpoint-url {endpoint} --bucket {name} --policy file://FILE"

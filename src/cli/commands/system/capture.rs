@@ -7,19 +7,19 @@ use clap::ValueEnum;
 use clap::builder::{OsStringValueParser, TypedValueParser};
 use config::values::parse_duration;
 use context::Context;
-use context::choosing::FilterArgs;
-use context::exit::{CommandResult, Failure, Outcome};
-use context::system_state::{self, StateName, parse_state};
+use context::exit::{CommandOutcome, CommandResult, Failure};
+use context::selection::FilterArgs;
+use context::system_state::{self, SystemStateSource, parse_state};
 use engine::base::error_kind::ErrorKind;
 use engine::sys::file::atomic_write;
-use engine::text::report::{Body, Report};
+use engine::text::report::{ReportDocument, SectionBody};
 use engine::text::{escape, format};
-use machine::diff::{Change, Difference, Severity, diff};
-use machine::model::Outcome as SectionOutcome;
+use machine::diff::{ChangeSeverity, StateChange, StateDiff, diff};
+use machine::model::CollectorOutcome;
 use serde_json::json;
 
-use crate::cli::commands::system::{Format, print_result};
-use crate::cli::system_report::Section;
+use crate::cli::commands::system::{SystemReportFormat, print_result};
+use crate::cli::system_report::SystemSection;
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct CaptureArgs {
@@ -70,17 +70,17 @@ pub fn capture_state(args: &CaptureArgs, context: &Context) -> CommandResult {
             context.output.note(&format!("wrote the machine's state to {}", escape::path(path)));
         }
     }
-    let is_missing = |outcome| matches!(outcome, SectionOutcome::Failed | SectionOutcome::TimedOut);
+    let is_missing = |outcome| matches!(outcome, CollectorOutcome::Failed | CollectorOutcome::TimedOut);
     Ok(if captured.state.collectors.iter().any(|report| is_missing(report.outcome)) {
-        Outcome::Told(ErrorKind::Partial)
+        CommandOutcome::Reported(ErrorKind::Partial)
     } else {
-        Outcome::Done
+        CommandOutcome::Done
     })
 }
 
-/// The levels of [`Severity`], in its order.
+/// The levels of [`ChangeSeverity`], in its order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum Level {
+pub enum SeverityArg {
     /// Any difference
     Info,
     /// Works slightly differently
@@ -92,25 +92,25 @@ pub enum Level {
 }
 
 #[derive(Clone, Debug, clap::Args)]
-pub struct DiffArgs {
+pub struct SystemDiffArgs {
     /// The old state: SNAP, `live`, `live:DIR`, or a file of `system capture`
     #[arg(value_name = "OLD", value_parser = OsStringValueParser::new().try_map(parse_state))]
-    pub old: StateName,
+    pub old: SystemStateSource,
 
     /// The new state
     #[arg(value_name = "NEW", value_parser = OsStringValueParser::new().try_map(parse_state))]
-    pub new: StateName,
+    pub new: SystemStateSource,
 
     #[command(flatten)]
     pub filter: FilterArgs,
 
     /// Compare only this section; may be given several times
     #[arg(long, short, value_name = "NAME", value_enum)]
-    pub section: Vec<Section>,
+    pub section: Vec<SystemSection>,
 
     /// Leave out less severe differences
     #[arg(long, value_name = "LEVEL", value_enum, default_value = "info")]
-    pub severity: Level,
+    pub severity: SeverityArg,
 
     /// End with exit status 5 if any listed difference exists
     #[arg(long)]
@@ -118,41 +118,40 @@ pub struct DiffArgs {
 
     /// The format
     #[arg(long, value_name = "FORMAT", value_enum, default_value = "text", conflicts_with = "json")]
-    pub format: Format,
+    pub format: SystemReportFormat,
 }
 
-pub fn compare(args: &DiffArgs, context: &Context) -> CommandResult {
+pub fn compare(args: &SystemDiffArgs, context: &Context) -> CommandResult {
     let (old, old_name) = system_state::load(&args.old, &args.filter, context)?;
     let (new, new_name) = system_state::load(&args.new, &args.filter, context)?;
     let mut found = diff(&old, &new, (&old_name, &new_name))?;
-    let least = Severity::ALL[args.severity as usize];
-    let is_wanted = |change: &Change| {
-        let section =
-            args.section.is_empty() || args.section.iter().any(|one| one.is_called(&change.section));
+    let least = ChangeSeverity::ALL[args.severity as usize];
+    let is_wanted = |change: &StateChange| {
+        let section = args.section.is_empty() || args.section.iter().any(|one| one.has_name(&change.section));
         section && change.severity >= least
     };
     found.changes.retain(is_wanted);
-    found.count();
+    found.update_counts();
     if context.output.json {
         context.output.document(&json!(found))?;
     } else {
-        print_result(&difference(&found), args.format, context)?;
+        print_result(&diff_report(&found), args.format, context)?;
     }
     Ok(if args.exit_code && !found.changes.is_empty() {
-        Outcome::Told(ErrorKind::Objective)
+        CommandOutcome::Reported(ErrorKind::Objective)
     } else {
-        Outcome::Done
+        CommandOutcome::Done
     })
 }
 
-fn difference(found: &Difference) -> Report {
-    let mut report = Report::new(format!("from {} to {}", found.old, found.new));
+fn diff_report(found: &StateDiff) -> ReportDocument {
+    let mut report = ReportDocument::new(format!("from {} to {}", found.old, found.new));
     if found.changes.is_empty() {
-        report.more(Body::Text("No difference.".to_owned()));
+        report.continue_section(SectionBody::Text("No difference.".to_owned()));
         return report;
     }
     let cell = |text: &Option<String>| text.clone().unwrap_or_default();
-    let row = |change: &Change| {
+    let row = |change: &StateChange| {
         vec![
             change.severity.as_str().to_owned(),
             change.change.as_str().to_owned(),
@@ -162,14 +161,14 @@ fn difference(found: &Difference) -> Report {
             change.meaning.into(),
         ]
     };
-    report.more(Body::Records {
+    report.continue_section(SectionBody::Records {
         titles: vec!["SEVERITY", "CHANGE", "WHAT", "OLD", "NEW", "FOR A RESTORE"],
         rows: found.changes.iter().map(row).collect(),
     });
-    let counts = Severity::ALL.iter().rev().map(|severity| {
+    let counts = ChangeSeverity::ALL.iter().rev().map(|severity| {
         format!("{} {}", found.counts.get(severity.as_str()).copied().unwrap_or(0), severity.as_str())
     });
     let all = format::counted(found.changes.len() as u64, "difference", "differences");
-    report.more(Body::Text(format!("{all}: {}", counts.collect::<Vec<_>>().join(", "))));
+    report.continue_section(SectionBody::Text(format!("{all}: {}", counts.collect::<Vec<_>>().join(", "))));
     report
 }

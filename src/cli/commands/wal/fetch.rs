@@ -7,16 +7,16 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use context::Context;
-use context::exit::{CommandResult, Failure, Outcome};
-use context::guarding::TrustedArg;
+use context::exit::{CommandOutcome, CommandResult, Failure};
 use context::opening;
+use context::safeguards::TrustedArg;
 use engine::base::error_kind::ErrorKind;
 use engine::base::role::Role;
-use engine::repo::wal::authors::Reader;
-use engine::repo::wal::fetch::{Spool, fetch};
+use engine::repo::wal::authors::WalReader;
+use engine::repo::wal::fetch::{WalSpool, fetch};
 use engine::repo::wal::local::system_of;
-use engine::repo::wal::name::File;
-use engine::repo::wal::push::Configured;
+use engine::repo::wal::name::WalFile;
+use engine::repo::wal::push::ConfigOrigin;
 use engine::sys::file::absolute;
 use operations::setup::archiver;
 
@@ -57,7 +57,7 @@ pub struct Args {
 }
 
 /// True if the raw arguments, which may be invalid, appear to invoke this command.
-pub fn is_meant(typed: &[OsString]) -> bool {
+pub fn is_invoked(typed: &[OsString]) -> bool {
     typed.iter().skip_while(|word| *word != "wal").any(|word| word == "fetch")
 }
 
@@ -67,22 +67,24 @@ pub fn status(result: &CommandResult) -> u8 {
 }
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
-    if File::parse(&args.name).is_none() {
+    if WalFile::parse(&args.name).is_none() {
         return Err(Failure::usage(format!("{:?} is not the name of a WAL file", args.name)));
     }
     let here = |error| Failure::from(error).hint("run this in the data directory, or give --system");
     let system = args.system.map_or_else(|| system_of(Path::new("")), Ok).map_err(here)?;
     let whose = format!("{system} {:?} {}", absolute("."), context.repository(None)?.url);
-    let spool = Spool::new(&context.cache_dir()?, &whose);
+    let spool = WalSpool::new(&context.cache_dir()?, &whose);
     if spool.as_ref().is_some_and(|spool| spool.take(&args.name, &args.path)) {
-        return Ok(Outcome::Done);
+        return Ok(CommandOutcome::Done);
     }
     args.trust.apply(context);
     let repository = match &args.key {
-        Some(file) => archiver::unlocked(file, Configured::ByStore, &context.repository(None)?, context)?,
+        Some(file) => {
+            archiver::open_with_raw_key(file, ConfigOrigin::Store, &context.repository(None)?, context)?
+        }
         None => opening::repository(context, None, Role::Restorer)?,
     };
-    let reader = Reader::open(&repository, None, context.trusts_removed_keys.get())?;
+    let reader = WalReader::open(&repository, None, context.trusts_removed_keys.get())?;
     let is_there = fetch(&reader, system, &args.name, &args.path, spool.as_ref())?;
-    Ok(if is_there { Outcome::Done } else { Outcome::Told(ErrorKind::Failed) })
+    Ok(if is_there { CommandOutcome::Done } else { CommandOutcome::Reported(ErrorKind::Failed) })
 }

@@ -1,16 +1,16 @@
 //! `lifeboat wal list`: shows the recovery window of each cluster.
 
 use context::Context;
-use context::exit::{CommandResult, Outcome};
+use context::exit::{CommandOutcome, CommandResult};
 use context::opening;
 use engine::base::error_kind::ErrorKind;
 use engine::base::role::Role;
 use engine::base::time::Timestamp;
 use engine::repo::snapshot::choose::SnapshotList;
-use engine::repo::wal::base::{Base, spans};
-use engine::repo::wal::log::Log;
-use engine::repo::wal::window::reach;
-use engine::text::table::Table;
+use engine::repo::wal::archive::WalArchive;
+use engine::repo::wal::base::{BaseBackup, spans};
+use engine::repo::wal::window::coverage;
+use engine::text::table::TextTable;
 use engine::text::{escape, format};
 use serde::Serialize;
 
@@ -23,7 +23,7 @@ use serde::Serialize;
 pub struct Args {}
 
 #[derive(Serialize)]
-struct Row {
+struct WalArchiveRow {
     system: String,
     host: Option<String>,
     name: Option<String>,
@@ -41,15 +41,15 @@ struct Row {
 }
 
 pub fn run(_: &Args, context: &Context) -> CommandResult {
-    let repository = opening::able(context, None, Role::Maintainer, "finding base backups")?;
+    let repository = opening::with_role(context, None, Role::Maintainer, "finding base backups")?;
     let snapshots = SnapshotList::read(repository.client(), repository.keyring())?.snapshots;
-    let (bases, now) = (Base::all(&snapshots), context.clock.now());
-    let row = |log: Log| {
-        let own: Vec<&Base<'_>> = bases.iter().filter(|base| base.system == log.system).collect();
-        let reach = reach(&log, &spans(&bases), now);
+    let (bases, now) = (BaseBackup::all(&snapshots), context.clock.now());
+    let row = |log: WalArchive| {
+        let own: Vec<&BaseBackup<'_>> = bases.iter().filter(|base| base.system == log.system).collect();
+        let reach = coverage(&log, &spans(&bases), now);
         let young = reach.gaps.iter().filter(|(gap, _)| !gap.is_settled(now));
         let pending: Vec<String> = young.map(|(gap, _)| gap.name.clone()).collect();
-        Row {
+        WalArchiveRow {
             system: log.system.to_string(),
             host: own.last().map(|base| base.snapshot.host.clone()),
             name: own.last().map(|base| base.attachment.name.clone()),
@@ -69,7 +69,8 @@ pub fn run(_: &Args, context: &Context) -> CommandResult {
                 .collect(),
         }
     };
-    let logs: Vec<Row> = Log::all_judged(&repository, &bases)?.into_iter().map(row).collect();
+    let logs: Vec<WalArchiveRow> =
+        WalArchive::all_validated(&repository, &bases)?.into_iter().map(row).collect();
     if context.output.json {
         context.output.document(&object! { schema: "lifeboat.wal-list/1", logs: &logs })?;
     } else if logs.is_empty() {
@@ -78,11 +79,11 @@ pub fn run(_: &Args, context: &Context) -> CommandResult {
         context.output.table(&table(&logs))?;
     }
     let has_gap = logs.iter().any(|log| !log.gaps.is_empty());
-    Ok(if has_gap { Outcome::Told(ErrorKind::Damage) } else { Outcome::Done })
+    Ok(if has_gap { CommandOutcome::Reported(ErrorKind::Damage) } else { CommandOutcome::Done })
 }
 
-fn table(logs: &[Row]) -> Table {
-    let mut table = Table::of("DATABASE  SYSTEM  #TIMELINE  FROM  UNTIL  #BASES  #SIZE  GAPS");
+fn table(logs: &[WalArchiveRow]) -> TextTable {
+    let mut table = TextTable::from_header("DATABASE  SYSTEM  #TIMELINE  FROM  UNTIL  #BASES  #SIZE  GAPS");
     let time = |time: Option<Timestamp>| time.map_or_else(|| "-".to_owned(), format::timestamp);
     for log in logs {
         let name = log.host.as_ref().zip(log.name.as_ref()).map(|(host, name)| format!("{host}/{name}"));

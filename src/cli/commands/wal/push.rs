@@ -5,16 +5,16 @@ use std::path::PathBuf;
 use bytes::Bytes;
 use config::values::parse_size;
 use context::Context;
-use context::exit::{CommandResult, Failure, Outcome};
+use context::exit::{CommandOutcome, CommandResult, Failure};
 use context::{opening, replicas};
 use database::cluster::backlog;
 use engine::base::role::Role;
 use engine::repo::open::Repository;
 use engine::repo::wal::PREFIX;
-use engine::repo::wal::known::Pushed;
-use engine::repo::wal::push::{self, Configured, Receipts};
+use engine::repo::wal::push::{self, ConfigOrigin, PushReceipts};
+use engine::repo::wal::upload::PushStats;
 use engine::store::error::StoreError;
-use engine::store::key::Key;
+use engine::store::key::ObjectKey;
 use engine::text::escape;
 use operations::setup::archiver;
 
@@ -55,20 +55,20 @@ pub struct Args {
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
     let choice = context.repository(None)?;
-    let receipts = Receipts::new(&context.cache_dir()?, &choice.url);
+    let receipts = PushReceipts::new(&context.cache_dir()?, &choice.url);
     let pushed = match &args.path {
-        Some(path) if receipts.take(path) => Pushed::default(),
-        Some(path) if args.waiting_limit.is_some_and(|limit| backlog::drops(path, limit)) => {
+        Some(path) if receipts.take(path) => PushStats::default(),
+        Some(path) if args.waiting_limit.is_some_and(|limit| backlog::should_drop(path, limit)) => {
             let what = "is NOT archived, because too much WAL waits; nothing after it can be recovered until the next backup";
             context.output.warning(&format!("{} {what}", escape::path(path)));
-            Pushed::default()
+            PushStats::default()
         }
         path => {
             // With replicas, the config must be read from the store, to check that they agree.
             let may_defer = path.is_some() && args.key.is_some() && choice.replicas.is_empty();
-            let config = if may_defer { Configured::ByKey } else { Configured::ByStore };
+            let config = if may_defer { ConfigOrigin::KeySlot } else { ConfigOrigin::Store };
             let repository = match &args.key {
-                Some(file) => archiver::unlocked(file, config, &choice, context)?,
+                Some(file) => archiver::open_with_raw_key(file, config, &choice, context)?,
                 None => opening::repository(context, None, Role::Writer)?,
             };
             let pushed = match path {
@@ -78,24 +78,24 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
                 None => check(&repository)?,
             };
             // A quorum has the file. A lagging replica must not fail the command, or the server would retain its WAL.
-            replicas::linger(repository.client(), context);
+            replicas::catch_up_briefly(repository.client(), context);
             pushed
         }
     };
     if context.output.json {
-        let Pushed { files, stored_bytes } = pushed;
+        let PushStats { files, stored_bytes } = pushed;
         context.output.document(&object! { schema: "lifeboat.wal-push/1", files, stored_bytes })?;
     }
     // Lost snapshots must not fail the command either.
     context.has_lost_snapshots.set(false);
-    Ok(Outcome::Done)
+    Ok(CommandOutcome::Done)
 }
 
 /// Tests write access by storing an empty object. It is left behind, because a writer cannot delete.
-fn check(repository: &Repository) -> Result<Pushed, Failure> {
-    push::expect_member(repository)?;
-    match repository.client().create(&Key::new(format!("{PREFIX}probe"))?, Bytes::new()) {
-        Ok(()) | Err(StoreError::AlreadyExists { .. }) => Ok(Pushed::default()),
+fn check(repository: &Repository) -> Result<PushStats, Failure> {
+    push::ensure_key_enrolled(repository)?;
+    match repository.client().create(&ObjectKey::new(format!("{PREFIX}probe"))?, Bytes::new()) {
+        Ok(()) | Err(StoreError::AlreadyExists { .. }) => Ok(PushStats::default()),
         Err(error) => Err(error.into()),
     }
 }

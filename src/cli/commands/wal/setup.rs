@@ -7,16 +7,16 @@ use config::database::DatabaseSettings;
 use config::model::JobSettings;
 use config::values::parse_duration;
 use context::Context;
-use context::exit::{CommandResult, Failure, Outcome};
+use context::exit::{CommandOutcome, CommandResult, Failure};
 use context::opening;
-use database::client::Source;
-use database::cluster::archiver::{Archiving, FOREIGN, POSITION, statement};
-use database::cluster::home::Home;
+use database::client::DumpSource;
+use database::cluster::archiver::{ArchiveSettings, FOREIGN_WAL_MESSAGE, POSITION_QUERY, statement};
+use database::cluster::installer::ArchiverInstaller;
 use engine::base::error_kind::ErrorKind;
 use engine::base::role::Role;
 use engine::repo::open::Repository;
+use engine::repo::wal::archive::{end_of, is_stored};
 use engine::repo::wal::local::system_of;
-use engine::repo::wal::log::{end_of, is_stored};
 use engine::repo::wal::name::Lsn;
 use engine::text::escape;
 use operations::backup::databases;
@@ -25,7 +25,7 @@ use serde::Serialize;
 
 const RELOAD: &str = "SELECT pg_reload_conf();";
 /// How often to check whether the segment has arrived.
-const LOOK: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Make PostgreSQL archive its WAL into the repository, and prove it with one segment
 ///
@@ -61,7 +61,7 @@ pub struct Args {
 
 #[derive(Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
-enum State {
+enum WalSetupState {
     NeedsSettings,
     NeedsRestart,
     Standby,
@@ -69,10 +69,10 @@ enum State {
 }
 
 #[derive(Serialize)]
-struct Row<'a> {
+struct WalSetupRow<'a> {
     job: &'a str,
     name: &'a str,
-    state: State,
+    state: WalSetupState,
     statements: Vec<String>,
     segment: Option<String>,
 }
@@ -87,7 +87,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
             let row = set_up(args, (name, job), database, context);
             let row = row.map_err(|failure| failure.context(&database.name))?;
             if !context.output.json {
-                context.output.text(&told(&row, args))?;
+                context.output.text(&summary(&row, args))?;
             }
             rows.push(row);
         }
@@ -100,8 +100,8 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     if context.output.json {
         context.output.document(&object! { schema: "lifeboat.wal-setup/1", databases: &rows })?;
     }
-    let is_done = rows.iter().all(|row| row.state == State::Proved);
-    Ok(if is_done { Outcome::Done } else { Outcome::Told(ErrorKind::Waiting) })
+    let is_done = rows.iter().all(|row| row.state == WalSetupState::Proved);
+    Ok(if is_done { CommandOutcome::Done } else { CommandOutcome::Reported(ErrorKind::Waiting) })
 }
 
 fn set_up<'a>(
@@ -109,7 +109,7 @@ fn set_up<'a>(
     (name, job): (&'a str, &JobSettings),
     database: &'a DatabaseSettings,
     context: &Context,
-) -> Result<Row<'a>, Failure> {
+) -> Result<WalSetupRow<'a>, Failure> {
     let source = databases::source(database, context)?;
     let archiving = source.archiving().map_err(failed)?;
     let repository = opening::repository(context, Some(job), Role::Writer)?;
@@ -121,28 +121,28 @@ fn set_up<'a>(
     if !archiving.is_standby {
         expect_own_timeline(&source, &archiving, &repository)?;
     }
-    let home = args.apply.then(|| home(&source, &archiving)).transpose()?;
+    let home = args.apply.then(|| open_data_directory(&source, &archiving)).transpose()?;
     if let Some(home) = &home {
         archiver::install(home, &source, &repository, job, context)?;
         source.sql(&(statements.concat() + RELOAD)).map_err(failed)?;
     }
     let (state, segment) = match () {
-        () if !args.apply && !archiving.is_on() => (State::NeedsSettings, None),
-        () if archiving.mode == "off" => (State::NeedsRestart, None),
-        () if archiving.is_standby => (State::Standby, None),
-        () => match (prove(&source, &archiving, &repository, args.wait, context), &home) {
+        () if !args.apply && !archiving.is_on() => (WalSetupState::NeedsSettings, None),
+        () if archiving.mode == "off" => (WalSetupState::NeedsRestart, None),
+        () if archiving.is_standby => (WalSetupState::Standby, None),
+        () => match (verify_archiving(&source, &archiving, &repository, args.wait, context), &home) {
             (Err(failure), Some(home)) => return Err(revert(home, &source, &archiving, failure)),
-            (proved, _) => (State::Proved, Some(proved?)),
+            (proved, _) => (WalSetupState::Proved, Some(proved?)),
         },
     };
-    home.iter().try_for_each(Home::confirm).map_err(failed)?;
-    Ok(Row { job: name, name: &database.name, state, statements, segment })
+    home.iter().try_for_each(ArchiverInstaller::confirm).map_err(failed)?;
+    Ok(WalSetupRow { job: name, name: &database.name, state, statements, segment })
 }
 
 /// Fails if the repository has more of the server's timeline than the server has written.
 fn expect_own_timeline(
-    source: &Source,
-    archiving: &Archiving,
+    source: &DumpSource,
+    archiving: &ArchiveSettings,
     repository: &Repository,
 ) -> Result<(), Failure> {
     let timeline =
@@ -150,12 +150,17 @@ fn expect_own_timeline(
     let timeline = u32::from_str_radix(&timeline, 16).unwrap_or_default();
     let end = end_of(repository, archiving.system.parse().unwrap_or_default(), timeline)?;
     let written: Lsn =
-        source.sql(POSITION).map_err(failed)?.trim_matches('"').parse().map_err(Failure::usage)?;
-    if end > written { Err(Failure::new(ErrorKind::Failed, FOREIGN)) } else { Ok(()) }
+        source.sql(POSITION_QUERY).map_err(failed)?.trim_matches('"').parse().map_err(Failure::usage)?;
+    if end > written { Err(Failure::new(ErrorKind::Failed, FOREIGN_WAL_MESSAGE)) } else { Ok(()) }
 }
 
 /// Restores the previous archive settings if they worked and the new ones fail.
-fn revert(home: &Home<'_>, source: &Source, before: &Archiving, failure: Failure) -> Failure {
+fn revert(
+    home: &ArchiverInstaller<'_>,
+    source: &DumpSource,
+    before: &ArchiveSettings,
+    failure: Failure,
+) -> Failure {
     if before.failing.is_some() || source.archiving().is_ok_and(|now| now.failing.is_none()) {
         return failure;
     }
@@ -169,7 +174,10 @@ fn revert(home: &Home<'_>, source: &Source, before: &Archiving, failure: Failure
 }
 
 /// The server's data directory, which must be on this machine.
-fn home<'a>(source: &'a Source, archiving: &Archiving) -> Result<Home<'a>, Failure> {
+fn open_data_directory<'a>(
+    source: &'a DumpSource,
+    archiving: &ArchiveSettings,
+) -> Result<ArchiverInstaller<'a>, Failure> {
     let Some(directory) = archiving.directory.clone() else {
         return Err(Failure::usage("this user may not change the server's settings")
             .hint("set `user` or `run_as` of the database to a superuser, at least for this command"));
@@ -180,13 +188,13 @@ fn home<'a>(source: &'a Source, archiving: &Archiving) -> Result<Home<'a>, Failu
         return Err(Failure::usage(format!("the server's files in {directory} cannot be read here"))
             .hint("run this on the server's machine, as root or as the server's account"));
     }
-    Home::open(source, directory).map_err(failed)
+    ArchiverInstaller::open(source, directory).map_err(failed)
 }
 
 /// Forces a segment switch, and returns its name once the repository has it.
-fn prove(
-    source: &Source,
-    archiving: &Archiving,
+fn verify_archiving(
+    source: &DumpSource,
+    archiving: &ArchiveSettings,
     repository: &Repository,
     wait: Duration,
     context: &Context,
@@ -200,7 +208,7 @@ fn prove(
         if is_stored(repository, system, &segment)? && source.sql(&is_done).map_err(failed)? == "0" {
             return Ok(segment);
         }
-        thread::sleep(LOOK);
+        thread::sleep(POLL_INTERVAL);
     }
     let hint = match source.archiving().map_err(failed)?.failing {
         Some(file) => {
@@ -212,7 +220,7 @@ fn prove(
         .hint(hint))
 }
 
-fn told(row: &Row<'_>, args: &Args) -> String {
+fn summary(row: &WalSetupRow<'_>, args: &Args) -> String {
     let statements: String = row.statements.iter().map(|one| format!("  {one}\n")).collect();
     let name = row.name;
     let set = if args.apply && !statements.is_empty() {
@@ -221,13 +229,17 @@ fn told(row: &Row<'_>, args: &Args) -> String {
         String::new()
     };
     set + &match row.state {
-        State::NeedsSettings => format!(
+        WalSetupState::NeedsSettings => format!(
             "{name}: the server does not archive its WAL with Lifeboat. It needs\n{statements}and the files \
              of that command; `lifeboat wal setup --apply` does both\n"
         ),
-        State::NeedsRestart => format!("{name}: restart the server, and run `lifeboat wal setup` again\n"),
-        State::Standby => format!("{name}: the server is a standby; run this again once it is promoted\n"),
-        State::Proved => {
+        WalSetupState::NeedsRestart => {
+            format!("{name}: restart the server, and run `lifeboat wal setup` again\n")
+        }
+        WalSetupState::Standby => {
+            format!("{name}: the server is a standby; run this again once it is promoted\n")
+        }
+        WalSetupState::Proved => {
             format!(
                 "{name}: the server archives; the repository has {}\n",
                 row.segment.as_deref().unwrap_or_default()

@@ -6,67 +6,70 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
-use engine::base::budget::Budget;
+use engine::base::budget::MemoryBudget;
 use engine::base::error_kind::ErrorKind;
 use engine::browse::cat::cat;
 use engine::browse::path::SnapPath;
 use engine::browse::pipe::with_contents;
 use engine::repo::wal::base;
-use engine::repo::wal::control::Control;
-use engine::repo::wal::name::File;
+use engine::repo::wal::control::ControlFile;
+use engine::repo::wal::name::WalFile;
 use engine::restore::execute::execute;
-use engine::restore::options::{Overwrite, OwnerMode, RestoreOptions, literal_pattern};
+use engine::restore::options::{OverwriteMode, OwnerMode, RestoreOptions, literal_pattern};
 use engine::restore::plan::plan;
 use engine::restore::repository::{RepositorySource, origin_of};
-use engine::restore::source::Origin;
-use engine::sys::command::Input;
-use engine::sys::owner::Owner;
+use engine::restore::source::SnapshotToRestore;
+use engine::sys::command::ChildInput;
+use engine::sys::owner::AccountIds;
 use engine::sys::process;
-use machine::action::recovery::Purpose;
+use machine::action::recovery::ClusterRole;
 
-use crate::cluster::recover::place::{exists, is_mount_point, names, relink, remove};
-use crate::cluster::recover::server::Server;
-use crate::cluster::recover::site::{AUTO, Home, LOG, Site, UNFINISHED};
-use crate::cluster::recover::{Supply, former};
-use crate::cluster::{CONFIGURATION, TAR, archiver, configuration};
+use crate::cluster::recover::directory::{entry_names, exists, is_mount_point, relink, remove};
+use crate::cluster::recover::server::RecoveryServer;
+use crate::cluster::recover::target::{
+    AUTO_CONF, TablespaceLocation, TargetCluster, UNFINISHED_MARKER, WAL_DIR,
+};
+use crate::cluster::recover::{RecoveryContext, replaced};
+use crate::cluster::{CONFIG_ROLE, TAR_ROLE, archiver, configuration};
 use crate::error::{LoadError, cannot};
-use crate::manifest::layout::{DATA, Layout, TABLESPACES, UNSAVED};
-use crate::manifest::{self, Manifest};
+use crate::manifest::layout::{ClusterLayout, DATA, EXCLUDED_PREFIX, TABLESPACES};
+use crate::manifest::{self, DumpManifest};
 
 /// The first version whose tar has a manifest.
 const MANIFEST_SINCE: u32 = 13;
 
 /// Metadata read from the staged base backup.
-pub struct Fetched {
-    pub control: Control,
+pub struct StagedBackup {
+    pub control: ControlFile,
     /// Its `postgresql.auto.conf`, which the staging directory replaces with one that prevents a server from starting.
-    pub auto: Vec<u8>,
+    pub auto_conf: Vec<u8>,
     /// Its configuration files, by their original paths.
     pub configuration: BTreeMap<PathBuf, Vec<u8>>,
     /// Where a delta has put the part of the old cluster's WAL that was never archived.
-    pub kept: Option<PathBuf>,
+    pub unarchived_wal: Option<PathBuf>,
 }
 
 /// The file `path` of the base backup.
-fn read(supply: &Supply<'_>, path: &str) -> Result<Vec<u8>, LoadError> {
-    let (path, mut bytes) = (SnapPath::parse(format!("{}/{path}", supply.dump.path).as_bytes())?, Vec::new());
-    cat(&supply.reading, supply.snapshot, &path, &mut bytes)?;
+fn read(context: &RecoveryContext<'_>, path: &str) -> Result<Vec<u8>, LoadError> {
+    let (path, mut bytes) =
+        (SnapPath::parse(format!("{}/{path}", context.dump.path).as_bytes())?, Vec::new());
+    cat(&context.reading, context.snapshot, &path, &mut bytes)?;
     Ok(bytes)
 }
 
-fn tar<'a>(supply: &Supply<'a>) -> Option<&'a str> {
-    supply.dump.files.iter().find(|file| file.role == TAR).map(|file| file.path.as_str())
+fn tar<'a>(context: &RecoveryContext<'a>) -> Option<&'a str> {
+    context.dump.files.iter().find(|file| file.role == TAR_ROLE).map(|file| file.path.as_str())
 }
 
-pub fn layout(supply: &Supply<'_>) -> Result<Layout, LoadError> {
+pub fn layout(context: &RecoveryContext<'_>) -> Result<ClusterLayout, LoadError> {
     let described =
-        read(supply, manifest::FILE).map(|text| serde_json::from_slice::<Manifest>(&text).ok()?.cluster);
+        read(context, manifest::FILE).map(|text| serde_json::from_slice::<DumpManifest>(&text).ok()?.cluster);
     match described {
         Ok(Some(layout)) => Ok(layout),
         // A tar has only a data directory, so it needs no layout.
-        Ok(None) | Err(LoadError { kind: ErrorKind::Damage, .. }) if tar(supply).is_some() => {
-            let data = supply.dump.details.get(base::DIRECTORY).map(PathBuf::from).unwrap_or_default();
-            Ok(Layout { data, ..Layout::default() })
+        Ok(None) | Err(LoadError { kind: ErrorKind::Damage, .. }) if tar(context).is_some() => {
+            let data = context.dump.details.get(base::DIRECTORY).map(PathBuf::from).unwrap_or_default();
+            Ok(ClusterLayout { data, ..ClusterLayout::default() })
         }
         Ok(None) => Err(LoadError::new(ErrorKind::Damage, "the base backup does not describe its places")),
         Err(error) => Err(error),
@@ -74,180 +77,198 @@ pub fn layout(supply: &Supply<'_>) -> Result<Layout, LoadError> {
 }
 
 /// Replaces the private file `path`, as `owner`.
-pub fn write(owner: Owner, path: &Path, contents: &[u8]) -> Result<(), LoadError> {
-    let draft = path.with_file_name(format!("{UNSAVED}.lifeboat-file"));
+pub fn write(owner: AccountIds, path: &Path, contents: &[u8]) -> Result<(), LoadError> {
+    let draft = path.with_file_name(format!("{EXCLUDED_PREFIX}.lifeboat-file"));
     let write = || {
         remove(&draft)?;
         fs::File::options().write(true).create_new(true).mode(0o600).open(&draft)?.write_all(contents)?;
         fs::rename(&draft, path)
     };
-    owner.act(write).map_err(cannot("write", path))
+    owner.run_as(write).map_err(cannot("write", path))
 }
 
-fn forbid_start(site: &Site<'_>) -> Result<(), LoadError> {
+fn forbid_start(target: &TargetCluster<'_>) -> Result<(), LoadError> {
     write(
-        site.owner,
-        &site.data.stage.join(AUTO),
-        configuration::line("shared_preload_libraries", UNFINISHED).as_bytes(),
+        target.owner,
+        &target.data.staging.join(AUTO_CONF),
+        configuration::line("shared_preload_libraries", UNFINISHED_MARKER).as_bytes(),
     )
 }
 
 pub fn files(
-    site: &mut Site<'_>,
-    server: &mut Server<'_>,
-    supply: &Supply<'_>,
-) -> Result<Fetched, LoadError> {
-    let saved = supply.dump.files.iter().filter(|file| file.role == CONFIGURATION);
-    let saved = saved.map(|file| Ok((PathBuf::from(&file.subject), read(supply, &file.path)?)));
+    target: &mut TargetCluster<'_>,
+    server: &mut RecoveryServer<'_>,
+    context: &RecoveryContext<'_>,
+) -> Result<StagedBackup, LoadError> {
+    let saved = context.dump.files.iter().filter(|file| file.role == CONFIG_ROLE);
+    let saved = saved.map(|file| Ok((PathBuf::from(&file.subject), read(context, &file.path)?)));
     let configuration = saved.collect::<Result<_, LoadError>>()?;
-    let (auto, kept) = match tar(supply) {
-        Some(tar) => (unpack(site, server, supply, tar)?, None),
-        None => restore_all(site, supply)?,
+    let (auto, kept) = match tar(context) {
+        Some(tar) => (unpack(target, server, context, tar)?, None),
+        None => restore_all(target, context)?,
     };
-    let path = site.data.stage.join("global/pg_control");
-    let control = Control::of(&fs::read(&path).map_err(cannot("read", &path))?).ok_or_else(|| {
+    let path = target.data.staging.join("global/pg_control");
+    let control = ControlFile::of(&fs::read(&path).map_err(cannot("read", &path))?).ok_or_else(|| {
         LoadError::new(
             ErrorKind::Damage,
             "the control file of the base backup is damaged, or of an unknown version",
         )
     })?;
-    site.layout.version_directory = format!("PG_{}_{}", server.major, control.catalog_version);
-    if let Some((log, _)) = site.log.as_ref().filter(|(log, link)| link.is_some() || !log.is_direct()) {
-        link(site, &site.data.stage.join(LOG), &log.stage)?;
+    target.layout.version_directory = format!("PG_{}_{}", server.major, control.catalog_version);
+    if let Some((log, _)) = target.wal.as_ref().filter(|(log, link)| link.is_some() || !log.is_direct()) {
+        link(target, &target.data.staging.join(WAL_DIR), &log.staging)?;
     }
-    site.homes.iter().try_for_each(|(oid, home)| link_tablespace(site, *oid, home))?;
-    if site.recovery.purpose == Purpose::Successor && !site.is_delta() {
+    target.tablespaces.iter().try_for_each(|(oid, home)| link_tablespace(target, *oid, home))?;
+    if target.recovery.purpose == ClusterRole::Successor && !target.is_delta() {
         // The files of the cluster that is replaced are newer: a key or a store may have changed since.
-        let [old, new] = [&site.data.dir, &site.data.stage].map(|dir| dir.join(archiver::DIRECTORY));
-        site.owner.act_alone(|| take_over(&old, &new)).map_err(cannot("copy", &old))?;
+        let [old, new] = [&target.data.dir, &target.data.staging].map(|dir| dir.join(archiver::DIRECTORY));
+        target.owner.run_as_unprivileged(|| copy_archiver_files(&old, &new)).map_err(cannot("copy", &old))?;
     }
-    Ok(Fetched { control, auto, configuration, kept })
+    Ok(StagedBackup { control, auto_conf: auto, configuration, unarchived_wal: kept })
 }
 
-fn take_over(old: &Path, new: &Path) -> io::Result<()> {
-    if !old.join(archiver::KEY).is_file() {
+fn copy_archiver_files(old: &Path, new: &Path) -> io::Result<()> {
+    if !old.join(archiver::KEY_FILE).is_file() {
         return Ok(());
     }
     remove(new)?;
     fs::create_dir(new)?;
     fs::set_permissions(new, old.metadata()?.permissions())?;
-    names(old)
+    entry_names(old)
         .iter()
         .filter(|name| old.join(name).is_file())
         .try_for_each(|name| fs::copy(old.join(name), new.join(name)).map(drop))
 }
 
 /// Creates a relative symlink to `to`, which also works if the owner cannot traverse the absolute path.
-fn link(site: &Site<'_>, link: &Path, to: &Path) -> Result<(), LoadError> {
+fn link(target: &TargetCluster<'_>, link: &Path, to: &Path) -> Result<(), LoadError> {
     let above = link.parent().unwrap_or(link);
     let common = above.components().zip(to.components()).take_while(|(one, other)| one == other).count();
     let up = above.components().skip(common).map(|_| std::path::Component::ParentDir);
-    let way: PathBuf = up.chain(to.components().skip(common)).collect();
-    site.owner.act(|| relink(link, &way)).map_err(cannot("create", link))
+    let relative: PathBuf = up.chain(to.components().skip(common)).collect();
+    target.owner.run_as(|| relink(link, &relative)).map_err(cannot("create", link))
 }
 
 /// Links the tablespace `oid` into the staged data directory.
-pub fn link_tablespace(site: &Site<'_>, oid: u32, home: &Home) -> Result<(), LoadError> {
-    let stage = site.stage_of(home);
-    let own = stage.join(&site.layout.version_directory);
-    site.owner.act(|| make_all(&own)).map_err(cannot("create", &own))?;
-    link(site, &site.data.stage.join(format!("pg_tblspc/{oid}")), &stage)
+pub fn link_tablespace(
+    target: &TargetCluster<'_>,
+    oid: u32,
+    home: &TablespaceLocation,
+) -> Result<(), LoadError> {
+    let stage = target.staging_of(home);
+    let own = stage.join(&target.layout.version_directory);
+    target.owner.run_as(|| create_private_dirs(&own)).map_err(cannot("create", &own))?;
+    link(target, &target.data.staging.join(format!("pg_tblspc/{oid}")), &stage)
 }
 
-fn make_all(dir: &Path) -> io::Result<()> {
+fn create_private_dirs(dir: &Path) -> io::Result<()> {
     std::os::unix::fs::DirBuilderExt::mode(fs::DirBuilder::new().recursive(true), 0o700).create(dir)
 }
 
 /// Returns the tar's `postgresql.auto.conf`.
 fn unpack(
-    site: &Site<'_>,
-    server: &mut Server<'_>,
-    supply: &Supply<'_>,
+    target: &TargetCluster<'_>,
+    server: &mut RecoveryServer<'_>,
+    context: &RecoveryContext<'_>,
     tar: &str,
 ) -> Result<Vec<u8>, LoadError> {
     let (stage, path) =
-        (&site.data.stage, SnapPath::parse(format!("{}/{tar}", supply.dump.path).as_bytes())?);
-    with_contents(&supply.reading, supply.snapshot, &path, |contents| {
-        server.unpack(stage, Input::Stream(contents))
+        (&target.data.staging, SnapPath::parse(format!("{}/{tar}", context.dump.path).as_bytes())?);
+    with_contents(&context.reading, context.snapshot, &path, |contents| {
+        server.unpack(stage, ChildInput::Stream(contents))
     })?;
     // Every byte was verified as it was read from the repository; this shows that the server has sent all.
     if server.major >= MANIFEST_SINCE {
         server.verify(stage)?;
-    } else if !exists(&stage.join("backup_label")) || names(&stage.join(LOG)).len() < 2 {
+    } else if !exists(&stage.join("backup_label")) || entry_names(&stage.join(WAL_DIR)).len() < 2 {
         return Err(LoadError::failed("the base backup lacks its label or its WAL"));
     }
-    let auto = fs::read(stage.join(AUTO)).ok().filter(|_| !stage.join(AUTO).is_symlink()).unwrap_or_default();
-    forbid_start(site)?;
-    let (own, log) = (stage.join(LOG), site.log_stage());
+    let auto = fs::read(stage.join(AUTO_CONF))
+        .ok()
+        .filter(|_| !stage.join(AUTO_CONF).is_symlink())
+        .unwrap_or_default();
+    forbid_start(target)?;
+    let (own, log) = (stage.join(WAL_DIR), target.wal_staging());
     let move_log = || {
-        make_all(&log.join("archive_status"))?;
-        let marks =
-            names(&own.join("archive_status")).into_iter().map(|name| Path::new("archive_status").join(name));
-        let all = names(&own).into_iter().map(PathBuf::from).chain(marks);
+        create_private_dirs(&log.join("archive_status"))?;
+        let marks = entry_names(&own.join("archive_status"))
+            .into_iter()
+            .map(|name| Path::new("archive_status").join(name));
+        let all = entry_names(&own).into_iter().map(PathBuf::from).chain(marks);
         all.filter(|name| own.join(name).is_file())
             .try_for_each(|name| fs::copy(own.join(&name), log.join(name)).map(drop))
     };
-    site.owner.act(|| if own == log { Ok(()) } else { move_log() }).map_err(cannot("fill", &log))?;
+    target.owner.run_as(|| if own == log { Ok(()) } else { move_log() }).map_err(cannot("fill", &log))?;
     Ok(auto)
 }
 
 /// Returns the backup's `postgresql.auto.conf`, and where a delta has kept the old WAL.
-fn restore_all(site: &Site<'_>, supply: &Supply<'_>) -> Result<(Vec<u8>, Option<PathBuf>), LoadError> {
-    let auto = match read(supply, &format!("{DATA}/{AUTO}")) {
+fn restore_all(
+    target: &TargetCluster<'_>,
+    context: &RecoveryContext<'_>,
+) -> Result<(Vec<u8>, Option<PathBuf>), LoadError> {
+    let auto = match read(context, &format!("{DATA}/{AUTO_CONF}")) {
         Err(LoadError { kind: ErrorKind::Usage, .. }) => Vec::new(),
         read => read?,
     };
-    forbid_start(site)?;
-    let kept = if site.is_delta() { clear_old(site)? } else { None };
-    let scratch = ["lost+found".to_owned(), format!("{UNSAVED}.replaced-*")].map(|name| format!("/{name}"));
-    let inner = site.homes.values().filter_map(|home| home.dir.strip_prefix(&site.data.dir).ok());
-    let inner = inner.map(|dir| literal_pattern(dir.join(&site.layout.version_directory)));
-    let mut spared: Vec<String> = scratch.iter().cloned().chain(inner).chain([format!("/{AUTO}")]).collect();
-    spared.extend(site.log.iter().map(|_| format!("/{LOG}")));
-    spared.extend(former::logs(site).iter().filter(|_| site.is_delta()).map(literal_pattern));
+    forbid_start(target)?;
+    let kept = if target.is_delta() { clear_old(target)? } else { None };
+    let scratch =
+        ["lost+found".to_owned(), format!("{EXCLUDED_PREFIX}.replaced-*")].map(|name| format!("/{name}"));
+    let inner = target.tablespaces.values().filter_map(|home| home.dir.strip_prefix(&target.data.dir).ok());
+    let inner = inner.map(|dir| literal_pattern(dir.join(&target.layout.version_directory)));
+    let mut excluded: Vec<String> =
+        scratch.iter().cloned().chain(inner).chain([format!("/{AUTO_CONF}")]).collect();
+    excluded.extend(target.wal.iter().map(|_| format!("/{WAL_DIR}")));
+    excluded.extend(replaced::server_logs(target).iter().filter(|_| target.is_delta()).map(literal_pattern));
     // An interrupted delta still knows its tablespaces by these.
-    spared.extend(site.homes.keys().map(|oid| format!("/pg_tblspc/{oid}")));
-    let has_archiver = site.data.stage.join(archiver::DIRECTORY).join(archiver::KEY).is_file();
-    spared.extend(
-        (has_archiver && site.recovery.purpose == Purpose::Successor)
+    excluded.extend(target.tablespaces.keys().map(|oid| format!("/pg_tblspc/{oid}")));
+    let has_archiver = target.data.staging.join(archiver::DIRECTORY).join(archiver::KEY_FILE).is_file();
+    excluded.extend(
+        (has_archiver && target.recovery.purpose == ClusterRole::Successor)
             .then(|| format!("/{}", archiver::DIRECTORY)),
     );
-    restore(site, supply, DATA, &site.data.stage, spared)?;
-    if let Some((log, _)) = &site.log {
-        restore(site, supply, &format!("{DATA}/{LOG}"), &log.stage, scratch.into())?;
+    restore(target, context, DATA, &target.data.staging, excluded)?;
+    if let Some((log, _)) = &target.wal {
+        restore(target, context, &format!("{DATA}/{WAL_DIR}"), &log.staging, scratch.into())?;
     }
-    for (oid, home) in &site.homes {
-        let own = &site.layout.version_directory;
-        let to = site.stage_of(home).join(own);
-        site.owner.act(|| make_all(&to)).map_err(cannot("create", &to))?;
-        restore(site, supply, &format!("{TABLESPACES}/{oid}/{own}"), &to, Vec::new())?;
+    for (oid, home) in &target.tablespaces {
+        let own = &target.layout.version_directory;
+        let to = target.staging_of(home).join(own);
+        target.owner.run_as(|| create_private_dirs(&to)).map_err(cannot("create", &to))?;
+        restore(target, context, &format!("{TABLESPACES}/{oid}/{own}"), &to, Vec::new())?;
     }
     Ok((auto, kept))
 }
 
 /// Before a delta: keeps the segments that were never archived, and removes the tablespaces that the new cluster does
 /// not have.
-fn clear_old(site: &Site<'_>) -> Result<Option<PathBuf>, LoadError> {
-    let place = site.log.as_ref().map_or(&site.data, |(place, _)| place);
-    let log = site.log_stage();
+fn clear_old(target: &TargetCluster<'_>) -> Result<Option<PathBuf>, LoadError> {
+    let place = target.wal.as_ref().map_or(&target.data, |(place, _)| place);
+    let log = target.wal_staging();
     let is_done = |name: &str| exists(&log.join(format!("archive_status/{name}.done")));
     let is_waiting = |name: &str| exists(&log.join(format!("archive_status/{name}.ready")));
-    let all =
-        names(&log).into_iter().filter_map(|name| name.into_string().ok()).filter(|_| !log.is_symlink());
-    let all: Vec<String> = all.filter(|name| matches!(File::parse(name), Some(File::Segment(_)))).collect();
+    let all = entry_names(&log)
+        .into_iter()
+        .filter_map(|name| name.into_string().ok())
+        .filter(|_| !log.is_symlink());
+    let all: Vec<String> =
+        all.filter(|name| matches!(WalFile::parse(name), Some(WalFile::Segment(_)))).collect();
     // The one that the server was writing follows those that it has finished. The others are empty.
     let current = all.iter().rposition(|name| is_done(name) || is_waiting(name)).map_or(0, |last| last + 1);
     let unsaved: Vec<&String> = all.iter().filter(|name| is_waiting(name)).chain(all.get(current)).collect();
-    let aside =
-        (site.is_in_place && !unsaved.is_empty()).then(|| place.make_aside(site.owner)).transpose()?;
-    let is_dropped = |dir: &&PathBuf| site.is_in_place && site.homes.values().all(|home| home.dir != **dir);
-    let dropped = site
+    let aside = (target.is_in_place && !unsaved.is_empty())
+        .then(|| place.make_replaced_dir(target.owner))
+        .transpose()?;
+    let is_dropped =
+        |dir: &&PathBuf| target.is_in_place && target.tablespaces.values().all(|home| home.dir != **dir);
+    let dropped = target
         .old_links
         .iter()
-        .filter(|(name, _)| *name != Path::new(LOG))
+        .filter(|(name, _)| *name != Path::new(WAL_DIR))
         .map(|(_, dir)| dir)
         .filter(is_dropped);
-    let dropped: Vec<PathBuf> = dropped.map(|dir| dir.join(&site.layout.version_directory)).collect();
+    let dropped: Vec<PathBuf> = dropped.map(|dir| dir.join(&target.layout.version_directory)).collect();
     let clear = || {
         for (aside, name) in aside.iter().flat_map(|aside| unsaved.iter().map(move |name| (aside, name))) {
             fs::rename(log.join(name), aside.join(name))?;
@@ -256,21 +277,21 @@ fn clear_old(site: &Site<'_>) -> Result<Option<PathBuf>, LoadError> {
         // A link may lead to the original's WAL.
         if log.is_symlink() { remove(&log) } else { Ok(()) }
     };
-    site.owner.act(clear).map_err(cannot("clear", &site.data.dir))?;
+    target.owner.run_as(clear).map_err(cannot("clear", &target.data.dir))?;
     Ok(aside)
 }
 
 /// The server's own directories below `dir` that are mount points, without those below another.
-fn mounted(dir: &Path) -> Vec<String> {
+fn nested_mount_points(dir: &Path) -> Vec<String> {
     let is_own = |name: &String| match name.as_str() {
-        LOG | "pg_tblspc" => false,
+        WAL_DIR | "pg_tblspc" => false,
         name => ["base", "global"].contains(&name) || name.starts_with("pg_") || name.parse::<u32>().is_ok(),
     };
-    let all = names(dir).into_iter().filter_map(|name| name.into_string().ok()).filter(is_own);
+    let all = entry_names(dir).into_iter().filter_map(|name| name.into_string().ok()).filter(is_own);
     let below = |name: String| match dir.join(&name) {
         inner if !inner.symlink_metadata().is_ok_and(|stat| stat.is_dir()) => Vec::new(),
         inner if is_mount_point(&inner) => vec![name],
-        inner => mounted(&inner).iter().map(|inner| format!("{name}/{inner}")).collect(),
+        inner => nested_mount_points(&inner).iter().map(|inner| format!("{name}/{inner}")).collect(),
     };
     all.flat_map(below).collect()
 }
@@ -278,39 +299,39 @@ fn mounted(dir: &Path) -> Vec<String> {
 /// Restores the directory `from` of the base backup to `to`. A delta also deletes extraneous files, except the excluded
 /// ones.
 fn restore(
-    site: &Site<'_>,
-    supply: &Supply<'_>,
+    target: &TargetCluster<'_>,
+    context: &RecoveryContext<'_>,
     from: &str,
     to: &Path,
-    mut spared: Vec<String>,
+    mut excluded: Vec<String>,
 ) -> Result<(), LoadError> {
     // A restore deletes nothing beyond a mount point, and a table's later visibility map gives wrong answers.
-    for inner in mounted(to) {
-        restore(site, supply, &format!("{from}/{inner}"), &to.join(&inner), vec!["/lost+found".into()])?;
-        spared.push(literal_pattern(inner));
+    for inner in nested_mount_points(to) {
+        restore(target, context, &format!("{from}/{inner}"), &to.join(&inner), vec!["/lost+found".into()])?;
+        excluded.push(literal_pattern(inner));
     }
-    let Supply { reading, guards, .. } = supply;
+    let RecoveryContext { reading, guards, .. } = context;
     let repository = reading.repository.repository();
     let mut options = RestoreOptions::new(to, repository.state_dir());
-    options.selection.subpath = Some(format!("{}/{from}", supply.dump.path).into_bytes());
-    options.selection.exclude = spared;
+    options.selection.subpath = Some(format!("{}/{from}", context.dump.path).into_bytes());
+    options.selection.exclude = excluded;
     // A delta may be meant to repair corrupt pages, which timestamps do not reveal.
-    (options.delete, options.resume, options.overwrite) = (site.is_delta(), false, Overwrite::Always);
+    (options.delete, options.resume, options.overwrite) = (target.is_delta(), false, OverwriteMode::Always);
     options.owners.mode = OwnerMode::None;
-    if let Some(saved) = site.layout.owner.filter(|_| process::is_root()) {
+    if let Some(saved) = target.layout.owner.filter(|_| process::is_root()) {
         options.owners.mode = OwnerMode::Numeric;
-        options.owners.users = vec![(saved.uid.to_string(), site.owner.uid.to_string())];
-        options.owners.groups = vec![(saved.gid.to_string(), site.owner.gid.to_string())];
+        options.owners.users = vec![(saved.uid.to_string(), target.owner.uid.to_string())];
+        options.owners.groups = vec![(saved.gid.to_string(), target.owner.gid.to_string())];
     }
     if repository.client().store().blocking().is_none() {
-        options = options.from_afar(Budget::of_process());
+        options = options.for_remote_store(MemoryBudget::current());
     }
     let source = RepositorySource::new(reading.repository)?;
     // A restore deletes only within the sources, and those of a job that also saves files lie elsewhere.
-    let origin = Origin {
-        sources: vec![supply.dump.path.clone()],
+    let origin = SnapshotToRestore {
+        sources: vec![context.dump.path.clone()],
         missing: Vec::new(),
-        ..origin_of(supply.snapshot)?
+        ..origin_of(context.snapshot)?
     };
     let planned = plan(&source, &origin, &options, *guards, reading.monitor, reading.interrupt)?;
     let summary = execute(&source, &planned, &options, reading.monitor, reading.interrupt)?;
@@ -318,7 +339,7 @@ fn restore(
     match first.zip(summary.kind()) {
         Some((first, kind)) => {
             let kind = if kind == ErrorKind::Damage { kind } else { ErrorKind::Failed };
-            Err(LoadError::new(kind, format!("cannot restore {}: {}", first.place(to), first.why)))
+            Err(LoadError::new(kind, format!("cannot restore {}: {}", first.full_path(to), first.why)))
         }
         None => Ok(()),
     }

@@ -7,38 +7,39 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use engine::sys::exact_path::ExactPath;
-use engine::sys::owner::Owner;
+use engine::sys::owner::AccountIds;
 
-use crate::cluster::recover::place::{ASIDE, Place, exists, remove};
+use crate::cluster::recover::directory::{ClusterDirectory, REPLACED_PREFIX, exists, remove};
 use crate::error::{LoadError, cannot};
 
-pub const VERSION: &str = "PG_VERSION";
+pub const VERSION_FILE: &str = "PG_VERSION";
 /// A directory in the staged data directory, for the journal and the old cluster's new links.
-pub const WORK: &str = "pgsql_tmp.lifeboat-moves";
+pub const WORK_DIR: &str = "pgsql_tmp.lifeboat-moves";
 
-pub type Move = (ExactPath, ExactPath);
+pub type RenameStep = (ExactPath, ExactPath);
 
 pub fn journal(stage: &Path) -> PathBuf {
-    stage.join(WORK).join("journal")
+    stage.join(WORK_DIR).join("journal")
 }
 
-pub fn is_under_way(data: &Place) -> bool {
-    !exists(&data.dir.join(VERSION)) && data.stages().iter().any(|stage| exists(&journal(stage)))
+pub fn is_incomplete(data: &ClusterDirectory) -> bool {
+    !exists(&data.dir.join(VERSION_FILE)) && data.staging_paths().iter().any(|stage| exists(&journal(stage)))
 }
 
 /// Rolls back the renames of an unfinished attempt.
-pub fn undo(data: &Place, owner: Owner) -> Result<(), LoadError> {
-    for path in data.stages().iter().filter(|_| is_under_way(data)).map(|stage| journal(stage)) {
-        let moves: Vec<Move> =
+pub fn undo(data: &ClusterDirectory, owner: AccountIds) -> Result<(), LoadError> {
+    for path in data.staging_paths().iter().filter(|_| is_incomplete(data)).map(|stage| journal(stage)) {
+        let moves: Vec<RenameStep> =
             fs::read(&path).ok().and_then(|text| serde_json::from_slice(&text).ok()).unwrap_or_default();
         for (ExactPath(from), ExactPath(to)) in
             moves.iter().rev().filter(|(from, to)| exists(&to.0) && !exists(&from.0))
         {
-            owner.act(|| fs::rename(to, from)).map_err(cannot("move back", to))?;
+            owner.run_as(|| fs::rename(to, from)).map_err(cannot("move back", to))?;
         }
         // Remove the directories created for the old cluster, which are empty again.
-        let is_aside =
-            |dir: &&Path| dir.extension().is_some_and(|end| end.to_string_lossy().starts_with(ASIDE));
+        let is_aside = |dir: &&Path| {
+            dir.extension().is_some_and(|end| end.to_string_lossy().starts_with(REPLACED_PREFIX))
+        };
         moves
             .iter()
             .filter_map(|(_, to)| to.0.parent())

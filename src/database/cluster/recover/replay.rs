@@ -15,47 +15,47 @@ use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, sync_channel};
 use std::thread;
 
-use engine::base::monitor::Event;
-use engine::repo::wal::authors::Reader;
-use engine::repo::wal::base::Span;
-use engine::repo::wal::control::{Control, Limits};
+use engine::base::monitor::MonitorEvent;
+use engine::repo::wal::archive::WalArchive;
+use engine::repo::wal::authors::WalReader;
+use engine::repo::wal::base::BackupSpan;
+use engine::repo::wal::control::{ControlFile, ServerLimits};
 use engine::repo::wal::error::WalError;
-use engine::repo::wal::log::Log;
-use engine::repo::wal::name::{File, Lsn, Stored, history_name};
-use engine::repo::wal::records::Header;
-use engine::repo::wal::stream::{Stretch, in_order};
-use engine::repo::wal::tablespace::Hidden;
-use engine::repo::wal::watch::{Needs, Watch};
-use engine::sys::owner::Owner;
-use machine::action::recovery::{Purpose, Replay};
+use engine::repo::wal::inspect::{ReplayInspector, ReplayNeeds};
+use engine::repo::wal::name::{Lsn, WalFile, WalObject, history_name};
+use engine::repo::wal::records::WalSegmentHeader;
+use engine::repo::wal::stream::{ReplayRange, read_in_order};
+use engine::repo::wal::tablespace::MaskedRecords;
+use engine::sys::owner::AccountIds;
+use machine::action::recovery::{ClusterRole, WalReplay};
 
-use crate::cluster::recover::Supply;
-use crate::cluster::recover::fetch::{Fetched, link_tablespace, write};
-use crate::cluster::recover::place::{names, remove};
-use crate::cluster::recover::server::{ASK, FATAL, NOT_ARCHIVED, Run, Server};
-use crate::cluster::recover::site::Site;
+use crate::cluster::recover::RecoveryContext;
+use crate::cluster::recover::directory::{entry_names, remove};
+use crate::cluster::recover::fetch::{StagedBackup, link_tablespace, write};
+use crate::cluster::recover::server::{FATAL, NOT_ARCHIVED, RESTORE_COMMAND, RecoveryServer, ServerRun};
+use crate::cluster::recover::target::TargetCluster;
 use crate::error::{LoadError, cannot};
-use crate::manifest::layout::UNSAVED;
+use crate::manifest::layout::EXCLUDED_PREFIX;
 
 /// Segments that wait on disk for the server.
-const AHEAD: usize = 2;
+const PREFETCH_SEGMENTS: usize = 2;
 /// The WAL does not record the limit on replication origins, and a high one costs little.
-pub const ORIGINS: u64 = 4096;
+pub const REPLICATION_ORIGINS: u64 = 4096;
 
 /// The outcome of a replay.
-pub struct Replayed {
+pub struct ReplayOutcome {
     /// The limits at its end.
-    pub limits: Limits,
+    pub limits: ServerLimits,
     /// False if the backup's own WAL is left for the first real start to replay.
     pub has_run: bool,
     /// True if the WAL created an unlogged table, or made a table unlogged.
     pub has_new_unlogged: bool,
     /// What a server with the default settings needs for segments of this size.
-    pub log_sizes: Vec<(&'static str, String)>,
+    pub wal_size_settings: Vec<(&'static str, String)>,
 }
 
 /// The server refuses sizes below two segments; its defaults are for those of 16 MiB.
-fn log_sizes(log: &Path) -> Vec<(&'static str, String)> {
+fn wal_size_settings(log: &Path) -> Vec<(&'static str, String)> {
     let bytes =
         segments(log).first().and_then(|name| log.join(name).metadata().ok()).map_or(0, |stat| stat.len());
     let sizes = [("min_wal_size", 2 * (bytes >> 20), 80), ("max_wal_size", 4 * (bytes >> 20), 1024)];
@@ -67,9 +67,9 @@ fn log_sizes(log: &Path) -> Vec<(&'static str, String)> {
 }
 
 /// A segment that is written under a temporary name.
-struct Piece {
+struct StagedSegment {
     name: String,
-    needs: Needs,
+    needs: ReplayNeeds,
 }
 
 /// The setting that limits replication origins.
@@ -78,7 +78,7 @@ pub fn origins_setting(major: u32) -> &'static str {
 }
 
 /// Settings that isolate a server and keep it from changing any data.
-pub fn secluded(major: u32) -> BTreeMap<String, String> {
+pub fn isolation_settings(major: u32) -> BTreeMap<String, String> {
     let mut options =
         vec![("listen_addresses", ""), ("unix_socket_directories", "."), ("unix_socket_group", "")];
     options.extend([
@@ -96,23 +96,23 @@ pub fn secluded(major: u32) -> BTreeMap<String, String> {
     options.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
 }
 
-fn draft(log: &Path, name: &str) -> PathBuf {
-    log.join(format!("{UNSAVED}.{name}"))
+fn temp_path(log: &Path, name: &str) -> PathBuf {
+    log.join(format!("{EXCLUDED_PREFIX}.{name}"))
 }
 
 /// Renames a temporary file into `pg_wal`, and marks it as already archived.
-fn publish(owner: Owner, log: &Path, name: &str) -> Result<(), LoadError> {
+fn publish(owner: AccountIds, log: &Path, name: &str) -> Result<(), LoadError> {
     let publish = || {
         fs::write(log.join(format!("archive_status/{name}.done")), "")?;
-        fs::rename(draft(log, name), log.join(name))
+        fs::rename(temp_path(log, name), log.join(name))
     };
-    owner.act(publish).map_err(cannot("write", &log.join(name)))
+    owner.run_as(publish).map_err(cannot("write", &log.join(name)))
 }
 
-fn write_draft(owner: Owner, log: &Path, name: &str, contents: &[u8]) -> Result<(), LoadError> {
+fn write_temp(owner: AccountIds, log: &Path, name: &str, contents: &[u8]) -> Result<(), LoadError> {
     use std::io::Write as _;
     use std::os::unix::fs::OpenOptionsExt as _;
-    let path = draft(log, name);
+    let path = temp_path(log, name);
     let write = || {
         fs::File::options()
             .write(true)
@@ -122,158 +122,178 @@ fn write_draft(owner: Owner, log: &Path, name: &str, contents: &[u8]) -> Result<
             .open(&path)?
             .write_all(contents)
     };
-    owner.act(write).map_err(cannot("write", &path))
+    owner.run_as(write).map_err(cannot("write", &path))
 }
 
 /// The names of the segments in `log`, in the order of their positions.
 fn segments(log: &Path) -> Vec<String> {
-    let all = names(log).into_iter().filter_map(|name| name.into_string().ok());
+    let all = entry_names(log).into_iter().filter_map(|name| name.into_string().ok());
     let mut all: Vec<String> =
-        all.filter(|name| matches!(File::parse(name), Some(File::Segment(_)))).collect();
+        all.filter(|name| matches!(WalFile::parse(name), Some(WalFile::Segment(_)))).collect();
     all.sort_by(|one, other| one[8..].cmp(&other[8..]));
     all
 }
 
-struct Replaying<'r, 'a> {
-    site: &'r mut Site<'a>,
-    supply: &'r Supply<'r>,
+struct WalReplayer<'r, 'a> {
+    target: &'r mut TargetCluster<'a>,
+    context: &'r RecoveryContext<'r>,
     /// The limits at the current WAL position, and those that the server needs to replay everything up to it.
-    limits: Limits,
-    needed: Limits,
+    limits: ServerLimits,
+    needed: ServerLimits,
     needs_libraries: bool,
     /// The timeline of the backup's checkpoint.
     first_timeline: u32,
     /// True if the server must be restarted with other settings or mounts.
-    is_outdated: bool,
+    needs_restart: bool,
 }
 
 pub fn replay(
-    site: &mut Site<'_>,
-    server: &mut Server<'_>,
-    fetched: &Fetched,
-    supply: &Supply<'_>,
-) -> Result<Replayed, LoadError> {
+    target: &mut TargetCluster<'_>,
+    server: &mut RecoveryServer<'_>,
+    fetched: &StagedBackup,
+    context: &RecoveryContext<'_>,
+) -> Result<ReplayOutcome, LoadError> {
     let (recovery, owner, log_dir, limits) =
-        (site.recovery, site.owner, site.log_stage(), fetched.control.limits);
-    let log_sizes = log_sizes(&log_dir);
-    let Some(base) = Span::of(supply.dump, supply.snapshot.finished) else {
-        return Ok(Replayed { limits, has_run: false, has_new_unlogged: false, log_sizes });
+        (target.recovery, target.owner, target.wal_staging(), fetched.control.limits);
+    let log_sizes = wal_size_settings(&log_dir);
+    let Some(base) = BackupSpan::of(context.dump, context.snapshot.finished) else {
+        return Ok(ReplayOutcome {
+            limits,
+            has_run: false,
+            has_new_unlogged: false,
+            wal_size_settings: log_sizes,
+        });
     };
-    let to_consistency = Stretch {
+    let to_consistency = ReplayRange {
         system: base.system,
         timeline: base.timeline,
         from: base.end,
         to: base.end,
         makes_tablespaces: false,
     };
-    let replay = recovery.replay.clone().unwrap_or(Replay { stretch: to_consistency, record: None });
-    let repository = supply.reading.repository.repository();
+    let replay = recovery.replay.clone().unwrap_or(WalReplay { stretch: to_consistency, record: None });
+    let repository = context.reading.repository.repository();
     let archive = recovery
         .replay
         .as_ref()
-        .map(|_| Log::load(repository, base.system)?.judged(repository))
+        .map(|_| WalArchive::load(repository, base.system)?.validated(repository))
         .transpose()?;
     let (histories, archived) =
         archive.as_ref().map(|log| replay.stretch.files(log)).transpose()?.unwrap_or_default();
 
     let first_timeline = fetched.control.timeline;
-    let mut replaying = Replaying {
-        site,
-        supply,
+    let mut replaying = WalReplayer {
+        target,
+        context,
         limits,
         needed: limits,
         needs_libraries: false,
         first_timeline,
-        is_outdated: false,
+        needs_restart: false,
     };
     // A server that is started on the backup itself replays all that it has.
     let mut watch =
-        Watch::new(base.start, if archived.is_empty() { Lsn(u64::MAX) } else { replay.stretch.to });
+        ReplayInspector::new(base.start, if archived.is_empty() { Lsn(u64::MAX) } else { replay.stretch.to });
     let is_own = |name: &String| archived.first().is_none_or(|first| name[8..] < first.name[8..]);
     for name in segments(&log_dir).into_iter().filter(is_own) {
         let mut segment = fs::read(log_dir.join(&name)).map_err(cannot("read", &log_dir.join(&name)))?;
-        let (needs, has_changed) = watch.pass(&mut segment);
+        let (needs, has_changed) = watch.process(&mut segment);
         if has_changed {
             write(owner, &log_dir.join(name), &segment)?;
         }
-        replaying.provide_for(needs, false)?;
+        replaying.apply_requirements(needs, false)?;
     }
-    if recovery.replay.is_none() && watch.hidden.is_empty() {
-        return Ok(Replayed { limits: replaying.limits, has_run: false, has_new_unlogged: false, log_sizes });
+    if recovery.replay.is_none() && watch.masked.is_empty() {
+        return Ok(ReplayOutcome {
+            limits: replaying.limits,
+            has_run: false,
+            has_new_unlogged: false,
+            wal_size_settings: log_sizes,
+        });
     }
-    let known = unlogged(replaying.site);
-    supply.reading.monitor.event(Event::Stage("replaying the WAL"));
-    let reader = Reader::open(repository, Some(supply.snapshot), supply.trusts_removed_keys)?;
-    let interrupt = supply.reading.interrupt;
+    let known = init_forks(replaying.target);
+    context.reading.monitor.event(MonitorEvent::Stage("replaying the WAL"));
+    let reader = WalReader::open(repository, Some(context.snapshot), context.trusts_removed_keys)?;
+    let interrupt = context.reading.interrupt;
     // The new timeline must get a number that no other has.
     for history in histories {
-        write_draft(owner, &log_dir, &history.name, &reader.read(history)?)?;
+        write_temp(owner, &log_dir, &history.name, &reader.read(history)?)?;
         publish(owner, &log_dir, &history.name)?;
     }
     // A target before a fork may lie in the new timeline's first file. The server then looks for prepared
     // transactions in the old one's.
     let line =
-        archive.iter().flat_map(|log| &log.lines).find(|line| line.timeline == replay.stretch.timeline);
-    let writer = format!("{:08X}", line.map_or(base.timeline, |line| line.writer_of(replay.stretch.to)));
-    let twin = archived
+        archive.iter().flat_map(|log| &log.timelines).find(|line| line.timeline == replay.stretch.timeline);
+    let writer = format!("{:08X}", line.map_or(base.timeline, |line| line.timeline_at(replay.stretch.to)));
+    let old_timeline_copy = archived
         .last()
         .filter(|last| !last.name.starts_with(&writer))
         .map(|last| (&last.name, writer + &last.name[8..]));
-    let (sender, pieces) = sync_channel(AHEAD);
+    let (sender, pieces) = sync_channel(PREFETCH_SEGMENTS);
     let (run, hidden) = thread::scope(|scope| {
         let (log_dir, reader, archived) = (&log_dir, &reader, &archived);
         let feeding = scope.spawn(move || {
-            let feed = |stored: &Stored, mut segment: Vec<u8>| {
-                let (needs, _) = watch.pass(&mut segment);
-                let mut written = write_draft(owner, log_dir, &stored.name, &segment);
-                if let Some((_, twin)) = twin.as_ref().filter(|(last, _)| **last == stored.name) {
+            let feed = |stored: &WalObject, mut segment: Vec<u8>| {
+                let (needs, _) = watch.process(&mut segment);
+                let mut written = write_temp(owner, log_dir, &stored.name, &segment);
+                if let Some((_, old_timeline_copy)) =
+                    old_timeline_copy.as_ref().filter(|(last, _)| **last == stored.name)
+                {
                     written = written.and(
-                        write_draft(owner, log_dir, twin, &segment)
-                            .and_then(|()| publish(owner, log_dir, twin)),
+                        write_temp(owner, log_dir, old_timeline_copy, &segment)
+                            .and_then(|()| publish(owner, log_dir, old_timeline_copy)),
                     );
                 }
                 Ok::<_, WalError>(
-                    sender.send(written.map(|()| Piece { name: stored.name.clone(), needs })).is_ok(),
+                    sender.send(written.map(|()| StagedSegment { name: stored.name.clone(), needs })).is_ok(),
                 )
             };
-            if let Err(error) = in_order(reader, archived, interrupt, feed) {
+            if let Err(error) = read_in_order(reader, archived, interrupt, feed) {
                 let _ = sender.send(Err(error.into()));
             }
-            watch.hidden
+            watch.masked
         });
         let run = replaying.serve(server, &replay, archived, pieces);
         (run, feeding.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
     });
-    replaying.expect_arrived(&run?, &replay)?;
+    replaying.verify_target_reached(&run?, &replay)?;
     replaying.clean_up(&hidden)?;
-    let has_new_unlogged = !unlogged(replaying.site).is_subset(&known);
-    Ok(Replayed { limits: replaying.limits, has_run: true, has_new_unlogged, log_sizes })
+    let has_new_unlogged = !init_forks(replaying.target).is_subset(&known);
+    Ok(ReplayOutcome {
+        limits: replaying.limits,
+        has_run: true,
+        has_new_unlogged,
+        wal_size_settings: log_sizes,
+    })
 }
 
 /// The file that each unlogged relation is reset to.
-fn unlogged(site: &Site<'_>) -> BTreeSet<PathBuf> {
-    let below = |dir: PathBuf| names(&dir).into_iter().map(move |name| dir.join(name));
-    let spaces = site.homes.values().map(|home| site.stage_of(home).join(&site.layout.version_directory));
-    let files = spaces.chain([site.data.stage.join("base")]).flat_map(below).flat_map(below);
+fn init_forks(target: &TargetCluster<'_>) -> BTreeSet<PathBuf> {
+    let below = |dir: PathBuf| entry_names(&dir).into_iter().map(move |name| dir.join(name));
+    let spaces = target
+        .tablespaces
+        .values()
+        .map(|home| target.staging_of(home).join(&target.layout.version_directory));
+    let files = spaces.chain([target.data.staging.join("base")]).flat_map(below).flat_map(below);
     files.filter(|file| file.as_os_str().as_bytes().ends_with(b"_init")).collect()
 }
 
-impl Replaying<'_, '_> {
+impl WalReplayer<'_, '_> {
     /// Raises limits and adds tablespaces as a segment requires. A server in a container sees only the directories that
     /// it was started with.
-    fn provide_for(&mut self, needs: Needs, is_enclosed: bool) -> Result<(), LoadError> {
+    fn apply_requirements(&mut self, needs: ReplayNeeds, is_in_container: bool) -> Result<(), LoadError> {
         for limits in needs.limits {
-            let needed = limits.after(&self.needed);
-            self.is_outdated |= needed != self.needed;
+            let needed = limits.with_prepared_capacity_of(&self.needed);
+            self.needs_restart |= needed != self.needed;
             (self.limits, self.needed) = (limits, needed);
         }
-        self.is_outdated |= needs.has_custom_records && !self.needs_libraries;
+        self.needs_restart |= needs.has_custom_records && !self.needs_libraries;
         self.needs_libraries |= needs.has_custom_records;
         for (oid, location) in needs.tablespaces {
             let is_new =
-                self.site.add_tablespace(oid, Path::new(OsStr::from_bytes(&location)), self.supply)?;
-            self.is_outdated |= is_new && is_enclosed;
-            link_tablespace(self.site, oid, &self.site.homes[&oid])?;
+                self.target.add_tablespace(oid, Path::new(OsStr::from_bytes(&location)), self.context)?;
+            self.needs_restart |= is_new && is_in_container;
+            link_tablespace(self.target, oid, &self.target.tablespaces[&oid])?;
         }
         Ok(())
     }
@@ -281,52 +301,56 @@ impl Replaying<'_, '_> {
     /// Runs the server until it has stopped for another reason than new limits.
     fn serve(
         &mut self,
-        server: &mut Server<'_>,
-        replay: &Replay,
-        archived: &[&Stored],
-        pieces: Receiver<Result<Piece, LoadError>>,
-    ) -> Result<Run, LoadError> {
-        let (stage, log, owner) = (self.site.data.stage.clone(), self.site.log_stage(), self.site.owner);
+        server: &mut RecoveryServer<'_>,
+        replay: &WalReplay,
+        archived: &[&WalObject],
+        pieces: Receiver<Result<StagedSegment, LoadError>>,
+    ) -> Result<ServerRun, LoadError> {
+        let (stage, log, owner) =
+            (self.target.data.staging.clone(), self.target.wal_staging(), self.target.owner);
         for name in ["standby.signal", "backup_manifest"] {
-            owner.act(|| remove(&stage.join(name))).map_err(cannot("remove", &stage.join(name)))?;
+            owner.run_as(|| remove(&stage.join(name))).map_err(cannot("remove", &stage.join(name)))?;
         }
         write(owner, &stage.join("recovery.signal"), b"")?;
         write(owner, &stage.join(own_file("conf")), b"")?;
         write(owner, &stage.join(own_file("hba")), b"local all all reject\n")?;
-        let (mut coming, is_enclosed) = (archived.iter().peekable(), server.image.is_some());
+        let (mut coming, is_in_container) = (archived.iter().peekable(), server.image.is_some());
         loop {
-            let (options, dirs): (_, Vec<PathBuf>) =
-                (self.options(server, replay), self.site.places().map(|place| place.stage.clone()).collect());
-            self.is_outdated = false;
+            let (options, dirs): (_, Vec<PathBuf>) = (
+                self.options(server, replay),
+                self.target.cluster_dirs().map(|place| place.staging.clone()).collect(),
+            );
+            self.needs_restart = false;
             let mut provide = |asked: &str| {
-                let is_segment = matches!(File::parse(asked), Some(File::Segment(_)));
-                while !self.is_outdated
+                let is_segment = matches!(WalFile::parse(asked), Some(WalFile::Segment(_)));
+                while !self.needs_restart
                     && coming.next_if(|next| is_segment && next.name[8..] <= asked[8..]).is_some()
                 {
-                    let Piece { name, needs } = pieces.recv().map_err(|_| WalError::Interrupted)??;
-                    self.provide_for(needs, is_enclosed)?;
+                    let StagedSegment { name, needs } =
+                        pieces.recv().map_err(|_| WalError::Interrupted)??;
+                    self.apply_requirements(needs, is_in_container)?;
                     publish(owner, &log, &name)?;
-                    self.supply.reading.monitor.event(Event::Current(&name));
+                    self.context.reading.monitor.event(MonitorEvent::Current(&name));
                 }
-                Ok(if self.is_outdated { FATAL } else { NOT_ARCHIVED })
+                Ok(if self.needs_restart { FATAL } else { NOT_ARCHIVED })
             };
             let run = server.run(&dirs, &options, &mut provide)?;
-            if !self.is_outdated {
+            if !self.needs_restart {
                 return Ok(run);
             }
         }
     }
 
-    fn options(&self, server: &Server<'_>, replay: &Replay) -> Vec<(String, String)> {
+    fn options(&self, server: &RecoveryServer<'_>, replay: &WalReplay) -> Vec<(String, String)> {
         let (layout, recovery, data) =
-            (&self.site.layout, self.site.recovery, server.way_to(&self.site.data.stage));
+            (&self.target.layout, self.target.recovery, server.access_path(&self.target.data.staging));
         let mut options: BTreeMap<String, String> = BTreeMap::new();
         let mut set = |name: &str, value: &str| drop(options.insert(name.to_owned(), value.to_owned()));
         self.needed.settings().for_each(|(name, value)| set(name, &value));
-        log_sizes(&self.site.log_stage()).iter().for_each(|(name, value)| set(name, value));
+        wal_size_settings(&self.target.wal_staging()).iter().for_each(|(name, value)| set(name, value));
         let origins = origins_setting(server.major);
         let recorded = layout.setting(origins).and_then(|count| count.parse().ok());
-        set(origins, &recorded.unwrap_or(0).max(ORIGINS).to_string());
+        set(origins, &recorded.unwrap_or(0).max(REPLICATION_ORIGINS).to_string());
         let libraries = layout.setting("shared_preload_libraries").filter(|_| self.needs_libraries);
         set("shared_preload_libraries", libraries.unwrap_or_default());
         set("fsync", "off");
@@ -339,21 +363,21 @@ impl Replaying<'_, '_> {
             .iter()
             .filter(|(name, _)| !is_of_result(name))
             .for_each(|(name, value)| set(name, value));
-        secluded(server.major).iter().for_each(|(name, value)| set(name, value));
+        isolation_settings(server.major).iter().for_each(|(name, value)| set(name, value));
         for (name, file) in [("config_file", "conf"), ("hba_file", "hba"), ("ident_file", "conf")] {
             set(name, &format!("{data}/{}", own_file(file)));
         }
         // With archiving on, and no command for it, the server keeps what the real one has to archive.
-        set("archive_mode", if recovery.purpose == Purpose::Successor { "on" } else { "off" });
+        set("archive_mode", if recovery.purpose == ClusterRole::Successor { "on" } else { "off" });
         set("hot_standby", "off");
         set("wal_recycle", "off");
-        set("restore_command", ASK);
+        set("restore_command", RESTORE_COMMAND);
         // A timeline that `pg_resetwal` has begun has no history, and so cannot be named.
         let timeline = Some(replay.stretch.timeline).filter(|timeline| *timeline != self.first_timeline);
         set("recovery_target_timeline", &timeline.map_or("current".into(), |timeline| timeline.to_string()));
         set(
             "recovery_target_action",
-            if recovery.purpose == Purpose::Standby { "shutdown" } else { "promote" },
+            if recovery.purpose == ClusterRole::Standby { "shutdown" } else { "promote" },
         );
         match replay.record {
             Some(record) => set("recovery_target_lsn", &record.to_string()),
@@ -362,9 +386,9 @@ impl Replaying<'_, '_> {
         options.into_iter().collect()
     }
 
-    fn expect_arrived(&self, run: &Run, replay: &Replay) -> Result<(), LoadError> {
-        let failed = |what: String| LoadError::failed(format!("{what}:\n{}", run.quoted()));
-        let is_standby = self.site.recovery.purpose == Purpose::Standby;
+    fn verify_target_reached(&self, run: &ServerRun, replay: &WalReplay) -> Result<(), LoadError> {
+        let failed = |what: String| LoadError::failed(format!("{what}:\n{}", run.log_excerpt()));
+        let is_standby = self.target.recovery.purpose == ClusterRole::Standby;
         if !run.is_clean
             || !if is_standby { run.log.contains("shutdown at recovery target") } else { run.was_ready }
         {
@@ -375,17 +399,18 @@ impl Replaying<'_, '_> {
         if is_standby {
             return Ok(());
         }
-        let control = fs::read(self.site.data.stage.join("global/pg_control"))
+        let control = fs::read(self.target.data.staging.join("global/pg_control"))
             .ok()
-            .and_then(|bytes| Control::of(&bytes));
-        let history = control
-            .and_then(|it| fs::read_to_string(self.site.log_stage().join(history_name(it.timeline))).ok());
+            .and_then(|bytes| ControlFile::of(&bytes));
+        let history = control.and_then(|it| {
+            fs::read_to_string(self.target.wal_staging().join(history_name(it.timeline))).ok()
+        });
         let fork = |text: String| {
             text.lines().rev().find_map(|line| line.split_whitespace().nth(1)?.parse::<Lsn>().ok())
         };
         let (reached, planned) = (history.and_then(fork).unwrap_or_default(), replay.stretch.to);
         // PostgreSQL before 12.7 writes its first checkpoint to the old timeline if a transaction is still prepared.
-        if !control.is_some_and(|control| has_checkpoint(&self.site.log_stage(), &control)) {
+        if !control.is_some_and(|control| has_checkpoint(&self.target.wal_staging(), &control)) {
             let why =
                 "the server has lost its own checkpoint; install the newest minor version of PostgreSQL";
             return Err(failed(why.into()));
@@ -397,19 +422,19 @@ impl Replaying<'_, '_> {
         }
     }
 
-    fn clean_up(&self, hidden: &Hidden) -> Result<(), LoadError> {
-        let (stage, log, owner) = (&self.site.data.stage, self.site.log_stage(), self.site.owner);
+    fn clean_up(&self, hidden: &MaskedRecords) -> Result<(), LoadError> {
+        let (stage, log, owner) = (&self.target.data.staging, self.target.wal_staging(), self.target.owner);
         let own = [own_file("conf"), own_file("hba"), "postmaster.opts".into(), "recovery.signal".into()];
-        let drafts = names(&log)
+        let drafts = entry_names(&log)
             .into_iter()
-            .filter(|name| name.as_bytes().starts_with(format!("{UNSAVED}.0").as_bytes()));
+            .filter(|name| name.as_bytes().starts_with(format!("{EXCLUDED_PREFIX}.0").as_bytes()));
         let mut all = own.map(|name| stage.join(name)).into_iter().chain(drafts.map(|name| log.join(name)));
-        owner.act(|| all.try_for_each(|path| remove(&path))).map_err(cannot("clean up", stage))?;
+        owner.run_as(|| all.try_for_each(|path| remove(&path))).map_err(cannot("clean up", stage))?;
         // A standby replays its last segments once more.
-        let is_due = !hidden.is_empty() && self.site.recovery.purpose != Purpose::Standby;
+        let is_due = !hidden.is_empty() && self.target.recovery.purpose != ClusterRole::Standby;
         for path in segments(&log).into_iter().filter(|_| is_due).map(|name| log.join(name)) {
             let mut segment = fs::read(&path).map_err(cannot("read", &path))?;
-            if hidden.reveal(&mut segment) {
+            if hidden.unmask(&mut segment) {
                 write(owner, &path, &segment)?;
             }
         }
@@ -418,11 +443,12 @@ impl Replaying<'_, '_> {
 }
 
 /// True if the WAL in `log` has a record where `control` says that its last checkpoint is.
-fn has_checkpoint(log: &Path, control: &Control) -> bool {
+fn has_checkpoint(log: &Path, control: &ControlFile) -> bool {
     let own = segments(log).into_iter().filter(|name| name.starts_with(&format!("{:08X}", control.timeline)));
     let mut found = false;
     for segment in own.filter_map(|name| fs::read(log.join(name)).ok()) {
-        let at = Header::of(&segment).and_then(|header| control.checkpoint.0.checked_sub(header.start.0));
+        let at = WalSegmentHeader::of(&segment)
+            .and_then(|header| control.checkpoint.0.checked_sub(header.start.0));
         found |= at
             .and_then(|at| segment.get(at as usize..)?.first_chunk())
             .is_some_and(|length| *length != [0; 4]);
@@ -431,5 +457,5 @@ fn has_checkpoint(log: &Path, control: &Control) -> bool {
 }
 
 fn own_file(name: &str) -> String {
-    format!("{UNSAVED}.lifeboat-{name}")
+    format!("{EXCLUDED_PREFIX}.lifeboat-{name}")
 }

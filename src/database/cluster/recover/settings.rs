@@ -8,34 +8,36 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use engine::repo::wal::name::File;
+use engine::repo::wal::name::WalFile;
 use engine::sys::file::sync_file_system;
 use engine::sys::process;
 use engine::text::{escape, format};
-use machine::action::recovery::Purpose;
+use machine::action::recovery::ClusterRole;
 
-use crate::cluster::configuration::{self, Configuration, Reader, names_place};
-use crate::cluster::recover::Supply;
-use crate::cluster::recover::fetch::{Fetched, write};
-use crate::cluster::recover::place::{exists, make_private, make_way, names, remove, with_suffix};
-use crate::cluster::recover::replay::{ORIGINS, Replayed, origins_setting};
-use crate::cluster::recover::site::{AUTO, Site};
+use crate::cluster::configuration::{self, ClusterConfig, ConfigReader, is_original_path_setting};
+use crate::cluster::recover::RecoveryContext;
+use crate::cluster::recover::directory::{
+    create_parents, entry_names, exists, make_private, remove, with_suffix,
+};
+use crate::cluster::recover::fetch::{StagedBackup, write};
+use crate::cluster::recover::replay::{REPLICATION_ORIGINS, ReplayOutcome, origins_setting};
+use crate::cluster::recover::target::{AUTO_CONF, TargetCluster};
 use crate::error::{LoadError, cannot};
-use crate::manifest::layout::{ConfigurationPaths, joined};
+use crate::manifest::layout::{ConfigurationPaths, join_normalized};
 
 /// PostgreSQL's default for the number of replication origins.
-const ORIGINS_USUAL: u64 = 10;
+const DEFAULT_ORIGINS: u64 = 10;
 /// A sandbox server has none of the original's settings.
-const PREPARED_GENEROUS: u32 = 1000;
+const SANDBOX_PREPARED_TRANSACTIONS: u32 = 1000;
 /// Preloaded libraries that do nothing by themselves.
-const PASSIVE: [&str; 6] =
+const PASSIVE_LIBRARIES: [&str; 6] =
     ["", "auto_explain", "passwordcheck", "pg_prewarm", "pg_stat_statements", "pgaudit"];
-const MINIMAL: [&str; 3] =
+const MINIMAL_CONFIG_FILES: [&str; 3] =
     ["# The base backup has no configuration; these are the defaults.\n", "local all all peer\n", ""];
 
 /// The configuration written for a recovered cluster.
 #[derive(Default)]
-pub struct Settled {
+pub struct AppliedConfig {
     /// Its three main files, if any lies elsewhere than a server looks for it.
     pub paths: Option<ConfigurationPaths>,
     /// What was added to `postgresql.auto.conf`.
@@ -44,32 +46,32 @@ pub struct Settled {
     /// Files outside the data directory that differ from those which are there.
     differing: Vec<(PathBuf, Vec<u8>)>,
     /// The final `postgresql.auto.conf` of a delta, which lets servers start again.
-    last: Option<Vec<u8>>,
+    final_auto_conf: Option<Vec<u8>>,
     kept: Option<PathBuf>,
 }
 
 /// Reads the configuration of a base backup that has not saved it: from its own files, or else from this machine.
-struct Found<'a>(&'a Site<'a>);
+struct FallbackConfigReader<'a>(&'a TargetCluster<'a>);
 
-impl Found<'_> {
+impl FallbackConfigReader<'_> {
     fn at<T: Send>(&self, path: &Path, read: impl FnOnce(&Path) -> io::Result<T> + Send) -> Option<T> {
         match path.strip_prefix(&self.0.layout.data) {
-            Ok(inner) => Some(self.0.data.stage.join(inner))
+            Ok(inner) => Some(self.0.data.staging.join(inner))
                 .filter(|path| !path.is_symlink())
                 .and_then(|path| read(&path).ok()),
-            Err(_) => self.0.owner.act_alone(|| read(path)).ok(),
+            Err(_) => self.0.owner.run_as_unprivileged(|| read(path)).ok(),
         }
     }
 }
 
-impl Reader for Found<'_> {
+impl ConfigReader for FallbackConfigReader<'_> {
     fn read(&mut self, path: &Path) -> Option<Vec<u8>> {
         self.at(path, |path| fs::read(path))
     }
 
     fn list(&mut self, directory: &Path) -> Option<Vec<String>> {
         self.at(directory, |dir| {
-            Ok(names(dir).into_iter().filter_map(|name| name.into_string().ok()).collect())
+            Ok(entry_names(dir).into_iter().filter_map(|name| name.into_string().ok()).collect())
         })
     }
 }
@@ -82,51 +84,54 @@ fn debian_directory(data: &Path, major: u32) -> Option<PathBuf> {
         let mut settings = configuration::lines(&text).filter_map(configuration::setting);
         settings.any(|(name, value)| name == "data_directory" && Path::new(&value) == data)
     };
-    names(&above).into_iter().map(|name| above.join(name)).find(is_for_data)
+    entry_names(&above).into_iter().map(|name| above.join(name)).find(is_for_data)
 }
 
-pub fn settle(
-    site: &Site<'_>,
-    fetched: &Fetched,
-    replayed: &Replayed,
+pub fn configure(
+    target: &TargetCluster<'_>,
+    fetched: &StagedBackup,
+    replayed: &ReplayOutcome,
     major: u32,
-    supply: &Supply<'_>,
-) -> Result<Settled, LoadError> {
-    let (stage, purpose) = (&site.data.stage, site.recovery.purpose);
-    let mut settled = Settled { kept: fetched.kept.clone(), ..Settled::default() };
+    context: &RecoveryContext<'_>,
+) -> Result<AppliedConfig, LoadError> {
+    let (stage, purpose) = (&target.data.staging, target.recovery.purpose);
+    let mut config = AppliedConfig { kept: fetched.unarchived_wal.clone(), ..AppliedConfig::default() };
     let mut auto = Vec::new();
-    if purpose == Purpose::Throwaway {
-        settled
-            .add("max_prepared_transactions", replayed.limits.prepared_transactions().max(PREPARED_GENEROUS));
-        settled.add(origins_setting(major), origins(stage).max(ORIGINS));
-        settled.add("max_logical_replication_workers", 0);
-        replayed.log_sizes.iter().for_each(|(name, value)| settled.add(name, value));
+    if purpose == ClusterRole::Throwaway {
+        config.add(
+            "max_prepared_transactions",
+            replayed.limits.prepared_transactions().max(SANDBOX_PREPARED_TRANSACTIONS),
+        );
+        config.add(origins_setting(major), origins(stage).max(REPLICATION_ORIGINS));
+        config.add("max_logical_replication_workers", 0);
+        replayed.wal_size_settings.iter().for_each(|(name, value)| config.add(name, value));
     } else {
-        settled.place_files(site, fetched, replayed, major)?;
-        settled.add_differences(site, fetched, replayed, major, supply);
+        config.place_files(target, fetched, replayed, major)?;
+        config.add_differences(target, fetched, replayed, major, context);
         let is_unwanted = |name: &str, value: &str| {
-            !site.is_in_place && names_place(name, value)
-                || purpose == Purpose::Standby && name.starts_with("recovery_target")
+            !target.is_in_place && is_original_path_setting(name, value)
+                || purpose == ClusterRole::Standby && name.starts_with("recovery_target")
         };
-        auto = configuration::without(&fetched.auto, is_unwanted);
+        auto = configuration::comment_out(&fetched.auto_conf, is_unwanted);
     }
-    settled.added.extend(site.recovery.settings.clone());
-    auto.extend(settled.added.iter().flat_map(|(name, value)| configuration::line(name, value).into_bytes()));
+    config.added.extend(target.recovery.settings.clone());
+    auto.extend(config.added.iter().flat_map(|(name, value)| configuration::line(name, value).into_bytes()));
     // The backup of a standby stays a standby only if it is restored in place.
-    let stays_standby = site.is_in_place && !replayed.has_run && purpose != Purpose::Throwaway;
+    let stays_standby = target.is_in_place && !replayed.has_run && purpose != ClusterRole::Throwaway;
     let signals = ["standby.signal", "recovery.signal"].map(|name| stage.join(name));
-    site.owner
-        .act(|| signals.iter().filter(|_| !stays_standby).try_for_each(|path| remove(path)))
+    target
+        .owner
+        .run_as(|| signals.iter().filter(|_| !stays_standby).try_for_each(|path| remove(path)))
         .map_err(cannot("clean up", stage))?;
-    if purpose == Purpose::Standby {
-        write(site.owner, &signals[0], b"")?;
+    if purpose == ClusterRole::Standby {
+        write(target.owner, &signals[0], b"")?;
     }
-    if site.is_delta() {
-        settled.last = Some(auto);
+    if target.is_delta() {
+        config.final_auto_conf = Some(auto);
     } else {
-        write(site.owner, &stage.join(AUTO), &auto)?;
+        write(target.owner, &stage.join(AUTO_CONF), &auto)?;
     }
-    Ok(settled)
+    Ok(config)
 }
 
 /// The number of replication origins whose progress the cluster in `data` records.
@@ -134,33 +139,33 @@ fn origins(data: &Path) -> u64 {
     data.join("pg_logical/replorigin_checkpoint").metadata().map_or(0, |stat| stat.len() / 16)
 }
 
-impl Settled {
+impl AppliedConfig {
     fn add(&mut self, name: &str, value: impl ToString) {
         self.added.insert(name.to_owned(), value.to_string());
     }
 
     fn place_files(
         &mut self,
-        site: &Site<'_>,
-        fetched: &Fetched,
-        replayed: &Replayed,
+        target: &TargetCluster<'_>,
+        fetched: &StagedBackup,
+        replayed: &ReplayOutcome,
         major: u32,
     ) -> Result<(), LoadError> {
-        let (layout, stage) = (&site.layout, &site.data.stage);
+        let (layout, stage) = (&target.layout, &target.data.staging);
         let mut found = match layout.configuration.clone() {
-            Some(paths) => Configuration { paths, files: fetched.configuration.clone() },
+            Some(paths) => ClusterConfig { paths, files: fetched.configuration.clone() },
             None => {
                 let debian =
                     debian_directory(&layout.data, major).filter(|_| !exists(&stage.join("postgresql.conf")));
-                let paths = ConfigurationPaths::usual(debian.as_ref().unwrap_or(&layout.data));
-                Configuration::read(paths, Vec::new(), &mut Found(site))
+                let paths = ConfigurationPaths::default_in(debian.as_ref().unwrap_or(&layout.data));
+                ClusterConfig::read(paths, Vec::new(), &mut FallbackConfigReader(target))
             }
         };
         for (name, path) in layout.certificates() {
             // A container has its own, and one that is there may have been renewed.
-            let is_usable = layout.mounts.is_some() && site.is_in_place || path.exists();
+            let is_usable = layout.mounts.is_some() && target.is_in_place || path.exists();
             if let Some(contents) = found.files.remove(&path).filter(|_| !is_usable) {
-                write(site.owner, &stage.join(name), &contents)?;
+                write(target.owner, &stage.join(name), &contents)?;
                 self.add(name, name);
                 self.remarks.push(format!(
                     "{} is not on this machine; the data directory has it as {name}",
@@ -168,11 +173,11 @@ impl Settled {
                 ));
             }
         }
-        let usual = ConfigurationPaths::usual(&layout.data);
-        if site.is_in_place && found.files.contains_key(&found.paths.main) {
-            match self.restore_outside(site, &found) {
+        let usual = ConfigurationPaths::default_in(&layout.data);
+        if target.is_in_place && found.files.contains_key(&found.paths.main) {
+            match self.restore_outside(target, &found) {
                 Ok(()) => {
-                    self.paths = (found.paths.each() != usual.each()).then_some(found.paths);
+                    self.paths = (found.paths.by_setting() != usual.by_setting()).then_some(found.paths);
                     return Ok(());
                 }
                 Err(error) => {
@@ -181,24 +186,24 @@ impl Settled {
             }
             self.differing.clear();
         }
-        for (name, text) in found.gathered(&layout.data) {
+        for (name, text) in found.self_contained_files(&layout.data) {
             let path = stage.join(&name);
             let make = || path.parent().map_or(Ok(()), fs::create_dir_all);
-            site.owner.act(make).map_err(cannot("write", &path))?;
-            write(site.owner, &path, &text)?;
+            target.owner.run_as(make).map_err(cannot("write", &path))?;
+            write(target.owner, &path, &text)?;
         }
         if !exists(&stage.join("postgresql.conf")) {
-            replayed.log_sizes.iter().for_each(|(name, value)| self.add(name, value));
+            replayed.wal_size_settings.iter().for_each(|(name, value)| self.add(name, value));
             // Without its configuration, nothing else would give the server the limits that its data may need.
             replayed.limits.settings().for_each(|(name, value)| self.add(name, value));
         }
-        for ((_, path), text) in ConfigurationPaths::usual(stage)
-            .each()
+        for ((_, path), text) in ConfigurationPaths::default_in(stage)
+            .by_setting()
             .into_iter()
-            .zip(MINIMAL)
+            .zip(MINIMAL_CONFIG_FILES)
             .filter(|((_, path), _)| !exists(path))
         {
-            write(site.owner, path, text.as_bytes())?;
+            write(target.owner, path, text.as_bytes())?;
             let name = path.file_name().unwrap_or_default().display();
             self.remarks.extend(
                 (!text.is_empty())
@@ -209,24 +214,29 @@ impl Settled {
     }
 
     /// Writes the files outside the data directory that are missing, and notes those that differ.
-    fn restore_outside(&mut self, site: &Site<'_>, found: &Configuration) -> Result<(), LoadError> {
+    fn restore_outside(
+        &mut self,
+        target: &TargetCluster<'_>,
+        found: &ClusterConfig,
+    ) -> Result<(), LoadError> {
         let outside =
-            |path: &Path| site.layout.outside(path).filter(|_| !path.starts_with(&site.layout.data));
+            |path: &Path| target.layout.to_host_path(path).filter(|_| !path.starts_with(&target.layout.data));
         let make = |dir: &Path| {
-            let make = || make_way(dir).and_then(|()| make_private(dir, site.owner));
+            let make = || create_parents(dir).and_then(|()| make_private(dir, target.owner));
             // Debian's programs read the configuration of each cluster, whoever runs them.
             let open = || fs::set_permissions(dir, std::os::unix::fs::PermissionsExt::from_mode(0o755));
             if exists(dir) {
                 Ok(())
             } else {
-                make().and_then(|()| site.owner.act(open)).map_err(cannot("create", dir))
+                make().and_then(|()| target.owner.run_as(open)).map_err(cannot("create", dir))
             }
         };
         for (path, text) in found.files.iter().filter_map(|(path, text)| Some((outside(path)?, text))) {
             match fs::read(&path) {
                 Ok(there) if there == *text => {}
                 Ok(_) => self.differing.push((path, text.clone())),
-                Err(_) => make(&joined(&path, "..")).and_then(|()| write_outside(site, &path, text, None))?,
+                Err(_) => make(&join_normalized(&path, ".."))
+                    .and_then(|()| write_outside(target, &path, text, None))?,
             }
         }
         found.paths.directories.iter().filter_map(|dir| outside(dir)).try_for_each(|dir| make(&dir))
@@ -234,28 +244,30 @@ impl Settled {
 
     fn add_differences(
         &mut self,
-        site: &Site<'_>,
-        fetched: &Fetched,
-        replayed: &Replayed,
+        target: &TargetCluster<'_>,
+        fetched: &StagedBackup,
+        replayed: &ReplayOutcome,
         major: u32,
-        supply: &Supply<'_>,
+        context: &RecoveryContext<'_>,
     ) {
-        let (layout, purpose) = (&site.layout, site.recovery.purpose);
+        let (layout, purpose) = (&target.layout, target.recovery.purpose);
         let before = self.added.clone();
         replayed.limits.raised_since(&fetched.control.limits).for_each(|(name, value)| self.add(name, value));
-        let (setting, origins) = (origins_setting(major), origins(&site.data.stage));
-        if origins > layout.setting(setting).and_then(|count| count.parse().ok()).unwrap_or(ORIGINS_USUAL) {
+        let (setting, origins) = (origins_setting(major), origins(&target.data.staging));
+        if origins > layout.setting(setting).and_then(|count| count.parse().ok()).unwrap_or(DEFAULT_ORIGINS) {
             // The WAL does not record the raised limit, so use twice the current count.
             self.add(setting, 2 * origins);
         }
         let raised = self.added.iter().filter(|(name, _)| !before.contains_key(*name));
         let raised: Vec<String> = raised.map(|(name, value)| format!("{name} = {value}")).collect();
         if !raised.is_empty() {
-            self.remarks
-                .push(format!("{AUTO} has what was raised after the base backup: {}", raised.join(", ")));
+            self.remarks.push(format!(
+                "{AUTO_CONF} has what was raised after the base backup: {}",
+                raised.join(", ")
+            ));
         }
-        let prepared = names(&site.data.stage.join("pg_twophase")).len() as u64;
-        if prepared > 0 && purpose != Purpose::Standby {
+        let prepared = entry_names(&target.data.staging.join("pg_twophase")).len() as u64;
+        if prepared > 0 && purpose != ClusterRole::Standby {
             let count = format::counted(prepared, "transaction was", "transactions were");
             self.remarks.push(format!(
                 "{count} prepared at that moment; pg_prepared_xacts shows what to commit or roll back"
@@ -266,16 +278,18 @@ impl Settled {
                         pg_class has them with relpersistence = 'u'";
             self.remarks.push(text.into());
         }
-        if purpose == Purpose::Copy {
+        if purpose == ClusterRole::Copy {
             self.add("archive_mode", "off");
         }
-        if purpose == Purpose::Copy && !site.is_in_place {
+        if purpose == ClusterRole::Copy && !target.is_in_place {
             if layout.setting("synchronous_standby_names").is_some() {
                 self.add("synchronous_standby_names", "");
             }
             let preloaded = layout.settings.get("shared_preload_libraries");
             // The setting is unknown if the backup used a replication-only role.
-            if preloaded.is_none_or(|all| all.split(',').any(|name| !PASSIVE.contains(&name.trim()))) {
+            if preloaded
+                .is_none_or(|all| all.split(',').any(|name| !PASSIVE_LIBRARIES.contains(&name.trim())))
+            {
                 self.add("max_worker_processes", 0);
                 let text = "extensions such as pg_cron run no jobs, for those may reach the original, and no query runs in parallel; \
                             ALTER SYSTEM RESET max_worker_processes and a restart let them";
@@ -288,19 +302,21 @@ impl Settled {
                 self.remarks.push(text.into());
             }
         }
-        if purpose == Purpose::Standby {
+        if purpose == ClusterRole::Standby {
             self.add("primary_slot_name", "");
             // By default it follows the latest timeline, which may belong to a server that was promoted by mistake.
-            let followed = site.recovery.replay.as_ref().map_or(u32::MAX, |replay| replay.stretch.timeline);
-            let files = names(&site.log_stage()).into_iter().filter_map(|name| File::parse(name.to_str()?));
-            if let Some(later) = files.map(File::timeline).filter(|timeline| *timeline > followed).max() {
+            let followed = target.recovery.replay.as_ref().map_or(u32::MAX, |replay| replay.stretch.timeline);
+            let files = entry_names(&target.wal_staging())
+                .into_iter()
+                .filter_map(|name| WalFile::parse(name.to_str()?));
+            if let Some(later) = files.map(WalFile::timeline).filter(|timeline| *timeline > followed).max() {
                 self.add("recovery_target_timeline", followed);
                 self.remarks.push(format!(
                     "the WAL has the timeline {later}, so recovery_target_timeline holds it to {followed}"
                 ));
             }
-            let primary = primary(site, supply);
-            if !site.recovery.settings.contains_key("primary_conninfo") {
+            let primary = primary_conninfo(target, context);
+            if !target.recovery.settings.contains_key("primary_conninfo") {
                 self.remarks.push(format!(
                     "it follows \"{primary}\"; --set primary_conninfo=… names another primary"
                 ));
@@ -310,28 +326,33 @@ impl Settled {
     }
 
     /// Replaces the files that differ, once the cluster is in place. Returns the paths where old files are kept.
-    pub fn finish(&mut self, site: &Site<'_>) -> Result<Vec<PathBuf>, LoadError> {
+    pub fn finish(&mut self, target: &TargetCluster<'_>) -> Result<Vec<PathBuf>, LoadError> {
         let mut kept = Vec::from_iter(self.kept.take());
         for (path, text) in std::mem::take(&mut self.differing) {
             let mut numbered = (1..).map(|number: u64| with_suffix(&path, &format!("replaced-{number}")));
             let aside = numbered.find(|aside| !exists(aside)).unwrap_or_default();
-            match write_outside(site, &path, &text, Some(&aside)) {
+            match write_outside(target, &path, &text, Some(&aside)) {
                 Ok(()) => kept.push(aside),
                 Err(error) => self
                     .remarks
                     .push(format!("{}; it stays as it is, and differs from that of the backup", error.why)),
             }
         }
-        if let Some(auto) = self.last.take() {
-            write(site.owner, &site.data.dir.join(AUTO), &auto)?;
+        if let Some(auto) = self.final_auto_conf.take() {
+            write(target.owner, &target.data.dir.join(AUTO_CONF), &auto)?;
         }
-        sync_file_system(&site.data.dir)?;
+        sync_file_system(&target.data.dir)?;
         Ok(kept)
     }
 }
 
 /// Writes a file of the configuration with no more than the account's permissions; the old one is copied `aside`.
-fn write_outside(site: &Site<'_>, path: &Path, text: &[u8], aside: Option<&Path>) -> Result<(), LoadError> {
+fn write_outside(
+    target: &TargetCluster<'_>,
+    path: &Path,
+    text: &[u8],
+    aside: Option<&Path>,
+) -> Result<(), LoadError> {
     let write = || {
         use std::io::Write as _;
         use std::os::unix::fs::OpenOptionsExt as _;
@@ -341,12 +362,12 @@ fn write_outside(site: &Site<'_>, path: &Path, text: &[u8], aside: Option<&Path>
         file.set_len(text.len() as u64)?;
         file.sync_all()
     };
-    site.owner.act_alone(write).map_err(cannot("write", path))
+    target.owner.run_as_unprivileged(write).map_err(cannot("write", path))
 }
 
 /// How a standby reaches the server that the backup was made from.
-fn primary(site: &Site<'_>, supply: &Supply<'_>) -> String {
-    let (details, layout) = (&supply.dump.details, &site.layout);
+fn primary_conninfo(target: &TargetCluster<'_>, context: &RecoveryContext<'_>) -> String {
+    let (details, layout) = (&context.dump.details, &target.layout);
     let is_local =
         |host: &&String| host.starts_with('/') || ["localhost", "127.0.0.1", "::1"].contains(&host.as_str());
     let named = details.get("socket").or(details.get("host"));
@@ -354,8 +375,8 @@ fn primary(site: &Site<'_>, supply: &Supply<'_>) -> String {
         layout.setting("unix_socket_directories").and_then(|all| all.split(',').next()).map(str::trim);
     let host = match named.filter(|host| !is_local(host)) {
         Some(remote) => Some(remote.as_str()),
-        None if process::host_name() == supply.snapshot.host => named.map(String::as_str).or(socket),
-        None => Some(supply.snapshot.host.as_str()),
+        None if process::host_name() == context.snapshot.host => named.map(String::as_str).or(socket),
+        None => Some(context.snapshot.host.as_str()),
     };
     let port = details.get("port").map(String::as_str).or(layout.setting("port"));
     let user = details.get("user").map(String::as_str);

@@ -8,33 +8,33 @@ use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use engine::repo::snapshot::attachment::{Attachment, ContributeError, Objection};
-use engine::repo::wal::base::{APART, ARCHIVER};
+use engine::repo::snapshot::attachment::{Attachment, ContributeError, KeyRejection};
+use engine::repo::wal::base::{ARCHIVER, WAL_IS_FOREIGN};
 use engine::repo::wal::name::{Lsn, segment_name};
 use zeroize::Zeroizing;
 
-use crate::client::fault;
-use crate::cluster::archiver::{self, ADDRESSES, Archiving, DIRECTORY, KEY};
-use crate::cluster::configuration::Reader as _;
-use crate::cluster::save::{Extent, Saving};
+use crate::client::io_context;
+use crate::cluster::archiver::{self, ADDRESSES_FILE, ArchiveSettings, DIRECTORY, KEY_FILE};
+use crate::cluster::configuration::ConfigReader as _;
+use crate::cluster::save::{BaseBackupWriter, WalExtent};
 use crate::postgres::session::literal;
 
-const LOG: &str = "the archived WAL";
+const WAL_LABEL: &str = "the archived WAL";
 /// How long the archiver may store nothing at all; longer than a quiet primary keeps a segment.
-const PATIENCE: Duration = Duration::from_secs(90);
+const STALL_TIMEOUT: Duration = Duration::from_secs(90);
 /// The server tries this often, and then waits for a minute.
 const FAILURES_MAX: u64 = 3;
-const LOOKS: (Duration, Duration) = (Duration::from_millis(10), Duration::from_millis(500));
+const POLL_INTERVALS: (Duration, Duration) = (Duration::from_millis(10), Duration::from_millis(500));
 
-impl Saving<'_> {
+impl BaseBackupWriter<'_> {
     /// `is_here` is true if the server is on this machine, and so reaches the stores by the job's addresses.
-    pub(super) fn expect_archived(
+    pub(super) fn verify_archiving(
         &mut self,
         into: &mut Attachment,
-        extent: Option<Extent>,
+        extent: Option<WalExtent>,
         is_here: bool,
     ) -> Result<(), ContributeError> {
-        let archiving: Archiving = self.session.json(archiver::QUERY)?;
+        let archiving: ArchiveSettings = self.session.query_json(archiver::QUERY)?;
         let mut faults = Vec::new();
         let is_ours = archiving
             .command
@@ -43,29 +43,33 @@ impl Saving<'_> {
         if !archiving.is_on() {
             faults.push("the server does not archive its WAL with Lifeboat".to_owned());
         } else if is_ours {
-            faults.extend(self.faults_of_files(into, is_here)?);
+            faults.extend(self.check_archiver_files(into, is_here)?);
         }
         if let Some(extent) = extent {
-            let mut is_apart = self.is_overtaken(extent)?;
-            if faults.is_empty() && !is_apart {
-                faults.extend(self.wait_for_log(extent, is_ours)?);
+            let mut has_diverged = self.is_behind_archive(extent)?;
+            if faults.is_empty() && !has_diverged {
+                faults.extend(self.wait_for_wal(extent, is_ours)?);
                 // The WAL has also diverged if archiving failed for a segment name that the repository already has.
                 let name = segment_name(
                     extent.timeline,
                     extent.end.segment_before(self.facts.size_bits()),
                     self.facts.size_bits(),
                 );
-                is_apart =
-                    !faults.is_empty() && self.sink.has_log(self.system(), &name).map_err(fault(LOG))?;
+                has_diverged = !faults.is_empty()
+                    && self.sink.has_wal_file(self.system(), &name).map_err(io_context(WAL_LABEL))?;
             }
-            if is_apart {
-                into.details.insert(APART.into(), "true".into());
-                self.sink.lack(&format!("database {}: {}", self.source.spec.name, archiver::FOREIGN));
+            if has_diverged {
+                into.details.insert(WAL_IS_FOREIGN.into(), "true".into());
+                self.sink.report_omission(&format!(
+                    "database {}: {}",
+                    self.source.spec.name,
+                    archiver::FOREIGN_WAL_MESSAGE
+                ));
                 return Ok(());
             }
         }
         for what in faults {
-            self.sink.lack(&format!(
+            self.sink.report_omission(&format!(
                 "database {}: {what}, so what follows this backup may not be recovered; run `lifeboat wal setup --apply`",
                 self.source.spec.name
             ));
@@ -78,16 +82,17 @@ impl Saving<'_> {
     }
 
     /// True if the repository has more of the timeline than this primary has written.
-    fn is_overtaken(&mut self, extent: Extent) -> Result<bool, ContributeError> {
+    fn is_behind_archive(&mut self, extent: WalExtent) -> Result<bool, ContributeError> {
         if self.facts.is_standby {
             return Ok(false);
         }
-        let end = self.sink.end_of_log(self.system(), extent.timeline).map_err(fault(LOG))?;
-        let written: Lsn = self.session.json(archiver::POSITION)?;
+        let end =
+            self.sink.archived_wal_end(self.system(), extent.timeline).map_err(io_context(WAL_LABEL))?;
+        let written: Lsn = self.session.query_json(archiver::POSITION_QUERY)?;
         Ok(end > written.0)
     }
 
-    fn faults_of_files(
+    fn check_archiver_files(
         &mut self,
         into: &mut Attachment,
         is_here: bool,
@@ -96,18 +101,18 @@ impl Saving<'_> {
             return self
                 .key
                 .take()
-                .map_or(Ok(None), |key| self.fault_of_key(&key, into, false))
+                .map_or(Ok(None), |key| self.check_archiver_key(&key, into, false))
                 .map(Vec::from_iter);
         }
         let mut read = |name: &str| self.session.read(&Path::new(DIRECTORY).join(name)).map(Zeroizing::new);
-        let (Some(key), Some(addresses)) = (read(KEY), read(ADDRESSES)) else {
+        let (Some(key), Some(addresses)) = (read(KEY_FILE), read(ADDRESSES_FILE)) else {
             return Ok(vec!["the data directory lacks the archiver's files".to_owned()]);
         };
         // The server treats a missing program as a crash, and does not count it as a failure.
         let script = read("push").map(|text| String::from_utf8_lossy(&text).into_owned()).unwrap_or_default();
         let call = script.lines().find_map(|line| line.strip_prefix("exec ")?.split_once(" wal push"));
         if let Some((program, _)) = call.filter(|(program, _)| program.starts_with('/'))
-            && self.session.attempt(&format!("SELECT pg_stat_file({})", literal(program)))?.is_none()
+            && self.session.try_query(&format!("SELECT pg_stat_file({})", literal(program)))?.is_none()
         {
             return Ok(vec![format!(
                 "the server cannot archive, because it does not find the program {program}"
@@ -116,18 +121,18 @@ impl Saving<'_> {
         let stores = self.source.spec.stores.iter().filter(|_| is_here);
         let stores = stores.map(|url| archiver::address(url, &self.layout).unwrap_or_else(|| url.clone()));
         let missing = archiver::missing_store(&String::from_utf8_lossy(&addresses), stores);
-        Ok(self.fault_of_key(&key, into, is_here)?.into_iter().chain(missing).collect())
+        Ok(self.check_archiver_key(&key, into, is_here)?.into_iter().chain(missing).collect())
     }
 
     /// A server on another machine archives with that machine's key, which is recorded.
-    fn fault_of_key(
+    fn check_archiver_key(
         &self,
         key: &[u8],
         into: &mut Attachment,
         is_here: bool,
     ) -> Result<Option<String>, ContributeError> {
-        let objection = match self.sink.objection_to_key(key).map_err(fault("the archiver's key"))? {
-            Some(Objection::OtherHost { theirs, .. }) if !is_here => {
+        let objection = match self.sink.check_archiver_key(key).map_err(io_context("the archiver's key"))? {
+            Some(KeyRejection::OtherHost { theirs, .. }) if !is_here => {
                 into.details.insert(ARCHIVER.into(), theirs);
                 None
             }
@@ -138,7 +143,7 @@ impl Saving<'_> {
 
     /// Why the end of `extent` does not reach the repository, if it does not. Another command than ours may hand the
     /// segment on after the server has counted it as archived.
-    fn wait_for_log(&mut self, extent: Extent, is_ours: bool) -> Result<Option<String>, ContributeError> {
+    fn wait_for_wal(&mut self, extent: WalExtent, is_ours: bool) -> Result<Option<String>, ContributeError> {
         let (size_bits, system) = (self.facts.size_bits(), self.system());
         let last = extent.end.segment_before(size_bits);
         let name = segment_name(extent.timeline, last, size_bits);
@@ -156,27 +161,27 @@ impl Saving<'_> {
             "SELECT json_build_array({is_waiting}, archived_count, failed_count) FROM pg_stat_archiver"
         );
         // The counts when the archiver last stored anything, and the time.
-        let (mut progress, mut pause) = (None::<(u64, u64, Instant)>, LOOKS.0);
+        let (mut progress, mut pause) = (None::<(u64, u64, Instant)>, POLL_INTERVALS.0);
         while !self.sink.is_interrupted() {
-            let (is_waiting, stored, failures): (Option<bool>, u64, u64) = self.session.json(&query)?;
+            let (is_waiting, stored, failures): (Option<bool>, u64, u64) = self.session.query_json(&query)?;
             for proof in proofs.iter().filter(|_| is_waiting != Some(true)) {
-                if self.sink.has_log(system, proof).map_err(fault(LOG))? {
+                if self.sink.has_wal_file(system, proof).map_err(io_context(WAL_LABEL))? {
                     return Ok(None);
                 }
             }
             progress = progress.filter(|(before, ..)| *before == stored);
             let (_, failures_before, since) = *progress.get_or_insert((stored, failures, Instant::now()));
-            if is_waiting == Some(false) && (is_ours || since.elapsed() > PATIENCE / 3) {
+            if is_waiting == Some(false) && (is_ours || since.elapsed() > STALL_TIMEOUT / 3) {
                 return Ok(Some(format!("the server has archived {name}, but not into this repository")));
             }
-            if failures >= failures_before + FAILURES_MAX - 1 && since.elapsed() > LOOKS.1 * 8 {
+            if failures >= failures_before + FAILURES_MAX - 1 && since.elapsed() > POLL_INTERVALS.1 * 8 {
                 return Ok(Some(format!("the server cannot archive {name} (its log says why)")));
             }
-            if since.elapsed() > PATIENCE {
+            if since.elapsed() > STALL_TIMEOUT {
                 return Ok(Some(format!("the WAL segment {name} has not reached the repository")));
             }
             thread::sleep(pause);
-            pause = (pause * 3 / 2).min(LOOKS.1);
+            pause = (pause * 3 / 2).min(POLL_INTERVALS.1);
         }
         Ok(None)
     }

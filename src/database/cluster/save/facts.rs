@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use engine::repo::snapshot::attachment::ContributeError;
-use machine::container::inside::Found;
+use machine::container::exec::DatabaseContainer;
 use serde::Deserialize;
 
-use crate::manifest::layout::{ConfigurationPaths, Layout, Tablespace};
-use crate::postgres::session::Session;
+use crate::manifest::layout::{ClusterLayout, ConfigurationPaths, Tablespace};
+use crate::postgres::session::PsqlSession;
 
 /// A role that is no superuser is not shown the settings that name files.
 const QUERY: &str = "SELECT json_build_object('version', current_setting('server_version'), \
@@ -31,7 +31,7 @@ const QUERY: &str = "SELECT json_build_object('version', current_setting('server
     FROM pg_control_system(), pg_control_init(), pg_roles WHERE rolname = current_user";
 
 #[derive(Debug, Deserialize)]
-pub struct Facts {
+pub struct ClusterFacts {
     pub version: String,
     pub major: u32,
     pub system: String,
@@ -52,9 +52,9 @@ pub struct Facts {
     settings: BTreeMap<String, String>,
 }
 
-impl Facts {
-    pub fn ask(session: &mut Session) -> Result<Self, ContributeError> {
-        session.json(QUERY)
+impl ClusterFacts {
+    pub fn query(session: &mut PsqlSession) -> Result<Self, ContributeError> {
+        session.query_json(QUERY)
     }
 
     pub fn size_bits(&self) -> u32 {
@@ -62,12 +62,12 @@ impl Facts {
     }
 
     /// The layout, except for the parts that must be read from the file system.
-    pub fn layout(&self, container: Option<&Found>) -> Layout {
+    pub fn layout(&self, container: Option<&DatabaseContainer>) -> ClusterLayout {
         let mut settings = self.settings.clone();
         let [data, main, hba, ident] = ["data_directory", "config_file", "hba_file", "ident_file"]
             .map(|name| settings.remove(name).map(PathBuf::from));
         let paths = |((main, hba), ident)| ConfigurationPaths { main, hba, ident, directories: Vec::new() };
-        Layout {
+        ClusterLayout {
             data: data.unwrap_or_default(),
             version_directory: format!("PG_{}_{}", self.major, self.catalog_version),
             configuration: main.zip(hba).zip(ident).map(paths),
@@ -75,7 +75,7 @@ impl Facts {
             options: self.options.clone(),
             has_subscriptions: self.has_subscriptions,
             slots: self.slots.clone(),
-            ..Layout::of_container(container)
+            ..ClusterLayout::of_container(container)
         }
     }
 }

@@ -14,7 +14,7 @@ use std::time::Duration;
 use engine::base::error_kind::chain;
 use engine::repo::snapshot::attachment::{AttachedFile, ContributeError};
 use engine::repo::wal::base::{self, DAMAGED};
-use engine::repo::wal::control::Control;
+use engine::repo::wal::control::ControlFile;
 use engine::repo::wal::name::Lsn;
 use engine::sys::dir::DirHandle;
 use engine::sys::error::{SysError, show_path};
@@ -22,17 +22,17 @@ use engine::sys::file::read_bounded;
 use engine::sys::stat::{FileKind, Stat};
 use serde::Deserialize;
 
-use crate::client::{fault, file};
-use crate::cluster::PLACE;
-use crate::cluster::save::log::{HeldLog, put_bytes};
-use crate::cluster::save::pages::{Checked, Relation};
-use crate::cluster::save::{Extent, Saving, manual};
-use crate::manifest::Manifest;
-use crate::manifest::layout::{DATA, TABLESPACES, Tablespace, UNSAVED, joined};
+use crate::client::{file, io_context};
+use crate::cluster::DIRECTORY_ROLE;
+use crate::cluster::save::pages::{PageVerifier, RelationFile};
+use crate::cluster::save::wal::{WalCollector, put_bytes};
+use crate::cluster::save::{BaseBackupWriter, WalExtent, manual_restore_manifest};
+use crate::manifest::DumpManifest;
+use crate::manifest::layout::{DATA, EXCLUDED_PREFIX, TABLESPACES, Tablespace, join_normalized};
 use crate::postgres::session::literal;
 
 /// Directories whose contents the server clears or makes anew.
-const EMPTIED: [&str; 8] = [
+const EXCLUDED_CONTENTS: [&str; 8] = [
     "pg_stat_tmp",
     "pg_replslot",
     "pg_dynshmem",
@@ -42,7 +42,7 @@ const EMPTIED: [&str; 8] = [
     "pg_subtrans",
     "pg_wal",
 ];
-const LEFT_OUT: [&str; 10] = [
+const EXCLUDED_FILES: [&str; 10] = [
     "postmaster.pid",
     "postmaster.opts",
     "postgresql.auto.conf.tmp",
@@ -59,10 +59,10 @@ const DEPTH_MAX: usize = 32;
 const CONTROL_MAX_BYTES: u64 = 64 << 10;
 const CONTROL_READS_MAX: usize = 100;
 /// The most damaged files that are named.
-const NAMED_MAX: usize = 10;
+const LISTED_MAX: usize = 10;
 
 #[derive(Deserialize)]
-struct Stopped {
+struct BackupStopResult {
     end: Lsn,
     label: String,
 }
@@ -72,73 +72,89 @@ fn failed(error: SysError) -> ContributeError {
 }
 
 /// `None` for what has vanished.
-fn present<T>(result: Result<T, SysError>) -> Result<Option<T>, ContributeError> {
+fn unless_vanished<T>(result: Result<T, SysError>) -> Result<Option<T>, ContributeError> {
     match result {
         Err(error) if error.is_not_found() => Ok(None),
         result => result.map(Some).map_err(failed),
     }
 }
 
-struct Walk<'w, 'a> {
-    saving: &'w mut Saving<'a>,
-    log: HeldLog,
+struct ClusterWalk<'w, 'a> {
+    writer: &'w mut BaseBackupWriter<'a>,
+    wal: WalCollector,
     start: Lsn,
     /// The metadata of the data directory, whose owner all files get.
     top: Stat,
     /// The tablespaces' directories, which may lie inside the data directory.
-    apart: Vec<Stat>,
+    tablespaces: Vec<Stat>,
     bytes: u64,
     damaged: Vec<String>,
 }
 
-impl Saving<'_> {
-    pub(super) fn as_files(&mut self, data: &Path) -> Result<(Option<Extent>, Manifest), ContributeError> {
+impl BaseBackupWriter<'_> {
+    pub(super) fn save_as_files(
+        &mut self,
+        data: &Path,
+    ) -> Result<(Option<WalExtent>, DumpManifest), ContributeError> {
         let label = literal(&format!("lifeboat {}", self.source.spec.name));
         let (begin, stop) = match self.facts.major {
             ..15 => (format!("pg_start_backup({label}, true, false)"), "pg_stop_backup(false, false)"),
             _ => (format!("pg_backup_start({label}, true)"), "pg_backup_stop(false)"),
         };
-        let start: Lsn = self.session.json(&format!("SELECT to_json({begin}::text)"))?;
+        let start: Lsn = self.session.query_json(&format!("SELECT to_json({begin}::text)"))?;
         let root = DirHandle::open_root(data).map_err(failed)?;
         let (mut top, spaces) = (root.stat().map_err(failed)?, self.open_tablespaces(data)?);
         (top.uid, top.gid) = self.layout.owner.map_or((top.uid, top.gid), |owner| (owner.uid, owner.gid));
-        let log = HeldLog::new(self, start, &top)?;
+        let log = WalCollector::new(self, start, &top)?;
         let apart = spaces.iter().filter_map(|(_, dir)| dir.stat().ok()).collect();
-        let mut walk =
-            Walk { saving: self, log, start, top: top.clone(), apart, bytes: 0, damaged: Vec::new() };
+        let mut walk = ClusterWalk {
+            writer: self,
+            wal: log,
+            start,
+            top: top.clone(),
+            tablespaces: apart,
+            bytes: 0,
+            damaged: Vec::new(),
+        };
         walk.directory(&root, DATA.as_bytes(), 0)?;
-        let mut places = vec![AttachedFile { bytes: walk.bytes, ..file(DATA, PLACE, "cluster") }];
+        let mut places = vec![AttachedFile { bytes: walk.bytes, ..file(DATA, DIRECTORY_ROLE, "cluster") }];
         for (oid, dir) in &spaces {
             let (path, before) = (format!("{TABLESPACES}/{oid}"), walk.bytes);
-            walk.saving.sink.put_directory(path.as_bytes(), &top).map_err(fault(&path))?;
-            walk.directory(dir, format!("{path}/{}", walk.saving.layout.version_directory).as_bytes(), 1)?;
-            places.push(AttachedFile { bytes: walk.bytes - before, ..file(path, PLACE, &oid.to_string()) });
+            walk.writer.sink.put_directory(path.as_bytes(), &top).map_err(io_context(&path))?;
+            walk.directory(dir, format!("{path}/{}", walk.writer.layout.version_directory).as_bytes(), 1)?;
+            places.push(AttachedFile {
+                bytes: walk.bytes - before,
+                ..file(path, DIRECTORY_ROLE, &oid.to_string())
+            });
         }
-        let Walk { mut log, damaged, .. } = walk;
+        let ClusterWalk { wal: mut log, damaged, .. } = walk;
         // On a standby, this file says how far the WAL must be replayed, so it is read last.
         put_bytes(self.sink, &format!("{DATA}/global/pg_control"), &top, &control(data)?)?;
         let stopped = format!("SELECT json_build_object('end', lsn, 'label', labelfile) FROM {stop}");
-        let Stopped { end, label } = self.session.json(&stopped)?;
-        let timeline = self.session.json(
+        let BackupStopResult { end, label } = self.session.query_json(&stopped)?;
+        let timeline = self.session.query_json(
             "SELECT CASE WHEN pg_is_in_recovery() THEN min_recovery_end_timeline ELSE timeline_id END \
              FROM pg_control_recovery(), pg_control_checkpoint()",
         )?;
         put_bytes(self.sink, &format!("{DATA}/backup_label"), &top, label.as_bytes())?;
         places[0].bytes += log.finish(self, end)?;
-        places.into_iter().for_each(|place| self.sink.list(place));
+        places.into_iter().for_each(|place| self.sink.record_directory(place));
         self.report_damage(&damaged);
         let link = |oid: u32| format!("ln -s \"$PWD\"/{TABLESPACES}/{oid} {DATA}/pg_tblspc/{oid}");
         let steps = spaces.iter().map(|(oid, _)| link(*oid)).chain([format!("mv {DATA} DIR")]).collect();
-        Ok((Some(Extent { start, end, timeline }), manual(DATA, steps, &self.facts.version)))
+        Ok((
+            Some(WalExtent { start, end, timeline }),
+            manual_restore_manifest(DATA, steps, &self.facts.version),
+        ))
     }
 
     /// The cluster's directory in each tablespace; they go into the layout. Tablespaces created later are in the WAL.
     fn open_tablespaces(&mut self, data: &Path) -> Result<Vec<(u32, DirHandle)>, ContributeError> {
         let (links, mut opened) = (data.join("pg_tblspc"), Vec::new());
-        for entry in links.read_dir().map_err(fault(links.display().to_string()))?.flatten() {
+        for entry in links.read_dir().map_err(io_context(links.display().to_string()))?.flatten() {
             let oid: Option<u32> = entry.file_name().to_str().and_then(|name| name.parse().ok());
             let (Some(oid), Ok(link)) = (oid, entry.path().read_link()) else { continue };
-            let location = joined(&self.layout.data.join("pg_tblspc"), link);
+            let location = join_normalized(&self.layout.data.join("pg_tblspc"), link);
             let known = self.facts.tablespaces.iter().find(|space| space.oid == oid);
             let name = known.map_or_else(|| oid.to_string(), |space| space.name.clone());
             let unreadable =
@@ -146,14 +162,14 @@ impl Saving<'_> {
             location.to_str().ok_or_else(|| unreadable("has a path that is not UTF-8"))?;
             let outside = self
                 .layout
-                .outside(&location)
+                .to_host_path(&location)
                 .ok_or_else(|| unreadable("lies in no volume of the container"))?;
-            match present(DirHandle::open_root(&outside.join(&self.layout.version_directory)))? {
+            match unless_vanished(DirHandle::open_root(&outside.join(&self.layout.version_directory)))? {
                 Some(dir) => opened.push((oid, dir)),
                 // Unless it is being created or dropped, its disk is not mounted.
                 None if self
                     .session
-                    .ask(&format!("SELECT 1 FROM pg_tablespace WHERE oid = {oid}"))?
+                    .query(&format!("SELECT 1 FROM pg_tablespace WHERE oid = {oid}"))?
                     .is_empty() =>
                 {
                     continue;
@@ -166,11 +182,11 @@ impl Saving<'_> {
     }
 
     fn report_damage(&mut self, damaged: &[String]) {
-        let (first, rest) = damaged.split_at(damaged.len().min(NAMED_MAX));
+        let (first, rest) = damaged.split_at(damaged.len().min(LISTED_MAX));
         let more =
             if rest.is_empty() { String::new() } else { format!(", and in {} more files", rest.len()) };
         if !first.is_empty() {
-            self.sink.lack(&format!(
+            self.sink.report_omission(&format!(
                 "database {}: {DAMAGED}, and are saved as they are; an earlier backup may \
                  lead past that. Pages have wrong checksums in {}{more}",
                 self.source.spec.name,
@@ -185,7 +201,7 @@ fn control(data: &Path) -> Result<Vec<u8>, ContributeError> {
     let path = data.join("global/pg_control");
     for _ in 0..CONTROL_READS_MAX {
         let bytes = read_bounded(&path, CONTROL_MAX_BYTES).map_err(failed)?;
-        if Control::of(&bytes).is_some() {
+        if ControlFile::of(&bytes).is_some() {
             return Ok(bytes);
         }
         thread::sleep(Duration::from_millis(20));
@@ -196,7 +212,7 @@ fn control(data: &Path) -> Result<Vec<u8>, ContributeError> {
     )))
 }
 
-impl Walk<'_, '_> {
+impl ClusterWalk<'_, '_> {
     /// `stat` with the cluster's owner, who must be able to use the restored file.
     fn owned(&self, stat: &Stat) -> Stat {
         let own = if stat.kind == FileKind::Dir { 0o700 } else { 0o600 };
@@ -204,7 +220,7 @@ impl Walk<'_, '_> {
     }
 
     fn empty_directory(&mut self, path: &[u8], stat: &Stat) -> Result<(), ContributeError> {
-        self.saving.sink.put_directory(path, &self.owned(stat)).map_err(fault(show_path(path)))
+        self.writer.sink.put_directory(path, &self.owned(stat)).map_err(io_context(show_path(path)))
     }
 
     fn directory(&mut self, dir: &DirHandle, path: &[u8], depth: usize) -> Result<(), ContributeError> {
@@ -212,24 +228,24 @@ impl Walk<'_, '_> {
             return Err(ContributeError(format!("links lead in a circle at {}", show_path(&dir.path()))));
         }
         self.empty_directory(path, &dir.stat().map_err(failed)?)?;
-        let names = present(dir.read_names())?.unwrap_or_default();
+        let names = unless_vanished(dir.read_names())?.unwrap_or_default();
         let own = path.rsplit(|byte| *byte == b'/').next().unwrap_or_default();
         let has_relations = path == b"data/global"
             || own.iter().all(u8::is_ascii_digit)
                 && (path.starts_with(b"data/base/") || !path.starts_with(b"data/"));
-        let relation = |name: &[u8]| Relation::of(name).filter(|_| has_relations);
+        let relation = |name: &[u8]| RelationFile::parse(name).filter(|_| has_relations);
         let unlogged = names.iter().filter_map(|one| relation(&one.name)).filter(|one| one.is_init);
         let unlogged: BTreeSet<u32> = unlogged.map(|one| one.number).collect();
         for name in names.iter().map(|one| one.name.as_slice()) {
             let (relation, path) = (relation(name), [path, b"/", name].concat());
             let is_among = |names: &[&str]| names.iter().any(|one| one.as_bytes() == name);
-            let is_passing =
-                |one: Relation| one.is_temporary || unlogged.contains(&one.number) && !one.is_init;
+            let is_transient =
+                |one: RelationFile| one.is_temporary || unlogged.contains(&one.number) && !one.is_init;
             let is_made_anew =
-                [UNSAVED, "pg_internal.init"].iter().any(|start| name.starts_with(start.as_bytes()));
-            if depth == 0 && is_among(&EMPTIED) {
+                [EXCLUDED_PREFIX, "pg_internal.init"].iter().any(|start| name.starts_with(start.as_bytes()));
+            if depth == 0 && is_among(&EXCLUDED_CONTENTS) {
                 self.empty_directory(&path, &self.top.clone())?;
-            } else if !is_among(&LEFT_OUT) && !is_made_anew && !relation.is_some_and(is_passing) {
+            } else if !is_among(&EXCLUDED_FILES) && !is_made_anew && !relation.is_some_and(is_transient) {
                 self.entry(dir, name, &path, relation, depth)?;
             }
         }
@@ -241,15 +257,15 @@ impl Walk<'_, '_> {
         dir: &DirHandle,
         name: &[u8],
         path: &[u8],
-        relation: Option<Relation>,
+        relation: Option<RelationFile>,
         depth: usize,
     ) -> Result<(), ContributeError> {
-        let Some(stat) = present(dir.stat_child(name))? else { return Ok(()) };
+        let Some(stat) = unless_vanished(dir.stat_child(name))? else { return Ok(()) };
         match stat.kind {
             FileKind::File => self.file(dir, name, path, &stat, relation),
-            FileKind::Dir if self.apart.iter().any(|apart| apart.is_same_file(&stat)) => Ok(()),
-            FileKind::Dir if self.saving.sink.is_own(&stat) => Ok(()),
-            FileKind::Dir => match present(dir.open_child(name))? {
+            FileKind::Dir if self.tablespaces.iter().any(|apart| apart.is_same_file(&stat)) => Ok(()),
+            FileKind::Dir if self.writer.sink.is_lifeboat_dir(&stat) => Ok(()),
+            FileKind::Dir => match unless_vanished(dir.open_child(name))? {
                 Some(child) => self.directory(&child, path, depth + 1),
                 None => Ok(()),
             },
@@ -267,13 +283,13 @@ impl Walk<'_, '_> {
         dir: &DirHandle,
         name: &[u8],
         path: &[u8],
-        relation: Option<Relation>,
+        relation: Option<RelationFile>,
         depth: usize,
     ) -> Result<(), ContributeError> {
-        let Some(link) = present(dir.read_link_child(name))? else { return Ok(()) };
+        let Some(link) = unless_vanished(dir.read_link_child(name))? else { return Ok(()) };
         let link = PathBuf::from(OsStr::from_bytes(&link));
         let near = || Some(dir.real_path()?.join(&link));
-        let real = if link.is_absolute() { self.saving.layout.outside(&link) } else { near() };
+        let real = if link.is_absolute() { self.writer.layout.to_host_path(&link) } else { near() };
         let real = real.and_then(|real| real.canonicalize().ok());
         let found = real.as_ref().and_then(|real| {
             Some((DirHandle::open_root(real.parent()?).ok()?, real.file_name()?.as_bytes()))
@@ -295,12 +311,12 @@ impl Walk<'_, '_> {
                 self.entry(&above, name, path, relation, depth)
             }
             _ => {
-                let (whose, path) = (&self.saving.source.spec.name, show_path(path));
+                let (whose, path) = (&self.writer.source.spec.name, show_path(path));
                 let text = format!("database {whose}: {path} {}", base::LEFT_OUT);
                 if is_data {
-                    self.saving.sink.lack(&text)
+                    self.writer.sink.report_omission(&text)
                 } else {
-                    self.saving.sink.warn(&text)
+                    self.writer.sink.warn(&text)
                 }
                 Ok(())
             }
@@ -313,19 +329,20 @@ impl Walk<'_, '_> {
         name: &[u8],
         path: &[u8],
         stat: &Stat,
-        relation: Option<Relation>,
+        relation: Option<RelationFile>,
     ) -> Result<(), ContributeError> {
-        self.log.keep_up(self.saving)?;
-        let (owned, not_stored) = (self.owned(stat), fault(show_path(path)));
-        if self.saving.sink.put_unchanged(path, &owned).map_err(&not_stored)? {
+        self.wal.store_finished(self.writer)?;
+        let (owned, not_stored) = (self.owned(stat), io_context(show_path(path)));
+        if self.writer.sink.put_unchanged(path, &owned).map_err(&not_stored)? {
             self.bytes += stat.size;
             return Ok(());
         }
-        let Some((opened, stat)) = present(dir.open_regular_child(name))? else { return Ok(()) };
-        let (facts, owned) = (&self.saving.facts, self.owned(&stat));
-        let relation = relation.filter(|_| facts.has_checksums && self.saving.source.spec.verify);
-        let mut content = Checked::new(opened, stat.size, relation.map(|one| one.pages(facts, self.start)));
-        self.bytes += self.saving.sink.put_live(path, &owned, &mut content).map_err(&not_stored)?;
+        let Some((opened, stat)) = unless_vanished(dir.open_regular_child(name))? else { return Ok(()) };
+        let (facts, owned) = (&self.writer.facts, self.owned(&stat));
+        let relation = relation.filter(|_| facts.has_checksums && self.writer.source.spec.verify);
+        let mut content =
+            PageVerifier::new(opened, stat.size, relation.map(|one| one.pages(facts, self.start)));
+        self.bytes += self.writer.sink.put_live(path, &owned, &mut content).map_err(&not_stored)?;
         let place = show_path(path.strip_prefix(b"data/").unwrap_or(path));
         self.damaged.extend(content.damage().map(|blocks| format!("{place} ({blocks})")));
         Ok(())

@@ -9,12 +9,12 @@ use std::os::unix::fs::FileExt as _;
 use std::thread;
 use std::time::Duration;
 
-use engine::repo::snapshot::attachment::Fill;
+use engine::repo::snapshot::attachment::ContentSource;
 use engine::repo::wal::name::Lsn;
 use engine::repo::wal::page;
-use engine::sys::file::read_onto;
+use engine::sys::file::read_append;
 
-use crate::cluster::save::facts::Facts;
+use crate::cluster::save::facts::ClusterFacts;
 
 /// Time for a write to end. Only the first damaged pages of a file get it.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -24,7 +24,7 @@ const LOG_MAX_BYTES: u64 = 1 << 42;
 
 /// What the name of a file of a table or index says, such as `16384_fsm.2` or `t3_16384`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Relation {
+pub struct RelationFile {
     pub number: u32,
     /// The fork that an unlogged relation is reset to.
     pub is_init: bool,
@@ -32,8 +32,8 @@ pub struct Relation {
     part: u32,
 }
 
-impl Relation {
-    pub fn of(name: &[u8]) -> Option<Self> {
+impl RelationFile {
+    pub fn parse(name: &[u8]) -> Option<Self> {
         let name = str::from_utf8(name).ok()?;
         let session = name.strip_prefix('t').and_then(|rest| rest.split_once('_'));
         let temporary = session.filter(|(session, _)| session.parse::<u32>().is_ok()).map(|(_, rest)| rest);
@@ -46,30 +46,30 @@ impl Relation {
     }
 
     /// Its pages, for a backup that has begun at `start`.
-    pub fn pages(self, facts: &Facts, start: Lsn) -> Pages {
-        Pages { bytes: facts.page_bytes, first: self.part.wrapping_mul(facts.pages_per_file), start }
+    pub fn pages(self, facts: &ClusterFacts, start: Lsn) -> PageLayout {
+        PageLayout { bytes: facts.page_bytes, first: self.part.wrapping_mul(facts.pages_per_file), start }
     }
 }
 
 #[derive(Clone, Copy, Debug)]
-pub struct Pages {
+pub struct PageLayout {
     bytes: usize,
     /// The block number of the file's first page.
     first: u32,
     start: Lsn,
 }
 
-pub struct Checked {
+pub struct PageVerifier {
     file: File,
     at: u64,
     /// The length when it was opened; the WAL has what is added later.
     size: u64,
-    pages: Option<Pages>,
+    pages: Option<PageLayout>,
     damaged: Vec<u32>,
 }
 
-impl Checked {
-    pub fn new(file: File, size: u64, pages: Option<Pages>) -> Self {
+impl PageVerifier {
+    pub fn new(file: File, size: u64, pages: Option<PageLayout>) -> Self {
         Self { file, at: 0, size, pages, damaged: Vec::new() }
     }
 
@@ -82,11 +82,11 @@ impl Checked {
         }
     }
 
-    fn check(&mut self, read: &[u8], pages: Pages) {
+    fn check(&mut self, read: &[u8], pages: PageLayout) {
         for (index, page) in read.chunks_exact(pages.bytes).enumerate() {
             let at = self.at + (index * pages.bytes) as u64;
             let block = pages.first.wrapping_add((at / pages.bytes as u64) as u32);
-            if page::is_sound(page, block)
+            if page::has_valid_checksum(page, block)
                 || page::position(page).0.wrapping_sub(pages.start.0) < LOG_MAX_BYTES
             {
                 continue;
@@ -102,12 +102,12 @@ impl Checked {
     }
 }
 
-impl Fill for Checked {
+impl ContentSource for PageVerifier {
     fn fill(&mut self, onto: &mut Vec<u8>, max_bytes: usize) -> io::Result<usize> {
         let (before, wanted) = (onto.len(), (self.size - self.at).min(max_bytes as u64) as usize);
         while onto.len() - before < wanted {
             let missing = wanted - (onto.len() - before);
-            match read_onto(&self.file, onto, missing) {
+            match read_append(&self.file, onto, missing) {
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
                 Err(error) => return Err(error),
                 Ok(0) => break,
@@ -125,19 +125,19 @@ impl Fill for Checked {
     }
 
     /// A damaged file is read, and reported, each time.
-    fn is_lasting(&self) -> bool {
+    fn is_cacheable(&self) -> bool {
         self.damaged.is_empty()
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::Relation;
+    use super::RelationFile;
 
     #[test]
     fn only_the_servers_own_names_are_those_of_relations() {
         let of = |name: &str| {
-            Relation::of(name.as_bytes()).map(|it| (it.number, it.part, it.is_init, it.is_temporary))
+            RelationFile::parse(name.as_bytes()).map(|it| (it.number, it.part, it.is_init, it.is_temporary))
         };
         assert_eq!(of("16384"), Some((16384, 0, false, false)));
         assert_eq!(of("16384_init.2"), Some((16384, 2, true, false)));

@@ -9,24 +9,24 @@ use std::thread;
 use engine::repo::snapshot::attachment::{Attachment, ContributeError};
 use zeroize::Zeroizing;
 
-use crate::client::{fault, file};
-use crate::cluster::TAR;
-use crate::cluster::archiver::{DIRECTORY, KEY};
-use crate::cluster::save::{Extent, Saving, manual};
-use crate::manifest::Manifest;
+use crate::client::{file, io_context};
+use crate::cluster::TAR_ROLE;
+use crate::cluster::archiver::{DIRECTORY, KEY_FILE};
+use crate::cluster::save::{BaseBackupWriter, WalExtent, manual_restore_manifest};
+use crate::generator::GeneratorReader;
+use crate::manifest::DumpManifest;
 use crate::postgres::{connection, with_secrets};
-use crate::produced::Produced;
 
 const FILE: &str = "base.tar";
 const PIECE_BYTES: usize = 64 << 10;
 
-impl Saving<'_> {
+impl BaseBackupWriter<'_> {
     /// `is_here` is true if only the job's `options` keep the files from being read directly.
-    pub(super) fn as_tar(
+    pub(super) fn save_as_tar(
         &mut self,
         into: &mut Attachment,
         is_here: bool,
-    ) -> Result<(Option<Extent>, Manifest), ContributeError> {
+    ) -> Result<(Option<WalExtent>, DumpManifest), ContributeError> {
         let (source, facts) = (self.source, &self.facts);
         let (server, name) = (&source.spec.server, &source.spec.name);
         if !facts.may_replicate {
@@ -65,32 +65,32 @@ impl Saving<'_> {
         arguments.push(format!("--label=lifeboat {name}"));
         arguments.extend(connection(server));
         arguments.extend(server.options.iter().cloned());
-        let mut output =
-            source.listen(with_secrets(server, server.invocation("pg_basebackup", arguments)))?;
-        let mut put = |tar: &mut dyn Read| self.sink.put(file(FILE, TAR, "cluster"), tar).map(drop);
+        let mut output = source
+            .start_without_stdin(with_secrets(server, server.invocation("pg_basebackup", arguments)))?;
+        let mut put = |tar: &mut dyn Read| self.sink.put(file(FILE, TAR_ROLE, "cluster"), tar).map(drop);
         if facts.is_superuser || source.spec.point_in_time.is_none() {
-            put(&mut output).map_err(fault(FILE))?;
+            put(&mut output).map_err(io_context(FILE))?;
         } else {
-            self.key = passing_key(&mut output, put).map_err(fault(FILE))?;
+            self.key = stream_and_extract_key(&mut output, put).map_err(io_context(FILE))?;
         }
-        let extent = extent(&output.stderr_end());
+        let extent = extent(&output.stderr_tail());
         if extent.is_none() {
             self.sink.warn(&format!("database {name}: pg_basebackup did not report its WAL position"));
         }
         let mut steps = vec!["install -d -m 0700 -o postgres DIR".into(), format!("tar -x -C DIR < {FILE}")];
         steps.extend((facts.major > 12).then(|| "pg_verifybackup DIR".into()));
-        Ok((extent, manual(FILE, steps, &facts.version)))
+        Ok((extent, manual_restore_manifest(FILE, steps, &facts.version)))
     }
 }
 
 /// Streams `tar` to `put`, and returns the archiver's key if the tar contains it.
-fn passing_key(
+fn stream_and_extract_key(
     tar: &mut dyn Read,
     put: impl FnOnce(&mut dyn Read) -> io::Result<()>,
 ) -> io::Result<Option<Zeroizing<Vec<u8>>>> {
     let (copy, mut pipe) = io::pipe()?;
     let search = thread::spawn(move || {
-        let (mut archive, wanted) = (tar::Archive::new(copy), Path::new(DIRECTORY).join(KEY));
+        let (mut archive, wanted) = (tar::Archive::new(copy), Path::new(DIRECTORY).join(KEY_FILE));
         let entry = archive
             .entries()
             .ok()?
@@ -99,7 +99,7 @@ fn passing_key(
         let mut key = Zeroizing::new(Vec::with_capacity(PIECE_BYTES));
         entry.take(PIECE_BYTES as u64).read_to_end(&mut key).ok().map(|_| key)
     });
-    put(&mut Produced::new(move |out: &mut Vec<u8>| {
+    put(&mut GeneratorReader::new(move |out: &mut Vec<u8>| {
         tar.take(PIECE_BYTES as u64).read_to_end(out)?;
         // This fails once the search has ended.
         let _ = pipe.write_all(out);
@@ -109,9 +109,9 @@ fn passing_key(
 }
 
 /// Reads the output of `pg_basebackup --verbose`.
-fn extent(words: &str) -> Option<Extent> {
+fn extent(words: &str) -> Option<WalExtent> {
     let after = |mark: &str| words.split_once(mark)?.1.split_whitespace().next();
-    Some(Extent {
+    Some(WalExtent {
         start: after("write-ahead log start point: ")?.parse().ok()?,
         end: after("write-ahead log end point: ")?.parse().ok()?,
         timeline: after(" on timeline ")?.parse().ok()?,

@@ -7,22 +7,22 @@
 //! commands run only if that finds a difference, to identify it.
 
 use engine::repo::snapshot::attachment::AttachedFile;
-use machine::action::contents::Format;
-use machine::action::task::{DIFFERS, Task};
-use machine::action::{Action, CommandLine, Stdout};
+use machine::action::checksums::DataFormat;
+use machine::action::task::{LoadTask, MISMATCH_HEADING};
+use machine::action::{CommandLine, PlanAction, StdoutHandling};
 use machine::script;
 
-use crate::manifest::Database;
-use crate::postgres::load::{DIRECT, JOBS, LEAVE_OUT, ROWS, TABLES, WAY, major};
+use crate::manifest::DatabaseEntry;
+use crate::postgres::load::{CHOOSE_STRATEGY, DIRECT, JOBS, LEAVE_OUT, ROWS, TABLES, major};
 use crate::postgres::records;
 use crate::postgres::records::POSTGRES_TABLES;
 use crate::postgres::roles::literal;
-use crate::restore::{Restore, Stages};
+use crate::restore::{LoadPlanner, StagingNames};
 
 /// PostgreSQL before this version wrote floating-point numbers in another way than any later one can.
-const EXACT: u32 = 12;
+const EXACT_FLOATS_SINCE: u32 = 12;
 /// The SQLSTATE by which the counts report a difference.
-const OTHER_COUNTS: &str = "LB072";
+const COUNT_MISMATCH_SQLSTATE: &str = "LB072";
 
 /// Sets `$place` to the first of three names that the server has.
 const FIND: &str = script!("compare/find.sh");
@@ -45,42 +45,42 @@ const PARTS: &str = script!("compare/parts.sh");
 /// Runs the query `$1` in the encoding of the dump.
 const LOADED: &str = script!("compare/loaded.sh");
 
-impl Restore<'_> {
+impl LoadPlanner<'_> {
     pub(super) fn compares_rows(&self) -> bool {
-        major(self.attachment.version.as_deref()).is_none_or(|major| major >= EXACT)
+        major(self.attachment.version.as_deref()).is_none_or(|major| major >= EXACT_FLOATS_SINCE)
     }
 
     /// Compares the database of `file`, which has no `stage` if it is loaded in place.
-    pub(super) fn postgres_compare(&self, file: &AttachedFile, stage: Option<&Stages>) -> Action {
+    pub(super) fn postgres_compare(&self, file: &AttachedFile, stage: Option<&StagingNames>) -> PlanAction {
         let name = &file.subject;
         let mut places = stage.map_or_else(|| vec![name.as_str()], |stage| self.loaded_as(stage));
         places.resize(3, "");
         let mut commands = Vec::new();
-        let with_way = |command: CommandLine| match stage {
-            Some(stage) => self.with_way(stage, command),
+        let with_strategy = |command: CommandLine| match stage {
+            Some(stage) => self.with_strategy_variables(stage, command),
             None => command.variable("FINAL", "").variable("COMMON", name),
         };
         if let Some(stage) = stage.filter(|_| self.target.accept) {
-            commands.push(self.on_server(&[WAS_FLAWED], &[&stage.flawed, name]));
+            commands.push(self.server_script(&[WAS_FLAWED], &[&stage.flawed, name]));
         }
         let is_whole = self.target.tables.is_empty();
-        let dumped = with_way(self.on_dump(file, &[WAY, LEAVE_OUT, DUMPED], &[]));
-        let mut dumped = Some(CommandLine { stdout: Stdout::Dumped(Format::Postgres), ..dumped });
-        if let Some(stage) = stage.filter(|_| self.is_shared(file) && self.compares_rows()) {
-            if is_whole && self.described_as(name).is_some_and(|one| !one.contents.is_empty()) {
+        let dumped = with_strategy(self.dump_script(file, &[CHOOSE_STRATEGY, LEAVE_OUT, DUMPED], &[]));
+        let mut dumped = Some(CommandLine { stdout: StdoutHandling::Dumped(DataFormat::Postgres), ..dumped });
+        if let Some(stage) = stage.filter(|_| self.is_parallel(file) && self.compares_rows()) {
+            if is_whole && self.manifest_entry(name).is_some_and(|one| !one.contents.is_empty()) {
                 commands.push(CommandLine {
-                    stdout: Stdout::Recorded(Format::Postgres),
-                    ..self.on_dump(file, &[SEQUENCES], &[])
+                    stdout: StdoutHandling::Recorded(DataFormat::Postgres),
+                    ..self.dump_script(file, &[SEQUENCES], &[])
                 });
             } else {
                 commands.extend(dumped.take());
             }
-            let queries = self.on_server(
+            let queries = self.server_script(
                 &[JOBS, PARTS],
                 &[&stage.loaded, &self.jobs(), &records::contents_query(false, true)],
             );
             commands.extend([
-                CommandLine { stdout: Stdout::SharedQueries, ..queries },
+                CommandLine { stdout: StdoutHandling::SharedQueries, ..queries },
                 self.worker(&stage.loaded),
             ]);
         }
@@ -91,9 +91,12 @@ impl Restore<'_> {
                 database.expect.remove(POSTGRES_TABLES);
             }
             let counts = counts(&database, self.manifest.is_some_and(|manifest| manifest.counts_in_order));
-            let words = [places.as_slice(), &[OTHER_COUNTS]].concat();
+            let words = [places.as_slice(), &[COUNT_MISMATCH_SQLSTATE]].concat();
             commands.push(
-                with_way(self.on_server(&[WAY, "! is_direct || exit 0", FIND, COUNT], &words)).reads(counts),
+                with_strategy(
+                    self.server_script(&[CHOOSE_STRATEGY, "! is_direct || exit 0", FIND, COUNT], &words),
+                )
+                .with_stdin(counts),
             );
         }
         if self.compares_rows() {
@@ -101,10 +104,10 @@ impl Restore<'_> {
             for again in [false, true] {
                 let query = records::contents_query(again, true);
                 let words = [places.as_slice(), &[query.as_str()]].concat();
-                let loaded = with_way(match stage.filter(|_| !is_whole) {
+                let loaded = with_strategy(match stage.filter(|_| !is_whole) {
                     Some(stage) => {
                         let script = [
-                            WAY,
+                            CHOOSE_STRATEGY,
                             ROWS,
                             "if ! is_direct; then",
                             FIND,
@@ -112,31 +115,32 @@ impl Restore<'_> {
                             "exit; fi; query=$4; shift 4",
                             TABLES,
                         ];
-                        self.on_dump(
+                        self.dump_script(
                             file,
                             &script,
-                            &[&words[..], &self.table_words("rehearse", stage, "--no-tablespaces")].concat(),
+                            &[&words[..], &self.table_arguments("rehearse", stage, "--no-tablespaces")]
+                                .concat(),
                         )
                     }
-                    None => self.on_dump(
+                    None => self.dump_script(
                         file,
                         &[&DIRECT[..], &["if is_direct; then rehearse \"$4\"; exit; fi", FIND, LOADED]]
                             .concat(),
                         &words,
                     ),
                 });
-                commands.push(CommandLine { stdout: Stdout::Loaded(Format::Postgres), ..loaded });
+                commands.push(CommandLine { stdout: StdoutHandling::Loaded(DataFormat::Postgres), ..loaded });
             }
         }
         let subject = stage.map_or_else(|| format!("the database {name}"), |stage| self.subject(stage));
         let title = format!("compare {subject} with its dump");
-        self.action(Task::Verify(name.clone()), title, &[Task::Load(name.clone())], commands)
+        self.action(LoadTask::Verify(name.clone()), title, &[LoadTask::Load(name.clone())], commands)
     }
 }
 
 /// SQL that fails, listing all differences, if the data does not match the dump's recorded results.
 /// Without `in_order`, the recorded row counts may match the tables in any order.
-fn counts(database: &Database, in_order: bool) -> String {
+fn counts(database: &DatabaseEntry, in_order: bool) -> String {
     // The restored database's own `statement_timeout` may be too short.
     let mut script = String::from(
         "SET statement_timeout = 0;\nDO $lifeboat$ DECLARE found text; differing text := ''; \
@@ -155,7 +159,7 @@ fn counts(database: &Database, in_order: bool) -> String {
     }
     script.push_str(&format!(
         "IF EXISTS (SELECT unnest(unmet) EXCEPT ALL SELECT unnest(spare)) THEN \
-         RAISE EXCEPTION '{DIFFERS}%', differing USING ERRCODE = '{OTHER_COUNTS}'; END IF;\n",
+         RAISE EXCEPTION '{MISMATCH_HEADING}%', differing USING ERRCODE = '{COUNT_MISMATCH_SQLSTATE}'; END IF;\n",
     ));
     script.push_str("END $lifeboat$;\n");
     script

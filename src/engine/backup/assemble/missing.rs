@@ -2,8 +2,8 @@
 
 use crate::backup::assemble::Assembler;
 use crate::repo::tree::decode_entry;
-use crate::sources::catalogue::{EntryRecord, StatKey};
-use crate::sources::scanned::Scanned;
+use crate::sources::files_cache::{EntryRecord, StatKey};
+use crate::sources::scanned::SourceDir;
 use crate::sys::error::show_path;
 use crate::text::format;
 
@@ -16,9 +16,9 @@ impl Assembler<'_, '_, '_> {
     /// Reports a former mount point whose disk is no longer mounted, even if files have been written there
     /// since, and returns true if so. Every backup repeats the report until the disk is back, or `--force`
     /// confirms that it was removed on purpose.
-    pub(super) fn miss_mount(
+    pub(super) fn report_missing_mount(
         &self,
-        scanned: &mut Scanned,
+        scanned: &mut SourceDir,
         path: &[u8],
         old: Option<EntryRecord<'_>>,
         key: StatKey,
@@ -27,9 +27,9 @@ impl Assembler<'_, '_, '_> {
             return false;
         };
         let is_missing = if old.key.is_mount_root() {
-            let before = self.context.catalogue.and_then(|catalogue| catalogue.directory(path));
+            let before = self.context.files_cache.and_then(|files_cache| files_cache.directory(path));
             // Compare inodes, because a sandbox such as systemd's bind-mounts directories onto themselves.
-            let is_other = old.key.ino() != key.ino() || scanned.is_bare();
+            let is_other = old.key.ino() != key.ino() || scanned.is_empty();
             is_other && before.is_some_and(|before| before.entry_count > 0)
         } else {
             // Searching is much cheaper than decoding every directory's line.
@@ -37,8 +37,8 @@ impl Assembler<'_, '_, '_> {
                 && decode_entry(old.stored, 1).is_ok_and(|old| old.fault.as_deref() == Some(UNMOUNTED))
         };
         if is_missing {
-            self.context.notes.lose(path, &format!("{UNMOUNTED}; {ADVICE}"));
-            scanned.doubt = Some(UNMOUNTED.into());
+            self.context.tracker.record_missing(path, &format!("{UNMOUNTED}; {ADVICE}"));
+            scanned.incomplete_reason = Some(UNMOUNTED.into());
         }
         is_missing
     }
@@ -46,29 +46,29 @@ impl Assembler<'_, '_, '_> {
     /// Reports a source that has become empty, usually because its disk is not mounted. Every backup repeats
     /// the report until the data is back or `--force` accepts the change. The fault stops a restore from
     /// emptying the disk, and keeps the last snapshot with the files as the last complete one.
-    pub(super) fn doubt_emptiness(
+    pub(super) fn report_emptied_source(
         &self,
-        scanned: &mut Scanned,
+        scanned: &mut SourceDir,
         path: &[u8],
         old: Option<EntryRecord<'_>>,
         is_source: bool,
     ) {
-        let is_suspect = is_source && scanned.is_bare() && !self.context.options.force;
-        let Some(catalogue) = self.context.catalogue.filter(|_| is_suspect) else { return };
-        let count = catalogue.directory(path).map_or(0, |directory| directory.entry_count);
+        let is_suspect = is_source && scanned.is_empty() && !self.context.options.force;
+        let Some(files_cache) = self.context.files_cache.filter(|_| is_suspect) else { return };
+        let count = files_cache.directory(path).map_or(0, |directory| directory.entry_count);
         let fault = old.and_then(|old| decode_entry(old.stored, 1).ok()?.fault);
         let what = if count > 0 {
             let had = format::counted(count as u64, "entry", "entries");
             format!("{EMPTIED} had {had} at an earlier backup")
         } else if let Some(fault) = fault.filter(|fault| fault.starts_with(EMPTIED)) {
             fault
-        } else if catalogue.description.missing.contains(&show_path(path)) {
+        } else if files_cache.description.missing.contains(&show_path(path)) {
             format!("{EMPTIED} was missing at an earlier backup")
         } else {
             return;
         };
-        let spool = "If the directory is often empty, put a file such as .keep in it";
-        self.context.notes.lose(path, &format!("{what}; {ADVICE}. {spool}"));
-        scanned.doubt = Some(what);
+        let hint = "If the directory is often empty, put a file such as .keep in it";
+        self.context.tracker.record_missing(path, &format!("{what}; {ADVICE}. {hint}"));
+        scanned.incomplete_reason = Some(what);
     }
 }

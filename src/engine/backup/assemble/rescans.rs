@@ -14,28 +14,28 @@ use std::sync::Arc;
 
 use crate::backup::assemble::Assembler;
 use crate::backup::error::BackupError;
-use crate::backup::frames::{Frame, Node};
-use crate::backup::pieces::Slot;
-use crate::backup::trees::{EntrySlot, EntryState, Slots};
+use crate::backup::frames::{AssemblerFrame, DirNode};
+use crate::backup::pieces::SlotId;
+use crate::backup::trees::{DirSlots, EntrySlot, EntryState};
 use crate::base::time::Timestamp;
 use crate::filter::DirFilter;
-use crate::repo::tree::{Entry, LeftOut, decode_directory, decode_entry};
-use crate::sources::catalogue::{DirRecord, EntryRecord, StatKey};
+use crate::repo::tree::{OmittedEntries, TreeEntry, decode_directory, decode_entry};
+use crate::sources::files_cache::{DirRecord, EntryRecord, StatKey};
 use crate::sources::list::join;
-use crate::sources::scanned::{Found, Scanned};
-use crate::sys::habits::times::is_settled;
-use crate::sys::path::Place;
+use crate::sources::scanned::{SourceDir, WalkEntry};
+use crate::sys::capabilities::times::is_settled;
+use crate::sys::path::SharedPath;
+use crate::sys::spill_vec::SpillVec;
 use crate::sys::stat::{FileKind, Stat};
-use crate::sys::table::Table;
 
 /// Maximum number of rescans of a directory.
-const LOOKS_MAX: usize = 10;
+const RESCANS_MAX: usize = 10;
 
 /// The state of the rescans.
 #[derive(Default)]
 pub(super) struct Rescans {
     /// The directories that were listed.
-    visited: Vec<Visited>,
+    visited: Vec<VisitedDir>,
     /// Entries that vanished and have not been found since, by inode number.
     missed: BTreeMap<u64, Vec<u8>>,
     /// The directories from which an entry has vanished since the last scan.
@@ -45,12 +45,12 @@ pub(super) struct Rescans {
     /// The inode numbers of directories that have moved since they were listed.
     gone: HashSet<u64>,
     /// The entry of `/`, once its tree is stored.
-    pub(super) top: Option<(Entry, StatKey)>,
+    pub(super) top: Option<(TreeEntry, StatKey)>,
 }
 
 /// A directory as it was when it was listed.
-struct Visited {
-    place: Place,
+struct VisitedDir {
+    dir_path: SharedPath,
     filter: Arc<DirFilter>,
     ino: u64,
     mtime: Timestamp,
@@ -59,98 +59,100 @@ struct Visited {
     is_settled: bool,
 }
 
-impl Visited {
+impl VisitedDir {
     fn may_have_changed(&self) -> bool {
         let is_same = |stat: Stat| {
             (stat.ino, stat.mtime, stat.ctime) == (self.ino, self.mtime, self.ctime) && self.is_settled
         };
-        !Stat::of_path(&self.place.path()).is_ok_and(is_same)
+        !Stat::of_path(&self.dir_path.path()).is_ok_and(is_same)
     }
 
-    fn is_there(&self) -> bool {
-        Stat::of_path(&self.place.path()).is_ok_and(|stat| stat.ino == self.ino)
+    fn still_exists(&self) -> bool {
+        Stat::of_path(&self.dir_path.path()).is_ok_and(|stat| stat.ino == self.ino)
     }
 }
 
 impl Rescans {
     /// Records the state in which the directory `path` was listed.
-    pub(super) fn visit(&mut self, scanned: &Scanned, path: &[u8]) {
-        let (place, stat) = (scanned.dir.place(), &scanned.stat);
-        let Some(filter) = scanned.filter.as_ref().filter(|_| scanned.contents.is_none()) else { return };
+    pub(super) fn visit(&mut self, scanned: &SourceDir, path: &[u8]) {
+        let (place, stat) = (scanned.dir.dir_path(), &scanned.stat);
+        let Some(filter) = scanned.filter.as_ref().filter(|_| scanned.contents_excluded.is_none()) else {
+            return;
+        };
         // Skip directories read from a file system snapshot, which cannot change.
         if place.path() == path {
-            self.visited.push(Visited {
-                place: place.clone(),
+            self.visited.push(VisitedDir {
+                dir_path: place.clone(),
                 filter: Arc::clone(filter),
                 ino: stat.ino,
                 mtime: stat.mtime,
                 ctime: stat.ctime,
-                is_settled: is_settled(scanned.seen, stat),
+                is_settled: is_settled(scanned.stat_time, stat),
             });
         }
     }
 
     /// Notes that `name` has vanished from the directory `path`.
-    pub(super) fn miss(&mut self, path: &[u8], name: &[u8], ino: u64) {
+    pub(super) fn record_vanished(&mut self, path: &[u8], name: &[u8], ino: u64) {
         self.missed.insert(ino, join(path, name));
         self.shrunk.insert(path.to_vec());
     }
 
     /// Notes that the file `ino` was found, under whatever name.
-    pub(super) fn note_found(&mut self, ino: u64) {
+    pub(super) fn record_found(&mut self, ino: u64) {
         self.missed.remove(&ino);
     }
 }
 
 impl<'c> Assembler<'_, '_, 'c> {
     /// Notes that the entry listed for `slot` has vanished.
-    pub(super) fn miss(&mut self, slot: Slot) {
+    pub(super) fn record_vanished(&mut self, slot: SlotId) {
         if let Some(node) = self.nodes.get(&slot.0) {
             let missing = &node.slots[slot.1];
-            self.looks.miss(&node.path, &missing.name, missing.key.ino());
+            self.rescans.record_vanished(&node.path, &missing.name, missing.key.ino());
         }
     }
 
     /// Adds whatever was renamed or moved since its directory was listed.
-    pub(super) fn look_again(&mut self) -> Result<(), BackupError> {
+    pub(super) fn rescan(&mut self) -> Result<(), BackupError> {
         // No rescan after a pause: the paused writers renamed nothing, and later changes are not part of that point in
         // time.
-        let visited = std::mem::take(&mut self.looks.visited).into_iter().filter(|_| self.copies.is_none());
-        let (mut changed, steady): (Vec<_>, Vec<_>) = visited.partition(Visited::may_have_changed);
-        self.looks.gone = changed.iter().filter(|dir| !dir.is_there()).map(|dir| dir.ino).collect();
-        let again = |dir: &&Visited| self.looks.gone.contains(&dir.ino) && dir.is_there();
+        let visited = std::mem::take(&mut self.rescans.visited).into_iter().filter(|_| self.copies.is_none());
+        let (mut changed, steady): (Vec<_>, Vec<_>) = visited.partition(VisitedDir::may_have_changed);
+        self.rescans.gone = changed.iter().filter(|dir| !dir.still_exists()).map(|dir| dir.ino).collect();
+        let again = |dir: &&VisitedDir| self.rescans.gone.contains(&dir.ino) && dir.still_exists();
         let renamed = steady.iter().chain(&changed).filter(again);
-        renamed.for_each(|dir| self.context.notes.renamed(&dir.place.path()));
+        renamed.for_each(|dir| self.context.tracker.renamed(&dir.dir_path.path()));
         drop(steady);
-        for look in 1..=LOOKS_MAX {
-            let shrunk = std::mem::take(&mut self.looks.shrunk);
-            if look > 1 {
-                changed.append(&mut self.looks.visited);
-                changed.retain(|dir| shrunk.contains(&dir.place.path()));
+        for round in 1..=RESCANS_MAX {
+            let shrunk = std::mem::take(&mut self.rescans.shrunk);
+            if round > 1 {
+                changed.append(&mut self.rescans.visited);
+                changed.retain(|dir| shrunk.contains(&dir.dir_path.path()));
             }
             let mut frames = Vec::new();
             for dir in &changed {
-                self.check()?;
+                self.check_stopped()?;
                 // If the directory itself has vanished, its parent has changed as well.
-                let Ok(scanned) = self.context.walk.list_again(&dir.place, &dir.filter) else { continue };
-                let path = dir.place.path();
+                let Ok(scanned) = self.context.walk.list_again(&dir.dir_path, &dir.filter) else { continue };
+                let path = dir.dir_path.path();
                 // A file renamed while a large directory is being listed may appear under neither name.
                 if Stat::of_path(&path).is_ok_and(|now| now.ctime != scanned.stat.ctime) {
-                    self.looks.shrunk.insert(path.clone());
+                    self.rescans.shrunk.insert(path.clone());
                 }
                 let has_shrunk = shrunk.contains(&path);
-                frames.extend(self.compare(scanned, path, has_shrunk, look == LOOKS_MAX));
+                frames.extend(self.compare(scanned, path, has_shrunk, round == RESCANS_MAX));
             }
-            for number in std::mem::take(&mut self.looks.reopened).into_values() {
+            for number in std::mem::take(&mut self.rescans.reopened).into_values() {
                 self.close(number)?;
             }
-            self.go_through(frames)?;
-            if self.looks.shrunk.is_empty() {
+            self.process_frames(frames)?;
+            if self.rescans.shrunk.is_empty() {
                 break;
             }
         }
-        for path in std::mem::take(&mut self.looks.missed).into_values() {
-            self.context.notes.vanished(&path);
+        for path in std::mem::take(&mut self.rescans.missed).into_values() {
+            self.context.tracker.vanished(&path);
         }
         Ok(())
     }
@@ -158,16 +160,16 @@ impl<'c> Assembler<'_, '_, 'c> {
     /// Reopens the directory `path` if it now has an entry that its tree lacks.
     fn compare(
         &mut self,
-        mut scanned: Scanned,
+        mut scanned: SourceDir,
         path: Vec<u8>,
         has_shrunk: bool,
         is_last: bool,
-    ) -> Option<Frame<'c>> {
-        let stored = self.catalogue.read(&path);
+    ) -> Option<AssemblerFrame<'c>> {
+        let stored = self.files_cache.read(&path);
         let Some((record, left_out)) = stored.as_deref().and_then(decode) else {
             if has_shrunk {
                 let what = "it changed while it was read, and cannot be compared without the catalogue";
-                self.context.notes.fault(&path, what);
+                self.context.tracker.fault(&path, what);
             }
             return None;
         };
@@ -182,13 +184,13 @@ impl<'c> Assembler<'_, '_, 'c> {
         };
         let mut lacks = false;
         for (name, ino) in vanished.iter().filter(|(_, ino)| !had.contains(ino)) {
-            self.looks.miss(&path, name, *ino);
+            self.rescans.record_vanished(&path, name, *ino);
             lacks = true;
         }
         let excluded = scanned.left_out();
         let ignore_inode = self.context.options.leniency.ignore_inode;
         keep_missing(&mut scanned, &record, &left_out, ignore_inode);
-        let is_missed = |found: &Found| self.looks.missed.contains_key(&found.listed.stat.ino);
+        let is_missed = |found: &WalkEntry| self.rescans.missed.contains_key(&found.listed.stat.ino);
         lacks = if is_last {
             lacks || scanned.entries.iter().any(is_missed)
         } else {
@@ -201,32 +203,33 @@ impl<'c> Assembler<'_, '_, 'c> {
         let node = self.nodes.get_mut(&number)?;
         if is_last {
             let what = "some of its entries kept being renamed, and are missing";
-            node.left_out = LeftOut { rules: node.left_out.rules.take(), ..LeftOut::everything() };
+            node.left_out =
+                OmittedEntries { rules: node.left_out.rules.take(), ..OmittedEntries::everything() };
             node.entry.fault = Some(what.into());
-            self.context.notes.fault(&path, what);
+            self.context.tracker.fault(&path, what);
             return None;
         }
-        for Found { listed, .. } in &scanned.entries {
-            if listed.stat.kind == FileKind::Dir && self.looks.gone.contains(&listed.stat.ino) {
-                self.context.notes.renamed(&join(&path, &listed.name));
+        for WalkEntry { listed, .. } in &scanned.entries {
+            if listed.stat.kind == FileKind::Dir && self.rescans.gone.contains(&listed.stat.ino) {
+                self.context.tracker.renamed(&join(&path, &listed.name));
             }
         }
         node.left_out.names.extend(excluded.names);
         scanned.entries.retain(|found| replace(node.slots.open(), &found.listed.name));
         node.pending += 1;
-        scanned.dir.rest();
-        let old = self.context.catalogue.and_then(|catalogue| catalogue.directory(&path));
+        scanned.dir.close_if_over_limit();
+        let old = self.context.files_cache.and_then(|catalogue| catalogue.directory(&path));
         let old = old.map(|old| old.entries()).unwrap_or_default();
-        Some(Frame { node: number, scanned, old })
+        Some(AssemblerFrame { node: number, scanned, old })
     }
 
     /// Recreates nodes for the stored directory `path` and its ancestors, and returns its node number. The
     /// caller must close the nodes afterwards.
     fn reopen(&mut self, path: &[u8]) -> Option<u64> {
-        if let Some(number) = self.looks.reopened.get(path) {
+        if let Some(number) = self.rescans.reopened.get(path) {
             return Some(*number);
         }
-        let stored = self.catalogue.read(path)?;
+        let stored = self.files_cache.read(path)?;
         let (record, left_out) = decode(&stored)?;
         let slots = record.entries().map(|old| EntrySlot {
             name: old.name.to_vec(),
@@ -234,9 +237,9 @@ impl<'c> Assembler<'_, '_, 'c> {
             trusted: !old.line.is_empty(),
             state: EntryState::Stored(old.stored.to_vec()),
         });
-        let slots = Slots::of(slots.collect());
+        let slots = DirSlots::of(slots.collect());
         let (parent, entry, key) = if path == b"/" {
-            let (entry, key) = self.looks.top.take()?;
+            let (entry, key) = self.rescans.top.take()?;
             self.root = None;
             (None, entry, key)
         } else {
@@ -254,8 +257,8 @@ impl<'c> Assembler<'_, '_, 'c> {
         let (path, pending) = (path.to_vec(), 1);
         let number = self.next_node;
         self.next_node += 1;
-        self.looks.reopened.insert(path.clone(), number);
-        let node = Node {
+        self.rescans.reopened.insert(path.clone(), number);
+        let node = DirNode {
             parent,
             path,
             entry,
@@ -264,7 +267,7 @@ impl<'c> Assembler<'_, '_, 'c> {
             left_out,
             pending,
             old: None,
-            same: false,
+            is_unchanged: false,
             old_line: None,
         };
         self.nodes.insert(number, node);
@@ -284,15 +287,20 @@ fn replace(slots: &mut [EntrySlot<'_>], name: &[u8]) -> bool {
 }
 
 /// Decodes a directory's record and its list of omitted entries.
-fn decode(stored: &[u8]) -> Option<(DirRecord<'_>, LeftOut)> {
+fn decode(stored: &[u8]) -> Option<(DirRecord<'_>, OmittedEntries)> {
     let record = DirRecord::decode(stored)?;
     let (_, left_out) = decode_directory(record.left_out).ok()?;
     Some((record, left_out))
 }
 
 /// Removes from `scanned` whatever the tree of `record` has under any name.
-fn keep_missing(scanned: &mut Scanned, record: &DirRecord<'_>, left_out: &LeftOut, ignore_inode: bool) {
-    let mut had = Table::<EntryRecord<'_>>::default();
+fn keep_missing(
+    scanned: &mut SourceDir,
+    record: &DirRecord<'_>,
+    left_out: &OmittedEntries,
+    ignore_inode: bool,
+) {
+    let mut had = SpillVec::<EntryRecord<'_>>::default();
     had.extend(record.entries());
     let has = |name: &[u8]| {
         scanned.entries.binary_search_by(|found| found.listed.name.as_slice().cmp(name)).is_ok()
@@ -301,7 +309,7 @@ fn keep_missing(scanned: &mut Scanned, record: &DirRecord<'_>, left_out: &LeftOu
     // rename may have hidden part of its contents.
     let renamed: BTreeMap<u64, &StatKey> =
         had.iter().filter(|old| !has(old.name)).map(|old| (old.key.ino(), &old.key)).collect();
-    scanned.entries.retain(|Found { listed, .. }| {
+    scanned.entries.retain(|WalkEntry { listed, .. }| {
         let key = StatKey::of(&listed.stat);
         let same_name = had.binary_search_by(|old| old.name.cmp(&listed.name)).ok();
         let is_taken = same_name.is_some_and(|at| ignore_inode || had[at].key.ino() == key.ino());

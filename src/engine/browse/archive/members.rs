@@ -3,37 +3,41 @@
 use std::collections::HashMap;
 use std::collections::hash_map::Entry as Slot;
 
+use crate::browse::browse_context::BrowseContext;
 use crate::browse::error::BrowseError;
-use crate::browse::reading::Reading;
-use crate::browse::stream::Feeder;
-use crate::browse::walk::Step;
+use crate::browse::stream::ChunkFeeder;
+use crate::browse::walk::WalkControl;
 use crate::repo::tree::links::{FileIdentity, identity};
-use crate::repo::tree::{ChunkList, Entry, EntryKind};
+use crate::repo::tree::{ChunkList, EntryKind, TreeEntry};
 
-pub struct Member {
+pub struct ArchiveMember {
     /// Without a leading `/`.
     pub path: Vec<u8>,
-    pub entry: Entry,
+    pub entry: TreeEntry,
     /// The earlier member that this one is a hard link to.
     pub link_to: Option<Vec<u8>>,
 }
 
-pub struct Members<'a, 'f> {
-    reading: &'a Reading<'a>,
-    feeder: &'a mut Feeder<'f, Member>,
+pub struct MemberFeeder<'a, 'f> {
+    context: &'a BrowseContext<'a>,
+    feeder: &'a mut ChunkFeeder<'f, ArchiveMember>,
     has_hard_links: bool,
     /// The first path seen for each hard-linked file. Other files take no memory here.
     first_names: HashMap<FileIdentity, Vec<u8>>,
 }
 
-impl<'a, 'f> Members<'a, 'f> {
+impl<'a, 'f> MemberFeeder<'a, 'f> {
     /// Unless the format `has_hard_links`, each name of a file gets the contents.
-    pub fn new(reading: &'a Reading<'a>, feeder: &'a mut Feeder<'f, Member>, has_hard_links: bool) -> Self {
-        Self { reading, feeder, has_hard_links, first_names: HashMap::new() }
+    pub fn new(
+        context: &'a BrowseContext<'a>,
+        feeder: &'a mut ChunkFeeder<'f, ArchiveMember>,
+        has_hard_links: bool,
+    ) -> Self {
+        Self { context, feeder, has_hard_links, first_names: HashMap::new() }
     }
 
-    pub fn feed(&mut self, path: &[u8], entry: &mut Entry) -> Result<Step, BrowseError> {
-        let heard = |heard: bool| if heard { Ok(()) } else { Err(BrowseError::Interrupted) };
+    pub fn feed(&mut self, path: &[u8], entry: &mut TreeEntry) -> Result<WalkControl, BrowseError> {
+        let sent = |sent: bool| if sent { Ok(()) } else { Err(BrowseError::Interrupted) };
         let name = path.strip_prefix(b"/").unwrap_or(path).to_vec();
         let identity = identity(entry).filter(|_| self.has_hard_links);
         let link_to = identity.and_then(|identity| match self.first_names.entry(identity) {
@@ -47,9 +51,9 @@ impl<'a, 'f> Members<'a, 'f> {
             EntryKind::File if link_to.is_none() => std::mem::take(&mut entry.chunks),
             _ => ChunkList::default(),
         };
-        let entry = Entry { chunks: ChunkList::default(), ..entry.clone() };
-        heard(self.feeder.mark(Member { path: name, entry, link_to }))?;
-        self.reading.each_id(path, &chunks, |id| heard(self.feeder.chunk(id)))?;
-        Ok(Step::Into)
+        let entry = TreeEntry { chunks: ChunkList::default(), ..entry.clone() };
+        sent(self.feeder.mark(ArchiveMember { path: name, entry, link_to }))?;
+        self.context.each_id(path, &chunks, |id| sent(self.feeder.chunk(id)))?;
+        Ok(WalkControl::Descend)
     }
 }

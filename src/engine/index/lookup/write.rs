@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use super::{HEAD_SUFFIX, Head, PACK_BITS, PACK_BYTES, PAGE_BYTES, PART_PAGES, PLACES_MAX, SCHEMA};
+use super::{HEAD_SUFFIX, LOCATIONS_MAX, LookupHead, PACK_BITS, PACK_BYTES, PAGE_BYTES, PART_PAGES, SCHEMA};
 use super::{part_key, prefix_of};
 use crate::base::hex;
 use crate::base::ids::SegmentName;
@@ -11,15 +11,15 @@ use crate::crypto::error::CryptoError;
 use crate::crypto::sealed;
 use crate::crypto::x25519::Recipient;
 use crate::index::cache::Index;
-use crate::index::run::Run;
-use crate::index::run_writer::{BrokenSource, Source, merge};
+use crate::index::run::IndexRun;
+use crate::index::run_writer::{BrokenSource, MergeSource, merge};
 use crate::store::client::Client;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 use crate::store::kind::ObjectKind;
 
 #[derive(Debug, thiserror::Error)]
-pub enum TableError {
+pub enum LookupWriteError {
     #[error(transparent)]
     Store(#[from] StoreError),
     #[error(transparent)]
@@ -28,42 +28,43 @@ pub enum TableError {
     Cache,
 }
 
-impl From<BrokenSource> for TableError {
+impl From<BrokenSource> for LookupWriteError {
     fn from(_: BrokenSource) -> Self {
         Self::Cache
     }
 }
 
 /// Stores a table of all that `index` has from segments. Its head comes last, and makes it visible.
-pub fn write(index: &Index, client: &Client, recipient: &Recipient) -> Result<(), TableError> {
-    let stem = format!("{}{}", ObjectKind::Lookup.prefix(), hex::encode(&random_bytes::<16>()));
-    let mut pages = Pages { client, recipient, stem, page: Vec::new(), part: Vec::new(), count: 0 };
+pub fn write(index: &Index, client: &Client, recipient: &Recipient) -> Result<(), LookupWriteError> {
+    let key_prefix = format!("{}{}", ObjectKind::Lookup.prefix(), hex::encode(&random_bytes::<16>()));
+    let mut pages =
+        PageWriter { client, recipient, key_prefix, page: Vec::new(), part: Vec::new(), count: 0 };
     let (runs, segments, mut packs) = (index.runs(), index.segments(), 0);
     let numbers = runs.iter().map(|run| write_packs(run, &segments, &mut packs, &mut pages));
     let numbers = numbers.collect::<Result<Vec<_>, _>>()?;
     pages.end_page()?;
 
-    let (mut firsts, mut last, mut places) = (Vec::new(), None, 0);
-    let sources: Vec<Source<'_>> = runs.iter().map(|run| Source::Run(run)).collect();
+    let (mut firsts, mut last, mut locations) = (Vec::new(), None, 0);
+    let sources: Vec<MergeSource<'_>> = runs.iter().map(|run| MergeSource::Run(run)).collect();
     merge(&sources, |source, row| {
         let Some(Some(pack)) = numbers[source].get(row.pack as usize) else { return Ok(()) };
-        places = if last.replace(row.id) == Some(row.id) { places + 1 } else { 1 };
-        if places > PLACES_MAX {
+        locations = if last.replace(row.id) == Some(row.id) { locations + 1 } else { 1 };
+        if locations > LOCATIONS_MAX {
             return Ok(());
         }
         firsts.extend(pages.page.is_empty().then(|| prefix_of(&row.id)));
         pages.push(&(prefix_of(&row.id) << PACK_BITS | u64::from(*pack)).to_le_bytes())
     })?;
-    pages.finish(&Head { schema: SCHEMA.into(), segments, packs, firsts })
+    pages.finish(&LookupHead { schema: SCHEMA.into(), segments, packs, firsts })
 }
 
 /// Writes the packs of `run` that one of `segments` describes, and returns their numbers.
 fn write_packs(
-    run: &Run,
+    run: &IndexRun,
     segments: &HashSet<SegmentName>,
     count: &mut u32,
-    pages: &mut Pages<'_>,
-) -> Result<Vec<Option<u32>>, TableError> {
+    pages: &mut PageWriter<'_>,
+) -> Result<Vec<Option<u32>>, LookupWriteError> {
     let mut numbers = Vec::with_capacity(run.packs.len());
     for (pack, source) in &run.packs {
         let origin = run.sources.get(*source as usize);
@@ -82,23 +83,23 @@ fn write_packs(
 }
 
 /// Collects entries in pages, and sealed pages in parts.
-struct Pages<'a> {
+struct PageWriter<'a> {
     client: &'a Client,
     recipient: &'a Recipient,
-    stem: String,
+    key_prefix: String,
     page: Vec<u8>,
     part: Vec<u8>,
     /// Pages that are sealed.
     count: usize,
 }
 
-impl Pages<'_> {
-    fn push(&mut self, entry: &[u8]) -> Result<(), TableError> {
+impl PageWriter<'_> {
+    fn push(&mut self, entry: &[u8]) -> Result<(), LookupWriteError> {
         self.page.extend_from_slice(entry);
         if self.page.len() + entry.len() > PAGE_BYTES { self.end_page() } else { Ok(()) }
     }
 
-    fn end_page(&mut self) -> Result<(), TableError> {
+    fn end_page(&mut self) -> Result<(), LookupWriteError> {
         if self.page.is_empty() {
             return Ok(());
         }
@@ -109,19 +110,21 @@ impl Pages<'_> {
         if self.count.is_multiple_of(PART_PAGES) { self.end_part() } else { Ok(()) }
     }
 
-    fn end_part(&mut self) -> Result<(), TableError> {
+    fn end_part(&mut self) -> Result<(), LookupWriteError> {
         if self.part.is_empty() {
             return Ok(());
         }
-        let key = Key::new(part_key(&self.stem, (self.count - 1) / PART_PAGES))?;
+        let key = ObjectKey::new(part_key(&self.key_prefix, (self.count - 1) / PART_PAGES))?;
         Ok(self.client.create(&key, std::mem::take(&mut self.part).into())?)
     }
 
-    fn finish(mut self, head: &Head) -> Result<(), TableError> {
+    fn finish(mut self, head: &LookupHead) -> Result<(), LookupWriteError> {
         self.end_page()?;
         self.end_part()?;
         // Text, names and numbers can always be serialised.
         let object = sealed::seal(self.recipient, &serde_json::to_vec(head).unwrap_or_default())?;
-        Ok(self.client.create(&Key::new(format!("{}{HEAD_SUFFIX}", self.stem))?, object.into())?)
+        Ok(self
+            .client
+            .create(&ObjectKey::new(format!("{}{HEAD_SUFFIX}", self.key_prefix))?, object.into())?)
     }
 }

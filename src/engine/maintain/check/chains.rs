@@ -4,89 +4,93 @@ use std::collections::{BTreeMap, HashSet};
 
 use crate::base::error_kind::chain;
 use crate::base::ids::{ObjectHash, SnapshotId};
-use crate::maintain::check::Context;
+use crate::maintain::check::CheckContext;
 use crate::maintain::check::error::CheckError;
-use crate::maintain::check::report::{Findings, NO_LOSS};
-use crate::maintain::check::segments::{Published, Sessions};
-use crate::repo::census::loss::Trace;
-use crate::repo::census::{Census, Standing, take};
+use crate::maintain::check::report::{FindingCollector, NO_LOSS};
+use crate::maintain::check::segments::{PublishedSegments, SessionSegments};
 use crate::repo::remedy::Remedy;
 use crate::repo::snapshot::{Snapshot, snapshot_key};
+use crate::repo::status::loss::LossEvidence;
+use crate::repo::status::{SnapshotStatus, SnapshotStatuses, compute};
 use crate::repo::validity::visible::describe_revoked;
 use crate::store::kind::ObjectKind;
 use crate::text::format;
 
 /// Reads every snapshot and reports problems with its status; returns the visible snapshots, oldest first.
 pub fn check_snapshots(
-    context: &Context<'_>,
-    published: &Published,
-    findings: &mut Findings,
+    context: &CheckContext<'_>,
+    published: &PublishedSegments,
+    findings: &mut FindingCollector,
 ) -> Result<Vec<Snapshot>, CheckError> {
     let repository = context.repository.repository();
-    let census = if context.is_past { take::past(repository) } else { take::now(repository) }?;
-    for (entry, standing) in census.stored() {
-        context.check()?;
+    let statuses =
+        if context.is_historical { compute::historical(repository) } else { compute::current(repository) }?;
+    for (entry, status) in statuses.stored() {
+        context.check_interrupt()?;
         let key = snapshot_key(&entry.host, &entry.id);
-        findings.counts.snapshots += u64::from(matches!(standing, Standing::There | Standing::Unreadable));
-        match (&entry.snapshot, standing) {
-            (Ok(snapshot), Standing::There) if !published.is_merged => {
+        findings.counts.snapshots +=
+            u64::from(matches!(status, SnapshotStatus::Visible | SnapshotStatus::Unreadable));
+        match (&entry.snapshot, status) {
+            (Ok(snapshot), SnapshotStatus::Visible) if !published.is_merged => {
                 check_segments_of(snapshot, &published.sessions, &key, findings);
             }
-            (Err(error), Standing::Unreadable) if error.is_withheld() => {
+            (Err(error), SnapshotStatus::Unreadable) if error.is_withheld() => {
                 findings.not_checked(&format!("snapshot {}", entry.id.short()), chain(error));
                 findings.withheld = Some(error.kind());
             }
-            (Err(error), Standing::Unreadable) => {
-                let remedy = census.remedy_for_unreadable(entry.id);
+            (Err(error), SnapshotStatus::Unreadable) => {
+                let remedy = statuses.remedy_for_unreadable(entry.id);
                 let finding = findings.damage("snapshot-damaged", key, chain(error), remedy);
-                findings.loses_snapshot(finding, &entry.id.to_string());
+                findings.add_lost_snapshot(finding, &entry.id.to_string());
             }
             _ => {}
         }
     }
-    census.losses().iter().for_each(|loss| report_loss(&loss.trace, findings));
-    report_forks(&census, findings);
-    if census.is_bare() && findings.counts.sessions == 0 && !published.described.is_empty() {
+    statuses.losses().iter().for_each(|loss| report_loss(&loss.evidence, findings));
+    report_forks(&statuses, findings);
+    if statuses.has_no_records() && findings.counts.sessions == 0 && !published.described.is_empty() {
         let what = "the repository has data, but no snapshot";
         let finding = findings.damage("no-snapshot", ObjectKind::Snapshot.prefix(), what, Remedy::Backup);
         findings.explain(finding, "nothing can be restored");
     }
     // After a `prune`, the segments of a forgotten snapshot stay for as long as others need its packs.
     if !published.is_merged {
-        check_lone_sessions(&published.sessions, &census, findings);
+        check_uncommitted_sessions(&published.sessions, &statuses, findings);
     }
-    remark_on(&census, findings);
-    Ok(census.snapshots(Standing::There).cloned().collect())
+    report_remarks(&statuses, findings);
+    Ok(statuses.snapshots(SnapshotStatus::Visible).cloned().collect())
 }
 
-fn report_loss(trace: &Trace, findings: &mut Findings) {
+fn report_loss(trace: &LossEvidence, findings: &mut FindingCollector) {
     let remedy = match trace {
-        Trace::Expected { id } => Remedy::accept(id.to_string()),
-        Trace::Protection { id } => Remedy::Release { snapshot: *id },
+        LossEvidence::Expected { id } => Remedy::accept(id.to_string()),
+        LossEvidence::Protection { id } => Remedy::Release { snapshot: *id },
         _ => Remedy::accept(trace.object()),
     };
-    let finding = findings.damage(trace.code(), trace.object(), trace.what(), remedy);
-    findings.concerns(finding, trace.parts());
-    findings.notes(finding, trace.witnesses());
+    let finding = findings.damage(trace.code(), trace.object(), trace.description(), remedy);
+    findings.add_parts(finding, trace.parts());
+    findings.add_witnesses(finding, trace.chain_tips());
     match trace {
-        Trace::Expected { id } | Trace::Finished { id, .. } | Trace::Returned { id, .. } => {
-            findings.loses_snapshot(finding, &id.to_string());
+        LossEvidence::Expected { id }
+        | LossEvidence::Unlisted { id, .. }
+        | LossEvidence::Returned { id, .. } => {
+            findings.add_lost_snapshot(finding, &id.to_string());
         }
-        Trace::Head { host, id, followers } => {
+        LossEvidence::Head { host, id, followers: successors } => {
             findings
                 .successors
-                .extend(followers.iter().map(|next| (trace.object(), snapshot_key(host, next))));
-            findings.loses_snapshot(finding, &id.to_string());
+                .extend(successors.iter().map(|next| (trace.object(), snapshot_key(host, next))));
+            findings.add_lost_snapshot(finding, &id.to_string());
         }
-        Trace::Protection { id } => {
+        LossEvidence::Protection { id } => {
             let text =
                 format!("the snapshot is not harmed; `lifeboat protect {}` protects it again", id.short());
             findings.explain(finding, text);
         }
-        Trace::Gap { grown, .. } if grown.is_empty() => {
+        LossEvidence::Gap { grown, .. } if grown.is_empty() => {
             findings.explain(finding, "the missing snapshot cannot be restored; the others can");
         }
-        Trace::Gap { grown, .. } => {
+        LossEvidence::Gap { grown, .. } => {
             let ids: Vec<String> = grown.iter().map(SnapshotId::to_string).collect();
             let text = "cannot be restored either: lost after the gap had been accepted";
             findings.explain(finding, format!("{} {text}", ids.join(", ")));
@@ -95,23 +99,28 @@ fn report_loss(trace: &Trace, findings: &mut Findings) {
 }
 
 /// Mentions snapshots that are incomplete, or hidden because their key was removed.
-fn remark_on(census: &Census, findings: &mut Findings) {
-    let partial = census.snapshots(Standing::There).filter(|one| one.faults > 0).count() as u64;
+fn report_remarks(statuses: &SnapshotStatuses, findings: &mut FindingCollector) {
+    let partial = statuses.snapshots(SnapshotStatus::Visible).filter(|one| one.faults > 0).count() as u64;
     if partial > 0 {
         let count = format::counted(partial, "snapshot was", "snapshots were");
         findings.remark(format!(
             "{count} already incomplete when made, copied or repaired; see `lifeboat snapshots`"
         ));
     }
-    let readable = census.stored().flat_map(|(entry, _)| &entry.snapshot);
-    let revoked = readable.filter(|one| census.visibility().is_revoked(one));
+    let readable = statuses.stored().flat_map(|(entry, _)| &entry.snapshot);
+    let revoked = readable.filter(|one| statuses.visibility().is_revoked(one));
     if let Some(text) = describe_revoked(&revoked.map(|one| one.host.as_str()).collect::<Vec<_>>()) {
         findings.remark(text);
     }
 }
 
 /// Checks the session's segments against the count and last hash recorded in the snapshot.
-fn check_segments_of(snapshot: &Snapshot, sessions: &Sessions, key: &str, findings: &mut Findings) {
+fn check_segments_of(
+    snapshot: &Snapshot,
+    sessions: &SessionSegments,
+    key: &str,
+    findings: &mut FindingCollector,
+) {
     let links = sessions.get(&snapshot.id).map_or(&[][..], Vec::as_slice);
     let last = links.last().map(|link| link.hash);
     if links.len() as u64 == u64::from(snapshot.segments) && last == snapshot.last_segment {
@@ -125,14 +134,14 @@ fn check_segments_of(snapshot: &Snapshot, sessions: &Sessions, key: &str, findin
     findings.damage("snapshot-segments", key, what, Remedy::Repair);
 }
 
-fn report_forks(census: &Census, findings: &mut Findings) {
-    let mut followers: BTreeMap<(&str, Option<ObjectHash>), Vec<&Snapshot>> = BTreeMap::new();
-    for (entry, _) in census.stored() {
+fn report_forks(statuses: &SnapshotStatuses, findings: &mut FindingCollector) {
+    let mut successors: BTreeMap<(&str, Option<ObjectHash>), Vec<&Snapshot>> = BTreeMap::new();
+    for (entry, _) in statuses.stored() {
         if let Ok(snapshot) = &entry.snapshot {
-            followers.entry((&entry.host, snapshot.previous)).or_default().push(snapshot);
+            successors.entry((&entry.host, snapshot.previous)).or_default().push(snapshot);
         }
     }
-    for ((host, previous), mut links) in followers.into_iter().filter(|(_, links)| links.len() > 1) {
+    for ((host, previous), mut links) in successors.into_iter().filter(|(_, links)| links.len() > 1) {
         links.sort_by_key(|link| (link.sequence, link.id));
         let ids: Vec<String> = links.iter().map(|link| link.id.short()).collect();
         let (code, what) = match previous {
@@ -147,9 +156,13 @@ fn report_forks(census: &Census, findings: &mut Findings) {
     }
 }
 
-fn check_lone_sessions(sessions: &Sessions, census: &Census, findings: &mut Findings) {
+fn check_uncommitted_sessions(
+    sessions: &SessionSegments,
+    statuses: &SnapshotStatuses,
+    findings: &mut FindingCollector,
+) {
     let committed: HashSet<SnapshotId> =
-        census.stored().flat_map(|(entry, _)| &entry.snapshot).map(|one| one.id).collect();
+        statuses.stored().flat_map(|(entry, _)| &entry.snapshot).map(|one| one.id).collect();
     let lone = sessions.keys().filter(|id| !committed.contains(id)).count();
     if lone > 0 {
         findings.remark(format!(

@@ -4,41 +4,41 @@
 //! byte of the packs (on request), and finally the trees, which show what the damage affects. Anything that
 //! the current role cannot check is reported, never skipped silently.
 
+mod attest;
 pub mod chains;
+pub mod damage;
 pub mod error;
-mod log;
 pub mod objects;
-mod overtaken;
 pub mod packs;
-pub mod places;
+mod races;
 mod records;
 mod reindex;
+mod replication;
 pub mod report;
 mod rows;
 pub mod segments;
 pub mod selection;
-mod sides;
+mod sidecars;
 mod spares;
-mod thin;
 pub mod trees;
-mod vouch;
+mod wal;
 
 use std::time::{Duration, Instant};
 
 use crate::base::error_kind::chain;
 use crate::base::ids::ChunkKind;
-use crate::base::monitor::{Event, Interrupt, Monitor};
+use crate::base::monitor::{Interrupt, Monitor, MonitorEvent};
 use crate::base::time::Timestamp;
+use crate::maintain::check::damage::DamageMap;
 use crate::maintain::check::error::CheckError;
-use crate::maintain::check::packs::Progress;
-use crate::maintain::check::places::Damage;
-use crate::maintain::check::report::{CheckReport, Findings, Readings};
+use crate::maintain::check::packs::CheckProgress;
+use crate::maintain::check::report::{CheckReport, FindingCollector, PackVerification};
 use crate::pack::reader::pack_key;
 use crate::repo::read::IndexedRepository;
 use crate::repo::read::damage::KnownDamage;
+use crate::repo::read::repair_log::RepairLog;
 use crate::repo::read::verified::VerifiedPacks;
-use crate::repo::read::wear::Wear;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub enum ReadData {
@@ -80,7 +80,7 @@ pub struct CheckOptions {
     /// Read the copies on all replicas that are disks, and not only one.
     pub reads_all_disks: bool,
     /// Objects that readers on this machine have had to reconstruct. They are always checked.
-    pub wear: Wear,
+    pub wear: RepairLog,
 }
 
 impl CheckOptions {
@@ -93,7 +93,7 @@ impl CheckOptions {
 }
 
 #[derive(Clone, Copy)]
-pub struct Context<'a> {
+pub struct CheckContext<'a> {
     pub repository: &'a IndexedRepository,
     pub monitor: &'a dyn Monitor,
     pub interrupt: &'a Interrupt,
@@ -102,37 +102,37 @@ pub struct Context<'a> {
     /// The current time, for the age of sessions.
     pub now: Timestamp,
     /// True when checking a past state of the repository, which predates this machine's local records.
-    pub is_past: bool,
+    pub is_historical: bool,
 }
 
-impl Context<'_> {
+impl CheckContext<'_> {
     /// Fails if an interrupt was requested.
-    pub fn check(&self) -> Result<(), CheckError> {
+    pub fn check_interrupt(&self) -> Result<(), CheckError> {
         if self.interrupt.is_set() { Err(CheckError::Interrupted) } else { Ok(()) }
     }
 }
 
 /// Checks the repository. Damage appears in the report; an error means that the check could not be
 /// completed, for example because the store is unreachable.
-pub fn check(context: &Context<'_>, options: &CheckOptions) -> Result<CheckReport, CheckError> {
+pub fn check(context: &CheckContext<'_>, options: &CheckOptions) -> Result<CheckReport, CheckError> {
     let reload = || {
         let loaded = context.repository.repository().clone().load_index();
         loaded.map_err(|error| CheckError::Reload(Box::new(error)))
     };
-    if let Err(error) = context.repository.repository().keyring().need_newest() {
+    if let Err(error) = context.repository.repository().keyring().require_newest_keys() {
         // To this key, everything encrypted since the last rotation would look damaged.
-        let mut findings = Findings::default();
+        let mut findings = FindingCollector::default();
         objects::check_objects(context, &mut findings)?;
         findings.not_checked("the index, snapshots and packs", error.to_string());
         findings.lacks_key = true;
-        return Ok(findings.finish(context.repository.damage().clone(), Readings::default()));
+        return Ok(findings.finish(context.repository.damage().clone(), PackVerification::default()));
     }
-    let mut progress = Progress::default();
-    let is_rescued = !options.is_dry_run && objects::rescue_misfits(context)?;
+    let mut progress = CheckProgress::default();
+    let is_rescued = !options.is_dry_run && objects::repair_wrong_size_packs(context)?;
     let mut reloaded = is_rescued.then(reload).transpose()?;
     loop {
         let repository = reloaded.as_ref().unwrap_or(context.repository);
-        if let Some(report) = check_once(&Context { repository, ..*context }, options, &mut progress)? {
+        if let Some(report) = check_once(&CheckContext { repository, ..*context }, options, &mut progress)? {
             return Ok(report);
         }
         reloaded = Some(reload()?);
@@ -142,19 +142,19 @@ pub fn check(context: &Context<'_>, options: &CheckOptions) -> Result<CheckRepor
 /// Makes one pass. Returns `None` if a listed pack has vanished, or a finding may be due to a concurrent writer: a
 /// concurrent prune may have moved chunks to packs that only a newer index lists.
 fn check_once(
-    context: &Context<'_>,
+    context: &CheckContext<'_>,
     options: &CheckOptions,
-    progress: &mut Progress,
+    progress: &mut CheckProgress,
 ) -> Result<Option<CheckReport>, CheckError> {
-    let mut findings = Findings::default();
-    let mut damage = Damage::default();
-    context.monitor.event(Event::Stage("checking objects"));
+    let mut findings = FindingCollector::default();
+    let mut damage = DamageMap::default();
+    context.monitor.event(MonitorEvent::Stage("checking objects"));
     let mut listing = objects::check_objects(context, &mut findings)?;
-    context.monitor.event(Event::Stage("checking the index"));
+    context.monitor.event(MonitorEvent::Stage("checking the index"));
     context.repository.index().verify().map_err(|error| CheckError::Read(error.into()))?;
     let published = segments::check_segments(context, &listing, &mut findings)?;
     objects::check_packs(context, &mut listing, &mut findings, &mut damage)?;
-    let mut verified = known_readings(context, &mut findings);
+    let mut verified = load_verified_packs(context, &mut findings);
     verified.retain(|pack| listing.packs.contains_key(pack));
     let snapshots = match context.repository.identities(ChunkKind::Meta) {
         _ if options.is_shard => None,
@@ -163,7 +163,7 @@ fn check_once(
             None
         }
         Ok(_) => {
-            context.monitor.event(Event::Stage("checking snapshots"));
+            context.monitor.event(MonitorEvent::Stage("checking snapshots"));
             Some(chains::check_snapshots(context, &published, &mut findings)?)
         }
         Err(error) => {
@@ -176,7 +176,7 @@ fn check_once(
         let reads_evidence = options.reads_evidence || options.read_data == ReadData::All;
         records::check_records(context, reads_evidence, &mut findings)?;
     }
-    let log = log::check_logs(context, options, snapshots.as_deref(), &mut findings)?;
+    let log = wal::check_logs(context, options, snapshots.as_deref(), &mut findings)?;
     let vanished = progress.vanished.len();
     let fresh =
         packs::read_packs(context, options, &listing, &mut findings, &mut damage, &verified, progress)?;
@@ -185,38 +185,39 @@ fn check_once(
     }
     if options.reads_all_disks && context.repository.repository().client().store().replicas().is_some() {
         let read = listing.packs.keys().filter(|pack| fresh.get(pack).is_some());
-        findings.to_compare.extend(read.flat_map(|pack| Key::new(pack_key(pack))));
+        findings.to_compare.extend(read.flat_map(|pack| ObjectKey::new(pack_key(pack))));
     }
     verified.extend(&fresh);
-    let coverage = selection::measure(context, options, &listing, &verified);
-    let (known, readings) = (context.repository.damage(), Readings { coverage, verified, fresh });
+    let coverage = selection::measure_coverage(context, options, &listing, &verified);
+    let (known, readings) = (context.repository.damage(), PackVerification { coverage, verified, fresh });
     if options.is_shard {
-        let mended = sides::check_sides(context, options, &listing, None, &mut findings)?;
-        return Ok(Some(
-            findings.finish(KnownDamage { log, mended, ..damage.known(known, &listing.packs) }, readings),
-        ));
+        let repaired = sidecars::check_sidecars(context, options, &listing, None, &mut findings)?;
+        return Ok(Some(findings.finish(
+            KnownDamage { log, mended: repaired, ..damage.merge_known(known, &listing.packs) },
+            readings,
+        )));
     }
-    packs::recall(context, &listing, &mut findings, &mut damage);
+    packs::report_known_damage(context, &listing, &mut findings, &mut damage);
     let used = match &snapshots {
         Some(snapshots) => {
-            context.monitor.event(Event::Stage("checking trees"));
+            context.monitor.event(MonitorEvent::Stage("checking trees"));
             Some(trees::check_trees(context, snapshots, &mut damage, &mut findings)?)
         }
         None => None,
     };
     if used.is_some() {
-        thin::check_thin(context, &mut findings)?;
+        replication::check_replication(context, &mut findings)?;
     }
     let unindexed = used.iter().flatten().filter(|pack| !published.described.contains(pack)).map(pack_key);
-    if progress.suspects.need_another_pass(
+    if progress.races.need_another_pass(
         context,
-        listing.contents,
+        listing.digest,
         findings.damaged_objects().chain(unindexed),
     )? {
         return Ok(None);
     }
-    let may_reindex = options.read_data == ReadData::All && !context.is_past;
-    let lacks_index = objects::check_strays(
+    let may_reindex = options.read_data == ReadData::All && !context.is_historical;
+    let lacks_index = objects::check_unindexed_packs(
         context,
         &listing,
         &published.described,
@@ -224,21 +225,21 @@ fn check_once(
         may_reindex,
         &mut findings,
     )?;
-    let mended = sides::check_sides(context, options, &listing, used.as_ref(), &mut findings)?;
+    let repaired = sidecars::check_sidecars(context, options, &listing, used.as_ref(), &mut findings)?;
     if let Some(used) = &used {
-        findings.settle(known, used, lacks_index);
+        findings.downgrade_harmless(known, used, lacks_index);
     }
     let client = context.repository.repository().client();
-    if let (Some(replicas), Some(away)) = (client.store().replicas(), client.away().first()) {
-        findings.await_replica(away, replicas.set().is_incomplete());
+    if let (Some(replicas), Some(away)) = (client.store().replicas(), client.unreachable_replicas().first()) {
+        findings.allow_for_offline_replica(away, replicas.set().is_incomplete());
     }
-    let mut known = KnownDamage { log, mended, ..damage.known(known, &listing.packs) };
-    snapshots.iter().for_each(|checked| findings.update(&mut known, checked));
+    let mut known = KnownDamage { log, mended: repaired, ..damage.merge_known(known, &listing.packs) };
+    snapshots.iter().for_each(|checked| findings.update_known(&mut known, checked));
     Ok(Some(findings.finish(known, readings)))
 }
 
 /// The packs that earlier checks have read completely.
-fn known_readings(context: &Context<'_>, findings: &mut Findings) -> VerifiedPacks {
+fn load_verified_packs(context: &CheckContext<'_>, findings: &mut FindingCollector) -> VerifiedPacks {
     let repository = context.repository.repository();
     VerifiedPacks::load(repository.client(), repository.keyring()).unwrap_or_else(|error| {
         findings.remark(format!("{error}; every pack counts as never read"));

@@ -9,28 +9,28 @@ use crate::base::ids::{PackName, SegmentName, SnapshotId};
 use crate::base::limits;
 use crate::index::rows::PackRow;
 use crate::index::segment::segment_name;
+use crate::maintain::check::damage::DamageMap;
 use crate::maintain::check::error::CheckError;
-use crate::maintain::check::overtaken::contents_of;
-use crate::maintain::check::places::Damage;
+use crate::maintain::check::races::listing_digest;
 use crate::maintain::check::reindex::reindex;
-use crate::maintain::check::report::{Findings, NO_LOSS};
-use crate::maintain::check::{Context, spares};
-use crate::maintain::sides::{Sizes, inventory};
+use crate::maintain::check::report::{FindingCollector, NO_LOSS};
+use crate::maintain::check::{CheckContext, spares};
+use crate::maintain::sidecars::{SidecarSizes, inventory};
 use crate::pack::reader::{pack_key, pack_name};
 use crate::repo::hosts::notes;
 use crate::repo::keys::slots::companions::is_companion;
 use crate::repo::keys::slots::name::SlotName;
-use crate::repo::objects::copies::{has_copies, sound_directory};
+use crate::repo::objects::copies::{has_replicas, verified_directory};
 use crate::repo::objects::{record, spare};
 use crate::repo::remedy::Remedy;
 use crate::repo::snapshot::session::{SESSION_CONTEXT, SessionRecord, parse_session_key};
 use crate::repo::validity::epoch;
-use crate::repo::validity::epoch_store::{self, EpochError, Standing, standing};
+use crate::repo::validity::epoch_store::{self, EpochError, EpochState, read_state};
 use crate::repo::validity::visible::Visibility;
-use crate::repo::{early, snapshot};
+use crate::repo::{legacy, snapshot};
 use crate::store::ObjectMeta;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 use crate::store::kind::ObjectKind;
 use crate::text::format;
 
@@ -40,29 +40,32 @@ const STALE_SECONDS: i64 = 7 * 24 * 3600;
 const UNKNOWN_MAX: u64 = 100;
 
 #[derive(Debug, Default)]
-pub struct Listing {
+pub struct ObjectListing {
     /// Size of each pack.
     pub packs: HashMap<PackName, u64>,
     pub segments: Vec<(SegmentName, u64)>,
-    pub sides: BTreeMap<Key, Sizes>,
-    /// See [`contents_of`].
-    pub contents: [u8; 32],
+    pub sidecars: BTreeMap<ObjectKey, SidecarSizes>,
+    /// See [`listing_digest`].
+    pub digest: [u8; 32],
     /// The state of garbage collection.
-    pub standing: Standing,
+    pub gc_state: EpochState,
     /// True if that state is lost, so it is unknown which snapshots are valid.
     pub is_epoch_lost: bool,
 }
 
 /// Lists all objects, and checks those that are not packs, segments or snapshots.
-pub fn check_objects(context: &Context<'_>, findings: &mut Findings) -> Result<Listing, CheckError> {
+pub fn check_objects(
+    context: &CheckContext<'_>,
+    findings: &mut FindingCollector,
+) -> Result<ObjectListing, CheckError> {
     let client = context.repository.repository().client();
-    let mut listing = Listing::default();
+    let mut listing = ObjectListing::default();
     let mut unknown = 0;
     let listed = client.list("")?;
-    listing.sides = inventory(&listed);
-    listing.contents = contents_of(&listed);
+    listing.sidecars = inventory(&listed);
+    listing.digest = listing_digest(&listed);
     for meta in &listed {
-        context.check()?;
+        context.check_interrupt()?;
         let key = meta.key.as_str();
         if let Some(name) = pack_name(key) {
             listing.packs.insert(name, meta.size);
@@ -72,7 +75,7 @@ pub fn check_objects(context: &Context<'_>, findings: &mut Findings) -> Result<L
             key.strip_prefix(ObjectKind::Slot.prefix()).and_then(|name| name.strip_suffix(".age"))
         {
             check_slot(meta, name, findings);
-        } else if let Some(id) = parse_session_key(key).map(|(_, id)| id).or(early::session_id(key)) {
+        } else if let Some(id) = parse_session_key(key).map(|(_, id)| id).or(legacy::session_id(key)) {
             check_session(context, meta, id, findings)?;
         } else if !is_known(key) {
             unknown += 1;
@@ -98,10 +101,10 @@ pub fn check_objects(context: &Context<'_>, findings: &mut Findings) -> Result<L
 
 /// Repairs packs that most replicas have with a wrong length, if one has an intact copy. Returns true if it
 /// repaired any: the index that was loaded counts them as lost.
-pub fn rescue_misfits(context: &Context<'_>) -> Result<bool, CheckError> {
+pub fn repair_wrong_size_packs(context: &CheckContext<'_>) -> Result<bool, CheckError> {
     let (client, keyring) =
         (context.repository.repository().client(), context.repository.repository().keyring());
-    if !has_copies(client) {
+    if !has_replicas(client) {
         return Ok(false);
     }
     let listed = client.list(ObjectKind::Pack.prefix())?;
@@ -110,8 +113,8 @@ pub fn rescue_misfits(context: &Context<'_>) -> Result<bool, CheckError> {
         let Some(meta) = stored.get(&Some(row.name)).filter(|meta| meta.size != row.sealed_len) else {
             return false;
         };
-        let is_good = |body: &Bytes| matches!(sound_directory(keyring, row, &meta.key, body), Ok(Some(_)));
-        client.rescue(&meta.key, limits::PACK_MAX_BYTES, &is_good).is_some()
+        let is_good = |body: &Bytes| matches!(verified_directory(keyring, row, &meta.key, body), Ok(Some(_)));
+        client.read_repair(&meta.key, limits::PACK_MAX_BYTES, &is_good).is_some()
     };
     Ok(context.repository.index().packs().iter().filter(rescue).count() > 0)
 }
@@ -123,7 +126,7 @@ fn is_known(key: &str) -> bool {
         ObjectKind::Snapshot => snapshot::parse_key(key).is_some(),
         ObjectKind::HostNote => notes::parse_key(key).is_some(),
         ObjectKind::Slot => is_companion(key) || spare::original_of(key).is_some(),
-        ObjectKind::Barrier | ObjectKind::EarlyClaim => early::is_known(key),
+        ObjectKind::Barrier | ObjectKind::EarlyClaim => legacy::is_known(key),
         ObjectKind::Config
         | ObjectKind::Generation
         | ObjectKind::Epoch
@@ -139,7 +142,7 @@ fn is_known(key: &str) -> bool {
 }
 
 /// Counts a key slot and checks its name. `check_spares` checks its contents.
-fn check_slot(meta: &ObjectMeta, name: &str, findings: &mut Findings) {
+fn check_slot(meta: &ObjectMeta, name: &str, findings: &mut FindingCollector) {
     findings.counts.slots += 1;
     if SlotName::parse(name).is_none() {
         let advice = "make a new slot for its owner with `lifeboat key add`, then remove this one";
@@ -148,10 +151,10 @@ fn check_slot(meta: &ObjectMeta, name: &str, findings: &mut Findings) {
 }
 
 fn check_session(
-    context: &Context<'_>,
+    context: &CheckContext<'_>,
     meta: &ObjectMeta,
     id: SnapshotId,
-    findings: &mut Findings,
+    findings: &mut FindingCollector,
 ) -> Result<(), CheckError> {
     let key = meta.key.as_str();
     let repository = context.repository.repository();
@@ -160,10 +163,10 @@ fn check_session(
         // The session has ended since the listing.
         Err(StoreError::NotFound { .. }) => return Ok(()),
         Err(error) if error.kind() == ErrorKind::Damage => {
-            findings.useless("session-damaged", key, error.to_string());
+            findings.unneeded_damage("session-damaged", key, error.to_string());
             return Ok(());
         }
-        Err(error) if error.is_withheld() => {
+        Err(error) if error.is_denied_or_cold() => {
             findings.not_checked_optional("a session", chain(&error));
             return Ok(());
         }
@@ -189,25 +192,25 @@ fn check_session(
         }
     };
     if let Some(what) = what {
-        let id = findings.useless("session-damaged", key, what);
+        let id = findings.unneeded_damage("session-damaged", key, what);
         findings.explain(id, NO_LOSS);
     }
     Ok(())
 }
 
-fn check_epoch(context: &Context<'_>, listing: &mut Listing, findings: &mut Findings) {
+fn check_epoch(context: &CheckContext<'_>, listing: &mut ObjectListing, findings: &mut FindingCollector) {
     let repository = context.repository.repository();
-    let known = if context.is_past { 0 } else { epoch_store::seen(&repository.history_dir()) };
-    let unless_older = |standing: Standing| match standing.epoch.number {
+    let known = if context.is_historical { 0 } else { epoch_store::highest_seen(&repository.history_dir()) };
+    let unless_older = |standing: EpochState| match standing.epoch.number {
         found if found < known => Err(EpochError::RolledBack { known, found }),
         _ => Ok(standing),
     };
     let (client, keyring) = (repository.client(), repository.keyring());
-    let read = Visibility::read_collected(client, keyring).and_then(|_| standing(client, keyring));
+    let read = Visibility::read_gc_state(client, keyring).and_then(|_| read_state(client, keyring));
     match read.and_then(unless_older) {
         Ok(standing) => {
             findings.counts.condemned_packs = standing.excluded.len() as u64;
-            listing.standing = standing;
+            listing.gc_state = standing;
         }
         Err(error @ EpochError::RolledBack { .. }) => {
             let remedy = Remedy::TrustStore { fingerprint: repository.config().fingerprint().to_string() };
@@ -224,46 +227,46 @@ fn check_epoch(context: &Context<'_>, listing: &mut Listing, findings: &mut Find
 /// Compares the packs in the index with those in the store. A pack that can be reconstructed from its sidecar is
 /// treated as stored from here on.
 pub fn check_packs(
-    context: &Context<'_>,
-    listing: &mut Listing,
-    findings: &mut Findings,
-    damage: &mut Damage,
+    context: &CheckContext<'_>,
+    listing: &mut ObjectListing,
+    findings: &mut FindingCollector,
+    damage: &mut DamageMap,
 ) -> Result<(), CheckError> {
     let index = context.repository.index();
     let undescribed = index.undescribed();
-    let Standing { epoch, excluded } = &listing.standing;
+    let EpochState { epoch, excluded } = &listing.gc_state;
     // Garbage collection removes packs from the segments, but this machine's cache may still have them.
     let is_collected = |name| excluded.contains(name) || (epoch.settled > 0 && undescribed.contains(name));
-    let (packs, mut mended) = (index.packs(), HashMap::new());
+    let (packs, mut repairable) = (index.packs(), HashMap::new());
     // A segment that describes a pack wrongly does no harm if another one is right.
     let fits = |pack: &PackRow| listing.packs.get(&pack.name) == Some(&pack.sealed_len);
     for same in packs.chunk_by(|one, next| one.name == next.name).filter(|same| !same.iter().any(fits)) {
         let pack = &same[0];
         let (code, what) = match listing.packs.get(&pack.name) {
-            Some(size) => ("pack-size", wrong_size(context, pack, *size)),
+            Some(size) => ("pack-size", describe_wrong_size(context, pack, *size)),
             None if is_collected(&pack.name) => continue,
             None => ("pack-missing", "it is not in the store".to_owned()),
         };
-        let key = Key::new(pack_key(&pack.name))?;
-        context.check()?;
-        if listing.sides.get(&key).is_some_and(|sizes| sizes.side.is_some())
-            && context.repository.can_mend(pack)
+        let key = ObjectKey::new(pack_key(&pack.name))?;
+        context.check_interrupt()?;
+        if listing.sidecars.get(&key).is_some_and(|sizes| sizes.sidecar.is_some())
+            && context.repository.can_repair(pack)
         {
-            context.repository.repository().client().watch().note_lost(&key);
-            mended.insert(pack.name, pack.sealed_len);
+            context.repository.repository().client().repair_tracker().record_lost(&key);
+            repairable.insert(pack.name, pack.sealed_len);
             continue;
         }
         let id = findings.damage(code, pack_key(&pack.name), what, Remedy::Repair);
-        damage.pack(pack.name, id);
+        damage.add_pack(pack.name, id);
     }
-    index.readmit(&mended.keys().copied().collect());
-    listing.packs.extend(mended);
+    index.readmit(&repairable.keys().copied().collect());
+    listing.packs.extend(repairable);
     Ok(())
 }
 
 /// Describes a pack that is listed with the wrong `size`. Anything but a regular file is listed as empty.
-fn wrong_size(context: &Context<'_>, pack: &PackRow, size: u64) -> String {
-    let stat = || context.repository.repository().client().stat(&Key::new(pack_key(&pack.name))?);
+fn describe_wrong_size(context: &CheckContext<'_>, pack: &PackRow, size: u64) -> String {
+    let stat = || context.repository.repository().client().stat(&ObjectKey::new(pack_key(&pack.name))?);
     match (size == 0).then(stat) {
         Some(Err(StoreError::Refused { why, .. })) => why.to_owned(),
         _ => format!("it has {size} bytes and should have {}", pack.sealed_len),
@@ -272,21 +275,21 @@ fn wrong_size(context: &Context<'_>, pack: &PackRow, size: u64) -> String {
 
 /// Reports packs that no segment describes: as damage if they are in `used`, otherwise as a warning.
 /// Re-indexes the used packs if `may_reindex`. Returns true if snapshots need any of the reported packs.
-pub fn check_strays(
-    context: &Context<'_>,
-    listing: &Listing,
+pub fn check_unindexed_packs(
+    context: &CheckContext<'_>,
+    listing: &ObjectListing,
     described: &HashSet<PackName>,
     used: Option<&HashSet<PackName>>,
     may_reindex: bool,
-    findings: &mut Findings,
+    findings: &mut FindingCollector,
 ) -> Result<bool, CheckError> {
-    let mut strays: Vec<PackName> =
+    let mut unindexed: Vec<PackName> =
         listing.packs.keys().filter(|name| !described.contains(*name)).copied().collect();
-    strays.sort_unstable();
+    unindexed.sort_unstable();
     let is_used = |name: &PackName| used.is_some_and(|used| used.contains(name));
-    let (needed, mut idle): (Vec<PackName>, Vec<PackName>) = strays.into_iter().partition(is_used);
+    let (needed, mut unused): (Vec<PackName>, Vec<PackName>) = unindexed.into_iter().partition(is_used);
     // Skip packs that garbage collection is already going to delete.
-    idle.retain(|name| !listing.standing.excluded.contains(name));
+    unused.retain(|name| !listing.gc_state.excluded.contains(name));
     // Name the packs in the text, because a finding's `paths` are reserved for lost files.
     let names = |packs: &[PackName]| packs.iter().take(5).map(pack_key).collect::<Vec<_>>().join(", ");
     if !needed.is_empty() {
@@ -308,17 +311,17 @@ pub fn check_strays(
             reindexed => format!("{reindexed} of them were verified and are in the index again"),
         };
         findings.explain(id, format!("{text}: {}", names(&needed)));
-        findings.concerns(id, needed.iter().map(pack_key));
+        findings.add_parts(id, needed.iter().map(pack_key));
     }
-    if !idle.is_empty() {
-        let count = format::counted(idle.len() as u64, "pack is", "packs are");
+    if !unused.is_empty() {
+        let count = format::counted(unused.len() as u64, "pack is", "packs are");
         let what = format!("{count} in no segment of the index");
-        let id = findings.warning("pack-unindexed", ObjectKind::Pack.prefix(), what, STRAY_ADVICE);
+        let id = findings.warning("pack-unindexed", ObjectKind::Pack.prefix(), what, UNINDEXED_ADVICE);
         let text = if used.is_some() { "no snapshot needs them: " } else { "" };
-        findings.explain(id, format!("{text}{}", names(&idle)));
-        findings.concerns(id, idle.iter().map(pack_key));
+        findings.explain(id, format!("{text}{}", names(&unused)));
+        findings.add_parts(id, unused.iter().map(pack_key));
     }
     Ok(!needed.is_empty())
 }
 
-const STRAY_ADVICE: &str = "interrupted and running backups leave such packs";
+const UNINDEXED_ADVICE: &str = "interrupted and running backups leave such packs";

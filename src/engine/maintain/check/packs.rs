@@ -14,32 +14,32 @@ use crate::base::check::{CheckRecord, CheckResult};
 use crate::base::error_kind::{ErrorKind, chain};
 use crate::base::ids::{ChunkId, ChunkKind, PackName};
 use crate::base::limits;
-use crate::base::monitor::Event;
+use crate::base::monitor::MonitorEvent;
 use crate::compress::Decompressor;
 use crate::crypto::error::CryptoError;
 use crate::crypto::sealed;
 use crate::crypto::x25519::Identity;
-use crate::index::rows::{Location, PackRow};
-use crate::maintain::budget::Budget;
+use crate::index::rows::{ChunkLocation, PackRow};
+use crate::maintain::budget::MemoryPool;
+use crate::maintain::check::attest::PackAttester;
+use crate::maintain::check::damage::DamageMap;
 use crate::maintain::check::error::CheckError;
-use crate::maintain::check::objects::Listing;
-use crate::maintain::check::overtaken::Suspects;
-use crate::maintain::check::places::Damage;
-use crate::maintain::check::report::Findings;
-use crate::maintain::check::rows::{self, Difference, Sums};
-use crate::maintain::check::vouch::VerifiedList;
-use crate::maintain::check::{CheckOptions, Context, ReadData, selection};
-use crate::pack::directory::{Block, Directory, TRAILER_BYTES, Trailer};
+use crate::maintain::check::objects::ObjectListing;
+use crate::maintain::check::races::RaceDetector;
+use crate::maintain::check::report::FindingCollector;
+use crate::maintain::check::rows::{self, IndexMismatch, RowChecksums};
+use crate::maintain::check::{CheckContext, CheckOptions, ReadData, selection};
+use crate::pack::directory::{PackBlock, PackDirectory, PackTrailer, TRAILER_BYTES};
 use crate::pack::reader::pack_key;
 use crate::repo::read::ReadError;
 use crate::repo::read::damage::{WHOLE, part_of_block, part_of_chunk};
 use crate::repo::read::verified::VerifiedPacks;
 use crate::repo::remedy::Remedy;
-use crate::store::archive::Warmth;
+use crate::store::archive::ArchiveStatus;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 use crate::store::refetch::with_refetch;
-use crate::store::side::file::SideFile;
+use crate::store::sidecar::file::Sidecar;
 use crate::sys::parallel;
 use crate::text::format;
 
@@ -47,7 +47,7 @@ use crate::text::format;
 const BUDGET_BYTES: u64 = 512 << 20;
 
 #[derive(Clone)]
-enum Fault {
+enum PackFault {
     /// The pack is in cold storage and cannot be read. This is not damage.
     Cold,
     Whole(&'static str, String),
@@ -56,39 +56,39 @@ enum Fault {
     Block(u32, String),
     Chunk(ChunkId),
     /// The index disagrees with the pack.
-    Index(Difference),
+    Index(IndexMismatch),
     /// The pack does not match its sidecar. The sidecar check finds out why.
-    Side,
+    SidecarMismatch,
 }
 
-struct Read {
+struct PackResult {
     pack: PackName,
     bytes: u64,
     chunks: u64,
-    faults: Vec<Fault>,
+    faults: Vec<PackFault>,
     has_vanished: bool,
     /// The pack's own directory, if it can be read.
-    directory: Option<Directory>,
+    directory: Option<PackDirectory>,
 }
 
 /// The results that a check keeps when it starts over.
 #[derive(Default)]
-pub struct Progress {
+pub struct CheckProgress {
     /// Packs that were read, with their numbers of chunks and their faults. There may be no time left to find
     /// the faults again.
-    read: HashMap<PackName, (u64, Vec<Fault>)>,
+    read: HashMap<PackName, (u64, Vec<PackFault>)>,
     /// Packs that were listed, but gone when read.
     pub vanished: BTreeSet<PackName>,
-    pub suspects: Suspects,
+    pub races: RaceDetector,
 }
 
-impl Progress {
-    fn recall(&self, pack: &PackRow) -> Read {
+impl CheckProgress {
+    fn earlier_result(&self, pack: &PackRow) -> PackResult {
         let (chunks, faults) = self.read.get(&pack.name).cloned().unwrap_or_default();
-        Read { chunks, faults, ..Read::of(pack) }
+        PackResult { chunks, faults, ..PackResult::new(pack) }
     }
 
-    fn note(&mut self, read: &Read) {
+    fn record(&mut self, read: &PackResult) {
         if read.has_vanished {
             self.vanished.insert(read.pack);
         } else {
@@ -100,55 +100,56 @@ impl Progress {
 /// The subject of the check that reads packs.
 const PACKS: &str = "contents of packs";
 
-const LIES_ADVICE: &str = "readers work around that; if a key was stolen, remove it with `lifeboat key \
+const FALSE_INDEX_ADVICE: &str = "readers work around that; if a key was stolen, remove it with `lifeboat key \
     remove`; the next `lifeboat prune` after this check cleans the index";
 
 /// Reads the packs selected by `options` and `verified`; returns the intact ones.
 pub fn read_packs(
-    context: &Context<'_>,
+    context: &CheckContext<'_>,
     options: &CheckOptions,
-    listing: &Listing,
-    findings: &mut Findings,
-    damage: &mut Damage,
+    listing: &ObjectListing,
+    findings: &mut FindingCollector,
+    damage: &mut DamageMap,
     verified: &VerifiedPacks,
-    progress: &mut Progress,
+    progress: &mut CheckProgress,
 ) -> Result<VerifiedPacks, CheckError> {
     if options.read_data == ReadData::None {
         return Ok(VerifiedPacks::default());
     }
-    context.monitor.event(Event::Stage("reading packs"));
-    let mut chosen = selection::choose(context, options, listing, verified);
-    chosen.retain(|pack| damage.of_pack(&pack.name).is_none());
+    context.monitor.event(MonitorEvent::Stage("reading packs"));
+    let mut chosen = selection::choose_packs(context, options, listing, verified);
+    chosen.retain(|pack| damage.pack_finding(&pack.name).is_none());
     if options.read_data == ReadData::Damaged {
-        let unopened = if options.opens_packs { unopened(context, &chosen)? } else { BTreeSet::new() };
+        let unopened =
+            if options.opens_packs { unopenable_packs(context, &chosen)? } else { BTreeSet::new() };
         let known = &context.repository.damage().packs;
         chosen.retain(|pack| known.contains_key(&pack.name) || unopened.contains(&pack.name));
         if chosen.is_empty() {
             return Ok(VerifiedPacks::default());
         }
     }
-    let (vouching, selected) = (VerifiedList::new(context), chosen.len());
+    let (attester, selected) = (PackAttester::new(context), chosen.len());
     for (kind, what) in [(ChunkKind::Data, "contents of files"), (ChunkKind::Meta, "packs of trees")] {
         if let Err(error) = context.repository.identities(kind) {
             findings.not_checked(what, chain(&error));
             chosen.retain(|pack| pack.kind != kind);
         }
     }
-    leave_cold(context, options, &mut chosen, findings)?;
+    skip_cold(context, options, &mut chosen, findings)?;
     let names: Vec<PackName> = chosen.iter().map(|pack| pack.name).collect();
     let bytes = chosen.iter().map(|pack| pack.sealed_len).fold(0, u64::saturating_add);
-    context.monitor.event(Event::Total { files: chosen.len() as u64, bytes });
-    let sums = rows::index_sums(context);
-    let mut sound = VerifiedPacks::default();
+    context.monitor.event(MonitorEvent::Total { files: chosen.len() as u64, bytes });
+    let sums = rows::index_checksums(context);
+    let mut intact_packs = VerifiedPacks::default();
     for pack in chosen.extract_if(.., |pack| progress.read.contains_key(&pack.name)) {
-        let read = progress.recall(&pack);
-        if read.is_sound() {
-            sound.add(pack.name, context.now);
+        let read = progress.earlier_result(&pack);
+        if read.is_intact() {
+            intact_packs.add(pack.name, context.now);
         }
-        take(context, read, findings, damage);
+        report_pack(context, read, findings, damage);
     }
-    let results = Mutex::new((findings, damage, progress, sound, Ok(())));
-    let budget = Budget::new(BUDGET_BYTES.min(budget::Budget::of_process().limit_bytes() / 2));
+    let results = Mutex::new((findings, damage, progress, intact_packs, Ok(())));
+    let budget = MemoryPool::new(BUDGET_BYTES.min(budget::MemoryBudget::current().limit_bytes() / 2));
     parallel::for_each(
         context.threads,
         chosen.len(),
@@ -159,36 +160,36 @@ pub fn read_packs(
                 return false;
             }
             let pack = &chosen[at];
-            let result = context.check().and_then(|()| {
-                let _held = budget.take(pack.sealed_len.saturating_mul(2));
+            let result = context.check_interrupt().and_then(|()| {
+                let _held = budget.reserve(pack.sealed_len.saturating_mul(2));
                 read_pack(context, pack, listing, &sums)
             });
-            let sound_directory = result.as_ref().ok().and_then(Read::sound_directory);
-            if let Some(directory) = sound_directory {
-                vouching.add(context, pack, directory);
+            let intact_directory = result.as_ref().ok().and_then(PackResult::intact_directory);
+            if let Some(directory) = intact_directory {
+                attester.add(context, pack, directory);
             }
             let mut results = results.lock().unwrap_or_else(PoisonError::into_inner);
-            let (findings, damage, progress, sound, outcome) = &mut *results;
-            if sound_directory.is_some() {
-                sound.add(pack.name, context.now);
+            let (findings, damage, progress, intact_packs, outcome) = &mut *results;
+            if intact_directory.is_some() {
+                intact_packs.add(pack.name, context.now);
             }
-            match result.inspect(|read| progress.note(read)) {
-                Ok(read) => take(context, read, findings, damage),
+            match result.inspect(|read| progress.record(read)) {
+                Ok(read) => report_pack(context, read, findings, damage),
                 Err(error) => *outcome = Err(error),
             }
             outcome.is_ok()
         },
     );
-    let (findings, .., sound, outcome) = results.into_inner().unwrap_or_else(PoisonError::into_inner);
-    vouching.finish(context, findings);
+    let (findings, .., intact_packs, outcome) = results.into_inner().unwrap_or_else(PoisonError::into_inner);
+    attester.finish(context, findings);
     outcome?;
-    let intact = names.iter().filter(|name| sound.get(name).is_some()).count();
-    note_result(options, Tally { selected, readable: names.len(), intact }, findings);
-    Ok(sound)
+    let intact = names.iter().filter(|name| intact_packs.get(name).is_some()).count();
+    record_result(options, PackCounts { selected, readable: names.len(), intact }, findings);
+    Ok(intact_packs)
 }
 
 /// Pack counts for one pass.
-struct Tally {
+struct PackCounts {
     selected: usize,
     /// Those that this key can open, and that are not in cold storage.
     readable: usize,
@@ -196,7 +197,11 @@ struct Tally {
 }
 
 /// Records the overall result of reading packs. Unreadable packs are recorded separately.
-fn note_result(options: &CheckOptions, Tally { selected, readable, intact }: Tally, findings: &mut Findings) {
+fn record_result(
+    options: &CheckOptions,
+    PackCounts { selected, readable, intact }: PackCounts,
+    findings: &mut FindingCollector,
+) {
     let read = findings.counts.packs_read as usize;
     let result = match read.saturating_sub(intact) {
         _ if selected == 0 => {
@@ -219,62 +224,69 @@ fn note_result(options: &CheckOptions, Tally { selected, readable, intact }: Tal
 
 /// Those of `packs` whose header or directory is damaged, as in one that was replaced. Packs that are in cold storage,
 /// or that this key cannot open, are skipped.
-fn unopened(context: &Context<'_>, packs: &[PackRow]) -> Result<BTreeSet<PackName>, CheckError> {
+fn unopenable_packs(context: &CheckContext<'_>, packs: &[PackRow]) -> Result<BTreeSet<PackName>, CheckError> {
     let repository = context.repository;
-    context.monitor.event(Event::Total { files: packs.len() as u64, bytes: 0 });
-    let found = parallel::try_map(repository.repository().client().at_once(packs.len()), packs, |pack| {
-        context.check()?;
-        context.monitor.event(Event::Advance { files: 1, bytes: 0 });
-        match repository.pack_directory(pack).map(drop) {
-            Ok(()) | Err(ReadError::Key(_) | ReadError::Fetch { source: StoreError::Cold { .. }, .. }) => {
-                Ok(None)
+    context.monitor.event(MonitorEvent::Total { files: packs.len() as u64, bytes: 0 });
+    let found =
+        parallel::try_map(repository.repository().client().concurrency(packs.len()), packs, |pack| {
+            context.check_interrupt()?;
+            context.monitor.event(MonitorEvent::Advance { files: 1, bytes: 0 });
+            match repository.pack_directory(pack).map(drop) {
+                Ok(())
+                | Err(ReadError::Key(_) | ReadError::Fetch { source: StoreError::Cold { .. }, .. }) => {
+                    Ok(None)
+                }
+                Err(error) if error.kind() == ErrorKind::Damage => Ok(Some(pack.name)),
+                Err(error) => Err(CheckError::Read(error)),
             }
-            Err(error) if error.kind() == ErrorKind::Damage => Ok(Some(pack.name)),
-            Err(error) => Err(CheckError::Read(error)),
-        }
-    })?;
+        })?;
     Ok(found.into_iter().flatten().collect())
 }
 
-impl Read {
-    fn of(pack: &PackRow) -> Self {
+impl PackResult {
+    fn new(pack: &PackRow) -> Self {
         let (pack, bytes) = (pack.name, pack.sealed_len);
         Self { pack, bytes, chunks: 0, faults: Vec::new(), has_vanished: false, directory: None }
     }
 
-    fn sound_directory(&self) -> Option<&Directory> {
-        self.directory.as_ref().filter(|_| self.is_sound())
+    fn intact_directory(&self) -> Option<&PackDirectory> {
+        self.directory.as_ref().filter(|_| self.is_intact())
     }
 
     /// True if every chunk of the pack is intact, even if the index disagrees.
-    fn is_sound(&self) -> bool {
-        self.faults.iter().all(|fault| matches!(fault, Fault::Index(_) | Fault::Side))
+    fn is_intact(&self) -> bool {
+        self.faults.iter().all(|fault| matches!(fault, PackFault::Index(_) | PackFault::SidecarMismatch))
     }
 }
 
 /// Reports packs that an earlier check found damaged and this one has not read.
-pub fn recall(context: &Context<'_>, listing: &Listing, findings: &mut Findings, damage: &mut Damage) {
+pub fn report_known_damage(
+    context: &CheckContext<'_>,
+    listing: &ObjectListing,
+    findings: &mut FindingCollector,
+    damage: &mut DamageMap,
+) {
     for (pack, bad) in &context.repository.damage().packs {
-        if damage.has_read(pack) || damage.of_pack(pack).is_some() || !listing.packs.contains_key(pack) {
+        if damage.has_read(pack) || damage.pack_finding(pack).is_some() || !listing.packs.contains_key(pack) {
             continue;
         }
         let what = "it was found damaged earlier, and was not read this time";
         let id = findings.damage("pack-damaged", pack_key(pack), what, Remedy::Repair);
-        findings.concerns(id, bad.parts());
-        damage.recall(*pack, bad, id);
+        findings.add_parts(id, bad.parts());
+        damage.add_known(*pack, bad, id);
     }
 }
 
 /// Skips and reports packs in cold storage, which need a paid retrieval before they can be read.
-fn leave_cold(
-    context: &Context<'_>,
+fn skip_cold(
+    context: &CheckContext<'_>,
     options: &CheckOptions,
     chosen: &mut Vec<PackRow>,
-    findings: &mut Findings,
+    findings: &mut FindingCollector,
 ) -> Result<(), CheckError> {
     let names: Vec<PackName> = chosen.iter().map(|pack| pack.name).collect();
     let warmth = context.repository.warmth(&names)?;
-    let mut is_warm = warmth.iter().map(|warmth| *warmth == Warmth::Warm);
+    let mut is_warm = warmth.iter().map(|warmth| *warmth == ArchiveStatus::Warm);
     let before = chosen.len();
     let mut bytes = 0u64;
     chosen.retain(|pack| {
@@ -294,52 +306,61 @@ fn leave_cold(
     Ok(())
 }
 
-fn take(context: &Context<'_>, read: Read, findings: &mut Findings, damage: &mut Damage) {
+fn report_pack(
+    context: &CheckContext<'_>,
+    read: PackResult,
+    findings: &mut FindingCollector,
+    damage: &mut DamageMap,
+) {
     findings.counts.packs_read += 1;
     findings.counts.pack_bytes_read += read.bytes;
     findings.counts.chunks_read += read.chunks;
-    context.monitor.event(Event::Advance { files: 1, bytes: read.bytes });
+    context.monitor.event(MonitorEvent::Advance { files: 1, bytes: read.bytes });
     let key = pack_key(&read.pack);
     let mut of_chunks = None;
-    if !read.faults.iter().any(|fault| matches!(fault, Fault::Cold)) {
-        damage.was_read(read.pack);
+    if !read.faults.iter().any(|fault| matches!(fault, PackFault::Cold)) {
+        damage.mark_read(read.pack);
     }
-    if read.faults.iter().any(|fault| !matches!(fault, Fault::Cold | Fault::Index(_) | Fault::Side)) {
-        damage.note_flawed(read.pack);
+    if read
+        .faults
+        .iter()
+        .any(|fault| !matches!(fault, PackFault::Cold | PackFault::Index(_) | PackFault::SidecarMismatch))
+    {
+        damage.mark_damaged(read.pack);
     }
-    let of_block = |fault: &Fault| match fault {
-        Fault::Block(offset, _) => Some(part_of_block(*offset)),
+    let of_block = |fault: &PackFault| match fault {
+        PackFault::Block(offset, _) => Some(part_of_block(*offset)),
         _ => None,
     };
     let blocks: BTreeSet<String> = read.faults.iter().filter_map(of_block).collect();
     for fault in read.faults {
         match fault {
-            Fault::Side => findings.to_compare.extend(Key::new(&key)),
-            Fault::Cold => findings.not_checked(&key, "it was moved to cold storage"),
-            Fault::Whole(code, what) => {
+            PackFault::SidecarMismatch => findings.to_compare.extend(ObjectKey::new(&key)),
+            PackFault::Cold => findings.not_checked(&key, "it was moved to cold storage"),
+            PackFault::Whole(code, what) => {
                 let id = findings.damage(code, key.clone(), what, Remedy::Repair);
-                findings.concerns(id, [WHOLE.to_owned()]);
-                damage.pack(read.pack, id);
+                findings.add_parts(id, [WHOLE.to_owned()]);
+                damage.add_pack(read.pack, id);
             }
-            Fault::Part(code, what) => {
+            PackFault::Part(code, what) => {
                 let id = findings.damage(code, key.clone(), what, Remedy::Repair);
-                findings.concerns(id, blocks.iter().cloned());
+                findings.add_parts(id, blocks.iter().cloned());
             }
-            Fault::Block(offset, what) => {
+            PackFault::Block(offset, what) => {
                 let what = format!("its block at {offset} is damaged: {what}");
                 let id = findings.damage("block-damaged", key.clone(), what, Remedy::Repair);
-                findings.concerns(id, [part_of_block(offset)]);
-                damage.block(read.pack, offset, id);
+                findings.add_parts(id, [part_of_block(offset)]);
+                damage.add_block(read.pack, offset, id);
             }
-            Fault::Chunk(chunk) => {
+            PackFault::Chunk(chunk) => {
                 let id = *of_chunks.get_or_insert_with(|| {
                     let what = "it has chunks that do not match their ids";
                     findings.damage("chunk-mismatch", key.clone(), what, Remedy::Repair)
                 });
-                findings.concerns(id, [part_of_chunk(&chunk)]);
-                damage.chunk(read.pack, chunk, id);
+                findings.add_parts(id, [part_of_chunk(&chunk)]);
+                damage.add_chunk(read.pack, chunk, id);
             }
-            Fault::Index(Difference { missing, invented }) => {
+            PackFault::Index(IndexMismatch { missing, spurious: invented }) => {
                 let (missing, wrong) = (missing as u64, invented.len() as u64);
                 let id = if missing > 0 {
                     let what = format!(
@@ -353,60 +374,60 @@ fn take(context: &Context<'_>, read: Read, findings: &mut Findings, damage: &mut
                         "the index lists {} that this pack lacks, or stores at another position",
                         format::counted(wrong, "chunk", "chunks")
                     );
-                    findings.warning("index-lies", key.clone(), what, LIES_ADVICE)
+                    findings.warning("index-lies", key.clone(), what, FALSE_INDEX_ADVICE)
                 };
-                invented.into_iter().for_each(|chunk| damage.chunk(read.pack, chunk, id));
+                invented.into_iter().for_each(|chunk| damage.add_chunk(read.pack, chunk, id));
             }
         }
     }
 }
 
-enum Unread {
+enum PackOpenError {
     Store(StoreError),
     Damaged(CryptoError),
 }
 
 fn read_pack(
-    context: &Context<'_>,
+    context: &CheckContext<'_>,
     pack: &PackRow,
-    listing: &Listing,
-    sums: &Sums,
-) -> Result<Read, CheckError> {
-    let mut read = Read::of(pack);
+    listing: &ObjectListing,
+    sums: &RowChecksums,
+) -> Result<PackResult, CheckError> {
+    let mut read = PackResult::new(pack);
     let key = pack_key(&pack.name);
-    context.monitor.event(Event::Current(&key));
-    let whole = |code, what: String| Fault::Whole(code, what);
+    context.monitor.event(MonitorEvent::Current(&key));
+    let whole = |code, what: String| PackFault::Whole(code, what);
     let identities = match context.repository.identities(pack.kind) {
         Ok(identities) => identities,
         Err(error) => return Err(CheckError::Read(error.into())),
     };
-    let object_key = Key::new(key)?;
-    let has_side = listing.sides.get(&object_key).is_some_and(|sizes| sizes.side.is_some());
-    let opened = open_pack(context, pack, (&object_key, identities), has_side, &mut read);
+    let object_key = ObjectKey::new(key)?;
+    let has_sidecar = listing.sidecars.get(&object_key).is_some_and(|sizes| sizes.sidecar.is_some());
+    let opened = open_pack(context, pack, (&object_key, identities), has_sidecar, &mut read);
     let plain = match opened {
-        Err(Unread::Store(error)) if error.is_unreadable() => {
+        Err(PackOpenError::Store(error)) if error.is_unreadable() => {
             read.faults
                 .push(whole("pack-damaged", format!("the disk cannot read all of it: {}", chain(&error))));
-            read_pieces(context, pack, &mut read);
+            find_damaged_blocks(context, pack, &mut read);
             return Ok(read);
         }
         Ok(plain) => plain,
-        Err(Unread::Store(error)) if error.kind() == ErrorKind::Damage => {
+        Err(PackOpenError::Store(error)) if error.kind() == ErrorKind::Damage => {
             read.has_vanished = matches!(error, StoreError::NotFound { .. });
             read.faults.push(whole("pack-missing", error.to_string()));
             return Ok(read);
         }
         // The pack was moved to cold storage since the last query.
-        Err(Unread::Store(StoreError::Cold { .. })) => {
+        Err(PackOpenError::Store(StoreError::Cold { .. })) => {
             read.bytes = 0;
-            read.faults.push(Fault::Cold);
+            read.faults.push(PackFault::Cold);
             return Ok(read);
         }
-        Err(Unread::Store(error)) => return Err(error.into()),
-        Err(Unread::Damaged(error)) => {
+        Err(PackOpenError::Store(error)) => return Err(error.into()),
+        Err(PackOpenError::Damaged(error)) => {
             read.faults.push(whole("pack-damaged", format!("it does not decrypt: {}", chain(&error))));
             // Blocks before and after the damaged part may still be intact.
-            read_pieces(context, pack, &mut read);
+            find_damaged_blocks(context, pack, &mut read);
             return Ok(read);
         }
     };
@@ -416,7 +437,7 @@ fn read_pack(
         }
         Ok(directory) => {
             if let Some(difference) = rows::compare(context, &pack.name, &directory, sums) {
-                read.faults.push(Fault::Index(difference));
+                read.faults.push(PackFault::Index(difference));
             }
             check_blocks(context, &directory, &plain, &mut read)?;
             read.directory = Some(directory);
@@ -428,45 +449,49 @@ fn read_pack(
 
 /// The plaintext of a pack: as stored, from another replica, or reconstructed from its sidecar.
 fn open_pack(
-    context: &Context<'_>,
+    context: &CheckContext<'_>,
     pack: &PackRow,
-    (key, identities): (&Key, &[Identity]),
-    has_side: bool,
-    read: &mut Read,
-) -> Result<Vec<u8>, Unread> {
+    (key, identities): (&ObjectKey, &[Identity]),
+    has_sidecar: bool,
+    read: &mut PackResult,
+) -> Result<Vec<u8>, PackOpenError> {
     let client = context.repository.repository().client();
-    let open = |object: Bytes| sealed::open_owned(identities, object.into()).map_err(Unread::Damaged);
-    let mended = || open(context.repository.fetch_mended(pack)?).ok();
+    let open = |object: Bytes| sealed::open_owned(identities, object.into()).map_err(PackOpenError::Damaged);
+    let reconstruct = || open(context.repository.fetch_repaired(pack)?).ok();
     let fits = |object: &Bytes| {
-        let side = client.get_side(key, pack.sealed_len).ok().flatten();
-        side.as_ref().and_then(SideFile::parse).is_some_and(|side| side.is_of(object))
+        let sidecar = client.get_sidecar(key, pack.sealed_len).ok().flatten();
+        sidecar.as_ref().and_then(Sidecar::parse).is_some_and(|sidecar| sidecar.matches_object(object))
     };
     let opened = with_refetch(
-        |error| matches!(error, Unread::Damaged(_)),
+        |error| matches!(error, PackOpenError::Damaged(_)),
         || {
-            let object = client.get_bounded(key, limits::PACK_MAX_BYTES).map_err(Unread::Store)?;
-            read.faults.extend((has_side && read.faults.is_empty() && !fits(&object)).then_some(Fault::Side));
+            let object = client.get_bounded(key, limits::PACK_MAX_BYTES).map_err(PackOpenError::Store)?;
+            read.faults.extend(
+                (has_sidecar && read.faults.is_empty() && !fits(&object))
+                    .then_some(PackFault::SidecarMismatch),
+            );
             open(object)
         },
     );
     match opened {
-        Err(Unread::Store(error))
-            if error.kind() != ErrorKind::Damage || error.is_not_found() && !client.watch().is_lost(key) =>
+        Err(PackOpenError::Store(error))
+            if error.kind() != ErrorKind::Damage
+                || error.is_not_found() && !client.repair_tracker().is_lost(key) =>
         {
-            Err(Unread::Store(error))
+            Err(PackOpenError::Store(error))
         }
-        Err(error @ Unread::Store(_)) => mended().ok_or(error),
-        Err(error) => whole_from_copies(context, pack, key, identities).or_else(mended).ok_or(error),
+        Err(error @ PackOpenError::Store(_)) => reconstruct().ok_or(error),
+        Err(error) => repair_from_replicas(context, pack, key, identities).or_else(reconstruct).ok_or(error),
         Ok(plain) => Ok(plain),
     }
 }
 
 /// Heals a damaged pack from an intact replica. Returns the plaintext only if every bad copy was replaced,
 /// since otherwise damage remains. The replacement has already been reported.
-fn whole_from_copies(
-    context: &Context<'_>,
+fn repair_from_replicas(
+    context: &CheckContext<'_>,
     pack: &PackRow,
-    key: &Key,
+    key: &ObjectKey,
     identities: &[Identity],
 ) -> Option<Vec<u8>> {
     let whole = |body: &Bytes| {
@@ -474,38 +499,38 @@ fn whole_from_copies(
         directory_of(&plain).is_ok().then_some(plain)
     };
     let client = context.repository.repository().client();
-    let rescued = client.heal(key, pack.sealed_len, &|body| whole(body).is_some())?;
+    let rescued = client.repair_copies(key, pack.sealed_len, &|body| whole(body).is_some())?;
     whole(&rescued.body).filter(|_| rescued.is_everywhere)
 }
 
 /// Reads the directory in a pack's plaintext.
-fn directory_of(plain: &[u8]) -> Result<Directory, String> {
+fn directory_of(plain: &[u8]) -> Result<PackDirectory, String> {
     let Some((_, trailer)) = plain.split_last_chunk::<TRAILER_BYTES>() else {
         return Err("it is too short for a pack".into());
     };
-    let trailer = Trailer::decode(trailer, plain.len() as u64).map_err(|error| error.to_string())?;
+    let trailer = PackTrailer::decode(trailer, plain.len() as u64).map_err(|error| error.to_string())?;
     let start = usize::try_from(trailer.directory_offset).map_err(|error| error.to_string())?;
-    // `Trailer::decode` has checked that this lies within the plaintext.
+    // `PackTrailer::decode` has checked that this lies within the plaintext.
     let frame = &plain[start..start + trailer.directory_len as usize];
-    Directory::decode(frame, trailer.directory_offset).map_err(|error| error.to_string())
+    PackDirectory::decode(frame, trailer.directory_offset).map_err(|error| error.to_string())
 }
 
 fn check_blocks(
-    context: &Context<'_>,
-    directory: &Directory,
+    context: &CheckContext<'_>,
+    directory: &PackDirectory,
     plain: &[u8],
-    read: &mut Read,
+    read: &mut PackResult,
 ) -> Result<(), CheckError> {
     let mut decompressor = new_decompressor()?;
     let mut raw = Vec::new();
     for block in &directory.blocks {
-        context.check()?;
+        context.check_interrupt()?;
         let start = block.offset as usize;
-        // `Directory::decode` has checked that the blocks fill the pack up to the directory.
+        // `PackDirectory::decode` has checked that the blocks fill the pack up to the directory.
         let frame = &plain[start..start + block.frame_len as usize];
         match decompressor.decompress_into(frame, block.raw_len as usize, &mut raw) {
             Ok(()) => check_chunks(context, directory.kind, block, &raw, read),
-            Err(error) => read.faults.push(Fault::Block(block.offset, chain(&error))),
+            Err(error) => read.faults.push(PackFault::Block(block.offset, chain(&error))),
         }
     }
     Ok(())
@@ -515,12 +540,18 @@ fn new_decompressor() -> Result<Decompressor, CheckError> {
     Decompressor::new().map_err(|error| CheckError::Read(ReadError::Setup(error)))
 }
 
-fn check_chunks(context: &Context<'_>, kind: ChunkKind, block: &Block, raw: &[u8], read: &mut Read) {
+fn check_chunks(
+    context: &CheckContext<'_>,
+    kind: ChunkKind,
+    block: &PackBlock,
+    raw: &[u8],
+    read: &mut PackResult,
+) {
     let mut start = 0;
     for (id, len) in &block.chunks {
         let end = start + *len as usize;
         if !context.repository.verify(kind, id, &raw[start..end]) {
-            read.faults.push(Fault::Chunk(*id));
+            read.faults.push(PackFault::Chunk(*id));
         }
         read.chunks += 1;
         start = end;
@@ -528,27 +559,27 @@ fn check_chunks(context: &Context<'_>, kind: ChunkKind, block: &Block, raw: &[u8
 }
 
 /// Finds the intact blocks of a damaged pack, so that not everything in it counts as lost.
-fn read_pieces(context: &Context<'_>, pack: &PackRow, read: &mut Read) {
+fn find_damaged_blocks(context: &CheckContext<'_>, pack: &PackRow, read: &mut PackResult) {
     let repository = context.repository;
     let mut bad: Vec<(u32, String)> = Vec::new();
-    for place in places_of_blocks(context, pack) {
-        if let Err(error) = repository.read_block(&place) {
-            bad.push((place.block_offset, chain(&error)));
+    for location in block_locations(context, pack) {
+        if let Err(error) = repository.read_block(&location) {
+            bad.push((location.block_offset, chain(&error)));
         }
     }
-    let Some(Fault::Whole(code, what)) = read.faults.pop() else { return };
+    let Some(PackFault::Whole(code, what)) = read.faults.pop() else { return };
     // The pack is reported in any case: the damage may be in the padding or the directory.
-    read.faults.push(Fault::Part(code, format!("{what} ({} of its blocks are damaged)", bad.len())));
-    read.faults.extend(bad.into_iter().map(|(offset, what)| Fault::Block(offset, what)));
+    read.faults.push(PackFault::Part(code, format!("{what} ({} of its blocks are damaged)", bad.len())));
+    read.faults.extend(bad.into_iter().map(|(offset, what)| PackFault::Block(offset, what)));
 }
 
 /// The blocks of a pack from its own directory, or from the index if the directory is damaged.
-fn places_of_blocks(context: &Context<'_>, pack: &PackRow) -> Vec<Location> {
+fn block_locations(context: &CheckContext<'_>, pack: &PackRow) -> Vec<ChunkLocation> {
     let repository = context.repository;
-    let mut places: HashMap<u32, Location> = HashMap::new();
+    let mut locations: HashMap<u32, ChunkLocation> = HashMap::new();
     match repository.pack_directory(pack) {
-        Ok(directory) => places.extend(directory.blocks.iter().map(|block| {
-            let place = Location {
+        Ok(directory) => locations.extend(directory.blocks.iter().map(|block| {
+            let location = ChunkLocation {
                 pack: pack.name,
                 kind: pack.kind,
                 pack_len: pack.sealed_len,
@@ -558,15 +589,15 @@ fn places_of_blocks(context: &Context<'_>, pack: &PackRow) -> Vec<Location> {
                 offset: 0,
                 len: block.raw_len,
             };
-            (block.offset, place)
+            (block.offset, location)
         })),
-        Err(_) => repository.index().for_each(|_, place| {
-            if place.pack == pack.name {
-                places.entry(place.block_offset).or_insert(*place);
+        Err(_) => repository.index().for_each(|_, location| {
+            if location.pack == pack.name {
+                locations.entry(location.block_offset).or_insert(*location);
             }
         }),
     }
-    let mut places: Vec<Location> = places.into_values().collect();
-    places.sort_by_key(|place| place.block_offset);
-    places
+    let mut locations: Vec<ChunkLocation> = locations.into_values().collect();
+    locations.sort_by_key(|location| location.block_offset);
+    locations
 }

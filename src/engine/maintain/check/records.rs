@@ -5,15 +5,15 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use crate::base::error_kind::{ErrorKind, chain};
-use crate::maintain::check::Context;
+use crate::maintain::check::CheckContext;
 use crate::maintain::check::error::CheckError;
-use crate::maintain::check::report::Findings;
+use crate::maintain::check::report::FindingCollector;
 use crate::repo::hosts::notes;
 use crate::repo::objects::evidence::{self, EVIDENCE_PREFIX, EvidenceError, RUNBOOKS_PREFIX};
-use crate::repo::objects::noted;
+use crate::repo::objects::seen_published;
 use crate::repo::remedy::Remedy;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 use crate::store::kind::ObjectKind;
 use crate::sys::parallel;
 
@@ -24,19 +24,19 @@ const NOTES_PREFIX: &str = "checks/";
 
 /// Reads and verifies all runbooks and, if `reads_evidence`, every other record.
 pub fn check_records(
-    context: &Context<'_>,
+    context: &CheckContext<'_>,
     reads_evidence: bool,
-    findings: &mut Findings,
+    findings: &mut FindingCollector,
 ) -> Result<(), CheckError> {
     let repository = context.repository.repository();
     let (client, keyring) = (repository.client(), repository.keyring());
-    let mut keys: Vec<Key> = Vec::new();
+    let mut keys: Vec<ObjectKey> = Vec::new();
     for prefix in [RUNBOOKS_PREFIX, EVIDENCE_PREFIX].into_iter().take(1 + usize::from(reads_evidence)) {
         keys.extend(client.list(prefix)?.into_iter().map(|meta| meta.key));
     }
-    if !context.is_past {
-        let published = keys.iter().map(Key::as_str).filter(|key| key.starts_with(RUNBOOKS_PREFIX));
-        check_noted(&repository.history_dir(), &published.collect(), findings);
+    if !context.is_historical {
+        let published = keys.iter().map(ObjectKey::as_str).filter(|key| key.starts_with(RUNBOOKS_PREFIX));
+        check_previously_seen(&repository.history_dir(), &published.collect(), findings);
     }
     let read = parallel::map(READERS, &keys, |key| {
         if context.interrupt.is_set() {
@@ -53,7 +53,7 @@ pub fn check_records(
                     findings.not_checked_optional("the record of a run or drill", what);
                     continue;
                 }
-                error if error.is_of_one_object() => true,
+                error if error.affects_one_object() => true,
                 error => return Err(error.into()),
             },
             // A key without the required role, or a record deleted since the listing, is not damage.
@@ -65,7 +65,7 @@ pub fn check_records(
                 .strip_prefix(ObjectKind::Evidence.prefix())
                 .is_some_and(|rest| rest.starts_with(NOTES_PREFIX))
         {
-            findings.useless("record-damaged", key.as_str(), what);
+            findings.unneeded_damage("record-damaged", key.as_str(), what);
         } else if is_damage {
             findings.damage("record-damaged", key.as_str(), what, Remedy::accept(key.as_str()));
         }
@@ -74,7 +74,7 @@ pub fn check_records(
 }
 
 /// Warns about invalid host notes. No data depends on them.
-fn check_host_notes(context: &Context<'_>, findings: &mut Findings) -> Result<(), CheckError> {
+fn check_host_notes(context: &CheckContext<'_>, findings: &mut FindingCollector) -> Result<(), CheckError> {
     let repository = context.repository.repository();
     let keys = notes::list(repository.client(), None)?;
     match notes::read(repository.client(), repository.keyring(), &keys) {
@@ -90,8 +90,8 @@ fn check_host_notes(context: &Context<'_>, findings: &mut Findings) -> Result<()
 }
 
 /// Reports records that this machine has seen in the repository before, and that are missing now.
-fn check_noted(history_dir: &Path, published: &BTreeSet<&str>, findings: &mut Findings) {
-    for key in noted::noted(history_dir).iter().filter(|key| !published.contains(key.as_str())) {
+fn check_previously_seen(history_dir: &Path, published: &BTreeSet<&str>, findings: &mut FindingCollector) {
+    for key in seen_published::load(history_dir).iter().filter(|key| !published.contains(key.as_str())) {
         findings.damage(
             "record-missing",
             key.as_str(),
@@ -100,5 +100,5 @@ fn check_noted(history_dir: &Path, published: &BTreeSet<&str>, findings: &mut Fi
         );
     }
     // Best effort: at worst, a later loss of these records goes unnoticed.
-    let _ = noted::note(history_dir, published.iter().map(|key| (*key).to_owned()));
+    let _ = seen_published::remember(history_dir, published.iter().map(|key| (*key).to_owned()));
 }

@@ -9,24 +9,24 @@ use crate::base::ids::PackName;
 use crate::base::limits;
 use crate::index::rows::PackRow;
 use crate::index::segment::SegmentRows;
-use crate::maintain::check::Context;
+use crate::maintain::check::CheckContext;
 use crate::maintain::check::error::CheckError;
 use crate::pack::reader::pack_key;
-use crate::repo::objects::copies::sound_directory;
-use crate::repo::snapshot::session::{Session, SessionError};
-use crate::store::key::Key;
+use crate::repo::objects::copies::verified_directory;
+use crate::repo::snapshot::session::{SessionError, WriteSession};
+use crate::store::key::ObjectKey;
 use crate::sys::process;
 
 /// Verifies and re-indexes `packs`, skipping damaged and cold ones. Returns the number re-indexed, or 0 if
 /// publishing fails, as it does in a read-only repository.
-pub fn reindex(context: &Context<'_>, packs: &[PackName]) -> Result<usize, CheckError> {
+pub fn reindex(context: &CheckContext<'_>, packs: &[PackName]) -> Result<usize, CheckError> {
     let known: HashMap<PackName, PackRow> =
         context.repository.index().packs().into_iter().map(|pack| (pack.name, pack)).collect();
     let mut rows = SegmentRows::default();
     let mut count = 0;
     for pack in packs.iter().filter_map(|name| known.get(name)) {
-        context.check()?;
-        if !add(context, pack, &mut rows)? {
+        context.check_interrupt()?;
+        if !add_if_intact(context, pack, &mut rows)? {
             continue;
         }
         count += 1;
@@ -39,20 +39,24 @@ pub fn reindex(context: &Context<'_>, packs: &[PackName]) -> Result<usize, Check
 }
 
 /// Adds the contents of `pack` to `rows` if all its chunks are intact.
-fn add(context: &Context<'_>, pack: &PackRow, rows: &mut SegmentRows) -> Result<bool, CheckError> {
+fn add_if_intact(
+    context: &CheckContext<'_>,
+    pack: &PackRow,
+    rows: &mut SegmentRows,
+) -> Result<bool, CheckError> {
     let repository = context.repository.repository();
-    let key = Key::new(pack_key(&pack.name))?;
+    let key = ObjectKey::new(pack_key(&pack.name))?;
     let Ok(body) = repository.client().get_bounded(&key, limits::PACK_MAX_BYTES) else {
         return Ok(false);
     };
-    let sound = sound_directory(repository.keyring(), pack, &key, &body);
-    Ok(sound.is_ok_and(|directory| directory.map(|directory| rows.add_pack(*pack, &directory)).is_some()))
+    let verified = verified_directory(repository.keyring(), pack, &key, &body);
+    Ok(verified.is_ok_and(|directory| directory.map(|directory| rows.add_pack(*pack, &directory)).is_some()))
 }
 
-pub(super) fn publish(context: &Context<'_>, rows: &mut SegmentRows) -> Result<(), SessionError> {
+pub(super) fn publish(context: &CheckContext<'_>, rows: &mut SegmentRows) -> Result<(), SessionError> {
     let repository = context.repository.repository();
     let (client, keyring) = (repository.client(), repository.keyring());
-    let session = Session::begin(client, keyring, &keyring.host_or(&process::host_name()), context.now)?;
+    let session = WriteSession::begin(client, keyring, &keyring.host_or(&process::host_name()), context.now)?;
     let published = session.publish(keyring, rows);
     session.abandon();
     *rows = SegmentRows::default();

@@ -1,6 +1,6 @@
 //! The findings of a check, and the consequences of each.
 
-mod mendable;
+mod repairable;
 
 use std::collections::{BTreeSet, HashSet};
 
@@ -15,7 +15,7 @@ use crate::repo::read::damage::KnownDamage;
 use crate::repo::read::verified::VerifiedPacks;
 use crate::repo::remedy::Remedy;
 use crate::repo::snapshot::Snapshot;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 use crate::text::format;
 
 pub const CHECK_SCHEMA: &str = "lifeboat.check/1";
@@ -24,7 +24,7 @@ pub const NO_LOSS: &str = "nothing is lost by this";
 const SALVAGEABLE: &str = "what snapshots need of it can still be read, and should be stored anew";
 const UNPROVEN: &str = "too few replicas have answered to tell whether anything is lost";
 /// Maximum snapshots and paths listed per finding; the rest are only counted.
-const NAMED_MAX: usize = 20;
+const LISTED_MAX: usize = 20;
 /// Maximum lost files listed; the rest are only counted.
 const LOST_MAX: usize = 1000;
 /// Maximum findings kept; the rest are only counted.
@@ -32,7 +32,7 @@ const FINDINGS_MAX: usize = 10_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Severity {
+pub enum CheckSeverity {
     Accepted,
     /// Worth knowing; nothing is lost.
     Warning,
@@ -54,8 +54,8 @@ pub struct Consequence {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Finding {
-    pub severity: Severity,
+pub struct CheckFinding {
+    pub severity: CheckSeverity,
     /// The kind of finding, for scripts: `pack-missing`, `segment-damaged`, …
     pub code: &'static str,
     /// The object's key, or a prefix if many are affected.
@@ -79,13 +79,13 @@ pub struct Finding {
     pub witnesses: BTreeSet<String>,
 }
 
-impl Finding {
-    fn prescribe(&mut self, remedy: Remedy) {
+impl CheckFinding {
+    fn set_remedy(&mut self, remedy: Remedy) {
         (self.advice, self.remedy) = (remedy.advice(None), remedy);
     }
 
     /// True if the finding is caused by a missing object.
-    fn is_of_absence(&self) -> bool {
+    fn is_missing_object(&self) -> bool {
         self.code.ends_with("-missing")
             || ["chain-gap", "chain-head", "segment-chain", "snapshot-segments", "pack-unindexed"]
                 .contains(&self.code)
@@ -93,7 +93,7 @@ impl Finding {
     }
 
     /// The key under which an acceptance is stored. Codes that can describe the same pack damage share a key.
-    fn key(&self) -> String {
+    fn acceptance_key(&self) -> String {
         let code = match self.code {
             "pack-swapped" | "block-damaged" | "chunk-mismatch" => "pack-damaged",
             code => code,
@@ -101,12 +101,12 @@ impl Finding {
         format!("{code} {}", self.object)
     }
 
-    fn extent(&self) -> BTreeSet<String> {
+    fn damaged_parts(&self) -> BTreeSet<String> {
         if self.parts.is_empty() { [self.what.clone()].into() } else { self.parts.clone() }
     }
 
     fn is_accepted(&self, known: &KnownDamage) -> bool {
-        known.has_accepted(&self.key(), &self.extent())
+        known.has_accepted(&self.acceptance_key(), &self.damaged_parts())
     }
 }
 
@@ -143,7 +143,7 @@ pub struct CheckCounts {
 pub struct CheckReport {
     pub schema: &'static str,
     /// The problems, in the order in which they were found.
-    pub findings: Vec<Finding>,
+    pub findings: Vec<CheckFinding>,
     /// Number of damage findings, including unlisted ones.
     pub damage_count: u64,
     /// Of these, the ones that are repairable from parity or a redundant copy.
@@ -175,13 +175,13 @@ pub struct CheckReport {
     #[serde(skip)]
     pub successors: Vec<(String, String)>,
     #[serde(flatten)]
-    pub readings: Readings,
+    pub readings: PackVerification,
 }
 
 /// Packs that were read completely, in this run and in earlier ones.
 #[derive(Clone, Debug, Default, Serialize)]
-pub struct Readings {
-    pub coverage: Coverage,
+pub struct PackVerification {
+    pub coverage: ReadCoverage,
     /// All verified packs, including those from this run.
     #[serde(skip)]
     pub verified: VerifiedPacks,
@@ -196,7 +196,7 @@ impl CheckReport {
         let mut is_any = false;
         let follows = |key: &String| self.successors.iter().any(|(lost, next)| lost == object && next == key);
         let remedy = Remedy::accept(object);
-        let is_meant = |one: &&Finding| {
+        let is_meant = |one: &&CheckFinding| {
             let is_below = object.ends_with('/') && one.object.starts_with(object);
             one.object == object
                 || one.remedy == remedy
@@ -204,8 +204,8 @@ impl CheckReport {
                 || one.code == "snapshot-unlisted" && is_below
         };
         for finding in self.findings.iter().filter(is_meant) {
-            let parts = self.known.accepted.entry(finding.key()).or_default();
-            parts.extend(finding.extent());
+            let parts = self.known.accepted.entry(finding.acceptance_key()).or_default();
+            parts.extend(finding.damaged_parts());
             parts.extend(finding.witnesses.iter().cloned());
             is_any = true;
         }
@@ -216,32 +216,33 @@ impl CheckReport {
     pub fn mark_accepted(&mut self) {
         for finding in self.findings.iter_mut().filter(|finding| finding.is_accepted(&self.known)) {
             match finding.severity {
-                Severity::Damage => {
+                CheckSeverity::Damage => {
                     self.damage_count -= 1;
                     self.mendable_count -= u64::from(finding.is_mendable);
                 }
-                Severity::Warning => self.warning_count -= 1,
-                Severity::Accepted => {}
+                CheckSeverity::Warning => self.warning_count -= 1,
+                CheckSeverity::Accepted => {}
             }
-            finding.severity = Severity::Accepted;
+            finding.severity = CheckSeverity::Accepted;
         }
     }
 
     /// What to do first about the findings that nobody has accepted.
     pub fn remedy(&self) -> Remedy {
-        let open = self.findings.iter().filter(|one| one.severity != Severity::Accepted);
+        let open = self.findings.iter().filter(|one| one.severity != CheckSeverity::Accepted);
         Remedy::first(open.map(|one| one.remedy.clone()))
     }
 
     /// True if all damage was found by reading pack contents, in this run or an earlier one.
-    pub fn is_of_contents(&self) -> bool {
-        let is_known =
-            |one: &Finding| pack_name(&one.object).is_some_and(|name| self.known.packs.contains_key(&name));
-        self.findings.iter().filter(|one| one.severity == Severity::Damage).all(is_known)
+    pub fn is_only_pack_damage(&self) -> bool {
+        let is_known = |one: &CheckFinding| {
+            pack_name(&one.object).is_some_and(|name| self.known.packs.contains_key(&name))
+        };
+        self.findings.iter().filter(|one| one.severity == CheckSeverity::Damage).all(is_known)
     }
 
     /// The extent of the damage, such as `1 whole snapshot is lost, 3 files lose contents`.
-    pub fn losses(&self) -> String {
+    pub fn describe_losses(&self) -> String {
         let parts = [
             (self.lost_snapshots.len() as u64, "whole snapshot is lost", "whole snapshots are lost"),
             (self.lost_directory_count, "whole directory is lost", "whole directories are lost"),
@@ -286,7 +287,7 @@ pub type FindingId = u32;
 
 /// How much of the repository was read completely, and when.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
-pub struct Coverage {
+pub struct ReadCoverage {
     /// Packs in use; in a sharded run, only this shard's packs.
     pub packs: u64,
     pub never_read: u64,
@@ -297,8 +298,8 @@ pub struct Coverage {
 }
 
 #[derive(Debug, Default)]
-pub struct Findings {
-    list: Vec<Finding>,
+pub struct FindingCollector {
+    list: Vec<CheckFinding>,
     last_snapshot: Vec<Option<String>>,
     damage_count: u64,
     warning_count: u64,
@@ -315,7 +316,7 @@ pub struct Findings {
     /// Findings about locations that hold the only readable copy of a needed chunk.
     salvaged: HashSet<FindingId>,
     /// Packs and WAL files that are still to be compared with their sidecars.
-    pub to_compare: HashSet<Key>,
+    pub to_compare: HashSet<ObjectKey>,
     /// Whether the key's role cannot read snapshots.
     pub lacks_key: bool,
     /// See [`CheckReport::withheld`].
@@ -323,7 +324,7 @@ pub struct Findings {
     pub counts: CheckCounts,
 }
 
-impl Findings {
+impl FindingCollector {
     pub fn damage(
         &mut self,
         code: &'static str,
@@ -332,11 +333,11 @@ impl Findings {
         remedy: Remedy,
     ) -> FindingId {
         self.damage_count += 1;
-        self.add(Severity::Damage, code, object.into(), what.into(), remedy.advice(None), remedy)
+        self.add(CheckSeverity::Damage, code, object.into(), what.into(), remedy.advice(None), remedy)
     }
 
     /// Reports a damaged object that nothing needs.
-    pub fn useless(&mut self, code: &'static str, object: &str, what: String) -> FindingId {
+    pub fn unneeded_damage(&mut self, code: &'static str, object: &str, what: String) -> FindingId {
         let id = self.damage(code, object, what, Remedy::Repair);
         if let Some(finding) = self.list.get_mut(id as usize).filter(|finding| finding.object == object) {
             finding.is_useless = true;
@@ -353,12 +354,12 @@ impl Findings {
         advice: &str,
     ) -> FindingId {
         self.warning_count += 1;
-        self.add(Severity::Warning, code, object.into(), what.into(), advice.into(), Remedy::None)
+        self.add(CheckSeverity::Warning, code, object.into(), what.into(), advice.into(), Remedy::None)
     }
 
     fn add(
         &mut self,
-        severity: Severity,
+        severity: CheckSeverity,
         code: &'static str,
         object: String,
         what: String,
@@ -371,7 +372,7 @@ impl Findings {
         }
         let consequence = Consequence::default();
         let (parts, witnesses) = (BTreeSet::new(), BTreeSet::new());
-        self.list.push(Finding {
+        self.list.push(CheckFinding {
             severity,
             code,
             object,
@@ -395,14 +396,14 @@ impl Findings {
     }
 
     /// Records which parts of the object `finding` covers. Each part needs a unique name.
-    pub fn concerns(&mut self, finding: FindingId, parts: impl IntoIterator<Item = String>) {
+    pub fn add_parts(&mut self, finding: FindingId, parts: impl IntoIterator<Item = String>) {
         if let Some(finding) = self.list.get_mut(finding as usize) {
             finding.parts.extend(parts);
         }
     }
 
     /// Adds notes to be saved if `finding` is accepted.
-    pub fn notes(&mut self, finding: FindingId, witnesses: impl IntoIterator<Item = String>) {
+    pub fn add_witnesses(&mut self, finding: FindingId, witnesses: impl IntoIterator<Item = String>) {
         if let Some(finding) = self.list.get_mut(finding as usize) {
             finding.witnesses.extend(witnesses);
         }
@@ -415,7 +416,7 @@ impl Findings {
     }
 
     /// Records that `finding` affects `snapshot`. Finish each snapshot before the next, or it counts twice.
-    pub fn costs_snapshot(&mut self, finding: FindingId, snapshot: &str) {
+    pub fn add_affected_snapshot(&mut self, finding: FindingId, snapshot: &str) {
         let Some(last) = self.last_snapshot.get_mut(finding as usize) else { return };
         if last.as_deref() == Some(snapshot) {
             return;
@@ -424,17 +425,17 @@ impl Findings {
         self.affected.extend(SnapshotId::parse(snapshot));
         let consequence = &mut self.list[finding as usize].consequence;
         consequence.snapshot_count += 1;
-        if consequence.snapshots.len() < NAMED_MAX {
+        if consequence.snapshots.len() < LISTED_MAX {
             consequence.snapshots.push(snapshot.to_owned());
         }
     }
 
     /// Records which `snapshots` are damaged, and ends the acceptance of lost records that are back.
     /// An acceptance that outlived its loss would cover the next one.
-    pub fn update(&self, known: &mut KnownDamage, snapshots: &[Snapshot]) {
+    pub fn update_known(&self, known: &mut KnownDamage, snapshots: &[Snapshot]) {
         known.snapshots =
             snapshots.iter().map(|one| one.id).filter(|id| self.affected.contains(id)).collect();
-        let found: HashSet<String> = self.list.iter().map(Finding::key).collect();
+        let found: HashSet<String> = self.list.iter().map(CheckFinding::acceptance_key).collect();
         let is_of_record = |key: &str| {
             ["snapshot-missing ", "snapshot-unlisted ", "chain-gap "].iter().any(|code| key.starts_with(code))
         };
@@ -442,17 +443,17 @@ impl Findings {
     }
 
     /// Records that `snapshot` is completely lost because of `finding`.
-    pub fn loses_snapshot(&mut self, finding: FindingId, snapshot: &str) {
-        self.costs_snapshot(finding, snapshot);
+    pub fn add_lost_snapshot(&mut self, finding: FindingId, snapshot: &str) {
+        self.add_affected_snapshot(finding, snapshot);
         self.explain(finding, "the snapshot cannot be restored");
         self.lost_snapshots.insert(snapshot.to_owned());
     }
 
     /// Records that the entry at `path` is wholly or partly lost because of `finding`.
-    pub fn costs_path(&mut self, finding: FindingId, path: &str) {
+    pub fn add_affected_path(&mut self, finding: FindingId, path: &str) {
         let Some(found) = self.list.get_mut(finding as usize) else { return };
         found.consequence.path_count += 1;
-        if found.consequence.paths.len() < NAMED_MAX {
+        if found.consequence.paths.len() < LISTED_MAX {
             found.consequence.paths.push(path.to_owned());
         }
     }
@@ -463,7 +464,7 @@ impl Findings {
     }
 
     /// Adds a file that cannot be restored completely.
-    pub fn lost_file(&mut self, snapshot: &str, path: &str, finding: FindingId) {
+    pub fn add_lost_file(&mut self, snapshot: &str, path: &str, finding: FindingId) {
         self.lost_file_count += 1;
         if self.lost_files.len() < LOST_MAX {
             let why = self
@@ -495,14 +496,14 @@ impl Findings {
     pub fn damaged_objects(&self) -> impl Iterator<Item = String> {
         self.list
             .iter()
-            .filter(|finding| finding.severity == Severity::Damage)
+            .filter(|finding| finding.severity == CheckSeverity::Damage)
             .map(|finding| finding.object.clone())
     }
 
     /// Downgrades harmless damage to warnings; call after checking all trees. Applies to missing or `known`
     /// damaged packs whose contents were stored again. Also applies to segments, unless the index lacks
     /// entries that snapshots need (`lacks_index`).
-    pub fn settle(&mut self, known: &KnownDamage, used: &HashSet<PackName>, lacks_index: bool) {
+    pub fn downgrade_harmless(&mut self, known: &KnownDamage, used: &HashSet<PackName>, lacks_index: bool) {
         let lacks_index = lacks_index || self.list.iter().any(|finding| finding.code == "chunk-missing");
         let costly = self.list.iter().filter(|finding| finding.consequence.snapshot_count > 0);
         let costly: HashSet<String> = costly.map(|finding| finding.object.clone()).collect();
@@ -524,12 +525,12 @@ impl Findings {
             };
             let consequence = &mut finding.consequence;
             let costs = consequence.snapshot_count + consequence.path_count;
-            if finding.severity == Severity::Damage && is_over && costs == 0 {
-                finding.severity = Severity::Warning;
+            if finding.severity == CheckSeverity::Damage && is_over && costs == 0 {
+                finding.severity = CheckSeverity::Warning;
                 consequence.text = if costly.contains(&finding.object) { "" } else { NO_LOSS }.into();
                 // `prune` refuses a segment that it cannot read, even if nothing needs it.
                 if !finding.is_useless {
-                    finding.prescribe(Remedy::None);
+                    finding.set_remedy(Remedy::None);
                 }
                 self.damage_count -= 1;
                 self.warning_count += 1;
@@ -539,14 +540,14 @@ impl Findings {
 
     /// Adjusts the findings while `replica` is unreachable: it may have what the others lack, so no remedy discards
     /// anything until it is back. If `is_unsure`, too few replicas have answered to call anything missing.
-    pub fn await_replica(&mut self, replica: &str, is_unsure: bool) {
-        for finding in self.list.iter_mut().filter(|finding| finding.severity == Severity::Damage) {
-            let is_unproven = is_unsure && finding.is_of_absence();
+    pub fn allow_for_offline_replica(&mut self, replica: &str, is_unsure: bool) {
+        for finding in self.list.iter_mut().filter(|finding| finding.severity == CheckSeverity::Damage) {
+            let is_unproven = is_unsure && finding.is_missing_object();
             if is_unproven || finding.remedy.needs_decision() {
-                finding.prescribe(Remedy::Sync { replica: Some(replica.into()) });
+                finding.set_remedy(Remedy::Sync { replica: Some(replica.into()) });
             }
             if is_unproven {
-                finding.severity = Severity::Warning;
+                finding.severity = CheckSeverity::Warning;
                 finding.consequence = Consequence { text: UNPROVEN.into(), ..Consequence::default() };
                 self.damage_count -= 1;
                 self.warning_count += 1;
@@ -560,10 +561,10 @@ impl Findings {
     }
 
     /// The report; `known` is the damage known after this check.
-    pub fn finish(self, known: KnownDamage, readings: Readings) -> CheckReport {
+    pub fn finish(self, known: KnownDamage, readings: PackVerification) -> CheckReport {
         CheckReport {
             schema: CHECK_SCHEMA,
-            mendable_count: self.mendable_objects().count() as u64,
+            mendable_count: self.repairable_objects().count() as u64,
             findings: self.list,
             damage_count: self.damage_count,
             warning_count: self.warning_count,

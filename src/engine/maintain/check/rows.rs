@@ -6,33 +6,33 @@
 use std::collections::{HashMap, HashSet};
 
 use crate::base::ids::{ChunkId, PackName};
-use crate::maintain::check::Context;
-use crate::pack::directory::Directory;
+use crate::maintain::check::CheckContext;
+use crate::pack::directory::PackDirectory;
 
 /// A checksum of each pack's rows in the index: their number, and the sum of their hashes.
-pub type Sums = HashMap<PackName, (u64, u64)>;
+pub type RowChecksums = HashMap<PackName, (u64, u64)>;
 
 /// A mismatch between the index and a pack.
 #[derive(Clone, Debug)]
-pub struct Difference {
+pub struct IndexMismatch {
     /// Number of the pack's chunks that the index omits or lists at the wrong position.
     pub missing: usize,
     /// Chunks that the index lists for the pack, but the pack does not contain.
-    pub invented: Vec<ChunkId>,
+    pub spurious: Vec<ChunkId>,
 }
 
-pub fn index_sums(context: &Context<'_>) -> Sums {
-    let mut sums = Sums::new();
-    context.repository.index().for_each(|id, place| {
-        let (count, sum) = sums.entry(place.pack).or_default();
+pub fn index_checksums(context: &CheckContext<'_>) -> RowChecksums {
+    let mut sums = RowChecksums::new();
+    context.repository.index().for_each(|id, location| {
+        let (count, sum) = sums.entry(location.pack).or_default();
         *count += 1;
-        *sum = sum.wrapping_add(mark(id, place.block_offset, place.offset, place.len));
+        *sum = sum.wrapping_add(row_hash(id, location.block_offset, location.offset, location.len));
     });
     sums
 }
 
 /// A hash of one row, chosen so that different sets of rows have different sums.
-fn mark(id: &ChunkId, block: u32, offset: u32, len: u32) -> u64 {
+fn row_hash(id: &ChunkId, block: u32, offset: u32, len: u32) -> u64 {
     let mut number =
         u64::from_le_bytes([id.0[8], id.0[9], id.0[10], id.0[11], id.0[12], id.0[13], id.0[14], id.0[15]]);
     for part in [block, offset, len] {
@@ -43,20 +43,20 @@ fn mark(id: &ChunkId, block: u32, offset: u32, len: u32) -> u64 {
 
 /// Compares the rows of `pack` with its directory; `None` if they agree.
 pub fn compare(
-    context: &Context<'_>,
+    context: &CheckContext<'_>,
     pack: &PackName,
-    directory: &Directory,
-    sums: &Sums,
-) -> Option<Difference> {
+    directory: &PackDirectory,
+    sums: &RowChecksums,
+) -> Option<IndexMismatch> {
     let (mut count, mut sum) = (0u64, 0u64);
     let mut held: HashSet<(ChunkId, u32, u32, u32)> = HashSet::new();
     for block in &directory.blocks {
         let mut offset = 0u32;
         for (id, len) in &block.chunks {
             count += 1;
-            sum = sum.wrapping_add(mark(id, block.offset, offset, *len));
+            sum = sum.wrapping_add(row_hash(id, block.offset, offset, *len));
             held.insert((*id, block.offset, offset, *len));
-            // `Directory::decode` has checked that the lengths add up to the block's.
+            // `PackDirectory::decode` has checked that the lengths add up to the block's.
             offset = offset.saturating_add(*len);
         }
     }
@@ -67,9 +67,9 @@ pub fn compare(
         return None;
     }
     let (mut seen, mut wrong) = (HashSet::new(), HashSet::new());
-    context.repository.index().for_each(|id, place| {
-        let row = (*id, place.block_offset, place.offset, place.len);
-        if place.pack == *pack {
+    context.repository.index().for_each(|id, location| {
+        let row = (*id, location.block_offset, location.offset, location.len);
+        if location.pack == *pack {
             if held.contains(&row) {
                 seen.insert(row)
             } else {
@@ -81,5 +81,5 @@ pub fn compare(
     for (id, ..) in &held {
         wrong.remove(id);
     }
-    Some(Difference { missing: held.len() - seen.len(), invented: wrong.into_iter().collect() })
+    Some(IndexMismatch { missing: held.len() - seen.len(), spurious: wrong.into_iter().collect() })
 }

@@ -8,21 +8,21 @@ use bytes::Bytes;
 use crate::base::error_kind::{ErrorKind, chain};
 use crate::base::ids::{ChunkId, ObjectHash, PackName, SegmentName, SnapshotId};
 use crate::base::limits;
-use crate::base::monitor::Event;
-use crate::index::rows::{ChunkRow, Location, Row};
+use crate::base::monitor::MonitorEvent;
+use crate::index::rows::{ChunkLocation, ChunkRow, IndexRow};
 use crate::index::segment::{Segment, decode_segment, segment_key};
-use crate::maintain::check::Context;
+use crate::maintain::check::CheckContext;
 use crate::maintain::check::error::CheckError;
-use crate::maintain::check::objects::Listing;
-use crate::maintain::check::report::Findings;
+use crate::maintain::check::objects::ObjectListing;
+use crate::maintain::check::report::FindingCollector;
 use crate::repo::keys::publisher::verify_segment;
 use crate::repo::remedy::Remedy;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
-use crate::store::refetch::{Unread, get_verified};
+use crate::store::key::ObjectKey;
+use crate::store::refetch::{VerifiedReadError, get_verified};
 
 #[derive(Clone, Debug)]
-pub struct Link {
+pub struct SegmentLink {
     pub name: SegmentName,
     pub number: u32,
     /// The hash of the preceding segment, according to this segment's header.
@@ -31,12 +31,12 @@ pub struct Link {
 }
 
 /// The segments of each session, by number.
-pub type Sessions = HashMap<SnapshotId, Vec<Link>>;
+pub type SessionSegments = HashMap<SnapshotId, Vec<SegmentLink>>;
 
 /// The published segments that still exist.
 #[derive(Debug, Default)]
-pub struct Published {
-    pub sessions: Sessions,
+pub struct PublishedSegments {
+    pub sessions: SessionSegments,
     /// Packs that these segments describe. Excludes packs known only to this machine's cache.
     pub described: HashSet<PackName>,
     /// True if maintainers have merged and deleted segments. A segment may then be missing, as long as every
@@ -45,26 +45,26 @@ pub struct Published {
 }
 
 pub fn check_segments(
-    context: &Context<'_>,
-    listing: &Listing,
-    findings: &mut Findings,
-) -> Result<Published, CheckError> {
-    let (mut sessions, mut described) = (Sessions::new(), HashSet::new());
-    let mut is_cache_right = true;
+    context: &CheckContext<'_>,
+    listing: &ObjectListing,
+    findings: &mut FindingCollector,
+) -> Result<PublishedSegments, CheckError> {
+    let (mut sessions, mut described) = (SessionSegments::new(), HashSet::new());
+    let mut is_cache_valid = true;
     let mut cached: HashMap<PackName, u64> = HashMap::new();
     context
         .repository
         .index()
-        .for_each(|id, place| add_row(cached.entry(place.pack).or_default(), id, place));
-    let mut is_merged = listing.standing.epoch.settled > 0;
+        .for_each(|id, location| add_row(cached.entry(location.pack).or_default(), id, location));
+    let mut is_merged = listing.gc_state.epoch.settled > 0;
     let bytes = listing.segments.iter().map(|(_, size)| size).sum();
-    context.monitor.event(Event::Total { files: listing.segments.len() as u64, bytes });
+    context.monitor.event(MonitorEvent::Total { files: listing.segments.len() as u64, bytes });
     for (name, size) in &listing.segments {
-        context.check()?;
+        context.check_interrupt()?;
         let key = segment_key(name);
-        context.monitor.event(Event::Current(&key));
+        context.monitor.event(MonitorEvent::Current(&key));
         if let Some((segment, hash)) = read_segment(context, &key, findings)? {
-            is_cache_right &= compare_with_cache(context, (listing, &cached), &key, &segment, findings)?;
+            is_cache_valid &= compare_with_cache(context, (listing, &cached), &key, &segment, findings)?;
             described.extend(segment.rows.packs.iter().map(|pack| pack.name));
             let header = &segment.header;
             if header.publisher.is_some() {
@@ -72,12 +72,12 @@ pub fn check_segments(
                 is_merged = true;
                 continue;
             }
-            let link = Link { name: *name, number: header.number, previous: header.previous, hash };
+            let link = SegmentLink { name: *name, number: header.number, previous: header.previous, hash };
             sessions.entry(header.session).or_default().push(link);
         }
-        context.monitor.event(Event::Advance { files: 1, bytes: *size });
+        context.monitor.event(MonitorEvent::Advance { files: 1, bytes: *size });
     }
-    if !is_cache_right {
+    if !is_cache_valid {
         context.repository.index().rebuild().map_err(|error| CheckError::Read(error.into()))?;
         findings.remark("this machine's cache of the index was wrong and was rebuilt".into());
     }
@@ -87,20 +87,20 @@ pub fn check_segments(
             check_chain(links, findings);
         }
     }
-    Ok(Published { sessions, described, is_merged })
+    Ok(PublishedSegments { sessions, described, is_merged })
 }
 
 fn read_segment(
-    context: &Context<'_>,
+    context: &CheckContext<'_>,
     key: &str,
-    findings: &mut Findings,
+    findings: &mut FindingCollector,
 ) -> Result<Option<(Segment, ObjectHash)>, CheckError> {
     let repository = context.repository.repository();
     let mut damaged = |what: String| {
-        let id = findings.useless("segment-damaged", key, what);
+        let id = findings.unneeded_damage("segment-damaged", key, what);
         findings.explain(id, "packs that only this segment describes must be searched one by one");
     };
-    let object_key = Key::new(key)?;
+    let object_key = ObjectKey::new(key)?;
     let decode = |object: &Bytes| {
         let segment =
             decode_segment(repository.keyring().index_identities(), object).map_err(|error| chain(&error))?;
@@ -110,35 +110,35 @@ fn read_segment(
     match get_verified(repository.client(), &object_key, limits::SEGMENT_MAX_BYTES, decode) {
         Ok(read) => return Ok(Some(read)),
         // Garbage collection has merged and removed the segment since the listing.
-        Err(Unread::Store(StoreError::NotFound { .. })) => {}
-        Err(Unread::Store(error)) if error.kind() == ErrorKind::Damage => {
+        Err(VerifiedReadError::Store(StoreError::NotFound { .. })) => {}
+        Err(VerifiedReadError::Store(error)) if error.kind() == ErrorKind::Damage => {
             damaged(error.to_string());
         }
-        Err(Unread::Store(error)) => return Err(error.into()),
-        Err(Unread::Damaged(what)) => damaged(what),
+        Err(VerifiedReadError::Store(error)) => return Err(error.into()),
+        Err(VerifiedReadError::Damaged(what)) => damaged(what),
     }
     Ok(None)
 }
 
 /// Checks that the index on this machine, which may come from the cache, agrees with `segment`.
 fn compare_with_cache(
-    context: &Context<'_>,
-    (listing, cached): (&Listing, &HashMap<PackName, u64>),
+    context: &CheckContext<'_>,
+    (listing, cached): (&ObjectListing, &HashMap<PackName, u64>),
     key: &str,
     segment: &Segment,
-    findings: &mut Findings,
+    findings: &mut FindingCollector,
 ) -> Result<bool, CheckError> {
     let index = context.repository.index();
     let rows = &segment.rows;
     // `decode_segment` has checked that these rows exist.
     let pack_of = |chunk: &ChunkRow| rows.blocks[chunk.block as usize].pack as usize;
-    let place_of = |chunk: &ChunkRow| {
-        Location::join(&rows.packs[pack_of(chunk)], &rows.blocks[chunk.block as usize], chunk)
+    let location_of = |chunk: &ChunkRow| {
+        ChunkLocation::join(&rows.packs[pack_of(chunk)], &rows.blocks[chunk.block as usize], chunk)
     };
-    let (mut impossible, mut is_right, mut sums) = (0u64, true, vec![0; rows.packs.len()]);
+    let (mut impossible, mut is_valid, mut sums) = (0u64, true, vec![0; rows.packs.len()]);
     for chunk in &rows.chunks {
-        match place_of(chunk) {
-            Some(place) => add_row(&mut sums[pack_of(chunk)], &chunk.id, &place),
+        match location_of(chunk) {
+            Some(location) => add_row(&mut sums[pack_of(chunk)], &chunk.id, &location),
             None => impossible += 1,
         }
     }
@@ -148,27 +148,29 @@ fn compare_with_cache(
     });
     let differs: Vec<bool> = differs.collect();
     for chunk in rows.chunks.iter().filter(|chunk| differs[pack_of(chunk)]) {
-        if is_right && let Some(place) = place_of(chunk) {
-            is_right =
-                index.places(&chunk.id).map_err(|error| CheckError::Read(error.into()))?.contains(&place);
+        if is_valid && let Some(location) = location_of(chunk) {
+            is_valid = index
+                .locations(&chunk.id)
+                .map_err(|error| CheckError::Read(error.into()))?
+                .contains(&location);
         }
     }
     if impossible > 0 {
         let what = format!("{impossible} of its rows contradict each other");
         findings.damage("segment-damaged", key, what, Remedy::Repair);
     }
-    Ok(is_right)
+    Ok(is_valid)
 }
 
 /// Adds a row to the checksum of its pack's rows, which does not depend on their order.
-fn add_row(sum: &mut u64, id: &ChunkId, place: &Location) {
-    let Location { kind, pack_len, block_offset, frame_len, raw_len, offset, len, .. } = *place;
-    let row = Row { id: *id, pack: kind.number().into(), block_offset, frame_len, raw_len, offset, len };
+fn add_row(sum: &mut u64, id: &ChunkId, location: &ChunkLocation) {
+    let ChunkLocation { kind, pack_len, block_offset, frame_len, raw_len, offset, len, .. } = *location;
+    let row = IndexRow { id: *id, pack: kind.number().into(), block_offset, frame_len, raw_len, offset, len };
     *sum = sum.wrapping_add(twox_hash::XxHash3_64::oneshot(&row.encode()) ^ pack_len);
 }
 
 /// Checks that the numbers start at 0 without gaps, and that each segment names the hash of the one before.
-fn check_chain(links: &[Link], findings: &mut Findings) {
+fn check_chain(links: &[SegmentLink], findings: &mut FindingCollector) {
     let mut expected: (u32, Option<ObjectHash>) = (0, None);
     for link in links {
         let key = segment_key(&link.name);

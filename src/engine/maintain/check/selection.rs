@@ -8,23 +8,23 @@ use std::time::Duration;
 use crate::base::ids::{ChunkKind, PackName};
 use crate::base::time::Timestamp;
 use crate::index::rows::PackRow;
-use crate::maintain::check::objects::Listing;
-use crate::maintain::check::report::Coverage;
-use crate::maintain::check::{CheckOptions, Context, ReadData};
+use crate::maintain::check::objects::ObjectListing;
+use crate::maintain::check::report::ReadCoverage;
+use crate::maintain::check::{CheckContext, CheckOptions, ReadData};
 use crate::pack::reader::is_meta_name;
 use crate::repo::read::verified::VerifiedPacks;
 
 /// A read dated further than this into the future comes from a wrong clock, and is ignored.
-const AHEAD_MAX_SECONDS: i64 = 24 * 60 * 60;
+const CLOCK_SKEW_MAX_SECONDS: i64 = 24 * 60 * 60;
 
 /// The packs to read, least recently read first.
-pub fn choose(
-    context: &Context<'_>,
+pub fn choose_packs(
+    context: &CheckContext<'_>,
     options: &CheckOptions,
-    listing: &Listing,
+    listing: &ObjectListing,
     verified: &VerifiedPacks,
 ) -> Vec<PackRow> {
-    let mut chosen = in_use(context, listing, options.read_data);
+    let mut chosen = packs_in_use(context, listing, options.read_data);
     let last = |pack: &PackRow| last_read(context, verified, &pack.name);
     if let Some(max_age) = options.max_age {
         let damaged = &context.repository.damage().packs;
@@ -35,21 +35,21 @@ pub fn choose(
 }
 
 /// Computes the read coverage of all packs, or only of this shard's packs.
-pub fn measure(
-    context: &Context<'_>,
+pub fn measure_coverage(
+    context: &CheckContext<'_>,
     options: &CheckOptions,
-    listing: &Listing,
+    listing: &ObjectListing,
     verified: &VerifiedPacks,
-) -> Coverage {
+) -> ReadCoverage {
     let part = if options.is_shard { options.read_data } else { ReadData::All };
-    let mut packs = in_use(context, listing, part);
+    let mut packs = packs_in_use(context, listing, part);
     // A damaged pack never counts as read. Once its data is stored again, it only waits for a prune.
     packs.retain(|pack| !context.repository.damage().packs.contains_key(&pack.name));
     let times: Vec<Option<Timestamp>> =
         packs.iter().map(|pack| last_read(context, verified, &pack.name)).collect();
     let is_overdue =
         |time: &&Option<Timestamp>| options.max_age.is_some_and(|max_age| is_due(context, **time, max_age));
-    Coverage {
+    ReadCoverage {
         packs: times.len() as u64,
         never_read: times.iter().filter(|time| time.is_none()).count() as u64,
         overdue: times.iter().filter(is_overdue).count() as u64,
@@ -58,11 +58,11 @@ pub fn measure(
 }
 
 /// Packs that are stored, in the index, and not about to be deleted.
-fn in_use(context: &Context<'_>, listing: &Listing, part: ReadData) -> Vec<PackRow> {
+fn packs_in_use(context: &CheckContext<'_>, listing: &ObjectListing, part: ReadData) -> Vec<PackRow> {
     let mut packs = context.repository.index().packs();
     packs.retain(|pack| {
         listing.packs.get(&pack.name) == Some(&pack.sealed_len)
-            && !listing.standing.excluded.contains(&pack.name)
+            && !listing.gc_state.excluded.contains(&pack.name)
     });
     // If segments disagree about a pack's kind, go by its name, in which honest writers encode the kind.
     packs.sort_by_key(|pack| (pack.name, is_meta_name(&pack.name) != (pack.kind == ChunkKind::Meta)));
@@ -70,11 +70,11 @@ fn in_use(context: &Context<'_>, listing: &Listing, part: ReadData) -> Vec<PackR
     select(part, packs, |pack| (pack.name, pack.sealed_len))
 }
 
-fn last_read(context: &Context<'_>, verified: &VerifiedPacks, pack: &PackName) -> Option<Timestamp> {
-    verified.get(pack).filter(|time| time.seconds <= context.now.seconds + AHEAD_MAX_SECONDS)
+fn last_read(context: &CheckContext<'_>, verified: &VerifiedPacks, pack: &PackName) -> Option<Timestamp> {
+    verified.get(pack).filter(|time| time.seconds <= context.now.seconds + CLOCK_SKEW_MAX_SECONDS)
 }
 
-fn is_due(context: &Context<'_>, last: Option<Timestamp>, max_age: Duration) -> bool {
+fn is_due(context: &CheckContext<'_>, last: Option<Timestamp>, max_age: Duration) -> bool {
     let max_age = i64::try_from(max_age.as_secs()).unwrap_or(i64::MAX);
     last.is_none_or(|time| time.seconds < context.now.seconds.saturating_sub(max_age))
 }

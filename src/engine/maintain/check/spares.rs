@@ -2,11 +2,11 @@
 //! damaged key slot would go unnoticed until the day its owner needs it.
 
 use crate::base::error_kind::chain;
-use crate::maintain::check::Context;
+use crate::maintain::check::CheckContext;
 use crate::maintain::check::error::CheckError;
-use crate::maintain::check::report::Findings;
-use crate::maintain::pairs::{self, Loss, State};
-use crate::repo::objects::spare::{Pair, spare_key};
+use crate::maintain::check::report::FindingCollector;
+use crate::maintain::pairs::{self, PairLoss, PairState};
+use crate::repo::objects::spare::{SparePairState, spare_key};
 use crate::repo::remedy::Remedy;
 use crate::repo::snapshot::SnapshotError;
 use crate::store::ObjectMeta;
@@ -14,42 +14,42 @@ use crate::store::kind::ObjectKind;
 use crate::text::format;
 
 pub fn check_spares(
-    context: &Context<'_>,
+    context: &CheckContext<'_>,
     listed: &[ObjectMeta],
-    findings: &mut Findings,
+    findings: &mut FindingCollector,
 ) -> Result<(), CheckError> {
-    let judged = pairs::judge(context.repository.repository(), listed).map_err(SnapshotError::from)?;
-    context.check()?;
-    let (mut alone, mut unread) = (0, Vec::new());
-    for (key, state) in judged {
+    let states = pairs::inspect(context.repository.repository(), listed).map_err(SnapshotError::from)?;
+    context.check_interrupt()?;
+    let (mut without_copy, mut unread) = (0, Vec::new());
+    for (key, state) in states {
         let (name, code) = (key.as_str(), code(key.as_str()));
         match state {
-            State::Sound | State::Leftover => {}
-            State::Mendable(Pair::Alone(_)) => alone += 1,
-            State::Mendable(Pair::SpareDamaged(_)) => {
+            PairState::Intact | PairState::Leftover => {}
+            PairState::Repairable(SparePairState::NoSpare(_)) => without_copy += 1,
+            PairState::Repairable(SparePairState::SpareDamaged(_)) => {
                 let what = "this spare copy is damaged; the object itself is intact";
-                findings.mendable(code, spare_key(&key)?.as_str(), what);
+                findings.repairable(code, spare_key(&key)?.as_str(), what);
             }
-            State::Mendable(Pair::Missing(_)) => {
-                findings.mendable(code, name, "it is missing; its spare copy is used");
+            PairState::Repairable(SparePairState::Missing(_)) => {
+                findings.repairable(code, name, "it is missing; its spare copy is used");
             }
-            State::Mendable(_) => {
-                findings.mendable(code, name, "it is damaged; its spare copy is used");
+            PairState::Repairable(_) => {
+                findings.repairable(code, name, "it is damaged; its spare copy is used");
             }
-            State::SlotGone(slot) => {
+            PairState::SlotGone(slot) => {
                 let what = "this key slot was deleted or lost, and opens nothing; its spare copy is left";
                 findings.damage("slot-removed", name, what, Remedy::RestoreSlot { slot });
             }
-            State::Lost(loss) => {
+            PairState::Lost(loss) => {
                 let remedy = match loss {
-                    Loss::Config | Loss::Decision | Loss::Harmless => Remedy::Repair,
-                    Loss::Epoch => Remedy::RestartEpochs,
-                    Loss::Slot(slot) => Remedy::ReplaceKey { slot },
-                    Loss::Generations => Remedy::accept(name),
+                    PairLoss::Config | PairLoss::Decision | PairLoss::Harmless => Remedy::Repair,
+                    PairLoss::Epoch => Remedy::RestartEpochs,
+                    PairLoss::Slot(slot) => Remedy::ReplaceKey { slot },
+                    PairLoss::Generations => Remedy::accept(name),
                 };
                 findings.damage(code, name, "it is damaged, and there is no intact copy", remedy);
             }
-            State::Unread(error) => unread.push(format!("{name}: {}", chain(&error))),
+            PairState::Unreadable(error) => unread.push(format!("{name}: {}", chain(&error))),
         }
     }
     // A writer is denied most of these objects for the same reason, so report only the first.
@@ -60,8 +60,8 @@ pub fn check_spares(
         };
         findings.not_checked_optional("objects and their spare copies", format!("{first}{more}"));
     }
-    if alone > 0 {
-        let count = format::counted(alone, "object has", "objects have");
+    if without_copy > 0 {
+        let count = format::counted(without_copy, "object has", "objects have");
         findings.remark(format!("{count} no spare copy; `lifeboat repair` makes them"));
     }
     Ok(())

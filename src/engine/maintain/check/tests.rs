@@ -4,20 +4,20 @@ use std::sync::{Arc, Mutex};
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::ChunkKind;
-use crate::base::monitor::{Event, Interrupt, Monitor};
+use crate::base::monitor::{Interrupt, Monitor, MonitorEvent};
 use crate::base::role::Role;
 use crate::base::time::Timestamp;
 use crate::maintain::check::fixture::{Fixture, SILENT, Spec, noise};
-use crate::maintain::check::report::{CheckReport, Finding, NO_LOSS, Severity};
-use crate::maintain::check::{CheckOptions, Context, ReadData, check};
+use crate::maintain::check::report::{CheckFinding, CheckReport, CheckSeverity, NO_LOSS};
+use crate::maintain::check::{CheckContext, CheckOptions, ReadData, check};
 use crate::repo::objects::spare;
 use crate::repo::read::IndexedRepository;
-use crate::repo::read::damage::{self, Kept, KnownDamage};
-use crate::repo::snapshot::session::Session;
+use crate::repo::read::damage::{self, DamageSavedTo, KnownDamage};
+use crate::repo::snapshot::session::WriteSession;
 use crate::repo::tree::EntryKind;
 use crate::store::client::Client;
 use crate::store::faulty::{Fault, FaultPlan, FaultyStore};
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 
 fn spec(seed: u64) -> Spec {
     let mut spec = Spec::default()
@@ -39,7 +39,7 @@ fn repository() -> Fixture {
     let slot = age_file();
     let names = ["restorer-owner-0123abcd", "writer-host-00112233"];
     for name in names {
-        let key = Key::new(format!("keys/{name}.age")).unwrap();
+        let key = ObjectKey::new(format!("keys/{name}.age")).unwrap();
         spare::create(&fixture.client, &key, slot.clone().into()).unwrap();
     }
     fixture
@@ -54,8 +54,15 @@ fn context<'a>(
     repository: &'a IndexedRepository,
     monitor: &'a dyn Monitor,
     interrupt: &'a Interrupt,
-) -> Context<'a> {
-    Context { repository, monitor, interrupt, threads: 1, now: Timestamp::default(), is_past: false }
+) -> CheckContext<'a> {
+    CheckContext {
+        repository,
+        monitor,
+        interrupt,
+        threads: 1,
+        now: Timestamp::default(),
+        is_historical: false,
+    }
 }
 
 /// A check while the store refuses every request for keys that begin with `prefix`.
@@ -69,7 +76,7 @@ fn run_denied(mut fixture: Fixture, prefix: &str) -> CheckReport {
 fn run_as(fixture: &Fixture, role: Role, read_data: ReadData) -> CheckReport {
     let repository = fixture.open_as(role);
     let now = Timestamp { seconds: 1_700_000_100, nanos: 0 };
-    let context = Context { threads: 3, now, ..context(&repository, &SILENT, &fixture.interrupt) };
+    let context = CheckContext { threads: 3, now, ..context(&repository, &SILENT, &fixture.interrupt) };
     check(&context, &CheckOptions { read_data, ..CheckOptions::default() }).unwrap()
 }
 
@@ -98,7 +105,7 @@ const ALL_HARM: [Harm; 7] = [
     Harm::Deleted,
 ];
 
-fn harm(fixture: &Fixture, key: &Key, other: &Key, harm: Harm) {
+fn harm(fixture: &Fixture, key: &ObjectKey, other: &ObjectKey, harm: Harm) {
     let mut body = fixture.get(key).to_vec();
     let len = body.len();
     match harm {
@@ -122,8 +129,8 @@ fn findings(report: &CheckReport) -> String {
 }
 
 /// True if a finding names `key`, or if there is any finding and the object is missing.
-fn names(report: &CheckReport, key: &Key) -> bool {
-    report.findings.iter().any(|f| f.severity == Severity::Damage && f.object == key.as_str())
+fn names(report: &CheckReport, key: &ObjectKey) -> bool {
+    report.findings.iter().any(|f| f.severity == CheckSeverity::Damage && f.object == key.as_str())
 }
 
 #[test]
@@ -194,7 +201,7 @@ fn every_damage_of_segments_is_found() {
         // A missing object is reported by its session's chain or by its snapshot.
         assert!(harm_kind == Harm::Deleted || names(&report, &keys[0]), "{what}");
         let found = report.findings.iter().find(|f| f.code == "pack-unindexed").unwrap();
-        assert_eq!(found.severity, Severity::Damage, "{what}");
+        assert_eq!(found.severity, CheckSeverity::Damage, "{what}");
         assert_eq!(report.lost_file_count, 0, "{what}");
     }
 }
@@ -205,9 +212,12 @@ fn every_damage_of_snapshots_is_found() {
         let mut fixture = Fixture::new();
         let first = fixture.backup("one", &spec(1));
         fixture.backup("one", &spec(2));
-        let key = Key::new(format!("snapshots/one/{}", first.id)).unwrap();
+        let key = ObjectKey::new(format!("snapshots/one/{}", first.id)).unwrap();
         let other = fixture.keys("snapshots/").into_iter().find(|other| *other != key).unwrap();
-        fixture.client.create(&Key::new("keys/writer-h-00112233.age").unwrap(), age_file().into()).unwrap();
+        fixture
+            .client
+            .create(&ObjectKey::new("keys/writer-h-00112233.age").unwrap(), age_file().into())
+            .unwrap();
         harm(&fixture, &key, &other, harm_kind);
         let report = run(&fixture, ReadData::None);
         let what = format!("{harm_kind:?}:\n{}", findings(&report));
@@ -224,14 +234,15 @@ fn damage_of_config_sessions_and_slots_is_found() {
     for harm_kind in [Harm::Cut, Harm::Emptied, Harm::FlipHeader, Harm::FlipMiddle, Harm::Deleted] {
         let fixture = repository();
         let repository = fixture.open();
-        let key = Key::new("config").unwrap();
+        let key = ObjectKey::new("config").unwrap();
         harm(&fixture, &key, &key, harm_kind);
         let context = context(&repository, &SILENT, &fixture.interrupt);
         let report = check(&context, &CheckOptions::default()).unwrap();
         assert!(names(&report, &key), "{harm_kind:?}\n{}", findings(&report));
     }
     let fixture = repository();
-    let begin = || Session::begin(&fixture.client, &fixture.keyring, "one", Timestamp::default()).unwrap();
+    let begin =
+        || WriteSession::begin(&fixture.client, &fixture.keyring, "one", Timestamp::default()).unwrap();
     let _open = [begin(), begin()];
     assert_eq!(run(&fixture, ReadData::None).remarks.len(), 2, "both are stale");
     for harm_kind in [Harm::Swapped, Harm::Cut, Harm::FlipMiddle, Harm::Emptied] {
@@ -261,7 +272,7 @@ fn forks_second_roots_and_lost_ends_of_chains_are_found() {
 
     let mut fixture = repository();
     let last = fixture.backup("two", &spec(2));
-    let key = Key::new(format!("snapshots/two/{}", last.id)).unwrap();
+    let key = ObjectKey::new(format!("snapshots/two/{}", last.id)).unwrap();
     let hash = blake3::hash(&fixture.get(&key)).to_hex().to_string();
     let state = fixture.open().repository().history_dir().join("chain");
     std::fs::create_dir_all(&state).unwrap();
@@ -288,9 +299,9 @@ fn a_snapshot_that_was_overwritten_with_text_is_damage_and_does_not_vanish() {
 #[test]
 fn strays_and_unknown_objects_are_no_damage() {
     let fixture = repository();
-    let stray = Key::new("packs/00/00112233445566778899aabbccddeeff").unwrap();
+    let stray = ObjectKey::new("packs/00/00112233445566778899aabbccddeeff").unwrap();
     fixture.client.create(&stray, bytes::Bytes::from_static(b"x")).unwrap();
-    fixture.client.create(&Key::new("lost+found/x").unwrap(), bytes::Bytes::from_static(b"x")).unwrap();
+    fixture.client.create(&ObjectKey::new("lost+found/x").unwrap(), bytes::Bytes::from_static(b"x")).unwrap();
     let report = run(&fixture, ReadData::All);
     assert_eq!(report.failure(), None, "{}", findings(&report));
     let codes: Vec<&str> = report.findings.iter().map(|f| f.code).collect();
@@ -308,12 +319,12 @@ fn what_is_said_of_the_losses_agrees_with_the_findings() {
             let pack = &packs[nth % packs.len()];
             harm(&fixture, pack, pack, how);
             let report = run(&fixture, ReadData::All);
-            let seen = format!("{how:?} {pack}: {}\n{:#?}", report.losses(), report.findings);
-            let costs = |one: &&Finding| one.consequence.snapshot_count + one.consequence.path_count > 0;
+            let seen = format!("{how:?} {pack}: {}\n{:#?}", report.describe_losses(), report.findings);
+            let costs = |one: &&CheckFinding| one.consequence.snapshot_count + one.consequence.path_count > 0;
             assert!(report.findings.iter().any(|one| costs(&one)), "{seen}");
             let told = report.findings.iter().filter(|one| one.consequence.text == NO_LOSS);
             assert!(!told.into_iter().any(|one| costs(&one) || one.object == pack.as_str()), "{seen}");
-            assert!(report.losses() != "no file loses contents", "{seen}");
+            assert!(report.describe_losses() != "no file loses contents", "{seen}");
         }
     }
 }
@@ -344,7 +355,7 @@ fn a_shared_tree_is_read_once_and_its_damage_told_of_every_snapshot() {
     let mut fixture = Fixture::new();
     let spec = spec(1);
     let ids: Vec<String> = (0..3).map(|_| fixture.backup("one", &spec).id.to_string()).collect();
-    fixture.client.create(&Key::new("keys/writer-h-00112233.age").unwrap(), age_file().into()).unwrap();
+    fixture.client.create(&ObjectKey::new("keys/writer-h-00112233.age").unwrap(), age_file().into()).unwrap();
     let packs = fixture.packs_of(ChunkKind::Data);
     fixture.client.delete(&packs[0]).unwrap();
     let report = run(&fixture, ReadData::None);
@@ -373,7 +384,7 @@ fn a_snapshot_that_the_store_does_not_return_is_neither_damaged_nor_checked() {
 #[test]
 fn a_runbook_that_the_store_does_not_return_is_not_passed_over() {
     let fixture = repository();
-    fixture.client.create(&Key::new("runbooks/a/1").unwrap(), "x".into()).unwrap();
+    fixture.client.create(&ObjectKey::new("runbooks/a/1").unwrap(), "x".into()).unwrap();
     let report = run_denied(fixture, "runbooks/a/1");
     assert!(report.unchecked().iter().any(|text| text.contains("runbooks/a/1")), "{report:?}");
 }
@@ -382,13 +393,13 @@ fn a_runbook_that_the_store_does_not_return_is_not_passed_over() {
 fn junk_objects_neither_hide_nor_block_the_damage_record() {
     let fixture = Fixture::new();
     for number in (1..40).chain(100..140) {
-        let key = Key::new(format!("evidence/checks/damage/{number:08}")).unwrap();
+        let key = ObjectKey::new(format!("evidence/checks/damage/{number:08}")).unwrap();
         fixture.client.create(&key, "junk".into()).unwrap();
     }
     let (opened, before) = (fixture.open(), KnownDamage::default());
     let known = KnownDamage { accepted: [("a".into(), [].into())].into(), ..before.clone() };
     let kept = damage::save(opened.repository(), &before, &known, "one", Timestamp::default()).unwrap();
-    assert!(matches!(kept, Kept::InRepository), "{kept:?}");
+    assert!(matches!(kept, DamageSavedTo::Repository), "{kept:?}");
     assert_eq!(damage::load(opened.repository()), known);
 }
 
@@ -396,13 +407,13 @@ fn junk_objects_neither_hide_nor_block_the_damage_record() {
 fn packs_that_replace_a_vanished_pack_are_read_and_no_pack_is_read_twice() {
     struct Pruner(Mutex<(Fixture, Vec<String>)>);
     impl Monitor for Pruner {
-        fn event(&self, event: Event<'_>) {
-            let Event::Current(key) = event else { return };
+        fn event(&self, event: MonitorEvent<'_>) {
+            let MonitorEvent::Current(key) = event else { return };
             let (fixture, read) = &mut *self.0.lock().unwrap();
             if key.starts_with("packs/") {
                 if read.is_empty() {
                     fixture.backup("two", &spec(9));
-                    fixture.client.delete(&Key::new(key).unwrap()).unwrap();
+                    fixture.client.delete(&ObjectKey::new(key).unwrap()).unwrap();
                 }
                 read.push(key.into());
             }
@@ -423,11 +434,11 @@ fn packs_that_replace_a_vanished_pack_are_read_and_no_pack_is_read_twice() {
 fn damage_is_not_forgotten_when_a_vanished_pack_makes_a_check_start_over() {
     /// Damages the first pack and deletes the second as they are read. The first then heals, so that only a
     /// check that remembers it reports it, as one must that has no time left to read it again.
-    struct Pruner(Fixture, Mutex<Vec<(Key, bytes::Bytes)>>);
+    struct Pruner(Fixture, Mutex<Vec<(ObjectKey, bytes::Bytes)>>);
     impl Monitor for Pruner {
-        fn event(&self, event: Event<'_>) {
-            let (Event::Current(key), Pruner(fixture, read)) = (event, self) else { return };
-            let Some(key) = Key::new(key).ok().filter(|_| key.starts_with("packs/")) else { return };
+        fn event(&self, event: MonitorEvent<'_>) {
+            let (MonitorEvent::Current(key), Pruner(fixture, read)) = (event, self) else { return };
+            let Some(key) = ObjectKey::new(key).ok().filter(|_| key.starts_with("packs/")) else { return };
             let mut read = read.lock().unwrap();
             read.push((key.clone(), fixture.get(&key)));
             if read.len() == 1 {

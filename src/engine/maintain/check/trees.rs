@@ -6,19 +6,19 @@ use std::collections::{HashMap, HashSet};
 use crate::base::error_kind::{ErrorKind, chain};
 use crate::base::ids::{ChunkId, ChunkKind, PackName};
 use crate::base::limits;
-use crate::base::monitor::Event;
-use crate::index::rows::Location;
-use crate::maintain::check::Context;
+use crate::base::monitor::MonitorEvent;
+use crate::index::rows::ChunkLocation;
+use crate::maintain::check::CheckContext;
+use crate::maintain::check::damage::{DamageMap, LostChunks};
 use crate::maintain::check::error::CheckError;
-use crate::maintain::check::places::{Damage, LostChunks};
-use crate::maintain::check::report::{FindingId, Findings};
+use crate::maintain::check::report::{FindingCollector, FindingId};
 use crate::pack::reader::pack_key;
 use crate::repo::read::ReadError;
 use crate::repo::read::damage::{part_of_block, part_of_chunk};
 use crate::repo::remedy::Remedy;
 use crate::repo::snapshot::{Snapshot, snapshot_key};
 use crate::repo::tree::lookup::show;
-use crate::repo::tree::{ChunkList, Entry, EntryKind};
+use crate::repo::tree::{ChunkList, EntryKind, TreeEntry};
 use crate::store::kind::ObjectKind;
 
 /// Maximum findings remembered per tree.
@@ -27,21 +27,21 @@ const CAUSES_MAX: usize = 64;
 type TreeKey = [u8; 16];
 
 /// A directory being walked.
-struct Level {
-    entries: std::vec::IntoIter<Entry>,
+struct DirFrame {
+    entries: std::vec::IntoIter<TreeEntry>,
     path_len: usize,
     key: TreeKey,
     causes: Vec<FindingId>,
 }
 
-struct Walk<'a, 'f> {
-    context: &'a Context<'a>,
-    findings: &'f mut Findings,
+struct TreeChecker<'a, 'f> {
+    context: &'a CheckContext<'a>,
+    findings: &'f mut FindingCollector,
     lost: LostChunks,
-    damage: &'f mut Damage,
+    damage: &'f mut DamageMap,
     seen: HashSet<TreeKey>,
     /// Damaged trees, with their findings.
-    suffering: HashMap<TreeKey, Vec<FindingId>>,
+    damaged_trees: HashMap<TreeKey, Vec<FindingId>>,
     /// Trees that cannot be read, with the finding.
     lost_trees: HashMap<TreeKey, FindingId>,
     missing: Option<FindingId>,
@@ -56,10 +56,10 @@ struct Walk<'a, 'f> {
 
 /// Walks the trees of all `snapshots`; returns the packs that they need.
 pub fn check_trees(
-    context: &Context<'_>,
+    context: &CheckContext<'_>,
     snapshots: &[Snapshot],
-    damage: &mut Damage,
-    findings: &mut Findings,
+    damage: &mut DamageMap,
+    findings: &mut FindingCollector,
 ) -> Result<HashSet<PackName>, CheckError> {
     if !damage.is_empty() {
         // A pack that is not in the index may have an intact copy.
@@ -67,13 +67,13 @@ pub fn check_trees(
     }
     let accepted = findings.accepted(context.repository.damage());
     let lost = damage.lost_chunks(context, &accepted)?;
-    let mut walk = Walk {
+    let mut walk = TreeChecker {
         context,
         findings,
         lost,
         damage,
         seen: HashSet::new(),
-        suffering: HashMap::new(),
+        damaged_trees: HashMap::new(),
         lost_trees: HashMap::new(),
         missing: None,
         by_pack: HashMap::new(),
@@ -83,43 +83,43 @@ pub fn check_trees(
         snapshot: String::new(),
     };
     let files = snapshots.len() as u64;
-    context.monitor.event(Event::Total { files, bytes: 0 });
+    context.monitor.event(MonitorEvent::Total { files, bytes: 0 });
     for snapshot in snapshots {
-        context.monitor.event(Event::Current(&snapshot.id.short()));
+        context.monitor.event(MonitorEvent::Current(&snapshot.id.short()));
         walk.snapshot = snapshot.id.to_string();
         walk.snapshot(snapshot)?;
-        context.monitor.event(Event::Advance { files: 1, bytes: 0 });
+        context.monitor.event(MonitorEvent::Advance { files: 1, bytes: 0 });
     }
     walk.failure.map_or(Ok(walk.used), |error| Err(CheckError::Read(error)))
 }
 
-impl Walk<'_, '_> {
+impl TreeChecker<'_, '_> {
     fn snapshot(&mut self, snapshot: &Snapshot) -> Result<(), CheckError> {
-        let Some(root) = snapshot.root.read() else {
+        let Some(root) = snapshot.root.decode() else {
             // `snapshot::decode` rejects such a record, but it is reported here as well.
             let key = snapshot_key(&snapshot.host, &snapshot.id);
             let finding =
                 self.findings.damage("snapshot-damaged", key, "it has no root tree", Remedy::Repair);
-            self.findings.loses_snapshot(finding, &self.snapshot);
+            self.findings.add_lost_snapshot(finding, &self.snapshot);
             return Ok(());
         };
         let mut path = Vec::new();
-        let mut levels: Vec<Level> = Vec::new();
+        let mut levels: Vec<DirFrame> = Vec::new();
         let mut causes = Vec::new();
         self.enter(&root, &path, &mut levels, &mut causes)?;
         if let Some(finding) = self.lost_trees.get(&root.key(b"")) {
-            self.findings.loses_snapshot(*finding, &self.snapshot);
+            self.findings.add_lost_snapshot(*finding, &self.snapshot);
         }
         while let Some(level) = levels.last_mut() {
             path.truncate(level.path_len);
             let Some(entry) = level.entries.next() else {
                 if let Some(level) = levels.pop() {
-                    let above = levels.last_mut().map_or(&mut causes, |level| &mut level.causes);
-                    self.leave(level, above);
+                    let parent_causes = levels.last_mut().map_or(&mut causes, |level| &mut level.causes);
+                    self.leave(level, parent_causes);
                 }
                 continue;
             };
-            self.context.check()?;
+            self.context.check_interrupt()?;
             path.push(b'/');
             path.extend_from_slice(&entry.name);
             match entry.kind {
@@ -131,7 +131,7 @@ impl Walk<'_, '_> {
                 }
                 EntryKind::File => {
                     let mut causes = std::mem::take(&mut level.causes);
-                    self.file(&path, &entry, &mut causes)?;
+                    self.check_file(&path, &entry, &mut causes)?;
                     level.causes = causes;
                 }
                 _ => {}
@@ -145,79 +145,90 @@ impl Walk<'_, '_> {
         &mut self,
         list: &ChunkList,
         path: &[u8],
-        levels: &mut Vec<Level>,
-        above: &mut Vec<FindingId>,
+        levels: &mut Vec<DirFrame>,
+        parent_causes: &mut Vec<FindingId>,
     ) -> Result<(), CheckError> {
         let key = list.key(b"");
         if !self.seen.insert(key) {
-            let known = self.suffering.get(&key).cloned().unwrap_or_default();
-            known.into_iter().for_each(|finding| self.note_affected(finding, above));
+            let known = self.damaged_trees.get(&key).cloned().unwrap_or_default();
+            known.into_iter().for_each(|finding| self.record_affected(finding, parent_causes));
             return Ok(());
         }
         if levels.len() >= limits::TREE_DEPTH_MAX {
-            return self.bad_tree(key, path, "it is nested too deeply".into(), above);
+            return self.report_invalid_tree(key, path, "it is nested too deeply".into(), parent_causes);
         }
         match self.context.repository.read_tree(list) {
             Ok(entries) => {
                 self.findings.counts.trees += 1;
                 let ids = self.context.repository.resolve(list).map_err(CheckError::Read)?;
                 for id in ids.iter().chain(&list.ids) {
-                    self.place_of(ChunkKind::Meta, id);
+                    self.locate(ChunkKind::Meta, id);
                 }
                 let entries = entries.into_iter();
-                levels.push(Level { entries, path_len: path.len(), key, causes: Vec::new() });
+                levels.push(DirFrame { entries, path_len: path.len(), key, causes: Vec::new() });
                 Ok(())
             }
             Err(error) if error.kind() == ErrorKind::Damage => {
                 let finding = match &error {
                     ReadError::Tree(_) | ReadError::Limit(_) => {
-                        return self.bad_tree(key, path, chain(&error), above);
+                        return self.report_invalid_tree(key, path, chain(&error), parent_causes);
                     }
-                    error => self.finding_of(list, error),
+                    error => self.finding_for_tree(list, error),
                 };
-                self.lose_tree(key, path, finding, above);
+                self.record_lost_tree(key, path, finding, parent_causes);
                 Ok(())
             }
             Err(error) => Err(CheckError::Read(error)),
         }
     }
 
-    fn bad_tree(
+    fn report_invalid_tree(
         &mut self,
         key: TreeKey,
         path: &[u8],
         what: String,
-        above: &mut Vec<FindingId>,
+        parent_causes: &mut Vec<FindingId>,
     ) -> Result<(), CheckError> {
         let object = format!("snapshot {} {}", self.snapshot, show(path));
         let finding = self.findings.damage("tree-damaged", object, what, Remedy::Repair);
-        self.lose_tree(key, path, finding, above);
+        self.record_lost_tree(key, path, finding, parent_causes);
         Ok(())
     }
 
-    fn lose_tree(&mut self, key: TreeKey, path: &[u8], finding: FindingId, above: &mut Vec<FindingId>) {
-        self.findings.costs_path(finding, &format!("{}/", show(path).trim_end_matches('/')));
+    fn record_lost_tree(
+        &mut self,
+        key: TreeKey,
+        path: &[u8],
+        finding: FindingId,
+        parent_causes: &mut Vec<FindingId>,
+    ) {
+        self.findings.add_affected_path(finding, &format!("{}/", show(path).trim_end_matches('/')));
         self.findings.lost_directory_count += u64::from(!path.is_empty());
         self.lost_trees.insert(key, finding);
-        self.suffering.insert(key, vec![finding]);
-        self.note_affected(finding, above);
+        self.damaged_trees.insert(key, vec![finding]);
+        self.record_affected(finding, parent_causes);
     }
 
-    fn leave(&mut self, level: Level, above: &mut Vec<FindingId>) {
+    fn leave(&mut self, level: DirFrame, parent_causes: &mut Vec<FindingId>) {
         if level.causes.is_empty() {
             return;
         }
-        level.causes.iter().for_each(|finding| push_cause(above, *finding));
-        self.suffering.insert(level.key, level.causes);
+        level.causes.iter().for_each(|finding| push_cause(parent_causes, *finding));
+        self.damaged_trees.insert(level.key, level.causes);
     }
 
     /// Records that `finding` affects the current snapshot, and adds it to the directory's `causes`.
-    fn note_affected(&mut self, finding: FindingId, causes: &mut Vec<FindingId>) {
-        self.findings.costs_snapshot(finding, &self.snapshot);
+    fn record_affected(&mut self, finding: FindingId, causes: &mut Vec<FindingId>) {
+        self.findings.add_affected_snapshot(finding, &self.snapshot);
         push_cause(causes, finding);
     }
 
-    fn file(&mut self, path: &[u8], entry: &Entry, causes: &mut Vec<FindingId>) -> Result<(), CheckError> {
+    fn check_file(
+        &mut self,
+        path: &[u8],
+        entry: &TreeEntry,
+        causes: &mut Vec<FindingId>,
+    ) -> Result<(), CheckError> {
         self.findings.counts.files += 1;
         let mut bytes = 0u64;
         let mut unknown_len = false;
@@ -228,8 +239,8 @@ impl Walk<'_, '_> {
             |error| error,
             |id| {
                 self.findings.counts.chunks += 1;
-                match self.place_of(ChunkKind::Data, &id) {
-                    Some(place) => bytes = bytes.saturating_add(u64::from(place.len)),
+                match self.locate(ChunkKind::Data, &id) {
+                    Some(location) => bytes = bytes.saturating_add(u64::from(location.len)),
                     None => {
                         unknown_len = true;
                         let finding = self.lost.get(&id).unwrap_or_else(|| self.missing(&id));
@@ -249,7 +260,7 @@ impl Walk<'_, '_> {
             Ok(()) => {}
             Err(error) if error.kind() == ErrorKind::Damage => {
                 unknown_len = true;
-                let finding = self.finding_of(&entry.chunks, &error);
+                let finding = self.finding_for_tree(&entry.chunks, &error);
                 push_cause(&mut of_file, finding);
             }
             Err(error) => return Err(CheckError::Read(error)),
@@ -262,28 +273,28 @@ impl Walk<'_, '_> {
         }
         if let Some(first) = of_file.first() {
             let shown = show(path);
-            self.findings.lost_file(&self.snapshot, &shown, *first);
+            self.findings.add_lost_file(&self.snapshot, &shown, *first);
             for finding in of_file {
-                self.findings.costs_path(finding, &shown);
-                self.note_affected(finding, causes);
+                self.findings.add_affected_path(finding, &shown);
+                self.record_affected(finding, causes);
             }
         }
         Ok(())
     }
 
     /// The location of a chunk; marks its pack as needed.
-    fn place_of(&mut self, kind: ChunkKind, id: &ChunkId) -> Option<Location> {
+    fn locate(&mut self, kind: ChunkKind, id: &ChunkId) -> Option<ChunkLocation> {
         if let Some(finding) = self.lost.salvaged(id) {
             self.findings.needs_salvage(finding);
         }
         match self.context.repository.locate(kind, id) {
-            Ok(place) => {
+            Ok(location) => {
                 // Most chunks are in the same pack as the one before.
-                if self.last_used != Some(place.pack) {
-                    self.last_used = Some(place.pack);
-                    self.used.insert(place.pack);
+                if self.last_used != Some(location.pack) {
+                    self.last_used = Some(location.pack);
+                    self.used.insert(location.pack);
                 }
-                Some(place)
+                Some(location)
             }
             Err(ReadError::Missing { .. }) => None,
             Err(error) => {
@@ -303,12 +314,12 @@ impl Walk<'_, '_> {
                 Remedy::Repair,
             )
         });
-        findings.concerns(finding, [part_of_chunk(id)]);
+        findings.add_parts(finding, [part_of_chunk(id)]);
         finding
     }
 
     /// The finding that explains why the tree or list in the meta chunks `list` cannot be read.
-    fn finding_of(&mut self, list: &ChunkList, error: &ReadError) -> FindingId {
+    fn finding_for_tree(&mut self, list: &ChunkList, error: &ReadError) -> FindingId {
         let known = list.ids.iter().find_map(|id| self.lost.get(id));
         let pack = match error {
             ReadError::Fetch { pack, .. }
@@ -316,33 +327,33 @@ impl Walk<'_, '_> {
             | ReadError::Mismatch { pack, .. } => Some(*pack),
             _ => None,
         };
-        if let Some(finding) = known.or(pack.and_then(|pack| self.damage.of_pack(&pack))) {
+        if let Some(finding) = known.or(pack.and_then(|pack| self.damage.pack_finding(&pack))) {
             return finding;
         }
         match (pack, error) {
-            (Some(pack), _) => self.finding_in(pack, list, error),
+            (Some(pack), _) => self.finding_for_pack(pack, list, error),
             (None, ReadError::Missing { id }) => self.missing(id),
             (None, error) => {
                 let object = self.snapshot.clone();
                 let finding = self.findings.damage("tree-damaged", object, chain(error), Remedy::Repair);
-                self.findings.concerns(finding, list.ids.iter().map(part_of_chunk));
+                self.findings.add_parts(finding, list.ids.iter().map(part_of_chunk));
                 finding
             }
         }
     }
 
     /// Records that `list` cannot be read from `pack`, and returns the finding for that pack.
-    fn finding_in(&mut self, pack: PackName, list: &ChunkList, error: &ReadError) -> FindingId {
+    fn finding_for_pack(&mut self, pack: PackName, list: &ChunkList, error: &ReadError) -> FindingId {
         let findings = &mut *self.findings;
         let finding = *self.by_pack.entry(pack).or_insert_with(|| {
             findings.damage("pack-damaged", pack_key(&pack), chain(error), Remedy::Repair)
         });
-        self.damage.note_flawed(pack);
+        self.damage.mark_damaged(pack);
         for id in &list.ids {
-            let place = self.context.repository.locate(ChunkKind::Meta, id);
-            if let Some(place) = place.ok().filter(|place| place.pack == pack) {
-                findings.concerns(finding, [part_of_block(place.block_offset)]);
-                self.damage.block(pack, place.block_offset, finding);
+            let location = self.context.repository.locate(ChunkKind::Meta, id);
+            if let Some(location) = location.ok().filter(|location| location.pack == pack) {
+                findings.add_parts(finding, [part_of_block(location.block_offset)]);
+                self.damage.add_block(pack, location.block_offset, finding);
             }
         }
         finding

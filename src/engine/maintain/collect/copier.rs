@@ -7,15 +7,15 @@
 use std::sync::Mutex;
 
 use crate::base::ids::{ChunkId, ChunkKind, PackName};
-use crate::base::monitor::{Event, Interrupt, Monitor};
-use crate::base::{limits, recycle};
+use crate::base::monitor::{Interrupt, Monitor, MonitorEvent};
+use crate::base::{buffer_pool, limits};
 use crate::compress::{CompressError, DEFAULT_LEVEL, Decompressor, is_self_contained};
-use crate::index::rows::Location;
+use crate::index::rows::ChunkLocation;
 use crate::maintain::collect::error::CollectError;
-use crate::maintain::collect::output::Output;
-use crate::pack::block::{BlockCompressor, Summed};
-use crate::pack::grouping::Grouping;
-use crate::repo::open::survey::Survey;
+use crate::maintain::collect::output::PackOutput;
+use crate::pack::block::{BlockCompressor, ChecksummedChunk};
+use crate::pack::grouping::PackGrouping;
+use crate::repo::open::load_index::IndexAndPacks;
 use crate::repo::read::IndexedRepository;
 use crate::sys::parallel::{self, lock};
 use crate::sys::process;
@@ -27,63 +27,65 @@ const REMOTE_SPAN_BYTES: u32 = 1 << 20;
 const DOWNLOADS: usize = 8;
 
 /// A chunk to copy, with its current location.
-pub type Moved = (ChunkId, Location);
+pub type LocatedChunk = (ChunkId, ChunkLocation);
 
-/// Copies the chunks `moved`, which are in storage order, until `is_late`, and publishes the new packs.
+/// Copies the chunks `moved`, which are in storage order, until `is_past_deadline`, and publishes the new packs.
 /// Returns their names.
 pub fn copy(
-    survey: &Survey,
-    moved: &[Moved],
+    survey: &IndexAndPacks,
+    moved: &[LocatedChunk],
     monitor: &dyn Monitor,
     interrupt: &Interrupt,
-    is_late: &(dyn Fn() -> bool + Sync),
+    is_past_deadline: &(dyn Fn() -> bool + Sync),
 ) -> Result<Vec<PackName>, CollectError> {
-    let output = Output::new(survey);
-    copy_to(&output, &survey.indexed, moved, monitor, interrupt, is_late)?;
+    let output = PackOutput::new(survey);
+    copy_to(&output, &survey.indexed, moved, monitor, interrupt, is_past_deadline)?;
     output.finish()
 }
 
 /// Like [`copy`], but leaves it to the caller to finish `output`.
 pub(super) fn copy_to(
-    output: &Output<'_>,
+    output: &PackOutput<'_>,
     indexed: &IndexedRepository,
-    moved: &[Moved],
+    moved: &[LocatedChunk],
     monitor: &dyn Monitor,
     interrupt: &Interrupt,
-    is_late: &(dyn Fn() -> bool + Sync),
+    is_past_deadline: &(dyn Fn() -> bool + Sync),
 ) -> Result<(), CollectError> {
-    let (span_bytes, threads) = if indexed.is_distant() {
+    let (span_bytes, threads) = if indexed.is_remote() {
         (REMOTE_SPAN_BYTES, DOWNLOADS)
     } else {
         (LOCAL_SPAN_BYTES, process::cpus().min(DOWNLOADS))
     };
-    let span = |(_, place): &Moved| (place.kind, place.pack, place.pack_len, place.block_offset / span_bytes);
-    let spans: Vec<&[Moved]> = moved.chunk_by(|one, next| span(one) == span(next)).collect();
+    let span = |(_, location): &LocatedChunk| {
+        (location.kind, location.pack, location.pack_len, location.block_offset / span_bytes)
+    };
+    let spans: Vec<&[LocatedChunk]> = moved.chunk_by(|one, next| span(one) == span(next)).collect();
 
     // More threads download than compress, so they share the workers.
-    let workers = (0..process::cpus().min(threads)).map(|_| Worker::new(indexed, output).map(Mutex::new));
+    let workers = (0..process::cpus().min(threads)).map(|_| CopyWorker::new(indexed, output).map(Mutex::new));
     let workers = workers.collect::<Result<Vec<_>, _>>().map_err(CollectError::Compress)?;
     parallel::try_map(threads, &spans, |span| {
         if interrupt.is_set() {
             return Err(CollectError::Interrupted);
         }
-        if is_late() {
+        if is_past_deadline() {
             return Ok(());
         }
         let frames = fetch(indexed, span);
         let idle = workers.iter().find_map(|worker| worker.try_lock().ok());
         let any = || lock(&workers[usize::from(span[0].0.0[0]) % workers.len()]);
         let copied = idle.unwrap_or_else(any).copy_span(span, &frames);
-        recycle::give(frames);
-        let bytes = span.iter().map(|(_, place)| u64::from(place.len)).sum();
-        monitor.event(Event::Advance { files: span.len() as u64, bytes });
+        buffer_pool::release(frames);
+        let bytes = span.iter().map(|(_, location)| u64::from(location.len)).sum();
+        monitor.event(MonitorEvent::Advance { files: span.len() as u64, bytes });
         copied
     })?;
     workers.iter().try_for_each(|worker| lock(worker).flush())
 }
 
 /// The frames of a span. Empty if they cannot be read: each chunk is then read on its own.
-fn fetch(indexed: &IndexedRepository, span: &[Moved]) -> Vec<u8> {
+fn fetch(indexed: &IndexedRepository, span: &[LocatedChunk]) -> Vec<u8> {
     let (first, last) = (&span[0].1, &span[span.len() - 1].1);
     if first.block_offset >= REMOTE_SPAN_BYTES {
         // Otherwise the header would be fetched together with everything up to this span.
@@ -94,30 +96,30 @@ fn fetch(indexed: &IndexedRepository, span: &[Moved]) -> Vec<u8> {
 }
 
 /// Verifies chunks and compresses them into new blocks.
-struct Worker<'a> {
+struct CopyWorker<'a> {
     indexed: &'a IndexedRepository,
-    output: &'a Output<'a>,
+    output: &'a PackOutput<'a>,
     compressor: BlockCompressor,
-    versions: BlockCompressor,
+    version_compressor: BlockCompressor,
     decompressor: Decompressor,
     /// The decompressed block being read.
     old: Vec<u8>,
     /// The block being filled, which `kind` and `chunks` describe.
     new: Vec<u8>,
     kind: ChunkKind,
-    grouping: Grouping,
-    chunks: Vec<Summed>,
+    grouping: PackGrouping,
+    chunks: Vec<ChecksummedChunk>,
 }
 
-impl<'a> Worker<'a> {
-    fn new(indexed: &'a IndexedRepository, output: &'a Output<'a>) -> Result<Self, CompressError> {
+impl<'a> CopyWorker<'a> {
+    fn new(indexed: &'a IndexedRepository, output: &'a PackOutput<'a>) -> Result<Self, CompressError> {
         let (compressor, decompressor) = (BlockCompressor::new(DEFAULT_LEVEL)?, Decompressor::new()?);
         let (old, new, chunks) = Default::default();
-        let (versions, grouping) = (BlockCompressor::for_versions()?, Grouping::Plain);
+        let (versions, grouping) = (BlockCompressor::for_versions()?, PackGrouping::Plain);
         Ok(Self {
             indexed,
             output,
-            versions,
+            version_compressor: versions,
             grouping,
             compressor,
             decompressor,
@@ -128,9 +130,9 @@ impl<'a> Worker<'a> {
         })
     }
 
-    fn copy_span(&mut self, span: &[Moved], frames: &[u8]) -> Result<(), CollectError> {
+    fn copy_span(&mut self, span: &[LocatedChunk], frames: &[u8]) -> Result<(), CollectError> {
         let first = &span[0].1;
-        let lane = (first.kind, Grouping::of(&first.pack));
+        let lane = (first.kind, PackGrouping::of(&first.pack));
         if lane != (self.kind, self.grouping) {
             self.flush()?;
             (self.kind, self.grouping) = lane;
@@ -145,39 +147,42 @@ impl<'a> Worker<'a> {
         Ok(())
     }
 
-    fn copy_block(&mut self, chunks: &[Moved], frame: &[u8]) -> Result<(), CollectError> {
+    fn copy_block(&mut self, chunks: &[LocatedChunk], frame: &[u8]) -> Result<(), CollectError> {
         let raw_len = chunks[0].1.raw_len;
-        let range = |place: &Location| place.offset as usize..place.offset as usize + place.len as usize;
+        let range = |location: &ChunkLocation| {
+            location.offset as usize..location.offset as usize + location.len as usize
+        };
         let is_intact = self.decompressor.decompress_into(frame, raw_len as usize, &mut self.old).is_ok()
-            && chunks.iter().all(|(id, place)| {
-                self.old.get(range(place)).is_some_and(|chunk| self.indexed.verify(self.kind, id, chunk))
+            && chunks.iter().all(|(id, location)| {
+                self.old.get(range(location)).is_some_and(|chunk| self.indexed.verify(self.kind, id, chunk))
             });
         let end = chunks
             .iter()
-            .try_fold(0, |end, (_, place)| (range(place).start == end).then_some(range(place).end));
+            .try_fold(0, |end, (_, location)| (range(location).start == end).then_some(range(location).end));
         // A stolen key's frame must not make the other hosts' blocks in the new pack unreadable.
         if is_intact && end == Some(raw_len as usize) && is_self_contained(frame, raw_len as usize) {
             return self.output.push(
                 (self.kind, self.grouping),
                 frame,
-                chunks.iter().map(|(id, place)| (*id, place.len)).collect(),
+                chunks.iter().map(|(id, location)| (*id, location.len)).collect(),
             );
         }
         // Keep the remaining versions of the same data in one block.
-        let is_plain = self.grouping == Grouping::Plain;
+        let is_plain = self.grouping == PackGrouping::Plain;
         let max_bytes = if is_plain { limits::BLOCK_TARGET_BYTES } else { limits::BLOCK_TARGET_MAX_BYTES };
-        for (id, place) in chunks {
+        for (id, location) in chunks {
             let start = self.new.len();
             if is_intact {
-                self.new.extend_from_slice(&self.old[range(place)]);
+                self.new.extend_from_slice(&self.old[range(location)]);
             } else {
                 // This also tries other packs and replicas.
                 self.new.extend_from_slice(
                     &self.indexed.read_chunk(self.kind, id).map_err(CollectError::Repack)?,
                 );
             }
-            let chunk = Summed::of(&self.new[start..], |plain| self.indexed.id_of(self.kind, plain));
-            self.chunks.push(chunk.known_as(id).map_err(CollectError::Compress)?);
+            let chunk =
+                ChecksummedChunk::of(&self.new[start..], |plain| self.indexed.id_of(self.kind, plain));
+            self.chunks.push(chunk.expect_id(id).map_err(CollectError::Compress)?);
             if self.new.len() >= max_bytes {
                 self.flush()?;
             }
@@ -190,8 +195,11 @@ impl<'a> Worker<'a> {
             return Ok(());
         }
         let mut frame = Vec::new();
-        let compressor =
-            if self.grouping == Grouping::Plain { &mut self.compressor } else { &mut self.versions };
+        let compressor = if self.grouping == PackGrouping::Plain {
+            &mut self.compressor
+        } else {
+            &mut self.version_compressor
+        };
         let chunks = compressor.compress(&mut self.new, &std::mem::take(&mut self.chunks), &mut frame);
         self.new.clear();
         self.output.push((self.kind, self.grouping), &frame, chunks.map_err(CollectError::Compress)?)

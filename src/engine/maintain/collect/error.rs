@@ -14,8 +14,8 @@ use crate::repo::open::OpenError;
 use crate::repo::read::ReadError;
 use crate::repo::remedy::Remedy;
 use crate::repo::snapshot::SnapshotError;
+use crate::repo::validity::decisions::DecisionError;
 use crate::repo::validity::epoch_store::EpochError;
-use crate::repo::validity::forget::DecisionError;
 use crate::repo::wal::error::WalError;
 use crate::store::error::StoreError;
 use crate::text::format;
@@ -24,7 +24,7 @@ use crate::text::format;
 #[derive(Debug, thiserror::Error)]
 pub enum CollectError {
     #[error("{location} has too little room for the new packs")]
-    Cramped { location: String },
+    InsufficientSpace { location: String },
     #[error(transparent)]
     Key(#[from] KeyError),
     #[error("garbage cannot be collected")]
@@ -56,7 +56,7 @@ pub enum CollectError {
         "{key} is missing or cut off, and can be mended; until it is written back, only `lifeboat prune \
          --delete-only` deletes anything"
     )]
-    Mendable { key: String },
+    NeedsRepair { key: String },
     #[error(
         "there is no snapshot, so nothing is deleted: either no backup has finished yet, or `snapshots/` is \
          lost and has to be put back from another copy"
@@ -71,19 +71,19 @@ pub enum CollectError {
     #[error("nothing is collected while {path} of snapshot {id} is damaged")]
     Damaged { id: SnapshotId, path: String, source: Box<ReadError> },
     #[error("nothing is collected while {path} of snapshot {id} cannot be read")]
-    Unread { id: SnapshotId, path: String, source: Box<ReadError> },
+    Unreadable { id: SnapshotId, path: String, source: Box<ReadError> },
     /// An unreachable replica may have what seems to be lost.
     #[error(
         "nothing is collected while replica {away} is out of reach: it may have what the others lack; run \
          this again when it is back, or take it out of the configuration if it is lost for good"
     )]
-    Away { away: String },
+    ReplicaUnreachable { away: String },
     #[error("nothing was collected, because a replica did not answer in time; run this again")]
-    Late,
+    ReplicaTimeout,
     #[error("nothing is collected while too few replicas have {key}")]
-    Thin { key: String },
+    UnderReplicated { key: String },
     #[error("lifeboat cannot have written {key}: delete it, and find out who can write to the store")]
-    Junk { key: String },
+    ForeignObject { key: String },
     #[error("a segment of the index cannot be written")]
     Merge(#[source] SegmentError),
     /// Contents to be repacked cannot be read.
@@ -119,17 +119,17 @@ impl From<SnapshotError> for CollectError {
 
 impl CollectError {
     /// True if something is missing that may be there a moment later, or on an unreachable replica.
-    pub fn is_gap(&self) -> bool {
-        self.kind() == ErrorKind::Damage || self.lacks_replicas()
+    pub fn is_missing_data(&self) -> bool {
+        self.kind() == ErrorKind::Damage || self.is_quorum_failure()
     }
 
     /// The action that resolves this error.
     pub fn remedy(&self) -> Remedy {
         match self {
-            CollectError::Thin { .. } => Remedy::Sync { replica: None },
+            CollectError::UnderReplicated { .. } => Remedy::Sync { replica: None },
             CollectError::Replaced => Remedy::Repair,
             CollectError::Revoked { .. } => Remedy::DeleteRevoked,
-            CollectError::Junk { .. } => Remedy::None,
+            CollectError::ForeignObject { .. } => Remedy::None,
             _ if self.kind() != ErrorKind::Damage => Remedy::None,
             CollectError::Snapshot { remedy, .. } => remedy.clone(),
             CollectError::Repack(_) => Remedy::ReadData,
@@ -137,7 +137,7 @@ impl CollectError {
         }
     }
 
-    fn lacks_replicas(&self) -> bool {
+    fn is_quorum_failure(&self) -> bool {
         let causes = iter::successors(Some(self as &(dyn Error + 'static)), |error| (**error).source());
         causes
             .filter_map(|error| error.downcast_ref())
@@ -146,9 +146,9 @@ impl CollectError {
 
     pub fn kind(&self) -> ErrorKind {
         match self {
-            CollectError::Cramped { .. } => ErrorKind::Failed,
+            CollectError::InsufficientSpace { .. } => ErrorKind::Failed,
             // Collecting can wait until the replicas are back.
-            _ if self.lacks_replicas() => ErrorKind::NotNow,
+            _ if self.is_quorum_failure() => ErrorKind::Deferred,
             CollectError::Key(error) => error.kind(),
             CollectError::Store(error) => error.kind(),
             CollectError::Epoch(error) => error.kind(),
@@ -157,13 +157,13 @@ impl CollectError {
             CollectError::Hosts(error) => error.kind(),
             CollectError::Open(error) => error.kind(),
             CollectError::Snapshots(error) | CollectError::Snapshot { source: error, .. } => error.kind(),
-            CollectError::Damaged { source, .. } | CollectError::Unread { source, .. } => source.kind(),
+            CollectError::Damaged { source, .. } | CollectError::Unreadable { source, .. } => source.kind(),
             CollectError::Repack(source) => source.kind(),
-            CollectError::Thin { .. }
-            | CollectError::Junk { .. }
+            CollectError::UnderReplicated { .. }
+            | CollectError::ForeignObject { .. }
             | CollectError::Decision { .. }
             | CollectError::Lost { .. }
-            | CollectError::Mendable { .. }
+            | CollectError::NeedsRepair { .. }
             | CollectError::Segment { .. } => ErrorKind::Damage,
             CollectError::Cache
             | CollectError::Replaced
@@ -171,7 +171,9 @@ impl CollectError {
             | CollectError::Compress(_)
             | CollectError::Seal(_) => ErrorKind::Failed,
             CollectError::OtherMachine { .. } => ErrorKind::Usage,
-            CollectError::Away { .. } | CollectError::Late | CollectError::NoSnapshot => ErrorKind::NotNow,
+            CollectError::ReplicaUnreachable { .. }
+            | CollectError::ReplicaTimeout
+            | CollectError::NoSnapshot => ErrorKind::Deferred,
             CollectError::Revoked { .. } => ErrorKind::Waiting,
             CollectError::Interrupted => ErrorKind::Interrupted,
         }

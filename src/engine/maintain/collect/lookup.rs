@@ -11,17 +11,17 @@ use crate::base::error_kind::chain;
 use crate::base::ids::SnapshotId;
 use crate::index::fetch;
 use crate::index::lookup::{LookupTable, write};
-use crate::maintain::collect::live::Live;
-use crate::repo::census::Census;
+use crate::maintain::collect::live::LiveSnapshots;
 use crate::repo::open::Repository;
 use crate::repo::snapshot::choose::partial::may_be_latest;
 use crate::repo::snapshot::newest::NewestNote;
+use crate::repo::status::SnapshotStatuses;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 use crate::store::kind::ObjectKind;
 
 /// Both are optional for readers, so a failure, as with the bucket policy of an earlier release, is only a warning.
-pub(super) fn renew(repository: &Repository, live: Live) {
+pub(super) fn renew(repository: &Repository, live: LiveSnapshots) {
     if let Err(error) = try_renew(repository, live) {
         repository.listener().warn(&format!(
             "the lookup table was not renewed, so a machine without a cache may read the whole index: {}",
@@ -30,19 +30,19 @@ pub(super) fn renew(repository: &Repository, live: Live) {
     }
 }
 
-fn try_renew(repository: &Repository, live: Live) -> Result<(), Box<dyn Error>> {
+fn try_renew(repository: &Repository, live: LiveSnapshots) -> Result<(), Box<dyn Error>> {
     let (client, keyring) = (repository.client(), repository.keyring());
     let (segments, listed) =
-        client.beside(|| repository.segments().list(), || client.list(ObjectKind::Lookup.prefix()));
+        client.join(|| repository.segments().list(), || client.list(ObjectKind::Lookup.prefix()));
     let (segments, listed) = (segments?, listed?);
-    let mut spent: Vec<Key> = listed.iter().map(|meta| meta.key.clone()).collect();
+    let mut obsolete: Vec<ObjectKey> = listed.iter().map(|meta| meta.key.clone()).collect();
 
-    let Live { census, clearance, .. } = live;
-    let visibility = census.visibility();
+    let LiveSnapshots { statuses, clearance, .. } = live;
+    let visibility = statuses.visibility();
     if let Some(key) = NewestNote::key(&visibility.epoch, visibility.ledger.len()) {
-        let stored: Vec<Key> = spent.extract_if(.., |other| *other == key).collect();
+        let stored: Vec<ObjectKey> = obsolete.extract_if(.., |other| *other == key).collect();
         if visibility.newest_note(client, keyring).is_none()
-            && let Some(hosts) = newest_by_host(&census)
+            && let Some(hosts) = newest_by_host(&statuses)
         {
             clearance.delete(client, &stored)?;
             match client.create(&key, NewestNote::encode(keyring, &visibility.epoch, hosts)?.into()) {
@@ -52,25 +52,25 @@ fn try_renew(repository: &Repository, live: Live) -> Result<(), Box<dyn Error>> 
             }
         }
     }
-    drop(census);
+    drop(statuses);
 
     if fetch::is_large(&segments) {
-        match LookupTable::among(client, keyring.index_identities(), &listed) {
+        match LookupTable::find_in(client, keyring.index_identities(), &listed) {
             Some(table) if *table.segments() == segments.keys().copied().collect() => {
-                spent.retain(|key| !table.owns(key))
+                obsolete.retain(|key| !table.owns(key))
             }
             _ => write::write(&repository.open_index()?, client, keyring.index_recipient())?,
         }
     }
-    Ok(clearance.delete(client, &spent)?)
+    Ok(clearance.delete(client, &obsolete)?)
 }
 
 /// `None` unless the whole ledger has been read: otherwise a record that reappears later would be ignored.
-fn newest_by_host(census: &Census) -> Option<BTreeMap<String, BTreeSet<SnapshotId>>> {
-    let (ledger, mut hosts) = (&census.visibility().ledger, BTreeMap::<&str, Vec<_>>::new());
-    for (entry, _) in census.stored().filter(|(entry, _)| ledger.contains(&entry.id)) {
+fn newest_by_host(statuses: &SnapshotStatuses) -> Option<BTreeMap<String, BTreeSet<SnapshotId>>> {
+    let (ledger, mut hosts) = (&statuses.visibility().ledger, BTreeMap::<&str, Vec<_>>::new());
+    for (entry, _) in statuses.stored().filter(|(entry, _)| ledger.contains(&entry.id)) {
         hosts.entry(&entry.host).or_default().extend(&entry.snapshot);
     }
-    let is_whole = hosts.values().map(Vec::len).sum::<usize>() == ledger.len();
-    is_whole.then(|| hosts.into_iter().map(|(host, own)| (host.to_owned(), may_be_latest(&own))).collect())
+    let is_complete = hosts.values().map(Vec::len).sum::<usize>() == ledger.len();
+    is_complete.then(|| hosts.into_iter().map(|(host, own)| (host.to_owned(), may_be_latest(&own))).collect())
 }

@@ -12,15 +12,15 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 
 use crate::base::ids::{ChunkId, PackName, SnapshotId};
 use crate::base::monitor::{Interrupt, Monitor};
-use crate::index::places::{Bits, Place, Places};
-use crate::index::rows::Location;
-use crate::index::run::Broken;
-use crate::index::trust::{Circle, Publisher};
+use crate::index::locations::{AtomicBitSet, LocatedRow, LocationTable};
+use crate::index::rows::ChunkLocation;
+use crate::index::run::BrokenRun;
+use crate::index::trust::{Publisher, TrustGroup};
 use crate::maintain::collect::error::CollectError;
-use crate::maintain::collect::walk::{Anchor, Walk, need};
-use crate::pack::grouping::Grouping;
+use crate::maintain::collect::walk::{MarkWalker, PackAnchor, mark_needed};
+use crate::pack::grouping::PackGrouping;
 use crate::repo::open::OpenError;
-use crate::repo::open::survey::Survey;
+use crate::repo::open::load_index::IndexAndPacks;
 use crate::repo::read::ReadError;
 use crate::repo::snapshot::Snapshot;
 use crate::store::error::StoreError;
@@ -30,24 +30,24 @@ use crate::sys::parallel;
 const READERS: usize = 16;
 
 #[derive(Debug, Default)]
-pub struct Marked {
+pub struct MarkResult {
     /// Packs that are needed, with the stored bytes that are in use.
     pub needed: HashMap<PackName, u64>,
-    places: Places,
+    locations: LocationTable,
     /// For each row, whether the chunk is needed.
-    seen: Bits,
-    trust: Trust,
+    seen: AtomicBitSet,
+    trust: PackTrust,
     /// Packs with a copy of a chunk that is kept in another pack.
     redundant: HashSet<PackName>,
-    /// For each row, whether one of [`Choice::newest`] needs the chunk.
-    current: Option<Bits>,
+    /// For each row, whether one of [`MarkOptions::newest`] needs the chunk.
+    current: Option<AtomicBitSet>,
     /// The packs with chunks that only other snapshots need.
-    pub(super) anchors: HashMap<PackName, Anchor>,
+    pub(super) anchors: HashMap<PackName, PackAnchor>,
 }
 
 /// Which snapshots need a chunk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Use {
+pub(super) enum ChunkUse {
     /// The newest of some job.
     Current,
     History,
@@ -55,42 +55,43 @@ pub(super) enum Use {
 
 /// Decides which packs every host may rely on.
 #[derive(Debug, Default)]
-struct Trust {
-    doubted: HashSet<PackName>,
+struct PackTrust {
+    suspect: HashSet<PackName>,
     revoked: HashSet<[u8; 32]>,
 }
 
-impl Trust {
+impl PackTrust {
     /// True if the chunk needs no second copy, because every backup may rely on this one.
-    fn is_enough(&self, place: &Place) -> bool {
-        let is_everybodys =
-            |publisher: &Publisher| publisher.circle == Circle::ALL && !self.revoked.contains(&publisher.key);
-        !self.doubted.contains(&place.location.pack) && place.publisher.as_ref().is_some_and(is_everybodys)
+    fn is_trusted_by_all(&self, place: &LocatedRow) -> bool {
+        let is_for_all_hosts = |publisher: &Publisher| {
+            publisher.trust_group == TrustGroup::ALL && !self.revoked.contains(&publisher.key)
+        };
+        !self.suspect.contains(&place.location.pack) && place.publisher.as_ref().is_some_and(is_for_all_hosts)
     }
 }
 
-impl Marked {
+impl MarkResult {
     /// Whether a needed pack in `stored` that every host may rely on has the chunk. Packs in `going` are ignored.
-    pub fn is_elsewhere(
+    pub fn has_other_copy(
         &self,
         id: &ChunkId,
         stored: &HashMap<PackName, u64>,
         going: &HashSet<PackName>,
     ) -> Result<bool, CollectError> {
         let mut found = Vec::new();
-        self.places.find(id, &mut found).map_err(|Broken| CollectError::Cache)?;
-        let stays = |place: &Place| {
-            let Location { pack, pack_len, .. } = &place.location;
+        self.locations.find(id, &mut found).map_err(|BrokenRun| CollectError::Cache)?;
+        let stays = |place: &LocatedRow| {
+            let ChunkLocation { pack, pack_len, .. } = &place.location;
             stored.get(pack) == Some(pack_len) && self.needed.contains_key(pack) && !going.contains(pack)
         };
-        Ok(found.iter().any(|place| stays(place) && self.trust.is_enough(place)))
+        Ok(found.iter().any(|place| stays(place) && self.trust.is_trusted_by_all(place)))
     }
 
     /// Reads the copies that stay before another copy of a chunk is deleted; `fresh` packs need no reading.
     /// If they are damaged, keeps another copy. Returns the damaged packs that no check has reported yet.
     pub fn keep_intact_copies(
         &mut self,
-        survey: &Survey,
+        survey: &IndexAndPacks,
         fresh: &HashSet<PackName>,
         interrupt: &Interrupt,
     ) -> Result<BTreeSet<PackName>, CollectError> {
@@ -116,16 +117,16 @@ impl Marked {
         let blocks: Vec<_> = staying
             .chunk_by(|(_, one), (_, next)| (one.pack, one.block_offset) == (next.pack, next.block_offset))
             .collect();
-        let threads = survey.indexed.repository().client().at_once(READERS);
-        let errors = parallel::try_map(threads, &blocks, |chunks| damage_in(survey, chunks, interrupt))?;
+        let threads = survey.indexed.repository().client().concurrency(READERS);
+        let errors = parallel::try_map(threads, &blocks, |chunks| first_damage(survey, chunks, interrupt))?;
         let mut damaged = BTreeSet::new();
         for (chunks, error) in blocks.into_iter().zip(errors) {
             let Some(error) = error else { continue };
             // Another collector may have deleted the pack since it was listed.
             let is_gone = matches!(&error, ReadError::Fetch { source, .. } if source.is_not_found());
             for (id, place) in chunks {
-                let is_news = !is_gone && !self.trust.doubted.contains(&place.pack);
-                if self.keep_one_intact(survey, id, interrupt)? && is_news {
+                let is_unreported = !is_gone && !self.trust.suspect.contains(&place.pack);
+                if self.keep_one_intact(survey, id, interrupt)? && is_unreported {
                     damaged.insert(place.pack);
                 }
             }
@@ -136,49 +137,56 @@ impl Marked {
     /// Returns true if more packs had to be kept because none that stays has an intact copy of the chunk.
     fn keep_one_intact(
         &mut self,
-        survey: &Survey,
+        survey: &IndexAndPacks,
         id: &ChunkId,
         interrupt: &Interrupt,
     ) -> Result<bool, CollectError> {
         let (staying, going): (Vec<_>, Vec<_>) =
             self.copies(id)?.into_iter().partition(|place| self.needed.contains_key(&place.pack));
         for place in staying.iter().chain(&going) {
-            if damage_in(survey, &[(*id, *place)], interrupt)?.is_none() {
-                need(&mut self.needed, place);
+            if first_damage(survey, &[(*id, *place)], interrupt)?.is_none() {
+                mark_needed(&mut self.needed, place);
                 return Ok(going.contains(place));
             }
         }
         // A read may have failed only this once, so no copy may go.
-        going.iter().for_each(|place| need(&mut self.needed, place));
+        going.iter().for_each(|place| mark_needed(&mut self.needed, place));
         Ok(true)
     }
 
     /// The stored copies of a needed chunk.
-    fn copies(&self, id: &ChunkId) -> Result<Vec<Location>, CollectError> {
+    fn copies(&self, id: &ChunkId) -> Result<Vec<ChunkLocation>, CollectError> {
         let mut found = Vec::new();
-        self.places.find(id, &mut found).map_err(|Broken| CollectError::Cache)?;
+        self.locations.find(id, &mut found).map_err(|BrokenRun| CollectError::Cache)?;
         Ok(found.iter().filter(|place| self.seen.is_set(place.row)).map(|place| place.location).collect())
     }
 
     /// Calls `visit` for every location of every needed chunk.
-    pub fn for_each_needed(&self, see: &mut dyn FnMut(&ChunkId, &Location)) -> Result<(), CollectError> {
-        let seen = self.places.for_each(&mut |row, id, location| {
+    pub fn for_each_needed(
+        &self,
+        visit: &mut dyn FnMut(&ChunkId, &ChunkLocation),
+    ) -> Result<(), CollectError> {
+        let seen = self.locations.for_each(&mut |row, id, location| {
             if self.seen.is_set(row) {
-                see(id, location);
+                visit(id, location);
             }
         });
-        seen.map_err(|Broken| CollectError::Cache)
+        seen.map_err(|BrokenRun| CollectError::Cache)
     }
 
-    fn use_of_row(&self, row: usize) -> Option<Use> {
+    fn use_of_row(&self, row: usize) -> Option<ChunkUse> {
         let is_current = self.current.as_ref().is_none_or(|current| current.is_set(row));
-        self.seen.is_set(row).then_some(if is_current { Use::Current } else { Use::History })
+        self.seen.is_set(row).then_some(if is_current { ChunkUse::Current } else { ChunkUse::History })
     }
 
     /// Which snapshots need the chunk `id`, if the index has it at `location`.
-    pub(super) fn use_of(&self, id: &ChunkId, location: &Location) -> Result<Option<Use>, CollectError> {
+    pub(super) fn use_of(
+        &self,
+        id: &ChunkId,
+        location: &ChunkLocation,
+    ) -> Result<Option<ChunkUse>, CollectError> {
         let mut found = Vec::new();
-        self.places.find(id, &mut found).map_err(|Broken| CollectError::Cache)?;
+        self.locations.find(id, &mut found).map_err(|BrokenRun| CollectError::Cache)?;
         Ok(found
             .iter()
             .find(|place| place.location == *location)
@@ -186,28 +194,31 @@ impl Marked {
     }
 
     /// Calls `visit` for every location of every needed chunk.
-    pub(super) fn for_each_use(&self, see: &mut dyn FnMut(&Location, Use)) -> Result<(), CollectError> {
-        let seen = self.places.for_each(&mut |row, _, place| {
-            self.use_of_row(row).into_iter().for_each(|used| see(place, used))
+    pub(super) fn for_each_use(
+        &self,
+        visit: &mut dyn FnMut(&ChunkLocation, ChunkUse),
+    ) -> Result<(), CollectError> {
+        let seen = self.locations.for_each(&mut |row, _, place| {
+            self.use_of_row(row).into_iter().for_each(|used| visit(place, used))
         });
-        seen.map_err(|Broken| CollectError::Cache)
+        seen.map_err(|BrokenRun| CollectError::Cache)
     }
 
     /// Corrects the bytes in use of regrouped packs. The versions in a block share most of their bytes, so dropping a
     /// few frees little: dropping half frees an eighth of the block, and dropping nine of ten about three quarters.
-    fn reckon_families(&mut self) -> Result<(), CollectError> {
-        let is_grouped = |pack: &PackName| Grouping::of(pack) != Grouping::Plain;
+    fn adjust_grouped_usage(&mut self) -> Result<(), CollectError> {
+        let is_grouped = |pack: &PackName| PackGrouping::of(pack) != PackGrouping::Plain;
         if !self.needed.keys().any(is_grouped) {
             return Ok(());
         }
         let mut unneeded: HashMap<(PackName, u32, u32), f64> = HashMap::new();
-        let seen = self.places.for_each(&mut |row, _, place| {
+        let seen = self.locations.for_each(&mut |row, _, place| {
             if is_grouped(&place.pack) && !self.seen.is_set(row) {
                 *unneeded.entry((place.pack, place.block_offset, place.frame_len)).or_default() +=
                     f64::from(place.len) / f64::from(place.raw_len.max(1));
             }
         });
-        seen.map_err(|Broken| CollectError::Cache)?;
+        seen.map_err(|BrokenRun| CollectError::Cache)?;
         for ((pack, _, frame_len), share) in unneeded {
             self.needed
                 .entry(pack)
@@ -217,21 +228,21 @@ impl Marked {
     }
 
     /// Packs with at least one chunk that no snapshot needs, or that is kept elsewhere.
-    pub fn wasteful(&self) -> Result<HashSet<PackName>, CollectError> {
-        let mut wasteful = &self.redundant - &self.trust.doubted;
-        let seen = self.places.for_each(&mut |row, _, location| {
+    pub fn partly_unused_packs(&self) -> Result<HashSet<PackName>, CollectError> {
+        let mut wasteful = &self.redundant - &self.trust.suspect;
+        let seen = self.locations.for_each(&mut |row, _, location| {
             if !self.seen.is_set(row) {
                 wasteful.insert(location.pack);
             }
         });
-        seen.map(|()| wasteful).map_err(|Broken| CollectError::Cache)
+        seen.map(|()| wasteful).map_err(|BrokenRun| CollectError::Cache)
     }
 }
 
 /// The first damage among `chunks`. Chunks in cold storage, or that this key cannot read, are assumed intact.
-fn damage_in(
-    survey: &Survey,
-    chunks: &[(ChunkId, Location)],
+fn first_damage(
+    survey: &IndexAndPacks,
+    chunks: &[(ChunkId, ChunkLocation)],
     interrupt: &Interrupt,
 ) -> Result<Option<ReadError>, CollectError> {
     if interrupt.is_set() {
@@ -243,14 +254,14 @@ fn damage_in(
             ReadError::Key(_)
             | ReadError::Fetch { source: StoreError::Cold { .. } | StoreError::Denied { .. }, .. },
         ) => Ok(None),
-        Some(ReadError::Fetch { source, .. }) if !source.is_of_one_object() => Err(source.into()),
+        Some(ReadError::Fetch { source, .. }) if !source.affects_one_object() => Err(source.into()),
         damage => Ok(damage),
     }
 }
 
 /// The inputs of a marking, other than the snapshots and the index.
 #[derive(Debug)]
-pub struct Choice<'a> {
+pub struct MarkOptions<'a> {
     /// These are not chosen if there is another copy.
     pub condemned: &'a HashSet<PackName>,
     /// These count as deleted.
@@ -258,55 +269,58 @@ pub struct Choice<'a> {
     /// Keys whose packs never replace those of others.
     pub revoked: HashSet<[u8; 32]>,
     /// An earlier marking of the same snapshots, which saves reading their trees again.
-    pub earlier: Option<&'a Marked>,
+    pub earlier: Option<&'a MarkResult>,
     /// The snapshots whose chunks are marked separately, for regrouping.
     pub newest: Option<&'a HashSet<SnapshotId>>,
 }
 
 /// Finds the packs that `snapshots` need.
 pub fn mark(
-    survey: &Survey,
+    survey: &IndexAndPacks,
     snapshots: &[Snapshot],
-    choice: &Choice<'_>,
+    options: &MarkOptions<'_>,
     monitor: &dyn Monitor,
     interrupt: &Interrupt,
-) -> Result<Marked, CollectError> {
+) -> Result<MarkResult, CollectError> {
     let index = survey.indexed.index();
     let begin = || {
-        let places = index.all_places().map_err(OpenError::Index)?;
-        Ok::<_, CollectError>(Walk::new(survey, choice.doomed, places, (monitor, interrupt)))
+        let places = index.all_locations().map_err(OpenError::Index)?;
+        Ok::<_, CollectError>(MarkWalker::new(survey, options.doomed, places, (monitor, interrupt)))
     };
     let mut walk = begin()?;
-    let mut needed = match choice.earlier.map(|earlier| walk.repeat(&earlier.places, &earlier.seen)) {
+    let mut needed = match options.earlier.map(|earlier| walk.replay(&earlier.locations, &earlier.seen)) {
         Some(Some(needed)) => needed,
         // A chunk has vanished since; only the trees tell which file it belongs to.
         Some(None) => {
             walk = begin()?;
-            walk.run(snapshots, choice.newest)?
+            walk.run(snapshots, options.newest)?
         }
-        None => walk.run(snapshots, choice.newest)?,
+        None => walk.run(snapshots, options.newest)?,
     };
-    let trust = Trust { doubted: index.doubted(), revoked: choice.revoked.clone() };
-    let redundant =
-        if walk.has_several() { walk.choose(&trust, choice.condemned, &mut needed)? } else { HashSet::new() };
+    let trust = PackTrust { suspect: index.suspect_packs(), revoked: options.revoked.clone() };
+    let redundant = if walk.has_several() {
+        walk.choose(&trust, options.condemned, &mut needed)?
+    } else {
+        HashSet::new()
+    };
     let anchors = walk.take_anchors();
-    let Walk { places, seen, current, .. } = walk;
-    let mut marked = Marked { needed, places, seen, trust, redundant, current, anchors };
-    marked.reckon_families()?;
+    let MarkWalker { locations: places, seen, current, .. } = walk;
+    let mut marked = MarkResult { needed, locations: places, seen, trust, redundant, current, anchors };
+    marked.adjust_grouped_usage()?;
     Ok(marked)
 }
 
-impl Walk<'_> {
+impl MarkWalker<'_> {
     /// Chooses among the copies of chunks that are in several packs. Returns the packs with a copy not chosen.
     fn choose(
         &self,
-        trust: &Trust,
+        trust: &PackTrust,
         condemned: &HashSet<PackName>,
         needed: &mut HashMap<PackName, u64>,
     ) -> Result<HashSet<PackName>, CollectError> {
         let (mut found, mut redundant, mut is_broken) = (Vec::new(), HashSet::new(), false);
-        let seen = self.places.for_each(&mut |row, id, location| {
-            if self.several.is_set(row) {
+        let seen = self.locations.for_each(&mut |row, id, location| {
+            if self.in_several_packs.is_set(row) {
                 is_broken |= self.find(location.kind, id, &mut found).is_err();
                 let kept = Self::keep(&mut found, trust, condemned, needed);
                 redundant.extend(
@@ -319,23 +333,23 @@ impl Walk<'_> {
 
     /// Decides which of a chunk's copies are kept, and returns their packs.
     fn keep(
-        found: &mut [Place],
-        trust: &Trust,
+        found: &mut [LocatedRow],
+        trust: &PackTrust,
         condemned: &HashSet<PackName>,
         needed: &mut HashMap<PackName, u64>,
     ) -> HashSet<PackName> {
-        found.sort_by_key(|Place { location: Location { pack, .. }, .. }| {
+        found.sort_by_key(|LocatedRow { location: ChunkLocation { pack, .. }, .. }| {
             let is_condemned = condemned.contains(pack);
             (
-                trust.doubted.contains(pack),
+                trust.suspect.contains(pack),
                 is_condemned,
                 !needed.contains_key(pack),
-                Grouping::of(pack),
+                PackGrouping::of(pack),
                 *pack,
             )
         });
-        if let Some(place) = found.iter().find(|place| trust.is_enough(place)) {
-            need(needed, &place.location);
+        if let Some(place) = found.iter().find(|place| trust.is_trusted_by_all(place)) {
+            mark_needed(needed, &place.location);
             return HashSet::from([place.location.pack]);
         }
         let (mut served, mut kept) = (HashSet::new(), HashSet::new());
@@ -343,7 +357,7 @@ impl Walk<'_> {
             // One copy per publisher is enough for the hosts that rely on it.
             let is_served = place.publisher.is_some_and(|publisher| !served.insert(publisher));
             if !is_served && kept.insert(place.location.pack) {
-                need(needed, &place.location);
+                mark_needed(needed, &place.location);
             }
         }
         kept

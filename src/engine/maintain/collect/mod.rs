@@ -8,7 +8,6 @@
 pub(super) mod copier;
 pub mod error;
 mod live;
-pub mod log;
 mod lookup;
 pub mod mark;
 mod orphans;
@@ -20,34 +19,35 @@ pub mod report;
 mod rewrite;
 pub mod segments;
 mod sweep;
+pub mod wal;
 mod walk;
 
 use std::collections::HashSet;
 use std::time::Duration;
 
 use crate::base::ids::{PackName, SnapshotId};
-use crate::base::monitor::{Event, Interrupt, Monitor};
+use crate::base::monitor::{Interrupt, Monitor, MonitorEvent};
 use crate::base::role::Role;
 use crate::base::time::Clock;
 use crate::maintain::collect::error::CollectError;
-use crate::maintain::collect::live::Live;
-use crate::maintain::collect::mark::{Choice, Marked, mark};
+use crate::maintain::collect::live::LiveSnapshots;
+use crate::maintain::collect::mark::{MarkOptions, MarkResult, mark};
 use crate::maintain::collect::regroup::RegroupLimits;
 use crate::maintain::collect::repack::RepackLimits;
-use crate::maintain::collect::report::{CollectReport, Ending};
-use crate::maintain::collect::segments::Needless;
+use crate::maintain::collect::report::{CollectOutcome, CollectReport};
+use crate::maintain::collect::segments::ObsoleteRows;
 use crate::pack::reader::{pack_key, pack_name};
-use crate::repo::early;
+use crate::repo::legacy;
 use crate::repo::open::Repository;
-use crate::repo::open::survey::Survey;
-use crate::repo::snapshot::Listed;
-use crate::repo::validity::epoch::{Epoch, ListName, Step};
-use crate::repo::validity::epoch_store::{self, EpochError, Newest};
-use crate::store::key::Key;
+use crate::repo::open::load_index::IndexAndPacks;
+use crate::repo::snapshot::StoredSnapshot;
+use crate::repo::validity::epoch::{Epoch, ListName, PruneStep};
+use crate::repo::validity::epoch_store::{self, EpochError, NewestEpoch};
+use crate::store::key::ObjectKey;
 use crate::store::kind::ObjectKind;
 
 #[derive(Clone, Copy)]
-pub struct Context<'a> {
+pub struct CollectContext<'a> {
     pub repository: &'a Repository,
     pub monitor: &'a dyn Monitor,
     pub interrupt: &'a Interrupt,
@@ -62,7 +62,7 @@ pub struct CollectOptions {
     /// Leave the index to the next run: on a full store, only deleting works.
     pub only_deletes: bool,
     /// A backup that began longer ago than this counts as dead, and is not waited for.
-    pub patience: Duration,
+    pub session_timeout: Duration,
     /// Stop after this time; the next run continues.
     pub max_time: Option<Duration>,
     /// Rewrite wasteful packs; needs a restorer's key.
@@ -72,75 +72,75 @@ pub struct CollectOptions {
     /// Take over from the machine that has collected so far, if the store allows only one.
     pub takes_over: bool,
     /// Fail with [`CollectError::Replaced`] rather than delete a snapshot that an incomplete one replaces.
-    pub spares_replaced: bool,
+    pub keeps_replaced: bool,
     /// Delete snapshots that appeared after their key was removed, rather than wait for a person.
     pub deletes_revoked: bool,
 }
 
 /// Deletes what no snapshot needs. An error means that this run ended early: nothing that a snapshot needs
 /// was deleted, and the next run continues.
-pub fn collect(context: Context<'_>, options: CollectOptions) -> Result<CollectReport, CollectError> {
-    admit(context, options)?;
-    take_steps(context, options)
+pub fn collect(context: CollectContext<'_>, options: CollectOptions) -> Result<CollectReport, CollectError> {
+    check_preconditions(context, options)?;
+    run_phases(context, options)
 }
 
 /// Reports what a collection would do once the snapshots `forgotten` are forgotten too. Changes nothing.
-pub fn foresee(
-    context: Context<'_>,
+pub fn collect_dry_run(
+    context: CollectContext<'_>,
     options: CollectOptions,
     forgotten: &[SnapshotId],
 ) -> Result<CollectReport, CollectError> {
-    admit(context, options)?;
-    let repository = context.repository.remembering();
-    let mut run = Run::new(Context { repository: &repository, ..context }, options);
+    check_preconditions(context, options)?;
+    let repository = context.repository.with_cache();
+    let mut run = CollectRun::new(CollectContext { repository: &repository, ..context }, options);
     let newest = run.newest()?;
-    run.foresee(&newest, forgotten)?;
+    run.dry_run(&newest, forgotten)?;
     Ok(run.report)
 }
 
-fn admit(context: Context<'_>, options: CollectOptions) -> Result<(), CollectError> {
+fn check_preconditions(context: CollectContext<'_>, options: CollectOptions) -> Result<(), CollectError> {
     let role = if options.repack.is_some() { Role::Restorer } else { Role::Maintainer };
-    context.repository.keyring().need(role, "collecting garbage")?;
+    context.repository.keyring().require_role(role, "collecting garbage")?;
     // An older key cannot tell what the snapshots made since the last rotation need.
-    context.repository.keyring().need_newest()?;
-    replicas::demand_all(context.repository.client())?;
+    context.repository.keyring().require_newest_keys()?;
+    replicas::require_all(context.repository.client())?;
     Ok(())
 }
 
 /// Runs the phases that the newest epoch record calls for, then removes obsolete records.
-fn take_steps(context: Context<'_>, options: CollectOptions) -> Result<CollectReport, CollectError> {
-    let repository = context.repository.remembering();
-    let context = Context { repository: &repository, ..context };
-    let mut run = Run::new(context, options);
+fn run_phases(context: CollectContext<'_>, options: CollectOptions) -> Result<CollectReport, CollectError> {
+    let repository = context.repository.with_cache();
+    let context = CollectContext { repository: &repository, ..context };
+    let mut run = CollectRun::new(context, options);
     let mut has_begun = false;
     loop {
         if context.interrupt.is_set() {
             return Err(CollectError::Interrupted);
         }
-        if run.is_late() {
-            run.report.ending = Ending::OutOfTime;
+        if run.is_past_deadline() {
+            run.report.ending = CollectOutcome::OutOfTime;
             break;
         }
         let newest = run.newest()?;
         let step = newest.epoch.next_step();
         if options.is_dry_run {
-            run.foresee(&newest, &[])?;
+            run.dry_run(&newest, &[])?;
             return Ok(run.report);
         }
         run.check_machine(&newest.epoch)?;
         let done = match step {
-            Step::Condemn if has_begun => {
+            PruneStep::Condemn if has_begun => {
                 run.newest = Some(newest);
                 break;
             }
-            Step::Condemn => run.condemn(&newest, &mut has_begun),
-            Step::Raise => run.raise(&newest),
-            Step::Doom => run.doom(&newest),
-            Step::Delete => run.delete(&newest),
+            PruneStep::Condemn => run.condemn(&newest, &mut has_begun),
+            PruneStep::RaiseFloor => run.raise_floor(&newest),
+            PruneStep::Doom => run.doom(&newest),
+            PruneStep::Delete => run.delete(&newest),
         };
-        let goes_on = match done {
+        let should_continue = match done {
             // Objects that another collector deletes in the meantime are not damage.
-            Err(error) if error.is_gap() => {
+            Err(error) if error.is_missing_data() => {
                 if run.newest()?.epoch.number == newest.epoch.number {
                     return Err(replicas::explain(context.repository, error));
                 }
@@ -148,26 +148,26 @@ fn take_steps(context: Context<'_>, options: CollectOptions) -> Result<CollectRe
             }
             done => done?,
         };
-        if !goes_on {
+        if !should_continue {
             break;
         }
     }
-    run.clear_away()?;
+    run.remove_obsolete()?;
     Ok(run.report)
 }
 
-struct Run<'a> {
-    context: Context<'a>,
+struct CollectRun<'a> {
+    context: CollectContext<'a>,
     options: CollectOptions,
-    begun: Duration,
+    started: Duration,
     /// The record that this run has just written, while nothing newer is known.
-    newest: Option<Newest>,
+    newest: Option<NewestEpoch>,
     /// The number of the record with which this run condemned packs, and the snapshots that existed then.
     condemned: Option<(u64, Vec<SnapshotId>)>,
     /// Packs that a restorer and others have published.
-    vouched: HashSet<PackName>,
+    attested: HashSet<PackName>,
     /// The last listing of snapshots, so that no record is read twice.
-    listed: Vec<Listed>,
+    listed: Vec<StoredSnapshot>,
     /// False while all that this run has seen would look the same if `snapshots/` were lost.
     knows_snapshots: bool,
     /// Packs that this run has written.
@@ -175,15 +175,15 @@ struct Run<'a> {
     report: CollectReport,
 }
 
-impl<'a> Run<'a> {
-    fn new(context: Context<'a>, options: CollectOptions) -> Self {
+impl<'a> CollectRun<'a> {
+    fn new(context: CollectContext<'a>, options: CollectOptions) -> Self {
         Self {
             context,
             options,
-            begun: context.clock.elapsed(),
+            started: context.clock.elapsed(),
             newest: None,
             condemned: None,
-            vouched: HashSet::new(),
+            attested: HashSet::new(),
             listed: Vec::new(),
             knows_snapshots: false,
             fresh: HashSet::new(),
@@ -191,19 +191,19 @@ impl<'a> Run<'a> {
         }
     }
 
-    fn is_late(&self) -> bool {
-        let taken = self.context.clock.elapsed().saturating_sub(self.begun);
+    fn is_past_deadline(&self) -> bool {
+        let taken = self.context.clock.elapsed().saturating_sub(self.started);
         self.options.max_time.is_some_and(|max| taken >= max)
     }
 
-    fn newest(&mut self) -> Result<Newest, CollectError> {
+    fn newest(&mut self) -> Result<NewestEpoch, CollectError> {
         if let Some(newest) = self.newest.take() {
             return Ok(newest);
         }
         let repository = self.context.repository;
-        let known = epoch_store::seen(&repository.history_dir());
-        let newest = epoch_store::decided(repository.client(), repository.keyring())?;
-        repository.check_seen(known, &newest.epoch)?;
+        let known = epoch_store::highest_seen(&repository.history_dir());
+        let newest = epoch_store::newest_decided(repository.client(), repository.keyring())?;
+        repository.check_rollback(known, &newest.epoch)?;
         Ok(newest)
     }
 
@@ -220,37 +220,38 @@ impl<'a> Run<'a> {
     }
 
     /// Writes a record; returns false if another collector was faster.
-    fn write(&mut self, epoch: &Epoch) -> Result<bool, CollectError> {
+    fn write_epoch(&mut self, epoch: &Epoch) -> Result<bool, CollectError> {
         let repository = self.context.repository;
-        early::shut_out_writers(repository)?;
-        let known = epoch_store::seen(&repository.history_dir());
+        legacy::block_legacy_writers(repository)?;
+        let known = epoch_store::highest_seen(&repository.history_dir());
         self.newest = epoch_store::advance(repository.client(), repository.keyring(), epoch)?;
         if let Some(newest) = &self.newest {
-            repository.check_seen(known, &newest.epoch)?;
+            repository.check_rollback(known, &newest.epoch)?;
         }
         Ok(self.newest.is_some())
     }
 
-    fn successor(&self, newest: &Newest) -> Epoch {
+    fn successor(&self, newest: &NewestEpoch) -> Epoch {
         epoch_store::successor(newest, self.context.machine, self.context.clock.now())
     }
 
     /// The snapshots, from a new listing. Fails if nothing may be deleted.
-    fn live(&mut self) -> Result<Live, CollectError> {
+    fn live(&mut self) -> Result<LiveSnapshots, CollectError> {
         let (earlier, now) = (std::mem::take(&mut self.listed), self.context.clock.now());
-        let live = Live::take(self.context.repository, &self.options, earlier, now)?;
+        let live = LiveSnapshots::load(self.context.repository, &self.options, earlier, now)?;
         // With a ledger, every missing snapshot has been accounted for.
-        self.knows_snapshots |= !live.census.is_bare() || !live.census.visibility().ledger.is_empty();
+        self.knows_snapshots |=
+            !live.statuses.has_no_records() || !live.statuses.visibility().ledger.is_empty();
         Ok(live)
     }
 
     /// Like [`Self::live`], but fails unless it is safe to treat unreferenced packs as garbage.
-    fn live_to_judge_packs(&mut self) -> Result<Live, CollectError> {
+    fn live_for_marking(&mut self) -> Result<LiveSnapshots, CollectError> {
         let (live, repository) = (self.live()?, self.context.repository);
         if !self.knows_snapshots && !repository.client().list(ObjectKind::Pack.prefix())?.is_empty() {
             return Err(CollectError::NoSnapshot);
         }
-        if self.options.spares_replaced && live.has_replaced(repository) {
+        if self.options.keeps_replaced && live.has_replaced(repository) {
             return Err(CollectError::Replaced);
         }
         Ok(live)
@@ -259,54 +260,59 @@ impl<'a> Run<'a> {
     /// Determines the packs that the snapshots in `live` need.
     fn mark(
         &mut self,
-        live: &Live,
+        live: &LiveSnapshots,
         condemned: &HashSet<PackName>,
         doomed: &HashSet<PackName>,
-        earlier: Option<&Marked>,
-    ) -> Result<(Survey, Marked), CollectError> {
-        let Context { repository, monitor, interrupt, .. } = self.context;
-        monitor.event(Event::Stage("finding out what is needed"));
+        earlier: Option<&MarkResult>,
+    ) -> Result<(IndexAndPacks, MarkResult), CollectError> {
+        let CollectContext { repository, monitor, interrupt, .. } = self.context;
+        monitor.event(MonitorEvent::Stage("finding out what is needed"));
         // The index is read after the snapshots were listed, so it contains everything that they need.
-        let mut survey = repository.clone().survey(doomed)?;
-        let mendable = survey.admit_mendable(doomed);
+        let mut survey = repository.clone().load_for_prune(doomed)?;
+        let repairable = survey.include_repairable(doomed);
         survey.indexed.index().revoke(live.revoked());
         if let Some(damaged) = survey.indexed.index().damaged().first() {
             return Err(CollectError::Segment { name: damaged.name, what: damaged.error.to_string() });
         }
-        let newest = self.regrouping().map(|_| regroup::lots::newest(&live.kept.shown));
-        let choice = Choice { condemned, doomed, revoked: live.revoked(), earlier, newest: newest.as_ref() };
-        let marked = mark(&survey, &live.kept.shown, &choice, monitor, interrupt)?;
-        let needed = mendable.iter().filter(|name| marked.needed.contains_key(name));
-        let needed: Vec<Key> = needed.flat_map(|name| Key::new(pack_key(name))).collect();
-        needed.iter().for_each(|key| repository.client().watch().note_mended(key));
+        let newest = self.regroup_limits().map(|_| regroup::batches::newest(&live.kept.visible));
+        let choice =
+            MarkOptions { condemned, doomed, revoked: live.revoked(), earlier, newest: newest.as_ref() };
+        let marked = mark(&survey, &live.kept.visible, &choice, monitor, interrupt)?;
+        let needed = repairable.iter().filter(|name| marked.needed.contains_key(name));
+        let needed: Vec<ObjectKey> = needed.flat_map(|name| ObjectKey::new(pack_key(name))).collect();
+        needed.iter().for_each(|key| repository.client().repair_tracker().record_repaired(key));
         if let Some(key) = needed.first().filter(|_| !self.options.only_deletes) {
-            return Err(CollectError::Mendable { key: key.to_string() });
+            return Err(CollectError::NeedsRepair { key: key.to_string() });
         }
-        self.vouched = survey.indexed.index().vouched();
+        self.attested = survey.indexed.index().endorsed_packs();
         Ok((survey, marked))
     }
 
     /// Reports what a run would do, without the snapshots `forgotten`.
-    fn foresee(&mut self, newest: &Newest, forgotten: &[SnapshotId]) -> Result<(), CollectError> {
-        let (mut live, step) = (self.live_to_judge_packs()?, newest.epoch.next_step());
+    fn dry_run(&mut self, newest: &NewestEpoch, forgotten: &[SnapshotId]) -> Result<(), CollectError> {
+        let (mut live, step) = (self.live_for_marking()?, newest.epoch.next_step());
         live.kept.after_forgetting(forgotten);
-        let doomed = self.packs(newest.epoch.doomed)?;
+        let doomed = self.read_pack_list(newest.epoch.doomed)?;
         let (survey, marked) = self.mark(&live, &HashSet::new(), &doomed, None)?;
-        let sides = self.context.repository.pack_sides();
-        self.report.foresee(&survey.stored, &sides, &marked, live.hidden())?;
-        for name in self.wasteful(&survey, &marked)? {
-            self.report.foresee_repack(
+        let sidecars = self.context.repository.pack_sidecar_sizes();
+        self.report.estimate(&survey.stored, &sidecars, &marked, live.hidden_count())?;
+        for name in self.packs_to_repack(&survey, &marked)? {
+            self.report.estimate_repack(
                 survey.stored[&name],
                 marked.needed[&name],
-                *sides.get(&name).unwrap_or(&0),
+                *sidecars.get(&name).unwrap_or(&0),
             );
         }
-        self.report.ending = if step == Step::Condemn { Ending::Foreseen } else { Ending::ForeseenUnderWay };
+        self.report.ending = if step == PruneStep::Condemn {
+            CollectOutcome::Foreseen
+        } else {
+            CollectOutcome::ForeseenUnderWay
+        };
         Ok(())
     }
 
     /// The packs of a list; empty if there is no list.
-    fn packs(&self, list: Option<ListName>) -> Result<HashSet<PackName>, CollectError> {
+    fn read_pack_list(&self, list: Option<ListName>) -> Result<HashSet<PackName>, CollectError> {
         let Some(list) = list else { return Ok(HashSet::new()) };
         epoch_store::read_packs(self.context.repository.client(), &list).map_err(|error| match error {
             // Or another collector has continued and removed the list: `collect` checks that.
@@ -318,8 +324,8 @@ impl<'a> Run<'a> {
     }
 
     /// Condemns the packs that no snapshot needs, if there is anything to collect or to record.
-    fn condemn(&mut self, newest: &Newest, has_begun: &mut bool) -> Result<bool, CollectError> {
-        let live = self.live_to_judge_packs()?;
+    fn condemn(&mut self, newest: &NewestEpoch, has_begun: &mut bool) -> Result<bool, CollectError> {
+        let live = self.live_for_marking()?;
         let (survey, marked) = self.mark_and_rewrite(&live)?;
         let repository = self.context.repository;
         let stored = &survey.stored;
@@ -332,48 +338,49 @@ impl<'a> Run<'a> {
             Some(_) => self.context.repository.client().list(ObjectKind::Pack.prefix())?,
             None => Vec::new(),
         };
-        let thin = listed.iter().filter_map(|meta| pack_name(meta.key.as_str()));
-        let all = stored.keys().copied().chain(indexed).chain(thin);
+        let under_replicated = listed.iter().filter_map(|meta| pack_name(meta.key.as_str()));
+        let all = stored.keys().copied().chain(indexed).chain(under_replicated);
         let unneeded: Vec<[u8; 16]> =
             all.filter(|name| !marked.needed.contains_key(name)).map(|name| name.0).collect();
         // Even without garbage, new snapshots have to enter the ledger, or their loss would go unnoticed.
-        let is_recorded = live.kept.shown.iter().all(|one| live.census.visibility().ledger.contains(&one.id));
-        let (hidden, ids) = (live.hidden(), live.ids());
-        self.listed = live.census.into_listed();
+        let is_recorded =
+            live.kept.visible.iter().all(|one| live.statuses.visibility().ledger.contains(&one.id));
+        let (hidden, ids) = (live.hidden_count(), live.ids());
+        self.listed = live.statuses.into_listed();
         if unneeded.is_empty() && hidden == 0 && is_recorded {
             // If time ran out while repacking, the caller has to report that.
-            return Ok(self.is_late());
+            return Ok(self.is_past_deadline());
         }
         let write = || {
             let list = epoch_store::write_list(repository.client(), newest.next, unneeded)?;
             let epoch = self.successor(newest).condemn(list);
-            if self.write(&epoch)? {
+            if self.write_epoch(&epoch)? {
                 *has_begun = true;
                 self.condemned = Some((epoch.number, ids));
             }
             Ok(true)
         };
-        repository.client().beside(|| segments::prefetch(repository), write).1
+        repository.client().join(|| segments::prefetch(repository), write).1
     }
 
     /// Raises the floor once earlier backups have ended. Safety does not require this wait: a backup that
     /// began below the floor starts over. But without it, a long first backup would never finish.
-    fn raise(&mut self, newest: &Newest) -> Result<bool, CollectError> {
-        let waiting = sweep::sessions_before(&self.context, &newest.epoch, self.options.patience)?;
+    fn raise_floor(&mut self, newest: &NewestEpoch) -> Result<bool, CollectError> {
+        let waiting = sweep::sessions_before(&self.context, &newest.epoch, self.options.session_timeout)?;
         if !waiting.is_empty() {
             self.report.waits_for = waiting;
-            self.report.ending = Ending::Waits;
+            self.report.ending = CollectOutcome::Waits;
             return Ok(false);
         }
-        self.write(&self.successor(newest).raise())?;
+        self.write_epoch(&self.successor(newest).raise_floor())?;
         Ok(true)
     }
 
     /// Dooms the packs that are still not needed, and records which older snapshots are valid.
-    fn doom(&mut self, newest: &Newest) -> Result<bool, CollectError> {
+    fn doom(&mut self, newest: &NewestEpoch) -> Result<bool, CollectError> {
         let client = self.context.repository.client();
-        let condemned = self.packs(newest.epoch.condemned)?;
-        let live = self.live_to_judge_packs()?;
+        let condemned = self.read_pack_list(newest.epoch.condemned)?;
+        let live = self.live_for_marking()?;
         let (since, ids) = (newest.epoch.since, live.ids());
         let before = self.condemned.take().filter(|(number, before)| *number == since && *before == ids);
         let doomed: Vec<PackName> = match before {
@@ -390,20 +397,20 @@ impl<'a> Run<'a> {
                 condemned.into_iter().filter(|name| !marked.needed.contains_key(name)).collect()
             }
         };
-        if live.census.visibility().epoch.number != newest.epoch.number {
+        if live.statuses.visibility().epoch.number != newest.epoch.number {
             return Ok(true);
         }
-        let (ledger, heads) = live.census.next_lists(&live.clearance);
-        let protected = live.census.protected();
-        self.listed = live.census.into_listed();
+        let (ledger, heads) = live.statuses.next_ledger_and_heads(&live.clearance);
+        let protected = live.statuses.protected();
+        self.listed = live.statuses.into_listed();
         let accepted: Vec<[u8; 16]> = ledger.into_iter().map(|id| id.0).collect();
         let doomed = doomed.into_iter().map(|name| name.0).collect();
         let write = |list| epoch_store::write_list(client, newest.next, list);
-        let (heads, (ledger, doomed)) = client.beside(
+        let (heads, (ledger, doomed)) = client.join(
             || heads.write(client, newest.next),
-            || client.beside(|| write(accepted.clone()), || write(doomed)),
+            || client.join(|| write(accepted.clone()), || write(doomed)),
         );
-        self.write(&Epoch {
+        self.write_epoch(&Epoch {
             heads: Some(heads?),
             protected,
             ..self.successor(newest).doom(doomed?, ledger?)
@@ -413,17 +420,17 @@ impl<'a> Run<'a> {
 
     /// Deletes invalid snapshots and the doomed packs, then removes these packs from the index and from the
     /// epoch record. Deleting comes first, because there may be no space for anything else.
-    fn delete(&mut self, newest: &Newest) -> Result<bool, CollectError> {
-        let doomed = self.packs(newest.epoch.doomed)?;
-        let Context { repository, monitor, .. } = self.context;
-        let Live { census, clearance, .. } = self.live()?;
-        let ledger = census.visibility().ledger.clone();
-        let keeps_records = sweep::would_leave_bare_data(&self.context, &census, &clearance, &doomed)?;
-        self.listed = census.into_listed();
-        monitor.event(Event::Stage("deleting"));
+    fn delete(&mut self, newest: &NewestEpoch) -> Result<bool, CollectError> {
+        let doomed = self.read_pack_list(newest.epoch.doomed)?;
+        let CollectContext { repository, monitor, .. } = self.context;
+        let LiveSnapshots { statuses, clearance, .. } = self.live()?;
+        let ledger = statuses.visibility().ledger.clone();
+        let keeps_records = sweep::would_orphan_packs(&self.context, &statuses, &clearance, &doomed)?;
+        self.listed = statuses.into_listed();
+        monitor.event(MonitorEvent::Stage("deleting"));
         // Readers already ignore void snapshots, so the order of the two does not matter.
-        let (swept, void) = repository.client().beside(
-            || sweep::packs(&self.context, &clearance, &doomed, &|| self.is_late()),
+        let (swept, void) = repository.client().join(
+            || sweep::packs(&self.context, &clearance, &doomed, &|| self.is_past_deadline()),
             || if keeps_records { Ok(0) } else { sweep::void_snapshots(&self.context, &clearance) },
         );
         let (swept, void) = (swept?, void?);
@@ -436,35 +443,36 @@ impl<'a> Run<'a> {
         }
         if swept.left > 0 {
             self.report.packs_left = swept.left;
-            self.report.ending = if self.is_late() { Ending::OutOfTime } else { Ending::Left };
+            self.report.ending =
+                if self.is_past_deadline() { CollectOutcome::OutOfTime } else { CollectOutcome::Left };
             return Ok(false);
         }
         if self.options.only_deletes && swept.deleted > 0 {
             // The index still names the packs, so they stay on the list.
-            self.report.ending = Ending::IndexLeft;
+            self.report.ending = CollectOutcome::IndexLeft;
             return Ok(false);
         }
         let revoked = &newest.epoch.revoked;
-        let needless = Needless { doomed: &doomed, vouched: &self.vouched, revoked };
-        self.report.merged(segments::merge(repository, &clearance, &needless, &ledger)?);
-        self.write(&self.successor(newest).retire())?;
+        let obsolete = ObsoleteRows { doomed: &doomed, attested: &self.attested, revoked };
+        self.report.add_merged(segments::merge(repository, &clearance, &obsolete, &ledger)?);
+        self.write_epoch(&self.successor(newest).clear_doomed())?;
         Ok(true)
     }
 
     /// Removes obsolete records.
-    fn clear_away(&mut self) -> Result<(), CollectError> {
-        let (newest, context, patience) = (self.newest()?, self.context, self.options.patience);
+    fn remove_obsolete(&mut self) -> Result<(), CollectError> {
+        let (newest, context, session_timeout) = (self.newest()?, self.context, self.options.session_timeout);
         let (client, mut live) = (context.repository.client(), self.live()?);
         // Free this second copy of every record; nothing below reads it.
-        live.kept.shown = Vec::new();
-        let (decisions, (sessions, epochs)) = client.beside(
-            || client.beside(|| sweep::host_notes(&context, &live), || sweep::decisions(&context, &live)).1,
+        live.kept.visible = Vec::new();
+        let (decisions, (sessions, epochs)) = client.join(
+            || client.join(|| sweep::host_notes(&context, &live), || sweep::decisions(&context, &live)).1,
             || {
-                client.beside(
-                    || sweep::dead_sessions(&context, &live.clearance, patience),
+                client.join(
+                    || sweep::dead_sessions(&context, &live.clearance, session_timeout),
                     || {
                         client
-                            .beside(
+                            .join(
                                 || orphans::sweep(context.repository, &live.clearance),
                                 || sweep::epochs(&context, &live.clearance, &newest.epoch),
                             )
@@ -474,7 +482,7 @@ impl<'a> Run<'a> {
             },
         );
         decisions.and(sessions).and(epochs)?;
-        if !self.options.only_deletes && self.report.ending != Ending::OutOfTime {
+        if !self.options.only_deletes && self.report.ending != CollectOutcome::OutOfTime {
             lookup::renew(context.repository, live);
         }
         Ok(())

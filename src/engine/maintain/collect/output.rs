@@ -3,21 +3,21 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Mutex;
 
-use crate::base::budget::Budget;
+use crate::base::budget::MemoryBudget;
 use crate::base::ids::{ChunkId, ChunkKind, PackName};
 use crate::index::rows::PackRow;
 use crate::index::segment::SegmentRows;
 use crate::maintain::collect::error::CollectError;
 use crate::maintain::collect::segments;
-use crate::pack::directory::Directory;
-use crate::pack::grouping::Grouping;
+use crate::pack::directory::PackDirectory;
+use crate::pack::grouping::PackGrouping;
 use crate::pack::reader::{PackReader, pack_key};
 use crate::pack::writer::PackWriter;
 use crate::repo::objects::copies::slice;
-use crate::repo::open::survey::Survey;
+use crate::repo::open::load_index::IndexAndPacks;
 use crate::repo::read::{IndexedRepository, ReadError, pack_error};
-use crate::store::client::Pending;
-use crate::store::key::Key;
+use crate::store::client::PendingCreate;
+use crate::store::key::ObjectKey;
 use crate::sys::parallel::{self, lock};
 
 /// Concurrent uploads to a remote store; each holds a whole pack in memory.
@@ -28,26 +28,26 @@ const PACKS_MIN: u64 = 256;
 const PACK_MIN_BYTES: u64 = 4 << 20;
 
 /// Only blocks of the same class share a pack.
-type Lane = (ChunkKind, Grouping);
+type PackClass = (ChunkKind, PackGrouping);
 
 /// Collects blocks from all workers into packs, and uploads them.
-pub(super) struct Output<'a> {
+pub(super) struct PackOutput<'a> {
     indexed: &'a IndexedRepository,
     reads_back: bool,
     pack_bytes: usize,
-    unpublished: Mutex<Unpublished>,
+    unpublished: Mutex<PendingPacks>,
 }
 
 #[derive(Default)]
-struct Unpublished {
-    open: BTreeMap<Lane, PackWriter>,
+struct PendingPacks {
+    open: BTreeMap<PackClass, PackWriter>,
     /// Uploads in progress, each with the index rows that are added once it has succeeded.
-    uploads: VecDeque<(Pending, PackRow, Directory)>,
+    uploads: VecDeque<(PendingCreate, PackRow, PackDirectory)>,
     rows: SegmentRows,
     written: Vec<PackName>,
 }
 
-impl Unpublished {
+impl PendingPacks {
     /// Waits until at most `left` uploads are in progress.
     fn wait(&mut self, left: usize) -> Result<(), CollectError> {
         while self.uploads.len() > left
@@ -61,51 +61,56 @@ impl Unpublished {
     }
 }
 
-impl Drop for Unpublished {
+impl Drop for PendingPacks {
     /// After a failure, no upload may outlive the run. The next run deletes its pack.
     fn drop(&mut self) {
         self.uploads.drain(..).for_each(|(upload, ..)| drop(upload.wait()));
     }
 }
 
-impl<'a> Output<'a> {
-    pub fn new(survey: &'a Survey) -> Self {
+impl<'a> PackOutput<'a> {
+    pub fn new(survey: &'a IndexAndPacks) -> Self {
         let pack_bytes = (survey.stored.values().sum::<u64>() / PACKS_MIN).max(PACK_MIN_BYTES);
-        let pack_bytes = pack_bytes.min(Budget::of_process().pack_bytes() as u64) as usize;
+        let pack_bytes = pack_bytes.min(MemoryBudget::current().pack_bytes() as u64) as usize;
         Self { indexed: &survey.indexed, reads_back: false, pack_bytes, unpublished: Mutex::default() }
     }
 
     /// Like [`Self::new`], but publishes a pack only after reading it back from the store and verifying every chunk.
-    pub fn reading_back(survey: &'a Survey) -> Self {
+    pub fn with_read_back(survey: &'a IndexAndPacks) -> Self {
         Self { reads_back: true, ..Self::new(survey) }
     }
 
-    pub fn push(&self, lane: Lane, frame: &[u8], chunks: Vec<(ChunkId, u32)>) -> Result<(), CollectError> {
+    pub fn push(
+        &self,
+        class: PackClass,
+        frame: &[u8],
+        chunks: Vec<(ChunkId, u32)>,
+    ) -> Result<(), CollectError> {
         let mut state = lock(&self.unpublished);
-        let pack = state.open.entry(lane).or_insert_with(|| PackWriter::create(lane.0));
+        let pack = state.open.entry(class).or_insert_with(|| PackWriter::create(class.0));
         pack.push(frame, chunks.iter().map(|(_, len)| len).sum(), chunks);
         if pack.is_full(self.pack_bytes) {
-            self.upload(&mut state, lane)?;
+            self.upload(&mut state, class)?;
         }
-        if state.rows.chunks.len() >= Budget::of_process().segment_chunks() {
+        if state.rows.chunks.len() >= MemoryBudget::current().segment_chunks() {
             self.publish(&mut state)
         } else {
             Ok(())
         }
     }
 
-    fn upload(&self, state: &mut Unpublished, (kind, grouping): Lane) -> Result<(), CollectError> {
+    fn upload(&self, state: &mut PendingPacks, (kind, grouping): PackClass) -> Result<(), CollectError> {
         let Some(pack) = state.open.remove(&(kind, grouping)) else { return Ok(()) };
         let (client, keyring) = (self.indexed.repository().client(), self.indexed.repository().keyring());
         let sealed = pack.finish(keyring.pack_recipient(kind)).map_err(CollectError::Seal)?;
         let row = PackRow { name: grouping.mark(sealed.name), kind, sealed_len: sealed.body.len() as u64 };
-        state.wait(client.at_once(UPLOADS) - 1)?;
-        let upload = client.create_in_background(Key::new(pack_key(&row.name))?, sealed.body);
+        state.wait(client.concurrency(UPLOADS) - 1)?;
+        let upload = client.create_in_background(ObjectKey::new(pack_key(&row.name))?, sealed.body);
         state.uploads.push_back((upload, row, sealed.directory));
         Ok(())
     }
 
-    fn publish(&self, state: &mut Unpublished) -> Result<(), CollectError> {
+    fn publish(&self, state: &mut PendingPacks) -> Result<(), CollectError> {
         let mut rows = std::mem::take(&mut state.rows);
         if rows.packs.is_empty() {
             return Ok(());
@@ -124,7 +129,7 @@ impl<'a> Output<'a> {
 
     fn read_back(&self, pack: &PackRow) -> Result<(), ReadError> {
         let failed = |source| ReadError::Fetch { pack: pack.name, source };
-        let key = Key::new(pack_key(&pack.name)).map_err(failed)?;
+        let key = ObjectKey::new(pack_key(&pack.name)).map_err(failed)?;
         let body = self.indexed.fetch(&pack.name, 0..pack.sealed_len).map_err(failed)?;
         let mut fetch = |range| slice(&key, &body, range);
         let reader = PackReader::open(self.indexed.identities(pack.kind)?, pack.sealed_len, fetch);
@@ -136,8 +141,8 @@ impl<'a> Output<'a> {
 
     pub fn finish(&self) -> Result<Vec<PackName>, CollectError> {
         let mut state = lock(&self.unpublished);
-        while let Some(lane) = state.open.keys().next().copied() {
-            self.upload(&mut state, lane)?;
+        while let Some(class) = state.open.keys().next().copied() {
+            self.upload(&mut state, class)?;
         }
         state.wait(0)?;
         self.publish(&mut state)?;

@@ -7,12 +7,12 @@
 use std::collections::{HashMap, HashSet};
 
 use crate::base::ids::PackName;
-use crate::base::monitor::{Event, Interrupt, Monitor};
-use crate::maintain::collect::copier::{self, Moved};
+use crate::base::monitor::{Interrupt, Monitor, MonitorEvent};
+use crate::maintain::collect::copier::{self, LocatedChunk};
 use crate::maintain::collect::error::CollectError;
-use crate::maintain::collect::mark::Marked;
-use crate::pack::grouping::Grouping;
-use crate::repo::open::survey::Survey;
+use crate::maintain::collect::mark::MarkResult;
+use crate::pack::grouping::PackGrouping;
+use crate::repo::open::load_index::IndexAndPacks;
 
 #[derive(Clone, Copy, Debug)]
 pub struct RepackLimits {
@@ -36,7 +36,7 @@ pub fn choose(
         (
             size_of(name)
                 .saturating_sub(used)
-                .max(u64::from(wasteful.contains(name) && Grouping::of(name) != Grouping::Plain)),
+                .max(u64::from(wasteful.contains(name) && PackGrouping::of(name) != PackGrouping::Plain)),
             size_of(name),
             *name,
         )
@@ -62,37 +62,39 @@ pub fn choose(
     chosen
 }
 
-/// Copies the needed chunks of the packs `chosen` to new packs until `is_late`, and publishes them. Returns their
+/// Copies the needed chunks of the packs `chosen` to new packs until `is_past_deadline`, and publishes them. Returns their
 /// names. Copies in the packs `going`, which are about to be deleted, are not relied on.
 pub fn repack(
-    survey: &Survey,
-    marked: &Marked,
+    survey: &IndexAndPacks,
+    marked: &MarkResult,
     (chosen, going): (&HashSet<PackName>, &HashSet<PackName>),
     monitor: &dyn Monitor,
     interrupt: &Interrupt,
-    is_late: &(dyn Fn() -> bool + Sync),
+    is_past_deadline: &(dyn Fn() -> bool + Sync),
 ) -> Result<Vec<PackName>, CollectError> {
-    let mut moved: Vec<Moved> = Vec::new();
-    marked.for_each_needed(&mut |id, place| {
-        if chosen.contains(&place.pack) {
-            moved.push((*id, *place));
+    let mut moved: Vec<LocatedChunk> = Vec::new();
+    marked.for_each_needed(&mut |id, location| {
+        if chosen.contains(&location.pack) {
+            moved.push((*id, *location));
         }
     })?;
     // In storage order, so that each block is fetched once.
-    moved.sort_unstable_by_key(|(_, place)| (place.kind, place.pack, place.block_offset, place.offset));
+    moved.sort_unstable_by_key(|(_, location)| {
+        (location.kind, location.pack, location.block_offset, location.offset)
+    });
     // Collectors that raced or were killed may have repacked the same packs twice. Their shared chunks must not be
     // copied again, or they would stay duplicated forever.
     let (mut seen, mut once) = (HashSet::new(), Vec::new());
     for one in moved {
-        if seen.insert(one.0) && !marked.is_elsewhere(&one.0, &survey.stored, going)? {
+        if seen.insert(one.0) && !marked.has_other_copy(&one.0, &survey.stored, going)? {
             once.push(one);
         }
     }
     let moved = once;
     drop(seen);
-    monitor.event(Event::Stage("repacking"));
-    monitor.event(Event::Total { files: moved.len() as u64, bytes: 0 });
-    copier::copy(survey, &moved, monitor, interrupt, is_late)
+    monitor.event(MonitorEvent::Stage("repacking"));
+    monitor.event(MonitorEvent::Total { files: moved.len() as u64, bytes: 0 });
+    copier::copy(survey, &moved, monitor, interrupt, is_past_deadline)
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use crate::maintain::collect::error::CollectError;
 use crate::pack::reader::pack_key;
 use crate::repo::open::Repository;
-use crate::repo::open::survey::Survey;
+use crate::repo::open::load_index::IndexAndPacks;
 use crate::repo::read::ReadError;
 use crate::repo::validity::epoch;
 use crate::store::client::Client;
@@ -11,32 +11,38 @@ use crate::store::kind::ObjectKind;
 
 /// Makes every later listing wait for all required replicas, and fails if one is unreachable: a quorum sees every
 /// snapshot only while no replica has been replaced.
-pub fn demand_all(client: &Client) -> Result<(), CollectError> {
+pub fn require_all(client: &Client) -> Result<(), CollectError> {
     let Some(replicas) = client.store().replicas() else { return Ok(()) };
-    replicas.set().demand_all();
-    match (client.list(epoch::PREFIX), client.away()) {
-        (Err(_), away) if !away.is_empty() => Err(CollectError::Away { away: away.join(", ") }),
+    replicas.set().require_all();
+    match (client.list(epoch::PREFIX), client.unreachable_replicas()) {
+        (Err(_), unreachable) if !unreachable.is_empty() => {
+            Err(CollectError::ReplicaUnreachable { away: unreachable.join(", ") })
+        }
         (listed, _) => Ok(listed.map(drop)?),
     }
 }
 
 /// Replaces an `error` about missing data with a more precise one if the replicas are the cause.
 pub fn explain(repository: &Repository, error: CollectError) -> CollectError {
-    let thin = if repository.client().away().is_empty() { thin(repository, &error) } else { None };
+    let specific = if repository.client().unreachable_replicas().is_empty() {
+        under_replicated_error(repository, &error)
+    } else {
+        None
+    };
     // The search may have been the first to notice that a replica is unreachable.
-    match repository.client().away().join(", ") {
-        away if away.is_empty() => thin.unwrap_or(error),
-        away => CollectError::Away { away },
+    match repository.client().unreachable_replicas().join(", ") {
+        unreachable if unreachable.is_empty() => specific.unwrap_or(error),
+        unreachable => CollectError::ReplicaUnreachable { away: unreachable },
     }
 }
 
 /// The error for a chunk that `error` reports as lost, if it exists.
-fn thin(repository: &Repository, error: &CollectError) -> Option<CollectError> {
+fn under_replicated_error(repository: &Repository, error: &CollectError) -> Option<CollectError> {
     repository.client().store().replicas()?;
     let CollectError::Damaged { source, .. } = error else { return None };
     let ReadError::Missing { id } = &**source else { return None };
-    let Survey { indexed, stored } = repository.clone().survey_all().ok()?;
-    let places = indexed.index().places(id).ok()?;
+    let IndexAndPacks { indexed, stored } = repository.clone().load_with_all_packs().ok()?;
+    let places = indexed.index().locations(id).ok()?;
     let place = places.iter().find(|place| stored.get(&place.pack) == Some(&place.pack_len))?;
     let key = pack_key(&place.pack);
     let is_back = repository
@@ -45,5 +51,5 @@ fn thin(repository: &Repository, error: &CollectError) -> Option<CollectError> {
         .ok()?
         .iter()
         .any(|meta| meta.key.as_str() == key);
-    Some(if is_back { CollectError::Late } else { CollectError::Thin { key } })
+    Some(if is_back { CollectError::ReplicaTimeout } else { CollectError::UnderReplicated { key } })
 }

@@ -6,12 +6,12 @@ use serde::Serialize;
 
 use crate::base::ids::PackName;
 use crate::maintain::collect::error::CollectError;
-use crate::maintain::collect::mark::Marked;
-use crate::maintain::collect::segments::Merged;
+use crate::maintain::collect::mark::MarkResult;
+use crate::maintain::collect::segments::MergeStats;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Ending {
+pub enum CollectOutcome {
     /// Nothing is left to collect.
     #[default]
     Done,
@@ -32,7 +32,7 @@ pub enum Ending {
 /// The document of `prune --json`: schema `lifeboat.prune/1`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct CollectReport {
-    pub ending: Ending,
+    pub ending: CollectOutcome,
     pub waits_for: Vec<String>,
     pub snapshots_deleted: u64,
     pub packs_deleted: u64,
@@ -68,8 +68,12 @@ pub struct CollectReport {
 impl CollectReport {
     /// Records what is kept, and how much of it is not needed. Only the chunks of a pack count, because
     /// repacking would not save the rest.
-    pub fn measure(&mut self, stored: &HashMap<PackName, u64>, marked: &Marked) -> Result<(), CollectError> {
-        let wasteful = marked.wasteful()?;
+    pub fn measure(
+        &mut self,
+        stored: &HashMap<PackName, u64>,
+        marked: &MarkResult,
+    ) -> Result<(), CollectError> {
+        let wasteful = marked.partly_unused_packs()?;
         (self.packs_kept, self.bytes_kept, self.bytes_unused) = (0, 0, 0);
         for (name, used) in &marked.needed {
             let Some(size) = stored.get(name) else { continue };
@@ -83,34 +87,34 @@ impl CollectReport {
     }
 
     /// Records what a run would delete.
-    pub fn foresee(
+    pub fn estimate(
         &mut self,
         stored: &HashMap<PackName, u64>,
-        sides: &HashMap<PackName, u64>,
-        marked: &Marked,
+        sidecars: &HashMap<PackName, u64>,
+        marked: &MarkResult,
         hidden: usize,
     ) -> Result<(), CollectError> {
         self.measure(stored, marked)?;
         self.snapshots_deleted = hidden as u64;
         for (name, size) in stored.iter().filter(|(name, _)| !marked.needed.contains_key(*name)) {
             self.packs_deleted += 1;
-            self.bytes_freed += size + sides.get(name).unwrap_or(&0);
+            self.bytes_freed += size + sidecars.get(name).unwrap_or(&0);
         }
         Ok(())
     }
 
     /// Records that a run would rewrite a pack of `size` bytes, of which `used` are needed.
-    pub fn foresee_repack(&mut self, size: u64, used: u64, side_bytes: u64) {
+    pub fn estimate_repack(&mut self, size: u64, used: u64, sidecar_bytes: u64) {
         self.packs_repacked += 1;
         self.packs_deleted += 1;
-        self.bytes_freed += size + side_bytes;
-        self.bytes_written += used + side_bytes.saturating_mul(used) / size.max(1);
+        self.bytes_freed += size + sidecar_bytes;
+        self.bytes_written += used + sidecar_bytes.saturating_mul(used) / size.max(1);
         self.bytes_kept -= size.saturating_sub(used);
         self.bytes_unused -= size.saturating_sub(used);
     }
 
     /// Records changes to segments.
-    pub fn merged(&mut self, merged: Merged) {
+    pub fn add_merged(&mut self, merged: MergeStats) {
         self.segments_deleted += merged.deleted;
         self.segments_written += merged.written;
     }

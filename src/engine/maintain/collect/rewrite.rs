@@ -3,23 +3,23 @@
 use std::collections::HashSet;
 
 use super::error::CollectError;
-use super::live::Live;
-use super::mark::Marked;
-use super::regroup::{RegroupLimits, Regrouped, regroup};
-use super::{Context, Run, repack};
+use super::live::LiveSnapshots;
+use super::mark::MarkResult;
+use super::regroup::{RegroupLimits, RegroupResult, regroup};
+use super::{CollectContext, CollectRun, repack};
 use crate::base::error_kind::chain;
 use crate::base::ids::PackName;
 use crate::base::role::Role;
 use crate::base::time::Timestamp;
-use crate::pack::grouping::Grouping;
+use crate::pack::grouping::PackGrouping;
 use crate::pack::reader::pack_key;
-use crate::repo::open::survey::Survey;
+use crate::repo::open::load_index::IndexAndPacks;
 use crate::repo::read::damage;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 
-impl Run<'_> {
-    pub(super) fn regrouping(&self) -> Option<RegroupLimits> {
+impl CollectRun<'_> {
+    pub(super) fn regroup_limits(&self) -> Option<RegroupLimits> {
         let can_write = !(self.options.is_dry_run || self.options.only_deletes || self.report.lacked_room);
         self.options
             .regroup
@@ -27,20 +27,21 @@ impl Run<'_> {
     }
 
     /// The packs to repack.
-    pub(super) fn wasteful(
+    pub(super) fn packs_to_repack(
         &mut self,
-        survey: &Survey,
-        marked: &Marked,
+        survey: &IndexAndPacks,
+        marked: &MarkResult,
     ) -> Result<HashSet<PackName>, CollectError> {
         let (client, clock) = (self.context.repository.client(), self.context.clock);
         let is_prepaid = |name: &PackName| {
-            Key::new(pack_key(name)).is_ok_and(|key| client.has_bill(&key, |bill| bill.until > clock.now()))
+            ObjectKey::new(pack_key(name))
+                .is_ok_and(|key| client.has_billing_terms(&key, |bill| bill.until > clock.now()))
         };
         let limits = self.options.repack.filter(|_| !self.report.lacked_room);
         if limits.is_none() && !marked.needed.keys().any(is_prepaid) {
             return Ok(HashSet::new());
         }
-        let mut wasteful = marked.wasteful()?;
+        let mut wasteful = marked.partly_unused_packs()?;
         self.report.packs_prepaid = wasteful.extract_if(is_prepaid).count() as u64;
         Ok(limits
             .map(|limits| repack::choose(&survey.stored, &marked.needed, &wasteful, &limits))
@@ -48,12 +49,12 @@ impl Run<'_> {
     }
 
     /// Records the damaged packs found while reading, so that backups store their data again.
-    fn remember_damage(&self, survey: &Survey) {
-        let Context { repository, machine, clock, .. } = self.context;
-        let mut packs = survey.indexed.newly_known(Timestamp::default()).unwrap_or_default().packs;
+    fn remember_damage(&self, survey: &IndexAndPacks) {
+        let CollectContext { repository, machine, clock, .. } = self.context;
+        let mut packs = survey.indexed.updated_damage(Timestamp::default()).unwrap_or_default().packs;
         // Another collector may have deleted one.
         let is_stored = |name: &PackName| {
-            Key::new(pack_key(name)).is_ok_and(|key| repository.client().stat(&key).is_ok())
+            ObjectKey::new(pack_key(name)).is_ok_and(|key| repository.client().stat(&key).is_ok())
         };
         packs.retain(|name, bad| survey.indexed.damage().packs.get(name) != Some(bad) && is_stored(name));
         if !packs.is_empty() {
@@ -69,21 +70,27 @@ impl Run<'_> {
     }
 
     /// Determines the packs that `live` needs once all that should be rewritten has been.
-    pub(super) fn mark_and_rewrite(&mut self, live: &Live) -> Result<(Survey, Marked), CollectError> {
+    pub(super) fn mark_and_rewrite(
+        &mut self,
+        live: &LiveSnapshots,
+    ) -> Result<(IndexAndPacks, MarkResult), CollectError> {
         let (mut survey, mut marked) = self.mark(live, &HashSet::new(), &HashSet::new(), None)?;
-        let Context { repository, monitor, interrupt, .. } = self.context;
-        let (wasteful, mut regrouped) = (self.wasteful(&survey, &marked)?, Regrouped::default());
-        if let Some(mut limits) = self.regrouping() {
+        let CollectContext { repository, monitor, interrupt, .. } = self.context;
+        let (wasteful, mut regrouped) = (self.packs_to_repack(&survey, &marked)?, RegroupResult::default());
+        if let Some(mut limits) = self.regroup_limits() {
             limits.max_bytes = limits
                 .max_bytes
                 .saturating_sub(wasteful.iter().filter_map(|name| survey.stored.get(name)).sum());
-            regrouped =
-                regroup(self.context, (&survey, &marked, &live.kept.shown), limits, &|| self.is_late())?;
+            regrouped = regroup(self.context, (&survey, &marked, &live.kept.visible), limits, &|| {
+                self.is_past_deadline()
+            })?;
         }
         self.fresh.extend(&regrouped.written);
         let (going, wasteful) = (&wasteful | &regrouped.emptied, &wasteful - &regrouped.emptied);
         let repacked = (!wasteful.is_empty()).then(|| {
-            repack::repack(&survey, &marked, (&wasteful, &going), monitor, interrupt, &|| self.is_late())
+            repack::repack(&survey, &marked, (&wasteful, &going), monitor, interrupt, &|| {
+                self.is_past_deadline()
+            })
         });
         self.report.damaged.extend(&regrouped.damaged);
         self.remember_damage(&survey);
@@ -99,12 +106,14 @@ impl Run<'_> {
             (survey, marked) = self.mark(live, &going, &HashSet::new(), Some(&marked))?;
             // A failed repack or regroup does not return the names of the packs that it wrote.
             let is_own = |name: &PackName| {
-                self.report.lacked_room || self.fresh.contains(name) || Grouping::of(name) != Grouping::Plain
+                self.report.lacked_room
+                    || self.fresh.contains(name)
+                    || PackGrouping::of(name) != PackGrouping::Plain
             };
             let new = survey.stored.iter().filter(|(name, _)| !before.contains_key(name) && is_own(name));
-            let sides = repository.pack_sides();
+            let sidecars = repository.pack_sidecar_sizes();
             self.report.bytes_written +=
-                new.map(|(name, size)| size + sides.get(name).unwrap_or(&0)).sum::<u64>();
+                new.map(|(name, size)| size + sidecars.get(name).unwrap_or(&0)).sum::<u64>();
         }
         self.report.damaged.extend(marked.keep_intact_copies(&survey, &self.fresh, interrupt)?);
         let emptied = |packs: &HashSet<PackName>| {

@@ -20,13 +20,13 @@ use crate::index::segment::{
     self, Segment, SegmentError, SegmentHeader, SegmentRows, decode_segment, segment_key, segment_name,
 };
 use crate::maintain::collect::error::CollectError;
-use crate::repo::census::clearance::Clearance;
 use crate::repo::keys::certificate::{Certificate, SignedCertificate};
-use crate::repo::keys::publisher::{Published, verify_segment};
+use crate::repo::keys::publisher::{SegmentPublisher, verify_segment};
 use crate::repo::open::Repository;
-use crate::store::key::Key;
+use crate::repo::status::permit::PrunePermit;
+use crate::store::key::ObjectKey;
 use crate::store::kind::ObjectKind;
-use crate::store::refetch::{Unread, get_verified};
+use crate::store::refetch::{VerifiedReadError, get_verified};
 use crate::sys::{parallel, process};
 
 /// Segments with fewer chunks are merged when they are old.
@@ -56,7 +56,7 @@ fn in_groups(repository: &Repository) -> Result<Vec<Vec<SegmentName>>, CollectEr
 /// Fetches small segments from a remote store ahead of [`merge`], which reports any errors.
 pub fn prefetch(repository: &Repository) {
     let client = repository.client();
-    if !client.is_distant() || !repository.config().has_exclusive_create() {
+    if !client.is_remote() || !repository.config().has_exclusive_create() {
         return;
     }
     let mut listed = client.list(ObjectKind::Segment.prefix()).unwrap_or_default();
@@ -64,33 +64,33 @@ pub fn prefetch(repository: &Repository) {
     listed.retain(|meta| room.checked_sub(meta.size).map(|left| room = left).is_some());
     // Leaves a few connections for the epoch records that are written meanwhile.
     parallel::map(READERS - 4, &listed, |meta| {
-        if client.recall(&meta.key).is_none()
+        if client.cached(&meta.key).is_none()
             && let Ok(body) = client.get_bounded(&meta.key, meta.size)
         {
-            client.remember(&meta.key, &body);
+            client.add_to_cache(&meta.key, &body);
         }
     });
 }
 
-struct Read {
+struct VerifiedSegment {
     segment: Segment,
-    published: Published,
+    published: SegmentPublisher,
 }
 
 /// Reads a segment; `None` if it was deleted after the listing.
-fn read(repository: &Repository, name: &SegmentName) -> Result<Option<Read>, CollectError> {
+fn read(repository: &Repository, name: &SegmentName) -> Result<Option<VerifiedSegment>, CollectError> {
     let (client, keyring) = (repository.client(), repository.keyring());
-    let key = Key::new(segment_key(name))?;
+    let key = ObjectKey::new(segment_key(name))?;
     let decode = |object: &Bytes| {
         let segment = decode_segment(keyring.index_identities(), object)?;
         let published = verify_segment(keyring, &segment).map_err(SegmentError::Signature)?;
-        Ok(Read { segment, published })
+        Ok(VerifiedSegment { segment, published })
     };
     match get_verified(client, &key, limits::SEGMENT_MAX_BYTES, decode) {
         Ok(read) => Ok(Some(read)),
-        Err(Unread::Store(error)) if error.is_not_found() => Ok(None),
-        Err(Unread::Store(error)) => Err(error.into()),
-        Err(Unread::Damaged(error)) => {
+        Err(VerifiedReadError::Store(error)) if error.is_not_found() => Ok(None),
+        Err(VerifiedReadError::Store(error)) => Err(error.into()),
+        Err(VerifiedReadError::Damaged(error)) => {
             Err(CollectError::Segment { name: *name, what: SegmentError::to_string(&error) })
         }
     }
@@ -98,26 +98,26 @@ fn read(repository: &Repository, name: &SegmentName) -> Result<Option<Read>, Col
 
 /// The segments as read from the store, not from this machine's cache.
 #[derive(Debug, Default)]
-pub struct Sound {
+pub struct SegmentScan {
     /// Packs named by an intact segment.
     pub packs: HashSet<PackName>,
     pub damaged: Vec<SegmentName>,
 }
 
 /// Reads every segment, to find damaged segments and unindexed packs.
-pub fn sound(repository: &Repository) -> Result<Sound, CollectError> {
-    let mut sound = Sound::default();
+pub fn scan(repository: &Repository) -> Result<SegmentScan, CollectError> {
+    let mut scanned = SegmentScan::default();
     for name in names(repository)? {
         match read(repository, &name) {
             Ok(read) => {
                 let rows = read.into_iter().flat_map(|read| read.segment.rows.packs);
-                sound.packs.extend(rows.map(|pack| pack.name));
+                scanned.packs.extend(rows.map(|pack| pack.name));
             }
-            Err(CollectError::Segment { name, .. }) => sound.damaged.push(name),
+            Err(CollectError::Segment { name, .. }) => scanned.damaged.push(name),
             Err(error) => return Err(error),
         }
     }
-    Ok(sound)
+    Ok(scanned)
 }
 
 /// Writes a segment of packs published by `publisher`, which replaces `replaces`.
@@ -134,71 +134,73 @@ pub fn write(
     let sign = |hash: &[u8; 32]| keyring.sign(segment::SIGN_CONTEXT, hash);
     let object = segment::encode_segment(&header, rows, keyring.index_recipient(), sign)
         .map_err(CollectError::Merge)?;
-    repository.client().create(&Key::new(segment_key(&SegmentName(random_bytes())))?, object)?;
+    repository.client().create(&ObjectKey::new(segment_key(&SegmentName(random_bytes())))?, object)?;
     Ok(())
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Merged {
+pub struct MergeStats {
     pub deleted: u64,
     pub written: u64,
 }
 
 /// Rows to be removed from the segments.
 #[derive(Debug)]
-pub struct Needless<'a> {
+pub struct ObsoleteRows<'a> {
     pub doomed: &'a HashSet<PackName>,
     /// Packs that a restorer has published again: other publishers' rows are not needed.
-    pub vouched: &'a HashSet<PackName>,
+    pub attested: &'a HashSet<PackName>,
     /// Removed keys, whose signatures are no longer trusted.
     pub revoked: &'a BTreeSet<PublicKey>,
 }
 
-impl Needless<'_> {
+impl ObsoleteRows<'_> {
     /// The packs that a segment of this publisher need not contain.
     fn of(&self, publisher: &Certificate) -> impl Fn(&PackName) -> bool {
-        let is_everybodys = publisher.role == Role::Restorer && !self.revoked.contains(&publisher.public_key);
-        move |pack| self.doomed.contains(pack) || (!is_everybodys && self.vouched.contains(pack))
+        let is_trusted_by_all =
+            publisher.role == Role::Restorer && !self.revoked.contains(&publisher.public_key);
+        move |pack| self.doomed.contains(pack) || (!is_trusted_by_all && self.attested.contains(pack))
     }
 }
 
 /// Removes needless rows from all segments, and merges small ones of sessions in `ledger`.
 pub fn merge(
     repository: &Repository,
-    clearance: &Clearance,
-    needless: &Needless<'_>,
+    permit: &PrunePermit,
+    obsolete: &ObsoleteRows<'_>,
     ledger: &HashSet<SnapshotId>,
-) -> Result<Merged, CollectError> {
-    let mut gathered: HashMap<PublicKey, Gathered> = HashMap::new();
-    let mut merged = Merged::default();
+) -> Result<MergeStats, CollectError> {
+    let mut gathered: HashMap<PublicKey, SegmentMerge> = HashMap::new();
+    let mut merged = MergeStats::default();
     let all = in_groups(repository)?.into_iter().flat_map(|names| {
-        let read =
-            parallel::map(repository.client().at_once(names.len()).max(process::cpus()), &names, |name| {
-                read(repository, name)
-            });
+        let read = parallel::map(
+            repository.client().concurrency(names.len()).max(process::cpus()),
+            &names,
+            |name| read(repository, name),
+        );
         names.into_iter().zip(read)
     });
     for (name, read) in all {
-        let Some(Read { segment, published }) = read? else { continue };
-        let is_needless = needless.of(&published.certificate);
+        let Some(VerifiedSegment { segment, published }) = read? else { continue };
+        let is_obsolete = obsolete.of(&published.certificate);
         let header = &segment.header;
         let is_old = header.publisher.is_some() || ledger.contains(&header.session);
         let is_small = segment.rows.chunks.len() < SMALL_CHUNKS;
-        let must_go = segment.rows.packs.iter().any(|pack| is_needless(&pack.name));
-        if !(must_go || is_old && is_small) {
+        let needs_rewrite = segment.rows.packs.iter().any(|pack| is_obsolete(&pack.name));
+        if !(needs_rewrite || is_old && is_small) {
             continue;
         }
         let of_publisher = gathered.entry(published.certificate.public_key).or_default();
         of_publisher.publisher.get_or_insert(published.signed);
-        of_publisher.add(name, &segment.rows, &is_needless);
-        of_publisher.must_go |= must_go;
+        of_publisher.add(name, &segment.rows, &is_obsolete);
+        of_publisher.needs_rewrite |= needs_rewrite;
         if of_publisher.rows.chunks.len() >= limits::SEGMENT_TARGET_CHUNKS {
             let full = std::mem::take(of_publisher);
-            full.replace(repository, clearance, &mut merged)?;
+            full.replace(repository, permit, &mut merged)?;
         }
     }
     for rest in gathered.into_values() {
-        rest.replace(repository, clearance, &mut merged)?;
+        rest.replace(repository, permit, &mut merged)?;
     }
     Ok(merged)
 }
@@ -219,7 +221,7 @@ fn digests(rows: &SegmentRows) -> Vec<blake3::Hash> {
 
 /// Segments of one publisher that are being merged.
 #[derive(Debug, Default)]
-struct Gathered {
+struct SegmentMerge {
     /// The publisher of their packs.
     publisher: Option<SignedCertificate>,
     sources: Vec<SegmentName>,
@@ -227,16 +229,16 @@ struct Gathered {
     packs: HashSet<(PackName, blake3::Hash)>,
     rows: SegmentRows,
     /// Whether any of these segments has rows to be removed.
-    must_go: bool,
+    needs_rewrite: bool,
 }
 
-impl Gathered {
+impl SegmentMerge {
     /// Adds rows of packs that stay. A pack that an interrupted merge left in two segments is added once.
-    fn add(&mut self, name: SegmentName, rows: &SegmentRows, is_needless: &dyn Fn(&PackName) -> bool) {
+    fn add(&mut self, name: SegmentName, rows: &SegmentRows, is_obsolete: &dyn Fn(&PackName) -> bool) {
         self.sources.push(name);
         let mut packs = Vec::with_capacity(rows.packs.len());
-        for (pack, said) in rows.packs.iter().zip(digests(rows)) {
-            let stays = !is_needless(&pack.name) && self.packs.insert((pack.name, said));
+        for (pack, digest) in rows.packs.iter().zip(digests(rows)) {
+            let stays = !is_obsolete(&pack.name) && self.packs.insert((pack.name, digest));
             packs.push(stays.then_some(self.rows.packs.len() as u32));
             self.rows.packs.extend(stays.then_some(*pack));
         }
@@ -255,18 +257,18 @@ impl Gathered {
     fn replace(
         mut self,
         repository: &Repository,
-        clearance: &Clearance,
-        merged: &mut Merged,
+        permit: &PrunePermit,
+        merged: &mut MergeStats,
     ) -> Result<(), CollectError> {
-        if self.sources.len() < 2 && !self.must_go {
+        if self.sources.len() < 2 && !self.needs_rewrite {
             return Ok(());
         }
         if let Some(publisher) = self.publisher.as_ref().filter(|_| !self.rows.packs.is_empty()) {
             write(repository, &mut self.rows, publisher, self.sources.clone())?;
             merged.written += 1;
         }
-        let old = self.sources.iter().map(|name| Key::new(segment_key(name)));
-        clearance.delete(repository.client(), &old.collect::<Result<Vec<Key>, _>>()?)?;
+        let old = self.sources.iter().map(|name| ObjectKey::new(segment_key(name)));
+        permit.delete(repository.client(), &old.collect::<Result<Vec<ObjectKey>, _>>()?)?;
         merged.deleted += self.sources.len() as u64;
         Ok(())
     }

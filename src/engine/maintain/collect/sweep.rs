@@ -11,32 +11,35 @@ use crate::base::ids::PackName;
 use crate::base::limits;
 use crate::base::time::Timestamp;
 use crate::crypto::sign::PublicKey;
-use crate::maintain::collect::Context;
+use crate::maintain::collect::CollectContext;
 use crate::maintain::collect::error::CollectError;
-use crate::maintain::collect::live::Live;
+use crate::maintain::collect::live::LiveSnapshots;
 use crate::pack::reader::pack_name;
-use crate::repo::census::Census;
-use crate::repo::census::clearance::Clearance;
 use crate::repo::hosts::HostsError;
-use crate::repo::hosts::members::Notes;
+use crate::repo::hosts::info::HostNotes;
 use crate::repo::objects::{record, spare};
 use crate::repo::snapshot::session::{SESSION_CONTEXT, SESSIONS_PREFIX, SessionRecord, parse_session_key};
+use crate::repo::status::SnapshotStatuses;
+use crate::repo::status::permit::PrunePermit;
+use crate::repo::validity::decisions::{self, Decision, DecisionKind};
 use crate::repo::validity::epoch::{self, Epoch};
 use crate::repo::validity::epoch_store;
-use crate::repo::validity::forget::{self, Decision, DecisionKind};
-use crate::repo::{early, layout};
-use crate::store::key::Key;
+use crate::repo::{layout, legacy};
+use crate::store::key::ObjectKey;
 use crate::store::kind::ObjectKind;
 use crate::store::{DELETE_BATCH_MAX, ObjectMeta};
 use crate::sys::parallel;
-use crate::sys::process::ProcessMark;
+use crate::sys::process::ProcessIdentity;
 
 /// The session records among `listed`, each with the key that signed it.
-fn sessions(context: &Context<'_>, listed: Vec<ObjectMeta>) -> Vec<(Key, SessionRecord, PublicKey)> {
+fn sessions(
+    context: &CollectContext<'_>,
+    listed: Vec<ObjectMeta>,
+) -> Vec<(ObjectKey, SessionRecord, PublicKey)> {
     let (client, keyring) = (context.repository.client(), context.repository.keyring());
     let mut sessions = Vec::new();
     for meta in listed {
-        if parse_session_key(meta.key.as_str()).is_none() && early::session_id(meta.key.as_str()).is_none() {
+        if parse_session_key(meta.key.as_str()).is_none() && legacy::session_id(meta.key.as_str()).is_none() {
             continue;
         }
         // An unreadable session is not waited for, because sessions are not needed for safety.
@@ -48,21 +51,21 @@ fn sessions(context: &Context<'_>, listed: Vec<ObjectMeta>) -> Vec<(Key, Session
     sessions
 }
 
-fn is_dead(record: &SessionRecord, now: Timestamp, patience: Duration) -> bool {
-    let patience = i64::try_from(patience.as_secs()).unwrap_or(i64::MAX);
-    now.seconds.saturating_sub(record.started.seconds) >= patience
+fn is_dead(record: &SessionRecord, now: Timestamp, timeout: Duration) -> bool {
+    let timeout = i64::try_from(timeout.as_secs()).unwrap_or(i64::MAX);
+    now.seconds.saturating_sub(record.started.seconds) >= timeout
         || record.failed.is_some()
-        || record.process.as_ref().is_some_and(ProcessMark::has_ended)
+        || record.process.as_ref().is_some_and(ProcessIdentity::has_ended)
 }
 
 /// The hosts of backups that began before `epoch` and may still be running.
 pub fn sessions_before(
-    context: &Context<'_>,
+    context: &CollectContext<'_>,
     epoch: &Epoch,
-    patience: Duration,
+    timeout: Duration,
 ) -> Result<Vec<String>, CollectError> {
     let now = context.clock.now();
-    let lives = |record: &SessionRecord| record.started <= epoch.time && !is_dead(record, now, patience);
+    let lives = |record: &SessionRecord| record.started <= epoch.time && !is_dead(record, now, timeout);
     // A record on only a few replicas belongs to a backup that never began or has already ended.
     let listed = context.repository.client().list_stored(SESSIONS_PREFIX)?;
     let mut hosts: Vec<String> = sessions(context, listed)
@@ -77,28 +80,27 @@ pub fn sessions_before(
 
 /// Removes the session records of dead backups.
 pub fn dead_sessions(
-    context: &Context<'_>,
-    clearance: &Clearance,
-    patience: Duration,
+    context: &CollectContext<'_>,
+    permit: &PrunePermit,
+    timeout: Duration,
 ) -> Result<(), CollectError> {
     let now = context.clock.now();
     let listed = context.repository.client().list(SESSIONS_PREFIX)?;
-    for (key, ..) in sessions(context, listed).iter().filter(|(_, record, _)| is_dead(record, now, patience))
-    {
-        clearance.delete(context.repository.client(), std::slice::from_ref(key))?;
+    for (key, ..) in sessions(context, listed).iter().filter(|(_, record, _)| is_dead(record, now, timeout)) {
+        permit.delete(context.repository.client(), std::slice::from_ref(key))?;
     }
     Ok(())
 }
 
-/// True if `clearance` covers every record while packs remain that are not `doomed`. Data without any record
+/// True if `permit` covers every record while packs remain that are not `doomed`. Data without any record
 /// looks like the loss of all snapshots, so the records then wait for the collection that takes those packs.
-pub fn would_leave_bare_data(
-    context: &Context<'_>,
-    census: &Census,
-    clearance: &Clearance,
+pub fn would_orphan_packs(
+    context: &CollectContext<'_>,
+    statuses: &SnapshotStatuses,
+    permit: &PrunePermit,
     doomed: &HashSet<PackName>,
 ) -> Result<bool, CollectError> {
-    if clearance.records().count() < census.stored().count() {
+    if permit.records().count() < statuses.stored().count() {
         return Ok(false);
     }
     let packs = context.repository.client().list(ObjectKind::Pack.prefix())?;
@@ -106,52 +108,56 @@ pub fn would_leave_bare_data(
 }
 
 /// Deletes the snapshots that can never become valid again, and returns their number.
-pub fn void_snapshots(context: &Context<'_>, clearance: &Clearance) -> Result<u64, CollectError> {
-    let void = clearance.records().map(Key::new).collect::<Result<Vec<Key>, _>>()?;
-    clearance.delete(context.repository.client(), &void)?;
+pub fn void_snapshots(context: &CollectContext<'_>, permit: &PrunePermit) -> Result<u64, CollectError> {
+    let void = permit.records().map(ObjectKey::new).collect::<Result<Vec<ObjectKey>, _>>()?;
+    permit.delete(context.repository.client(), &void)?;
     Ok(void.len() as u64)
 }
 
 /// Deletes old epoch records, and lists that can never be used again.
-pub fn epochs(context: &Context<'_>, clearance: &Clearance, newest: &Epoch) -> Result<(), CollectError> {
+pub fn epochs(
+    context: &CollectContext<'_>,
+    permit: &PrunePermit,
+    newest: &Epoch,
+) -> Result<(), CollectError> {
     let client = context.repository.client();
     let listed = client.list(epoch::PREFIX)?;
-    let names = spare::doubled(listed.iter().map(|meta| meta.key.as_str()));
-    let spent: Vec<&str> = names.into_iter().filter(|key| epoch_store::is_spent(key, newest)).collect();
-    let delete = |key: &&str| clearance.delete_with_spare(client, &Key::new(*key)?);
-    parallel::try_map(client.at_once(spent.len()), &spent, delete)?;
+    let names = spare::logical_keys(listed.iter().map(|meta| meta.key.as_str()));
+    let obsolete: Vec<&str> = names.into_iter().filter(|key| epoch_store::is_obsolete(key, newest)).collect();
+    let delete = |key: &&str| permit.delete_with_spare(client, &ObjectKey::new(*key)?);
+    parallel::try_map(client.concurrency(obsolete.len()), &obsolete, delete)?;
     Ok(())
 }
 
 /// Removes decisions about deleted snapshots.
-pub fn decisions(context: &Context<'_>, live: &Live) -> Result<(), CollectError> {
-    let (client, decisions) = (context.repository.client(), &live.census.visibility().decisions);
+pub fn decisions(context: &CollectContext<'_>, live: &LiveSnapshots) -> Result<(), CollectError> {
+    let (client, decisions) = (context.repository.client(), &live.statuses.visibility().decisions);
     if decisions.all.is_empty() {
         return Ok(());
     }
-    let mut spent = decisions.spent(&live.stored_ids());
+    let mut obsolete = decisions.obsolete(&live.stored_ids());
     // An undo stays while any replica may hold a decision that was not read here, and that it would cancel.
     if let Some(held) = client.with_replicas(|set| set.list_everywhere(layout::DECISIONS_PREFIX)) {
-        let read: HashSet<String> = decisions.all.iter().map(|one| forget::name_of(&one.name)).collect();
+        let read: HashSet<String> = decisions.all.iter().map(|one| decisions::name_of(&one.name)).collect();
         let knows_all = held.is_some_and(|keys| {
-            spare::doubled(keys.iter().map(Key::as_str)).into_iter().all(|key| read.contains(key))
+            spare::logical_keys(keys.iter().map(ObjectKey::as_str)).into_iter().all(|key| read.contains(key))
         });
-        spent.retain(|decision| knows_all || decision.kind != DecisionKind::Undo);
+        obsolete.retain(|decision| knows_all || decision.kind != DecisionKind::Undo);
     }
     let delete = |decision: &&Decision| {
-        live.clearance.delete_with_spare(client, &Key::new(forget::name_of(&decision.name))?)
+        live.clearance.delete_with_spare(client, &ObjectKey::new(decisions::name_of(&decision.name))?)
     };
-    parallel::try_map(client.at_once(spent.len()), &spent, delete)?;
+    parallel::try_map(client.concurrency(obsolete.len()), &obsolete, delete)?;
     Ok(())
 }
 
 /// Removes the notes about hosts that later ones have replaced. They are small, so a failure, as with the
 /// bucket policy of an earlier release, is only a warning.
-pub fn host_notes(context: &Context<'_>, live: &Live) {
-    let (repository, revoked) = (context.repository, &live.census.visibility().epoch.revoked);
-    let swept = Notes::read(repository).and_then(|notes| match notes.spent(revoked).as_slice() {
+pub fn host_notes(context: &CollectContext<'_>, live: &LiveSnapshots) {
+    let (repository, revoked) = (context.repository, &live.statuses.visibility().epoch.revoked);
+    let swept = HostNotes::read(repository).and_then(|notes| match notes.obsolete(revoked).as_slice() {
         [] => Ok(()),
-        spent => live.clearance.delete(repository.client(), spent).map_err(HostsError::Store),
+        obsolete => live.clearance.delete(repository.client(), obsolete).map_err(HostsError::Store),
     });
     if let Err(error) = swept {
         repository.listener().warn(&format!("old notes about hosts were not deleted: {}", chain(&error)));
@@ -159,36 +165,38 @@ pub fn host_notes(context: &Context<'_>, live: &Live) {
 }
 
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Swept {
+pub struct SweepStats {
     pub deleted: u64,
     pub bytes: u64,
     pub left: u64,
     pub keeps_versions: bool,
 }
 
-/// Deletes the packs `doomed` until `is_late`, and verifies that they are gone.
+/// Deletes the packs `doomed` until `is_past_deadline`, and verifies that they are gone.
 pub fn packs(
-    context: &Context<'_>,
-    clearance: &Clearance,
+    context: &CollectContext<'_>,
+    permit: &PrunePermit,
     doomed: &HashSet<PackName>,
-    is_late: &(dyn Fn() -> bool + Sync),
-) -> Result<Swept, CollectError> {
+    is_past_deadline: &(dyn Fn() -> bool + Sync),
+) -> Result<SweepStats, CollectError> {
     let client = context.repository.client();
     let stored = || -> Result<Vec<ObjectMeta>, CollectError> {
         let is_doomed =
             |meta: &ObjectMeta| pack_name(meta.key.as_str()).is_some_and(|name| doomed.contains(&name));
         Ok(client.list(ObjectKind::Pack.prefix())?.into_iter().filter(is_doomed).collect())
     };
-    let (sides, there) = client.beside(|| context.repository.pack_sides(), stored);
-    let (there, side_bytes) = (there?, |meta: &ObjectMeta| sides.get(&pack_name(meta.key.as_str())?));
-    let mut swept = Swept::default();
-    for batch in there.chunks(DELETE_BATCH_MAX).take_while(|_| !is_late() && !context.interrupt.is_set()) {
-        clearance.delete(client, &batch.iter().map(|meta| meta.key.clone()).collect::<Vec<Key>>())?;
+    let (sidecars, there) = client.join(|| context.repository.pack_sidecar_sizes(), stored);
+    let (there, sidecar_bytes) = (there?, |meta: &ObjectMeta| sidecars.get(&pack_name(meta.key.as_str())?));
+    let mut swept = SweepStats::default();
+    for batch in
+        there.chunks(DELETE_BATCH_MAX).take_while(|_| !is_past_deadline() && !context.interrupt.is_set())
+    {
+        permit.delete(client, &batch.iter().map(|meta| meta.key.clone()).collect::<Vec<ObjectKey>>())?;
         swept.deleted += batch.len() as u64;
-        swept.bytes += batch.iter().map(|meta| meta.size + side_bytes(meta).unwrap_or(&0)).sum::<u64>();
+        swept.bytes += batch.iter().map(|meta| meta.size + sidecar_bytes(meta).unwrap_or(&0)).sum::<u64>();
     }
     if let Some(first) = there.first() {
-        let (left, marker) = client.beside(stored, || client.deleted_at(&first.key));
+        let (left, marker) = client.join(stored, || client.deleted_at(&first.key));
         (swept.left, swept.keeps_versions) = (left?.len() as u64, marker.is_some());
     }
     Ok(swept)

@@ -7,27 +7,27 @@ use std::thread;
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::{ChunkId, ChunkKind, PackName, SnapshotId};
-use crate::base::monitor::{Event, Interrupt, Monitor};
-use crate::index::places::{Bits, Place, Places};
-use crate::index::rows::Location;
-use crate::index::run::Broken;
+use crate::base::monitor::{Interrupt, Monitor, MonitorEvent};
+use crate::index::locations::{AtomicBitSet, LocatedRow, LocationTable};
+use crate::index::rows::ChunkLocation;
+use crate::index::run::BrokenRun;
 use crate::maintain::collect::error::CollectError;
-use crate::repo::open::survey::Survey;
+use crate::repo::open::load_index::IndexAndPacks;
 use crate::repo::read::ReadError;
 use crate::repo::snapshot::Snapshot;
-use crate::repo::tree::{self, ChunkList, Entry, EntryKind};
+use crate::repo::tree::{self, ChunkList, EntryKind, TreeEntry};
 use crate::sys::{parallel, process};
 
 /// Directories that one thread reads before it starts others.
-const ALONE: usize = 64;
+const SERIAL_TREES_MAX: usize = 64;
 /// Threads that read trees from a remote store, where they mostly wait.
 const REMOTE_THREADS: usize = 32;
 /// Maximum number of tree lines whose hashes are remembered: about 4 MB.
 const LINES_MAX: usize = 200_000;
-const LINES_AT_ONCE: usize = 1024;
+const LINE_BATCH: usize = 1024;
 
 /// A directory that has not been read yet.
-struct Tree {
+struct PendingTree {
     list: ChunkList,
     path: Vec<u8>,
     snapshot: SnapshotId,
@@ -35,7 +35,7 @@ struct Tree {
 
 /// The file position at which the walk first found a data pack.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Anchor {
+pub(super) struct PackAnchor {
     pub path: Vec<u8>,
     /// How far into the file, in millionths.
     pub position: usize,
@@ -43,63 +43,63 @@ pub(super) struct Anchor {
 }
 
 #[derive(Default)]
-struct Work {
-    anchors: HashMap<PackName, Anchor>,
-    todo: Vec<Tree>,
+struct WalkQueue {
+    anchors: HashMap<PackName, PackAnchor>,
+    todo: Vec<PendingTree>,
     /// Threads that are reading a directory, and may find others in it.
     busy: usize,
     needed: HashMap<PackName, u64>,
     failure: Option<CollectError>,
 }
 
-pub(super) struct Walk<'a> {
-    survey: &'a Survey,
+pub(super) struct MarkWalker<'a> {
+    survey: &'a IndexAndPacks,
     /// Packs that count as deleted.
     doomed: &'a HashSet<PackName>,
     monitor: &'a dyn Monitor,
     interrupt: &'a Interrupt,
-    pub(super) places: Places,
+    pub(super) locations: LocationTable,
     /// For the first row of a chunk that is a whole tree: whether it was read.
-    walked: Bits,
+    walked: AtomicBitSet,
     /// For each row: whether the chunk is needed.
-    pub(super) seen: Bits,
+    pub(super) seen: AtomicBitSet,
     /// For the first row of a chunk: whether several packs contain that chunk.
-    pub(super) several: Bits,
+    pub(super) in_several_packs: AtomicBitSet,
     has_several: AtomicBool,
     /// For each row: whether the newest snapshot of a job needs the chunk. Set once those have been read.
-    pub(super) current: Option<Bits>,
+    pub(super) current: Option<AtomicBitSet>,
     /// Trees and lists of several chunks that have been marked.
     lists: Mutex<HashSet<(EntryKind, [u8; 16])>>,
     /// Hashes of recently marked tree lines.
     lines: Mutex<HashSet<[u8; 16]>>,
-    work: Mutex<Work>,
+    work: Mutex<WalkQueue>,
     changed: Condvar,
 }
 
 /// Why something could not be marked.
-enum Unmarked {
+enum MarkError {
     Read(ReadError),
     Cache,
 }
 
-impl From<ReadError> for Unmarked {
+impl From<ReadError> for MarkError {
     fn from(error: ReadError) -> Self {
-        Unmarked::Read(error)
+        MarkError::Read(error)
     }
 }
 
 /// The results of one thread.
 #[derive(Default)]
-struct Notes {
-    found: Vec<Place>,
-    anchors: HashMap<PackName, Anchor>,
+struct ThreadMarks {
+    found: Vec<LocatedRow>,
+    anchors: HashMap<PackName, PackAnchor>,
     needed: HashMap<PackName, u64>,
 }
 
 /// Counts a thread as busy until it is dropped.
-struct Turn<'a>(&'a Walk<'a>);
+struct BusyGuard<'a>(&'a MarkWalker<'a>);
 
-impl Drop for Turn<'_> {
+impl Drop for BusyGuard<'_> {
     fn drop(&mut self) {
         let mut work = self.0.work();
         work.busy -= 1;
@@ -111,24 +111,24 @@ impl Drop for Turn<'_> {
     }
 }
 
-impl<'a> Walk<'a> {
+impl<'a> MarkWalker<'a> {
     pub(super) fn new(
-        survey: &'a Survey,
+        survey: &'a IndexAndPacks,
         doomed: &'a HashSet<PackName>,
-        places: Places,
+        places: LocationTable,
         (monitor, interrupt): (&'a dyn Monitor, &'a Interrupt),
     ) -> Self {
-        let bits = || Bits::new(places.rows());
+        let bits = || AtomicBitSet::new(places.rows());
         let (walked, seen, several) = (bits(), bits(), bits());
         Self {
             survey,
             doomed,
             monitor,
             interrupt,
-            places,
+            locations: places,
             walked,
             seen,
-            several,
+            in_several_packs: several,
             has_several: AtomicBool::new(false),
             lists: Mutex::default(),
             lines: Mutex::default(),
@@ -143,7 +143,7 @@ impl<'a> Walk<'a> {
         self.has_several.load(Ordering::Relaxed)
     }
 
-    fn work(&self) -> MutexGuard<'_, Work> {
+    fn work(&self) -> MutexGuard<'_, WalkQueue> {
         // A thread that panicked ends the whole run.
         self.work.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -155,11 +155,11 @@ impl<'a> Walk<'a> {
         snapshots: &[Snapshot],
         newest: Option<&HashSet<SnapshotId>>,
     ) -> Result<HashMap<PackName, u64>, CollectError> {
-        self.monitor.event(Event::Total { files: snapshots.len() as u64, bytes: 0 });
+        self.monitor.event(MonitorEvent::Total { files: snapshots.len() as u64, bytes: 0 });
         let (first, rest): (Vec<_>, Vec<_>) =
             snapshots.iter().partition(|one| newest.is_some_and(|ids| ids.contains(&one.id)));
         // The newest snapshots have trees in most packs of the others.
-        self.survey.indexed.keeping_headers(|| {
+        self.survey.indexed.with_large_header_cache(|| {
             self.read_all(&first);
             self.current = newest.map(|_| self.seen.copy());
             self.read_all(&rest);
@@ -170,23 +170,23 @@ impl<'a> Walk<'a> {
     }
 
     /// The packs with chunks that only older snapshots need.
-    pub(super) fn take_anchors(&self) -> HashMap<PackName, Anchor> {
+    pub(super) fn take_anchors(&self) -> HashMap<PackName, PackAnchor> {
         std::mem::take(&mut self.work().anchors)
     }
 
     fn read_all(&self, snapshots: &[&Snapshot]) {
         // `snapshot::decode` refuses a record without a root.
-        let tree = |one: &&Snapshot| Tree {
-            list: one.root.read().unwrap_or_default(),
+        let tree = |one: &&Snapshot| PendingTree {
+            list: one.root.decode().unwrap_or_default(),
             path: Vec::new(),
             snapshot: one.id,
         };
         self.work().todo = snapshots.iter().rev().map(tree).collect();
-        let is_distant = self.survey.indexed.is_distant();
+        let is_remote = self.survey.indexed.is_remote();
         self.survey.indexed.expect_all_trees();
-        self.read_trees(if is_distant { 0 } else { ALONE });
+        self.read_trees(if is_remote { 0 } else { SERIAL_TREES_MAX });
         if !self.work().todo.is_empty() {
-            let threads = if is_distant { REMOTE_THREADS } else { process::cpus().clamp(2, REMOTE_THREADS) };
+            let threads = if is_remote { REMOTE_THREADS } else { process::cpus().clamp(2, REMOTE_THREADS) };
             parallel::for_each(
                 threads,
                 threads,
@@ -202,26 +202,30 @@ impl<'a> Walk<'a> {
 
     /// Like [`Self::run`], but takes the needed chunks from an earlier marking of the same snapshots. Returns
     /// `None` if one of them is no longer stored.
-    pub(super) fn repeat(&self, earlier: &Places, seen: &Bits) -> Option<HashMap<PackName, u64>> {
-        let (mut notes, mut is_complete) = (Notes::default(), true);
+    pub(super) fn replay(
+        &self,
+        earlier: &LocationTable,
+        seen: &AtomicBitSet,
+    ) -> Option<HashMap<PackName, u64>> {
+        let (mut marks, mut is_complete) = (ThreadMarks::default(), true);
         earlier
             .for_each(&mut |row, id, place| {
-                is_complete &= !seen.is_set(row) || self.chunk(place.kind, id, &mut notes).is_ok();
+                is_complete &= !seen.is_set(row) || self.mark_chunk(place.kind, id, &mut marks).is_ok();
             })
             .ok()?;
-        is_complete.then_some(notes.needed)
+        is_complete.then_some(marks.needed)
     }
 
     /// Reads up to `max` directories; ends early if there are none left, or after a failure.
     fn read_trees(&self, max: usize) {
-        let mut notes = Notes::default();
+        let mut marks = ThreadMarks::default();
         for _ in 0..max {
             let Some(tree) = self.next() else { break };
-            let turn = Turn(self);
+            let turn = BusyGuard(self);
             let read = if self.interrupt.is_set() {
                 Err(CollectError::Interrupted)
             } else {
-                self.tree(&tree, &mut notes)
+                self.mark_tree(&tree, &mut marks)
             };
             match read {
                 Ok(below) => self.work().todo.extend(below),
@@ -230,15 +234,15 @@ impl<'a> Walk<'a> {
             drop(turn);
         }
         let mut work = self.work();
-        notes.needed.into_iter().for_each(|(pack, used)| *work.needed.entry(pack).or_default() += used);
-        for (pack, anchor) in notes.anchors {
+        marks.needed.into_iter().for_each(|(pack, used)| *work.needed.entry(pack).or_default() += used);
+        for (pack, anchor) in marks.anchors {
             if work.anchors.get(&pack).is_none_or(|other| anchor < *other) {
                 work.anchors.insert(pack, anchor);
             }
         }
     }
 
-    fn next(&self) -> Option<Tree> {
+    fn next(&self) -> Option<PendingTree> {
         let mut work = self.work();
         loop {
             if work.failure.is_some() {
@@ -256,31 +260,35 @@ impl<'a> Walk<'a> {
     }
 
     /// Marks the chunks of a directory and its files; returns its subdirectories.
-    fn tree(&self, tree: &Tree, notes: &mut Notes) -> Result<Vec<Tree>, CollectError> {
-        let Tree { list, path, snapshot } = tree;
+    fn mark_tree(
+        &self,
+        tree: &PendingTree,
+        marks: &mut ThreadMarks,
+    ) -> Result<Vec<PendingTree>, CollectError> {
+        let PendingTree { list, path, snapshot } = tree;
         if path.is_empty() {
-            self.monitor.event(Event::Current(&snapshot.short()));
-            self.monitor.event(Event::Advance { files: 1, bytes: 0 });
+            self.monitor.event(MonitorEvent::Current(&snapshot.short()));
+            self.monitor.event(MonitorEvent::Advance { files: 1, bytes: 0 });
         }
-        if !self.list(list, notes).map_err(|error| explain(error, snapshot, path))? {
+        if !self.mark_list(list, marks).map_err(|error| with_context(error, snapshot, path))? {
             return Ok(Vec::new());
         }
         let entries = self.new_entries(list);
         let mut below = Vec::new();
-        for entry in entries.map_err(|error| explain(error.into(), snapshot, path))? {
+        for entry in entries.map_err(|error| with_context(error.into(), snapshot, path))? {
             let path_of_entry = || [path.as_slice(), b"/", &entry.name].concat();
             match entry.kind {
                 EntryKind::Dir => {
                     let path = path_of_entry();
-                    below.push(Tree { list: entry.chunks, path, snapshot: *snapshot });
+                    below.push(PendingTree { list: entry.chunks, path, snapshot: *snapshot });
                 }
                 EntryKind::File => {
-                    let marked = self.file(&entry.chunks, notes, &|position| Anchor {
+                    let marked = self.mark_file(&entry.chunks, marks, &|position| PackAnchor {
                         path: path_of_entry(),
                         position,
                         snapshot: *snapshot,
                     });
-                    marked.map_err(|error| explain(error, snapshot, &path_of_entry()))?;
+                    marked.map_err(|error| with_context(error, snapshot, &path_of_entry()))?;
                 }
                 _ => {}
             }
@@ -291,13 +299,13 @@ impl<'a> Walk<'a> {
     /// The entries of a directory, without those that were seen recently. Versions of a directory share most
     /// of their lines, and hashing a line is much cheaper than parsing it and looking up its chunks.
     /// The order of the names is left to `check`: it has no bearing on which chunks are needed.
-    fn new_entries(&self, list: &ChunkList) -> Result<Vec<Entry>, ReadError> {
+    fn new_entries(&self, list: &ChunkList) -> Result<Vec<TreeEntry>, ReadError> {
         let bytes = self.survey.indexed.read_tree_bytes(list)?;
         let hash = |line| blake3::hash(line).as_bytes().as_chunks::<16>().0[0];
         let mut lines = tree::entry_lines(&bytes).map(|(number, line)| (hash(line), number, line)).peekable();
         let mut entries = Vec::new();
         while lines.peek().is_some() {
-            let mut batch: Vec<_> = lines.by_ref().take(LINES_AT_ONCE).collect();
+            let mut batch: Vec<_> = lines.by_ref().take(LINE_BATCH).collect();
             let mut seen = self.lines.lock().unwrap_or_else(PoisonError::into_inner);
             if seen.len() > LINES_MAX {
                 seen.clear();
@@ -312,10 +320,10 @@ impl<'a> Walk<'a> {
     }
 
     /// Marks the chunks of a tree; returns true if it has not been read yet.
-    fn list(&self, list: &ChunkList, notes: &mut Notes) -> Result<bool, Unmarked> {
+    fn mark_list(&self, list: &ChunkList, marks: &mut ThreadMarks) -> Result<bool, MarkError> {
         let mut row = None;
         for id in &list.ids {
-            row = Some(self.chunk(ChunkKind::Meta, id, notes)?);
+            row = Some(self.mark_chunk(ChunkKind::Meta, id, marks)?);
         }
         match row {
             None => Ok(false),
@@ -324,7 +332,7 @@ impl<'a> Walk<'a> {
                 let is_new = self.is_new(EntryKind::Dir, list);
                 if is_new && list.indirect {
                     for id in self.survey.indexed.resolve(list)? {
-                        self.chunk(ChunkKind::Meta, &id, notes)?;
+                        self.mark_chunk(ChunkKind::Meta, &id, marks)?;
                     }
                 }
                 Ok(is_new)
@@ -332,35 +340,35 @@ impl<'a> Walk<'a> {
         }
     }
 
-    fn file(
+    fn mark_file(
         &self,
         list: &ChunkList,
-        notes: &mut Notes,
-        anchor: &dyn Fn(usize) -> Anchor,
-    ) -> Result<(), Unmarked> {
+        marks: &mut ThreadMarks,
+        anchor: &dyn Fn(usize) -> PackAnchor,
+    ) -> Result<(), MarkError> {
         if !list.indirect {
-            return self.contents(&list.ids, notes, anchor);
+            return self.mark_contents(&list.ids, marks, anchor);
         }
         for id in &list.ids {
-            self.chunk(ChunkKind::Meta, id, notes)?;
+            self.mark_chunk(ChunkKind::Meta, id, marks)?;
         }
         if self.is_new(EntryKind::File, list) {
-            self.contents(&self.survey.indexed.resolve(list)?, notes, anchor)?;
+            self.mark_contents(&self.survey.indexed.resolve(list)?, marks, anchor)?;
         }
         Ok(())
     }
 
-    fn contents(
+    fn mark_contents(
         &self,
         ids: &[ChunkId],
-        notes: &mut Notes,
-        anchor: &dyn Fn(usize) -> Anchor,
-    ) -> Result<(), Unmarked> {
+        marks: &mut ThreadMarks,
+        anchor: &dyn Fn(usize) -> PackAnchor,
+    ) -> Result<(), MarkError> {
         for (at, id) in ids.iter().enumerate() {
-            let row = self.chunk(ChunkKind::Data, id, notes)?;
+            let row = self.mark_chunk(ChunkKind::Data, id, marks)?;
             if self.current.as_ref().is_some_and(|current| !current.is_set(row)) {
-                for place in &notes.found {
-                    notes
+                for place in &marks.found {
+                    marks
                         .anchors
                         .entry(place.location.pack)
                         .or_insert_with(|| anchor(at.saturating_mul(1_000_000) / ids.len()));
@@ -375,19 +383,19 @@ impl<'a> Walk<'a> {
     }
 
     /// Marks a chunk; returns its first row.
-    fn chunk(&self, kind: ChunkKind, id: &ChunkId, notes: &mut Notes) -> Result<usize, Unmarked> {
-        self.find(kind, id, &mut notes.found).map_err(|Broken| Unmarked::Cache)?;
-        let Some(first) = notes.found.first() else {
-            return Err(Unmarked::Read(ReadError::Missing { id: *id }));
+    fn mark_chunk(&self, kind: ChunkKind, id: &ChunkId, marks: &mut ThreadMarks) -> Result<usize, MarkError> {
+        self.find(kind, id, &mut marks.found).map_err(|BrokenRun| MarkError::Cache)?;
+        let Some(first) = marks.found.first() else {
+            return Err(MarkError::Read(ReadError::Missing { id: *id }));
         };
         if self.seen.set(first.row) {
-            for place in &notes.found {
+            for place in &marks.found {
                 self.seen.set(place.row);
             }
-            if notes.found.iter().all(|place| place.location.pack == first.location.pack) {
-                need(&mut notes.needed, &first.location);
+            if marks.found.iter().all(|place| place.location.pack == first.location.pack) {
+                mark_needed(&mut marks.needed, &first.location);
             } else {
-                self.several.set(first.row);
+                self.in_several_packs.set(first.row);
                 self.has_several.store(true, Ordering::Relaxed);
             }
         }
@@ -395,9 +403,14 @@ impl<'a> Walk<'a> {
     }
 
     /// The existing copies of a chunk, always in the same order.
-    pub(super) fn find(&self, kind: ChunkKind, id: &ChunkId, found: &mut Vec<Place>) -> Result<(), Broken> {
-        self.places.find(id, found)?;
-        found.retain(|Place { location, .. }| {
+    pub(super) fn find(
+        &self,
+        kind: ChunkKind,
+        id: &ChunkId,
+        found: &mut Vec<LocatedRow>,
+    ) -> Result<(), BrokenRun> {
+        self.locations.find(id, found)?;
+        found.retain(|LocatedRow { location, .. }| {
             let is_stored = self.survey.stored.get(&location.pack) == Some(&location.pack_len);
             location.kind == kind && is_stored && !self.doomed.contains(&location.pack)
         });
@@ -405,21 +418,21 @@ impl<'a> Walk<'a> {
     }
 }
 
-fn explain(error: Unmarked, id: &SnapshotId, path: &[u8]) -> CollectError {
+fn with_context(error: MarkError, id: &SnapshotId, path: &[u8]) -> CollectError {
     match error {
-        Unmarked::Read(source) => {
+        MarkError::Read(source) => {
             let path = if path.is_empty() { "/".into() } else { String::from_utf8_lossy(path).into_owned() };
             match (*id, Box::new(source)) {
                 (id, source) if source.kind() == ErrorKind::Damage => {
                     CollectError::Damaged { id, path, source }
                 }
-                (id, source) => CollectError::Unread { id, path, source },
+                (id, source) => CollectError::Unreadable { id, path, source },
             }
         }
-        Unmarked::Cache => CollectError::Cache,
+        MarkError::Cache => CollectError::Cache,
     }
 }
 
-pub(super) fn need(needed: &mut HashMap<PackName, u64>, place: &Location) {
+pub(super) fn mark_needed(needed: &mut HashMap<PackName, u64>, place: &ChunkLocation) {
     *needed.entry(place.pack).or_default() += place.stored_share();
 }

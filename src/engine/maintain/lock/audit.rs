@@ -7,21 +7,21 @@ use std::time::Duration;
 use serde::Serialize;
 
 use crate::base::ids::PackName;
-use crate::base::monitor::Event;
+use crate::base::monitor::MonitorEvent;
 use crate::base::time::Timestamp;
+use crate::maintain::lock::cache::LockCache;
 use crate::maintain::lock::extend::is_enough;
-use crate::maintain::lock::ledger::Ledger;
-use crate::maintain::lock::references::{References, SnapshotRoot};
+use crate::maintain::lock::references::{PackReferences, SnapshotRoot};
 use crate::maintain::lock::versions::HiddenObjects;
-use crate::maintain::lock::{Context, LockError, Place, for_all, scope};
+use crate::maintain::lock::{LockContext, LockStore, ObjectLockError, parallel_map, scope};
 use crate::pack::reader::pack_key;
-use crate::repo::census::kept::Kept;
 use crate::repo::open::Repository;
 use crate::repo::snapshot::object_key;
+use crate::repo::status::retained::RetainedSet;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
-use crate::store::kind::Locking;
-use crate::store::vault::{Guard, LockPolicy, Retention};
+use crate::store::key::ObjectKey;
+use crate::store::kind::LockCoverage;
+use crate::store::vault::{BucketProtection, LockPolicy, ObjectRetention};
 
 /// Maximum objects listed in a report; the rest are only counted.
 const NAMED_MAX: usize = 1000;
@@ -29,7 +29,7 @@ const NAMED_MAX: usize = 1000;
 /// The state of the locks of a snapshot or an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Cover {
+pub enum LockStatus {
     /// Locked for longer than the requested time.
     Covered,
     /// The lock expires within the requested time.
@@ -42,12 +42,12 @@ pub enum Cover {
 
 /// One snapshot in one store.
 #[derive(Clone, Debug, Serialize)]
-pub struct SnapshotCover {
+pub struct SnapshotLockStatus {
     pub id: String,
     pub host: String,
     /// The snapshot's start time; `None` if its record cannot be read.
     pub time: Option<Timestamp>,
-    pub cover: Cover,
+    pub cover: LockStatus,
     /// The earliest lock expiry among the snapshot's objects; `None` if a lock is missing.
     pub until: Option<Timestamp>,
     /// Why the snapshot cannot be read.
@@ -56,7 +56,7 @@ pub struct SnapshotCover {
 
 /// An object that is not locked for the requested time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct ObjectCover {
+pub struct ObjectLockStatus {
     pub key: String,
     /// When the lock expires, if there is one.
     pub until: Option<Timestamp>,
@@ -69,7 +69,7 @@ pub struct ObjectCover {
 }
 
 #[derive(Clone, Debug, Default, Serialize)]
-pub struct PlaceAudit {
+pub struct StoreAudit {
     /// The replica's name; `None` if there is only one store.
     pub name: Option<String>,
     pub location: String,
@@ -87,21 +87,21 @@ pub struct PlaceAudit {
     /// Objects whose lock is due for renewal.
     pub due: u64,
     /// The counts for evidence and runbooks alone.
-    pub records: RecordCover,
+    pub records: RecordLockCounts,
     /// Duration of a new lock, if objects must be locked.
     pub lock_for_seconds: Option<u64>,
     /// A lock is renewed when its remaining time falls to this value.
     pub renew_below_seconds: Option<u64>,
     /// The first `NAMED_MAX` objects counted in `losing` or `uncovered`.
-    pub named: Vec<ObjectCover>,
+    pub named: Vec<ObjectLockStatus>,
     /// The chosen snapshots, oldest first.
-    pub snapshots: Vec<SnapshotCover>,
+    pub snapshots: Vec<SnapshotLockStatus>,
 }
 
 /// The locks of runbooks, of evidence that must be kept, and of the records of decisions, collections and hosts.
 /// Deleted WAL files count here too.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
-pub struct RecordCover {
+pub struct RecordLockCounts {
     pub objects: u64,
     /// Objects whose lock expires within the requested time.
     pub losing: u64,
@@ -109,67 +109,69 @@ pub struct RecordCover {
     pub uncovered: u64,
 }
 
-impl PlaceAudit {
+impl StoreAudit {
     /// True if every chosen snapshot and record is locked for the requested time. If there are no
     /// snapshots, they may have been deleted, so the answer is false.
     pub fn is_met(&self) -> bool {
         let are_records = self.records.losing == 0 && self.records.uncovered == 0;
         are_records
             && !self.snapshots.is_empty()
-            && self.snapshots.iter().all(|one| one.cover == Cover::Covered)
+            && self.snapshots.iter().all(|one| one.cover == LockStatus::Covered)
     }
 }
 
 /// The parameters of an audit.
 #[derive(Clone, Copy, Debug)]
-pub struct Question<'a> {
+pub struct AuditOptions<'a> {
     /// Report locks that expire within this time.
     pub within: Duration,
     /// Evidence younger than this must be kept.
     pub keep_evidence: Duration,
     /// The repository and its retained snapshots, needed to evaluate records that were deleted or overwritten.
-    pub judge: Option<(&'a Repository, &'a Kept)>,
+    pub retained: Option<(&'a Repository, &'a RetainedSet)>,
 }
 
-/// Audits one store and updates `ledger`, removing the entries of unlocked objects.
+/// Audits one store and updates `cache`, removing the entries of unlocked objects.
 pub fn audit(
-    place: &Place,
-    references: &References,
-    question: Question<'_>,
-    ledger: &mut Ledger,
+    store: &LockStore,
+    references: &PackReferences,
+    options: AuditOptions<'_>,
+    cache: &mut LockCache,
     now: Timestamp,
-    context: &Context<'_>,
-) -> Result<PlaceAudit, LockError> {
-    let needed = now.plus(question.within);
-    let guard = match place.client.store().vault() {
-        Some(vault) => place.client.finish(vault.guard()).map_err(LockError::Store)?,
-        None => Guard { versioning: Some(false), object_lock: Some(false), default_retention: None },
+    context: &LockContext<'_>,
+) -> Result<StoreAudit, ObjectLockError> {
+    let needed = now.plus(options.within);
+    let guard = match store.client.store().vault() {
+        Some(vault) => store.client.block_on(vault.protection()).map_err(ObjectLockError::Store)?,
+        None => {
+            BucketProtection { versioning: Some(false), object_lock: Some(false), default_retention: None }
+        }
     };
-    let records = scope::records(place, question.keep_evidence, now)?;
-    let struck = HiddenObjects::of(place, now.minus(question.keep_evidence), question.judge)?;
-    let asked = ask(place, references, (records, &struck), &guard, context)?;
-    for (key, held) in &asked.held {
-        ledger.note(key, held.retention());
+    let records = scope::records(store, options.keep_evidence, now)?;
+    let hidden = HiddenObjects::of(store, now.minus(options.keep_evidence), options.retained)?;
+    let queried = query_locks(store, references, (records, &hidden), &guard, context)?;
+    for (key, held) in &queried.locks {
+        cache.set(key, held.retention());
     }
-    let mut report = PlaceAudit {
-        name: place.name.clone(),
-        location: place.client.location(),
-        is_locking: place.policy().is_some(),
+    let mut report = StoreAudit {
+        name: store.name.clone(),
+        location: store.client.location(),
+        is_locking: store.policy().is_some(),
         versioning: guard.versioning,
         object_lock: guard.object_lock,
-        objects: asked.held.len() as u64,
-        records: RecordCover { objects: asked.records.len() as u64, ..RecordCover::default() },
-        lock_for_seconds: place.policy().map(|policy| policy.duration.as_secs()),
-        renew_below_seconds: place.policy().map(|policy| policy.renew_below.as_secs()),
-        ..PlaceAudit::default()
+        objects: queried.locks.len() as u64,
+        records: RecordLockCounts { objects: queried.records.len() as u64, ..RecordLockCounts::default() },
+        lock_for_seconds: store.policy().map(|policy| policy.duration.as_secs()),
+        renew_below_seconds: store.policy().map(|policy| policy.renew_below.as_secs()),
+        ..StoreAudit::default()
     };
-    if let Some(policy) = place.policy() {
-        report.due = asked.held.values().filter(|held| held.is_due(&policy, now)).count() as u64;
+    if let Some(policy) = store.policy() {
+        report.due = queried.locks.values().filter(|held| held.is_due(&policy, now)).count() as u64;
     }
-    let by_key: BTreeMap<&String, &Held> = asked.held.iter().collect();
+    let by_key: BTreeMap<&String, &ObjectLock> = queried.locks.iter().collect();
     for (key, held) in by_key {
         let until = held.until(now);
-        let is_record = u64::from(asked.records.contains(key));
+        let is_record = u64::from(queried.records.contains(key));
         match until {
             Some(until) if until > needed => continue,
             Some(_) => {
@@ -183,85 +185,85 @@ pub fn audit(
         }
         if report.named.len() < NAMED_MAX {
             let mode = held.retention().map(|retention| retention.mode.as_str());
-            let is_missing = matches!(held, Held::Missing);
-            let is_overwritten = matches!(held, Held::Overwritten);
-            report.named.push(ObjectCover { key: key.clone(), until, mode, is_missing, is_overwritten });
+            let is_missing = matches!(held, ObjectLock::Missing);
+            let is_overwritten = matches!(held, ObjectLock::Overwritten);
+            report.named.push(ObjectLockStatus { key: key.clone(), until, mode, is_missing, is_overwritten });
         }
     }
-    report.snapshots = covers(references, &asked, needed, now)?;
+    report.snapshots = snapshot_statuses(references, &queried, needed, now)?;
     Ok(report)
 }
 
 /// The state of each snapshot; unreadable ones come last.
-fn covers(
-    references: &References,
-    asked: &Asked,
+fn snapshot_statuses(
+    references: &PackReferences,
+    queried: &QueriedLocks,
     needed: Timestamp,
     now: Timestamp,
-) -> Result<Vec<SnapshotCover>, LockError> {
-    let common = asked.common.iter().map(|key| asked.state(key, now)).min().unwrap_or((true, None));
-    let of_pack = |name: &PackName| asked.state(&pack_key(name), now);
-    let mut covers = Vec::new();
-    for (needing, least, fault) in references.least(of_pack) {
-        let own = own_key(needing)?;
-        let missing = matches!(asked.held.get(own.as_str()), Some(Held::Missing) | None);
+) -> Result<Vec<SnapshotLockStatus>, ObjectLockError> {
+    let common = queried.common.iter().map(|key| queried.state(key, now)).min().unwrap_or((true, None));
+    let of_pack = |name: &PackName| queried.state(&pack_key(name), now);
+    let mut statuses = Vec::new();
+    for (snapshot, least, fault) in references.min_by_pack(of_pack) {
+        let own = record_key(snapshot)?;
+        let missing = matches!(queried.locks.get(own.as_str()), Some(ObjectLock::Missing) | None);
         // A snapshot without packs only needs its own objects.
-        let least = least.unwrap_or(common).min(common).min(asked.state(own.as_str(), now));
-        let (is_itself, until) = least;
+        let least = least.unwrap_or(common).min(common).min(queried.state(own.as_str(), now));
+        let (is_original, until) = least;
         let overwritten =
-            (!is_itself).then_some("something that it needs was overwritten: see lifeboat recover");
+            (!is_original).then_some("something that it needs was overwritten: see lifeboat recover");
         let missing = missing.then_some("it is not in this store");
         let fault = fault.or(missing).or(overwritten).map(str::to_owned);
-        covers.push(SnapshotCover {
-            id: needing.id.to_string(),
-            host: needing.host.clone(),
-            time: Some(needing.time),
+        statuses.push(SnapshotLockStatus {
+            id: snapshot.id.to_string(),
+            host: snapshot.host.clone(),
+            time: Some(snapshot.time),
             cover: match until {
-                _ if fault.is_some() => Cover::Unreadable,
-                Some(until) if until > needed => Cover::Covered,
-                Some(_) => Cover::Losing,
-                None => Cover::Uncovered,
+                _ if fault.is_some() => LockStatus::Unreadable,
+                Some(until) if until > needed => LockStatus::Covered,
+                Some(_) => LockStatus::Losing,
+                None => LockStatus::Uncovered,
             },
             until,
             fault,
         });
     }
-    let damaged = references.damaged().iter().map(|one| SnapshotCover {
+    let damaged = references.damaged().iter().map(|one| SnapshotLockStatus {
         id: one.id.to_string(),
         host: one.host.clone(),
         time: None,
-        cover: Cover::Unreadable,
+        cover: LockStatus::Unreadable,
         until: None,
         fault: Some(one.what.clone()),
     });
-    covers.extend(damaged);
-    Ok(covers)
+    statuses.extend(damaged);
+    Ok(statuses)
 }
 
-fn own_key(needing: &SnapshotRoot) -> Result<Key, LockError> {
-    object_key(&needing.host, &needing.id).map_err(LockError::Store)
+fn record_key(snapshot: &SnapshotRoot) -> Result<ObjectKey, ObjectLockError> {
+    object_key(&snapshot.host, &snapshot.id).map_err(ObjectLockError::Store)
 }
 
 /// The store's answer about one object.
 #[derive(Clone, Copy, Debug)]
-enum Held {
-    Locked(Retention),
-    Free,
+enum ObjectLock {
+    Locked(ObjectRetention),
+    Unlocked,
     Missing,
     Overwritten,
 }
 
-impl Held {
-    fn retention(self) -> Option<Retention> {
-        if let Held::Locked(retention) = self { Some(retention) } else { None }
+impl ObjectLock {
+    fn retention(self) -> Option<ObjectRetention> {
+        if let ObjectLock::Locked(retention) = self { Some(retention) } else { None }
     }
 
     /// True if the object's lock is due for renewal.
     fn is_due(self, policy: &LockPolicy, now: Timestamp) -> bool {
         match self {
-            Held::Locked(retention) => !is_enough(retention, policy, now),
-            Held::Free => true,
-            Held::Missing | Held::Overwritten => false,
+            ObjectLock::Locked(retention) => !is_enough(retention, policy, now),
+            ObjectLock::Unlocked => true,
+            ObjectLock::Missing | ObjectLock::Overwritten => false,
         }
     }
 
@@ -272,64 +274,65 @@ impl Held {
 }
 
 /// The store's answers about all needed objects.
-struct Asked {
-    held: HashMap<String, Held>,
+struct QueriedLocks {
+    locks: HashMap<String, ObjectLock>,
     /// Objects that every snapshot needs.
     common: Vec<String>,
     /// Evidence and runbooks.
     records: HashSet<String>,
 }
 
-impl Asked {
+impl QueriedLocks {
     /// Returns (not overwritten, lock expiry) for an object, so that the worst state sorts first.
     fn state(&self, key: &str, now: Timestamp) -> (bool, Option<Timestamp>) {
-        let held = self.held.get(key);
-        (!matches!(held, Some(Held::Overwritten)), held.and_then(|held| held.until(now)))
+        let held = self.locks.get(key);
+        (!matches!(held, Some(ObjectLock::Overwritten)), held.and_then(|held| held.until(now)))
     }
 }
 
-fn ask(
-    place: &Place,
-    references: &References,
-    (records, struck): (Vec<Key>, &HiddenObjects),
-    guard: &Guard,
-    context: &Context<'_>,
-) -> Result<Asked, LockError> {
+fn query_locks(
+    store: &LockStore,
+    references: &PackReferences,
+    (records, hidden): (Vec<ObjectKey>, &HiddenObjects),
+    guard: &BucketProtection,
+    context: &LockContext<'_>,
+) -> Result<QueriedLocks, ObjectLockError> {
     // Every snapshot can be restored without the records of decisions, collections and hosts.
-    let is_vital = |key: &Key| key.kind().traits().locking == Locking::Always;
-    let (common, others): (Vec<Key>, Vec<Key>) = scope::common(place)?.into_iter().partition(is_vital);
+    let is_vital = |key: &ObjectKey| key.kind().properties().locking == LockCoverage::Always;
+    let (common, others): (Vec<ObjectKey>, Vec<ObjectKey>) =
+        scope::common(store)?.into_iter().partition(is_vital);
     let records = [records, others].concat();
     let mut keys = common.clone();
     keys.extend(records.iter().cloned());
     keys.extend(scope::packs(references.packs().iter().copied())?);
-    for needing in references.snapshots() {
-        keys.push(own_key(needing)?);
+    for snapshot in references.snapshots() {
+        keys.push(record_key(snapshot)?);
     }
-    context.monitor.event(Event::Stage("looking at locks"));
-    let vault = place.client.store().vault().filter(|_| guard.object_lock != Some(false));
-    let look = |key: &Key| match vault {
-        Some(vault) => place.client.finish(vault.retention(key, None)),
+    context.monitor.event(MonitorEvent::Stage("looking at locks"));
+    let vault = store.client.store().vault().filter(|_| guard.object_lock != Some(false));
+    let query = |key: &ObjectKey| match vault {
+        Some(vault) => store.client.block_on(vault.retention(key, None)),
         // The store has no locks, so only check that the object exists.
-        None => place.client.stat(key).map(|_| None),
+        None => store.client.stat(key).map(|_| None),
     };
     let mut held = HashMap::with_capacity(keys.len());
-    for (key, answer) in keys.iter().zip(for_all(&keys, context, look)?) {
+    for (key, answer) in keys.iter().zip(parallel_map(&keys, context, query)?) {
         let one = match answer {
             // A lock on the current version does not protect the original.
-            Ok(_) if struck.overwritten.contains(key.as_str()) => Held::Overwritten,
-            Ok(Some(retention)) => Held::Locked(retention),
-            Ok(None) => Held::Free,
+            Ok(_) if hidden.overwritten.contains(key.as_str()) => ObjectLock::Overwritten,
+            Ok(Some(retention)) => ObjectLock::Locked(retention),
+            Ok(None) => ObjectLock::Unlocked,
             // `prune` has replaced it since the listing.
             Err(StoreError::NotFound { .. }) if !is_vital(key) => continue,
-            Err(StoreError::Denied { .. }) if !is_vital(key) => Held::Free,
-            Err(StoreError::NotFound { .. }) => Held::Missing,
-            Err(error) => return Err(LockError::Store(error)),
+            Err(StoreError::Denied { .. }) if !is_vital(key) => ObjectLock::Unlocked,
+            Err(StoreError::NotFound { .. }) => ObjectLock::Missing,
+            Err(error) => return Err(ObjectLockError::Store(error)),
         };
         held.insert(key.to_string(), one);
     }
     // Deleted objects are in no listing, so there is nothing to query.
-    held.extend(struck.deleted.iter().map(|key| (key.clone(), Held::Missing)));
-    let common = common.iter().map(Key::to_string).collect();
-    let records = records.iter().map(Key::to_string).chain(struck.deleted.iter().cloned()).collect();
-    Ok(Asked { held, common, records })
+    held.extend(hidden.deleted.iter().map(|key| (key.clone(), ObjectLock::Missing)));
+    let common = common.iter().map(ObjectKey::to_string).collect();
+    let records = records.iter().map(ObjectKey::to_string).chain(hidden.deleted.iter().cloned()).collect();
+    Ok(QueriedLocks { locks: held, common, records })
 }

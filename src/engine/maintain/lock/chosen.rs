@@ -1,16 +1,16 @@
-//! The snapshots whose locks are renewed. `repo::census::kept` chooses them.
+//! The snapshots whose locks are renewed. `repo::status::retained` chooses them.
 
 use std::time::Duration;
 
 use crate::base::ids::SnapshotId;
-use crate::repo::census::kept::Kept;
-use crate::repo::census::loss::Trace;
-use crate::repo::census::{Census, Standing};
 use crate::repo::snapshot::Snapshot;
+use crate::repo::status::loss::LossEvidence;
+use crate::repo::status::retained::RetainedSet;
+use crate::repo::status::{SnapshotStatus, SnapshotStatuses};
 
 /// A snapshot that is lost, or whose record cannot be read.
 #[derive(Clone, Debug)]
-pub struct Damaged {
+pub struct SnapshotFault {
     pub id: SnapshotId,
     /// Empty if it is unknown.
     pub host: String,
@@ -22,30 +22,30 @@ pub struct ChosenSnapshots {
     /// Readable snapshots, oldest first.
     pub snapshots: Vec<Snapshot>,
     /// Those whose age and required objects are unknown.
-    pub damaged: Vec<Damaged>,
+    pub damaged: Vec<SnapshotFault>,
 }
 
 impl ChosenSnapshots {
     /// Anyone with write access can store garbage as a snapshot of any host, so a damaged record is reported
     /// and does not keep the others from being locked.
-    pub fn of(census: &Census, kept: &Kept, young: Duration) -> Self {
-        let unreadable = census.stored().filter(|(_, standing)| *standing == Standing::Unreadable);
+    pub fn of(statuses: &SnapshotStatuses, kept: &RetainedSet, max_age: Duration) -> Self {
+        let unreadable = statuses.stored().filter(|(_, status)| *status == SnapshotStatus::Unreadable);
         let unreadable = unreadable.filter_map(|(entry, _)| {
             let what = entry.snapshot.as_ref().err()?.to_string();
-            Some(Damaged { id: entry.id, host: entry.host.clone(), what })
+            Some(SnapshotFault { id: entry.id, host: entry.host.clone(), what })
         });
-        let lost = census.open_losses().filter_map(|loss| {
-            let (host, id) = match &loss.trace {
+        let lost = statuses.unaccepted_losses().filter_map(|loss| {
+            let (host, id) = match &loss.evidence {
                 // Its snapshot is intact, and stays locked.
-                Trace::Protection { .. } => return None,
-                Trace::Expected { id } => (String::new(), *id),
-                Trace::Gap { host, next: id, .. }
-                | Trace::Head { host, id, .. }
-                | Trace::Finished { host, id }
-                | Trace::Returned { host, id } => (host.clone(), *id),
+                LossEvidence::Protection { .. } => return None,
+                LossEvidence::Expected { id } => (String::new(), *id),
+                LossEvidence::Gap { host, next: id, .. }
+                | LossEvidence::Head { host, id, .. }
+                | LossEvidence::Unlisted { host, id }
+                | LossEvidence::Returned { host, id } => (host.clone(), *id),
             };
-            Some(Damaged { id, host, what: loss.trace.what() })
+            Some(SnapshotFault { id, host, what: loss.evidence.description() })
         });
-        Self { snapshots: kept.to_lock(young), damaged: unreadable.chain(lost).collect() }
+        Self { snapshots: kept.to_lock(max_age), damaged: unreadable.chain(lost).collect() }
     }
 }

@@ -4,7 +4,7 @@
 //! that `recover` has written again would count as overwritten for ever. Versions of one length whose tags
 //! differ are therefore compared byte by byte.
 
-use crate::maintain::lock::{LockError, Place};
+use crate::maintain::lock::{LockStore, ObjectLockError};
 use crate::store::error::StoreError;
 use crate::store::vault::{ObjectVersion, Vault};
 
@@ -13,16 +13,20 @@ const FIRST_BYTES: u64 = 64 << 10;
 const PIECE_BYTES: u64 = 8 << 20;
 
 /// The versions below `prefix`. An older version has the tag of the newest if its contents are the same.
-pub fn versions(place: &Place, vault: &dyn Vault, prefix: &str) -> Result<Vec<ObjectVersion>, StoreError> {
-    let mut all = place.client.finish(vault.versions(prefix))?;
+pub fn versions(
+    store: &LockStore,
+    vault: &dyn Vault,
+    prefix: &str,
+) -> Result<Vec<ObjectVersion>, StoreError> {
+    let mut all = store.client.block_on(vault.versions(prefix))?;
     for versions in all.chunk_by_mut(|one, next| one.key == next.key) {
         let [newest, older @ ..] = versions else { continue };
         if newest.is_marker {
             continue;
         }
         for old in older.iter_mut().filter(|old| !old.is_marker) {
-            let is_doubtful = old.size == newest.size && (old.etag.is_none() || old.etag != newest.etag);
-            if is_doubtful && are_equal(place, vault, newest, old)? {
+            let needs_comparison = old.size == newest.size && (old.etag.is_none() || old.etag != newest.etag);
+            if needs_comparison && are_equal(store, vault, newest, old)? {
                 old.etag = Some(newest.etag.get_or_insert_with(|| newest.id.0.clone()).clone());
             }
         }
@@ -31,18 +35,18 @@ pub fn versions(place: &Place, vault: &dyn Vault, prefix: &str) -> Result<Vec<Ob
 }
 
 /// Like [`versions`]; `None` if they cannot be listed.
-pub(super) fn listed(place: &Place, prefix: &str) -> Result<Option<Vec<ObjectVersion>>, LockError> {
-    let Some(vault) = place.client.store().vault() else { return Ok(None) };
-    match versions(place, vault, prefix) {
+pub(super) fn listed(store: &LockStore, prefix: &str) -> Result<Option<Vec<ObjectVersion>>, ObjectLockError> {
+    let Some(vault) = store.client.store().vault() else { return Ok(None) };
+    match versions(store, vault, prefix) {
         Ok(all) => Ok(Some(all)),
         Err(StoreError::Denied { .. } | StoreError::Unsupported { .. }) => Ok(None),
-        Err(error) => Err(LockError::Store(error)),
+        Err(error) => Err(ObjectLockError::Store(error)),
     }
 }
 
 /// Unreadable versions count as different, so that they are kept.
 fn are_equal(
-    place: &Place,
+    store: &LockStore,
     vault: &dyn Vault,
     one: &ObjectVersion,
     other: &ObjectVersion,
@@ -50,11 +54,11 @@ fn are_equal(
     let mut range = 0..one.size.min(FIRST_BYTES);
     while !range.is_empty() {
         let read = |version: &ObjectVersion| {
-            place.client.finish(vault.get_version_range(&version.key, &version.id, range.clone()))
+            store.client.block_on(vault.get_version_range(&version.key, &version.id, range.clone()))
         };
         match read(one).and_then(|bytes| Ok(bytes == read(other)?)) {
             Ok(true) => range = range.end..one.size.min(range.end.saturating_add(PIECE_BYTES)),
-            Err(error) if !error.is_of_one_object() => return Err(error),
+            Err(error) if !error.affects_one_object() => return Err(error),
             _ => return Ok(false),
         }
     }

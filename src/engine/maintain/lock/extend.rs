@@ -3,20 +3,20 @@
 use serde::Serialize;
 
 use crate::base::error_kind::chain;
-use crate::base::monitor::Event;
+use crate::base::monitor::MonitorEvent;
 use crate::base::time::Timestamp;
-use crate::maintain::lock::ledger::Ledger;
-use crate::maintain::lock::{Context, LockError, Place, for_all};
+use crate::maintain::lock::cache::LockCache;
+use crate::maintain::lock::{LockContext, LockStore, ObjectLockError, parallel_map};
 use crate::store::error::StoreError;
-use crate::store::key::Key;
-use crate::store::kind::{Locking, ObjectKind};
-use crate::store::vault::{LockPolicy, Retention};
+use crate::store::key::ObjectKey;
+use crate::store::kind::{LockCoverage, ObjectKind};
+use crate::store::vault::{LockPolicy, ObjectRetention};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Renewal {
-    pub key: Key,
-    pub before: Option<Retention>,
-    pub after: Retention,
+pub struct LockRenewal {
+    pub key: ObjectKey,
+    pub before: Option<ObjectRetention>,
+    pub after: ObjectRetention,
 }
 
 /// An object whose lock cannot be checked or renewed.
@@ -44,105 +44,109 @@ pub struct ExtendPlan {
     /// Number of objects checked.
     pub objects: u64,
     /// Number of objects whose retention had to be queried.
-    pub asked: u64,
-    pub renewals: Vec<Renewal>,
+    pub queried: u64,
+    pub renewals: Vec<LockRenewal>,
     /// Objects that could not be checked.
-    pub troubles: Vec<ObjectFailure>,
+    pub failures: Vec<ObjectFailure>,
 }
 
 #[derive(Debug, Default)]
-pub struct Extended {
+pub struct ExtendResult {
     pub renewed: u64,
     /// Objects that could not be renewed.
-    pub troubles: Vec<ObjectFailure>,
+    pub failures: Vec<ObjectFailure>,
 }
 
 /// True if a retention is still long enough at `now`.
-pub(super) fn is_enough(retention: Retention, policy: &LockPolicy, now: Timestamp) -> bool {
+pub(super) fn is_enough(retention: ObjectRetention, policy: &LockPolicy, now: Timestamp) -> bool {
     let needed = now.plus(policy.renew_below);
     retention.until > needed && retention.mode >= policy.mode
 }
 
-/// Plans the renewals for `keys` at `now`, skipping objects with plenty of time left in `ledger`.
+/// Plans the renewals for `keys` at `now`, skipping objects with plenty of time left in `cache`.
 pub fn plan(
-    place: &Place,
+    store: &LockStore,
     policy: &LockPolicy,
-    keys: &[Key],
-    ledger: &mut Ledger,
+    keys: &[ObjectKey],
+    cache: &mut LockCache,
     now: Timestamp,
-    context: &Context<'_>,
-) -> Result<ExtendPlan, LockError> {
-    let vault = place.vault()?;
-    for (key, retention) in vault.take_granted() {
-        ledger.note(key.as_str(), Some(retention));
+    context: &LockContext<'_>,
+) -> Result<ExtendPlan, ObjectLockError> {
+    let vault = store.vault()?;
+    for (key, retention) in vault.take_new_retentions() {
+        cache.set(key.as_str(), Some(retention));
     }
     let mut plan = ExtendPlan { objects: keys.len() as u64, ..ExtendPlan::default() };
-    let is_known = |key: &Key| ledger.get(key.as_str()).is_some_and(|known| is_enough(known, policy, now));
-    let unknown: Vec<Key> = keys.iter().filter(|key| !is_known(key)).cloned().collect();
-    plan.asked = unknown.len() as u64;
-    context.monitor.event(Event::Stage("looking at locks"));
-    let ask = |key: &Key| place.client.finish(vault.retention(key, None));
-    for (key, answer) in unknown.iter().zip(for_all(&unknown, context, ask)?) {
+    let is_known =
+        |key: &ObjectKey| cache.get(key.as_str()).is_some_and(|known| is_enough(known, policy, now));
+    let unknown: Vec<ObjectKey> = keys.iter().filter(|key| !is_known(key)).cloned().collect();
+    plan.queried = unknown.len() as u64;
+    context.monitor.event(MonitorEvent::Stage("looking at locks"));
+    let query = |key: &ObjectKey| store.client.block_on(vault.retention(key, None));
+    for (key, answer) in unknown.iter().zip(parallel_map(&unknown, context, query)?) {
         let before = match answer {
             Ok(before) => before,
             // Credentials without permission to read locks may still be able to set them.
             Err(StoreError::Denied { .. }) => None,
             Err(error @ StoreError::NotFound { .. }) => {
-                plan.troubles.push(failure(key, &error));
+                plan.failures.push(failure(key, &error));
                 continue;
             }
-            Err(error) => return Err(LockError::Store(error)),
+            Err(error) => return Err(ObjectLockError::Store(error)),
         };
-        ledger.note(key.as_str(), before);
+        cache.set(key.as_str(), before);
         if before.is_some_and(|before| is_enough(before, policy, now)) {
             continue;
         }
-        plan.renewals.push(Renewal { key: key.clone(), before, after: renewed(before, policy, now) });
+        plan.renewals.push(LockRenewal { key: key.clone(), before, after: renewed(before, policy, now) });
     }
     Ok(plan)
 }
 
 /// The new retention, which never shortens or weakens `before`.
-fn renewed(before: Option<Retention>, policy: &LockPolicy, now: Timestamp) -> Retention {
+fn renewed(before: Option<ObjectRetention>, policy: &LockPolicy, now: Timestamp) -> ObjectRetention {
     let fresh = policy.retention_at(now);
     // An expired retention has no effect any more.
     match before.filter(|before| before.until > now) {
-        Some(before) => Retention { mode: before.mode.max(fresh.mode), until: before.until.max(fresh.until) },
+        Some(before) => {
+            ObjectRetention { mode: before.mode.max(fresh.mode), until: before.until.max(fresh.until) }
+        }
         None => fresh,
     }
 }
 
 pub fn execute(
-    place: &Place,
+    store: &LockStore,
     plan: &ExtendPlan,
-    ledger: &mut Ledger,
-    context: &Context<'_>,
-) -> Result<Extended, LockError> {
-    let vault = place.vault()?;
-    context.monitor.event(Event::Stage("renewing locks"));
-    let renew = |renewal: &Renewal| place.client.finish(vault.retain(&renewal.key, renewal.after));
-    let mut done = Extended { renewed: 0, troubles: plan.troubles.clone() };
-    for (renewal, result) in plan.renewals.iter().zip(for_all(&plan.renewals, context, renew)?) {
+    cache: &mut LockCache,
+    context: &LockContext<'_>,
+) -> Result<ExtendResult, ObjectLockError> {
+    let vault = store.vault()?;
+    context.monitor.event(MonitorEvent::Stage("renewing locks"));
+    let renew = |renewal: &LockRenewal| store.client.block_on(vault.retain(&renewal.key, renewal.after));
+    let mut done = ExtendResult { renewed: 0, failures: plan.failures.clone() };
+    for (renewal, result) in plan.renewals.iter().zip(parallel_map(&plan.renewals, context, renew)?) {
         match result {
             Ok(()) => {
                 done.renewed += 1;
-                ledger.note(renewal.key.as_str(), Some(renewal.after));
+                cache.set(renewal.key.as_str(), Some(renewal.after));
             }
-            Err(error) => done.troubles.push(failure(&renewal.key, &error)),
+            Err(error) => done.failures.push(failure(&renewal.key, &error)),
         }
     }
     // `prune` replaces such records all the time. `versions` finds those that should not have gone.
-    done.troubles
-        .retain(|one| !one.is_gone || ObjectKind::of(&one.key).traits().locking != Locking::IfAllowed);
+    done.failures.retain(|one| {
+        !one.is_gone || ObjectKind::of(&one.key).properties().locking != LockCoverage::IfAllowed
+    });
     Ok(done)
 }
 
 /// An error about an object, with all its causes.
-pub fn failure(key: &Key, error: &StoreError) -> ObjectFailure {
+pub fn failure(key: &ObjectKey, error: &StoreError) -> ObjectFailure {
     let is_denied = matches!(error, StoreError::Denied { .. });
     ObjectFailure {
         is_gone: error.is_not_found(),
-        is_forbidden: is_denied && key.kind().traits().locking == Locking::IfAllowed,
+        is_forbidden: is_denied && key.kind().properties().locking == LockCoverage::IfAllowed,
         ..ObjectFailure::new(key.as_str(), chain(error))
     }
 }

@@ -9,11 +9,11 @@
 //! when little time is left. `lock audit` ignores that cache and queries every object.
 
 pub mod audit;
+pub mod cache;
 pub mod chosen;
 pub mod contents;
 pub mod extend;
-pub mod hidden_log;
-pub mod ledger;
+pub mod hidden_wal;
 pub mod references;
 pub mod renew;
 pub mod scope;
@@ -21,7 +21,7 @@ pub mod versions;
 pub mod windows;
 
 use crate::base::error_kind::ErrorKind;
-use crate::base::monitor::{Event, Interrupt, Monitor};
+use crate::base::monitor::{Interrupt, Monitor, MonitorEvent};
 use crate::repo::open::{OpenError, Repository};
 use crate::repo::read::{IndexedRepository, ReadError};
 use crate::repo::snapshot::SnapshotError;
@@ -34,17 +34,17 @@ use crate::store::vault::{LockPolicy, Vault};
 use crate::sys::parallel;
 
 /// Maximum concurrent requests; the store's own limit may be lower.
-const AT_ONCE: usize = 16;
+const CONCURRENCY: usize = 16;
 
 /// A store whose objects are locked: either the repository's only store or one replica.
 #[derive(Clone, Debug)]
-pub struct Place {
+pub struct LockStore {
     /// The replica's name; `None` if there is only one store.
     pub name: Option<String>,
     pub client: Client,
 }
 
-impl Place {
+impl LockStore {
     /// The stores of `client` that are in use, each by itself.
     pub fn all(client: &Client, interrupt: &Interrupt) -> Result<Vec<Self>, StoreError> {
         let Some(replicas) = client.store().replicas() else {
@@ -59,7 +59,7 @@ impl Place {
     }
 
     /// The store's name in messages.
-    pub fn title(&self) -> String {
+    pub fn display_name(&self) -> String {
         self.name.clone().unwrap_or_else(|| self.client.location())
     }
 
@@ -69,15 +69,15 @@ impl Place {
     }
 
     /// Access to versions and retentions; fails with `Unsupported` if the store has none.
-    pub fn vault(&self) -> Result<&dyn Vault, LockError> {
+    pub fn vault(&self) -> Result<&dyn Vault, ObjectLockError> {
         let location = self.client.location();
         let why = "locks and versions need an S3 bucket".into();
-        self.client.store().vault().ok_or(LockError::Store(StoreError::Unsupported { location, why }))
+        self.client.store().vault().ok_or(ObjectLockError::Store(StoreError::Unsupported { location, why }))
     }
 }
 
 #[derive(Debug, thiserror::Error)]
-pub enum LockError {
+pub enum ObjectLockError {
     #[error("the locks cannot be checked or renewed")]
     Store(#[source] StoreError),
     #[error(transparent)]
@@ -91,14 +91,14 @@ pub enum LockError {
     Interrupted,
 }
 
-impl LockError {
+impl ObjectLockError {
     pub fn kind(&self) -> ErrorKind {
         match self {
-            LockError::Store(error) => error.kind(),
-            LockError::Snapshot(error) => error.kind(),
-            LockError::Log(error) => error.kind(),
-            LockError::Read(error) => error.kind(),
-            LockError::Interrupted => ErrorKind::Interrupted,
+            ObjectLockError::Store(error) => error.kind(),
+            ObjectLockError::Snapshot(error) => error.kind(),
+            ObjectLockError::Log(error) => error.kind(),
+            ObjectLockError::Read(error) => error.kind(),
+            ObjectLockError::Interrupted => ErrorKind::Interrupted,
         }
     }
 }
@@ -106,32 +106,32 @@ impl LockError {
 /// Loads the index so that condemned packs are used last: they are garbage, and their locks may expire.
 pub fn load_index(repository: Repository) -> Result<IndexedRepository, OpenError> {
     let standing =
-        epoch_store::standing(repository.client(), repository.keyring()).map_err(SessionError::Epoch)?;
+        epoch_store::read_state(repository.client(), repository.keyring()).map_err(SessionError::Epoch)?;
     let indexed = repository.load_index()?;
-    indexed.index().doubt(standing.excluded);
+    indexed.index().mark_suspect(standing.excluded);
     Ok(indexed)
 }
 
 #[derive(Clone, Copy)]
-pub struct Context<'a> {
+pub struct LockContext<'a> {
     pub monitor: &'a dyn Monitor,
     pub interrupt: &'a Interrupt,
 }
 
 /// Calls `work` for each of `items` on several threads; returns the results in order. Only an interrupt ends
 /// it early.
-pub fn for_all<T: Sync, R: Send>(
+pub fn parallel_map<T: Sync, R: Send>(
     items: &[T],
-    context: &Context<'_>,
+    context: &LockContext<'_>,
     work: impl Fn(&T) -> R + Sync,
-) -> Result<Vec<R>, LockError> {
-    context.monitor.event(Event::Total { files: items.len() as u64, bytes: 0 });
-    parallel::try_map(AT_ONCE, items, |item| {
+) -> Result<Vec<R>, ObjectLockError> {
+    context.monitor.event(MonitorEvent::Total { files: items.len() as u64, bytes: 0 });
+    parallel::try_map(CONCURRENCY, items, |item| {
         if context.interrupt.is_set() {
-            return Err(LockError::Interrupted);
+            return Err(ObjectLockError::Interrupted);
         }
         let result = work(item);
-        context.monitor.event(Event::Advance { files: 1, bytes: 0 });
+        context.monitor.event(MonitorEvent::Advance { files: 1, bytes: 0 });
         Ok(result)
     })
 }

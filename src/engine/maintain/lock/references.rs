@@ -8,23 +8,23 @@ use std::collections::HashMap;
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::{ChunkId, ChunkKind, PackName, SnapshotId};
 use crate::base::limits;
-use crate::base::monitor::Event;
+use crate::base::monitor::MonitorEvent;
 use crate::base::time::Timestamp;
-use crate::maintain::lock::chosen::{ChosenSnapshots, Damaged};
+use crate::maintain::lock::chosen::{ChosenSnapshots, SnapshotFault};
 use crate::maintain::lock::extend::ObjectFailure;
-use crate::maintain::lock::{Context, LockError};
+use crate::maintain::lock::{LockContext, ObjectLockError};
 use crate::repo::layout::host_for_key;
 use crate::repo::read::{IndexedRepository, ReadError};
 use crate::repo::snapshot::snapshot_key;
-use crate::repo::tree::{ChunkList, Entry, EntryKind};
+use crate::repo::tree::{ChunkList, EntryKind, TreeEntry};
 
 /// A distinct tree.
 #[derive(Debug, Default)]
-struct Tree {
+struct TreeRefs {
     /// Indices of the packs that this tree and its files need.
     packs: Box<[u32]>,
     /// Indices of the direct subtrees, all smaller than this tree's index.
-    below: Box<[u32]>,
+    subtrees: Box<[u32]>,
     /// Why part of this tree cannot be read.
     fault: Option<String>,
 }
@@ -39,54 +39,54 @@ pub struct SnapshotRoot {
 }
 
 /// A snapshot, the smallest value over its packs, and the reason if it cannot be read.
-pub type Minimum<'a, V> = (&'a SnapshotRoot, Option<V>, Option<&'a str>);
+pub type SnapshotMinimum<'a, V> = (&'a SnapshotRoot, Option<V>, Option<&'a str>);
 
 /// The packs that snapshots need.
 #[derive(Debug, Default)]
-pub struct References {
-    trees: Vec<Tree>,
+pub struct PackReferences {
+    trees: Vec<TreeRefs>,
     packs: Vec<PackName>,
     snapshots: Vec<SnapshotRoot>,
-    damaged: Vec<Damaged>,
+    damaged: Vec<SnapshotFault>,
 }
 
 /// A directory being walked.
-struct Level {
+struct RefsFrame {
     key: [u8; 16],
-    entries: std::vec::IntoIter<Entry>,
+    entries: std::vec::IntoIter<TreeEntry>,
     packs: Vec<u32>,
-    below: Vec<u32>,
+    subtrees: Vec<u32>,
     fault: Option<String>,
 }
 
-struct Walk<'a> {
+struct RefsWalker<'a> {
     repository: &'a IndexedRepository,
-    context: &'a Context<'a>,
+    context: &'a LockContext<'a>,
     numbers: HashMap<PackName, u32>,
     seen: HashMap<[u8; 16], u32>,
-    found: References,
+    found: PackReferences,
 }
 
-impl References {
+impl PackReferences {
     /// Determines the packs that the `chosen` snapshots need. Damage is recorded for each snapshot; an
     /// error means that the repository cannot be read.
     pub fn of(
         repository: &IndexedRepository,
         chosen: ChosenSnapshots,
-        context: &Context<'_>,
-    ) -> Result<Self, LockError> {
+        context: &LockContext<'_>,
+    ) -> Result<Self, ObjectLockError> {
         let ChosenSnapshots { snapshots, damaged } = chosen;
         let (numbers, seen) = (HashMap::new(), HashMap::new());
-        let found = References { damaged, ..References::default() };
-        let mut walk = Walk { repository, context, numbers, seen, found };
-        context.monitor.event(Event::Total { files: snapshots.len() as u64, bytes: 0 });
+        let found = PackReferences { damaged, ..PackReferences::default() };
+        let mut walk = RefsWalker { repository, context, numbers, seen, found };
+        context.monitor.event(MonitorEvent::Total { files: snapshots.len() as u64, bytes: 0 });
         for snapshot in &snapshots {
-            context.monitor.event(Event::Current(&snapshot.id.short()));
+            context.monitor.event(MonitorEvent::Current(&snapshot.id.short()));
             // `snapshot::decode` rejects a record without a root.
-            let root = walk.tree(&snapshot.root.read().unwrap_or_default())?;
+            let root = walk.tree(&snapshot.root.decode().unwrap_or_default())?;
             let (id, host, time) = (snapshot.id, snapshot.host.clone(), snapshot.time);
             walk.found.snapshots.push(SnapshotRoot { id, host, time, root });
-            context.monitor.event(Event::Advance { files: 1, bytes: 0 });
+            context.monitor.event(MonitorEvent::Advance { files: 1, bytes: 0 });
         }
         Ok(walk.found)
     }
@@ -100,7 +100,7 @@ impl References {
         &self.snapshots
     }
 
-    pub fn damaged(&self) -> &[Damaged] {
+    pub fn damaged(&self) -> &[SnapshotFault] {
         &self.damaged
     }
 
@@ -110,38 +110,38 @@ impl References {
     pub fn to_lock(
         &self,
         repository: &IndexedRepository,
-    ) -> Result<(Vec<PackName>, Vec<ObjectFailure>), LockError> {
+    ) -> Result<(Vec<PackName>, Vec<ObjectFailure>), ObjectLockError> {
         let damaged = self.damaged.iter().map(|one| (&one.host, &one.id, one.what.as_str()));
-        let least = self.least(|_| ());
+        let least = self.min_by_pack(|_| ());
         let faulty = least.iter().filter_map(|(one, _, fault)| Some((&one.host, &one.id, (*fault)?)));
-        let mut troubles = Vec::new();
+        let mut failures = Vec::new();
         for (host, id, why) in damaged.chain(faulty) {
             let key = if host.is_empty() {
                 format!("snapshot {id}")
             } else {
                 snapshot_key(&host_for_key(host), id)
             };
-            troubles.push(ObjectFailure::new(key, why));
+            failures.push(ObjectFailure::new(key, why));
         }
         let mut packs = self.packs.clone();
-        if !troubles.is_empty() {
+        if !failures.is_empty() {
             packs.extend(repository.index().live_packs());
             packs.sort_unstable();
             packs.dedup();
         }
-        Ok((packs, troubles))
+        Ok((packs, failures))
     }
 
     /// For each snapshot, the minimum `value` over the packs that it needs, plus any read fault.
-    pub fn least<V: Ord + Copy>(&self, value: impl Fn(&PackName) -> V) -> Vec<Minimum<'_, V>> {
+    pub fn min_by_pack<V: Ord + Copy>(&self, value: impl Fn(&PackName) -> V) -> Vec<SnapshotMinimum<'_, V>> {
         let of_packs: Vec<V> = self.packs.iter().map(value).collect();
         let mut least: Vec<Option<V>> = Vec::with_capacity(self.trees.len());
         let mut faults: Vec<Option<&str>> = Vec::with_capacity(self.trees.len());
         for tree in &self.trees {
             let own = tree.packs.iter().map(|pack| of_packs[*pack as usize]);
-            let below = tree.below.iter().filter_map(|tree| least[*tree as usize]);
+            let below = tree.subtrees.iter().filter_map(|tree| least[*tree as usize]);
             let lowest = own.chain(below).min();
-            let fault = tree.below.iter().find_map(|tree| faults[*tree as usize]);
+            let fault = tree.subtrees.iter().find_map(|tree| faults[*tree as usize]);
             faults.push(tree.fault.as_deref().or(fault));
             least.push(lowest);
         }
@@ -149,14 +149,14 @@ impl References {
     }
 }
 
-impl Walk<'_> {
+impl RefsWalker<'_> {
     /// The index of the tree `list`, which is walked if it is new.
-    fn tree(&mut self, list: &ChunkList) -> Result<u32, LockError> {
-        let mut levels: Vec<Level> = Vec::new();
+    fn tree(&mut self, list: &ChunkList) -> Result<u32, ObjectLockError> {
+        let mut levels: Vec<RefsFrame> = Vec::new();
         let mut finished = self.enter(list, &mut levels)?;
         loop {
             match (finished.take(), levels.last_mut()) {
-                (Some(number), Some(level)) => level.below.push(number),
+                (Some(number), Some(level)) => level.subtrees.push(number),
                 (Some(number), None) => return Ok(number),
                 (None, _) => {}
             }
@@ -167,7 +167,7 @@ impl Walk<'_> {
                     finished = self.enter(&entry.chunks, &mut levels)?;
                 }
                 Some(entry) if entry.kind == EntryKind::File => {
-                    self.needs(&entry.chunks, ChunkKind::Data, level)?;
+                    self.add_list(&entry.chunks, ChunkKind::Data, level)?;
                 }
                 Some(_) => {}
             }
@@ -175,57 +175,66 @@ impl Walk<'_> {
     }
 
     /// Enters the tree `list`; returns its index at once if it was seen before or cannot be read.
-    fn enter(&mut self, list: &ChunkList, levels: &mut Vec<Level>) -> Result<Option<u32>, LockError> {
+    fn enter(
+        &mut self,
+        list: &ChunkList,
+        levels: &mut Vec<RefsFrame>,
+    ) -> Result<Option<u32>, ObjectLockError> {
         if self.context.interrupt.is_set() {
-            return Err(LockError::Interrupted);
+            return Err(ObjectLockError::Interrupted);
         }
         let key = list.key(b"");
         if let Some(number) = self.seen.get(&key) {
             return Ok(Some(*number));
         }
         let (packs, below, entries) = (Vec::new(), Vec::new(), Vec::new().into_iter());
-        let mut level = Level { key, entries, packs, below, fault: None };
+        let mut level = RefsFrame { key, entries, packs, subtrees: below, fault: None };
         if levels.len() >= limits::TREE_DEPTH_MAX {
             level.fault = Some("a directory is nested too deeply".into());
             return Ok(Some(self.leave(level)));
         }
-        self.needs(list, ChunkKind::Meta, &mut level)?;
+        self.add_list(list, ChunkKind::Meta, &mut level)?;
         match self.repository.read_tree(list) {
             Ok(entries) => level.entries = entries.into_iter(),
-            Err(error) => note(&mut level, error)?,
+            Err(error) => record_damage(&mut level, error)?,
         }
         levels.push(level);
         Ok(None)
     }
 
-    fn leave(&mut self, mut level: Level) -> u32 {
-        for list in [&mut level.packs, &mut level.below] {
+    fn leave(&mut self, mut level: RefsFrame) -> u32 {
+        for list in [&mut level.packs, &mut level.subtrees] {
             list.sort_unstable();
             list.dedup();
         }
         // The cast is safe: memory would run out long before 2^32 trees.
         let number = self.found.trees.len() as u32;
         self.seen.insert(level.key, number);
-        let (packs, below) = (level.packs.into_boxed_slice(), level.below.into_boxed_slice());
-        self.found.trees.push(Tree { packs, below, fault: level.fault });
+        let (packs, below) = (level.packs.into_boxed_slice(), level.subtrees.into_boxed_slice());
+        self.found.trees.push(TreeRefs { packs, subtrees: below, fault: level.fault });
         number
     }
 
     /// Records the packs of the chunks in `list`, and of the list itself.
-    fn needs(&mut self, list: &ChunkList, kind: ChunkKind, level: &mut Level) -> Result<(), LockError> {
+    fn add_list(
+        &mut self,
+        list: &ChunkList,
+        kind: ChunkKind,
+        level: &mut RefsFrame,
+    ) -> Result<(), ObjectLockError> {
         if !list.indirect {
-            list.ids.iter().for_each(|id| self.chunk(kind, id, level));
+            list.ids.iter().for_each(|id| self.add_chunk(kind, id, level));
             return Ok(());
         }
-        list.ids.iter().for_each(|id| self.chunk(ChunkKind::Meta, id, level));
+        list.ids.iter().for_each(|id| self.add_chunk(ChunkKind::Meta, id, level));
         match self.repository.resolve(list) {
-            Ok(ids) => ids.iter().for_each(|id| self.chunk(kind, id, level)),
-            Err(error) => note(level, error)?,
+            Ok(ids) => ids.iter().for_each(|id| self.add_chunk(kind, id, level)),
+            Err(error) => record_damage(level, error)?,
         }
         Ok(())
     }
 
-    fn chunk(&mut self, kind: ChunkKind, id: &ChunkId, level: &mut Level) {
+    fn add_chunk(&mut self, kind: ChunkKind, id: &ChunkId, level: &mut RefsFrame) {
         let pack = match self.repository.locate(kind, id) {
             Ok(location) => location.pack,
             Err(error) => {
@@ -246,9 +255,9 @@ impl Walk<'_> {
 }
 
 /// Records damage; any other error ends the walk.
-fn note(level: &mut Level, error: ReadError) -> Result<(), LockError> {
+fn record_damage(level: &mut RefsFrame, error: ReadError) -> Result<(), ObjectLockError> {
     if error.kind() != ErrorKind::Damage {
-        return Err(LockError::Read(error));
+        return Err(ObjectLockError::Read(error));
     }
     level.fault.get_or_insert_with(|| error.to_string());
     Ok(())

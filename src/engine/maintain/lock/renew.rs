@@ -2,12 +2,12 @@
 
 use crate::base::error_kind::chain;
 use crate::base::ids::{PackName, SnapshotId};
-use crate::base::monitor::{Interrupt, Silent};
+use crate::base::monitor::{Interrupt, NullMonitor};
 use crate::base::time::Clock as _;
+use crate::maintain::lock::cache::LockCache;
 use crate::maintain::lock::extend::{self, ObjectFailure};
-use crate::maintain::lock::ledger::Ledger;
-use crate::maintain::lock::windows::{Ages, Windows};
-use crate::maintain::lock::{Context, LockError, Place, scope};
+use crate::maintain::lock::windows::{LockAges, LockWindows};
+use crate::maintain::lock::{LockContext, LockStore, ObjectLockError, scope};
 use crate::pack::reader::pack_name;
 use crate::repo::open::LocalPaths;
 use crate::repo::snapshot::object_key;
@@ -17,12 +17,12 @@ use crate::sys::clock::SystemClock;
 
 /// Objects of one store that could not be locked.
 #[derive(Clone, Debug)]
-pub struct Unlocked {
+pub struct LockFailures {
     pub store: String,
     pub objects: Vec<ObjectFailure>,
 }
 
-impl Unlocked {
+impl LockFailures {
     /// True if all failures are due to a bucket policy from an earlier release. Every snapshot is still locked in that
     /// case.
     pub fn is_for_old_policy(&self) -> bool {
@@ -32,62 +32,62 @@ impl Unlocked {
 
 /// Renews the locks of everything that new snapshots may rely on, in each store that locks objects. The lock of
 /// the snapshot `own` is read back.
-pub fn relied_on(
+pub fn renew_dependencies(
     client: &Client,
     own: Option<(&str, SnapshotId)>,
     packs: &[PackName],
-    windows: Windows,
+    windows: LockWindows,
     local: &LocalPaths,
     interrupt: &Interrupt,
-) -> Vec<Unlocked> {
-    let whole = |store: String, error: &LockError| {
+) -> Vec<LockFailures> {
+    let whole = |store: String, error: &ObjectLockError| {
         let objects = vec![ObjectFailure::new(&store, chain(error))];
-        Unlocked { store, objects }
+        LockFailures { store, objects }
     };
-    let places = match Place::all(client, interrupt) {
+    let places = match LockStore::all(client, interrupt) {
         Ok(places) => places,
-        Err(error) => return vec![whole(client.location(), &LockError::Store(error))],
+        Err(error) => return vec![whole(client.location(), &ObjectLockError::Store(error))],
     };
-    let (context, ages) = (Context { monitor: &Silent, interrupt }, windows.ages(&places));
+    let (context, ages) = (LockContext { monitor: &NullMonitor, interrupt }, windows.resolve(&places));
     let renewed = places.iter().filter_map(|place| {
-        let (policy, mut ledger) = (place.policy()?, Ledger::of(local, place));
-        Some(match renew((place, &policy), own, packs, ages, &mut ledger, &context) {
-            Ok(objects) => Unlocked { store: place.title(), objects },
-            Err(error) => whole(place.title(), &error),
+        let (policy, mut cache) = (place.policy()?, LockCache::of(local, place));
+        Some(match renew((place, &policy), own, packs, ages, &mut cache, &context) {
+            Ok(objects) => LockFailures { store: place.display_name(), objects },
+            Err(error) => whole(place.display_name(), &error),
         })
     });
     renewed.filter(|one| !one.objects.is_empty()).collect()
 }
 
 fn renew(
-    (place, policy): (&Place, &LockPolicy),
+    (place, policy): (&LockStore, &LockPolicy),
     own: Option<(&str, SnapshotId)>,
     packs: &[PackName],
-    ages: Ages,
-    ledger: &mut Ledger,
-    context: &Context<'_>,
-) -> Result<Vec<ObjectFailure>, LockError> {
+    ages: LockAges,
+    cache: &mut LockCache,
+    context: &LockContext<'_>,
+) -> Result<Vec<ObjectFailure>, ObjectLockError> {
     let now = SystemClock.now();
-    let own = own.map(|(host, id)| object_key(host, &id)).transpose().map_err(LockError::Store)?;
+    let own = own.map(|(host, id)| object_key(host, &id)).transpose().map_err(ObjectLockError::Store)?;
     let mut keys = scope::common(place)?;
     keys.extend(scope::all_snapshots(place)?);
     keys.extend(scope::records(place, ages.evidence, now)?);
     keys.extend(scope::packs(packs.iter().copied())?);
-    let plan = extend::plan(place, policy, &keys, ledger, now, context)?;
-    let mut troubles = extend::execute(place, &plan, ledger, context)?.troubles;
+    let plan = extend::plan(place, policy, &keys, cache, now, context)?;
+    let mut failures = extend::execute(place, &plan, cache, context)?.failures;
     // A collection may have deleted what was listed.
-    troubles.retain(|one| {
+    failures.retain(|one| {
         !one.is_gone
             || own.as_ref().is_some_and(|own| one.key == own.as_str())
             || pack_name(&one.key).is_some()
     });
     // Always read one lock back, because a server may accept retention settings and then drop them.
     if let Some(own) = own
-        && matches!(place.client.finish(place.vault()?.retention(&own, None)), Ok(None))
+        && matches!(place.client.block_on(place.vault()?.retention(&own, None)), Ok(None))
     {
         let why = "the server accepted its lock but did not keep it; see `lifeboat store probe`";
-        troubles.push(ObjectFailure::new(own.as_str(), why));
+        failures.push(ObjectFailure::new(own.as_str(), why));
     }
-    let _ = ledger.save(now);
-    Ok(troubles)
+    let _ = cache.save(now);
+    Ok(failures)
 }

@@ -10,16 +10,16 @@ use std::time::Duration;
 
 use crate::base::ids::PackName;
 use crate::base::time::Timestamp;
-use crate::maintain::lock::{LockError, Place};
+use crate::maintain::lock::{LockStore, ObjectLockError};
 use crate::pack::reader::pack_key;
 use crate::repo::config::config_key;
 use crate::repo::snapshot::parse_key;
 use crate::store::ObjectMeta;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 use crate::store::kind::ObjectKind;
 
 /// The objects that are locked whichever snapshots are chosen. `prune` trims the WAL to its recovery windows.
-pub fn common(place: &Place) -> Result<Vec<Key>, LockError> {
+pub fn common(store: &LockStore) -> Result<Vec<ObjectKey>, ObjectLockError> {
     let mut keys = Vec::new();
     for kind in ObjectKind::locked() {
         match kind {
@@ -30,7 +30,7 @@ pub fn common(place: &Place) -> Result<Vec<Key>, LockError> {
             | ObjectKind::Epoch
             | ObjectKind::Decision
             | ObjectKind::HostNote
-            | ObjectKind::Log => keys.extend(listed(place, kind)?.map(|meta| meta.key)),
+            | ObjectKind::Log => keys.extend(listed(store, kind)?.map(|meta| meta.key)),
             // These are chosen one by one.
             ObjectKind::Pack | ObjectKind::Snapshot | ObjectKind::Evidence | ObjectKind::Runbook => {}
             ObjectKind::Session
@@ -46,27 +46,30 @@ pub fn common(place: &Place) -> Result<Vec<Key>, LockError> {
     Ok(keys)
 }
 
-fn listed(place: &Place, kind: ObjectKind) -> Result<impl Iterator<Item = ObjectMeta> + use<>, LockError> {
-    Ok(place.client.list(kind.prefix()).map_err(LockError::Store)?.into_iter())
+fn listed(
+    store: &LockStore,
+    kind: ObjectKind,
+) -> Result<impl Iterator<Item = ObjectMeta> + use<>, ObjectLockError> {
+    Ok(store.client.list(kind.prefix()).map_err(ObjectLockError::Store)?.into_iter())
 }
 
 /// The records of all snapshots. They are small, and a writer cannot tell which of them matter.
-pub fn all_snapshots(place: &Place) -> Result<Vec<Key>, LockError> {
-    let keys = listed(place, ObjectKind::Snapshot)?.map(|meta| meta.key);
+pub fn all_snapshots(store: &LockStore) -> Result<Vec<ObjectKey>, ObjectLockError> {
+    let keys = listed(store, ObjectKind::Snapshot)?.map(|meta| meta.key);
     Ok(keys.filter(|key| parse_key(key.as_str()).is_some()).collect())
 }
 
 /// Records that are kept for their own sake: evidence younger than `keep`, by the store's clock, and all
 /// runbooks, which a recovery needs. Deleted ones are not included: see `versions::HiddenObjects`.
-pub fn records(place: &Place, keep: Duration, now: Timestamp) -> Result<Vec<Key>, LockError> {
+pub fn records(store: &LockStore, keep: Duration, now: Timestamp) -> Result<Vec<ObjectKey>, ObjectLockError> {
     let begin = now.minus(keep);
     // Evidence without a timestamp is treated as recent.
     let young =
-        listed(place, ObjectKind::Evidence)?.filter(|meta| meta.modified.is_none_or(|time| time >= begin));
-    Ok(young.chain(listed(place, ObjectKind::Runbook)?).map(|meta| meta.key).collect())
+        listed(store, ObjectKind::Evidence)?.filter(|meta| meta.modified.is_none_or(|time| time >= begin));
+    Ok(young.chain(listed(store, ObjectKind::Runbook)?).map(|meta| meta.key).collect())
 }
 
-pub fn packs(names: impl IntoIterator<Item = PackName>) -> Result<Vec<Key>, LockError> {
+pub fn packs(names: impl IntoIterator<Item = PackName>) -> Result<Vec<ObjectKey>, ObjectLockError> {
     let distinct: BTreeSet<PackName> = names.into_iter().collect();
-    distinct.iter().map(|name| Key::new(pack_key(name)).map_err(LockError::Store)).collect()
+    distinct.iter().map(|name| ObjectKey::new(pack_key(name)).map_err(ObjectLockError::Store)).collect()
 }

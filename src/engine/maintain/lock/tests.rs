@@ -6,33 +6,33 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use crate::base::ids::ChunkKind;
-use crate::base::monitor::{Interrupt, Silent};
+use crate::base::monitor::{Interrupt, NullMonitor};
 use crate::base::time::Timestamp;
 use crate::maintain::check::fixture::{Fixture, Spec, noise};
-use crate::maintain::lock::audit::{self, Cover, PlaceAudit, Question, RecordCover};
+use crate::maintain::lock::audit::{self, AuditOptions, LockStatus, RecordLockCounts, StoreAudit};
+use crate::maintain::lock::cache::LockCache;
 use crate::maintain::lock::chosen::ChosenSnapshots;
 use crate::maintain::lock::extend::{self, ExtendPlan};
-use crate::maintain::lock::ledger::Ledger;
-use crate::maintain::lock::references::References;
+use crate::maintain::lock::references::PackReferences;
 use crate::maintain::lock::versions::{self, HiddenObjects};
-use crate::maintain::lock::{Context, Place, load_index, scope};
+use crate::maintain::lock::{LockContext, LockStore, load_index, scope};
 use crate::pack::reader::pack_name;
-use crate::repo::census::kept::Kept;
-use crate::repo::census::take;
 use crate::repo::snapshot;
+use crate::repo::status::compute;
+use crate::repo::status::retained::RetainedSet;
 use crate::repo::validity::epoch_store;
 use crate::store::client::Client;
 use crate::store::contract::key;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 use crate::store::s3::S3Store;
 use crate::store::s3::tests::fake::Fake;
-use crate::store::vault::{LockMode, LockPolicy, Retention};
+use crate::store::vault::{LockMode, LockPolicy, ObjectRetention};
 
 const DAY: i64 = 86_400;
-const QUESTION: Question = Question {
+const QUESTION: AuditOptions = AuditOptions {
     within: Duration::from_secs(86_400),
     keep_evidence: Duration::from_secs(100 * 86_400),
-    judge: None,
+    retained: None,
 };
 /// Ten days, renewed when four are left.
 const LOCK: &str = "&lock=governance&lock-for=10d";
@@ -41,18 +41,18 @@ fn snapshot_name(host: &str, number: u8) -> String {
     snapshot::snapshot_key(host, &snapshot::id_of(host, [number; 12]))
 }
 
-fn place(store: S3Store) -> Place {
+fn place(store: S3Store) -> LockStore {
     let store = store.renewed_below(Duration::from_secs(4 * 86_400));
-    Place { name: None, client: Client::new(Arc::new(store)).unwrap() }
+    LockStore { name: None, client: Client::new(Arc::new(store)).unwrap() }
 }
 
-fn put(place: &Place, name: &str) {
+fn put(place: &LockStore, name: &str) {
     place.client.create(&key(name), Bytes::from_static(b"body")).unwrap();
 }
 
-fn until(place: &Place, name: &str) -> Option<Timestamp> {
+fn until(place: &LockStore, name: &str) -> Option<Timestamp> {
     let vault = place.vault().unwrap();
-    Some(place.client.finish(vault.retention(&key(name), None)).unwrap()?.until)
+    Some(place.client.block_on(vault.retention(&key(name), None)).unwrap()?.until)
 }
 
 fn in_days(fake: &Fake, days: i64) -> Option<Timestamp> {
@@ -60,13 +60,13 @@ fn in_days(fake: &Fake, days: i64) -> Option<Timestamp> {
 }
 
 /// Nobody watches, and nobody interrupts.
-pub fn context() -> Context<'static> {
+pub fn context() -> LockContext<'static> {
     static INTERRUPT: LazyLock<Interrupt> = LazyLock::new(Interrupt::default);
-    Context { monitor: &Silent, interrupt: &INTERRUPT }
+    LockContext { monitor: &NullMonitor, interrupt: &INTERRUPT }
 }
 
 /// Plans and renews; returns the plan.
-fn renew(fake: &Fake, place: &Place, keys: &[Key], ledger: &mut Ledger) -> ExtendPlan {
+fn renew(fake: &Fake, place: &LockStore, keys: &[ObjectKey], ledger: &mut LockCache) -> ExtendPlan {
     let policy = place.policy().unwrap();
     let plan = extend::plan(place, &policy, keys, ledger, fake.time(), &context()).unwrap();
     let done = extend::execute(place, &plan, ledger, &context()).unwrap();
@@ -78,9 +78,9 @@ fn renew(fake: &Fake, place: &Place, keys: &[Key], ledger: &mut Ledger) -> Exten
 fn a_lock_is_renewed_once_in_a_while_and_not_every_night() {
     let fake = Fake::locking();
     let place = place(fake.store(LOCK));
-    let keys: Vec<Key> = (0..5).map(|n| key(&format!("packs/00/{n}"))).collect();
+    let keys: Vec<ObjectKey> = (0..5).map(|n| key(&format!("packs/00/{n}"))).collect();
     keys.iter().for_each(|key| put(&place, key.as_str()));
-    let mut ledger = Ledger::default();
+    let mut ledger = LockCache::default();
     let begun = fake.log().len();
     let mut renewed_at = Vec::new();
     for night in 0..15 {
@@ -106,14 +106,14 @@ fn what_is_known_is_not_asked_for_and_what_others_renewed_is_learned() {
     let (ours, theirs) = (place(fake.store(LOCK)), place(fake.store(LOCK)));
     put(&theirs, "packs/00/a");
     let keys = [key("packs/00/a")];
-    let (mut ledger, mut other) = (Ledger::default(), Ledger::default());
-    assert_eq!(renew(&fake, &ours, &keys, &mut ledger).asked, 1, "written by others");
-    assert_eq!(renew(&fake, &theirs, &keys, &mut other).asked, 0, "written by itself");
-    assert_eq!(renew(&fake, &ours, &keys, &mut ledger).asked, 0, "learned");
+    let (mut ledger, mut other) = (LockCache::default(), LockCache::default());
+    assert_eq!(renew(&fake, &ours, &keys, &mut ledger).queried, 1, "written by others");
+    assert_eq!(renew(&fake, &theirs, &keys, &mut other).queried, 0, "written by itself");
+    assert_eq!(renew(&fake, &ours, &keys, &mut ledger).queried, 0, "learned");
     fake.pass(7 * DAY);
     assert_eq!(renew(&fake, &theirs, &keys, &mut other).renewals.len(), 1);
     let plan = renew(&fake, &ours, &keys, &mut ledger);
-    assert_eq!((plan.asked, plan.renewals.len()), (1, 0), "it was renewed already");
+    assert_eq!((plan.queried, plan.renewals.len()), (1, 0), "it was renewed already");
 }
 
 #[test]
@@ -125,14 +125,14 @@ fn renewing_takes_nothing_away_and_locks_what_had_no_lock() {
     put(&strict, "packs/00/strict");
     let ours = place(fake.store(LOCK));
     let keys = [key("packs/00/free"), key("packs/00/strict"), key("packs/00/missing")];
-    let mut ledger = Ledger::default();
+    let mut ledger = LockCache::default();
     let plan = renew(&fake, &ours, &keys, &mut ledger);
     assert_eq!(plan.renewals.len(), 1);
-    assert_eq!(plan.troubles.iter().map(|one| one.key.as_str()).collect::<Vec<_>>(), ["packs/00/missing"]);
+    assert_eq!(plan.failures.iter().map(|one| one.key.as_str()).collect::<Vec<_>>(), ["packs/00/missing"]);
     assert_eq!(until(&ours, "packs/00/free"), in_days(&fake, 10));
     fake.pass(28 * DAY);
     let plan = renew(&fake, &ours, &keys[1..2], &mut ledger);
-    let expected = Retention { mode: LockMode::Compliance, until: in_days(&fake, 10).unwrap() };
+    let expected = ObjectRetention { mode: LockMode::Compliance, until: in_days(&fake, 10).unwrap() };
     assert_eq!(plan.renewals[0].after, expected, "compliance stays compliance");
 }
 
@@ -142,7 +142,7 @@ fn a_policy_that_is_stricter_is_brought_to_what_is_there() {
     let lax = place(fake.store(LOCK));
     put(&lax, "packs/00/a");
     let strict = place(fake.store("&lock=compliance&lock-for=10d"));
-    let plan = renew(&fake, &strict, &[key("packs/00/a")], &mut Ledger::default());
+    let plan = renew(&fake, &strict, &[key("packs/00/a")], &mut LockCache::default());
     assert_eq!(plan.renewals[0].after.mode, LockMode::Compliance);
 }
 
@@ -158,7 +158,7 @@ fn what_every_snapshot_needs_is_found_by_listings() {
     put(&place, &snapshot_name("other", 3));
     fake.pass(50 * DAY);
     put(&place, &snapshot_name("h", 4));
-    let names = |keys: Vec<Key>| keys.iter().map(Key::to_string).collect::<Vec<_>>();
+    let names = |keys: Vec<ObjectKey>| keys.iter().map(ObjectKey::to_string).collect::<Vec<_>>();
     assert_eq!(names(scope::common(&place).unwrap()), ["config", "keys/a.age", "index/1"]);
     let records =
         [("h", 1), ("h", 2), ("h", 4), ("other", 3)].map(|(host, number)| snapshot_name(host, number));
@@ -175,7 +175,7 @@ fn a_policy_is_that_of_the_store() {
     assert_eq!(place(fake.store("")).policy(), None);
 }
 
-fn overwrite(place: &Place, key: &Key, body: &'static str) {
+fn overwrite(place: &LockStore, key: &ObjectKey, body: &'static str) {
     place.client.put(key, Bytes::from_static(body.as_bytes())).unwrap();
 }
 
@@ -186,7 +186,7 @@ fn one_backup() -> Fixture {
 }
 
 /// A repository with one snapshot, and its copy on a server that locks.
-fn locked_backup() -> (Fixture, Fake, Place) {
+fn locked_backup() -> (Fixture, Fake, LockStore) {
     let (fixture, fake) = (one_backup(), Fake::locking());
     let place = place(fake.store(LOCK));
     fixture.keys("").iter().for_each(|key| place.client.create(key, fixture.get(key)).unwrap());
@@ -194,8 +194,8 @@ fn locked_backup() -> (Fixture, Fake, Place) {
 }
 
 fn protected(fixture: &Fixture) -> ChosenSnapshots {
-    let census = take::now(fixture.open().repository()).unwrap();
-    let kept = Kept::of(&census, Timestamp { seconds: 1_700_000_100, nanos: 0 });
+    let census = compute::current(fixture.open().repository()).unwrap();
+    let kept = RetainedSet::of(&census, Timestamp { seconds: 1_700_000_100, nanos: 0 });
     ChosenSnapshots::of(&census, &kept, Duration::from_secs(30 * 86_400))
 }
 
@@ -215,9 +215,9 @@ fn a_tree_or_a_record_that_cannot_be_read_costs_nothing_else_its_lock() {
     let found = protected(&fixture);
     assert_eq!((found.snapshots.len(), found.damaged.len()), (2, 1));
     let repository = fixture.open();
-    let references = References::of(&repository, found, &context()).unwrap();
+    let references = PackReferences::of(&repository, found, &context()).unwrap();
     let (packs, troubles) = references.to_lock(&repository).unwrap();
-    let kept: Vec<Key> = scope::packs(packs).unwrap();
+    let kept: Vec<ObjectKey> = scope::packs(packs).unwrap();
     for key in [ChunkKind::Data, ChunkKind::Meta].iter().flat_map(|kind| fixture.packs_of(*kind)) {
         assert!(kept.contains(&key), "{key} loses its lock");
     }
@@ -229,7 +229,7 @@ fn a_tree_or_a_record_that_cannot_be_read_costs_nothing_else_its_lock() {
 fn what_is_whole_has_no_more_locked_than_it_needs() {
     let fixture = one_backup();
     let repository = fixture.open();
-    let none = References::of(&repository, ChosenSnapshots::default(), &context()).unwrap();
+    let none = PackReferences::of(&repository, ChosenSnapshots::default(), &context()).unwrap();
     let (packs, troubles) = none.to_lock(&repository).unwrap();
     assert!(packs.is_empty() && troubles.is_empty(), "{packs:?} {troubles:?}");
 }
@@ -237,21 +237,22 @@ fn what_is_whole_has_no_more_locked_than_it_needs() {
 #[test]
 fn an_audit_is_not_content_with_what_was_overwritten_nor_with_no_snapshot_at_all() {
     let (fixture, fake, place) = locked_backup();
-    let audited = |references: &References| -> PlaceAudit {
-        audit::audit(&place, references, QUESTION, &mut Ledger::default(), fake.time(), &context()).unwrap()
+    let audited = |references: &PackReferences| -> StoreAudit {
+        audit::audit(&place, references, QUESTION, &mut LockCache::default(), fake.time(), &context())
+            .unwrap()
     };
-    let references = References::of(&fixture.open(), protected(&fixture), &context()).unwrap();
+    let references = PackReferences::of(&fixture.open(), protected(&fixture), &context()).unwrap();
     let whole = audited(&references);
     assert!(whole.is_met() && whole.snapshots.len() == 1, "{whole:?}");
-    assert!(!audited(&References::default()).is_met(), "nothing is protected");
+    assert!(!audited(&PackReferences::default()).is_met(), "nothing is protected");
     let pack = fixture.packs_of(ChunkKind::Data).remove(0);
     fake.pass(10);
     overwrite(&place, &pack, "pay up");
     let after = audited(&references);
-    assert!(!after.is_met() && after.snapshots[0].cover == Cover::Unreadable, "{after:?}");
+    assert!(!after.is_met() && after.snapshots[0].cover == LockStatus::Unreadable, "{after:?}");
     assert!(after.named.len() == 1 && after.named[0].is_overwritten, "{after:?}");
     let troubles =
-        HiddenObjects::of(&place, fake.time(), None).unwrap().troubles(std::slice::from_ref(&pack));
+        HiddenObjects::of(&place, fake.time(), None).unwrap().failures(std::slice::from_ref(&pack));
     assert_eq!(troubles[0].key, pack.to_string());
     // Overwritten with the original contents, it is as good as before.
     fake.pass(10);
@@ -277,14 +278,15 @@ fn that_all_snapshots_have_vanished_is_told_and_that_there_never_was_one_is_not(
 #[ignore = "system"]
 fn evidence_stays_locked_for_as_long_as_it_is_to_be_kept_and_an_audit_tells_when_it_does_not() {
     let (fixture, fake, place) = locked_backup();
-    let references = References::of(&fixture.open(), protected(&fixture), &context()).unwrap();
+    let references = PackReferences::of(&fixture.open(), protected(&fixture), &context()).unwrap();
     let audited = || {
-        audit::audit(&place, &references, QUESTION, &mut Ledger::default(), fake.time(), &context()).unwrap()
+        audit::audit(&place, &references, QUESTION, &mut LockCache::default(), fake.time(), &context())
+            .unwrap()
     };
     let (drill, runbook) = ("evidence/runs/r-1/journal-00000000", "runbooks/site/00000001");
     put(&place, drill);
     put(&place, runbook);
-    let mut ledger = Ledger::default();
+    let mut ledger = LockCache::default();
     let step = testutils::campaign::stride(3);
     for day in (0..120).step_by(step) {
         let mut keys = scope::records(&place, QUESTION.keep_evidence, fake.time()).unwrap();
@@ -293,7 +295,7 @@ fn evidence_stays_locked_for_as_long_as_it_is_to_be_kept_and_an_audit_tells_when
         let audit = audited();
         // Evidence beyond its period is no longer examined; runbooks have no limit.
         let objects = if day > 100 { 1 } else { 2 };
-        assert_eq!(audit.records, RecordCover { objects, ..RecordCover::default() }, "day {day}");
+        assert_eq!(audit.records, RecordLockCounts { objects, ..RecordLockCounts::default() }, "day {day}");
         assert!(audit.is_met() && audit.due == 0, "day {day}: {audit:?}");
         fake.pass(step as i64 * DAY);
     }
@@ -304,29 +306,33 @@ fn evidence_stays_locked_for_as_long_as_it_is_to_be_kept_and_an_audit_tells_when
     fake.pass(10 * DAY);
     renew(&fake, &place, &fixture.keys(""), &mut ledger);
     let audit = audited();
-    assert_eq!(audit.records, RecordCover { objects: 2, losing: 0, uncovered: 2 }, "{audit:?}");
+    assert_eq!(audit.records, RecordLockCounts { objects: 2, losing: 0, uncovered: 2 }, "{audit:?}");
     assert!(!audit.is_met() && audit.due == 2, "{audit:?}");
-    assert!(audit.snapshots.iter().all(|one| one.cover == Cover::Covered), "{audit:?}");
+    assert!(audit.snapshots.iter().all(|one| one.cover == LockStatus::Covered), "{audit:?}");
 }
 
 #[test]
 fn evidence_and_runbooks_that_somebody_deleted_are_told() {
     let (fixture, fake, place) = locked_backup();
-    let references = References::of(&fixture.open(), protected(&fixture), &context()).unwrap();
+    let references = PackReferences::of(&fixture.open(), protected(&fixture), &context()).unwrap();
     let records = ["evidence/runs/r-1/journal-00000000", "runbooks/site/00000001"];
     records.iter().for_each(|name| put(&place, name));
     fake.pass(10);
     records.iter().for_each(|name| place.client.delete(&key(name)).unwrap());
     // All snapshots are covered, and the plain listing shows neither object.
     let audit =
-        audit::audit(&place, &references, QUESTION, &mut Ledger::default(), fake.time(), &context()).unwrap();
-    assert_eq!(audit.records, RecordCover { objects: 2, losing: 0, uncovered: 2 }, "{audit:?}");
-    assert!(!audit.is_met() && audit.snapshots.iter().all(|one| one.cover == Cover::Covered), "{audit:?}");
+        audit::audit(&place, &references, QUESTION, &mut LockCache::default(), fake.time(), &context())
+            .unwrap();
+    assert_eq!(audit.records, RecordLockCounts { objects: 2, losing: 0, uncovered: 2 }, "{audit:?}");
+    assert!(
+        !audit.is_met() && audit.snapshots.iter().all(|one| one.cover == LockStatus::Covered),
+        "{audit:?}"
+    );
     let missing: Vec<&str> =
         audit.named.iter().filter(|one| one.is_missing).map(|one| one.key.as_str()).collect();
     assert_eq!(missing, records);
     let since = fake.time().minus(QUESTION.keep_evidence);
-    let troubles = HiddenObjects::of(&place, since, None).unwrap().troubles(&fixture.keys(""));
+    let troubles = HiddenObjects::of(&place, since, None).unwrap().failures(&fixture.keys(""));
     assert_eq!(troubles.iter().map(|one| one.key.as_str()).collect::<Vec<_>>(), records);
     assert!(troubles[0].why.contains("was deleted"), "{troubles:?}");
 }
@@ -343,6 +349,6 @@ fn a_condemned_pack_is_not_renewed_unless_a_snapshot_needs_it_after_all() {
     let repository = load_index(fixture.open().repository().clone()).unwrap();
     let live = repository.index().live_packs();
     assert!(!live.contains(&condemned) && !live.is_empty(), "{live:?}");
-    let references = References::of(&repository, protected(&fixture), &context()).unwrap();
+    let references = PackReferences::of(&repository, protected(&fixture), &context()).unwrap();
     assert!(references.packs().contains(&condemned));
 }

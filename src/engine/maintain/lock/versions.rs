@@ -11,24 +11,25 @@ use crate::base::limits;
 use crate::base::time::Timestamp;
 use crate::maintain::lock::contents::listed;
 use crate::maintain::lock::extend::ObjectFailure;
-use crate::maintain::lock::{LockError, Place, hidden_log};
-use crate::repo::census::kept::Kept;
-use crate::repo::objects::copies::{Verdict, verdict};
+use crate::maintain::lock::{LockStore, ObjectLockError, hidden_wal};
+use crate::repo::objects::copies::{CopyValidity, verify_copy};
 use crate::repo::objects::spare;
 use crate::repo::open::Repository;
 use crate::repo::read::verified;
 use crate::repo::snapshot::parse_key;
-use crate::repo::validity::forget::{self, Decision, DecisionKind, Decisions};
-use crate::store::key::Key;
+use crate::repo::status::retained::RetainedSet;
+use crate::repo::validity::decisions::{self, Decision, DecisionKind, Decisions};
+use crate::store::as_of::by_key;
+use crate::store::key::ObjectKey;
 use crate::store::kind::ObjectKind;
-use crate::store::past::by_key;
-use crate::store::side;
+use crate::store::sidecar;
 use crate::store::vault::{ObjectVersion, is_locked_kind};
 use crate::sys::parallel;
 
 /// True if an object of this name belongs to a repository, as far as this release knows.
-pub fn is_ours(key: &Key) -> bool {
-    key.kind() != ObjectKind::Foreign && (key.kind() != ObjectKind::Parity || side::object_of(key).is_some())
+pub fn is_ours(key: &ObjectKey) -> bool {
+    key.kind() != ObjectKind::Foreign
+        && (key.kind() != ObjectKind::Parity || sidecar::object_of(key).is_some())
 }
 
 /// True if a write-once object no longer has its original contents. `versions` comes from `contents`. The
@@ -64,42 +65,46 @@ pub struct HiddenObjects {
 }
 
 impl HiddenObjects {
-    /// Examines `place`, ignoring evidence older than `since`. Finds nothing if versions cannot be listed. Without
+    /// Examines `store`, ignoring evidence older than `since`. Finds nothing if versions cannot be listed. Without
     /// `retained`, which takes a maintainer's key, it cannot tell which decisions and WAL files matter.
     pub fn of(
-        place: &Place,
+        store: &LockStore,
         since: Timestamp,
-        judge: Option<(&Repository, &Kept)>,
-    ) -> Result<Self, LockError> {
-        let all = listed(place, "")?.unwrap_or_default();
-        let (mut struck, keyring) = (Self::default(), judge.map(|(repository, _)| repository.keyring()));
+        retained: Option<(&Repository, &RetainedSet)>,
+    ) -> Result<Self, ObjectLockError> {
+        let all = listed(store, "")?.unwrap_or_default();
+        let (mut objects, keyring) = (Self::default(), retained.map(|(repository, _)| repository.keyring()));
         // A name that several hosts can write may first have held a planted object, which `recover` has since removed.
-        let is_valid = |key: &Key| {
+        let is_valid = |key: &ObjectKey| {
             let body =
-                key.is_contested().then(|| place.client.get_bounded(key, limits::SEGMENT_MAX_BYTES).ok());
+                key.is_contested().then(|| store.client.get_bounded(key, limits::SEGMENT_MAX_BYTES).ok());
             let judged = keyring.zip(body.flatten());
-            judged.is_some_and(|(keyring, body)| verdict(keyring, &|_| None, key, &body) == Verdict::Good)
+            judged.is_some_and(|(keyring, body)| {
+                verify_copy(keyring, &|_| None, key, &body) == CopyValidity::Good
+            })
         };
         let is_junk = |version: &ObjectVersion| {
-            version.is_marker || keyring.is_some_and(|keyring| hidden_log::is_junk(place, keyring, version))
+            version.is_marker || keyring.is_some_and(|keyring| hidden_wal::is_junk(store, keyring, version))
         };
         for versions in by_key(&all) {
             if is_overwritten(versions) && !is_valid(&versions[0].key) {
-                struck.overwritten.insert(versions[0].key.to_string());
+                objects.overwritten.insert(versions[0].key.to_string());
             } else if is_deleted_record(versions, since) && !versions.iter().all(is_junk) {
-                struck.deleted.insert(versions[0].key.to_string());
+                objects.deleted.insert(versions[0].key.to_string());
             }
         }
-        if let Some(judge) = judge.filter(|_| !all.is_empty()) {
-            struck.deleted.extend(deleted_protections(place, &all, judge)?);
-            struck.deleted.extend(hidden_log::needed(place, &all, judge)?.iter().map(Key::to_string));
+        if let Some(retained) = retained.filter(|_| !all.is_empty()) {
+            objects.deleted.extend(deleted_protections(store, &all, retained)?);
+            objects
+                .deleted
+                .extend(hidden_wal::needed(store, &all, retained)?.iter().map(ObjectKey::to_string));
         }
-        Ok(struck)
+        Ok(objects)
     }
 
     /// Problems for the report of a renewal: overwritten objects among `keys`, whose lock would only protect
     /// the present contents, and all deleted records, which a renewal cannot reach.
-    pub fn troubles(&self, keys: &[Key]) -> Vec<ObjectFailure> {
+    pub fn failures(&self, keys: &[ObjectKey]) -> Vec<ObjectFailure> {
         let failure = |key: &str, what: &str| {
             let why = format!(
                 "it was {what}, and the original version's lock is not renewed: bring it back with \
@@ -107,7 +112,7 @@ impl HiddenObjects {
             );
             ObjectFailure::new(key, why)
         };
-        let is_overwritten = |key: &&Key| self.overwritten.contains(key.as_str());
+        let is_overwritten = |key: &&ObjectKey| self.overwritten.contains(key.as_str());
         let overwritten = keys.iter().filter(is_overwritten).map(|key| failure(key.as_str(), "overwritten"));
         overwritten.chain(self.deleted.iter().map(|key| failure(key, "deleted"))).collect()
     }
@@ -115,38 +120,38 @@ impl HiddenObjects {
 
 /// The keys of the hidden decisions that would protect a visible snapshot.
 fn deleted_protections(
-    place: &Place,
+    store: &LockStore,
     all: &[ObjectVersion],
-    (repository, kept): (&Repository, &Kept),
-) -> Result<Vec<String>, LockError> {
-    let (vault, keyring) = (place.vault()?, repository.keyring());
+    (repository, kept): (&Repository, &RetainedSet),
+) -> Result<Vec<String>, ObjectLockError> {
+    let (vault, keyring) = (store.vault()?, repository.keyring());
     let hidden = by_key(all)
         .filter(|versions| versions[0].is_marker && versions[0].key.kind() == ObjectKind::Decision);
     let originals = hidden.filter_map(|versions| versions.iter().rfind(|one| !one.is_marker));
     let originals: Vec<_> = originals.filter(|one| spare::original_of(one.key.as_str()).is_none()).collect();
-    let hidden = parallel::map(place.client.at_once(originals.len()), &originals, |one| {
+    let hidden = parallel::map(store.client.concurrency(originals.len()), &originals, |one| {
         let body =
-            place.client.finish(vault.get_version(&one.key, &one.id, limits::RECORD_MAX_BYTES)).ok()?;
-        forget::decode(keyring, &one.key, &body).ok().flatten()
+            store.client.block_on(vault.get_version(&one.key, &one.id, limits::RECORD_MAX_BYTES)).ok()?;
+        decisions::decode(keyring, &one.key, &body).ok().flatten()
     });
     let hidden: Vec<Decision> = hidden.into_iter().flatten().collect();
     let shown = &kept.visibility.decisions;
     let (now, would) = (shown.protected(kept.now), Decisions::of([&shown.all[..], &hidden].concat()));
     let would = would.protected(kept.now);
     let ended: HashSet<SnapshotId> = kept
-        .shown
+        .visible
         .iter()
         .map(|one| one.id)
         .filter(|id| would.contains_key(id) && !now.contains_key(id))
         .collect();
     let protections = hidden.iter().filter(|one| one.kind == DecisionKind::Protect);
     let lost = protections.filter(|one| one.snapshots.iter().any(|id| ended.contains(id)));
-    Ok(lost.map(|one| forget::name_of(&one.name)).collect())
+    Ok(lost.map(|one| decisions::name_of(&one.name)).collect())
 }
 
 /// Reports a problem if the store once had snapshots. Call only when none is left.
-pub fn vanished(place: &Place) -> Result<Option<ObjectFailure>, LockError> {
-    let all = listed(place, ObjectKind::Snapshot.prefix())?.unwrap_or_default();
+pub fn vanished(store: &LockStore) -> Result<Option<ObjectFailure>, ObjectLockError> {
+    let all = listed(store, ObjectKind::Snapshot.prefix())?.unwrap_or_default();
     let is_one = |versions: &&[ObjectVersion]| {
         parse_key(versions[0].key.as_str()).is_some() && versions.iter().any(|version| !version.is_marker)
     };

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::maintain::lock::Place;
+use crate::maintain::lock::LockStore;
 
 const SNAPSHOTS_DEFAULT: Duration = Duration::from_secs(30 * 86_400);
 /// A year, plus a month for an audit.
@@ -10,23 +10,23 @@ const EVIDENCE_DEFAULT: Duration = Duration::from_secs(400 * 86_400);
 
 /// `lock_window` and `lock_evidence`, if configured.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Windows {
+pub struct LockWindows {
     pub snapshots: Option<Duration>,
     pub evidence: Option<Duration>,
 }
 
 /// The lock windows with defaults applied.
 #[derive(Clone, Copy, Debug)]
-pub struct Ages {
+pub struct LockAges {
     pub snapshots: Duration,
     pub evidence: Duration,
 }
 
-impl Windows {
+impl LockWindows {
     /// The default window for snapshots is the longest lock duration among `places`.
-    pub fn ages(self, places: &[Place]) -> Ages {
+    pub fn resolve(self, places: &[LockStore]) -> LockAges {
         let longest = places.iter().filter_map(|place| Some(place.policy()?.duration)).max();
-        Ages {
+        LockAges {
             snapshots: self.snapshots.or(longest).unwrap_or(SNAPSHOTS_DEFAULT),
             evidence: self.evidence.unwrap_or(EVIDENCE_DEFAULT),
         }

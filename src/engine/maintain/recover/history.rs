@@ -9,14 +9,14 @@ use serde::Serialize;
 use crate::base::limits;
 use crate::base::time::Timestamp;
 use crate::maintain::lock::versions::is_ours;
-use crate::maintain::lock::{Place, contents};
+use crate::maintain::lock::{LockStore, contents};
 use crate::store::ObjectMeta;
+use crate::store::as_of::{AsOfStore, StoredVersion, by_key};
 use crate::store::client::Client;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 use crate::store::kind::ObjectKind;
-use crate::store::past::{Held, PastStore, by_key};
-use crate::store::side;
+use crate::store::sidecar;
 use crate::store::vault::{ObjectVersion, VersionId};
 
 /// No object of a repository is larger, and the store's figure is untrusted.
@@ -25,7 +25,7 @@ const BODY_MAX_BYTES: u64 = limits::PACK_MAX_BYTES * 2;
 /// What has happened to an object in one store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Change {
+pub enum ObjectChange {
     /// A delete marker hides it.
     Deleted,
     Overwritten,
@@ -37,23 +37,23 @@ pub enum Change {
 
 /// The versions of one object in one store.
 #[derive(Clone, Debug)]
-pub struct Stack {
-    /// An index into [`History::places`].
-    pub place: usize,
+pub struct VersionStack {
+    /// An index into [`VersionHistory::stores`].
+    pub store: usize,
     /// Newest first; never empty.
     pub versions: Vec<ObjectVersion>,
     /// The version that belongs to the repository. Until it is verified, that is the oldest: nobody else can
     /// know the name of an object before it is written.
-    pub sound: Option<usize>,
+    pub valid: Option<usize>,
 }
 
-impl Stack {
-    pub fn key(&self) -> &Key {
+impl VersionStack {
+    pub fn key(&self) -> &ObjectKey {
         &self.versions[0].key
     }
 
-    pub fn sound(&self) -> Option<&ObjectVersion> {
-        self.sound.map(|at| &self.versions[at])
+    pub fn valid(&self) -> Option<&ObjectVersion> {
+        self.valid.map(|at| &self.versions[at])
     }
 
     pub fn is_hidden(&self) -> bool {
@@ -61,33 +61,33 @@ impl Stack {
     }
 
     /// Whether the version `at` has the contents of the valid one.
-    pub fn is_sound(&self, at: usize) -> bool {
-        self.sound().is_some_and(|sound| are_same(sound, &self.versions[at]))
+    pub fn is_valid(&self, at: usize) -> bool {
+        self.valid().is_some_and(|valid| are_same(valid, &self.versions[at]))
     }
 
     /// How the object differs from its valid version. Junk that is hidden already has no change.
-    pub fn change(&self) -> Option<Change> {
-        match (self.sound, self.is_hidden()) {
-            (Some(_), true) => Some(Change::Deleted),
-            (Some(_), false) => (!self.is_sound(0)).then_some(Change::Overwritten),
-            (None, hidden) => (!hidden).then_some(Change::Planted),
+    pub fn change(&self) -> Option<ObjectChange> {
+        match (self.valid, self.is_hidden()) {
+            (Some(_), true) => Some(ObjectChange::Deleted),
+            (Some(_), false) => (!self.is_valid(0)).then_some(ObjectChange::Overwritten),
+            (None, hidden) => (!hidden).then_some(ObjectChange::Planted),
         }
     }
 
     /// The versions and markers above the newest valid one.
-    pub fn above(&self) -> &[ObjectVersion] {
-        let count = (0..self.versions.len()).take_while(|at| !self.is_sound(*at)).count();
+    pub fn newer_than_valid(&self) -> &[ObjectVersion] {
+        let count = (0..self.versions.len()).take_while(|at| !self.is_valid(*at)).count();
         &self.versions[..count]
     }
 
     /// When it changed, by the store's clock.
-    pub fn since(&self) -> Timestamp {
-        self.above().last().unwrap_or(&self.versions[0]).modified
+    pub fn changed_at(&self) -> Timestamp {
+        self.newer_than_valid().last().unwrap_or(&self.versions[0]).modified
     }
 
     /// When it was first stored.
     pub fn created(&self) -> Timestamp {
-        self.sound().or(self.versions.last()).unwrap_or(&self.versions[0]).modified
+        self.valid().or(self.versions.last()).unwrap_or(&self.versions[0]).modified
     }
 
     /// The indices of the versions with different contents, oldest first.
@@ -108,17 +108,17 @@ fn are_same(one: &ObjectVersion, other: &ObjectVersion) -> bool {
 }
 
 #[derive(Clone, Debug)]
-pub struct History {
-    pub places: Vec<Place>,
+pub struct VersionHistory {
+    pub stores: Vec<LockStore>,
     /// For each object, one stack for each store that has had it.
-    pub objects: BTreeMap<Key, Vec<Stack>>,
+    pub objects: BTreeMap<ObjectKey, Vec<VersionStack>>,
 }
 
-impl History {
+impl VersionHistory {
     /// Lists `places`, of which there is at least one. A store without versions gives what it has now. With
     /// `until`, all that came later is left out.
-    pub fn read(places: Vec<Place>, until: Option<Timestamp>) -> Result<Self, StoreError> {
-        let mut objects: BTreeMap<Key, Vec<Stack>> = BTreeMap::new();
+    pub fn read(places: Vec<LockStore>, until: Option<Timestamp>) -> Result<Self, StoreError> {
+        let mut objects: BTreeMap<ObjectKey, Vec<VersionStack>> = BTreeMap::new();
         for (at, place) in places.iter().enumerate() {
             let mut all = match place.client.store().vault() {
                 Some(vault) => contents::versions(place, vault, "")?,
@@ -126,62 +126,64 @@ impl History {
             };
             all.retain(|one| is_ours(&one.key) && until.is_none_or(|until| one.modified <= until));
             for versions in by_key(&all) {
-                let sound = versions.iter().rposition(|one| !one.is_marker);
-                let stack = Stack { place: at, versions: versions.to_vec(), sound };
+                let valid = versions.iter().rposition(|one| !one.is_marker);
+                let stack = VersionStack { store: at, versions: versions.to_vec(), valid };
                 objects.entry(stack.key().clone()).or_default().push(stack);
             }
         }
-        let mut history = Self { places, objects };
+        let mut history = Self { stores: places, objects };
         // Nothing would bring back the hidden spare of a pack that was destroyed, so no snapshot may rely on it.
-        let is_destroyed =
-            |object: Key| object.kind() == ObjectKind::Pack && history.created(object.as_str()).is_none();
-        let is_remnant =
-            |key: &&Key| side::object_of(key).is_some_and(is_destroyed) && !history.is_in_sight(key.as_str());
-        let remnants: BTreeSet<Key> = history.objects.keys().filter(is_remnant).cloned().collect();
+        let is_destroyed = |object: ObjectKey| {
+            object.kind() == ObjectKind::Pack && history.created(object.as_str()).is_none()
+        };
+        let is_remnant = |key: &&ObjectKey| {
+            sidecar::object_of(key).is_some_and(is_destroyed) && !history.is_visible(key.as_str())
+        };
+        let remnants: BTreeSet<ObjectKey> = history.objects.keys().filter(is_remnant).cloned().collect();
         history.reject(|key| remnants.contains(key));
         Ok(history)
     }
 
-    pub fn stacks(&self) -> impl Iterator<Item = &Stack> {
+    pub fn stacks(&self) -> impl Iterator<Item = &VersionStack> {
         self.objects.values().flatten()
     }
 
     /// The stacks of `key` that have a valid version.
-    pub fn sound_of<'a>(&'a self, key: &str) -> impl Iterator<Item = &'a Stack> + use<'a> {
-        let stacks = Key::new(key).ok().and_then(|key| self.objects.get(&key));
-        stacks.into_iter().flatten().filter(|stack| stack.sound.is_some())
+    pub fn valid_stacks<'a>(&'a self, key: &str) -> impl Iterator<Item = &'a VersionStack> + use<'a> {
+        let stacks = ObjectKey::new(key).ok().and_then(|key| self.objects.get(&key));
+        stacks.into_iter().flatten().filter(|stack| stack.valid.is_some())
     }
 
     /// When a valid version of `key` was first stored.
     pub fn created(&self, key: &str) -> Option<Timestamp> {
-        self.sound_of(key).map(Stack::created).min()
+        self.valid_stacks(key).map(VersionStack::created).min()
     }
 
     /// Whether any store shows `key`, if only with other contents.
-    pub fn is_in_sight(&self, key: &str) -> bool {
-        self.sound_of(key).any(|stack| !stack.is_hidden())
+    pub fn is_visible(&self, key: &str) -> bool {
+        self.valid_stacks(key).any(|stack| !stack.is_hidden())
     }
 
     /// When the last store hid `key`; `None` while it is visible.
     pub fn hidden_since(&self, key: &str) -> Option<Timestamp> {
-        self.sound_of(key).map(Stack::since).max().filter(|_| !self.is_in_sight(key))
+        self.valid_stacks(key).map(VersionStack::changed_at).max().filter(|_| !self.is_visible(key))
     }
 
     /// Declares that no version of the selected objects belongs to the repository.
-    pub fn reject(&mut self, is_meant: impl Fn(&Key) -> bool) {
-        let meant = self.objects.iter_mut().filter(|(key, _)| is_meant(key));
-        meant.flat_map(|(_, stacks)| stacks).for_each(|stack| stack.sound = None);
+    pub fn reject(&mut self, is_selected: impl Fn(&ObjectKey) -> bool) {
+        let selected = self.objects.iter_mut().filter(|(key, _)| is_selected(key));
+        selected.flat_map(|(_, stacks)| stacks).for_each(|stack| stack.valid = None);
     }
 
     /// Reads the version `at` of `stack`.
-    pub fn read_version(&self, stack: &Stack, at: usize) -> Result<Bytes, StoreError> {
-        let (client, version) = (&self.places[stack.place].client, &stack.versions[at]);
+    pub fn read_version(&self, stack: &VersionStack, at: usize) -> Result<Bytes, StoreError> {
+        let (client, version) = (&self.stores[stack.store].client, &stack.versions[at]);
         let (location, key, size) = (client.location(), version.key.to_string(), version.size);
         if size > BODY_MAX_BYTES {
             return Err(StoreError::TooLarge { location, key, size, max: BODY_MAX_BYTES });
         }
         let body = match client.store().vault() {
-            Some(vault) => client.finish(vault.get_version(&version.key, &version.id, size))?,
+            Some(vault) => client.block_on(vault.get_version(&version.key, &version.id, size))?,
             None => client.get_bounded(&version.key, size)?,
         };
         match body.len() as u64 {
@@ -192,16 +194,17 @@ impl History {
 
     /// A read-only store with the valid version of each object that `is_shown` accepts, even if deleted. Temporary
     /// objects are included only if they are not deleted.
-    pub fn view(&self, is_shown: impl Fn(&Key) -> bool) -> Result<Client, StoreError> {
-        let held = |stacks: &[Stack]| {
-            let is_over = |stack: &Stack| stack.is_hidden() && stack.key().kind().traits().is_temporary;
-            let stack = stacks.iter().find(|stack| stack.sound.is_some() && !is_over(stack))?;
-            let store = Arc::clone(self.places[stack.place].client.store());
-            Some(Held { store, version: stack.sound()?.clone() })
+    pub fn view(&self, is_shown: impl Fn(&ObjectKey) -> bool) -> Result<Client, StoreError> {
+        let held = |stacks: &[VersionStack]| {
+            let is_over =
+                |stack: &VersionStack| stack.is_hidden() && stack.key().kind().properties().is_temporary;
+            let stack = stacks.iter().find(|stack| stack.valid.is_some() && !is_over(stack))?;
+            let store = Arc::clone(self.stores[stack.store].client.store());
+            Some(StoredVersion { store, version: stack.valid()?.clone() })
         };
         let shown = self.objects.iter().filter(|(key, _)| is_shown(key));
-        let first = Arc::clone(self.places[0].client.store());
-        Client::new(Arc::new(PastStore::of(first, shown.filter_map(|(_, stacks)| held(stacks)))))
+        let first = Arc::clone(self.stores[0].client.store());
+        Client::new(Arc::new(AsOfStore::from_versions(first, shown.filter_map(|(_, stacks)| held(stacks)))))
     }
 }
 

@@ -6,40 +6,40 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use crate::base::time::Timestamp;
-use crate::maintain::lock::Context;
-use crate::maintain::recover::history::{History, Stack};
-use crate::maintain::recover::{RecoverError, Request, sound};
+use crate::maintain::lock::LockContext;
+use crate::maintain::recover::history::{VersionHistory, VersionStack};
+use crate::maintain::recover::{RecoverError, RecoverOptions, valid};
 use crate::repo::config::Config;
 use crate::repo::keys::slots::{self, certificates, companions, removal};
 use crate::repo::objects::spare;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 use crate::store::kind::ObjectKind;
 
 /// Chooses the valid versions of the config and of everything below `keys/`. Returns the slots whose removal is undone,
 /// by this recovery or an earlier one.
 pub(super) fn choose(
-    history: &mut History,
-    request: &Request,
-    context: &Context<'_>,
+    history: &mut VersionHistory,
+    request: &RecoverOptions,
+    context: &LockContext<'_>,
 ) -> Result<BTreeSet<String>, RecoverError> {
     let Some(config) = config_of(history, request)? else { return Ok(BTreeSet::new()) };
     let kinds = [ObjectKind::Config, ObjectKind::Generation, ObjectKind::Slot];
-    let is_good = |key: &Key, body: &Bytes| {
+    let is_good = |key: &ObjectKey, body: &Bytes| {
         if key.kind() == ObjectKind::Config {
             return Config::decode(body, "").is_ok_and(|one| one.fingerprint() == config.fingerprint());
         }
         let public = &config.public;
-        companions::is_sound_for(&public.signer, public.id, key.as_str(), body) != Some(false)
+        companions::is_valid_for(&public.signer, public.id, key.as_str(), body) != Some(false)
     };
-    sound::choose(history, |stack| kinds.contains(&stack.key().kind()), is_good, context)?;
+    valid::choose(history, |stack| kinds.contains(&stack.key().kind()), is_good, context)?;
 
     // Only its holder can verify a slot, but one with another repository's certificate is not ours.
     let is_foreign = |slot: &&str| {
         let certificate = certificates::name_of(slot);
-        history.sound_of(&certificate).next().is_none()
+        history.valid_stacks(&certificate).next().is_none()
             && history.objects.keys().any(|key| key.as_str() == certificate)
-            && history.sound_of(&format!("{certificate}.spare")).next().is_none()
+            && history.valid_stacks(&format!("{certificate}.spare")).next().is_none()
     };
     let all = || history.objects.keys().filter_map(|key| slots::slot_name(key.as_str()));
     let foreign: BTreeSet<String> = all().filter(is_foreign).map(str::to_owned).collect();
@@ -54,24 +54,24 @@ pub(super) fn choose(
 }
 
 /// When `slot` was removed, if a signed record says so.
-pub(super) fn removed_at(history: &History, slot: &str) -> Option<Timestamp> {
+pub(super) fn removed_at(history: &VersionHistory, slot: &str) -> Option<Timestamp> {
     history.created(&removal::name_of(slot))
 }
 
 /// A recovery that undoes a removal writes the slot anew, so that the next one can tell.
-fn is_removal_undone(history: &History, slot: &str, request: &Request) -> bool {
+fn is_removal_undone(history: &VersionHistory, slot: &str, request: &RecoverOptions) -> bool {
     let Some(removed) = removed_at(history, slot) else { return false };
-    let is_rewritten = |stack: &Stack| {
-        let mut later = (0..stack.sound.unwrap_or(0)).filter(|at| stack.is_sound(*at));
+    let is_rewritten = |stack: &VersionStack| {
+        let mut later = (0..stack.valid.unwrap_or(0)).filter(|at| stack.is_valid(*at));
         later.any(|at| stack.versions[at].modified >= removed)
     };
     let key = slots::name_of(slot);
     request.restores_keys && request.as_of.is_some_and(|time| time < removed)
-        || !history.is_in_sight(&removal::name_of(slot)) && history.sound_of(&key).any(is_rewritten)
+        || !history.is_visible(&removal::name_of(slot)) && history.valid_stacks(&key).any(is_rewritten)
 }
 
 /// A repository, and the period during which the store held it.
-struct Tenant {
+struct RepositoryTenure {
     config: Config,
     first: Timestamp,
     /// The last time at which it is known to have been there.
@@ -79,8 +79,8 @@ struct Tenant {
 }
 
 /// Oldest first.
-fn tenants(history: &History) -> Result<Vec<Tenant>, RecoverError> {
-    let mut tenants: Vec<Tenant> = Vec::new();
+fn tenures(history: &VersionHistory) -> Result<Vec<RepositoryTenure>, RecoverError> {
+    let mut tenants: Vec<RepositoryTenure> = Vec::new();
     for stack in history.stacks().filter(|stack| stack.key().kind() == ObjectKind::Config) {
         for at in stack.distinct() {
             let Some(config) = decode(history, stack, at)? else { continue };
@@ -89,7 +89,7 @@ fn tenants(history: &History) -> Result<Vec<Tenant>, RecoverError> {
             let last = replaced.map_or(first, |time| time.minus(Duration::from_secs(1)).max(first));
             match tenants.iter_mut().find(|one| one.config.fingerprint() == config.fingerprint()) {
                 Some(known) => (known.first, known.last) = (known.first.min(first), known.last.max(last)),
-                None => tenants.push(Tenant { config, first, last }),
+                None => tenants.push(RepositoryTenure { config, first, last }),
             }
         }
     }
@@ -98,43 +98,43 @@ fn tenants(history: &History) -> Result<Vec<Tenant>, RecoverError> {
 }
 
 /// The fingerprint of a repository that was in the store before that of `config` took its place.
-pub(super) fn predecessor(history: &History, config: &Config) -> Result<Option<String>, RecoverError> {
-    let tenants = tenants(history)?;
+pub(super) fn predecessor(history: &VersionHistory, config: &Config) -> Result<Option<String>, RecoverError> {
+    let tenants = tenures(history)?;
     let (own, others): (Vec<_>, Vec<_>) =
         tenants.iter().partition(|one| one.config.fingerprint() == config.fingerprint());
-    let is_earlier = |other: &&Tenant| own.iter().all(|own| other.first <= own.first);
+    let is_earlier = |other: &&RepositoryTenure| own.iter().all(|own| other.first <= own.first);
     Ok(others.into_iter().find(is_earlier).map(|other| other.config.fingerprint().to_string()))
 }
 
 /// The config of the repository to recover; `None` if no version of any is left.
-fn config_of(history: &History, request: &Request) -> Result<Option<Config>, RecoverError> {
-    let tenants = tenants(history)?;
-    let is_pinned = |one: &&Tenant| {
+fn config_of(history: &VersionHistory, request: &RecoverOptions) -> Result<Option<Config>, RecoverError> {
+    let tenants = tenures(history)?;
+    let is_pinned = |one: &&RepositoryTenure| {
         request.pinned.as_ref().is_some_and(|pin| one.config.fingerprint().check_pinned(pin, "").is_ok())
     };
     if let Some(pinned) = request.pinned.clone().filter(|_| !tenants.is_empty())
         && !tenants.iter().any(|one| is_pinned(&one))
     {
-        return Err(RecoverError::Displaced { location: history.places[0].client.location(), pinned });
+        return Err(RecoverError::Displaced { location: history.stores[0].client.location(), pinned });
     }
     let then = request.as_of.and_then(|time| tenants.iter().rfind(|one| one.first <= time));
     match (tenants.iter().find(is_pinned).or(then), &tenants[..]) {
         (Some(one), _) | (None, [one]) => Ok(Some(one.config.clone())),
         (None, []) => Ok(None),
         (None, several) => Err(RecoverError::Several {
-            location: history.places[0].client.location(),
+            location: history.stores[0].client.location(),
             found: several.iter().map(|one| (one.config.fingerprint().to_string(), one.last)).collect(),
         }),
     }
 }
 
-fn decode(history: &History, stack: &Stack, at: usize) -> Result<Option<Config>, StoreError> {
+fn decode(history: &VersionHistory, stack: &VersionStack, at: usize) -> Result<Option<Config>, StoreError> {
     let body = match history.read_version(stack, at) {
         Err(StoreError::TooLarge { .. } | StoreError::NotFound { .. }) => return Ok(None),
         body => body?,
     };
     let body = match spare::original_of(stack.key().as_str()) {
-        Some(original) => spare::decode(&Key::new(original)?, &body),
+        Some(original) => spare::decode(&ObjectKey::new(original)?, &body),
         None => Some(body),
     };
     Ok(body.and_then(|body| Config::decode(&body, "").ok()))

@@ -12,25 +12,25 @@ pub mod apply;
 pub mod history;
 mod keys;
 pub mod plan;
-pub mod proof;
 pub mod revive;
-mod sound;
 pub mod survey;
 pub mod sweep;
+mod valid;
+pub mod verify;
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::time::Timestamp;
 use crate::maintain::check::error::CheckError;
 use crate::maintain::collect::error::CollectError;
-use crate::maintain::lock::LockError;
+use crate::maintain::lock::ObjectLockError;
 use crate::repo::open::OpenError;
 use crate::repo::snapshot::SnapshotError;
+use crate::repo::validity::decisions::DecisionError;
 use crate::repo::validity::epoch_store::EpochError;
-use crate::repo::validity::forget::DecisionError;
 use crate::store::error::StoreError;
 
 #[derive(Clone, Debug, Default)]
-pub struct Request {
+pub struct RecoverOptions {
     /// Snapshots forgotten or deleted before this time stay so. Without it, every snapshot whose data is complete is
     /// recovered.
     pub as_of: Option<Timestamp>,
@@ -45,7 +45,7 @@ pub enum RecoverError {
     #[error(transparent)]
     Store(#[from] StoreError),
     #[error(transparent)]
-    Lock(#[from] LockError),
+    Lock(#[from] ObjectLockError),
     #[error(transparent)]
     Open(#[from] OpenError),
     #[error(transparent)]

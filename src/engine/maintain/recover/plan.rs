@@ -6,15 +6,13 @@ use crate::base::ids::SegmentName;
 use crate::base::role::Role;
 use crate::base::time::Timestamp;
 use crate::index::segment::segment_name;
-use crate::maintain::lock::Context;
-use crate::maintain::needs::{self, Needs};
-use crate::maintain::recover::history::{Change, History, Stack};
-use crate::maintain::recover::revive::Revival;
-use crate::maintain::recover::survey::Survey;
-use crate::maintain::recover::{RecoverError, Request};
+use crate::maintain::lock::LockContext;
+use crate::maintain::needs::{self, ObjectNeeds};
+use crate::maintain::recover::history::{ObjectChange, VersionHistory, VersionStack};
+use crate::maintain::recover::revive::RevivalPlan;
+use crate::maintain::recover::survey::VersionSurvey;
+use crate::maintain::recover::{RecoverError, RecoverOptions};
 use crate::pack::reader::pack_key;
-use crate::repo::census::kept::Need;
-use crate::repo::census::take;
 use crate::repo::config::Config;
 use crate::repo::config::generations;
 use crate::repo::keys::rotate;
@@ -24,65 +22,68 @@ use crate::repo::objects::spare;
 use crate::repo::open::Repository;
 use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::{Snapshot, parse_key};
+use crate::repo::status::compute;
+use crate::repo::status::retained::ObjectNeed;
 use crate::repo::validity::epoch_store;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 use crate::store::kind::ObjectKind;
-use crate::store::side;
+use crate::store::sidecar;
 
 #[derive(Debug)]
-pub struct Plan {
-    pub history: History,
+pub struct RecoverPlan {
+    pub history: VersionHistory,
     /// The view with its index; `None` without a key.
     pub(super) indexed: Option<IndexedRepository>,
     /// The objects that are hidden and come back.
-    returning: BTreeSet<String>,
+    to_undelete: BTreeSet<String>,
     /// The slots whose removal is undone.
-    pub(super) unremoved: BTreeSet<String>,
+    pub(super) reinstated_slots: BTreeSet<String>,
     /// Hidden key slots that stay so.
-    pub left_out: Vec<Key>,
-    pub revival: Revival,
+    pub left_out: Vec<ObjectKey>,
+    pub revival: RevivalPlan,
 }
 
-impl Plan {
+impl RecoverPlan {
     pub fn make(
-        survey: Survey,
-        request: &Request,
+        survey: VersionSurvey,
+        request: &RecoverOptions,
         now: Timestamp,
-        context: &Context<'_>,
+        context: &LockContext<'_>,
     ) -> Result<Self, RecoverError> {
         let hidden = survey.hidden();
         let view = survey.history.view(|_| true)?;
         let config = Config::load(&view).ok();
-        let (mut indexed, mut revival, mut void) = (None, Revival::default(), BTreeSet::new());
+        let (mut indexed, mut revival, mut void) = (None, RevivalPlan::default(), BTreeSet::new());
         let needs = match &survey.opened {
             Some(repository) => {
-                let census = take::of_view(repository, Vec::new())?;
+                let statuses = compute::of_all_versions(repository, Vec::new())?;
                 let loaded = indexed.insert(repository.clone().load_index()?);
-                revival = Revival::choose(&survey.history, (loaded, &census), request, now, context)?;
+                revival = RevivalPlan::choose(&survey.history, (loaded, &statuses), request, now, context)?;
                 let revived: Vec<Snapshot> = revival.revived.iter().map(|one| one.snapshot.clone()).collect();
-                let verdicts = survey.judge((repository, census), &revived, now, context)?;
+                let verdicts = survey.classify((repository, statuses), &revived, now, context)?;
                 void = verdicts.void;
                 verdicts.needs
             }
             None => match &config {
-                Some(config) => needs::judge_slots(&view, config, &hidden)?,
-                None => Needs::without_key(&hidden),
+                Some(config) => needs::classify_slots(&view, config, &hidden)?,
+                None => ObjectNeeds::without_key(&hidden),
             },
         };
-        let Survey { history, unremoved, .. } = survey;
+        let VersionSurvey { history, reinstated_slots: unremoved, .. } = survey;
         let own_slot = indexed.as_ref().map(|indexed| indexed.repository().keyring().origin());
-        let is_early = config.is_some_and(|one| one.is_early());
-        let judge = Judge { history: &history, needs: &needs, request, own_slot, is_early };
-        let returning = hidden.iter().filter(|key| !void.contains(*key) && judge.returns(key));
+        let is_legacy = config.is_some_and(|one| one.is_legacy());
+        let filter = RecoverFilter { history: &history, needs: &needs, request, own_slot, is_legacy };
+        let returning = hidden.iter().filter(|key| !void.contains(*key) && filter.should_undelete(key));
         let returning: BTreeSet<String> = returning.cloned().collect();
         let left_out =
             hidden.iter().filter(|key| slots::slot_name(key).is_some() && !returning.contains(*key));
         let left_out = left_out.filter(|key| history.hidden_since(key) > request.as_of);
-        let left_out = left_out.map(Key::new).collect::<Result<_, _>>()?;
-        let mut plan = Self { history, indexed, returning, unremoved, left_out, revival };
+        let left_out = left_out.map(ObjectKey::new).collect::<Result<_, _>>()?;
+        let mut plan =
+            Self { history, indexed, to_undelete: returning, reinstated_slots: unremoved, left_out, revival };
         plan.complete_index()?;
-        plan.add_sides(&hidden);
-        plan.admit_keys()?;
+        plan.add_sidecars(&hidden);
+        plan.reinstate_keys()?;
         Ok(plan)
     }
 
@@ -91,21 +92,21 @@ impl Plan {
     fn complete_index(&mut self) -> Result<(), RecoverError> {
         let Some(indexed) = &self.indexed else { return Ok(()) };
         let (repository, index) = (indexed.repository(), indexed.index());
-        let excluded = epoch_store::standing(repository.client(), repository.keyring())?.excluded;
-        let (back, in_sight): (HashSet<SegmentName>, HashSet<SegmentName>) = {
-            let all = || self.history.objects.keys().map(Key::as_str);
-            let back = all().filter(|key| self.returning.contains(*key)).filter_map(segment_name);
+        let excluded = epoch_store::read_state(repository.client(), repository.keyring())?.excluded;
+        let (back, visible): (HashSet<SegmentName>, HashSet<SegmentName>) = {
+            let all = || self.history.objects.keys().map(ObjectKey::as_str);
+            let back = all().filter(|key| self.to_undelete.contains(*key)).filter_map(segment_name);
             (
                 back.collect(),
-                all().filter(|key| self.history.is_in_sight(key)).filter_map(segment_name).collect(),
+                all().filter(|key| self.history.is_visible(key)).filter_map(segment_name).collect(),
             )
         };
-        let described = index.described_in(&in_sight);
+        let described = index.described_in(&visible);
         for pack in &(&described | &index.described_in(&back)) - &excluded {
             let key = pack_key(&pack);
             if self.history.hidden_since(&key).is_some() {
-                self.returning.insert(key);
-            } else if !self.history.is_in_sight(&key) && !described.contains(&pack) {
+                self.to_undelete.insert(key);
+            } else if !self.history.is_visible(&key) && !described.contains(&pack) {
                 self.revival.amendment.gone.push(pack);
             }
         }
@@ -113,28 +114,31 @@ impl Plan {
     }
 
     /// A sidecar is recovered with its object, or alone if it is all that is left of a snapshot's record.
-    fn add_sides(&mut self, hidden: &BTreeSet<String>) {
-        let is_wanted = |object: Key| {
+    fn add_sidecars(&mut self, hidden: &BTreeSet<String>) {
+        let is_wanted = |object: ObjectKey| {
             self.has(&object)
                 || parse_key(object.as_str()).is_some_and(|(_, id)| self.revival.wanted.contains(&id))
         };
-        let sides = hidden
-            .iter()
-            .filter(|key| Key::new(*key).ok().as_ref().and_then(side::object_of).is_some_and(is_wanted));
-        let sides: Vec<String> = sides.cloned().collect();
-        self.returning.extend(sides);
+        let sidecars = hidden.iter().filter(|key| {
+            ObjectKey::new(*key).ok().as_ref().and_then(sidecar::object_of).is_some_and(is_wanted)
+        });
+        let sidecars: Vec<String> = sidecars.cloned().collect();
+        self.to_undelete.extend(sidecars);
     }
 
     /// Makes the signing keys of reinstated slots valid again.
-    fn admit_keys(&mut self) -> Result<(), RecoverError> {
+    fn reinstate_keys(&mut self) -> Result<(), RecoverError> {
         let Some(repository) = self.indexed.as_ref().map(IndexedRepository::repository) else {
             return Ok(());
         };
         let (client, public) = (repository.client(), &repository.config().public);
         let epoch = epoch_store::newest(client, repository.keyring())?.epoch;
-        let certificates =
-            self.unremoved.iter().filter_map(|slot| certificates::certificate_of(client, public, slot).ok());
-        let keys = certificates.map(|one| one.public_key).filter(|key| epoch.removed().any(|one| one == key));
+        let certificates = self
+            .reinstated_slots
+            .iter()
+            .filter_map(|slot| certificates::certificate_of(client, public, slot).ok());
+        let keys =
+            certificates.map(|one| one.public_key).filter(|key| epoch.removed_keys().any(|one| one == key));
         self.revival.amendment.keys = keys.collect();
         Ok(())
     }
@@ -151,7 +155,7 @@ impl Plan {
         for slot in slots::list_slots(client)? {
             let stored = self.history.created(&slots::name_of(&slot.name)).unwrap_or(rotated);
             let Ok(certificate) = certificates::certificate_of(client, public, &slot.name) else { continue };
-            if !rotate::has_missed(client, public, &slot.name, (stored, rotated)) {
+            if !rotate::missed_rotation(client, public, &slot.name, (stored, rotated)) {
                 continue;
             }
             if certificate.role == Role::Writer && repository.keyring().role() == Role::Restorer {
@@ -164,71 +168,71 @@ impl Plan {
     }
 
     /// Whether the recovered repository has the object `key`.
-    pub fn has(&self, key: &Key) -> bool {
-        !key.kind().traits().is_temporary
-            && (self.history.is_in_sight(key.as_str()) && !self.is_hidden_anywhere(key)
-                || self.returning.contains(key.as_str()))
+    pub fn has(&self, key: &ObjectKey) -> bool {
+        !key.kind().properties().is_temporary
+            && (self.history.is_visible(key.as_str()) && !self.is_hidden_anywhere(key)
+                || self.to_undelete.contains(key.as_str()))
     }
 
-    fn is_hidden_anywhere(&self, key: &Key) -> bool {
-        self.history.sound_of(key.as_str()).any(Stack::is_hidden)
+    fn is_hidden_anywhere(&self, key: &ObjectKey) -> bool {
+        self.history.valid_stacks(key.as_str()).any(VersionStack::is_hidden)
     }
 
     /// What has to be undone in the store `place`.
-    pub fn steps(&self, place: usize) -> impl Iterator<Item = (&Stack, Change)> {
-        let own = self.history.stacks().filter(move |stack| stack.place == place);
+    pub fn steps(&self, place: usize) -> impl Iterator<Item = (&VersionStack, ObjectChange)> {
+        let own = self.history.stacks().filter(move |stack| stack.store == place);
         own.filter_map(|stack| Some((stack, stack.change()?))).filter(|(stack, change)| match change {
-            Change::Deleted => self.returning.contains(stack.key().as_str()),
-            Change::Overwritten => !stack.key().kind().traits().is_temporary,
+            ObjectChange::Deleted => self.to_undelete.contains(stack.key().as_str()),
+            ObjectChange::Overwritten => !stack.key().kind().properties().is_temporary,
             // If its spare copy is valid, `repair` rewrites the object from that.
-            Change::Planted => !self.has_sound_twin(stack.key()),
-            Change::Added => false,
+            ObjectChange::Planted => !self.has_valid_spare(stack.key()),
+            ObjectChange::Added => false,
         })
     }
 
-    fn has_sound_twin(&self, key: &Key) -> bool {
+    fn has_valid_spare(&self, key: &ObjectKey) -> bool {
         let spare = spare::spare_key(key).ok().filter(|_| spare::has_spare(key.as_str()));
         spare.is_some_and(|spare| self.has(&spare))
     }
 
     /// True if the repository is as it should be.
     pub fn is_empty(&self) -> bool {
-        self.revival.is_empty() && (0..self.history.places.len()).all(|at| self.steps(at).next().is_none())
+        self.revival.is_empty() && (0..self.history.stores.len()).all(|at| self.steps(at).next().is_none())
     }
 }
 
 /// Decides which hidden objects come back.
-struct Judge<'a> {
-    history: &'a History,
-    needs: &'a Needs,
-    request: &'a Request,
+struct RecoverFilter<'a> {
+    history: &'a VersionHistory,
+    needs: &'a ObjectNeeds,
+    request: &'a RecoverOptions,
     /// The slot that has opened the view, if one has.
     own_slot: Option<&'a str>,
     /// The first release removed a slot by deleting it, and left no record.
-    is_early: bool,
+    is_legacy: bool,
 }
 
-impl Judge<'_> {
-    fn returns(&self, key: &str) -> bool {
+impl RecoverFilter<'_> {
+    fn should_undelete(&self, key: &str) -> bool {
         let since = self.history.hidden_since(key);
         let is_since_then = self.request.as_of.is_none_or(|time| since.is_none_or(|since| since > time));
         match (ObjectKind::of(key), self.needs.of(key)) {
-            (_, Need::Needed) => true,
-            (ObjectKind::Slot, Need::Unknown) => {
+            (_, ObjectNeed::Needed) => true,
+            (ObjectKind::Slot, ObjectNeed::Unknown) => {
                 let is_own = slots::owner_of(spare::original_of(key).unwrap_or(key)) == self.own_slot;
-                is_own || is_since_then && (!self.is_early || self.request.restores_keys)
+                is_own || is_since_then && (!self.is_legacy || self.request.restores_keys)
             }
             // With nothing ever collected, nobody had a reason to hide it.
-            (_, Need::Unknown) => self.own_slot.is_some() || is_since_then || !self.was_pruned(),
+            (_, ObjectNeed::Unknown) => self.own_slot.is_some() || is_since_then || !self.was_pruned(),
             // An attacker's base backup may have shortened the recovery window, so that the WAL only seems to have
             // expired.
-            (ObjectKind::Log, Need::Garbage) => is_since_then,
-            (_, Need::Garbage | Need::Optional) => false,
+            (ObjectKind::Log, ObjectNeed::Garbage) => is_since_then,
+            (_, ObjectNeed::Garbage | ObjectNeed::Optional) => false,
         }
     }
 
     fn was_pruned(&self) -> bool {
-        let first = Key::new(ObjectKind::Epoch.top()).ok();
+        let first = ObjectKey::new(ObjectKind::Epoch.top_level_name()).ok();
         let next = first.and_then(|first| self.history.objects.range(first..).next());
         next.is_some_and(|(key, _)| key.kind() == ObjectKind::Epoch)
     }

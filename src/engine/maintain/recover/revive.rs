@@ -5,22 +5,22 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use crate::base::ids::{ObjectHash, SnapshotId};
 use crate::base::time::Timestamp;
 use crate::maintain::lock::chosen::ChosenSnapshots;
-use crate::maintain::lock::references::References;
-use crate::maintain::lock::{Context, for_all};
-use crate::maintain::recover::history::{History, Stack};
-use crate::maintain::recover::{RecoverError, Request};
-use crate::repo::census::{Census, Standing, protections};
+use crate::maintain::lock::references::PackReferences;
+use crate::maintain::lock::{LockContext, parallel_map};
+use crate::maintain::recover::history::{VersionHistory, VersionStack};
+use crate::maintain::recover::{RecoverError, RecoverOptions};
 use crate::repo::open::Repository;
 use crate::repo::read::IndexedRepository;
-use crate::repo::snapshot::{Listed, Snapshot, snapshot_key};
-use crate::repo::validity::amend::{self, Amendment};
+use crate::repo::snapshot::{Snapshot, StoredSnapshot, snapshot_key};
+use crate::repo::status::{SnapshotStatus, SnapshotStatuses, protections};
+use crate::repo::validity::amend::{self, EpochAmendment};
+use crate::repo::validity::decisions::{self, Decision, DecisionKind, Decisions};
 use crate::repo::validity::epoch_store;
-use crate::repo::validity::forget::{self, Decision, DecisionKind, Decisions};
 use crate::store::kind::ObjectKind;
 
 /// A snapshot that was forgotten or deleted.
 #[derive(Clone, Debug)]
-pub struct GivenUp {
+pub struct DroppedSnapshot {
     pub snapshot: Snapshot,
     /// When it was forgotten or deleted, by the store's clock.
     pub since: Option<Timestamp>,
@@ -28,34 +28,34 @@ pub struct GivenUp {
 
 /// What a recovery does about snapshots.
 #[derive(Clone, Debug, Default)]
-pub struct Revival {
+pub struct RevivalPlan {
     /// The snapshots that the recovered repository must list, oldest first.
     pub wanted: Vec<SnapshotId>,
-    pub revived: Vec<GivenUp>,
+    pub revived: Vec<DroppedSnapshot>,
     /// Those that would come back, but some of their data is gone.
-    pub broken: Vec<GivenUp>,
+    pub broken: Vec<DroppedSnapshot>,
     /// True if one of those was protected, and its protection had not run out.
     pub has_broken_protected: bool,
     /// How many complete ones stay forgotten because of `as_of`.
     pub earlier: usize,
     /// The protections to be in force again, with their ends.
     pub protections: BTreeMap<SnapshotId, Option<Timestamp>>,
-    pub amendment: Amendment,
+    pub amendment: EpochAmendment,
 }
 
-impl Revival {
-    /// `census` and `indexed` are those of the view of `history`.
+impl RevivalPlan {
+    /// `statuses` and `indexed` are those of the view of `history`.
     pub(super) fn choose(
-        history: &History,
-        (indexed, census): (&IndexedRepository, &Census),
-        request: &Request,
+        history: &VersionHistory,
+        (indexed, statuses): (&IndexedRepository, &SnapshotStatuses),
+        request: &RecoverOptions,
         now: Timestamp,
-        context: &Context<'_>,
+        context: &LockContext<'_>,
     ) -> Result<Self, RecoverError> {
-        let (repository, visibility) = (indexed.repository(), census.visibility());
-        let mut candidates: Vec<GivenUp> = Vec::new();
+        let (repository, visibility) = (indexed.repository(), statuses.visibility());
+        let mut candidates: Vec<DroppedSnapshot> = Vec::new();
         let mut ledgers = None;
-        for (entry, standing) in census.stored() {
+        for (entry, standing) in statuses.stored() {
             let Ok(snapshot) = &entry.snapshot else { continue };
             // A snapshot signed by a removed key is revived only if it was still valid after the removal.
             if visibility.is_revoked(snapshot) {
@@ -69,19 +69,21 @@ impl Revival {
                     continue;
                 }
             }
-            if standing != Standing::There {
-                let since = given_up_at(history, entry, &visibility.decisions, request.as_of);
-                candidates.push(GivenUp { snapshot: snapshot.clone(), since });
+            if standing != SnapshotStatus::Visible {
+                let since = dropped_at(history, entry, &visibility.decisions, request.as_of);
+                candidates.push(DroppedSnapshot { snapshot: snapshot.clone(), since });
             }
         }
         let snapshots = candidates.iter().map(|one| one.snapshot.clone()).collect();
         let references =
-            References::of(indexed, ChosenSnapshots { snapshots, damaged: Vec::new() }, context)?;
-        let faulty = references.least(|_| ()).into_iter().filter(|(.., fault)| fault.is_some());
+            PackReferences::of(indexed, ChosenSnapshots { snapshots, damaged: Vec::new() }, context)?;
+        let faulty = references.min_by_pack(|_| ()).into_iter().filter(|(.., fault)| fault.is_some());
         let faulty: HashSet<SnapshotId> = faulty.map(|(root, ..)| root.id).collect();
 
-        let mut revival =
-            Self { wanted: census.snapshots(Standing::There).map(|one| one.id).collect(), ..Self::default() };
+        let mut revival = Self {
+            wanted: statuses.snapshots(SnapshotStatus::Visible).map(|one| one.id).collect(),
+            ..Self::default()
+        };
         for one in candidates {
             let is_earlier = one.since.zip(request.as_of).is_some_and(|(since, time)| since <= time);
             match (is_earlier, faulty.contains(&one.snapshot.id)) {
@@ -94,27 +96,28 @@ impl Revival {
         }
         let protections = visibility.decisions.all.iter().filter(|one| one.kind == DecisionKind::Protect);
         let protections = Decisions::of(protections.cloned().collect());
-        let was_protected =
-            |one: &GivenUp| protections.protected(one.since.unwrap_or(now)).contains_key(&one.snapshot.id);
+        let was_protected = |one: &DroppedSnapshot| {
+            protections.protected(one.since.unwrap_or(now)).contains_key(&one.snapshot.id)
+        };
         revival.has_broken_protected = revival.broken.iter().any(was_protected);
         revival.wanted.extend(revival.revived.iter().map(|one| one.snapshot.id));
         revival.protections = revival.protections(history, &visibility.decisions, request, now);
-        let void = revival.revived.iter().map(|one| &one.snapshot).filter(|one| !visibility.counts(one));
+        let void = revival.revived.iter().map(|one| &one.snapshot).filter(|one| !visibility.is_valid(one));
         revival.amendment.snapshots = void.cloned().collect();
-        revival.amendment.junk = followed_junk(history, census, context)?;
+        revival.amendment.forged_records = planted_predecessors(history, statuses, context)?;
         Ok(revival)
     }
 
     /// The protections that were in force at `as_of`, or without it, any that a revived snapshot has had.
     fn protections(
         &self,
-        history: &History,
+        history: &VersionHistory,
         decisions: &Decisions,
-        request: &Request,
+        request: &RecoverOptions,
         now: Timestamp,
     ) -> BTreeMap<SnapshotId, Option<Timestamp>> {
         let counts = |one: &&Decision| {
-            let is_in_time = |time| history.created(&forget::name_of(&one.name)) <= Some(time);
+            let is_in_time = |time| history.created(&decisions::name_of(&one.name)) <= Some(time);
             one.kind == DecisionKind::Protect || request.as_of.is_some_and(is_in_time)
         };
         let then = Decisions::of(decisions.all.iter().filter(counts).cloned().collect()).protected(now);
@@ -139,7 +142,7 @@ impl Revival {
         let forgotten: Vec<SnapshotId> = revived.filter(|id| decisions.is_forgotten(id)).collect();
         // Decisions come first: a collection would drop a forgotten snapshot from the ledger again.
         if !forgotten.is_empty() {
-            forget::decide(client, keyring, decisions.undo(DecisionKind::Forget, &forgotten), now)?;
+            decisions::decide(client, keyring, decisions.undo(DecisionKind::Forget, &forgotten), now)?;
         }
         for until in self.protections.values().collect::<BTreeSet<_>>() {
             let ids = self.protections.iter().filter(|(_, end)| *end == until).map(|(id, _)| *id);
@@ -150,9 +153,9 @@ impl Revival {
 }
 
 /// When the snapshot of `entry` was last forgotten, or else when its record was hidden.
-fn given_up_at(
-    history: &History,
-    entry: &Listed,
+fn dropped_at(
+    history: &VersionHistory,
+    entry: &StoredSnapshot,
     decisions: &Decisions,
     as_of: Option<Timestamp>,
 ) -> Option<Timestamp> {
@@ -161,30 +164,32 @@ fn given_up_at(
     let was_hidden = |key: &str| history.hidden_since(key).is_some_and(|since| Some(since) <= as_of);
     let record = snapshot_key(&entry.host, &entry.id);
     // If a decision was deleted before its snapshot, it had been undone, even though the undo record may be gone.
-    let names =
-        forgets.map(|one| forget::name_of(&one.name)).filter(|key| !was_hidden(key) || was_hidden(&record));
+    let names = forgets
+        .map(|one| decisions::name_of(&one.name))
+        .filter(|key| !was_hidden(key) || was_hidden(&record));
     names.filter_map(|key| history.created(&key)).max().or_else(|| history.hidden_since(&record))
 }
 
 /// The hashes of planted or overwritten records that a backup has named as its predecessor: a writer cannot read
 /// records to verify them.
-fn followed_junk(
-    history: &History,
-    census: &Census,
-    context: &Context<'_>,
+fn planted_predecessors(
+    history: &VersionHistory,
+    statuses: &SnapshotStatuses,
+    context: &LockContext<'_>,
 ) -> Result<Vec<ObjectHash>, RecoverError> {
-    let stored: HashSet<ObjectHash> = census.stored().map(|(entry, _)| entry.hash).collect();
-    let links = census.stored().filter_map(|(entry, _)| entry.snapshot.as_ref().ok()?.previous);
+    let stored: HashSet<ObjectHash> = statuses.stored().map(|(entry, _)| entry.hash).collect();
+    let links = statuses.stored().filter_map(|(entry, _)| entry.snapshot.as_ref().ok()?.previous);
     let open: HashSet<ObjectHash> =
-        links.filter(|hash| !stored.contains(hash) && !census.has_deleted(hash)).collect();
+        links.filter(|hash| !stored.contains(hash) && !statuses.has_deleted(hash)).collect();
     let records =
         history.stacks().filter(|stack| stack.key().kind() == ObjectKind::Snapshot && !open.is_empty());
-    let junk_of =
-        |stack: &'_ Stack| stack.distinct().into_iter().filter(|at| !stack.is_sound(*at)).collect::<Vec<_>>();
-    let junk: Vec<(&Stack, usize)> =
+    let junk_of = |stack: &'_ VersionStack| {
+        stack.distinct().into_iter().filter(|at| !stack.is_valid(*at)).collect::<Vec<_>>()
+    };
+    let junk: Vec<(&VersionStack, usize)> =
         records.flat_map(|stack| junk_of(stack).into_iter().map(move |at| (stack, at))).collect();
-    let hash = |(stack, at): &(&Stack, usize)| {
+    let hash = |(stack, at): &(&VersionStack, usize)| {
         history.read_version(stack, *at).ok().map(|body| ObjectHash(*blake3::hash(&body).as_bytes()))
     };
-    Ok(for_all(&junk, context, hash)?.into_iter().flatten().filter(|hash| open.contains(hash)).collect())
+    Ok(parallel_map(&junk, context, hash)?.into_iter().flatten().filter(|hash| open.contains(hash)).collect())
 }

@@ -5,36 +5,36 @@ use std::time::Duration;
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::SegmentName;
-use crate::base::monitor::Event;
+use crate::base::monitor::MonitorEvent;
 use crate::base::role::Role;
 use crate::base::time::Timestamp;
-use crate::maintain::lock::Context;
-use crate::maintain::needs::{self, Needs};
-use crate::maintain::recover::history::History;
-use crate::maintain::recover::{RecoverError, Request, keys, sound};
-use crate::repo::census::kept::Kept;
-use crate::repo::census::{Census, Standing, take};
+use crate::maintain::lock::LockContext;
+use crate::maintain::needs::{self, ObjectNeeds};
+use crate::maintain::recover::history::VersionHistory;
+use crate::maintain::recover::{RecoverError, RecoverOptions, keys, valid};
 use crate::repo::config::generations;
 use crate::repo::keys::slots::removal;
 use crate::repo::objects::spare;
 use crate::repo::open::Repository;
 use crate::repo::snapshot::{Snapshot, snapshot_key};
+use crate::repo::status::retained::RetainedSet;
+use crate::repo::status::{SnapshotStatus, SnapshotStatuses, compute};
 use crate::store::client::Client;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 
 /// Why the view could not be opened.
 #[derive(Debug)]
-pub enum Unopened<E> {
+pub enum UnopenedReason<E> {
     /// No key was given, or none opens it.
     NoKey(E),
     /// The key cannot read snapshots, or lacks those of the last rotation.
-    TooWeak,
+    InsufficientKey,
     /// The key's slot was removed, and was still there at this time.
     Removed { slot: String, before: Timestamp },
 }
 
 /// Opens the repository in a view with a person's key, and with local files that are thrown away.
-pub trait Opener {
+pub trait ViewOpener {
     type Error;
 
     fn open(&self, client: Client) -> Result<Repository, Self::Error>;
@@ -43,22 +43,22 @@ pub trait Opener {
 }
 
 #[derive(Debug)]
-pub struct Survey {
-    pub history: History,
+pub struct VersionSurvey {
+    pub history: VersionHistory,
     /// The slots whose removal is undone.
-    pub(super) unremoved: BTreeSet<String>,
+    pub(super) reinstated_slots: BTreeSet<String>,
     /// The view of all valid versions; `None` without a key that can verify them.
     pub opened: Option<Repository>,
     merged: HashSet<SegmentName>,
 }
 
 /// A survey, and why no key has opened its view, if none has.
-pub type Taken<E> = (Survey, Option<Unopened<E>>);
+pub type SurveyResult<E> = (VersionSurvey, Option<UnopenedReason<E>>);
 
 #[derive(Debug)]
 pub enum SurveyError<E> {
     Recover(RecoverError),
-    /// The error of the [`Opener`].
+    /// The error of the [`ViewOpener`].
     Open(E),
 }
 
@@ -70,51 +70,51 @@ impl<E> From<RecoverError> for SurveyError<E> {
 
 /// The verdicts on the objects that any store hides.
 #[derive(Debug)]
-pub(super) struct Verdicts {
-    pub needs: Needs,
-    pub kept: Kept,
+pub(super) struct HiddenNeeds {
+    pub needs: ObjectNeeds,
+    pub kept: RetainedSet,
     /// The hidden records of void snapshots that stay so.
     pub void: BTreeSet<String>,
 }
 
-impl Survey {
+impl VersionSurvey {
     /// Finds the valid versions in `history`. Without a key, only the config and the slots are verified.
-    pub fn take<O: Opener>(
-        mut history: History,
-        request: &Request,
+    pub fn take<O: ViewOpener>(
+        mut history: VersionHistory,
+        request: &RecoverOptions,
         opener: &O,
-        context: &Context<'_>,
-    ) -> Result<Taken<O::Error>, SurveyError<O::Error>> {
-        context.monitor.event(Event::Stage("verifying versions"));
+        context: &LockContext<'_>,
+    ) -> Result<SurveyResult<O::Error>, SurveyError<O::Error>> {
+        context.monitor.event(MonitorEvent::Stage("verifying versions"));
         let unremoved = keys::choose(&mut history, request, context)?;
-        let mut survey = Self { history, unremoved, opened: None, merged: HashSet::new() };
+        let mut survey = Self { history, reinstated_slots: unremoved, opened: None, merged: HashSet::new() };
         let repository = match survey.open(opener)? {
             Ok(repository) => repository,
             Err(why) => return Ok((survey, Some(why))),
         };
-        survey.merged = sound::verify(&mut survey.history, repository.keyring(), context)?;
+        survey.merged = valid::verify(&mut survey.history, repository.keyring(), context)?;
         let view = survey.history.view(|_| true).map_err(RecoverError::from)?;
-        survey.opened = Some(repository.over(view));
+        survey.opened = Some(repository.with_client(view));
         Ok((survey, None))
     }
 
-    fn open<O: Opener>(
+    fn open<O: ViewOpener>(
         &mut self,
         opener: &O,
-    ) -> Result<Result<Repository, Unopened<O::Error>>, SurveyError<O::Error>> {
-        let open = |history: &History, is_shown: &dyn Fn(&Key) -> bool| {
+    ) -> Result<Result<Repository, UnopenedReason<O::Error>>, SurveyError<O::Error>> {
+        let open = |history: &VersionHistory, is_shown: &dyn Fn(&ObjectKey) -> bool| {
             opener.open(history.view(is_shown).map_err(RecoverError::from)?).map_err(SurveyError::Open)
         };
         let mut repository = match open(&self.history, &|_| true) {
             Ok(repository) => repository,
             Err(SurveyError::Open(error)) if O::kind_of(&error) == ErrorKind::Key => {
-                let is_removal = |key: &Key| key.as_str().contains(removal::SUFFIX);
+                let is_removal = |key: &ObjectKey| key.as_str().contains(removal::SUFFIX);
                 let has_removals = self.history.objects.keys().any(is_removal);
                 let opened =
                     has_removals.then(|| open(&self.history, &|key| !is_removal(key)).ok()).flatten();
                 return Ok(Err(opened
                     .and_then(|one| self.removal_of(&one))
-                    .unwrap_or(Unopened::NoKey(error))));
+                    .unwrap_or(UnopenedReason::NoKey(error))));
             }
             Err(error) => return Err(error),
         };
@@ -122,8 +122,8 @@ impl Survey {
         if let Some(removed) = self.removal_of(&repository) {
             return Ok(Err(removed));
         }
-        if repository.keyring().need_newest().is_err()
-            && self.unremoved.contains(repository.keyring().origin())
+        if repository.keyring().require_newest_keys().is_err()
+            && self.reinstated_slots.contains(repository.keyring().origin())
         {
             // Whoever removed the slot has rotated the keys too, and nobody else can read what they seal.
             let known = repository.keyring().contents().keys.len();
@@ -133,44 +133,44 @@ impl Survey {
             });
             repository = open(&self.history, &|_| true)?;
         }
-        let can_judge =
-            repository.keyring().role() >= Role::Maintainer && repository.keyring().need_newest().is_ok();
-        Ok(if can_judge { Ok(repository) } else { Err(Unopened::TooWeak) })
+        let can_classify = repository.keyring().role() >= Role::Maintainer
+            && repository.keyring().require_newest_keys().is_ok();
+        Ok(if can_classify { Ok(repository) } else { Err(UnopenedReason::InsufficientKey) })
     }
 
-    fn removal_of<E>(&self, repository: &Repository) -> Option<Unopened<E>> {
+    fn removal_of<E>(&self, repository: &Repository) -> Option<UnopenedReason<E>> {
         let slot = repository.keyring().origin().to_owned();
         let before = keys::removed_at(&self.history, &slot)?.minus(Duration::from_secs(1));
-        Some(Unopened::Removed { slot, before })
+        Some(UnopenedReason::Removed { slot, before })
     }
 
     /// The objects with a valid version that some store hides.
     pub(super) fn hidden(&self) -> BTreeSet<String> {
-        let hidden = self.history.stacks().filter(|stack| stack.sound.is_some() && stack.is_hidden());
+        let hidden = self.history.stacks().filter(|stack| stack.valid.is_some() && stack.is_hidden());
         hidden.map(|stack| stack.key().to_string()).collect()
     }
 
     /// Classifies the hidden objects as if the snapshots `revived` were valid again. `statuses` must come from
     /// `repository`.
-    pub(super) fn judge(
+    pub(super) fn classify(
         &self,
-        (repository, census): (&Repository, Census),
+        (repository, statuses): (&Repository, SnapshotStatuses),
         revived: &[Snapshot],
         now: Timestamp,
-        context: &Context<'_>,
-    ) -> Result<Verdicts, RecoverError> {
+        context: &LockContext<'_>,
+    ) -> Result<HiddenNeeds, RecoverError> {
         let ids: HashSet<_> = revived.iter().map(|one| one.id).collect();
-        let void = census
+        let void = statuses
             .stored()
-            .filter(|(entry, standing)| *standing == Standing::Void && !ids.contains(&entry.id));
+            .filter(|(entry, status)| *status == SnapshotStatus::Void && !ids.contains(&entry.id));
         let void = void.map(|(entry, _)| snapshot_key(&entry.host, &entry.id));
-        let void: BTreeSet<String> = void.filter(|key| !self.history.is_in_sight(key)).collect();
+        let void: BTreeSet<String> = void.filter(|key| !self.history.is_visible(key)).collect();
         // The prune that deleted them may be too old to be on record, in which case they would look like losses.
-        let repository = repository.over(self.history.view(|key| !void.contains(key.as_str()))?);
-        let mut kept = Kept::of(&take::of_view(&repository, census.into_listed())?, now);
-        kept.after_reviving(revived);
+        let repository = repository.with_client(self.history.view(|key| !void.contains(key.as_str()))?);
+        let mut kept = RetainedSet::of(&compute::of_all_versions(&repository, statuses.into_listed())?, now);
+        kept.after_undeleting(revived);
         let hidden = &self.hidden() - &void;
-        let needs = needs::judge(&repository, &kept, &hidden, Some(&self.merged), context.interrupt)?;
-        Ok(Verdicts { needs, kept, void })
+        let needs = needs::classify(&repository, &kept, &hidden, Some(&self.merged), context.interrupt)?;
+        Ok(HiddenNeeds { needs, kept, void })
     }
 }

@@ -6,27 +6,27 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::base::monitor::Event;
+use crate::base::monitor::MonitorEvent;
 use crate::base::time::Timestamp;
 use crate::maintain::lock::extend::{ObjectFailure, failure};
-use crate::maintain::lock::{Context, Place, for_all};
+use crate::maintain::lock::{LockContext, LockStore, parallel_map};
 use crate::maintain::recover::RecoverError;
-use crate::maintain::recover::history::{Change, Stack};
+use crate::maintain::recover::history::{ObjectChange, VersionStack};
 use crate::maintain::recover::keys;
-use crate::maintain::recover::survey::Survey;
-use crate::repo::census::clearance::Clearance;
-use crate::repo::census::kept::Need;
-use crate::repo::census::take;
+use crate::maintain::recover::survey::VersionSurvey;
 use crate::repo::open::Repository;
+use crate::repo::status::compute;
+use crate::repo::status::permit::PrunePermit;
+use crate::repo::status::retained::ObjectNeed;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
-use crate::store::kind::{ObjectKind, Rank};
+use crate::store::key::ObjectKey;
+use crate::store::kind::{CopyOrder, ObjectKind};
 use crate::store::vault::VersionId;
 
 /// Versions of one object that can be destroyed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Hidden {
-    key: Key,
+struct ExpiredVersions {
+    key: ObjectKey,
     /// The newest version or marker at the time of the plan.
     top: VersionId,
     /// Oldest first, with their sizes.
@@ -38,30 +38,30 @@ struct Hidden {
 /// What can be destroyed in one store.
 #[derive(Debug, Default)]
 pub struct SweepPlan {
-    hidden: Vec<Hidden>,
+    hidden: Vec<ExpiredVersions>,
     /// Number of versions, without markers.
     pub versions: u64,
     pub bytes: u64,
     /// Versions that are kept: hidden too recently, or needed.
     pub kept: u64,
     /// Objects whose valid version lies below another: all their versions are kept.
-    pub overwritten: Vec<Key>,
+    pub overwritten: Vec<ObjectKey>,
     /// Hidden objects that may be needed: all their versions are kept too.
-    pub deleted: Vec<Key>,
+    pub deleted: Vec<ObjectKey>,
 }
 
 #[derive(Debug, Default)]
-pub struct Swept {
+pub struct VersionSweepStats {
     pub versions: u64,
     pub bytes: u64,
     pub markers: u64,
     pub locked: u64,
-    pub troubles: Vec<ObjectFailure>,
+    pub failures: Vec<ObjectFailure>,
 }
 
 /// How long versions are kept.
 #[derive(Clone, Copy, Debug)]
-pub struct Ages {
+pub struct SweepAges {
     /// Since they were hidden.
     pub hidden: Duration,
     /// Since evidence was written.
@@ -70,32 +70,35 @@ pub struct Ages {
 
 /// The fingerprint of a repository that `opened` has displaced. Its versions look like garbage, but an intruder
 /// may have made the change.
-pub fn displaced(survey: &Survey, opened: &Repository) -> Result<Option<String>, RecoverError> {
+pub fn displaced(survey: &VersionSurvey, opened: &Repository) -> Result<Option<String>, RecoverError> {
     keys::predecessor(&survey.history, opened.config())
 }
 
 /// One plan for each store of `survey`, whose view is `opened`.
 pub fn plan(
-    (survey, opened): (&Survey, &Repository),
-    ages: Ages,
+    (survey, opened): (&VersionSurvey, &Repository),
+    ages: SweepAges,
     now: Timestamp,
-    context: &Context<'_>,
+    context: &LockContext<'_>,
 ) -> Result<Vec<SweepPlan>, RecoverError> {
-    let verdicts = survey.judge((opened, take::of_view(opened, Vec::new())?), &[], now, context)?;
-    let is_needed = |stack: &Stack| {
+    let verdicts =
+        survey.classify((opened, compute::of_all_versions(opened, Vec::new())?), &[], now, context)?;
+    let is_needed = |stack: &VersionStack| {
         let key = stack.key();
         let has_expired = key.kind() == ObjectKind::Evidence && stack.created() < now.minus(ages.evidence);
-        let is_void = verdicts.void.contains(key.as_str()) && verdicts.kept.clearance.is_some();
-        matches!(verdicts.needs.of(key.as_str()), Need::Needed | Need::Unknown) && !has_expired && !is_void
+        let is_void = verdicts.void.contains(key.as_str()) && verdicts.kept.prune_permit.is_some();
+        matches!(verdicts.needs.of(key.as_str()), ObjectNeed::Needed | ObjectNeed::Unknown)
+            && !has_expired
+            && !is_void
     };
-    let mut plans: Vec<SweepPlan> = survey.history.places.iter().map(|_| SweepPlan::default()).collect();
+    let mut plans: Vec<SweepPlan> = survey.history.stores.iter().map(|_| SweepPlan::default()).collect();
     for stack in survey.history.stacks() {
-        let plan = &mut plans[stack.place];
+        let plan = &mut plans[stack.store];
         let named = match stack.change() {
-            Some(Change::Overwritten) if !stack.key().kind().traits().is_temporary => {
+            Some(ObjectChange::Overwritten) if !stack.key().kind().properties().is_temporary => {
                 Some(&mut plan.overwritten)
             }
-            Some(Change::Deleted) if is_needed(stack) => Some(&mut plan.deleted),
+            Some(ObjectChange::Deleted) if is_needed(stack) => Some(&mut plan.deleted),
             _ => None,
         };
         let hidden = match named {
@@ -103,7 +106,7 @@ pub fn plan(
                 named.push(stack.key().clone());
                 None
             }
-            None => Some(of_one(stack, now.minus(ages.hidden))),
+            None => Some(expired_versions(stack, now.minus(ages.hidden))),
         };
         let going = hidden.iter().flat_map(|one| &one.versions);
         let count = going.clone().count() as u64;
@@ -117,9 +120,9 @@ pub fn plan(
 }
 
 /// The versions of `stack` that were hidden `before`.
-fn of_one(stack: &Stack, before: Timestamp) -> Hidden {
+fn expired_versions(stack: &VersionStack, before: Timestamp) -> ExpiredVersions {
     let (key, top) = (stack.key().clone(), stack.versions[0].id.clone());
-    let mut hidden = Hidden { key, top, versions: Vec::new(), markers: Vec::new() };
+    let mut hidden = ExpiredVersions { key, top, versions: Vec::new(), markers: Vec::new() };
     // Once a version is kept, all newer markers must be kept too.
     let mut is_bare = true;
     for (at, one) in stack.versions.iter().enumerate().rev() {
@@ -137,56 +140,58 @@ fn of_one(stack: &Stack, before: Timestamp) -> Hidden {
 
 impl SweepPlan {
     /// The deleted or overwritten objects without which a snapshot or the WAL is incomplete.
-    pub fn lost(&self) -> impl Iterator<Item = &Key> {
-        let is_vital = |key: &&Key| key.kind().traits().is_data || key.kind().traits().rank == Rank::Index;
+    pub fn lost(&self) -> impl Iterator<Item = &ObjectKey> {
+        let is_vital = |key: &&ObjectKey| {
+            key.kind().properties().is_data || key.kind().properties().rank == CopyOrder::Index
+        };
         self.deleted.iter().chain(&self.overwritten).filter(is_vital)
     }
 
     /// Destroys the versions in `place`. Locked ones are kept and counted.
     pub fn execute(
         &self,
-        place: &Place,
-        _: &Clearance,
-        context: &Context<'_>,
-    ) -> Result<Swept, RecoverError> {
-        context.monitor.event(Event::Stage("clearing away"));
-        let (mut total, mut troubles) = (Swept::default(), BTreeMap::new());
-        for swept in for_all(&self.hidden, context, |hidden| destroy(place, hidden))? {
+        place: &LockStore,
+        _: &PrunePermit,
+        context: &LockContext<'_>,
+    ) -> Result<VersionSweepStats, RecoverError> {
+        context.monitor.event(MonitorEvent::Stage("clearing away"));
+        let (mut total, mut failures) = (VersionSweepStats::default(), BTreeMap::new());
+        for swept in parallel_map(&self.hidden, context, |hidden| destroy(place, hidden))? {
             total.versions += swept.versions;
             total.bytes = total.bytes.saturating_add(swept.bytes);
             total.markers += swept.markers;
             total.locked += swept.locked;
-            troubles.extend(swept.troubles.into_iter().map(|failure| (failure.key.clone(), failure)));
+            failures.extend(swept.failures.into_iter().map(|failure| (failure.key.clone(), failure)));
         }
-        total.troubles = troubles.into_values().collect();
+        total.failures = failures.into_values().collect();
         Ok(total)
     }
 }
 
-fn destroy(place: &Place, hidden: &Hidden) -> Swept {
-    let mut swept = Swept::default();
+fn destroy(place: &LockStore, hidden: &ExpiredVersions) -> VersionSweepStats {
+    let mut swept = VersionSweepStats::default();
     let Some(vault) = place.client.store().vault() else { return swept };
-    match place.client.finish(vault.versions(hidden.key.as_str())) {
+    match place.client.block_on(vault.versions(hidden.key.as_str())) {
         // Somebody may have brought the object back.
         Ok(all) if all.iter().find(|one| one.key == hidden.key).is_some_and(|top| top.id == hidden.top) => {}
         Ok(_) => return swept,
-        Err(error) => return Swept { troubles: vec![failure(&hidden.key, &error)], ..swept },
+        Err(error) => return VersionSweepStats { failures: vec![failure(&hidden.key, &error)], ..swept },
     }
     for (id, bytes) in &hidden.versions {
-        match place.client.finish(vault.delete_version(&hidden.key, id)) {
+        match place.client.block_on(vault.delete_version(&hidden.key, id)) {
             Ok(()) => {
                 (swept.versions, swept.bytes) = (swept.versions + 1, swept.bytes.saturating_add(*bytes))
             }
             Err(StoreError::Locked { .. }) => swept.locked += 1,
-            Err(error) => swept.troubles.push(failure(&hidden.key, &error)),
+            Err(error) => swept.failures.push(failure(&hidden.key, &error)),
         }
     }
     for id in
         hidden.markers.iter().filter(|_| swept.versions == hidden.versions.len() as u64).collect::<Vec<_>>()
     {
-        match place.client.finish(vault.delete_version(&hidden.key, id)) {
+        match place.client.block_on(vault.delete_version(&hidden.key, id)) {
             Ok(()) => swept.markers += 1,
-            Err(error) => swept.troubles.push(failure(&hidden.key, &error)),
+            Err(error) => swept.failures.push(failure(&hidden.key, &error)),
         }
     }
     swept

@@ -7,53 +7,56 @@ use bytes::Bytes;
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::ChunkKind;
-use crate::base::monitor::Listener;
+use crate::base::monitor::SharedMonitor;
 use crate::maintain::check::fixture::{Fixture, Spec, noise};
-use crate::maintain::lock::Place;
+use crate::maintain::lock::LockStore;
 use crate::maintain::lock::tests::context;
 use crate::maintain::lock::versions::HiddenObjects;
-use crate::maintain::recover::apply::Recovered;
-use crate::maintain::recover::history::{Change, History};
-use crate::maintain::recover::plan::Plan;
-use crate::maintain::recover::survey::{Opener, Survey, SurveyError};
-use crate::maintain::recover::sweep::{self, Ages, SweepPlan};
-use crate::maintain::recover::{RecoverError, Request};
-use crate::repo::census::clearance::{Revoked, Versioned};
-use crate::repo::census::take;
+use crate::maintain::recover::apply::RecoverStats;
+use crate::maintain::recover::history::{ObjectChange, VersionHistory};
+use crate::maintain::recover::plan::RecoverPlan;
+use crate::maintain::recover::survey::{SurveyError, VersionSurvey, ViewOpener};
+use crate::maintain::recover::sweep::{self, SweepAges, SweepPlan};
+use crate::maintain::recover::{RecoverError, RecoverOptions};
 use crate::repo::config::Config;
 use crate::repo::open::{LocalPaths, OpenError, Repository};
+use crate::repo::status::compute;
+use crate::repo::status::permit::{DeleteMarkerPermit, RevokedPolicy};
 use crate::store::client::Client;
 use crate::store::contract::key;
 use crate::store::error::StoreError;
 use crate::store::memory::MemoryStore;
 use crate::store::s3::S3Store;
 use crate::store::s3::tests::fake::Fake;
-use crate::store::vault::{LockMode, Retention};
+use crate::store::vault::{LockMode, ObjectRetention};
 
 const LOCK: &str = "&lock=governance&lock-for=10d";
 const DAY: i64 = 86_400;
-const AGES: Ages =
-    Ages { hidden: Duration::from_secs(30 * 86_400), evidence: Duration::from_secs(100 * 86_400) };
+const AGES: SweepAges =
+    SweepAges { hidden: Duration::from_secs(30 * 86_400), evidence: Duration::from_secs(100 * 86_400) };
 
-fn place(store: S3Store) -> Place {
-    Place { name: None, client: Client::new(Arc::new(store)).unwrap() }
+fn place(store: S3Store) -> LockStore {
+    LockStore { name: None, client: Client::new(Arc::new(store)).unwrap() }
 }
 
 /// A bucket with one snapshot.
 struct Bucket {
     fixture: Fixture,
     fake: Fake,
-    owner: Place,
+    owner: LockStore,
     local: tempfile::TempDir,
 }
 
-impl Opener for Bucket {
+impl ViewOpener for Bucket {
     type Error = RecoverError;
 
     fn open(&self, client: Client) -> Result<Repository, RecoverError> {
         let dir = tempfile::tempdir_in(self.local.path()).unwrap().keep();
-        let paths =
-            LocalPaths { cache: dir.join("cache"), state: dir.join("state"), listener: Listener::default() };
+        let paths = LocalPaths {
+            cache: dir.join("cache"),
+            state: dir.join("state"),
+            listener: SharedMonitor::default(),
+        };
         let config = Config::load(&client).map_err(OpenError::from)?;
         Ok(Repository::from_parts(client, config, self.fixture.keyring.clone(), None, paths)?)
     }
@@ -78,18 +81,19 @@ impl Bucket {
         self.owner.client.put(&key(name), Bytes::from_static(body.as_bytes())).unwrap();
     }
 
-    fn survey(&self, place: &Place) -> Survey {
-        let history = History::read(vec![place.clone()], None).unwrap();
-        Survey::take(history, &Request::default(), self, &context()).unwrap().0
+    fn survey(&self, place: &LockStore) -> VersionSurvey {
+        let history = VersionHistory::read(vec![place.clone()], None).unwrap();
+        VersionSurvey::take(history, &RecoverOptions::default(), self, &context()).unwrap().0
     }
 
-    fn plan(&self, place: &Place) -> Plan {
-        Plan::make(self.survey(place), &Request::default(), self.fake.time(), &context()).unwrap()
+    fn plan(&self, place: &LockStore) -> RecoverPlan {
+        RecoverPlan::make(self.survey(place), &RecoverOptions::default(), self.fake.time(), &context())
+            .unwrap()
     }
 
-    fn recover(&self, place: &Place) -> Recovered {
+    fn recover(&self, place: &LockStore) -> RecoverStats {
         let done = self.plan(place).apply(0, &context()).unwrap();
-        assert!(done.troubles.is_empty() && self.plan(place).is_empty(), "{done:?}");
+        assert!(done.failures.is_empty() && self.plan(place).is_empty(), "{done:?}");
         self.assert_is_whole(&self.owner.client);
         done
     }
@@ -123,10 +127,12 @@ impl Bucket {
 
     /// The versions and markers that went, and the versions that are locked.
     fn sweep(&self, plan: &SweepPlan) -> (u64, u64, u64) {
-        let clearance =
-            take::now(self.fixture.open().repository()).unwrap().clearance(Revoked::Keep).unwrap();
+        let clearance = compute::current(self.fixture.open().repository())
+            .unwrap()
+            .prune_permit(RevokedPolicy::Keep)
+            .unwrap();
         let swept = plan.execute(&self.owner, &clearance, &context()).unwrap();
-        assert!(swept.troubles.is_empty(), "{swept:?}");
+        assert!(swept.failures.is_empty(), "{swept:?}");
         (swept.versions, swept.markers, swept.locked)
     }
 }
@@ -138,7 +144,7 @@ fn what_a_thief_has_deleted_overwritten_and_planted_is_undone_and_what_was_added
     bucket.put("index/0123456789abcdef0123456789abcdef", "junk");
     bucket.put("packs/22/22222222222222222222222222222222", "of a backup that is running");
     let done = bucket.recover(&bucket.owner);
-    assert_eq!((done.unhidden, done.rewritten, done.hidden), (deleted, all - deleted, 1));
+    assert_eq!((done.undeleted, done.rewritten, done.hidden), (deleted, all - deleted, 1));
     assert_eq!(bucket.owner.client.list("").unwrap().len() as u64, all + 1);
 }
 
@@ -160,7 +166,7 @@ fn whoever_may_not_delete_markers_writes_again_what_they_hide() {
     let bucket = Bucket::new(Fake::locking());
     bucket.attack();
     let done = bucket.recover(&place(bucket.fake.store_of_writer(LOCK)));
-    assert_eq!((done.unhidden, done.rewritten), (0, bucket.fixture.keys("").len() as u64));
+    assert_eq!((done.undeleted, done.rewritten), (0, bucket.fixture.keys("").len() as u64));
 }
 
 #[test]
@@ -179,13 +185,14 @@ fn the_result_is_copied_without_what_is_foreign_and_a_copy_goes_on() {
     bucket.attack();
     let (plan, target) = (bucket.plan(&bucket.owner), Client::new(Arc::new(MemoryStore::new())).unwrap());
     assert!(
-        plan.steps(0).all(|(stack, change)| change != Change::Planted && stack.key().as_str() != "notes")
+        plan.steps(0)
+            .all(|(stack, change)| change != ObjectChange::Planted && stack.key().as_str() != "notes")
     );
     let (pack, all) =
         (bucket.fixture.packs_of(ChunkKind::Data).remove(0), bucket.fixture.keys("").len() as u64);
     target.create(&pack, Bytes::from_static(b"another")).unwrap();
     let copied = plan.copy(&target, &context()).unwrap();
-    assert!(copied.objects == all - 1 && copied.troubles[0].why.contains("already exists"), "{copied:?}");
+    assert!(copied.objects == all - 1 && copied.failures[0].why.contains("already exists"), "{copied:?}");
     target.delete(&pack).unwrap();
     let copied = plan.copy(&target, &context()).unwrap();
     assert_eq!((copied.objects, copied.present, target.list("").unwrap().len() as u64), (1, all - 1, all));
@@ -198,19 +205,20 @@ fn of_several_repositories_in_one_place_a_time_or_a_fingerprint_chooses() {
     let (other, then) = (Fixture::new(), bucket.fake.time());
     bucket.fake.pass(10);
     other.keys("").iter().for_each(|key| bucket.owner.client.put(key, other.get(key)).unwrap());
-    let survey = |request: Request| {
-        let history = History::read(vec![bucket.owner.clone()], None).unwrap();
-        Survey::take(history, &request, &bucket, &context())
+    let survey = |request: RecoverOptions| {
+        let history = VersionHistory::read(vec![bucket.owner.clone()], None).unwrap();
+        VersionSurvey::take(history, &request, &bucket, &context())
             .map(|(survey, _)| survey.opened)
             .map_err(|(SurveyError::Recover(error) | SurveyError::Open(error))| error)
     };
     assert!(
-        matches!(survey(Request::default()), Err(RecoverError::Several { found, .. }) if found.len() == 2)
+        matches!(survey(RecoverOptions::default()), Err(RecoverError::Several { found, .. }) if found.len() == 2)
     );
     let pinned = Some(bucket.fixture.open().repository().config().fingerprint().to_string());
-    for request in
-        [Request { as_of: Some(then), ..Request::default() }, Request { pinned, ..Request::default() }]
-    {
+    for request in [
+        RecoverOptions { as_of: Some(then), ..RecoverOptions::default() },
+        RecoverOptions { pinned, ..RecoverOptions::default() },
+    ] {
         assert_eq!(survey(request).unwrap().unwrap().id(), bucket.fixture.keyring.repository());
     }
 }
@@ -223,7 +231,7 @@ fn sizes_that_no_object_has_are_neither_read_nor_overflow() {
         bucket.fake.claim_size(&format!("pre/fix/{name}"), i64::MAX as u64);
         bucket.owner.client.delete(&key(name)).unwrap();
     }
-    let history = History::read(vec![bucket.owner.clone()], None).unwrap();
+    let history = VersionHistory::read(vec![bucket.owner.clone()], None).unwrap();
     let refused = history.read_version(&history.objects[&key("probe/0")][0], 1);
     assert!(matches!(refused, Err(StoreError::TooLarge { .. })), "{refused:?}");
     bucket.fake.pass(40 * DAY);
@@ -237,8 +245,8 @@ fn a_sweep_takes_garbage_that_was_hidden_long_ago_and_is_free_and_nothing_comes_
     let (client, vault) = (&bucket.owner.client, bucket.owner.vault().unwrap());
     let [old, locked] = ["1", "2"].map(|digit| format!("packs/{0}{0}/{1}", digit, digit.repeat(32)));
     [&old, &locked, "sessions/old", "sessions/young"].iter().for_each(|name| bucket.put(name, "body"));
-    let long = Retention { mode: LockMode::Governance, until: bucket.fake.time().plus(AGES.evidence) };
-    client.finish(vault.retain(&key(&locked), long)).unwrap();
+    let long = ObjectRetention { mode: LockMode::Governance, until: bucket.fake.time().plus(AGES.evidence) };
+    client.block_on(vault.retain(&key(&locked), long)).unwrap();
     [&old, &locked, "sessions/old"].iter().for_each(|name| client.delete(&key(name)).unwrap());
     assert_eq!(bucket.sweep(&bucket.plan_sweep()), (0, 0, 0));
     bucket.fake.pass(31 * DAY);
@@ -260,8 +268,8 @@ fn a_sweep_keeps_what_is_needed_and_what_was_brought_back_since_its_plan() {
     bucket.fake.pass(40 * DAY);
     let plan = bucket.plan_sweep();
     assert_eq!((plan.lost().collect::<Vec<_>>(), plan.versions, plan.kept), (vec![&tree, &data], 1, 2));
-    let marker = client.finish(vault.versions(garbage.as_str())).unwrap().remove(0);
-    client.finish(vault.delete_version(&garbage, &marker.id)).unwrap();
+    let marker = client.block_on(vault.versions(garbage.as_str())).unwrap().remove(0);
+    client.block_on(vault.delete_version(&garbage, &marker.id)).unwrap();
     assert_eq!(bucket.sweep(&plan), (0, 0, 0));
     bucket.recover(&bucket.owner);
     bucket.fake.pass(31 * DAY);
@@ -273,6 +281,6 @@ fn a_sweep_keeps_what_is_needed_and_what_was_brought_back_since_its_plan() {
 #[test]
 fn nothing_is_hidden_in_a_bucket_that_keeps_no_versions() {
     for (fake, keeps_versions) in [(Fake::locking(), true), (Fake::new(), false)] {
-        assert_eq!(Versioned::of(&place(fake.store("")).client).is_some(), keeps_versions);
+        assert_eq!(DeleteMarkerPermit::of(&place(fake.store("")).client).is_some(), keeps_versions);
     }
 }

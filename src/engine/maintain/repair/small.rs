@@ -5,21 +5,21 @@ use std::collections::BTreeSet;
 
 use crate::base::time::Timestamp;
 use crate::maintain::collect::error::CollectError;
-use crate::maintain::pairs::{self, Loss, State};
+use crate::maintain::pairs::{self, PairLoss, PairState};
 use crate::maintain::repair::RepairReport;
-use crate::repo::census::clearance::KeptAside;
 use crate::repo::config::generations;
 use crate::repo::init;
 use crate::repo::keys::rotate;
 use crate::repo::keys::slots::removal;
 use crate::repo::layout::KEYS_PREFIX;
-use crate::repo::objects::aside;
 use crate::repo::objects::copies::compare_spare;
-use crate::repo::objects::spare::{self, Pair, spare_key};
+use crate::repo::objects::quarantine;
+use crate::repo::objects::spare::{self, SparePairState, spare_key};
 use crate::repo::open::{OpenError, Repository};
-use crate::repo::validity::forget::{DecisionKind, Decisions, decide};
+use crate::repo::status::permit::QuarantinePermit;
+use crate::repo::validity::decisions::{DecisionKind, Decisions, decide};
 use crate::store::error::StoreError;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 
 /// Rewrites whichever of an object and its spare copy is damaged or missing.
 pub fn repair_small(
@@ -29,18 +29,18 @@ pub fn repair_small(
     now: Timestamp,
 ) -> Result<(), CollectError> {
     let (client, keyring) = (repository.client(), repository.keyring());
-    for (key, state) in pairs::judge(repository, &client.list("")?)? {
+    for (key, state) in pairs::inspect(repository, &client.list("")?)? {
         let name = key.to_string();
         match &state {
-            State::Sound | State::SlotGone(_) => continue,
-            State::Mendable(_) | State::Lost(Loss::Config) => report.objects_mended.push(name),
-            State::Leftover | State::Lost(Loss::Harmless) => report.leftovers_deleted.push(name),
-            State::Lost(Loss::Decision) => report.decisions_dropped += 1,
-            State::Lost(_) => report.objects_lost.push(name),
-            State::Unread(_) => report.unchecked.push(name),
+            PairState::Intact | PairState::SlotGone(_) => continue,
+            PairState::Repairable(_) | PairState::Lost(PairLoss::Config) => report.objects_mended.push(name),
+            PairState::Leftover | PairState::Lost(PairLoss::Harmless) => report.leftovers_deleted.push(name),
+            PairState::Lost(PairLoss::Decision) => report.decisions_dropped += 1,
+            PairState::Lost(_) => report.objects_lost.push(name),
+            PairState::Unreadable(_) => report.unchecked.push(name),
         }
         if !is_dry_run {
-            mend(repository, &key, state, report, now)?;
+            repair_one(repository, &key, state, report, now)?;
         }
     }
     // An exported key holds the later key generations, so their list can be rebuilt if it is lost.
@@ -55,61 +55,75 @@ pub fn repair_small(
     Ok(())
 }
 
-fn mend(
+fn repair_one(
     repository: &Repository,
-    key: &Key,
-    state: State,
+    key: &ObjectKey,
+    state: PairState,
     report: &mut RepairReport,
     now: Timestamp,
 ) -> Result<(), CollectError> {
     let (client, copy) = (repository.client(), spare_key(key)?);
-    let mut keep = |keys: &[&Key]| KeptAside::keep(repository, keys, &mut report.kept_aside);
+    let mut keep =
+        |keys: &[&ObjectKey]| QuarantinePermit::quarantine(repository, keys, &mut report.kept_aside);
     match state {
-        State::Mendable(pair) => {
-            keep(&[if matches!(pair, Pair::Alone(_) | Pair::SpareDamaged(_)) { &copy } else { key }])?;
-            spare::mend(client, key, &pair)?;
+        PairState::Repairable(pair) => {
+            keep(&[if matches!(pair, SparePairState::NoSpare(_) | SparePairState::SpareDamaged(_)) {
+                &copy
+            } else {
+                key
+            }])?;
+            spare::repair(client, key, &pair)?;
         }
-        State::Leftover if key.as_str().starts_with(KEYS_PREFIX) => removal::delete_remnant(client, key)?,
-        State::Leftover | State::Lost(Loss::Harmless) => {
+        PairState::Leftover if key.as_str().starts_with(KEYS_PREFIX) => {
+            removal::delete_leftover(client, key)?
+        }
+        PairState::Leftover | PairState::Lost(PairLoss::Harmless) => {
             match keep(&[&copy, key])?.delete(client) {
                 // A restorer's policy may not allow it; `prune` deletes old records in time.
                 Err(StoreError::Denied { .. }) => drop(report.leftovers_deleted.pop()),
                 deleted => deleted?,
             }
         }
-        State::Lost(Loss::Config) => {
+        PairState::Lost(PairLoss::Config) => {
             keep(&[key, &copy])?;
             init::rebuild_config(repository)?;
         }
-        State::Lost(Loss::Decision) => {
+        PairState::Lost(PairLoss::Decision) => {
             let kept = keep(&[&copy, key])?;
             report.snapshots_returned += drop_decision(repository, kept, now)?;
         }
-        State::Sound | State::SlotGone(_) | State::Lost(_) | State::Unread(_) => {}
+        PairState::Intact | PairState::SlotGone(_) | PairState::Lost(_) | PairState::Unreadable(_) => {}
     }
     Ok(())
 }
 
 /// Rewrites those of the `damaged` objects and spare copies whose counterpart is intact, and does nothing else. A check
 /// must have found them repairable: only a check can distinguish a lost object from a deleted one.
-pub fn mend_pairs(repository: &Repository, damaged: &BTreeSet<Key>) -> Vec<(Key, Result<(), StoreError>)> {
+pub fn repair_pairs(
+    repository: &Repository,
+    damaged: &BTreeSet<ObjectKey>,
+) -> Vec<(ObjectKey, Result<(), StoreError>)> {
     let (client, keyring) = (repository.client(), repository.keyring());
-    let mend = |name: &Key| {
-        let key = Key::new(spare::original_of(name.as_str()).unwrap_or(name.as_str()))?;
+    let repair = |name: &ObjectKey| {
+        let key = ObjectKey::new(spare::original_of(name.as_str()).unwrap_or(name.as_str()))?;
         let pair = compare_spare(client, keyring, &key)?;
-        aside::keep(repository, name)?;
-        spare::mend(client, &key, &pair)?;
-        Ok(spare::compare(client, &key)? == Pair::Sound)
+        quarantine::save(repository, name)?;
+        spare::repair(client, &key, &pair)?;
+        Ok(spare::compare(client, &key)? == SparePairState::Intact)
     };
-    let paired = damaged.iter().filter(|key| key.kind().traits().has_spare);
+    let paired = damaged.iter().filter(|key| key.kind().properties().has_spare);
     let tried =
-        paired.map(|key| (key.clone(), mend(key))).filter(|(_, is_sound)| !matches!(is_sound, Ok(false)));
-    tried.map(|(key, is_sound)| (key, is_sound.map(drop))).collect()
+        paired.map(|key| (key.clone(), repair(key))).filter(|(_, is_intact)| !matches!(is_intact, Ok(false)));
+    tried.map(|(key, is_intact)| (key, is_intact.map(drop))).collect()
 }
 
 /// Deletes an unreadable decision. Because it may have undone a `forget`, all forgotten snapshots that still
 /// exist are made visible again. Returns their number.
-fn drop_decision(repository: &Repository, kept: KeptAside, now: Timestamp) -> Result<u64, CollectError> {
+fn drop_decision(
+    repository: &Repository,
+    kept: QuarantinePermit,
+    now: Timestamp,
+) -> Result<u64, CollectError> {
     let (client, keyring) = (repository.client(), repository.keyring());
     let decisions = Decisions::read(client, keyring)?;
     let forgotten = decisions.forgotten();
@@ -126,17 +140,18 @@ pub fn restore_slot(
     repository: &Repository,
     slot: &str,
     is_dry_run: bool,
-) -> Result<Option<Key>, CollectError> {
+) -> Result<Option<ObjectKey>, CollectError> {
     let client = repository.client();
-    let is_meant = |(_, state): &(Key, State)| matches!(state, State::SlotGone(gone) if gone == slot);
-    let Some((key, _)) = pairs::judge(repository, &client.list("")?)?.into_iter().find(is_meant) else {
+    let is_requested =
+        |(_, state): &(ObjectKey, PairState)| matches!(state, PairState::SlotGone(gone) if gone == slot);
+    let Some((key, _)) = pairs::inspect(repository, &client.list("")?)?.into_iter().find(is_requested) else {
         return Ok(None);
     };
     if !is_dry_run {
         rotate::catch_up(client, &repository.config().public, repository.keyring(), slot)
             .map_err(OpenError::Slot)?;
-        if let pair @ Pair::Missing(_) = spare::compare(client, &key)? {
-            spare::mend(client, &key, &pair)?;
+        if let pair @ SparePairState::Missing(_) = spare::compare(client, &key)? {
+            spare::repair(client, &key, &pair)?;
         }
     }
     Ok(Some(key))

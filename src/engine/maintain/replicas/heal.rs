@@ -7,27 +7,27 @@ use serde::Serialize;
 
 use crate::base::ids::{ChunkKind, PackName};
 use crate::base::limits;
-use crate::base::monitor::{Event, Interrupt, Monitor};
+use crate::base::monitor::{Interrupt, Monitor, MonitorEvent};
 use crate::index::rows::PackRow;
 use crate::maintain::collect::error::CollectError;
 use crate::pack::reader::is_meta_name;
-use crate::repo::objects::copies::{Verdict, verdict};
+use crate::repo::objects::copies::{CopyValidity, verify_copy};
 use crate::repo::objects::spare;
 use crate::repo::open::Repository;
 use crate::store::client::Client;
-use crate::store::key::Key;
-use crate::store::replicas::compare::{Comparison, Depth};
+use crate::store::key::ObjectKey;
+use crate::store::replicas::compare::{CompareDepth, ReplicaComparison};
 
 /// Why an object could not be repaired.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Obstacle {
+enum HealFailure {
     AllDamaged,
     Other(&'static str),
 }
 
 /// An object that could not be repaired.
 #[derive(Serialize)]
-pub struct Unrepaired {
+pub struct UnrepairedObject {
     pub key: String,
     pub why: &'static str,
     /// True if no replica has a good copy.
@@ -37,49 +37,53 @@ pub struct Unrepaired {
 
 /// The damaged objects found, split by whether they were repaired.
 #[derive(Default)]
-pub struct Healed {
+pub struct HealReport {
     pub repaired: Vec<String>,
-    pub unrepaired: Vec<Unrepaired>,
+    pub unrepaired: Vec<UnrepairedObject>,
 }
 
 /// Compares the copies to this `depth`, and replaces bad ones with good ones; packs need a restorer's key.
 /// Each bad copy is first handed to `keep`, which returns false if it must not be replaced.
 pub fn heal(
     repository: &Repository,
-    depth: Depth,
+    depth: CompareDepth,
     is_dry_run: bool,
     (monitor, interrupt): (&dyn Monitor, &Interrupt),
-    keep: &mut dyn FnMut(&Key, &Bytes) -> bool,
-) -> Result<Healed, CollectError> {
+    keep: &mut dyn FnMut(&ObjectKey, &Bytes) -> bool,
+) -> Result<HealReport, CollectError> {
     let indexed = repository.clone().load_index()?;
     let client = indexed.repository().client();
     let packs: HashMap<PackName, PackRow> =
         indexed.index().packs().into_iter().map(|row| (row.name, row)).collect();
     let comparison = compare(client, depth, monitor, interrupt)?;
-    let uneven: BTreeSet<&String> =
+    let differing: BTreeSet<&String> =
         comparison.replicas.iter().flat_map(|one| one.different.iter().chain(&one.unreadable)).collect();
-    let mut healed = Healed::default();
-    for name in uneven {
-        let Ok(key) = Key::new(name.clone()) else { continue };
+    let mut healed = HealReport::default();
+    for name in differing {
+        let Ok(key) = ObjectKey::new(name.clone()) else { continue };
         let spares = spares(client, &key);
         // A pack that is not in the index is verified by its own directory.
         let row = |name: &PackName, body: &Bytes| {
             let kind = if is_meta_name(name) { ChunkKind::Meta } else { ChunkKind::Data };
             packs.get(name).copied().unwrap_or(PackRow { name: *name, kind, sealed_len: body.len() as u64 })
         };
-        let judge = |body: &Bytes| match spares.is_empty() {
-            true => verdict(indexed.repository().keyring(), &|name| Some(row(name, body)), &key, body),
-            false if spares.contains(body) => Verdict::Good,
-            false => Verdict::Bad,
+        let verify = |body: &Bytes| match spares.is_empty() {
+            true => verify_copy(indexed.repository().keyring(), &|name| Some(row(name, body)), &key, body),
+            false if spares.contains(body) => CopyValidity::Good,
+            false => CopyValidity::Bad,
         };
-        match good_copy(client, &key, &judge).and_then(|good| {
-            if is_dry_run { Ok(()) } else { spread(client, &key, &good, keep).map_err(Obstacle::Other) }
+        match good_copy(client, &key, &verify).and_then(|good| {
+            if is_dry_run {
+                Ok(())
+            } else {
+                replace_copies(client, &key, &good, keep).map_err(HealFailure::Other)
+            }
         }) {
             Ok(()) => healed.repaired.push(name.clone()),
-            Err(obstacle) => {
-                let why = if let Obstacle::Other(why) = obstacle { why } else { "all copies are damaged" };
-                let is_lost = obstacle == Obstacle::AllDamaged;
-                healed.unrepaired.push(Unrepaired { key: name.clone(), why, is_lost });
+            Err(failure) => {
+                let why = if let HealFailure::Other(why) = failure { why } else { "all copies are damaged" };
+                let is_lost = failure == HealFailure::AllDamaged;
+                healed.unrepaired.push(UnrepairedObject { key: name.clone(), why, is_lost });
             }
         }
     }
@@ -89,20 +93,20 @@ pub fn heal(
 /// Compares the replicas of `client` to this `depth`. A single store has nothing to compare.
 pub fn compare(
     client: &Client,
-    depth: Depth,
+    depth: CompareDepth,
     monitor: &dyn Monitor,
     interrupt: &Interrupt,
-) -> Result<Comparison, CollectError> {
-    monitor.event(Event::Stage("comparing"));
+) -> Result<ReplicaComparison, CollectError> {
+    monitor.event(MonitorEvent::Stage("comparing"));
     let compared = client.with_replicas(|set| set.compare(depth, monitor, interrupt));
     if interrupt.is_set() { Err(CollectError::Interrupted) } else { Ok(compared.unwrap_or_default()) }
 }
 
 /// The contents of `key` according to each of its intact spare copies.
-fn spares(client: &Client, key: &Key) -> Vec<Bytes> {
+fn spares(client: &Client, key: &ObjectKey) -> Vec<Bytes> {
     let mut found = Vec::new();
-    if let Some(name) = (spare::VOUCHING.spare_of)(key) {
-        client.each_copy(&name, limits::SNAPSHOT_MAX_BYTES, |copy| {
+    if let Some(name) = (spare::SPARE_RULES.spare_of)(key) {
+        client.for_each_copy(&name, limits::SNAPSHOT_MAX_BYTES, |copy| {
             found.extend(spare::decode(key, &copy));
             false
         });
@@ -111,18 +115,22 @@ fn spares(client: &Client, key: &Key) -> Vec<Bytes> {
 }
 
 /// A verified copy of `key`.
-fn good_copy(client: &Client, key: &Key, judge: &dyn Fn(&Bytes) -> Verdict) -> Result<Bytes, Obstacle> {
+fn good_copy(
+    client: &Client,
+    key: &ObjectKey,
+    verify: &dyn Fn(&Bytes) -> CopyValidity,
+) -> Result<Bytes, HealFailure> {
     let mut copies: Vec<Bytes> = Vec::new();
-    client.each_copy(key, limits::PACK_MAX_BYTES, |body| {
+    client.for_each_copy(key, limits::PACK_MAX_BYTES, |body| {
         copies.push(body);
         false
     });
     let total = copies.len();
-    let verdicts: Vec<Verdict> = copies.iter().map(judge).collect();
+    let verdicts: Vec<CopyValidity> = copies.iter().map(verify).collect();
     let good: Vec<&Bytes> = copies
         .iter()
         .zip(&verdicts)
-        .filter(|(_, one)| **one == Verdict::Good)
+        .filter(|(_, one)| **one == CopyValidity::Good)
         .map(|(body, _)| body)
         .collect();
     let votes = |body: &Bytes| copies.iter().filter(|other| *other == body).count();
@@ -132,34 +140,36 @@ fn good_copy(client: &Client, key: &Key, judge: &dyn Fn(&Bytes) -> Verdict) -> R
             Some(most) => most,
             None if good.iter().all(|body| body == first) => first,
             None => {
-                return Err(Obstacle::Other("several copies are valid, but differ, and no majority decides"));
+                return Err(HealFailure::Other(
+                    "several copies are valid, but differ, and no majority decides",
+                ));
             }
         },
         // A majority proves nothing: a damaged copy may have been copied, or a power cut has hit two disks.
-        None if verdicts.contains(&Verdict::Unknown) => {
-            return Err(Obstacle::Other("this key cannot tell which copy is right; use a restorer's"));
+        None if verdicts.contains(&CopyValidity::Unknown) => {
+            return Err(HealFailure::Other("this key cannot tell which copy is right; use a restorer's"));
         }
-        None => return Err(Obstacle::AllDamaged),
+        None => return Err(HealFailure::AllDamaged),
     };
     Ok(Bytes::clone(chosen))
 }
 
 /// Overwrites every other copy of `key` with `good`.
-fn spread(
+fn replace_copies(
     client: &Client,
-    key: &Key,
+    key: &ObjectKey,
     good: &Bytes,
-    keep: &mut dyn FnMut(&Key, &Bytes) -> bool,
+    keep: &mut dyn FnMut(&ObjectKey, &Bytes) -> bool,
 ) -> Result<(), &'static str> {
     let mut is_kept = true;
-    client.each_copy(key, limits::PACK_MAX_BYTES, |body| {
+    client.for_each_copy(key, limits::PACK_MAX_BYTES, |body| {
         is_kept &= body == good || keep(key, &body);
         false
     });
     if !is_kept {
         return Err("a bad copy cannot be kept aside");
     }
-    match client.heal(key, limits::PACK_MAX_BYTES, &|body| body == good) {
+    match client.repair_copies(key, limits::PACK_MAX_BYTES, &|body| body == good) {
         Some(rescued) if rescued.is_everywhere => Ok(()),
         Some(_) => Err("a replica could not be reached, or its copy could not be replaced"),
         None => Err("the good copy can no longer be read"),

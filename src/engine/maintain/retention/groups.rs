@@ -13,21 +13,21 @@ use std::time::Duration;
 use crate::base::ids::SnapshotId;
 use crate::base::time::Timestamp;
 use crate::maintain::retention::machines;
-use crate::maintain::retention::order::Numbered;
-use crate::maintain::retention::{Candidate, Policy, Verdict, judge};
+use crate::maintain::retention::order::SequenceNumber;
+use crate::maintain::retention::{RetentionCandidate, RetentionDecision, RetentionPolicy, evaluate};
 use crate::repo::config::RepositoryId;
 use crate::repo::snapshot::choose::host_of;
 use crate::repo::snapshot::mass_change;
-use crate::repo::snapshot::{Origin, Snapshot};
+use crate::repo::snapshot::{Snapshot, SnapshotOrigin};
 use crate::repo::validity::visible::Visibility;
 use crate::repo::wal::window;
 
 /// The snapshot that shows a mass change is kept too, or the next run would not know of the change.
-const MARKED: &str = "it shows a mass change; stays with the one before it";
+const MASS_CHANGE_REASON: &str = "it shows a mass change; stays with the one before it";
 
 /// The snapshots of one group, oldest first.
 #[derive(Clone, Debug, Default)]
-pub struct Group {
+pub struct SnapshotGroup {
     /// The job's name, if there is one.
     pub job: Option<String>,
     pub host: String,
@@ -46,12 +46,16 @@ pub struct Group {
 }
 
 /// Groups `snapshots`, given oldest first. Read `collected` after listing the snapshots.
-pub fn group(snapshots: Vec<Snapshot>, collected: &Visibility, repository: RepositoryId) -> Vec<Group> {
+pub fn group(
+    snapshots: Vec<Snapshot>,
+    collected: &Visibility,
+    repository: RepositoryId,
+) -> Vec<SnapshotGroup> {
     let mut groups: BTreeMap<_, Vec<Snapshot>> = BTreeMap::new();
     for snapshot in snapshots {
         // A job keeps its group even if its sources change.
         let sources = if snapshot.job.is_some() { Vec::new() } else { snapshot.sources.clone() };
-        let of = (sources, snapshot.believed_import().is_none());
+        let of = (sources, snapshot.trusted_import().is_none());
         groups.entry((snapshot.job.clone(), host_of(&snapshot), of)).or_default().push(snapshot);
     }
     let group = |((job, title, _), snapshots): (_, Vec<Snapshot>)| {
@@ -60,14 +64,14 @@ pub fn group(snapshots: Vec<Snapshot>, collected: &Visibility, repository: Repos
         let host = newest.map(|newest| newest.host.clone()).unwrap_or_default();
         let undecided = snapshots.iter().filter(|one| !collected.is_decided(one)).map(|one| one.id).collect();
         let outdated = outdated(&snapshots, repository);
-        Group { job, host, title, sources, snapshots, undecided, damaged: HashSet::new(), outdated }
+        SnapshotGroup { job, host, title, sources, snapshots, undecided, damaged: HashSet::new(), outdated }
     };
     groups.into_iter().map(group).collect()
 }
 
 /// Maps each superseded version of a snapshot to the best version: fewest faults, then newest.
 fn outdated(snapshots: &[Snapshot], repository: RepositoryId) -> HashMap<SnapshotId, SnapshotId> {
-    let mut best: HashMap<Origin, &Snapshot> = HashMap::new();
+    let mut best: HashMap<SnapshotOrigin, &Snapshot> = HashMap::new();
     let rank = |one: &Snapshot| (one.faults, Reverse(one.sequence));
     for snapshot in snapshots {
         let known = best.entry(snapshot.original(repository)).or_insert(snapshot);
@@ -86,13 +90,16 @@ fn before_mass_changes(snapshots: &[&Snapshot], now: Timestamp) -> Vec<(Snapshot
         "the last before a mass change; stays for 30 days and until that is acknowledged, or until --force";
     const HELD: &str = "the last before some files turned into noise; stays in case more follow";
     let recent = mass_change::recent(snapshots, now).into_iter();
-    let held = mass_change::held(snapshots).into_iter().map(|sound| (sound.id, HELD));
-    recent.flat_map(|[sound, marked]| [(sound.id, WHY), (marked.id, MARKED)]).chain(held).collect()
+    let held = mass_change::to_retain(snapshots).into_iter().map(|before| (before.id, HELD));
+    recent
+        .flat_map(|[before, marked]| [(before.id, WHY), (marked.id, MASS_CHANGE_REASON)])
+        .chain(held)
+        .collect()
 }
 
-impl Group {
+impl SnapshotGroup {
     /// The reason, if any, to forget nothing from this group now. `expected` is the usual time between runs.
-    pub fn objection(&self, expected: Option<Duration>, now: Timestamp) -> Option<String> {
+    pub fn skip_reason(&self, expected: Option<Duration>, now: Timestamp) -> Option<String> {
         let newest = self.snapshots.iter().rfind(|snapshot| snapshot.time <= now)?;
         let age = u64::try_from(now.seconds.saturating_sub(newest.time.seconds)).unwrap_or(0);
         let is_overdue = expected.is_some_and(|expected| age > expected.as_secs());
@@ -100,17 +107,17 @@ impl Group {
     }
 
     /// The snapshots as input for a policy, excluding superseded versions.
-    pub fn candidates(&self) -> Vec<Candidate> {
-        let of = |snapshot: &Snapshot| Candidate {
+    pub fn candidates(&self) -> Vec<RetentionCandidate> {
+        let of = |snapshot: &Snapshot| RetentionCandidate {
             id: snapshot.id,
             time: snapshot.time,
             tags: snapshot.tags.clone(),
             bytes: snapshot.statistics.total_bytes,
             is_undecided: self.undecided.contains(&snapshot.id),
-            is_whole: snapshot.faults == 0
+            is_complete: snapshot.faults == 0
                 && snapshot.missing.is_empty()
                 && !self.damaged.contains(&snapshot.id),
-            numbered: snapshot.number().map(|(since, number)| Numbered {
+            sequence: snapshot.number().map(|(since, number)| SequenceNumber {
                 since,
                 number,
                 finished: snapshot.finished,
@@ -129,26 +136,30 @@ impl Group {
     }
 
     /// The decision about each snapshot; all stay if there is a `skip_reason`.
-    pub fn judge(
+    pub fn evaluate(
         &self,
-        policy: &Policy,
+        policy: &RetentionPolicy,
         protected: &HashSet<SnapshotId>,
-        objection: Option<&str>,
+        skip_reason: Option<&str>,
         now: Timestamp,
-    ) -> Vec<Verdict> {
-        let mut verdicts = judge(policy, &self.candidates(), protected, now);
+    ) -> Vec<RetentionDecision> {
+        let mut verdicts = evaluate(policy, &self.candidates(), protected, now);
         let is_spared =
-            !policy.takes_imported && self.snapshots.iter().any(|one| one.believed_import().is_some());
-        if let Some(objection) = objection.or(is_spared.then_some("imported; only --imported forgets it")) {
+            !policy.includes_imported && self.snapshots.iter().any(|one| one.trusted_import().is_some());
+        if let Some(skip_reason) = skip_reason.or(is_spared.then_some("imported; only --imported forgets it"))
+        {
             for verdict in verdicts.iter_mut().filter(|verdict| verdict.is_forgotten) {
-                *verdict = Verdict { is_forgotten: false, why: objection.to_owned(), id: verdict.id };
+                *verdict =
+                    RetentionDecision { is_forgotten: false, why: skip_reason.to_owned(), id: verdict.id };
             }
         }
         let current = self.current();
-        let spared = machines::spared(&current, now).into_iter().chain(before_mass_changes(&current, now));
-        for (id, why) in spared.filter(|_| !policy.heeds_no_loss) {
+        let spared = machines::kept_for_other_machines(&current, now)
+            .into_iter()
+            .chain(before_mass_changes(&current, now));
+        for (id, why) in spared.filter(|_| !policy.ignores_data_loss) {
             for verdict in verdicts.iter_mut().filter(|verdict| verdict.id == id && verdict.is_forgotten) {
-                *verdict = Verdict { id, is_forgotten: false, why: why.into() };
+                *verdict = RetentionDecision { id, is_forgotten: false, why: why.into() };
             }
         }
         let anchors = window::anchors(&self.snapshots, now);
@@ -164,7 +175,7 @@ impl Group {
             let is_forgotten = verdicts.iter().any(|one| one.id == id && one.is_forgotten);
             let is_forgotten = is_forgotten && !protected.contains(&old.id);
             let why = format!("same as its replacement, {}", id.short());
-            verdicts.push(Verdict { id: old.id, is_forgotten, why });
+            verdicts.push(RetentionDecision { id: old.id, is_forgotten, why });
         }
         verdicts
     }
@@ -176,10 +187,10 @@ mod tests {
 
     use super::group;
     use crate::base::time::Timestamp;
-    use crate::maintain::retention::Policy;
+    use crate::maintain::retention::RetentionPolicy;
     use crate::repo::config::RepositoryId;
     use crate::repo::snapshot::choose::fixture::snapshot;
-    use crate::repo::snapshot::{Origin, Snapshot};
+    use crate::repo::snapshot::{Snapshot, SnapshotOrigin};
     use crate::repo::validity::visible::Visibility;
 
     #[test]
@@ -189,14 +200,14 @@ mod tests {
         let old = [made(1, 1), made(2, 2), made(3, 3)];
         // Interrupted before the old ones were forgotten: 1 lost a file, 3 got a tag.
         let smaller = Snapshot { replaces: Some(old[0].id), ..made(4, 1) };
-        let origin = Some(Origin { repository, snapshot: old[2].id });
+        let origin = Some(SnapshotOrigin { repository, snapshot: old[2].id });
         let tagged = Snapshot { origin, ..made(5, 3) };
         let mut all: Vec<Snapshot> = old.into_iter().chain([smaller, tagged]).collect();
         all.sort_by_key(|one| (one.time, one.sequence));
         let groups = group(all, &Visibility::default(), repository);
-        let policy = Policy { last: Some(2), ..Policy::default() };
+        let policy = RetentionPolicy { last: Some(2), ..RetentionPolicy::default() };
         let verdicts =
-            groups[0].judge(&policy, &HashSet::new(), None, Timestamp { seconds: 1 << 40, nanos: 0 });
+            groups[0].evaluate(&policy, &HashSet::new(), None, Timestamp { seconds: 1 << 40, nanos: 0 });
         let mut kept: Vec<u8> =
             verdicts.iter().filter(|one| !one.is_forgotten).map(|one| one.id.0[0]).collect();
         kept.sort_unstable();

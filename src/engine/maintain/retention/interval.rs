@@ -11,37 +11,37 @@ use crate::text::zone::Zone;
 
 /// How far back a rule reaches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Keep {
+pub enum KeepRule {
     /// This many periods that have a snapshot.
     Count(u32),
     /// All periods within this interval before now.
-    Within(Interval),
+    Within(CalendarInterval),
 }
 
 /// A length of time in calendar units.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Interval {
+pub struct CalendarInterval {
     months: i32,
     days: i32,
     minutes: i32,
 }
 
-impl Keep {
+impl KeepRule {
     /// A number of periods, an interval such as `30d`, or `unlimited`, which restic also writes as -1.
     pub fn parse(text: &str) -> Result<Self, String> {
         match text.parse() {
-            Ok(count) => Ok(Keep::Count(count)),
-            Err(_) if ["unlimited", "-1"].contains(&text) => Ok(Keep::Count(1_000_000)),
-            Err(_) => Interval::parse(text).map(Keep::Within),
+            Ok(count) => Ok(KeepRule::Count(count)),
+            Err(_) if ["unlimited", "-1"].contains(&text) => Ok(KeepRule::Count(1_000_000)),
+            Err(_) => CalendarInterval::parse(text).map(KeepRule::Within),
         }
     }
 
     pub fn is_none(&self) -> bool {
-        matches!(self, Keep::Count(0))
+        matches!(self, KeepRule::Count(0))
     }
 }
 
-impl Interval {
+impl CalendarInterval {
     /// Parses numbers with units: `14d`, `1y6mo`.
     pub fn parse(text: &str) -> Result<Self, String> {
         const EXPECTED: &str =
@@ -79,15 +79,15 @@ impl Interval {
     /// The start of the interval that ends at `now`.
     pub fn before(&self, now: Timestamp, zone: Zone) -> i64 {
         let day = zone
-            .clock(now.seconds)
+            .to_local(now.seconds)
             .and_then(|clock| clock.checked_sub_months(Months::new(self.months.unsigned_abs())))
             .and_then(|clock| clock.checked_sub_days(Days::new(self.days.unsigned_abs().into())))
-            .and_then(|clock| zone.seconds(clock));
+            .and_then(|clock| zone.to_seconds(clock));
         day.map_or(i64::MIN, |begin| begin.saturating_sub(i64::from(self.minutes) * 60))
     }
 }
 
-impl fmt::Display for Interval {
+impl fmt::Display for CalendarInterval {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let parts = [
             (self.months / 12, "y"),
@@ -100,7 +100,7 @@ impl fmt::Display for Interval {
     }
 }
 
-impl<'de> Deserialize<'de> for Keep {
+impl<'de> Deserialize<'de> for KeepRule {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         #[derive(Deserialize)]
         #[serde(untagged)]
@@ -109,8 +109,8 @@ impl<'de> Deserialize<'de> for Keep {
             Text(String),
         }
         match Count::deserialize(deserializer)? {
-            Count::Number(count) => Ok(Keep::Count(count)),
-            Count::Text(text) => Keep::parse(&text).map_err(D::Error::custom),
+            Count::Number(count) => Ok(KeepRule::Count(count)),
+            Count::Text(text) => KeepRule::parse(&text).map_err(D::Error::custom),
         }
     }
 }

@@ -6,13 +6,13 @@
 //! snapshots with bad ones.
 
 use crate::base::time::Timestamp;
-use crate::maintain::retention::Candidate;
+use crate::maintain::retention::RetentionCandidate;
 
 const DAY_SECONDS: i64 = 86_400;
 
 /// A snapshot's sequence number on the machine that made it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Numbered {
+pub struct SequenceNumber {
     /// When the machine started numbering. Numbers are comparable only if `since` is equal.
     pub since: i64,
     pub number: u64,
@@ -21,93 +21,99 @@ pub struct Numbered {
 
 /// A snapshot's position in creation order.
 #[derive(Clone, Copy, Debug)]
-pub struct Place {
+pub struct CreationOrder {
     /// The earliest time at which the snapshot can have been made.
-    pub made: Timestamp,
+    pub created: Timestamp,
     number: u64,
     /// 0, or higher if the snapshot was backdated. Within a period, the lowest rank is kept.
     pub rank: u32,
 }
 
 /// The positions of all snapshots. Only the snapshots indexed by `eligible` influence others.
-pub fn places(snapshots: &[Candidate], standing: &[usize]) -> Vec<Place> {
-    let dated = |one: &Candidate| Place { made: one.time, number: 0, rank: 0 };
-    let mut places: Vec<Place> = snapshots.iter().map(dated).collect();
-    let numbered = standing.iter().filter_map(|at| Some((snapshots[*at].numbered?, *at)));
-    let mut numbered: Vec<(Numbered, usize)> = numbered.collect();
+pub fn creation_order(snapshots: &[RetentionCandidate], eligible: &[usize]) -> Vec<CreationOrder> {
+    let dated = |one: &RetentionCandidate| CreationOrder { created: one.time, number: 0, rank: 0 };
+    let mut positions: Vec<CreationOrder> = snapshots.iter().map(dated).collect();
+    let numbered = eligible.iter().filter_map(|at| Some((snapshots[*at].sequence?, *at)));
+    let mut numbered: Vec<(SequenceNumber, usize)> = numbered.collect();
     numbered.sort_by_key(|(one, at)| (one.since, one.number, *at));
     for series in numbered.chunk_by(|(one, _), (next, _)| one.since == next.since) {
         let (mut latest, mut last_chosen, mut rank) = (Timestamp::default(), Timestamp::default(), 1);
-        for (Numbered { number, finished, .. }, at) in series {
-            let place = &mut places[*at];
-            place.number = *number;
-            let is_late = finished.seconds - place.made.seconds > DAY_SECONDS;
-            if is_late || place.made < latest && *finished >= latest {
+        for (SequenceNumber { number, finished, .. }, at) in series {
+            let position = &mut positions[*at];
+            position.number = *number;
+            let is_late = finished.seconds - position.created.seconds > DAY_SECONDS;
+            if is_late || position.created < latest && *finished >= latest {
                 // A step back in time starts a new backdated series, which must not displace the previous
                 // one.
-                rank += u32::from(place.made < last_chosen);
-                (last_chosen, place.rank) = (place.made, rank);
+                rank += u32::from(position.created < last_chosen);
+                (last_chosen, position.rank) = (position.created, rank);
             } else {
-                latest = latest.max(place.made);
-                place.made = latest;
+                latest = latest.max(position.created);
+                position.created = latest;
             }
         }
     }
-    places
+    positions
 }
 
 /// Sorts the indices in `eligible`, newest first.
-pub fn newest_first(places: &[Place], mut standing: Vec<usize>) -> Vec<usize> {
-    standing.sort_by_key(|at| std::cmp::Reverse((places[*at].made, places[*at].number, *at)));
-    standing
+pub fn newest_first(positions: &[CreationOrder], mut eligible: Vec<usize>) -> Vec<usize> {
+    eligible.sort_by_key(|at| std::cmp::Reverse((positions[*at].created, positions[*at].number, *at)));
+    eligible
 }
 
 #[cfg(test)]
 mod tests {
     use std::collections::{BTreeMap, HashSet};
 
-    use super::Numbered;
+    use super::SequenceNumber;
     use crate::base::ids::SnapshotId;
     use crate::base::time::Timestamp;
-    use crate::maintain::retention::interval::Keep;
-    use crate::maintain::retention::{Candidate, Period, Policy, judge};
+    use crate::maintain::retention::interval::KeepRule;
+    use crate::maintain::retention::{RetentionCandidate, RetentionPeriod, RetentionPolicy, evaluate};
     use crate::text::zone::Zone;
 
     const HOUR: i64 = 3600;
     const DAY: i64 = 24 * HOUR;
 
     /// The snapshots that a machine made one after the other, given by their dates and when they were made.
-    fn made(times: &[(i64, i64)]) -> Vec<Candidate> {
+    fn made(times: &[(i64, i64)]) -> Vec<RetentionCandidate> {
         let at = |seconds| Timestamp { seconds: 1_767_225_600 + seconds, nanos: 0 };
-        let of = |(number, (time, finished)): (usize, &(i64, i64))| Candidate {
-            numbered: Some(Numbered { since: 0, number: number as u64, finished: at(*finished) }),
-            ..Candidate::whole(SnapshotId([number as u8; 16]), at(*time), 100)
+        let of = |(number, (time, finished)): (usize, &(i64, i64))| RetentionCandidate {
+            sequence: Some(SequenceNumber { since: 0, number: number as u64, finished: at(*finished) }),
+            ..RetentionCandidate::complete(SnapshotId([number as u8; 16]), at(*time), 100)
         };
-        let mut made: Vec<Candidate> = times.iter().enumerate().map(of).collect();
+        let mut made: Vec<RetentionCandidate> = times.iter().enumerate().map(of).collect();
         made.sort_by_key(|one| one.time);
         made
     }
 
     /// The numbers of those that stay.
-    fn kept(policy: &Policy, snapshots: &[Candidate]) -> Vec<u8> {
+    fn kept(policy: &RetentionPolicy, snapshots: &[RetentionCandidate]) -> Vec<u8> {
         let now = Timestamp { seconds: 1_767_225_600 + 90 * DAY, nanos: 0 };
-        let verdicts = judge(policy, snapshots, &HashSet::new(), now);
+        let verdicts = evaluate(policy, snapshots, &HashSet::new(), now);
         let mut kept: Vec<u8> =
             verdicts.iter().filter(|one| !one.is_forgotten).map(|one| one.id.0[0]).collect();
         kept.sort_unstable();
         kept
     }
 
-    fn daily(keep: &str) -> Policy {
-        let periods = BTreeMap::from([(Period::Day, Keep::parse(keep).unwrap())]);
+    fn daily(keep: &str) -> RetentionPolicy {
+        let periods = BTreeMap::from([(RetentionPeriod::Day, KeepRule::parse(keep).unwrap())]);
         let max_forget_percent = Some(100.0);
-        Policy { periods, max_forget_percent, zone: Zone::parse("UTC"), ..Policy::default() }
+        RetentionPolicy {
+            periods,
+            max_forget_percent,
+            zone: Zone::parse("UTC"),
+            ..RetentionPolicy::default()
+        }
     }
 
     #[test]
     fn snapshots_made_with_a_slow_clock_are_the_newest() {
         let days = [30, 31, 32, 2, 3, 4].map(|day| (day * DAY, day * DAY + HOUR));
-        let last = Policy { last: Some(3), max_forget_percent: Some(100.0), ..Policy::default() };
+        let last =
+            RetentionPolicy { last: Some(3), max_forget_percent: Some(100.0), ..RetentionPolicy::default() };
         assert_eq!(kept(&last, &made(&days)), [3, 4, 5]);
         assert_eq!(kept(&daily("3"), &made(&days)), [3, 4, 5]);
         assert_eq!(kept(&daily("58d"), &made(&days)), [2, 3, 4, 5], "they are no older than the one before");
@@ -118,7 +124,7 @@ mod tests {
         let mut anew = made(&[1, 2, 3, 4, 5, 6].map(|day| (day * DAY, day * DAY + HOUR)));
         for (at, one) in anew.iter_mut().enumerate().skip(3) {
             let finished = one.time;
-            one.numbered = Some(Numbered { since: DAY, number: at as u64 - 2, finished });
+            one.sequence = Some(SequenceNumber { since: DAY, number: at as u64 - 2, finished });
         }
         assert_eq!(kept(&last, &anew), [3, 4, 5]);
     }

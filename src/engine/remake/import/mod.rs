@@ -4,7 +4,7 @@
 //! came from, so nothing is imported twice, by any machine, and retention leaves it alone unless told.
 
 pub mod error;
-pub mod known;
+pub mod history;
 pub mod restic;
 pub mod tar;
 pub mod trees;
@@ -13,12 +13,12 @@ use serde::Serialize;
 
 use crate::base::ids::SnapshotId;
 use crate::base::time::Timestamp;
-use crate::remake::rebuild::Losses;
-use crate::repo::snapshot::{Imported, Snapshot};
+use crate::remake::rebuild::LostEntries;
+use crate::repo::snapshot::{ImportSource, Snapshot};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Fate {
+pub enum ImportStatus {
     /// Imported in this run.
     Imported,
     /// Dry run: it would be imported.
@@ -35,29 +35,29 @@ pub enum Fate {
 
 /// What became of one snapshot or archive.
 #[derive(Clone, Debug, Serialize)]
-pub struct Outcome {
-    pub result: Fate,
+pub struct ImportOutcome {
+    pub result: ImportStatus,
     /// The snapshot in this repository.
     pub snapshot: Option<SnapshotId>,
     pub stored_bytes: u64,
-    pub lost: Losses,
+    pub lost: LostEntries,
     /// True if something is lost to damage, and not only because a snapshot cannot hold it.
     #[serde(skip)]
     pub is_damaged: bool,
 }
 
-impl Outcome {
-    fn of(result: Fate, snapshot: Option<SnapshotId>) -> Self {
-        Self { result, snapshot, stored_bytes: 0, lost: Losses::default(), is_damaged: false }
+impl ImportOutcome {
+    fn of(result: ImportStatus, snapshot: Option<SnapshotId>) -> Self {
+        Self { result, snapshot, stored_bytes: 0, lost: LostEntries::default(), is_damaged: false }
     }
 }
 
 /// The record of an import, without contents. Its session fills in id and number.
-fn record(host: &str, time: Timestamp, tags: &[String], imported: Imported) -> Snapshot {
+fn record(host: &str, time: Timestamp, tags: &[String], imported: ImportSource) -> Snapshot {
     let mut tags = tags.to_vec();
     tags.sort();
     tags.dedup();
-    Snapshot { tags, imported: Some(imported), ..Snapshot::bare(SnapshotId([0; 16]), host, time) }
+    Snapshot { tags, imported: Some(imported), ..Snapshot::empty(SnapshotId([0; 16]), host, time) }
 }
 
 /// Hashes the `parts` that identify a snapshot. The result is stored, so it must never change.

@@ -6,19 +6,19 @@
 use crate::backup::error::BackupError;
 use crate::base::ids::SnapshotId;
 use crate::remake::error::RemakeError;
-use crate::remake::import::{Fate, Outcome};
-use crate::remake::rebuild::Loss;
-use crate::remake::sink::Sink;
+use crate::remake::import::{ImportOutcome, ImportStatus};
+use crate::remake::rebuild::LostEntry;
+use crate::remake::sink::ChunkSink;
 use crate::repo::snapshot::{RootChunks, Snapshot};
 use crate::repo::tree::lookup::show;
-use crate::repo::tree::{ChunkList, Entry, EntryKind, LeftOut, encode_entry};
+use crate::repo::tree::{ChunkList, EntryKind, OmittedEntries, TreeEntry, encode_entry};
 
 /// Maximum losses of one snapshot that are listed by name.
 const NAMED_MAX: usize = 100;
 
 /// What is below one directory.
 #[derive(Clone, Debug, Default)]
-pub struct Totals {
+pub struct ImportTotals {
     files: u64,
     dirs: u64,
     specials: u64,
@@ -29,8 +29,8 @@ pub struct Totals {
     named: Vec<(Vec<u8>, String)>,
 }
 
-impl Totals {
-    pub fn count(&mut self, entry: &Entry) {
+impl ImportTotals {
+    pub fn count(&mut self, entry: &TreeEntry) {
         match entry.kind {
             EntryKind::File => self.files = self.files.saturating_add(1),
             EntryKind::Dir => self.dirs = self.dirs.saturating_add(1),
@@ -39,7 +39,7 @@ impl Totals {
         self.bytes = self.bytes.saturating_add(entry.size);
     }
 
-    pub fn lose(&mut self, path: &[u8], why: String, is_damage: bool) {
+    pub fn add_loss(&mut self, path: &[u8], why: String, is_damage: bool) {
         (self.lost, self.is_damaged) = (self.lost.saturating_add(1), self.is_damaged || is_damage);
         if self.named.len() < NAMED_MAX {
             self.named.push((path.to_vec(), why));
@@ -47,7 +47,7 @@ impl Totals {
     }
 
     /// Adds the totals of the subdirectory `name`.
-    pub fn add(&mut self, name: &[u8], below: &Totals) {
+    pub fn add(&mut self, name: &[u8], below: &ImportTotals) {
         let sums = [&mut self.files, &mut self.dirs, &mut self.specials, &mut self.bytes, &mut self.lost];
         for (sum, more) in
             sums.into_iter().zip([below.files, below.dirs, below.specials, below.bytes, below.lost])
@@ -60,7 +60,7 @@ impl Totals {
     }
 
     /// Adds the losses of `other`, whose paths begin in the same directory.
-    pub fn take_losses(&mut self, other: Totals) {
+    pub fn take_losses(&mut self, other: ImportTotals) {
         (self.lost, self.is_damaged) =
             (self.lost.saturating_add(other.lost), self.is_damaged || other.is_damaged);
         self.named.extend(other.named);
@@ -69,18 +69,26 @@ impl Totals {
 
     /// Completes the record of a snapshot whose top directory has these totals.
     pub fn complete(&self, mut snapshot: Snapshot, root: &ChunkList) -> Snapshot {
-        (snapshot.root, snapshot.faults) = (RootChunks::spell(root), self.lost);
+        (snapshot.root, snapshot.faults) = (RootChunks::encode(root), self.lost);
         let counts = &mut snapshot.statistics;
         (counts.files_new, counts.dirs, counts.specials) = (self.files, self.dirs, self.specials);
         counts.total_bytes = self.bytes;
         snapshot
     }
 
-    pub fn outcome(&self, result: Fate, snapshot: Option<SnapshotId>, stored_bytes: u64) -> Outcome {
-        let mut outcome =
-            Outcome { stored_bytes, is_damaged: self.is_damaged, ..Outcome::of(result, snapshot) };
+    pub fn outcome(
+        &self,
+        result: ImportStatus,
+        snapshot: Option<SnapshotId>,
+        stored_bytes: u64,
+    ) -> ImportOutcome {
+        let mut outcome = ImportOutcome {
+            stored_bytes,
+            is_damaged: self.is_damaged,
+            ..ImportOutcome::of(result, snapshot)
+        };
         for (path, why) in &self.named {
-            outcome.lost.add(Loss { path: show(&[b"/", &path[..]].concat()), why: why.clone() });
+            outcome.lost.add(LostEntry { path: show(&[b"/", &path[..]].concat()), why: why.clone() });
         }
         outcome.lost.count = self.lost;
         outcome
@@ -89,24 +97,24 @@ impl Totals {
 
 /// A directory that is being written.
 #[derive(Default)]
-pub struct Directory {
+pub struct TreeBuilder {
     lines: Vec<u8>,
     /// Names that belong in it and are lost.
     pub unread: Vec<Vec<u8>>,
-    pub totals: Totals,
+    pub totals: ImportTotals,
 }
 
-impl Directory {
+impl TreeBuilder {
     /// Adds the next entry in the order of names.
-    pub fn push(&mut self, entry: &Entry) -> Result<(), RemakeError> {
+    pub fn push(&mut self, entry: &TreeEntry) -> Result<(), RemakeError> {
         self.totals.count(entry);
         let failed = |source| BackupError::Tree { path: show(&entry.name), source };
         Ok(encode_entry(entry, &mut self.lines).map_err(failed)?)
     }
 
-    pub fn finish(self, sink: &mut Sink<'_>) -> Result<(ChunkList, Totals), RemakeError> {
+    pub fn finish(self, sink: &mut ChunkSink<'_>) -> Result<(ChunkList, ImportTotals), RemakeError> {
         let mut tree = Vec::with_capacity(self.lines.len() + 64);
-        let mut left_out = LeftOut { unread: self.unread, ..LeftOut::everything() };
+        let mut left_out = OmittedEntries { unread: self.unread, ..OmittedEntries::everything() };
         left_out
             .encode(&mut tree)
             .map_err(|source| BackupError::Tree { path: "a directory".into(), source })?;

@@ -1,4 +1,4 @@
-//! The label in the config of a rotating disk; see `repo::rotation`.
+//! The label in the config of a rotating disk; see `repo::disk_rotation`.
 
 use serde::{Deserialize, Serialize};
 

@@ -2,7 +2,7 @@
 
 use crate::base::error_kind::ErrorKind;
 use crate::repo::config::FORMAT_VERSION;
-use crate::repo::config::site::Program;
+use crate::repo::config::detect::ForeignTool;
 use crate::store::error::StoreError;
 
 #[derive(Debug, thiserror::Error)]
@@ -15,7 +15,7 @@ pub enum ConfigError {
          nothing was changed; use {program} for it, and give lifeboat a place of its own; `lifeboat man \
          migrating` shows how to import its snapshots"
     )]
-    Foreign { location: String, program: Program },
+    Foreign { location: String, program: ForeignTool },
     #[error("there is no repository at {location}: its file `config` is not lifeboat's; check the address")]
     Occupied { location: String },
     #[error("there is already a repository at {location}; nothing was changed")]

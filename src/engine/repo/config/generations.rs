@@ -9,24 +9,24 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::limits;
 use crate::crypto::sign::{PublicKey, SigningKey, signature_from_text, signature_to_text};
-use crate::repo::config::{ConfigError, Generation, PublicHalves, SignatureLine, json_line};
+use crate::repo::config::{ConfigError, KeyGeneration, PublicParams, SignatureLine, json_line};
 use crate::repo::objects::spare;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 use crate::store::kind::ObjectKind;
-use crate::store::refetch::Unread;
+use crate::store::refetch::VerifiedReadError;
 
 pub const PREFIX: &str = ObjectKind::Generation.prefix();
 const SIGN_CONTEXT: &str = "generations";
 
 #[derive(Serialize, Deserialize)]
-struct Body {
-    generations: Vec<Generation>,
+struct GenerationsJson {
+    generations: Vec<KeyGeneration>,
 }
 
-pub fn key_of(number: u32) -> Result<Key, StoreError> {
-    Key::new(format!("{PREFIX}{number:08}"))
+pub fn key_of(number: u32) -> Result<ObjectKey, StoreError> {
+    ObjectKey::new(format!("{PREFIX}{number:08}"))
 }
 
 pub fn number_of(key: &str) -> Option<u32> {
@@ -41,18 +41,18 @@ pub fn newest(client: &Client) -> Result<Option<u32>, StoreError> {
 }
 
 /// Reads generation `number` into `public`, after checking that it continues the known ones.
-pub(super) fn extend(client: &Client, number: u32, public: &mut PublicHalves) -> Result<(), ConfigError> {
+pub(super) fn extend(client: &Client, number: u32, public: &mut PublicParams) -> Result<(), ConfigError> {
     let location = client.location();
     let damaged = |what| ConfigError::Damaged { location: location.clone(), what };
     let decode =
         |body: &Bytes| decode(body, &public.signer).ok_or("its list of newer keys is damaged or forged");
     let read = spare::get_verified(client, &key_of(number)?, limits::CONFIG_MAX_BYTES, decode);
     let generations = read.map_err(|error| match error {
-        Unread::Store(error) => ConfigError::from(error),
-        Unread::Damaged(what) => damaged(what),
+        VerifiedReadError::Store(error) => ConfigError::from(error),
+        VerifiedReadError::Damaged(what) => damaged(what),
     })?;
-    let extended = PublicHalves { generations, ..public.clone() };
-    let is_next = extended.is_sound() && extended.generations.len() == number as usize;
+    let extended = PublicParams { generations, ..public.clone() };
+    let is_next = extended.is_valid() && extended.generations.len() == number as usize;
     if !is_next || !extended.generations.starts_with(&public.generations) {
         return Err(damaged("its list of rotated keys does not match the earlier keys"));
     }
@@ -61,34 +61,34 @@ pub(super) fn extend(client: &Client, number: u32, public: &mut PublicHalves) ->
 }
 
 /// Whether the root key `signer` has signed this list, and it is the one for `key`.
-pub fn is_sound(key: &str, body: &[u8], signer: &PublicKey) -> bool {
+pub fn is_valid(key: &str, body: &[u8], signer: &PublicKey) -> bool {
     decode(body, signer).is_some_and(|all| number_of(key).is_some_and(|number| number as usize == all.len()))
 }
 
-fn decode(body: &[u8], signer: &PublicKey) -> Option<Vec<Generation>> {
+fn decode(body: &[u8], signer: &PublicKey) -> Option<Vec<KeyGeneration>> {
     let end = body.iter().position(|byte| *byte == b'\n')?;
     let (line, rest) = body.split_at(end + 1);
     let signature = signature_from_text(&serde_json::from_slice::<SignatureLine>(rest).ok()?.signature)?;
     signer.verify(SIGN_CONTEXT, line, &signature).ok()?;
-    Some(serde_json::from_slice::<Body>(line).ok()?.generations)
+    Some(serde_json::from_slice::<GenerationsJson>(line).ok()?.generations)
 }
 
 /// The generations of this `number` that were published once, and that are now behind a delete marker in a versioned
 /// bucket.
-pub fn hidden(client: &Client, signer: &PublicKey, number: u32) -> Result<Vec<Generation>, StoreError> {
+pub fn hidden(client: &Client, signer: &PublicKey, number: u32) -> Result<Vec<KeyGeneration>, StoreError> {
     let (key, mut found) = (key_of(number)?, Vec::new());
     let Some(vault) = client.store().vault() else { return Ok(found) };
     // Credentials that cannot list old versions could not recover them either.
-    for version in client.finish(vault.versions(key.as_str())).unwrap_or_default() {
-        let body = client.finish(vault.get_version(&key, &version.id, limits::CONFIG_MAX_BYTES)).ok();
+    for version in client.block_on(vault.versions(key.as_str())).unwrap_or_default() {
+        let body = client.block_on(vault.get_version(&key, &version.id, limits::CONFIG_MAX_BYTES)).ok();
         found.extend(body.filter(|_| !version.is_marker).and_then(|body| decode(&body, signer)?.pop()));
     }
     Ok(found)
 }
 
 /// Publishes the last of `generations` as current. Returns false if another rotation won the race.
-pub fn add(client: &Client, root: &SigningKey, generations: &[Generation]) -> Result<bool, StoreError> {
-    let mut body = json_line(&Body { generations: generations.to_vec() });
+pub fn add(client: &Client, root: &SigningKey, generations: &[KeyGeneration]) -> Result<bool, StoreError> {
+    let mut body = json_line(&GenerationsJson { generations: generations.to_vec() });
     let signature = signature_to_text(&root.sign(SIGN_CONTEXT, &body));
     body.extend(json_line(&SignatureLine { signature }));
     match spare::create(client, &key_of(generations.len() as u32)?, Bytes::from(body)) {

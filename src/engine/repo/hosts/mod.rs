@@ -2,13 +2,13 @@
 //!
 //! - `notes`: each host's own reports, and maintainers' directives about it
 //! - `members`: the notes and keys of all hosts
-//! - `briefs`: a cache of the relevant fields of each snapshot
+//! - `summary_cache`: a cache of the relevant fields of each snapshot
 //!
 //! [`overview`] reads all three. Whether a host is overdue is decided in a higher layer.
 
-mod briefs;
-pub mod members;
+pub mod info;
 pub mod notes;
+mod summary_cache;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,15 +16,15 @@ use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::base::time::Timestamp;
 use crate::crypto::sign::PublicKey;
-use crate::repo::census::{Standing, take};
-use crate::repo::hosts::briefs::Briefs;
-use crate::repo::hosts::members::{Member, Roll};
+use crate::repo::hosts::info::{HostInfo, HostRegistry};
+use crate::repo::hosts::summary_cache::SummaryCache;
 use crate::repo::keys::certificate::Certificate;
 use crate::repo::keys::keyring::KeyError;
 use crate::repo::keys::slots::SlotError;
 use crate::repo::objects::evidence::EvidenceError;
 use crate::repo::open::Repository;
-use crate::repo::snapshot::{Snapshot, SnapshotError, twins};
+use crate::repo::snapshot::{Snapshot, SnapshotError, machines};
+use crate::repo::status::{SnapshotStatus, compute};
 use crate::repo::validity::epoch_store::{self, EpochError};
 use crate::store::error::StoreError;
 
@@ -58,53 +58,57 @@ impl HostsError {
 }
 
 #[derive(Debug)]
-pub struct Overview {
+pub struct HostsOverview {
     /// The visible snapshots, oldest first. Only suitable for checking their age: those from the cache have neither
     /// tree nor sources.
     pub snapshots: Vec<Snapshot>,
     /// Every host with a writer's key, a note or a snapshot, by name.
-    pub members: Vec<Member>,
+    pub members: Vec<HostInfo>,
     /// True if a snapshot is lost, and nobody has accepted that.
     pub has_loss: bool,
 }
 
 /// Reads the hosts and their snapshots. Objects that were read before are only listed.
-pub fn overview(repository: &Repository, now: Timestamp) -> Result<Overview, HostsError> {
-    repository.keyring().need(Role::Maintainer, "looking at other hosts")?;
-    let (roll, mut briefs) =
-        repository.client().beside(|| Roll::read(repository), || Briefs::load(repository));
-    let roll = roll?;
+pub fn overview(repository: &Repository, now: Timestamp) -> Result<HostsOverview, HostsError> {
+    repository.keyring().require_role(Role::Maintainer, "looking at other hosts")?;
+    let (registry, mut summaries) =
+        repository.client().join(|| HostRegistry::read(repository), || SummaryCache::load(repository));
+    let registry = registry?;
     // These statuses must not be returned: a prune permit must never be based on cached data.
-    let census = take::starting_with(repository, || briefs.list(repository, roll.hosts(), now))?;
-    let has_loss = census.open_losses().next().is_some();
-    let revoked = census.visibility().epoch.revoked.clone();
-    let counts: Vec<bool> = census.stored().map(|(_, standing)| standing == Standing::There).collect();
-    let listed = census.into_listed();
-    briefs.save(repository, &listed);
-    let there = listed.into_iter().zip(counts).filter(|(_, counts)| *counts);
-    let mut snapshots: Vec<Snapshot> = there.filter_map(|(entry, _)| entry.snapshot.ok()).collect();
-    twins::distinguish(snapshots.iter_mut());
-    Ok(Overview { members: members_of(&roll, &snapshots, &revoked), snapshots, has_loss })
+    let statuses = compute::with_listing(repository, || summaries.list(repository, registry.hosts(), now))?;
+    let has_loss = statuses.unaccepted_losses().next().is_some();
+    let revoked = statuses.visibility().epoch.revoked.clone();
+    let counts: Vec<bool> = statuses.stored().map(|(_, status)| status == SnapshotStatus::Visible).collect();
+    let listed = statuses.into_listed();
+    summaries.save(repository, &listed);
+    let visible = listed.into_iter().zip(counts).filter(|(_, counts)| *counts);
+    let mut snapshots: Vec<Snapshot> = visible.filter_map(|(entry, _)| entry.snapshot.ok()).collect();
+    machines::label_clones(snapshots.iter_mut());
+    Ok(HostsOverview { members: members_of(&registry, &snapshots, &revoked), snapshots, has_loss })
 }
 
 /// Whether this machine has an earlier [`overview`] to build on.
 pub fn is_cached(repository: &Repository) -> bool {
-    repository.cache_dir().join(briefs::FILE).exists()
+    repository.cache_dir().join(summary_cache::FILE).exists()
 }
 
 /// Like [`overview`], from `snapshots` that were read already. It does not compute snapshot statuses, so it detects no
 /// losses.
-pub fn overview_of(repository: &Repository, snapshots: Vec<Snapshot>) -> Result<Overview, HostsError> {
+pub fn overview_of(repository: &Repository, snapshots: Vec<Snapshot>) -> Result<HostsOverview, HostsError> {
     let revoked = epoch_store::newest_intact(repository.client(), repository.keyring())?.revoked;
-    Ok(Overview {
-        members: members_of(&Roll::read(repository)?, &snapshots, &revoked),
+    Ok(HostsOverview {
+        members: members_of(&HostRegistry::read(repository)?, &snapshots, &revoked),
         snapshots,
         has_loss: false,
     })
 }
 
-fn members_of(roll: &Roll, snapshots: &[Snapshot], revoked: &BTreeSet<PublicKey>) -> Vec<Member> {
+fn members_of(
+    registry: &HostRegistry,
+    snapshots: &[Snapshot],
+    revoked: &BTreeSet<PublicKey>,
+) -> Vec<HostInfo> {
     let signers: BTreeMap<&str, Option<&Certificate>> =
         snapshots.iter().map(|one| (one.host.as_str(), one.signer.as_ref())).collect();
-    roll.members(&signers, revoked)
+    registry.members(&signers, revoked)
 }

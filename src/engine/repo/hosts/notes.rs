@@ -22,10 +22,10 @@ use crate::crypto::sign::PublicKey;
 use crate::repo::keys::certificate::Certificate;
 use crate::repo::keys::keyring::Keyring;
 use crate::repo::layout::{HOSTS_PREFIX, host_for_key};
-use crate::repo::objects::evidence::{self, Audience, EvidenceError, New};
+use crate::repo::objects::evidence::{self, EvidenceAudience, EvidenceError, NewEvidence};
 use crate::store::client::Client;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 use crate::sys::parallel;
 
 const NUMBER_MAX: u64 = 99_999_999;
@@ -35,14 +35,14 @@ const TEXT_MAX_CHARS: usize = 500;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "lowercase")]
-pub enum Body {
+pub enum HostNoteBody {
     Statement {
-        jobs: Vec<Duty>,
+        jobs: Vec<JobReport>,
     },
-    Mark(Mark),
+    Mark(HostDirective),
     /// A directive for one `machine`. Earlier releases must not mistake it for one about the whole host.
     #[serde(rename = "machine-mark")]
-    MachineMark(Mark),
+    MachineMark(HostDirective),
     /// Written by a later release. It is kept, but ignored.
     #[serde(other)]
     Unknown,
@@ -51,7 +51,7 @@ pub enum Body {
 /// One job, as its host describes it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Duty {
+pub struct JobReport {
     pub name: String,
     /// When the job was first reported.
     pub since: Option<Timestamp>,
@@ -64,12 +64,12 @@ pub struct Duty {
     /// When the job was found to have left the host's configuration.
     pub dropped: Option<Timestamp>,
     /// The last run, unless it went well.
-    pub trouble: Option<Trouble>,
+    pub trouble: Option<RunProblem>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Trouble {
+pub struct RunProblem {
     pub began: Timestamp,
     pub ended: Timestamp,
     pub exit_status: u8,
@@ -80,7 +80,7 @@ pub struct Trouble {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Deed {
+pub enum HostAction {
     Retire,
     Pause,
     Resume,
@@ -88,8 +88,8 @@ pub enum Deed {
 
 /// A maintainer's decision about a host, or about one of its jobs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Mark {
-    pub deed: Deed,
+pub struct HostDirective {
+    pub deed: HostAction,
     pub job: Option<String>,
     pub time: Timestamp,
     /// When a pause ends.
@@ -103,8 +103,8 @@ pub struct Mark {
     pub renamed_to: Option<String>,
 }
 
-impl Mark {
-    pub fn new(deed: Deed, time: Timestamp) -> Self {
+impl HostDirective {
+    pub fn new(deed: HostAction, time: Timestamp) -> Self {
         Self { deed, job: None, time, until: None, reason: None, machine: None, renamed_to: None }
     }
 
@@ -114,33 +114,33 @@ impl Mark {
     }
 }
 
-impl Body {
-    pub fn of(mark: Mark) -> Self {
-        if mark.machine.is_some() { Body::MachineMark(mark) } else { Body::Mark(mark) }
+impl HostNoteBody {
+    pub fn of(mark: HostDirective) -> Self {
+        if mark.machine.is_some() { HostNoteBody::MachineMark(mark) } else { HostNoteBody::Mark(mark) }
     }
 
-    pub fn mark(&self) -> Option<&Mark> {
+    pub fn directive(&self) -> Option<&HostDirective> {
         match self {
-            Body::Mark(mark) | Body::MachineMark(mark) => Some(mark),
-            Body::Statement { .. } | Body::Unknown => None,
+            HostNoteBody::Mark(mark) | HostNoteBody::MachineMark(mark) => Some(mark),
+            HostNoteBody::Statement { .. } | HostNoteBody::Unknown => None,
         }
     }
 }
 
 /// A note whose signer was allowed to write it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Note {
+pub struct HostNote {
     pub key: String,
     pub host: String,
     pub number: u64,
     pub time: Timestamp,
     pub signer: Certificate,
-    pub body: Body,
+    pub body: HostNoteBody,
 }
 
-impl Duty {
+impl JobReport {
     /// Cuts the texts down to what readers keep.
-    pub fn shortened(mut self) -> Self {
+    pub fn truncated(mut self) -> Self {
         let cut = |text: &mut String| *text = text.chars().take(TEXT_MAX_CHARS).collect();
         cut(&mut self.name);
         if let Some(trouble) = &mut self.trouble {
@@ -160,7 +160,7 @@ pub fn parse_key(key: &str) -> Option<(&str, u64)> {
 }
 
 /// The keys of the notes about `host`, or about all hosts. Every role can list them.
-pub fn list(client: &Client, host: Option<&str>) -> Result<Vec<Key>, StoreError> {
+pub fn list(client: &Client, host: Option<&str>) -> Result<Vec<ObjectKey>, StoreError> {
     let folder = host.map(|host| host_for_key(host) + "/").unwrap_or_default();
     let listed = client.list(&format!("{HOSTS_PREFIX}{folder}"))?;
     Ok(listed.into_iter().map(|meta| meta.key).filter(|key| parse_key(key.as_str()).is_some()).collect())
@@ -170,14 +170,14 @@ pub fn list(client: &Client, host: Option<&str>) -> Result<Vec<Key>, StoreError>
 pub fn write(
     client: &Client,
     keyring: &Keyring,
-    (host, earlier): (&str, &[Key]),
-    body: &Body,
+    (host, earlier): (&str, &[ObjectKey]),
+    body: &HostNoteBody,
     time: Timestamp,
-) -> Result<Key, EvidenceError> {
-    if !matches!(body, Body::Statement { .. }) {
-        keyring.need(Role::Maintainer, "retiring or pausing a host")?;
+) -> Result<ObjectKey, EvidenceError> {
+    if !matches!(body, HostNoteBody::Statement { .. }) {
+        keyring.require_role(Role::Maintainer, "retiring or pausing a host")?;
     } else if keyring.role() < Role::Maintainer {
-        keyring.need_host(host)?;
+        keyring.require_host(host)?;
     }
     let folder = host_for_key(host);
     let own = earlier
@@ -187,66 +187,76 @@ pub fn write(
     let number = own.map(|(_, number)| number + 1).max().unwrap_or(1).min(NUMBER_MAX);
     let name = format!("{number:08}-{}", hex::encode(&random_bytes::<8>()));
     let key = evidence::key(HOSTS_PREFIX, &[&folder, &name])?;
-    let new = New { key: &key, audience: Audience::Keepers, host: &keyring.host_or(host), time };
+    let new = NewEvidence {
+        key: &key,
+        audience: EvidenceAudience::Maintainers,
+        host: &keyring.host_or(host),
+        time,
+    };
     evidence::put(client, keyring, &new, body)?;
     Ok(key)
 }
 
 /// The result of reading some notes.
 #[derive(Debug, Default)]
-pub struct Read {
-    pub notes: Vec<Note>,
+pub struct LoadedNotes {
+    pub notes: Vec<HostNote>,
     /// Objects that are damaged, or whose signer is not authorised, with the reason.
-    pub invalid: Vec<(Key, String)>,
+    pub invalid: Vec<(ObjectKey, String)>,
     /// Errors for notes that could not be fetched, and may be intact.
     pub unread: Vec<String>,
 }
 
 /// Reads the notes `keys`. Those that have been deleted meanwhile are left out.
-pub fn read(client: &Client, keyring: &Keyring, keys: &[Key]) -> Result<Read, EvidenceError> {
-    let found = parallel::map(client.at_once(keys.len()), keys, |key| read_one(client, keyring, key));
-    let mut read = Read::default();
+pub fn read(client: &Client, keyring: &Keyring, keys: &[ObjectKey]) -> Result<LoadedNotes, EvidenceError> {
+    let found = parallel::map(client.concurrency(keys.len()), keys, |key| read_one(client, keyring, key));
+    let mut read = LoadedNotes::default();
     for (key, found) in keys.iter().zip(found) {
         match found {
             Ok(note) => read.notes.push(note),
             Err(EvidenceError::NotFound { .. }) => {}
-            Err(EvidenceError::Store { source, .. }) if source.is_of_one_object() => {
+            Err(EvidenceError::Store { source, .. }) if source.affects_one_object() => {
                 read.unread.push(chain(&source))
             }
             // With keys from before a rotation, an intact note looks damaged.
-            Err(error) if error.proves_nothing() && keyring.need_newest().is_err() => {}
-            Err(error) if error.proves_nothing() => read.invalid.push((key.clone(), error.to_string())),
+            Err(error) if error.is_invalid_object() && keyring.require_newest_keys().is_err() => {}
+            Err(error) if error.is_invalid_object() => read.invalid.push((key.clone(), error.to_string())),
             Err(error) => return Err(error),
         }
     }
     Ok(read)
 }
 
-fn read_one(client: &Client, keyring: &Keyring, key: &Key) -> Result<Note, EvidenceError> {
+fn read_one(client: &Client, keyring: &Keyring, key: &ObjectKey) -> Result<HostNote, EvidenceError> {
     let found = evidence::get::<Value>(client, keyring, key)?;
     let (host, number) = parse_key(&found.record.key).unwrap_or_default();
-    let mut body = Body::deserialize(&found.record.body).unwrap_or(Body::Unknown);
-    if body.mark().is_some() || !found.signer.allows_host(host) {
+    let mut body = HostNoteBody::deserialize(&found.record.body).unwrap_or(HostNoteBody::Unknown);
+    if body.directive().is_some() || !found.signer.allows_host(host) {
         evidence::require_signer(&found, Role::Maintainer)?;
     }
-    if let Body::Statement { jobs } = &mut body {
-        *jobs = std::mem::take(jobs).into_iter().take(JOBS_MAX).map(Duty::shortened).collect();
+    if let HostNoteBody::Statement { jobs } = &mut body {
+        *jobs = std::mem::take(jobs).into_iter().take(JOBS_MAX).map(JobReport::truncated).collect();
     }
     let (key, host) = (key.to_string(), host.to_owned());
-    Ok(Note { key, host, number, time: found.record.time, signer: found.signer, body })
+    Ok(HostNote { key, host, number, time: found.record.time, signer: found.signer, body })
 }
 
 /// Splits `notes` into those that are still in effect, newest first, and the obsolete ones.
-pub fn current<'a>(notes: &'a [Note], revoked: &BTreeSet<PublicKey>) -> (Vec<&'a Note>, Vec<&'a Note>) {
-    let mut notes: Vec<&Note> = notes.iter().collect();
+pub fn partition_current<'a>(
+    notes: &'a [HostNote],
+    revoked: &BTreeSet<PublicKey>,
+) -> (Vec<&'a HostNote>, Vec<&'a HostNote>) {
+    let mut notes: Vec<&HostNote> = notes.iter().collect();
     notes.sort_by_key(|note| std::cmp::Reverse((note.number, note.time, note.key.clone())));
     let (mut stated, mut marked) = (HashSet::new(), HashSet::new());
     notes.into_iter().partition(|&note| match &note.body {
         _ if revoked.contains(&note.signer.public_key) => false,
-        Body::Statement { jobs } => {
+        HostNoteBody::Statement { jobs } => {
             jobs.iter().filter(|job| stated.insert((&note.host, &job.name))).count() > 0
         }
-        Body::Mark(mark) | Body::MachineMark(mark) => marked.insert((&note.host, mark.subject())),
-        Body::Unknown => true,
+        HostNoteBody::Mark(mark) | HostNoteBody::MachineMark(mark) => {
+            marked.insert((&note.host, mark.subject()))
+        }
+        HostNoteBody::Unknown => true,
     })
 }

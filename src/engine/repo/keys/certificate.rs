@@ -14,7 +14,7 @@ use crate::base::role::Role;
 use crate::base::time::Timestamp;
 use crate::crypto::sign::{PublicKey, SigningKey, signature_from_text, signature_to_text};
 use crate::crypto::x25519::Recipient;
-use crate::index::trust::{Circle, Publisher};
+use crate::index::trust::{Publisher, TrustGroup};
 use crate::repo::config::RepositoryId;
 
 const SIGN_CONTEXT: &str = "certificate";
@@ -52,11 +52,11 @@ impl Certificate {
     /// This key's identity in the index, including the trust group of keys that rely on its packs.
     pub fn publisher(&self) -> Publisher {
         let circle = match (self.role, &self.group) {
-            (Role::Restorer, _) => Circle::ALL,
-            (_, Some(group)) => Circle::of_group(group),
-            (_, None) => Circle::ALONE,
+            (Role::Restorer, _) => TrustGroup::ALL,
+            (_, Some(group)) => TrustGroup::of_group(group),
+            (_, None) => TrustGroup::ALONE,
         };
-        Publisher { key: self.public_key.0, circle }
+        Publisher { key: self.public_key.0, trust_group: circle }
     }
 
     pub fn sign(&self, root: &SigningKey) -> SignedCertificate {

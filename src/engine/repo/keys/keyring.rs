@@ -13,12 +13,12 @@ use crate::crypto::derive::{chunk_key, chunker_seed, dedup_commitment};
 use crate::crypto::sign::{PublicKey, SIGNATURE_LEN, SigningKey};
 use crate::crypto::x25519::{Identity, Recipient};
 use crate::index::trust::Publisher;
-use crate::repo::config::{ChunkerSpec, Config, Generation, PublicHalves, RepositoryId};
+use crate::repo::config::{ChunkerSpec, Config, KeyGeneration, PublicParams, RepositoryId};
 use crate::repo::keys::certificate::ANY_HOST;
 use crate::repo::keys::certificate::{Certificate, SignedCertificate};
 pub use crate::repo::keys::keyring::error::KeyError;
 pub(crate) use crate::repo::keys::keyring::issue::restorer_contents;
-use crate::repo::keys::slots::contents::{Contents, GenerationKeys, IdentityField};
+use crate::repo::keys::slots::contents::{GenerationKeys, IdentityField, SlotContents};
 use crate::repo::layout::host_for_key;
 
 /// All secrets of one key slot; wiped when dropped.
@@ -27,10 +27,10 @@ pub struct Keyring {
     /// The slot's name or other source, for messages.
     origin: String,
     /// The slot's contents; certificate and role were verified.
-    contents: Contents,
-    statement: Certificate,
+    contents: SlotContents,
+    verified_certificate: Certificate,
     /// The public keys of `config`, which may have later generations than the slot.
-    public: PublicHalves,
+    public: PublicParams,
     signing: SigningKey,
     root: Option<SigningKey>,
     /// Newest generation first, because most objects are encrypted for that generation.
@@ -41,9 +41,9 @@ pub struct Keyring {
 
 impl Keyring {
     /// Checks the contents of a slot for consistency and against `config`.
-    pub fn from_contents(contents: Contents, config: &Config, origin: &str) -> Result<Self, KeyError> {
+    pub fn from_contents(contents: SlotContents, config: &Config, origin: &str) -> Result<Self, KeyError> {
         let malformed = |what| KeyError::Malformed { slot: origin.into(), what };
-        if let Some(what) = config.public.disagreement(&contents.public) {
+        if let Some(what) = config.public.first_mismatch(&contents.public) {
             return Err(KeyError::Disagrees { slot: origin.into(), what });
         }
         let held = contents.keys.iter().map(|keys| keys.number);
@@ -85,7 +85,7 @@ impl Keyring {
             data: identities(|keys| keys.data.as_ref()),
             public: config.public.clone(),
             contents,
-            statement,
+            verified_certificate: statement,
             signing,
             root,
         })
@@ -119,7 +119,7 @@ impl Keyring {
 
     /// The host that the slot may sign as, or `*` for any.
     pub fn host(&self) -> &str {
-        &self.statement.host
+        &self.verified_certificate.host
     }
 
     /// The host to sign as: the slot's host, or `machine` if the slot allows any host.
@@ -128,13 +128,13 @@ impl Keyring {
     }
 
     /// Fails if the slot may not sign as `host`.
-    pub fn need_host(&self, host: &str) -> Result<(), KeyError> {
-        if self.statement.allows_host(host) {
+    pub fn require_host(&self, host: &str) -> Result<(), KeyError> {
+        if self.verified_certificate.allows_host(host) {
             return Ok(());
         }
         Err(KeyError::Host {
             slot: self.origin.clone(),
-            allowed: self.statement.host.clone(),
+            allowed: self.verified_certificate.host.clone(),
             host: host.into(),
         })
     }
@@ -149,8 +149,8 @@ impl Keyring {
     }
 
     /// The verified contents of the certificate of the slot's signing key.
-    pub fn statement(&self) -> &Certificate {
-        &self.statement
+    pub fn verified_certificate(&self) -> &Certificate {
+        &self.verified_certificate
     }
 
     pub fn certificate(&self) -> &SignedCertificate {
@@ -159,7 +159,7 @@ impl Keyring {
 
     /// The slot's identity as a publisher in the index.
     pub fn publisher(&self) -> Publisher {
-        self.statement.publisher()
+        self.verified_certificate.publisher()
     }
 
     /// The secret from which chunk ids and the chunker's seed are derived.
@@ -197,7 +197,7 @@ impl Keyring {
         &self.current().index
     }
 
-    fn current(&self) -> &Generation {
+    fn current(&self) -> &KeyGeneration {
         // A config without a generation can neither be decoded nor created.
         self.public.generations.last().expect("a config has a generation")
     }
@@ -209,23 +209,23 @@ impl Keyring {
 
     /// Identities for trees and snapshots; `doing` completes "… needs a maintainer slot".
     pub fn meta_identities(&self, doing: &str) -> Result<&[Identity], KeyError> {
-        self.need(Role::Maintainer, doing).map(|()| self.meta.as_slice())
+        self.require_role(Role::Maintainer, doing).map(|()| self.meta.as_slice())
     }
 
     /// Identities for contents; `doing` completes "… needs a restorer slot".
     pub fn data_identities(&self, doing: &str) -> Result<&[Identity], KeyError> {
-        self.need(Role::Restorer, doing).map(|()| self.data.as_slice())
+        self.require_role(Role::Restorer, doing).map(|()| self.data.as_slice())
     }
 
     /// The root key, which signs config and certificates.
     pub fn root(&self, doing: &str) -> Result<&SigningKey, KeyError> {
-        self.need(Role::Restorer, doing)?;
+        self.require_role(Role::Restorer, doing)?;
         // `from_contents` rejects a restorer's slot without a root key.
         Ok(self.root.as_ref().expect("a restorer has the root key"))
     }
 
     /// Fails if the slot's role is below `role`; `doing` begins the message, as in "reading old data".
-    pub fn need(&self, role: Role, doing: &str) -> Result<(), KeyError> {
+    pub fn require_role(&self, role: Role, doing: &str) -> Result<(), KeyError> {
         if self.role() >= role {
             return Ok(());
         }
@@ -233,7 +233,7 @@ impl Keyring {
     }
 
     /// Fails if the slot lacks keys of the newest generation.
-    pub fn need_newest(&self) -> Result<(), KeyError> {
+    pub fn require_newest_keys(&self) -> Result<(), KeyError> {
         if self.contents.keys.len() == self.public.generations.len() {
             return Ok(());
         }
@@ -241,7 +241,7 @@ impl Keyring {
     }
 
     /// The contents of this keyring's own slot, to be encrypted again.
-    pub fn contents(&self) -> &Contents {
+    pub fn contents(&self) -> &SlotContents {
         &self.contents
     }
 }
@@ -253,7 +253,7 @@ impl std::fmt::Debug for Keyring {
 }
 
 impl GenerationKeys {
-    fn belong_to(&self, generation: &Generation) -> bool {
+    fn belong_to(&self, generation: &KeyGeneration) -> bool {
         let fits = |held: Option<&IdentityField>, recipient: &Recipient| {
             held.is_none_or(|field| field.0.to_recipient() == *recipient)
         };
@@ -264,7 +264,7 @@ impl GenerationKeys {
 }
 
 /// The role that matches these secrets; `None` if they match none exactly.
-fn role_held(contents: &Contents) -> Option<Role> {
+fn role_held(contents: &SlotContents) -> Option<Role> {
     let count = |pick: fn(&GenerationKeys) -> bool| contents.keys.iter().filter(|keys| pick(keys)).count();
     let (meta, data) = (count(|keys| keys.meta.is_some()), count(|keys| keys.data.is_some()));
     let all = contents.keys.len();
@@ -288,7 +288,7 @@ mod tests {
     use crate::crypto::x25519::Identity;
     use crate::repo::config::{ChunkerSpec, Config};
     use crate::repo::keys::slots::NewSlot;
-    use crate::repo::keys::slots::contents::{Contents, HexSecret, IdentityField};
+    use crate::repo::keys::slots::contents::{HexSecret, IdentityField, SlotContents};
 
     fn made() -> (Config, Keyring) {
         let chunker = ChunkerSpec { algorithm: "mincdc".into(), parameters: Default::default() };
@@ -301,7 +301,7 @@ mod tests {
 
     fn slot(config: &Config, keyring: &Keyring, role: Role) -> Keyring {
         let contents = keyring.contents_for(&new(role, "web1", "web1")).unwrap();
-        let again = Contents::decode(&contents.encode()).unwrap();
+        let again = SlotContents::decode(&contents.encode()).unwrap();
         Keyring::from_contents(again, config, "its slot").unwrap()
     }
 
@@ -335,7 +335,7 @@ mod tests {
                 assert_eq!(*keyring.chunk_key(kind).expose(), *restorer.chunk_key(kind).expose());
             }
             assert_eq!(keyring.root("adding a slot").is_ok(), role == Role::Restorer);
-            assert!(keyring.need(Role::Writer, "x").is_ok());
+            assert!(keyring.require_role(Role::Writer, "x").is_ok());
             // Keys that the slot must not have are not in its JSON text either.
             let json = keyring.contents().encode();
             let json = std::str::from_utf8(&json).unwrap();
@@ -355,8 +355,8 @@ mod tests {
         assert_ne!(writer.signing_key().public(), restorer.signing_key().public());
         let stated = writer.certificate().verify(restorer.signer(), config.public.id).unwrap();
         stated.public_key.verify("snapshot", b"record", &writer.sign("snapshot", b"record")).unwrap();
-        assert!(writer.need_host("web1").is_ok() && restorer.need_host("anything").is_ok());
-        assert_eq!(writer.need_host("db1").unwrap_err().kind(), ErrorKind::Key);
+        assert!(writer.require_host("web1").is_ok() && restorer.require_host("anything").is_ok());
+        assert_eq!(writer.require_host("db1").unwrap_err().kind(), ErrorKind::Key);
         assert!(restorer.contents_for(&new(Role::Writer, "a/b", "web1")).is_err());
         assert!(restorer.contents_for(&new(Role::Writer, "web1", "../..")).is_err());
         assert!(writer.contents_for(&new(Role::Writer, "x", "x")).is_err());
@@ -367,14 +367,14 @@ mod tests {
         let (config, restorer) = made();
         let (other, _) = made();
         let contents = restorer.contents_for(&new(Role::Maintainer, "m", "*")).unwrap();
-        let refuse = |contents: &Contents, config: &Config| {
+        let refuse = |contents: &SlotContents, config: &Config| {
             Keyring::from_contents(contents.clone(), config, "slot-x").expect_err("a wrong slot")
         };
         let error = refuse(&contents, &other);
         assert!(matches!(error, KeyError::Disagrees { .. }) && error.to_string().contains("slot-x"));
         assert_eq!(error.kind(), ErrorKind::Damage);
 
-        type Change = fn(&mut Contents);
+        type Change = fn(&mut SlotContents);
         let changes: [Change; 9] = [
             |contents| contents.identity = Some(IdentityField(Identity::generate())),
             |contents| contents.role = Role::Restorer,
@@ -406,7 +406,7 @@ mod tests {
         config.public.generations.push(later.clone());
         let keyring = Keyring::from_contents(contents.clone(), &config, "slot").unwrap();
         assert_eq!(keyring.data_recipient(), &later.data);
-        assert!(matches!(keyring.need_newest(), Err(KeyError::Outdated { .. })));
+        assert!(matches!(keyring.require_newest_keys(), Err(KeyError::Outdated { .. })));
         assert!(keyring.contents_for(&new(Role::Writer, "w", "w")).is_err());
         config.public.generations.clear();
         assert!(Keyring::from_contents(contents, &config, "slot").is_err());

@@ -3,8 +3,8 @@
 pub mod author;
 pub mod certificate;
 pub mod keyring;
+pub mod permissions;
 pub mod publisher;
 pub mod revoke;
-pub mod rights;
 pub mod rotate;
 pub mod slots;

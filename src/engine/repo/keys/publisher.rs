@@ -7,7 +7,7 @@ use crate::repo::keys::keyring::Keyring;
 
 /// The key that published the packs of a segment.
 #[derive(Clone, Debug)]
-pub struct Published {
+pub struct SegmentPublisher {
     pub certificate: Certificate,
     /// The certificate in its signed, stored form.
     pub signed: SignedCertificate,
@@ -15,7 +15,7 @@ pub struct Published {
 
 /// Verifies a segment and returns its publisher: the signer, or the original publisher if a maintainer merged
 /// the segment.
-pub fn verify_segment(keyring: &Keyring, segment: &Segment) -> Result<Published, String> {
+pub fn verify_segment(keyring: &Keyring, segment: &Segment) -> Result<SegmentPublisher, String> {
     let header = &segment.header;
     let signer = read(keyring, &header.certificate)?;
     if !signer.certificate.allows_host(&header.host) {
@@ -32,10 +32,10 @@ pub fn verify_segment(keyring: &Keyring, segment: &Segment) -> Result<Published,
     }
 }
 
-fn read(keyring: &Keyring, certificate: &serde_json::Value) -> Result<Published, String> {
+fn read(keyring: &Keyring, certificate: &serde_json::Value) -> Result<SegmentPublisher, String> {
     let signed: SignedCertificate =
         serde_json::from_value(certificate.clone()).map_err(|_| "it carries no certificate".to_owned())?;
     let certificate =
         signed.verify(keyring.signer(), keyring.repository()).map_err(|error| error.to_string())?;
-    Ok(Published { certificate, signed })
+    Ok(SegmentPublisher { certificate, signed })
 }

@@ -14,7 +14,7 @@ use crate::repo::config::Config;
 use crate::repo::keys::keyring::Keyring;
 use crate::repo::open::Repository;
 use crate::repo::snapshot::{Snapshot, SnapshotError, listing};
-use crate::repo::validity::epoch::{Epoch, Step};
+use crate::repo::validity::epoch::{Epoch, PruneStep};
 use crate::repo::validity::epoch_store::{self, EpochError};
 use crate::store::client::Client;
 
@@ -53,10 +53,10 @@ impl RevokeError {
 }
 
 /// Fails if the key in `keyring` was removed; returns the newest epoch record.
-pub fn refuse(client: &Client, keyring: &Keyring) -> Result<Epoch, RevokeError> {
+pub fn ensure_not_revoked(client: &Client, keyring: &Keyring) -> Result<Epoch, RevokeError> {
     let own = keyring.signing_key().public();
     let epoch = epoch_store::newest_intact(client, keyring)?;
-    if epoch.removed().any(|key| *key == own) { Err(RevokeError::Revoked) } else { Ok(epoch) }
+    if epoch.removed_keys().any(|key| *key == own) { Err(RevokeError::Revoked) } else { Ok(epoch) }
 }
 
 /// Revokes `keys`, resuming any interrupted attempt. Returns how many of their snapshots remain valid.
@@ -69,33 +69,33 @@ pub fn revoke(
 ) -> Result<usize, RevokeError> {
     let mut kept = 0;
     for _ in 0..ATTEMPTS_MAX {
-        let newest = epoch_store::decided(client, keyring)?;
+        let newest = epoch_store::newest_decided(client, keyring)?;
         if keys.is_subset(&newest.epoch.revoked.iter().copied().collect()) {
             return Ok(kept);
         }
-        if !config.has_exclusive_create() && newest.epoch.next_step() != Step::Condemn {
+        if !config.has_exclusive_create() && newest.epoch.next_step() != PruneStep::Condemn {
             return Err(RevokeError::Busy { machine: newest.epoch.host });
         }
         // Keep the previous record's host, which determines the machine that may prune.
         let epoch = epoch_store::successor(&newest, &newest.epoch.host, now);
-        let epoch = if keys.is_subset(&newest.epoch.removed().copied().collect()) {
+        let epoch = if keys.is_subset(&newest.epoch.removed_keys().copied().collect()) {
             let ledger = epoch_store::read_ledger(client, &newest.epoch)?;
             let signed = signed_by(client, keyring, &newest.epoch, &ledger)?;
             kept = signed.len();
             let all = ledger.iter().chain(&signed).map(|id| id.0).collect();
             epoch.revoke(epoch_store::write_list(client, newest.next, all)?)
         } else {
-            epoch.close(keys)
+            epoch.begin_revocation(keys)
         };
         // If another writer won the race, the next iteration works out what remains to be done.
         epoch_store::write(client, keyring, &epoch)?;
     }
-    Err(EpochError::Restless.into())
+    Err(EpochError::Contended.into())
 }
 
 /// Accepts snapshots signed by a removed key, at the user's request: they may have been unreadable or on an offline
 /// replica when the key was removed. Snapshots from before the `settled` epoch stay void.
-pub fn admit(
+pub fn accept_snapshots(
     repository: &Repository,
     snapshots: &[&Snapshot],
     machine: &str,
@@ -103,10 +103,10 @@ pub fn admit(
 ) -> Result<(), RevokeError> {
     let (client, keyring) = (repository.client(), repository.keyring());
     for _ in 0..ATTEMPTS_MAX {
-        let newest = epoch_store::decided(client, keyring)?;
+        let newest = epoch_store::newest_decided(client, keyring)?;
         // An unfinished prune waits for this decision, so the machine that prunes must be able to make it.
         let is_safe = repository.config().has_exclusive_create() || newest.epoch.host == machine;
-        if !is_safe && newest.epoch.next_step() != Step::Condemn {
+        if !is_safe && newest.epoch.next_step() != PruneStep::Condemn {
             return Err(RevokeError::Busy { machine: newest.epoch.host });
         }
         let in_time = snapshots.iter().filter(|one| one.epoch >= newest.epoch.settled).map(|one| one.id);
@@ -117,7 +117,7 @@ pub fn admit(
             return Ok(());
         }
     }
-    Err(EpochError::Restless.into())
+    Err(EpochError::Contended.into())
 }
 
 /// Snapshots of the keys that are being removed, except those that are void.

@@ -11,21 +11,21 @@ use bytes::Bytes;
 use crate::base::time::Timestamp;
 use crate::crypto::sealed;
 use crate::crypto::sign::PublicKey;
-use crate::repo::config::{Config, GENERATIONS_MAX, Generation, PublicHalves, generations};
-use crate::repo::early;
+use crate::repo::config::{Config, GENERATIONS_MAX, KeyGeneration, PublicParams, generations};
 use crate::repo::keys::certificate::Certificate;
 use crate::repo::keys::keyring::Keyring;
-use crate::repo::keys::slots::certificates::{certificate_of, is_renewal, renewal_key};
-use crate::repo::keys::slots::contents::{GenerationKeys, Renewal};
+use crate::repo::keys::slots::certificates::{certificate_of, is_rotated_keys_file, rotated_keys_key};
+use crate::repo::keys::slots::contents::{GenerationKeys, RotatedKeys};
 use crate::repo::keys::slots::{SlotError, list_slots};
 use crate::repo::layout::KEYS_PREFIX;
+use crate::repo::legacy;
 use crate::repo::objects::spare;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Rotated {
+pub struct KeyRotation {
     pub generation: u32,
     pub slots: Vec<String>,
 }
@@ -36,9 +36,9 @@ pub fn rotate(
     config: &Config,
     keyring: &Keyring,
     revoked: &HashSet<PublicKey>,
-) -> Result<Rotated, SlotError> {
+) -> Result<KeyRotation, SlotError> {
     let root = keyring.root("rotating the keys")?;
-    keyring.need_newest()?;
+    keyring.require_newest_keys()?;
     let number = config.public.generations.len() as u32 + 1;
     if number as usize > GENERATIONS_MAX {
         return Err(store_error(StoreError::Unsupported {
@@ -46,29 +46,29 @@ pub fn rotate(
             why: format!("it has had {GENERATIONS_MAX} generations of keys, and no more are allowed"),
         }));
     }
-    refuse_second(client, keyring, number)?;
+    ensure_generation_unused(client, keyring, number)?;
     let mut keys: Vec<GenerationKeys> = keyring.contents().keys.clone();
     keys.push(GenerationKeys::generate(number));
-    let all: Option<Vec<Generation>> = keys.iter().map(GenerationKeys::recipients).collect();
-    // `need_newest` and the restorer's role ensure that no private key is missing.
+    let all: Option<Vec<KeyGeneration>> = keys.iter().map(GenerationKeys::recipients).collect();
+    // `require_newest_keys` and the restorer's role ensure that no private key is missing.
     let all = all.expect("a restorer has all keys");
     let newest = &all[all.len() - 1];
-    let holders = holders(client, config, keyring, revoked)?;
+    let holders = slots_to_rekey(client, config, keyring, revoked)?;
     for (slot, certificate) in &holders {
-        renew(client, slot, certificate, &keys, newest)?;
+        rekey_slot(client, slot, certificate, &keys, newest)?;
     }
     if !generations::add(client, root, &all).map_err(store_error)? {
-        return Err(SlotError::Rotated);
+        return Err(SlotError::ConcurrentRotation);
     }
-    clear_away(client, newest)?;
-    Ok(Rotated { generation: number, slots: holders.into_iter().map(|(slot, _)| slot).collect() })
+    delete_outdated(client, newest)?;
+    Ok(KeyRotation { generation: number, slots: holders.into_iter().map(|(slot, _)| slot).collect() })
 }
 
 /// Fails if this slot has received keys for generation `number` before. Reusing the number would make the data
 /// encrypted with those keys unreadable.
-fn refuse_second(client: &Client, keyring: &Keyring, number: u32) -> Result<(), SlotError> {
+fn ensure_generation_unused(client: &Client, keyring: &Keyring, number: u32) -> Result<(), SlotError> {
     for generation in generations::hidden(client, keyring.signer(), number).map_err(store_error)? {
-        let key = renewal_key(keyring.origin(), &generation)?;
+        let key = rotated_keys_key(keyring.origin(), &generation)?;
         if client.stat(&key).is_ok() || client.deleted_at(&key).is_some() {
             return Err(SlotError::HiddenRotation);
         }
@@ -77,84 +77,85 @@ fn refuse_second(client: &Client, keyring: &Keyring, number: u32) -> Result<(), 
 }
 
 /// The slots that get new keys. Fails if one would be left without them.
-fn holders(
+fn slots_to_rekey(
     client: &Client,
     config: &Config,
     keyring: &Keyring,
     revoked: &HashSet<PublicKey>,
 ) -> Result<Vec<(String, Certificate)>, SlotError> {
-    early::certify_own_slot(client, keyring, config)?;
+    legacy::certify_own_slot(client, keyring, config)?;
     let (mut holders, mut too_old) = (Vec::new(), Vec::new());
     for slot in list_slots(client)? {
-        match early::certificate(client, config, &slot.name)? {
+        match legacy::certificate(client, config, &slot.name)? {
             Some(certificate) if revoked.contains(&certificate.public_key) => {}
             Some(certificate) if certificate.recipient.is_some() => holders.push((slot.name, certificate)),
             _ => too_old.push(slot.name),
         }
     }
-    if too_old.is_empty() { Ok(holders) } else { Err(SlotError::Early { slots: too_old }) }
+    if too_old.is_empty() { Ok(holders) } else { Err(SlotError::LegacySlots { slots: too_old }) }
 }
 
 /// Whether `slot` lacks the keys of the last rotation. A slot created after the rotation already contains them.
-pub fn has_missed(
+pub fn missed_rotation(
     client: &Client,
-    public: &PublicHalves,
+    public: &PublicParams,
     slot: &str,
     (stored, rotated): (Timestamp, Timestamp),
 ) -> bool {
     let [_, .., newest] = &public.generations[..] else { return false };
     stored <= rotated
-        && renewal_key(slot, newest)
+        && rotated_keys_key(slot, newest)
             .is_ok_and(|key| client.stat(&key).is_err_and(|error| error.is_not_found()))
 }
 
 /// Gives `slot` the newest keys, unless it has them: a rotation skips a slot that is missing.
 pub fn catch_up(
     client: &Client,
-    public: &PublicHalves,
+    public: &PublicParams,
     keyring: &Keyring,
     slot: &str,
 ) -> Result<(), SlotError> {
     let [_, .., newest] = &public.generations[..] else { return Ok(()) };
-    keyring.need_newest()?;
-    if client.stat(&renewal_key(slot, newest)?).is_ok() {
+    keyring.require_newest_keys()?;
+    if client.stat(&rotated_keys_key(slot, newest)?).is_ok() {
         return Ok(());
     }
-    renew(client, slot, &certificate_of(client, public, slot)?, &keyring.contents().keys, newest)
+    rekey_slot(client, slot, &certificate_of(client, public, slot)?, &keyring.contents().keys, newest)
 }
 
 /// Stores those of `keys` that the holder of `certificate` may have, sealed to it.
-fn renew(
+fn rekey_slot(
     client: &Client,
     slot: &str,
     certificate: &Certificate,
     keys: &[GenerationKeys],
-    newest: &Generation,
+    newest: &KeyGeneration,
 ) -> Result<(), SlotError> {
     let keys = keys.iter().map(|keys| keys.of_role(certificate.role)).collect();
     let recipient =
-        certificate.recipient.as_ref().ok_or_else(|| SlotError::Early { slots: vec![slot.into()] })?;
-    let sealed = sealed::seal(recipient, &Renewal { keys }.encode())
+        certificate.recipient.as_ref().ok_or_else(|| SlotError::LegacySlots { slots: vec![slot.into()] })?;
+    let sealed = sealed::seal(recipient, &RotatedKeys { keys }.encode())
         .map_err(|source| SlotError::Seal { recipient: slot.into(), source })?;
-    spare::create(client, &renewal_key(slot, newest)?, Bytes::from(sealed))
+    spare::create(client, &rotated_keys_key(slot, newest)?, Bytes::from(sealed))
         .map_err(|source| SlotError::store(slot, source))
 }
 
 /// Deletes the key files of earlier rotations; the newest files include their keys.
-fn clear_away(client: &Client, newest: &Generation) -> Result<(), SlotError> {
+fn delete_outdated(client: &Client, newest: &KeyGeneration) -> Result<(), SlotError> {
     let listed = client.list(KEYS_PREFIX).map_err(store_error)?;
-    for key in spare::doubled(listed.iter().map(|meta| meta.key.as_str())) {
+    for key in spare::logical_keys(listed.iter().map(|meta| meta.key.as_str())) {
         if is_outdated(key, newest) {
-            Key::new(key).and_then(|key| spare::delete(client, &key)).map_err(store_error)?;
+            ObjectKey::new(key).and_then(|key| spare::delete(client, &key)).map_err(store_error)?;
         }
     }
     Ok(())
 }
 
 /// True if `key` names a slot's key file from a rotation other than `newest`.
-pub fn is_outdated(key: &str, newest: &Generation) -> bool {
-    let own = renewal_key("", newest);
-    is_renewal(key) && own.is_ok_and(|own| !key.ends_with(own.as_str().trim_start_matches(KEYS_PREFIX)))
+pub fn is_outdated(key: &str, newest: &KeyGeneration) -> bool {
+    let own = rotated_keys_key("", newest);
+    is_rotated_keys_file(key)
+        && own.is_ok_and(|own| !key.ends_with(own.as_str().trim_start_matches(KEYS_PREFIX)))
 }
 
 fn store_error(source: StoreError) -> SlotError {

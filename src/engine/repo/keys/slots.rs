@@ -9,10 +9,10 @@ pub mod companions;
 pub mod contents;
 mod error;
 pub mod export;
+pub mod idempotent;
 pub mod name;
 pub mod open;
 pub mod removal;
-pub mod repeat;
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -23,18 +23,18 @@ use crate::base::limits;
 use crate::base::role::Role;
 use crate::base::time::Timestamp;
 use crate::crypto::identities::recipient_kind;
-use crate::crypto::prompts::Prompts;
+use crate::crypto::prompts::KeyPrompts;
 use crate::crypto::recipients::SlotRecipient;
 use crate::repo::keys::keyring::Keyring;
 use crate::repo::keys::slots::certificates::store_certificate;
 use crate::repo::keys::slots::companions::delete_companions;
-use crate::repo::keys::slots::contents::Contents;
+use crate::repo::keys::slots::contents::SlotContents;
 pub use crate::repo::keys::slots::error::SlotError;
 use crate::repo::keys::slots::name::SlotName;
 use crate::repo::layout::KEYS_PREFIX;
 use crate::repo::objects::spare;
 use crate::store::client::Client;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 
 const SUFFIX: &str = ".age";
 
@@ -65,7 +65,7 @@ pub struct NewSlot<'a> {
 pub fn list_slots(client: &Client) -> Result<Vec<SlotInfo>, SlotError> {
     let mut objects =
         client.list(KEYS_PREFIX).map_err(|source| SlotError::List { source: Box::new(source) })?;
-    let removed = removal::remains(client, objects.iter().map(|meta| meta.key.as_str()));
+    let removed = removal::leftover_objects(client, objects.iter().map(|meta| meta.key.as_str()));
     objects.retain(|meta| slot_name(meta.key.as_str()).is_none_or(|slot| !removed.contains_key(slot)));
     let slots = objects.into_iter().filter_map(|object| {
         let name = slot_name(object.key.as_str())?.to_owned();
@@ -137,7 +137,7 @@ pub fn create_slot(
     keyring: &Keyring,
     recipient: &SlotRecipient,
     new: &NewSlot<'_>,
-    prompts: &Arc<dyn Prompts>,
+    prompts: &Arc<dyn KeyPrompts>,
 ) -> Result<SlotName, SlotError> {
     let contents = keyring.contents_for(new)?;
     write_slot(client, &contents, recipient, prompts)
@@ -149,8 +149,8 @@ pub fn create_unlocked(
     client: &Client,
     keyring: &Keyring,
     new: &NewSlot<'_>,
-    prompts: &Arc<dyn Prompts>,
-) -> Result<(SlotName, Contents), SlotError> {
+    prompts: &Arc<dyn KeyPrompts>,
+) -> Result<(SlotName, SlotContents), SlotError> {
     let contents = keyring.contents_for(new)?;
     let recipient = SlotRecipient::X25519(contents.own_identity().to_recipient());
     Ok((write_slot(client, &contents, &recipient, prompts)?, contents))
@@ -162,12 +162,12 @@ pub fn change_recipient(
     keyring: &Keyring,
     old: &str,
     recipient: &SlotRecipient,
-    prompts: &Arc<dyn Prompts>,
+    prompts: &Arc<dyn KeyPrompts>,
 ) -> Result<SlotName, SlotError> {
     let name = write_slot(client, &keyring.completed_contents(), recipient, prompts)?;
     let remains =
         |source| SlotError::OldRemains { old: old.into(), new: name.to_string(), source: Box::new(source) };
-    removal::note(client, keyring, old)?;
+    removal::write_record(client, keyring, old)?;
     spare::delete(client, &slot_key(old)?).map_err(remains)?;
     delete_companions(client, old).map_err(remains)?;
     Ok(name)
@@ -175,7 +175,7 @@ pub fn change_recipient(
 
 /// Fails if a slot in `names` does not exist, or if removing them would leave no restorer slot.
 pub fn check_removable(client: &Client, keyring: &Keyring, names: &[String]) -> Result<(), SlotError> {
-    keyring.need(Role::Restorer, "removing a key slot")?;
+    keyring.require_role(Role::Restorer, "removing a key slot")?;
     let slots = list_slots(client)?;
     if let Some(name) = names.iter().find(|name| !slots.iter().any(|slot| slot.name == **name)) {
         return Err(SlotError::NoSuchSlot { name: name.clone(), location: client.location() });
@@ -192,7 +192,7 @@ pub fn check_removable(client: &Client, keyring: &Keyring, names: &[String]) -> 
 pub fn remove_slot(client: &Client, keyring: &Keyring, name: &str) -> Result<(), SlotError> {
     check_removable(client, keyring, &[name.to_owned()])?;
     let failed = |source| SlotError::store(name, source);
-    removal::note(client, keyring, name)?;
+    removal::write_record(client, keyring, name)?;
     spare::delete(client, &slot_key(name)?).map_err(failed)?;
     delete_companions(client, name).map_err(failed)
 }
@@ -203,15 +203,15 @@ impl SlotName {
     }
 }
 
-pub(in crate::repo) fn slot_key(name: &str) -> Result<Key, SlotError> {
-    Key::new(name_of(name)).map_err(|source| SlotError::store(name, source))
+pub(in crate::repo) fn slot_key(name: &str) -> Result<ObjectKey, SlotError> {
+    ObjectKey::new(name_of(name)).map_err(|source| SlotError::store(name, source))
 }
 
 fn write_slot(
     client: &Client,
-    contents: &Contents,
+    contents: &SlotContents,
     recipient: &SlotRecipient,
-    prompts: &Arc<dyn Prompts>,
+    prompts: &Arc<dyn KeyPrompts>,
 ) -> Result<SlotName, SlotError> {
     write_named(client, SlotName::fresh(contents.role, &contents.label), contents, recipient, prompts)
 }
@@ -219,9 +219,9 @@ fn write_slot(
 fn write_named(
     client: &Client,
     name: SlotName,
-    contents: &Contents,
+    contents: &SlotContents,
     recipient: &SlotRecipient,
-    prompts: &Arc<dyn Prompts>,
+    prompts: &Arc<dyn KeyPrompts>,
 ) -> Result<SlotName, SlotError> {
     // Store the certificate first, so that no slot exists without one.
     store_certificate(client, &name.to_string(), &contents.certificate)?;
@@ -243,7 +243,7 @@ mod tests {
     use crate::base::secret::SecretText;
     use crate::base::time::Timestamp;
     use crate::crypto::identities::IdentitySet;
-    use crate::crypto::prompts::{NoPrompts, Prompts};
+    use crate::crypto::prompts::{KeyPrompts, NoPrompts};
     use crate::crypto::recipients::SlotRecipient;
     use crate::crypto::x25519::Identity;
     use crate::repo::config::{ChunkerSpec, Config};
@@ -251,7 +251,7 @@ mod tests {
     use crate::repo::keys::slots::open::{SlotPreference, open_any};
     use crate::repo::objects::spare;
     use crate::store::client::Client;
-    use crate::store::key::Key;
+    use crate::store::key::ObjectKey;
     use crate::store::memory::MemoryStore;
 
     struct World {
@@ -259,7 +259,7 @@ mod tests {
         client: Client,
         config: Config,
         owner: Keyring,
-        prompts: Arc<dyn Prompts>,
+        prompts: Arc<dyn KeyPrompts>,
     }
 
     fn world() -> World {
@@ -286,8 +286,8 @@ mod tests {
         }
     }
 
-    fn key(slot: &str) -> Key {
-        Key::new(format!("keys/{slot}.age")).unwrap()
+    fn key(slot: &str) -> ObjectKey {
+        ObjectKey::new(format!("keys/{slot}.age")).unwrap()
     }
 
     fn passphrase(text: &str) -> SecretText {
@@ -366,7 +366,7 @@ mod tests {
         set.add(alone);
         let preference = SlotPreference { role: Role::Restorer, slot: None };
         let keyring = open_any(&world.client, &world.config, &set, &preference).unwrap();
-        assert!(keyring.need(Role::Restorer, "restoring").is_err());
+        assert!(keyring.require_role(Role::Restorer, "restoring").is_err());
     }
 
     #[test]
@@ -406,7 +406,7 @@ mod tests {
         }
         world.store.overwrite(&key(&name), vec![0; 2 << 20]);
         assert_eq!(world.open(&set).unwrap_err().kind(), ErrorKind::Damage);
-        world.store.overwrite(&Key::new("keys/foreign").unwrap(), vec![0; 10]);
+        world.store.overwrite(&ObjectKey::new("keys/foreign").unwrap(), vec![0; 10]);
         world.store.overwrite(&key("no-slot-name"), vec![0; 10]);
         world.add(Role::Writer, "web1", &SlotRecipient::X25519(identity.to_recipient()));
         assert_eq!(world.open(&set).unwrap().role(), Role::Writer);

@@ -2,8 +2,8 @@
 //!
 //! A record is created once and never replaced, so creation also settles a race between two hosts for a name
 //! (see `Key::is_contested`). The host's signature covers the record's key, host and time, so a record cannot
-//! be forged or renamed. Records are encrypted like everything else: for [`Audience::Everyone`] if any host
-//! may have to respond, or for [`Audience::Keepers`], which excludes backup hosts, if they contain names and
+//! be forged or renamed. Records are encrypted like everything else: for [`EvidenceAudience::Everyone`] if any host
+//! may have to respond, or for [`EvidenceAudience::Maintainers`], which excludes backup hosts, if they contain names and
 //! locations.
 //!
 //! Published runbooks are such records too, below [`RUNBOOKS_PREFIX`]. They make hosts run commands, so
@@ -25,9 +25,9 @@ use crate::repo::keys::keyring::{KeyError, Keyring};
 use crate::repo::objects::record::{self, RecordError};
 use crate::store::client::Client;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 use crate::store::kind::ObjectKind;
-use crate::store::refetch::{Unread, get_verified};
+use crate::store::refetch::{VerifiedReadError, get_verified};
 
 /// Records of runs and drills: `evidence/<kind>/<subject>/<name>`.
 pub const EVIDENCE_PREFIX: &str = ObjectKind::Evidence.prefix();
@@ -39,16 +39,16 @@ const SIGN_CONTEXT: &str = "evidence";
 const LISTED_MAX: usize = 3;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Audience {
+pub enum EvidenceAudience {
     /// Every role: encrypted for the index recipient. For claims, approvals and acknowledgements.
     Everyone,
     /// Maintainers and restorers: encrypted for the meta recipient. For journals, reports and runbooks.
-    Keepers,
+    Maintainers,
 }
 
 /// The signed part of a record.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Evidence<T> {
+pub struct EvidenceRecord<T> {
     pub schema: String,
     /// The record's own object key.
     pub key: String,
@@ -60,8 +60,8 @@ pub struct Evidence<T> {
 
 /// A record with a valid signature, and its signer.
 #[derive(Clone, Debug)]
-pub struct Verified<T> {
-    pub record: Evidence<T>,
+pub struct VerifiedEvidence<T> {
+    pub record: EvidenceRecord<T>,
     /// The signer's certificate, with the label and role of the slot.
     pub signer: Certificate,
 }
@@ -106,7 +106,7 @@ impl EvidenceError {
     }
 
     /// True if the object itself is invalid. Callers report and skip it, so it cannot hide valid records.
-    pub fn proves_nothing(&self) -> bool {
+    pub fn is_invalid_object(&self) -> bool {
         matches!(self, EvidenceError::Damaged { .. } | EvidenceError::Signer { .. })
     }
 
@@ -117,28 +117,28 @@ impl EvidenceError {
 
 /// The key, audience and author of a new record.
 #[derive(Clone, Copy, Debug)]
-pub struct New<'a> {
-    pub key: &'a Key,
-    pub audience: Audience,
+pub struct NewEvidence<'a> {
+    pub key: &'a ObjectKey,
+    pub audience: EvidenceAudience,
     /// The writing host; the key slot must be allowed to sign as this host.
     pub host: &'a str,
     pub time: Timestamp,
 }
 
 /// Joins `segments` into a key below `prefix`, which is `EVIDENCE_PREFIX` or `RUNBOOKS_PREFIX`.
-pub fn key(prefix: &str, segments: &[&str]) -> Result<Key, EvidenceError> {
+pub fn key(prefix: &str, segments: &[&str]) -> Result<ObjectKey, EvidenceError> {
     let text = format!("{prefix}{}", segments.join("/"));
-    Key::new(text.clone()).map_err(|source| EvidenceError::store(&text, "named", source))
+    ObjectKey::new(text.clone()).map_err(|source| EvidenceError::store(&text, "named", source))
 }
 
 /// Creates a record if its key is free.
 pub fn put<T: Serialize>(
     client: &Client,
     keyring: &Keyring,
-    new: &New<'_>,
+    new: &NewEvidence<'_>,
     body: &T,
 ) -> Result<(), EvidenceError> {
-    keyring.need_host(new.host)?;
+    keyring.require_host(new.host)?;
     let name = new.key.as_str();
     let object = Bytes::from(encode(keyring, new, body)?);
     match client.create(new.key, object.clone()) {
@@ -157,22 +157,31 @@ pub fn put<T: Serialize>(
 }
 
 /// The object: a signed record, compressed, padded and encrypted.
-fn encode<T: Serialize>(keyring: &Keyring, new: &New<'_>, body: &T) -> Result<Vec<u8>, EvidenceError> {
+fn encode<T: Serialize>(
+    keyring: &Keyring,
+    new: &NewEvidence<'_>,
+    body: &T,
+) -> Result<Vec<u8>, EvidenceError> {
     let name = new.key.as_str();
-    let record =
-        Evidence { schema: SCHEMA.into(), key: name.into(), host: new.host.into(), time: new.time, body };
+    let record = EvidenceRecord {
+        schema: SCHEMA.into(),
+        key: name.into(),
+        host: new.host.into(),
+        time: new.time,
+        body,
+    };
     let recipient = match new.audience {
-        Audience::Everyone => keyring.index_recipient(),
-        Audience::Keepers => keyring.meta_recipient(),
+        EvidenceAudience::Everyone => keyring.index_recipient(),
+        EvidenceAudience::Maintainers => keyring.meta_recipient(),
     };
     let sealed = record::seal(keyring, SIGN_CONTEXT, &record, recipient, limits::RECORD_MAX_BYTES / 2);
     sealed.map_err(|error| EvidenceError::Encode { key: name.to_owned(), what: error.to_string() })
 }
 
 /// The keys below `prefix`, such as `evidence/runs/`, in order.
-pub fn list(client: &Client, prefix: &str) -> Result<Vec<Key>, EvidenceError> {
+pub fn list(client: &Client, prefix: &str) -> Result<Vec<ObjectKey>, EvidenceError> {
     let listed = client.list(prefix).map_err(|source| EvidenceError::store(prefix, "listed", source))?;
-    let mut keys: Vec<Key> = listed.into_iter().map(|meta| meta.key).collect();
+    let mut keys: Vec<ObjectKey> = listed.into_iter().map(|meta| meta.key).collect();
     keys.sort();
     Ok(keys)
 }
@@ -180,7 +189,7 @@ pub fn list(client: &Client, prefix: &str) -> Result<Vec<Key>, EvidenceError> {
 /// The names directly below `prefix`, in order, such as the runs below `evidence/runs/`.
 pub fn names(client: &Client, prefix: &str) -> Result<Vec<String>, EvidenceError> {
     let keys = list(client, prefix)?;
-    let name = |key: &Key| Some(key.as_str().strip_prefix(prefix)?.split('/').next()?.to_owned());
+    let name = |key: &ObjectKey| Some(key.as_str().strip_prefix(prefix)?.split('/').next()?.to_owned());
     let mut names: Vec<String> = keys.iter().filter_map(name).collect();
     names.dedup();
     Ok(names)
@@ -190,9 +199,9 @@ pub fn names(client: &Client, prefix: &str) -> Result<Vec<String>, EvidenceError
 pub fn get_trusted<T: DeserializeOwned>(
     client: &Client,
     keyring: &Keyring,
-    key: &Key,
+    key: &ObjectKey,
     need: Role,
-) -> Result<Verified<T>, EvidenceError> {
+) -> Result<VerifiedEvidence<T>, EvidenceError> {
     let found = get(client, keyring, key)?;
     require_signer(&found, need)?;
     Ok(found)
@@ -202,8 +211,8 @@ pub fn get_trusted<T: DeserializeOwned>(
 pub fn get<T: DeserializeOwned>(
     client: &Client,
     keyring: &Keyring,
-    key: &Key,
-) -> Result<Verified<T>, EvidenceError> {
+    key: &ObjectKey,
+) -> Result<VerifiedEvidence<T>, EvidenceError> {
     // An insufficient role is not damage, so it must not trigger a refetch.
     let decode = |object: &Bytes| match decode(keyring, key, object) {
         Err(error @ EvidenceError::Damaged { .. }) => Err(error),
@@ -211,20 +220,20 @@ pub fn get<T: DeserializeOwned>(
     };
     match get_verified(client, key, limits::RECORD_MAX_BYTES, decode) {
         Ok(decoded) => decoded,
-        Err(Unread::Damaged(error)) => Err(error),
-        Err(Unread::Store(StoreError::NotFound { .. })) => {
+        Err(VerifiedReadError::Damaged(error)) => Err(error),
+        Err(VerifiedReadError::Store(StoreError::NotFound { .. })) => {
             Err(EvidenceError::NotFound { key: key.to_string() })
         }
         // No valid record is that large, so report an invalid object rather than a store failure.
-        Err(Unread::Store(error @ StoreError::TooLarge { .. })) => {
+        Err(VerifiedReadError::Store(error @ StoreError::TooLarge { .. })) => {
             Err(EvidenceError::Damaged { key: key.to_string(), what: error.to_string() })
         }
-        Err(Unread::Store(error)) => Err(EvidenceError::store(key.as_str(), "read", error)),
+        Err(VerifiedReadError::Store(error)) => Err(EvidenceError::store(key.as_str(), "read", error)),
     }
 }
 
 /// Checks that `object` is a record that an enrolled host wrote under `key`.
-pub fn verify(keyring: &Keyring, key: &Key, object: &[u8]) -> Result<(), EvidenceError> {
+pub fn verify(keyring: &Keyring, key: &ObjectKey, object: &[u8]) -> Result<(), EvidenceError> {
     decode::<serde_json::Value>(keyring, key, object).map(drop)
 }
 
@@ -238,26 +247,26 @@ pub fn summarise_ignored(mut ignored: Vec<String>, place: &str) -> Vec<String> {
 }
 
 /// Rejects a record whose signer's role is below `need`.
-pub fn require_signer<T>(found: &Verified<T>, need: Role) -> Result<(), EvidenceError> {
+pub fn require_signer<T>(found: &VerifiedEvidence<T>, need: Role) -> Result<(), EvidenceError> {
     let (key, label, have) = (found.record.key.clone(), found.signer.label.clone(), found.signer.role);
     if have >= need { Ok(()) } else { Err(EvidenceError::Signer { key, label, have, need }) }
 }
 
 fn decode<T: DeserializeOwned>(
     keyring: &Keyring,
-    key: &Key,
+    key: &ObjectKey,
     object: &[u8],
-) -> Result<Verified<T>, EvidenceError> {
+) -> Result<VerifiedEvidence<T>, EvidenceError> {
     let damaged = |what: String| EvidenceError::Damaged { key: key.to_string(), what };
     let open =
         |identities| record::unseal(keyring, SIGN_CONTEXT, object, identities, limits::RECORD_MAX_BYTES);
     let opened = match open(keyring.index_identities()) {
-        Err(RecordError::Crypto(CryptoError::NotForUs)) => {
+        Err(RecordError::Crypto(CryptoError::NoMatchingKey)) => {
             open(keyring.meta_identities("reading records of runs and runbooks")?)
         }
         opened => opened,
     };
-    let (record, signer): (Evidence<T>, _) = opened.map_err(|error| damaged(chain(&error)))?;
+    let (record, signer): (EvidenceRecord<T>, _) = opened.map_err(|error| damaged(chain(&error)))?;
     if record.schema != SCHEMA {
         return Err(damaged(format!("its schema is {:?}", record.schema)));
     }
@@ -271,7 +280,7 @@ fn decode<T: DeserializeOwned>(
             record.host
         )));
     }
-    Ok(Verified { record, signer })
+    Ok(VerifiedEvidence { record, signer })
 }
 
 #[cfg(test)]
@@ -282,8 +291,8 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::{
-        Audience, EVIDENCE_PREFIX, EvidenceError, New, RUNBOOKS_PREFIX, get, key, list, put, require_signer,
-        summarise_ignored,
+        EVIDENCE_PREFIX, EvidenceAudience, EvidenceError, NewEvidence, RUNBOOKS_PREFIX, get, key, list, put,
+        require_signer, summarise_ignored,
     };
     use crate::base::error_kind::ErrorKind;
     use crate::base::limits::RECORD_MAX_BYTES;
@@ -293,7 +302,7 @@ mod tests {
     use crate::repo::keys::keyring::Keyring;
     use crate::repo::keys::slots::NewSlot;
     use crate::store::client::Client;
-    use crate::store::key::Key;
+    use crate::store::key::ObjectKey;
     use crate::store::memory::MemoryStore;
 
     const TIME: Timestamp = Timestamp { seconds: 7, nanos: 0 };
@@ -320,13 +329,19 @@ mod tests {
             Keyring::from_contents(contents, &self.config, host).unwrap()
         }
 
-        fn put(&self, keyring: &Keyring, key: &Key, audience: Audience) -> Result<(), EvidenceError> {
+        fn put(
+            &self,
+            keyring: &Keyring,
+            key: &ObjectKey,
+            audience: EvidenceAudience,
+        ) -> Result<(), EvidenceError> {
             let host = if keyring.host() == "*" { "any" } else { keyring.host() };
-            put(&self.client, keyring, &New { key, audience, host, time: TIME }, &json!({"a": 1})).map(drop)
+            put(&self.client, keyring, &NewEvidence { key, audience, host, time: TIME }, &json!({"a": 1}))
+                .map(drop)
         }
     }
 
-    fn run_key(name: &str) -> Key {
+    fn run_key(name: &str) -> ObjectKey {
         key(EVIDENCE_PREFIX, &["runs", "r1", name]).unwrap()
     }
 
@@ -334,8 +349,8 @@ mod tests {
     fn a_record_comes_back_with_who_signed_it_and_is_listed() {
         let fixture = fixture();
         let writer = fixture.slot(Role::Writer, "web1");
-        fixture.put(&writer, &run_key("claim-1"), Audience::Everyone).unwrap();
-        fixture.put(&fixture.owner, &run_key("journal-1"), Audience::Keepers).unwrap();
+        fixture.put(&writer, &run_key("claim-1"), EvidenceAudience::Everyone).unwrap();
+        fixture.put(&fixture.owner, &run_key("journal-1"), EvidenceAudience::Maintainers).unwrap();
         let read = get::<Value>(&fixture.client, &fixture.owner, &run_key("claim-1")).unwrap();
         assert_eq!((read.record.body["a"].as_i64(), read.record.host.as_str()), (Some(1), "web1"));
         assert_eq!((read.signer.role, read.signer.label.as_str()), (Role::Writer, "web1"));
@@ -347,8 +362,8 @@ mod tests {
     fn a_backup_host_reads_what_is_for_everyone_and_nothing_else() {
         let fixture = fixture();
         let writer = fixture.slot(Role::Writer, "web1");
-        fixture.put(&fixture.owner, &run_key("a"), Audience::Everyone).unwrap();
-        fixture.put(&writer, &run_key("k"), Audience::Keepers).unwrap();
+        fixture.put(&fixture.owner, &run_key("a"), EvidenceAudience::Everyone).unwrap();
+        fixture.put(&writer, &run_key("k"), EvidenceAudience::Maintainers).unwrap();
         get::<Value>(&fixture.client, &writer, &run_key("a")).unwrap();
         let error = get::<Value>(&fixture.client, &writer, &run_key("k")).unwrap_err();
         assert_eq!(error.kind(), ErrorKind::Key);
@@ -359,8 +374,8 @@ mod tests {
     #[test]
     fn a_name_is_had_once() {
         let fixture = fixture();
-        fixture.put(&fixture.owner, &run_key("claim"), Audience::Everyone).unwrap();
-        let error = fixture.put(&fixture.owner, &run_key("claim"), Audience::Everyone).unwrap_err();
+        fixture.put(&fixture.owner, &run_key("claim"), EvidenceAudience::Everyone).unwrap();
+        let error = fixture.put(&fixture.owner, &run_key("claim"), EvidenceAudience::Everyone).unwrap_err();
         assert!(matches!(error, EvidenceError::Taken { .. }) && error.kind() == ErrorKind::Busy, "{error}");
     }
 
@@ -369,7 +384,7 @@ mod tests {
         let fixture = fixture();
         let writer = fixture.slot(Role::Writer, "web1");
         let key = run_key("x");
-        let new = New { key: &key, audience: Audience::Everyone, host: "db1", time: TIME };
+        let new = NewEvidence { key: &key, audience: EvidenceAudience::Everyone, host: "db1", time: TIME };
         assert_eq!(put(&fixture.client, &writer, &new, &1).unwrap_err().kind(), ErrorKind::Key);
         let error = get::<Value>(&fixture.client, &writer, &key).unwrap_err();
         assert!(matches!(error, EvidenceError::NotFound { .. }));
@@ -378,11 +393,11 @@ mod tests {
     #[test]
     fn moved_altered_and_foreign_records_prove_nothing() {
         let (fixture, other) = (fixture(), fixture());
-        for audience in [Audience::Everyone, Audience::Keepers] {
-            let at = run_key(if audience == Audience::Everyone { "e" } else { "k" });
+        for audience in [EvidenceAudience::Everyone, EvidenceAudience::Maintainers] {
+            let at = run_key(if audience == EvidenceAudience::Everyone { "e" } else { "k" });
             fixture.put(&fixture.owner, &at, audience).unwrap();
             let object = fixture.client.get(&at).unwrap();
-            let refuse = |at: &Key, object: Bytes, what: &str| {
+            let refuse = |at: &ObjectKey, object: Bytes, what: &str| {
                 fixture.memory.overwrite(at, object);
                 let error = get::<Value>(&fixture.client, &fixture.owner, at).expect_err(what);
                 assert_eq!(error.kind(), ErrorKind::Damage, "{what}: {error}");
@@ -404,8 +419,8 @@ mod tests {
         let at = run_key("claim");
         fixture.memory.overwrite(&at, vec![0u8; RECORD_MAX_BYTES as usize + 1]);
         let error = get::<Value>(&fixture.client, &fixture.owner, &at).unwrap_err();
-        assert!(matches!(error, EvidenceError::Damaged { .. }) && error.proves_nothing(), "{error}");
-        let error = fixture.put(&fixture.owner, &at, Audience::Everyone).unwrap_err();
+        assert!(matches!(error, EvidenceError::Damaged { .. }) && error.is_invalid_object(), "{error}");
+        let error = fixture.put(&fixture.owner, &at, EvidenceAudience::Everyone).unwrap_err();
         assert!(matches!(error, EvidenceError::Taken { .. }), "{error}");
     }
 
@@ -420,7 +435,7 @@ mod tests {
     fn a_runbook_from_a_backup_host_is_not_used() {
         let fixture = fixture();
         let at = key(RUNBOOKS_PREFIX, &["site", "00000001"]).unwrap();
-        fixture.put(&fixture.slot(Role::Writer, "web1"), &at, Audience::Keepers).unwrap();
+        fixture.put(&fixture.slot(Role::Writer, "web1"), &at, EvidenceAudience::Maintainers).unwrap();
         let read = get::<Value>(&fixture.client, &fixture.owner, &at).unwrap();
         let error = require_signer(&read, Role::Restorer).unwrap_err();
         assert!(error.to_string().contains("only a restorer may"), "{error}");

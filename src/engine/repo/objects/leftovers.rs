@@ -12,29 +12,29 @@ use crate::repo::layout::{self, CONFIG_KEY};
 use crate::repo::objects::spare;
 use crate::repo::open::Repository;
 use crate::repo::snapshot;
-use crate::repo::validity::forget::{DecisionError, Decisions};
-use crate::repo::validity::{epoch, epoch_store, forget};
+use crate::repo::validity::decisions::{DecisionError, Decisions};
+use crate::repo::validity::{decisions, epoch, epoch_store};
 use crate::store::ObjectMeta;
 
 /// Deliberately deleted objects whose redundant copy remains. `listed` must cover the whole repository.
 pub fn leftovers(repository: &Repository, listed: &[ObjectMeta]) -> Result<BTreeSet<String>, DecisionError> {
     let (client, keyring) = (repository.client(), repository.keyring());
     let names: HashSet<&str> = listed.iter().map(|meta| meta.key.as_str()).collect();
-    let mut left = spare::doubled(names.iter().copied());
+    let mut left = spare::logical_keys(names.iter().copied());
     left.retain(|name| *name != CONFIG_KEY && !names.contains(name));
     let has = |prefix: &str| left.iter().any(|name| name.starts_with(prefix));
     let newest = if has(epoch::PREFIX) { Some(epoch_store::newest_intact(client, keyring)?) } else { None };
-    let mut spent: Vec<String> = Vec::new();
+    let mut obsolete: Vec<String> = Vec::new();
     if has(layout::DECISIONS_PREFIX) {
         let stored: HashSet<SnapshotId> =
             names.iter().filter_map(|name| snapshot::parse_key(name)).map(|(_, id)| id).collect();
         let decisions = Decisions::read(client, keyring)?;
-        spent.extend(decisions.spent(&stored).iter().map(|one| forget::name_of(&one.name)));
+        obsolete.extend(decisions.obsolete(&stored).iter().map(|one| decisions::name_of(&one.name)));
     }
-    let removed = removal::remains(client, names.iter().copied());
+    let removed = removal::leftover_objects(client, names.iter().copied());
     left.retain(|name| {
-        newest.as_ref().is_some_and(|newest| epoch_store::is_spent(name, newest))
-            || spent.iter().any(|key| key == name)
+        newest.as_ref().is_some_and(|newest| epoch_store::is_obsolete(name, newest))
+            || obsolete.iter().any(|key| key == name)
             || removed.values().any(|keys| keys.contains(*name))
             || rotate::is_outdated(name, repository.config().current())
     });

@@ -1,10 +1,10 @@
 //! What objects of several kinds share: signed records, redundant copies, copies on replicas, and deletion.
 
-pub mod aside;
 pub mod copies;
 pub(super) mod delete;
 pub mod evidence;
 pub mod leftovers;
-pub mod noted;
+pub mod quarantine;
 pub mod record;
+pub mod seen_published;
 pub mod spare;

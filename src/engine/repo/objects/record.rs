@@ -19,7 +19,7 @@ use crate::repo::keys::keyring::Keyring;
 
 /// The second line of a record.
 #[derive(Serialize, Deserialize)]
-struct Seal {
+struct RecordSignature {
     certificate: SignedCertificate,
     signature: String,
 }
@@ -48,7 +48,7 @@ pub enum RecordError {
 pub fn encode(keyring: &Keyring, context: &str, body: &impl Serialize) -> Result<Vec<u8>, RecordError> {
     let mut text = serde_json::to_vec(body).map_err(RecordError::Json)?;
     text.push(b'\n');
-    let seal = Seal {
+    let seal = RecordSignature {
         certificate: keyring.certificate().clone(),
         signature: signature_to_text(&keyring.sign(context, &text)),
     };
@@ -105,7 +105,7 @@ pub fn decode_for<T: DeserializeOwned>(
     let end =
         text.iter().position(|byte| *byte == b'\n').ok_or(RecordError::Shape("it has no signature line"))?;
     let (body, seal) = text.split_at(end + 1);
-    let seal: Seal = serde_json::from_slice(seal).map_err(RecordError::Json)?;
+    let seal: RecordSignature = serde_json::from_slice(seal).map_err(RecordError::Json)?;
     let certificate = seal.certificate.verify(root, repository).map_err(RecordError::Certificate)?;
     let signature = signature_from_text(&seal.signature).ok_or(RecordError::Signature)?;
     certificate.public_key.verify(context, body, &signature).map_err(|_| RecordError::Signature)?;

@@ -6,14 +6,14 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::base::error_kind::chain;
-use crate::base::monitor::Local;
+use crate::base::monitor::LocalDir;
 use crate::repo::open::Repository;
 use crate::sys::file::{atomic_replace, create_private_dir, read_bounded};
 
 const CACHE_MAX_BYTES: u64 = 1 << 30;
 
 /// The contents of the cache file `name`; empty if it is missing or has changed.
-pub(crate) fn cached<T: DeserializeOwned + Default>(repository: &Repository, name: &str) -> T {
+pub(crate) fn read_cache_file<T: DeserializeOwned + Default>(repository: &Repository, name: &str) -> T {
     let bytes = read_bounded(&repository.cache_dir().join(name), CACHE_MAX_BYTES).unwrap_or_default();
     let parts = bytes.split_at_checked(blake3::OUT_LEN);
     let intact = parts.filter(|(hash, json)| blake3::hash(json).as_bytes() == *hash);
@@ -21,7 +21,7 @@ pub(crate) fn cached<T: DeserializeOwned + Default>(repository: &Repository, nam
 }
 
 /// Writes the cache file `name`. A failure only costs requests next time.
-pub(crate) fn cache(repository: &Repository, name: &str, value: &impl Serialize) {
+pub(crate) fn write_cache_file(repository: &Repository, name: &str, value: &impl Serialize) {
     // These types can always be serialised.
     let json = serde_json::to_vec(value).unwrap_or_default();
     let directory = repository.cache_dir();
@@ -32,6 +32,6 @@ pub(crate) fn cache(repository: &Repository, name: &str, value: &impl Serialize)
         })
     });
     if let Err(error) = written {
-        repository.listener().unusable(Local::Cache, &chain(&error));
+        repository.listener().unusable(LocalDir::Cache, &chain(&error));
     }
 }

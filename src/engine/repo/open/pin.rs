@@ -50,13 +50,13 @@ impl PinError {
 
 /// The record of the repository at one location.
 #[derive(Clone, Debug)]
-pub struct Known {
+pub struct LocationPin {
     location: String,
     directory: PathBuf,
-    place: String,
+    location_hash: String,
 }
 
-impl Known {
+impl LocationPin {
     /// Uses the record in the state directory `state` for the repository at `location`.
     pub fn of(state: &Path, location: &str) -> Self {
         // Make paths absolute, so that the pin does not depend on the working directory.
@@ -64,12 +64,12 @@ impl Known {
         let absolute = is_path.then(|| std::path::absolute(location).ok()).flatten();
         let absolute = absolute.as_deref().unwrap_or(Path::new(location));
         let place = blake3::hash(absolute.as_os_str().as_encoded_bytes()).to_hex()[..32].to_owned();
-        Self { location: location.to_owned(), directory: state.join("known"), place }
+        Self { location: location.to_owned(), directory: state.join("known"), location_hash: place }
     }
 
     /// A short hash of the location, for use in directory names.
-    pub fn short(&self) -> &str {
-        &self.place[..8]
+    pub fn short_hash(&self) -> &str {
+        &self.location_hash[..8]
     }
 
     /// The pinned fingerprint, as written; `None` before the first use.
@@ -117,7 +117,7 @@ impl Known {
 
     /// The path of another local state file for this location.
     pub fn file(&self, topic: &str) -> PathBuf {
-        self.directory.join(format!("{}.{topic}", self.place))
+        self.directory.join(format!("{}.{topic}", self.location_hash))
     }
 
     pub fn slot(&self, role: Role) -> Option<String> {
@@ -143,7 +143,7 @@ impl Known {
     }
 
     fn path(&self) -> PathBuf {
-        self.directory.join(&self.place)
+        self.directory.join(&self.location_hash)
     }
 
     fn slot_path(&self, role: Role) -> PathBuf {
@@ -152,7 +152,7 @@ impl Known {
 }
 
 /// True if this machine has pinned `fingerprint`, whatever the location. Works without the repository.
-pub fn is_known(state: &Path, fingerprint: &Fingerprint) -> bool {
+pub fn is_pinned(state: &Path, fingerprint: &Fingerprint) -> bool {
     let pins = std::fs::read_dir(state.join("known")).into_iter().flatten().flatten();
     let is_it = |path: PathBuf| {
         let pinned = read_bounded(&path, FILE_MAX_BYTES).ok().and_then(|bytes| String::from_utf8(bytes).ok());
@@ -163,7 +163,7 @@ pub fn is_known(state: &Path, fingerprint: &Fingerprint) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::{Known, PinError};
+    use super::{LocationPin, PinError};
     use crate::base::error_kind::ErrorKind;
     use crate::base::role::Role;
     use crate::repo::config::Fingerprint;
@@ -171,7 +171,7 @@ mod tests {
     #[test]
     fn the_first_fingerprint_is_unknown_and_any_other_than_the_pinned_is_refused() {
         let state = tempfile::tempdir().unwrap();
-        let known = Known::of(state.path(), "/backup/repo");
+        let known = LocationPin::of(state.path(), "/backup/repo");
         let (ours, theirs) = (Fingerprint([1; 32]), Fingerprint([2; 32]));
         assert!(!known.check(&ours).unwrap());
         known.pin(&ours).unwrap();
@@ -182,14 +182,14 @@ mod tests {
         assert!(error.to_string().contains(&ours.to_string()), "{error}");
         known.pin(&theirs).unwrap();
         assert!(known.check(&theirs).unwrap());
-        let elsewhere = Known::of(state.path(), "/backup/other");
+        let elsewhere = LocationPin::of(state.path(), "/backup/other");
         assert!(!elsewhere.check(&ours).unwrap());
     }
 
     #[test]
     fn a_pin_that_was_damaged_opens_nothing() {
         let state = tempfile::tempdir().unwrap();
-        let known = Known::of(state.path(), "/backup/repo");
+        let known = LocationPin::of(state.path(), "/backup/repo");
         known.pin(&Fingerprint([1; 32])).unwrap();
         for text in ["", "0101", "not a fingerprint"] {
             std::fs::write(known.path(), text).unwrap();
@@ -202,15 +202,15 @@ mod tests {
     #[test]
     fn a_relative_place_is_the_same_as_its_absolute_one() {
         let state = tempfile::tempdir().unwrap();
-        Known::of(state.path(), "repo").pin(&Fingerprint([1; 32])).unwrap();
+        LocationPin::of(state.path(), "repo").pin(&Fingerprint([1; 32])).unwrap();
         let absolute = std::path::absolute("repo").unwrap();
-        assert!(Known::of(state.path(), absolute.to_str().unwrap()).pinned().unwrap().is_some());
+        assert!(LocationPin::of(state.path(), absolute.to_str().unwrap()).pinned().unwrap().is_some());
     }
 
     #[test]
     fn a_slot_is_remembered_for_its_role_and_anything_else_is_passed_over() {
         let state = tempfile::tempdir().unwrap();
-        let known = Known::of(state.path(), "s3://bucket/prefix");
+        let known = LocationPin::of(state.path(), "s3://bucket/prefix");
         assert_eq!(known.slot(Role::Writer), None);
         known.remember_slot(Role::Writer, "writer-web1-00000000");
         known.remember_slot(Role::Restorer, "the exported key");

@@ -12,18 +12,18 @@ use crate::base::error_kind::{ErrorKind, chain};
 use crate::base::limits;
 use crate::base::monitor::Interrupt;
 use crate::base::time::Timestamp;
-use crate::repo::config::site::{Site, recognise};
+use crate::repo::config::detect::{StoreContents, detect_contents};
 use crate::repo::config::{Config, ConfigError, config_key};
 use crate::repo::layout::CONFIG_KEY;
 use crate::repo::open::LocalPaths;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
-use crate::store::place::{self, Place};
-use crate::store::replicas::meet::{Token, nothing_there};
-use crate::store::replicas::spec::{ReplicaSpec, SetOptions};
-use crate::store::replicas::{Opened, ReplicatedStore, SetError};
-use crate::store::side::share::Share;
-use crate::store::tuning::Tuning;
+use crate::store::location::{self, StoreLocation};
+use crate::store::options::StoreOptions;
+use crate::store::replicas::handshake::{IdentityObject, no_repository_message};
+use crate::store::replicas::spec::{ReplicaSetOptions, ReplicaSpec};
+use crate::store::replicas::{OpenedReplica, ReplicaSetError, ReplicatedStore};
+use crate::store::sidecar::ratio::ParityRatio;
 use crate::store::{self, Store};
 use crate::sys::error::SysError;
 use crate::sys::file::create_private_dir;
@@ -34,19 +34,19 @@ pub const FIRST_ANSWER_LIMIT: Duration = Duration::from_secs(1);
 
 /// Where a repository is, and how its stores are used.
 #[derive(Clone, Copy, Debug)]
-pub struct Stores<'a> {
+pub struct StoreSelection<'a> {
     /// The only store, unless there are `replicas`.
     pub url: &'a str,
     pub replicas: &'a [ReplicaSpec],
-    pub set: SetOptions,
-    pub tuning: &'a Tuning,
+    pub set: ReplicaSetOptions,
+    pub tuning: &'a StoreOptions,
     /// Shows the stores as they were at this time, read-only.
     pub as_of: Option<Timestamp>,
 }
 
 /// What the caller expects to find.
 #[derive(Clone, Copy, Debug)]
-pub enum Expect<'a> {
+pub enum ExpectedContents<'a> {
     /// The repository. Replicas that do not hold it are left out.
     Repository,
     /// The repository, but the replicas with these names may be empty, and are created.
@@ -64,44 +64,45 @@ pub enum ConnectError {
     #[error("no replica can be opened")]
     NoReplica(#[source] StoreError),
     #[error(transparent)]
-    Set(#[from] SetError),
+    Set(#[from] ReplicaSetError),
 }
 
 impl ConnectError {
     pub fn kind(&self) -> ErrorKind {
         match self {
             ConnectError::Store(error) | ConnectError::NoReplica(error) => error.kind(),
-            ConnectError::Set(SetError::Spec(_)) => ErrorKind::Usage,
-            ConnectError::Set(SetError::Queue(_)) => ErrorKind::Failed,
+            ConnectError::Set(ReplicaSetError::Spec(_)) => ErrorKind::Usage,
+            ConnectError::Set(ReplicaSetError::Queue(_)) => ErrorKind::Failed,
         }
     }
 }
 
 /// A client of `stores`. Writes that a replica misses are queued below the state directory of `local`.
 pub fn connect(
-    stores: &Stores<'_>,
-    expect: Expect<'_>,
+    stores: &StoreSelection<'_>,
+    expect: ExpectedContents<'_>,
     local: Option<&LocalPaths>,
     interrupt: &Interrupt,
 ) -> Result<Client, ConnectError> {
     if stores.replicas.is_empty() {
-        let store = stores.one(stores.url, matches!(expect, Expect::Nothing), stores.tuning)?;
+        let store =
+            stores.open_store(stores.url, matches!(expect, ExpectedContents::Nothing), stores.tuning)?;
         return Ok(stores.client(store, interrupt)?);
     }
     let opened = open_replicas(stores, expect)?;
-    let writes = stores.as_of.is_none() && !matches!(expect, Expect::Anything);
+    let writes = stores.as_of.is_none() && !matches!(expect, ExpectedContents::Anything);
     let queues = local.filter(|_| writes).and_then(|local| queue_dir(&stores.replicas[0].url, local));
     let set = ReplicatedStore::new(opened, stores.set, queues.as_deref())?;
     let client = stores.client(Arc::new(set), interrupt)?;
     match expect {
-        Expect::Repository => meet(&client, &[]),
-        Expect::RepositoryToFill(names) => meet(&client, names),
-        Expect::Nothing | Expect::Anything => {}
+        ExpectedContents::Repository => exclude_unusable_replicas(&client, &[]),
+        ExpectedContents::RepositoryToFill(names) => exclude_unusable_replicas(&client, names),
+        ExpectedContents::Nothing | ExpectedContents::Anything => {}
     }
     Ok(client)
 }
 
-impl<'a> Stores<'a> {
+impl<'a> StoreSelection<'a> {
     /// Only the store at `url`, with the same options.
     pub fn only(&self, url: &'a str) -> Self {
         Self { url, replicas: &[], ..*self }
@@ -110,15 +111,24 @@ impl<'a> Stores<'a> {
     /// Whether all stores are buckets, which keep redundancy of their own and charge for reading.
     pub fn are_buckets(&self) -> bool {
         let mut urls = self.replicas.iter().map(|spec| spec.url.as_str()).chain([self.url]);
-        urls.all(|url| matches!(place::parse(url), Ok(Place::S3(_))))
+        urls.all(|url| matches!(location::parse(url), Ok(StoreLocation::S3(_))))
     }
 
     fn client(&self, store: Arc<dyn Store>, interrupt: &Interrupt) -> Result<Client, StoreError> {
-        let share = self.tuning.parity.unwrap_or(if self.are_buckets() { Share::OFF } else { Share::USUAL });
-        Ok(Client::new(store)?.with_interrupt(interrupt).with_sides(share, self.tuning.observer.clone()))
+        let share = self.tuning.parity.unwrap_or(if self.are_buckets() {
+            ParityRatio::OFF
+        } else {
+            ParityRatio::DEFAULT
+        });
+        Ok(Client::new(store)?.with_interrupt(interrupt).with_sidecars(share, self.tuning.observer.clone()))
     }
 
-    fn one(&self, url: &str, create: bool, tuning: &Tuning) -> Result<Arc<dyn Store>, StoreError> {
+    fn open_store(
+        &self,
+        url: &str,
+        create: bool,
+        tuning: &StoreOptions,
+    ) -> Result<Arc<dyn Store>, StoreError> {
         match self.as_of {
             Some(time) => store::open_as_of(url, time, &format::rfc3339(time), tuning),
             None => store::open(url, create, tuning),
@@ -126,27 +136,30 @@ impl<'a> Stores<'a> {
     }
 }
 
-fn open_replicas(stores: &Stores<'_>, expect: Expect<'_>) -> Result<Vec<Opened>, ConnectError> {
+fn open_replicas(
+    stores: &StoreSelection<'_>,
+    expect: ExpectedContents<'_>,
+) -> Result<Vec<OpenedReplica>, ConnectError> {
     let mut tuning = stores.tuning.clone();
-    if !matches!(expect, Expect::Anything) {
+    if !matches!(expect, ExpectedContents::Anything) {
         tuning.first_answer_limit = FIRST_ANSWER_LIMIT;
     }
     let (mut opened, mut first_error) = (Vec::new(), None);
     for spec in stores.replicas {
         let create = match expect {
-            Expect::Nothing => true,
-            Expect::RepositoryToFill(names) => names.contains(&spec.name),
-            Expect::Repository | Expect::Anything => false,
+            ExpectedContents::Nothing => true,
+            ExpectedContents::RepositoryToFill(names) => names.contains(&spec.name),
+            ExpectedContents::Repository | ExpectedContents::Anything => false,
         };
-        let store = stores.one(&spec.url, create, &tuning).map_err(|error| {
+        let store = stores.open_store(&spec.url, create, &tuning).map_err(|error| {
             let why = match &error {
-                StoreError::NoStore { .. } => nothing_there(&spec.name),
+                StoreError::NoStore { .. } => no_repository_message(&spec.name),
                 error => chain(error),
             };
             first_error.get_or_insert(error);
             why
         });
-        opened.push(Opened { spec: spec.clone(), store });
+        opened.push(OpenedReplica { spec: spec.clone(), store });
     }
     match first_error {
         Some(error) if opened.iter().all(|one| one.store.is_err()) => Err(ConnectError::NoReplica(error)),
@@ -165,19 +178,20 @@ fn queue_dir(url: &str, local: &LocalPaths) -> Option<PathBuf> {
 }
 
 /// Excludes replicas that do not respond or do not hold this repository. The named replicas may be empty.
-fn meet(client: &Client, welcome: &[String]) {
+fn exclude_unusable_replicas(client: &Client, may_be_empty: &[String]) {
     // Rotating disks have histories of their own, which must not mix on a replica.
     let identity = |body: &Bytes| {
         Config::decode(body, CONFIG_KEY).ok().map(|it| format!("{}{}", it.public.id, it.disk().suffix()))
     };
-    let token = Token { key: config_key(), max_bytes: limits::CONFIG_MAX_BYTES, identity };
-    let (unproven, usual) = client.with_replicas(|set| set.meet(&token, welcome)).unwrap_or_default();
-    for member in unproven {
+    let token = IdentityObject { key: config_key(), max_bytes: limits::CONFIG_MAX_BYTES, identity };
+    let (unverified, usual) =
+        client.with_replicas(|set| set.handshake(&token, may_be_empty)).unwrap_or_default();
+    for member in unverified {
         let Some(store) = member.store() else { continue };
-        member.exclude(match recognise(client, &*store) {
-            Ok(Site::Foreign(program)) => format!("it holds a repository of {program}"),
-            Ok(Site::Occupied) => "its file `config` is not lifeboat's".into(),
-            Ok(Site::Repository(id))
+        member.exclude(match detect_contents(client, &*store) {
+            Ok(StoreContents::Foreign(program)) => format!("it holds a repository of {program}"),
+            Ok(StoreContents::Occupied) => "its file `config` is not lifeboat's".into(),
+            Ok(StoreContents::Repository(id))
                 if usual.as_ref().is_some_and(|usual| !usual.starts_with(&id.to_string())) =>
             {
                 format!("it holds another repository, {id}")
@@ -195,7 +209,7 @@ pub fn load_config(client: &Client) -> Result<Config, ConfigError> {
         Err(ConfigError::Damaged { .. }) if client.store().replicas().is_some() => {
             let is_good = |body: &Bytes| Config::decode(body, &client.location()).is_ok();
             // All copies are compared, because the slowest replica may have the newest.
-            client.heal(&config_key(), limits::CONFIG_MAX_BYTES, &is_good);
+            client.repair_copies(&config_key(), limits::CONFIG_MAX_BYTES, &is_good);
             Config::load(client)
         }
         loaded => loaded,

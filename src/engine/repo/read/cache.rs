@@ -7,7 +7,7 @@ use std::collections::{HashMap, HashSet, VecDeque};
 
 use bytes::Bytes;
 
-use crate::base::budget::Budget;
+use crate::base::budget::MemoryBudget;
 use crate::base::ids::PackName;
 
 const FIRST_BYTES: usize = 5 << 20;
@@ -15,26 +15,26 @@ const FIRST_BYTES: usize = 5 << 20;
 const DROPPED_MAX: usize = 1 << 14;
 
 /// A pack, and the offset of a block in it.
-pub(super) type BlockKey = (PackName, u32);
+pub(super) type BlockCacheKey = (PackName, u32);
 
 #[derive(Default)]
 pub(super) struct BlockCache {
     /// Each block, and whether it was used since it last came to the end of `order`.
-    blocks: HashMap<BlockKey, (Bytes, bool)>,
-    order: VecDeque<BlockKey>,
+    blocks: HashMap<BlockCacheKey, (Bytes, bool)>,
+    order: VecDeque<BlockCacheKey>,
     bytes: usize,
-    dropped: HashSet<BlockKey>,
+    dropped: HashSet<BlockCacheKey>,
     grown_bytes: usize,
 }
 
 impl BlockCache {
-    pub(super) fn get(&mut self, key: &BlockKey) -> Option<Bytes> {
+    pub(super) fn get(&mut self, key: &BlockCacheKey) -> Option<Bytes> {
         let (block, was_used) = self.blocks.get_mut(key)?;
         *was_used = true;
         Some(block.clone())
     }
 
-    pub(super) fn insert(&mut self, key: BlockKey, block: Bytes) {
+    pub(super) fn insert(&mut self, key: BlockCacheKey, block: Bytes) {
         self.bytes += block.len();
         if self.dropped.remove(&key) {
             self.grown_bytes = self.grown_bytes.saturating_add(block.len());
@@ -43,14 +43,15 @@ impl BlockCache {
             Some((old, _)) => self.bytes -= old.len(),
             None => self.order.push_back(key),
         }
-        let max_bytes = FIRST_BYTES.saturating_add(self.grown_bytes).min(Budget::of_process().cache_bytes());
+        let max_bytes =
+            FIRST_BYTES.saturating_add(self.grown_bytes).min(MemoryBudget::current().cache_bytes());
         while self.bytes > max_bytes && self.order.len() > 1 {
             self.drop_oldest(&key);
         }
     }
 
     /// Drops the oldest block, unless it was used or is the `newest`; then it goes to the end.
-    fn drop_oldest(&mut self, newest: &BlockKey) {
+    fn drop_oldest(&mut self, newest: &BlockCacheKey) {
         let Some(key) = self.order.pop_front() else { return };
         let Some((block, was_used)) = self.blocks.get_mut(&key) else { return };
         if std::mem::take(was_used) || key == *newest {
@@ -92,6 +93,6 @@ mod tests {
         assert!(cache.bytes <= FIRST_BYTES);
         assert!(misses(&mut cache, (0..30).cycle().take(3000)) <= 90);
         misses(&mut cache, (0..200).cycle().take(3000));
-        assert_eq!(cache.bytes, Budget::of_process().cache_bytes());
+        assert_eq!(cache.bytes, MemoryBudget::current().cache_bytes());
     }
 }

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use crate::base::ids::PackName;
 use crate::pack::reader::pack_key;
 use crate::repo::read::IndexedRepository;
-use crate::store::archive::{WarmUp, Warmth, warm_up_all, warmth_of};
+use crate::store::archive::{ArchiveStatus, WarmUpRequest, archive_statuses, warm_up_all};
 use crate::store::error::StoreError;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 
 impl IndexedRepository {
     pub fn reports_warmth(&self) -> bool {
@@ -15,21 +15,21 @@ impl IndexedRepository {
     }
 
     /// Whether each of `packs` is readable now. Sends no requests if the listing showed no archive class.
-    pub fn warmth(&self, packs: &[PackName]) -> Result<Vec<Warmth>, StoreError> {
+    pub fn warmth(&self, packs: &[PackName]) -> Result<Vec<ArchiveStatus>, StoreError> {
         if !self.reports_warmth() {
-            return Ok(vec![Warmth::Warm; packs.len()]);
+            return Ok(vec![ArchiveStatus::Warm; packs.len()]);
         }
         let client = self.repository().client();
-        client.finish(Box::pin(warmth_of(Arc::clone(client.store()), keys(packs)?)))
+        client.block_on(Box::pin(archive_statuses(Arc::clone(client.store()), keys(packs)?)))
     }
 
     /// Asks the store to make `packs` readable.
-    pub fn warm_up(&self, packs: &[PackName], how: WarmUp) -> Result<(), StoreError> {
+    pub fn warm_up(&self, packs: &[PackName], how: WarmUpRequest) -> Result<(), StoreError> {
         let client = self.repository().client();
-        client.finish(Box::pin(warm_up_all(Arc::clone(client.store()), keys(packs)?, how)))
+        client.block_on(Box::pin(warm_up_all(Arc::clone(client.store()), keys(packs)?, how)))
     }
 }
 
-fn keys(packs: &[PackName]) -> Result<Vec<Key>, StoreError> {
-    packs.iter().map(|pack| Key::new(pack_key(pack))).collect()
+fn keys(packs: &[PackName]) -> Result<Vec<ObjectKey>, StoreError> {
+    packs.iter().map(|pack| ObjectKey::new(pack_key(pack))).collect()
 }

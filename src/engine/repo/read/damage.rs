@@ -14,16 +14,16 @@ use crate::base::ids::{ChunkId, PackName, SnapshotId};
 use crate::base::role::Role;
 use crate::base::time::Timestamp;
 use crate::repo::keys::keyring::Keyring;
-use crate::repo::objects::evidence::{self, Audience, EVIDENCE_PREFIX, EvidenceError, New};
+use crate::repo::objects::evidence::{self, EVIDENCE_PREFIX, EvidenceAudience, EvidenceError, NewEvidence};
 use crate::repo::open::Repository;
-use crate::repo::read::wear::Wear;
+use crate::repo::read::repair_log::RepairLog;
 use crate::store::client::Client;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 use crate::sys::error::SysError;
 use crate::sys::file::{atomic_write, create_private_dir, read_bounded, remove_if_present};
 
 /// The prefix of the records, which are numbered.
-const PLACE: [&str; 2] = ["checks", "damage"];
+const KEY_PATH: [&str; 2] = ["checks", "damage"];
 /// Maximum retries when concurrent checks take the next number first.
 const RETRIES_MAX: u32 = 16;
 const FILE_MAX_BYTES: u64 = 64 << 20;
@@ -51,8 +51,8 @@ pub struct KnownDamage {
     /// WAL objects that cannot be read, each with the reason.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub log: BTreeMap<String, String>,
-    #[serde(default, skip_serializing_if = "Wear::is_empty")]
-    pub mended: Wear,
+    #[serde(default, skip_serializing_if = "RepairLog::is_empty")]
+    pub mended: RepairLog,
     /// Accepted damage: maps `"<finding code> <object>"` to the parts that were damaged at the time. Further
     /// or different damage to the same object is reported as new.
     #[serde(default, rename = "accepts")]
@@ -63,15 +63,15 @@ pub struct KnownDamage {
 pub const WHOLE: &str = "all";
 
 #[derive(Debug)]
-pub enum Kept {
+pub enum DamageSavedTo {
     /// In the repository, for every host.
-    InRepository,
+    Repository,
     /// Only on this machine, because writing to the repository failed with this error.
-    Here(EvidenceError),
+    StateDir(EvidenceError),
 }
 
 pub(in crate::repo) fn directory() -> String {
-    format!("{EVIDENCE_PREFIX}{}/", PLACE.join("/"))
+    format!("{EVIDENCE_PREFIX}{}/", KEY_PATH.join("/"))
 }
 
 fn file(repository: &Repository) -> PathBuf {
@@ -89,13 +89,13 @@ pub fn load(repository: &Repository) -> KnownDamage {
             KnownDamage::default()
         }
     };
-    let here = read_bounded(&file(repository), FILE_MAX_BYTES).ok();
-    if let Some(here) = here.and_then(|bytes| serde_json::from_slice::<KnownDamage>(&bytes).ok()) {
-        known.packs.extend(here.packs);
-        known.snapshots.extend(here.snapshots);
-        known.log.extend(here.log);
-        known.mended.merge(&here.mended);
-        known.accepted.extend(here.accepted);
+    let local = read_bounded(&file(repository), FILE_MAX_BYTES).ok();
+    if let Some(local) = local.and_then(|bytes| serde_json::from_slice::<KnownDamage>(&bytes).ok()) {
+        known.packs.extend(local.packs);
+        known.snapshots.extend(local.snapshots);
+        known.log.extend(local.log);
+        known.mended.merge(&local.mended);
+        known.accepted.extend(local.accepted);
     }
     known
 }
@@ -106,9 +106,9 @@ pub fn published(client: &Client, keyring: &Keyring) -> Result<KnownDamage, Evid
 }
 
 /// The numbered objects. Any role can write here, so any number of them may be invalid.
-fn list(client: &Client) -> Result<BTreeMap<u32, Key>, EvidenceError> {
+fn list(client: &Client) -> Result<BTreeMap<u32, ObjectKey>, EvidenceError> {
     let directory = directory();
-    let numbered = |key: Key| {
+    let numbered = |key: ObjectKey| {
         let name = key.as_str().strip_prefix(&directory)?;
         Some((name.parse().ok().filter(|number| format!("{number:08}") == name)?, key))
     };
@@ -119,7 +119,7 @@ fn list(client: &Client) -> Result<BTreeMap<u32, Key>, EvidenceError> {
 fn newest(
     client: &Client,
     keyring: &Keyring,
-    keys: &BTreeMap<u32, Key>,
+    keys: &BTreeMap<u32, ObjectKey>,
 ) -> Result<Option<(u32, KnownDamage)>, EvidenceError> {
     for (&number, key) in keys.iter().rev() {
         match evidence::get::<KnownDamage>(client, keyring, key) {
@@ -142,18 +142,18 @@ pub fn save(
     known: &KnownDamage,
     host: &str,
     time: Timestamp,
-) -> Result<Kept, SysError> {
+) -> Result<DamageSavedTo, SysError> {
     let place = file(repository);
     let error = match publish(repository, before, known, host, time) {
         Ok(()) => {
             remove_if_present(&place)?;
-            return Ok(Kept::InRepository);
+            return Ok(DamageSavedTo::Repository);
         }
         Err(error) => error,
     };
     create_private_dir(&repository.state_dir())?;
     atomic_write(&place, &serde_json::to_vec(known).unwrap_or_default())?;
-    Ok(Kept::Here(error))
+    Ok(DamageSavedTo::StateDir(error))
 }
 
 fn publish(
@@ -174,8 +174,8 @@ fn publish(
         // An unauthorised role may have taken the next numbers. Retries skip ahead in case the listing lags.
         let free = (number.saturating_add(1 + attempts)..u32::MAX).find(|next| !keys.contains_key(next));
         let name = format!("{:08}", free.unwrap_or(u32::MAX));
-        let key = evidence::key(EVIDENCE_PREFIX, &[PLACE[0], PLACE[1], &name])?;
-        let new = New { key: &key, audience: Audience::Everyone, host, time };
+        let key = evidence::key(EVIDENCE_PREFIX, &[KEY_PATH[0], KEY_PATH[1], &name])?;
+        let new = NewEvidence { key: &key, audience: EvidenceAudience::Everyone, host, time };
         match evidence::put(repository.client(), repository.keyring(), &new, &all) {
             // Another check took this number first.
             Err(EvidenceError::Taken { .. }) if attempts < RETRIES_MAX => attempts += 1,

@@ -8,14 +8,14 @@ use std::sync::Arc;
 
 use crate::base::ids::{ChunkId, ChunkKind};
 use crate::repo::read::{IndexedRepository, ReadError};
-use crate::repo::tree::Entry;
+use crate::repo::tree::TreeEntry;
 
 /// Why a file cannot be read although its chunks can.
-pub const MISFIT: ReadError = ReadError::Limit("the chunks of the file do not add up to its length");
+pub const LENGTH_MISMATCH: ReadError = ReadError::Limit("the chunks of the file do not add up to its length");
 
 /// Data between two holes.
 #[derive(Clone, Copy, Debug)]
-struct Stretch {
+struct DataExtent {
     in_file: u64,
     in_contents: u64,
     len: u64,
@@ -23,7 +23,7 @@ struct Stretch {
 
 #[derive(Debug)]
 pub struct Extents {
-    stretches: Vec<Stretch>,
+    data_extents: Vec<DataExtent>,
     ids: Arc<Vec<ChunkId>>,
     /// Where each chunk ends in the contents.
     ends: Vec<u64>,
@@ -33,7 +33,7 @@ pub struct Extents {
 impl Extents {
     /// If the index does not know some chunks, those before the first and after the last of them still have known
     /// offsets. Everything between counts as one chunk, which cannot be read.
-    pub fn of(repository: &IndexedRepository, entry: &Entry) -> Result<Self, ReadError> {
+    pub fn of(repository: &IndexedRepository, entry: &TreeEntry) -> Result<Self, ReadError> {
         let ids = repository.resolve(&entry.chunks)?;
         if ids.len() == 1 {
             // The common case. No index look-up is needed, because readers check the length of each chunk.
@@ -52,7 +52,7 @@ impl Extents {
         }
     }
 
-    fn join(entry: &Entry, mut ids: Vec<ChunkId>, mut lens: Vec<Option<u64>>) -> Result<Self, ReadError> {
+    fn join(entry: &TreeEntry, mut ids: Vec<ChunkId>, mut lens: Vec<Option<u64>>) -> Result<Self, ReadError> {
         let gap = lens.iter().position(Option::is_none).zip(lens.iter().rposition(Option::is_none));
         if let Some((first, last)) = gap {
             ids.drain(first + 1..=last);
@@ -60,13 +60,13 @@ impl Extents {
         }
         let known: u64 = lens.iter().flatten().sum();
         let rest = entry.content_bytes().checked_sub(known).filter(|rest| (*rest > 0) == gap.is_some());
-        let (rest, mut end) = (rest.ok_or(MISFIT)?, 0);
+        let (rest, mut end) = (rest.ok_or(LENGTH_MISMATCH)?, 0);
         let mut ends = Vec::with_capacity(lens.len());
         for len in lens {
             end += len.unwrap_or(rest);
             ends.push(end);
         }
-        Ok(Self { stretches: stretches(entry), ids: Arc::new(ids), ends, has_gap: gap.is_some() })
+        Ok(Self { data_extents: data_extents(entry), ids: Arc::new(ids), ends, has_gap: gap.is_some() })
     }
 
     pub fn ids(&self) -> &Arc<Vec<ChunkId>> {
@@ -95,18 +95,18 @@ impl Extents {
     /// The contents that lie in the range `file`.
     pub fn contents_of(&self, file: &Range<u64>) -> Range<u64> {
         let before = |offset: u64| {
-            let after = self.stretches.partition_point(|one| one.in_file <= offset);
-            let last = self.stretches[..after].last();
+            let after = self.data_extents.partition_point(|one| one.in_file <= offset);
+            let last = self.data_extents[..after].last();
             last.map_or(0, |one| one.in_contents + one.len.min(offset - one.in_file))
         };
         before(file.start)..before(file.end)
     }
 
     /// The ranges of the file in which `contents` lie, in order.
-    pub fn places_of(&self, contents: Range<u64>) -> impl Iterator<Item = Range<u64>> + '_ {
+    pub fn file_ranges_of(&self, contents: Range<u64>) -> impl Iterator<Item = Range<u64>> + '_ {
         let Range { start, end } = contents;
-        let first = self.stretches.partition_point(|one| one.in_contents + one.len <= start);
-        let met = self.stretches[first..].iter().take_while(move |one| one.in_contents.max(start) < end);
+        let first = self.data_extents.partition_point(|one| one.in_contents + one.len <= start);
+        let met = self.data_extents[first..].iter().take_while(move |one| one.in_contents.max(start) < end);
         met.map(move |one| {
             let (from, to) = (start.saturating_sub(one.in_contents), one.len.min(end - one.in_contents));
             one.in_file + from..one.in_file + to
@@ -114,12 +114,12 @@ impl Extents {
     }
 }
 
-fn stretches(entry: &Entry) -> Vec<Stretch> {
+fn data_extents(entry: &TreeEntry) -> Vec<DataExtent> {
     let (mut found, mut in_file, mut in_contents) = (Vec::new(), 0, 0);
     // Checked when the tree was decoded: holes are in order, separate, and within the size.
     for (hole, hole_len) in entry.holes.iter().copied().chain([(entry.size, 0)]) {
         let len = hole - in_file;
-        found.extend((len > 0).then_some(Stretch { in_file, in_contents, len }));
+        found.extend((len > 0).then_some(DataExtent { in_file, in_contents, len }));
         (in_file, in_contents) = (hole + hole_len, in_contents + len);
     }
     found
@@ -133,10 +133,10 @@ mod tests {
     use crate::repo::tree::decode_entry;
 
     /// A file whose bytes are data where `is_data` says so.
-    fn file(is_data: &[bool]) -> Entry {
+    fn file(is_data: &[bool]) -> TreeEntry {
         let line = b"{\"name\":\"a\",\"type\":\"file\",\"mode\":0,\"uid\":0,\"gid\":0,\"mtime\":[0,0]}\n";
         let holes = (0..).zip(is_data).filter(|(_, is_data)| !**is_data).map(|(at, _)| (at, 1)).collect();
-        Entry { size: is_data.len() as u64, holes, ..decode_entry(line, 1).unwrap() }
+        TreeEntry { size: is_data.len() as u64, holes, ..decode_entry(line, 1).unwrap() }
     }
 
     fn ids(count: usize) -> Vec<ChunkId> {
@@ -156,7 +156,7 @@ mod tests {
             let contents = extents.contents_of(&range);
             let wanted: Vec<u64> = data.iter().copied().filter(|at| range.contains(at)).collect();
             prop_assert_eq!(&data[contents.start as usize..contents.end as usize], &wanted[..]);
-            prop_assert_eq!(extents.places_of(contents.clone()).flatten().collect::<Vec<_>>(), wanted);
+            prop_assert_eq!(extents.file_ranges_of(contents.clone()).flatten().collect::<Vec<_>>(), wanted);
             let mut numbers: Vec<usize> = contents.clone().map(|at| at as usize / chunk_len).collect();
             numbers.dedup();
             prop_assert_eq!(extents.chunks_of(&contents).collect::<Vec<_>>(), numbers);

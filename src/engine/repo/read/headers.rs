@@ -3,33 +3,33 @@
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use crate::base::budget::Budget;
+use crate::base::budget::MemoryBudget;
 use crate::base::ids::PackName;
 
-const USUAL_MAX: usize = 4096;
+const DEFAULT_CAPACITY: usize = 4096;
 /// The memory of one header, including its map entry.
 const HEADER_BYTES: usize = 160;
 
 #[derive(Debug)]
-pub(super) struct HeaderCache<H>(Mutex<Kept<H>>);
+pub(super) struct HeaderCache<H>(Mutex<HeaderMap<H>>);
 
 #[derive(Debug)]
-struct Kept<H> {
+struct HeaderMap<H> {
     headers: HashMap<PackName, Arc<H>>,
     max: usize,
 }
 
 impl<H> HeaderCache<H> {
     pub(super) fn new() -> Self {
-        Self(Mutex::new(Kept { headers: HashMap::new(), max: USUAL_MAX }))
+        Self(Mutex::new(HeaderMap { headers: HashMap::new(), max: DEFAULT_CAPACITY }))
     }
 
     pub(super) fn get(&self, pack: &PackName) -> Option<Arc<H>> {
-        self.kept().headers.get(pack).cloned()
+        self.locked().headers.get(pack).cloned()
     }
 
     pub(super) fn insert(&self, pack: PackName, header: &Arc<H>) {
-        let mut kept = self.kept();
+        let mut kept = self.locked();
         if kept.headers.len() >= kept.max {
             kept.headers.clear();
         }
@@ -37,21 +37,21 @@ impl<H> HeaderCache<H> {
     }
 
     pub(super) fn remove(&self, pack: &PackName) {
-        self.kept().headers.remove(pack);
+        self.locked().headers.remove(pack);
     }
 
     /// Keeps as many headers as memory allows until `read` returns.
     pub(super) fn enlarged(&self, read: impl FnOnce()) {
-        self.kept().max = Budget::of_process().index_bytes() / HEADER_BYTES;
+        self.locked().max = MemoryBudget::current().index_bytes() / HEADER_BYTES;
         read();
-        let mut kept = self.kept();
-        kept.max = USUAL_MAX;
-        if kept.headers.len() > USUAL_MAX {
+        let mut kept = self.locked();
+        kept.max = DEFAULT_CAPACITY;
+        if kept.headers.len() > DEFAULT_CAPACITY {
             kept.headers = HashMap::new();
         }
     }
 
-    fn kept(&self) -> MutexGuard<'_, Kept<H>> {
+    fn locked(&self) -> MutexGuard<'_, HeaderMap<H>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -72,7 +72,7 @@ mod tests {
     fn it_holds_many_packs_only_while_it_is_enlarged() {
         let cache = HeaderCache::new();
         cache.enlarged(|| assert_eq!(misses(&cache, 10_000), 10_000));
-        assert_eq!(cache.kept().headers.capacity(), 0);
+        assert_eq!(cache.locked().headers.capacity(), 0);
         assert_eq!(misses(&cache, 10_000), 20_000);
         assert_eq!(misses(&HeaderCache::new(), 4000), 4000);
     }
@@ -82,7 +82,7 @@ mod tests {
         let cache = HeaderCache::new();
         cache.enlarged(|| {
             misses(&cache, 250_000);
-            assert!(cache.kept().headers.len() * HEADER_BYTES <= Budget::of_process().index_bytes());
+            assert!(cache.locked().headers.len() * HEADER_BYTES <= MemoryBudget::current().index_bytes());
         });
     }
 }

@@ -12,16 +12,16 @@ use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap, HashSet, VecDeque};
 use std::sync::Mutex;
 
-use crate::base::budget::Budget;
+use crate::base::budget::MemoryBudget;
 use crate::base::ids::{ChunkId, ChunkKind, PackName, SegmentName, SnapshotId};
 use crate::index::fetch::{self, SegmentListing};
 use crate::index::lookup::LookupTable;
-use crate::index::rows::{Location, PackRow};
+use crate::index::rows::{ChunkLocation, PackRow};
 use crate::index::segment::{self, SegmentRows};
-use crate::index::state::Found;
+use crate::index::state::BestLocation;
 use crate::pack::reader::pack_key;
 use crate::repo::read::{IndexedRepository, ReadError};
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 use crate::sys::parallel::{self, lock};
 
 /// The cost of fetching one pack's directory, expressed as the bytes of segments that could be fetched in the same
@@ -57,11 +57,11 @@ impl PartialIndex {
         indexed: &IndexedRepository,
         kind: ChunkKind,
         id: &ChunkId,
-        known: Option<Found>,
-    ) -> Result<Option<Location>, ReadError> {
+        known: Option<BestLocation>,
+    ) -> Result<Option<ChunkLocation>, ReadError> {
         let mut found = match known {
-            Some(_) => self.sound(indexed, kind, id, known),
-            None => self.at_hand(indexed, kind, id)?,
+            Some(_) => self.trusted_location(indexed, kind, id, known),
+            None => self.find_cached(indexed, kind, id)?,
         };
         if found.is_none() && !self.unread.is_empty() {
             // The table has then cost as much as the whole index would.
@@ -69,44 +69,44 @@ impl PartialIndex {
             {
                 return Ok(None);
             }
-            found = self.by_table(indexed, kind, id)?;
+            found = self.find_by_table(indexed, kind, id)?;
         }
         let mut bytes = DIRECTORY_BYTES;
         while found.is_none()
             && let Some(names) = self.next_recent(bytes)
         {
             self.load(indexed, &names)?;
-            (found, bytes) = (self.at_hand(indexed, kind, id)?, bytes.saturating_mul(2));
+            (found, bytes) = (self.find_cached(indexed, kind, id)?, bytes.saturating_mul(2));
         }
         // Only data packs need an existence check: a tree is read immediately, but a restore plan relies on data packs
         // long before it reads them.
         Ok(found.filter(|place| kind == ChunkKind::Meta || self.is_stored(indexed, place)))
     }
 
-    fn at_hand(
+    fn find_cached(
         &self,
         indexed: &IndexedRepository,
         kind: ChunkKind,
         id: &ChunkId,
-    ) -> Result<Option<Location>, ReadError> {
-        Ok(self.sound(indexed, kind, id, indexed.index().find(kind, id)?))
+    ) -> Result<Option<ChunkLocation>, ReadError> {
+        Ok(self.trusted_location(indexed, kind, id, indexed.index().find(kind, id)?))
     }
 
     /// The location `found` in the index, unless its pack is suspect; otherwise one from the cached pack directories.
-    fn sound(
+    fn trusted_location(
         &self,
         indexed: &IndexedRepository,
         kind: ChunkKind,
         id: &ChunkId,
-        found: Option<Found>,
-    ) -> Option<Location> {
+        found: Option<BestLocation>,
+    ) -> Option<ChunkLocation> {
         let in_directories =
             || self.directories.iter().filter_map(|rows| rows.find(id)).find(|place| place.kind == kind);
         if found.is_some_and(|found| found.is_disputed) {
             return None;
         }
         found
-            .map(|found| found.place)
+            .map(|found| found.location)
             .filter(|place| !indexed.index().is_suspect(&place.pack))
             .or_else(in_directories)
     }
@@ -118,12 +118,12 @@ impl PartialIndex {
         self.table.get_mut()?.as_mut()
     }
 
-    fn by_table(
+    fn find_by_table(
         &mut self,
         indexed: &IndexedRepository,
         kind: ChunkKind,
         id: &ChunkId,
-    ) -> Result<Option<Location>, ReadError> {
+    ) -> Result<Option<ChunkLocation>, ReadError> {
         for number in self.table(indexed).map(|table| table.packs_of(id)).unwrap_or_default() {
             let Some((pack, segment)) = self.table(indexed).and_then(|table| table.pack(number)) else {
                 continue;
@@ -140,7 +140,7 @@ impl PartialIndex {
             if !is_cheaper || self.read_directory(indexed, pack).is_none() {
                 self.load(indexed, &HashSet::from([segment]))?;
             }
-            if let Some(place) = self.at_hand(indexed, kind, id)? {
+            if let Some(place) = self.find_cached(indexed, kind, id)? {
                 return Ok(Some(place));
             }
         }
@@ -151,13 +151,13 @@ impl PartialIndex {
         let reader = indexed.pack_reader(&pack.name, pack.kind, pack.sealed_len).ok()?;
         let Ok(directory) = reader.read_directory(&mut |range| indexed.fetch(&pack.name, range)) else {
             // The length may be wrong.
-            indexed.forget_cached(&pack.name);
+            indexed.evict_pack(&pack.name);
             return None;
         };
         let mut rows = SegmentRows::default();
         rows.add_pack(pack, &directory);
         rows.sort();
-        let mut room = Budget::of_process().index_bytes();
+        let mut room = MemoryBudget::current().index_bytes();
         self.directories.truncate(DIRECTORIES_MAX - 1);
         self.directories
             .retain(|rows| room.checked_sub(size_of_val(&rows.chunks[..])).map(|left| room = left).is_some());
@@ -191,7 +191,7 @@ impl PartialIndex {
         Ok(())
     }
 
-    fn is_stored(&mut self, indexed: &IndexedRepository, place: &Location) -> bool {
+    fn is_stored(&mut self, indexed: &IndexedRepository, place: &ChunkLocation) -> bool {
         if !self.stored.contains_key(&place.pack) {
             let (repository, mut names) = (indexed.repository(), vec![place.pack]);
             if self.stored.len() >= SINGLE_PACKS {
@@ -202,10 +202,12 @@ impl PartialIndex {
                 self.stored.extend(repository.stored_packs(false).unwrap_or_default());
             } else {
                 let client = repository.client();
-                let ask =
-                    |name: &PackName| Some((*name, client.stat(&Key::new(pack_key(name)).ok()?).ok()?.size));
-                self.stored
-                    .extend(parallel::map(client.at_once(names.len()), &names, ask).into_iter().flatten());
+                let ask = |name: &PackName| {
+                    Some((*name, client.stat(&ObjectKey::new(pack_key(name)).ok()?).ok()?.size))
+                };
+                self.stored.extend(
+                    parallel::map(client.concurrency(names.len()), &names, ask).into_iter().flatten(),
+                );
             }
         }
         self.stored.get(&place.pack) == Some(&place.pack_len)
@@ -235,14 +237,18 @@ impl IndexedRepository {
     }
 
     /// Where a chunk is, if that is known without a request.
-    pub fn locate_at_hand(&self, kind: ChunkKind, id: &ChunkId) -> Option<Location> {
+    pub fn locate_cached(&self, kind: ChunkKind, id: &ChunkId) -> Option<ChunkLocation> {
         match &*lock(&self.partial) {
-            Some(partial) => partial.at_hand(self, kind, id).ok()?,
-            None => Some(self.index().find(kind, id).ok()??.place),
+            Some(partial) => partial.find_cached(self, kind, id).ok()?,
+            None => Some(self.index().find(kind, id).ok()??.location),
         }
     }
 
-    pub(super) fn find_in_part(&self, kind: ChunkKind, id: &ChunkId) -> Result<Option<Location>, ReadError> {
+    pub(super) fn find_in_partial_index(
+        &self,
+        kind: ChunkKind,
+        id: &ChunkId,
+    ) -> Result<Option<ChunkLocation>, ReadError> {
         if lock(&self.partial).is_none() {
             return Ok(None);
         }
@@ -257,7 +263,7 @@ impl IndexedRepository {
         if partial.is_some() {
             self.index().refresh()?;
             let stored = self.repository().stored_packs(false).map_err(ReadError::List)?;
-            self.index().keep_stored(&self.index().packs(), &stored);
+            self.index().exclude_missing(&self.index().packs(), &stored);
         }
         Ok(partial.take().is_some())
     }

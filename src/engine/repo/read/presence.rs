@@ -11,7 +11,7 @@ use crate::base::error_kind::chain;
 use crate::base::ids::{ChunkId, PackName};
 use crate::index::rows::PackRow;
 use crate::repo::open::Repository;
-use crate::repo::open::cache::{cache, cached};
+use crate::repo::open::cache::{read_cache_file, write_cache_file};
 use crate::repo::read::IndexedRepository;
 use crate::store::error::StoreError;
 use crate::store::kind::ObjectKind;
@@ -24,7 +24,7 @@ const MANY_PAGES: usize = 5;
 const FOLDERS_MAX: usize = 64;
 
 #[derive(Debug)]
-pub struct Presence {
+pub struct PackPresence {
     /// The packs that the index had at first, and that have not been looked for. Sorted.
     unseen: Vec<PackRow>,
     folders_left: usize,
@@ -32,10 +32,10 @@ pub struct Presence {
     gone: Vec<PackName>,
 }
 
-impl Presence {
+impl PackPresence {
     /// How many folders a backup should list before it lists all packs; `None` to list all packs at once.
     pub(in crate::repo) fn folders_worth_listing(repository: &Repository) -> Option<usize> {
-        let pages: usize = cached(repository, FILE);
+        let pages: usize = read_cache_file(repository, FILE);
         (pages >= MANY_PAGES).then_some(pages.min(FOLDERS_MAX))
     }
 
@@ -43,8 +43,8 @@ impl Presence {
     pub(in crate::repo) fn list_all(repository: &Repository) -> Result<HashMap<PackName, u64>, StoreError> {
         let stored = repository.stored_packs(true)?;
         let pages = stored.len().div_ceil(PAGE_OBJECTS);
-        if pages.max(cached(repository, FILE)) >= MANY_PAGES {
-            cache(repository, FILE, &pages);
+        if pages.max(read_cache_file(repository, FILE)) >= MANY_PAGES {
+            write_cache_file(repository, FILE, &pages);
         }
         Ok(stored)
     }
@@ -54,7 +54,7 @@ impl Presence {
     }
 
     /// Lists at least the folder of `pack`, and makes the index ignore the packs that are missing from it.
-    fn look_for(&mut self, indexed: &IndexedRepository, pack: &PackName) {
+    fn check_pack(&mut self, indexed: &IndexedRepository, pack: &PackName) {
         if self.has_seen(pack) {
             return;
         }
@@ -65,13 +65,13 @@ impl Presence {
         let packs: Vec<PackRow> =
             self.unseen.extract_if(.., |row| lists_all || row.name.0[0] == pack.0[0]).collect();
         match stored {
-            Ok(stored) => self.gone.extend(indexed.index().keep_stored(&packs, &stored)),
+            Ok(stored) => self.gone.extend(indexed.index().exclude_missing(&packs, &stored)),
             Err(error) => {
                 repository.listener().warn(&format!(
                     "data is stored again, because the packs cannot be listed: {}",
                     chain(&error)
                 ));
-                indexed.index().keep_stored(&packs, &HashMap::new());
+                indexed.index().exclude_missing(&packs, &HashMap::new());
             }
         }
     }
@@ -81,7 +81,7 @@ impl IndexedRepository {
     /// With `folders`, the index has not been compared with the store.
     pub(in crate::repo) fn listing_on_demand(mut self, folders: Option<usize>) -> Self {
         let presence =
-            |folders_left| Presence { unseen: self.index().packs(), folders_left, gone: Vec::new() };
+            |folders_left| PackPresence { unseen: self.index().packs(), folders_left, gone: Vec::new() };
         self.presence = folders.map(presence).map(RwLock::new);
         self
     }
@@ -99,7 +99,7 @@ impl IndexedRepository {
             .map(|presence| presence.read().unwrap_or_else(PoisonError::into_inner).gone.clone())
             .unwrap_or_default();
         if !gone.is_empty() {
-            let relied_on = self.index().relied_on();
+            let relied_on = self.index().trusted_packs();
             gone.retain(|pack| relied_on.contains(pack));
         }
         gone
@@ -111,12 +111,12 @@ impl IndexedRepository {
         loop {
             // Held from the look-up on, or another thread might find the pack missing in between.
             let known = presence.read().unwrap_or_else(PoisonError::into_inner);
-            let Some(pack) = self.index().holder(id) else { return false };
+            let Some(pack) = self.index().trusted_pack_of(id) else { return false };
             if known.has_seen(&pack) {
                 return true;
             }
             drop(known);
-            presence.write().unwrap_or_else(PoisonError::into_inner).look_for(self, &pack);
+            presence.write().unwrap_or_else(PoisonError::into_inner).check_pack(self, &pack);
         }
     }
 }

@@ -11,18 +11,18 @@ use bytes::Bytes;
 use crate::base::ids::PackName;
 use crate::base::limits;
 use crate::compress::Decompressor;
-use crate::index::rows::{Location, PackRow};
+use crate::index::rows::{ChunkLocation, PackRow};
 use crate::pack::reader::{PackReader, pack_key};
-use crate::repo::objects::copies::{Verdict, has_copies, slice, verdict};
-use crate::repo::read::mended::Fetch;
+use crate::repo::objects::copies::{CopyValidity, has_replicas, slice, verify_copy};
+use crate::repo::read::reconstruct::FetchRange;
 use crate::repo::read::{IndexedRepository, pack_row};
-use crate::store::key::Key;
-use crate::store::rescue::Rescued;
-use crate::store::side::patch::Patch;
+use crate::store::key::ObjectKey;
+use crate::store::read_repair::RepairedObject;
+use crate::store::sidecar::patch::RepairPatch;
 
 impl IndexedRepository {
     /// The block at `location`, if it is the most recently salvaged block.
-    pub(super) fn salvaged(&self, location: &Location) -> Option<Bytes> {
+    pub(super) fn salvaged(&self, location: &ChunkLocation) -> Option<Bytes> {
         let last = self.salvaged.lock().unwrap_or_else(PoisonError::into_inner);
         let key = (location.pack, location.block_offset);
         let is_it =
@@ -31,14 +31,14 @@ impl IndexedRepository {
     }
 
     /// Reads the damaged block at `location`. The result is correct up to the damage and arbitrary after it.
-    pub(super) fn salvage(&self, location: &Location) -> Option<Bytes> {
+    pub(super) fn salvage(&self, location: &ChunkLocation) -> Option<Bytes> {
         if let Some(block) = self.salvaged(location) {
             return Some(block);
         }
         let reader = self.pack_reader(&location.pack, location.kind, location.pack_len).ok()?;
         let frame = location.frame();
-        let key = Key::new(pack_key(&location.pack)).ok()?;
-        let mut fetch = |range| self.fetch_patched(&key, &Patch::default(), range);
+        let key = ObjectKey::new(pack_key(&location.pack)).ok()?;
+        let mut fetch = |range| self.fetch_patched(&key, &RepairPatch::default(), range);
         let mut decompressor = Decompressor::new().ok()?;
         let block = reader.read_damaged_block(frame, location.raw_len, &mut decompressor, &mut fetch).ok()?;
         let block = Bytes::from(block);
@@ -46,7 +46,7 @@ impl IndexedRepository {
         Some(block)
     }
 
-    fn keep_salvaged(&self, location: &Location, block: &Bytes) {
+    fn keep_salvaged(&self, location: &ChunkLocation, block: &Bytes) {
         let key = (location.pack, location.block_offset);
         *self.salvaged.lock().unwrap_or_else(PoisonError::into_inner) = Some((key, block.clone()));
     }
@@ -54,10 +54,10 @@ impl IndexedRepository {
     /// Like `salvage`, on each replica's copy and with the sidecar, until `intact` finds its chunk.
     pub(super) fn salvage_copies(
         &self,
-        location: &Location,
+        location: &ChunkLocation,
         intact: impl Fn(Bytes) -> Option<Bytes>,
     ) -> Option<Bytes> {
-        let read = |reader: &PackReader, fetch: &mut Fetch<'_>| {
+        let read = |reader: &PackReader, fetch: &mut FetchRange<'_>| {
             let (frame, mut decompressor) = (location.frame(), Decompressor::new().ok()?);
             let block = reader
                 .read_damaged_block(frame, location.raw_len, &mut decompressor, &mut |range| fetch(range));
@@ -75,9 +75,9 @@ impl IndexedRepository {
     pub fn from_copies<T>(
         &self,
         pack: &PackRow,
-        read: impl Fn(&PackReader, &mut Fetch<'_>) -> Option<T>,
+        read: impl Fn(&PackReader, &mut FetchRange<'_>) -> Option<T>,
     ) -> Option<T> {
-        self.read_from_replicas(pack, &read).or_else(|| self.read_mended(pack, read))
+        self.read_from_replicas(pack, &read).or_else(|| self.read_repaired(pack, read))
     }
 
     /// Calls `read` on another replica's copy of a damaged pack. Prefers an intact copy, which then replaces
@@ -85,36 +85,36 @@ impl IndexedRepository {
     pub(super) fn read_from_replicas<T>(
         &self,
         pack: &PackRow,
-        read: impl Fn(&PackReader, &mut Fetch<'_>) -> Option<T>,
+        read: impl Fn(&PackReader, &mut FetchRange<'_>) -> Option<T>,
     ) -> Option<T> {
         let client = self.repository().client();
-        if !has_copies(client) {
+        if !has_replicas(client) {
             return None;
         }
-        let key = Key::new(pack_key(&pack.name)).ok()?;
+        let key = ObjectKey::new(pack_key(&pack.name)).ok()?;
         let identities = self.identities(pack.kind).ok()?;
-        let look = |body: &Bytes| {
+        let read_copy = |body: &Bytes| {
             let mut fetch = |range| slice(&key, body, range);
             let reader = PackReader::open(identities, pack.sealed_len, fetch).ok()?;
             read(&reader, &mut fetch)
         };
-        let _rescuing = self.rescuing.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(body) = self.rescued_pack(&pack.name)
-            && let Some(found) = look(&body)
+        let _guard = self.repair_lock.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(body) = self.cached_repaired_pack(&pack.name)
+            && let Some(found) = read_copy(&body)
         {
             return Some(found);
         }
         let is_good = |body: &Bytes| {
             let row = |_: &PackName| Some(*pack);
-            verdict(self.repository().keyring(), &row, &key, body) == Verdict::Good
+            verify_copy(self.repository().keyring(), &row, &key, body) == CopyValidity::Good
         };
-        if let Some(Rescued { body, .. }) = client.rescue(&key, pack.sealed_len, &is_good) {
-            self.keep_rescued(pack.name, body.clone());
-            return look(&body);
+        if let Some(RepairedObject { body, .. }) = client.read_repair(&key, pack.sealed_len, &is_good) {
+            self.cache_repaired_pack(pack.name, body.clone());
+            return read_copy(&body);
         }
         let mut found = None;
-        client.each_copy(&key, limits::PACK_MAX_BYTES, |body| {
-            found = look(&body);
+        client.for_each_copy(&key, limits::PACK_MAX_BYTES, |body| {
+            found = read_copy(&body);
             found.is_some()
         });
         found

@@ -8,10 +8,10 @@ use bytes::Bytes;
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::{ChunkId, ChunkKind, PackName};
-use crate::index::cache::gone_packs;
-use crate::index::rows::{Location, PackRow};
+use crate::index::cache::missing_packs;
+use crate::index::rows::{ChunkLocation, PackRow};
 use crate::index::segment::SegmentRows;
-use crate::pack::directory::Directory;
+use crate::pack::directory::PackDirectory;
 use crate::pack::reader::is_meta_name;
 use crate::repo::read::{IndexedRepository, ReadError, pack_row};
 use crate::store::error::StoreError;
@@ -23,11 +23,11 @@ const AT_ONCE: usize = 8;
 
 impl IndexedRepository {
     /// Reads the chunk from any location other than `bad`.
-    pub(super) fn read_elsewhere(&self, kind: ChunkKind, id: &ChunkId, bad: &Location) -> Option<Bytes> {
+    pub(super) fn read_elsewhere(&self, kind: ChunkKind, id: &ChunkId, bad: &ChunkLocation) -> Option<Bytes> {
         self.complete_index().ok()?;
         let mut tried = HashSet::from([*bad]);
         let mut from_known = || {
-            let places = self.index().places(id).ok()?.into_iter();
+            let places = self.index().locations(id).ok()?.into_iter();
             let mut new = places.filter(|place| place.kind == kind && tried.insert(*place));
             new.find_map(|place| self.read_at(id, &place).ok())
         };
@@ -38,7 +38,7 @@ impl IndexedRepository {
     }
 
     /// False if the pack's directory shows that the chunk is not at `place`, so only the index is wrong.
-    pub(super) fn is_placed_there(&self, id: &ChunkId, place: &Location) -> bool {
+    pub(super) fn is_at_location(&self, id: &ChunkId, place: &ChunkLocation) -> bool {
         let Ok(directory) = self.pack_directory(&pack_row(place)) else { return true };
         let block = directory.blocks.iter().find(|block| block.offset == place.block_offset);
         let mut offset = 0;
@@ -64,15 +64,15 @@ impl IndexedRepository {
         let known: HashSet<PackName> = packs.iter().map(|pack| pack.name).collect();
         let stored = self.repository().stored_packs(false).map_err(ReadError::List)?;
         // A pack of the wrong length still decrypts up to the change, and a replica may have it whole.
-        let mut gone: HashSet<PackName> = gone_packs(&packs, &stored).into_iter().collect();
-        let spared = self.spared(&packs, &gone);
-        gone.retain(|name| stored.contains_key(name) || spared.contains(name));
+        let mut gone: HashSet<PackName> = missing_packs(&packs, &stored).into_iter().collect();
+        let recoverable = self.with_full_sidecar(&packs, &gone);
+        gone.retain(|name| stored.contains_key(name) || recoverable.contains(name));
         self.index().readmit(&gone);
-        let mut strays: Vec<(PackName, u64)> =
+        let mut unindexed: Vec<(PackName, u64)> =
             stored.into_iter().filter(|(name, _)| !known.contains(name)).collect();
-        strays.sort_unstable();
-        let found = parallel::try_map(AT_ONCE, &strays, |(name, size)| self.directory_of(*name, *size))?;
-        let found: Vec<(PackRow, Directory)> = found.into_iter().flatten().collect();
+        unindexed.sort_unstable();
+        let found = parallel::try_map(AT_ONCE, &unindexed, |(name, size)| self.directory_of(*name, *size))?;
+        let found: Vec<(PackRow, PackDirectory)> = found.into_iter().flatten().collect();
         if !found.is_empty() {
             let mut rows = SegmentRows::default();
             found.iter().for_each(|(pack, directory)| rows.add_pack(*pack, directory));
@@ -88,11 +88,11 @@ impl IndexedRepository {
     }
 
     /// Those of the packs that are `gone` whose sidecar is large enough to be a copy.
-    fn spared(&self, packs: &[PackRow], gone: &HashSet<PackName>) -> HashSet<PackName> {
-        let sizes = if gone.is_empty() { HashMap::new() } else { self.repository().pack_sides() };
-        let is_spared =
+    fn with_full_sidecar(&self, packs: &[PackRow], gone: &HashSet<PackName>) -> HashSet<PackName> {
+        let sizes = if gone.is_empty() { HashMap::new() } else { self.repository().pack_sidecar_sizes() };
+        let has_full_sidecar =
             |pack: &&PackRow| gone.contains(&pack.name) && sizes.get(&pack.name) > Some(&pack.sealed_len);
-        packs.iter().filter(is_spared).map(|pack| pack.name).collect()
+        packs.iter().filter(has_full_sidecar).map(|pack| pack.name).collect()
     }
 
     /// A pack's own directory; `None` if it is damaged, cold, or not readable with this key slot.
@@ -100,7 +100,7 @@ impl IndexedRepository {
         &self,
         name: PackName,
         sealed_len: u64,
-    ) -> Result<Option<(PackRow, Directory)>, ReadError> {
+    ) -> Result<Option<(PackRow, PackDirectory)>, ReadError> {
         // The name suggests the pack's kind, but try the other kind's key as well.
         let (likely, other) = if is_meta_name(&name) {
             (ChunkKind::Meta, ChunkKind::Data)

@@ -2,29 +2,29 @@
 
 use bytes::Bytes;
 
-use crate::base::recycle;
+use crate::base::buffer_pool;
 use crate::compress::Decompressor;
-use crate::index::rows::Location;
+use crate::index::rows::ChunkLocation;
 use crate::pack::reader::PackError;
 use crate::repo::read::{IndexedRepository, ReadError, pack_error};
 
 /// The most that one request fetches, and the most that its blocks hold, unless it is a single block.
 const SPAN_BYTES: u64 = 4 << 20;
 /// Unwanted bytes between two blocks that cost less than another request to a remote store.
-const DISTANT_GAP_BYTES: u64 = 256 << 10;
+const REMOTE_GAP_BYTES: u64 = 256 << 10;
 
-fn is_same_block(one: &Location, other: &Location) -> bool {
-    let block = |place: &Location| (place.pack, place.block_offset, place.frame_len, place.raw_len);
+fn is_same_block(one: &ChunkLocation, other: &ChunkLocation) -> bool {
+    let block = |place: &ChunkLocation| (place.pack, place.block_offset, place.frame_len, place.raw_len);
     block(one) == block(other)
 }
 
 impl IndexedRepository {
     /// Groups `wanted` into spans for [`Self::read_span`]. The span with the earliest item comes first.
-    pub fn spans<T>(&self, wanted: Vec<(Location, T)>) -> Vec<Vec<(Location, T)>> {
-        let gap_bytes = if self.is_distant() { DISTANT_GAP_BYTES } else { 0 };
+    pub fn spans<T>(&self, wanted: Vec<(ChunkLocation, T)>) -> Vec<Vec<(ChunkLocation, T)>> {
+        let gap_bytes = if self.is_remote() { REMOTE_GAP_BYTES } else { 0 };
         let mut wanted: Vec<_> = wanted.into_iter().enumerate().collect();
         wanted.sort_by_key(|(_, (place, _))| (place.pack, place.block_offset));
-        let mut spans: Vec<(usize, Vec<(Location, T)>)> = Vec::new();
+        let mut spans: Vec<(usize, Vec<(ChunkLocation, T)>)> = Vec::new();
         let mut bytes = 0;
         for (rank, (place, item)) in wanted {
             let last = spans.last().and_then(|(_, span)| span.last()).map(|(last, _)| *last);
@@ -49,7 +49,7 @@ impl IndexedRepository {
     }
 
     /// The block of each item of `span`. Their chunks are not verified yet.
-    pub fn read_span<T>(&self, span: &[(Location, T)]) -> Result<Vec<Bytes>, ReadError> {
+    pub fn read_span<T>(&self, span: &[(ChunkLocation, T)]) -> Result<Vec<Bytes>, ReadError> {
         let Some((first, _)) = span.first() else { return Ok(Vec::new()) };
         let start = u64::from(first.block_offset);
         let end = span.iter().map(|(place, _)| place.frame().end).fold(start, u64::max);
@@ -60,13 +60,13 @@ impl IndexedRepository {
             let place = &same[0].0;
             let frame =
                 &frames[(place.block_offset - first.block_offset) as usize..][..place.frame_len as usize];
-            let mut block = recycle::take(place.raw_len as usize);
+            let mut block = buffer_pool::take(place.raw_len as usize);
             decompressor
                 .decompress_into(frame, place.raw_len as usize, &mut block)
                 .map_err(|error| pack_error(place.pack, PackError::Block(error)))?;
-            blocks.extend(std::iter::repeat_n(recycle::into_bytes(block), same.len()));
+            blocks.extend(std::iter::repeat_n(buffer_pool::into_bytes(block), same.len()));
         }
-        recycle::give(frames);
+        buffer_pool::release(frames);
         Ok(blocks)
     }
 }

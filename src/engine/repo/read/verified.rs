@@ -1,7 +1,7 @@
 //! Records which packs a restorer has read completely, and when.
 //!
 //! These lists let `check` start with the least recently read packs, even if several machines share the work.
-//! Backups do not use them: verified packs are republished in the index instead (`maintain::check::vouch`).
+//! Backups do not use them: verified packs are republished in the index instead (`maintain::check::attest`).
 //!
 //! Each list is an evidence record with a random name, so that any number of checks can write at the same
 //! time. Readers merge all lists, taking the latest time for each pack.
@@ -19,18 +19,18 @@ use crate::base::time::Timestamp;
 use crate::crypto::derive::random_bytes;
 use crate::repo::keys::keyring::Keyring;
 use crate::repo::objects::delete;
-use crate::repo::objects::evidence::{self, Audience, EVIDENCE_PREFIX, EvidenceError, New};
+use crate::repo::objects::evidence::{self, EVIDENCE_PREFIX, EvidenceAudience, EvidenceError, NewEvidence};
 use crate::store::client::Client;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 use crate::store::kind::ObjectKind;
 
-const PLACE: [&str; 2] = ["checks", "verified"];
+const KEY_PATH: [&str; 2] = ["checks", "verified"];
 /// Maximum packs per list: about 11 MiB, which is below the record size limit.
 const PACKS_MAX: usize = 1 << 19;
 
 /// Whether `key` is one of these lists, which checks merge and delete.
 pub fn is_list(key: &str) -> bool {
-    key.strip_prefix(ObjectKind::Evidence.prefix()).is_some_and(|rest| rest.split('/').take(2).eq(PLACE))
+    key.strip_prefix(ObjectKind::Evidence.prefix()).is_some_and(|rest| rest.split('/').take(2).eq(KEY_PATH))
 }
 
 /// All packs that restorers have verified.
@@ -38,18 +38,18 @@ pub fn is_list(key: &str) -> bool {
 pub struct VerifiedPacks {
     /// When each pack was last read completely and found intact.
     packs: HashMap<PackName, Timestamp>,
-    lists: Vec<Key>,
+    lists: Vec<ObjectKey>,
 }
 
 /// The body of a list.
 #[derive(Serialize, Deserialize)]
-struct List {
-    read: Vec<Read>,
+struct VerifiedList {
+    read: Vec<VerifiedBatch>,
 }
 
 /// Packs that were read in one run.
 #[derive(Serialize, Deserialize)]
-struct Read {
+struct VerifiedBatch {
     time: Timestamp,
     /// The concatenated 16-byte pack names, in base64.
     packs: String,
@@ -59,10 +59,10 @@ impl VerifiedPacks {
     /// Reads all lists, except damaged ones and those not signed by a restorer.
     pub fn load(client: &Client, keyring: &Keyring) -> Result<Self, EvidenceError> {
         let mut verified = Self::default();
-        for key in evidence::list(client, &format!("{EVIDENCE_PREFIX}{}/", PLACE.join("/")))? {
-            match evidence::get::<List>(client, keyring, &key) {
+        for key in evidence::list(client, &format!("{EVIDENCE_PREFIX}{}/", KEY_PATH.join("/")))? {
+            match evidence::get::<VerifiedList>(client, keyring, &key) {
                 Ok(found) if evidence::require_signer(&found, Role::Restorer).is_ok() => {
-                    found.record.body.read.iter().for_each(|read| verified.take(read));
+                    found.record.body.read.iter().for_each(|read| verified.add_batch(read));
                     verified.lists.push(key);
                 }
                 Err(error @ EvidenceError::Store { .. }) => return Err(error),
@@ -74,7 +74,7 @@ impl VerifiedPacks {
         Ok(verified)
     }
 
-    fn take(&mut self, read: &Read) {
+    fn add_batch(&mut self, read: &VerifiedBatch) {
         let Ok(bytes) = BASE64.decode(&read.packs) else { return };
         bytes.as_chunks::<16>().0.iter().for_each(|name| self.add(PackName(*name), read.time));
     }
@@ -115,7 +115,7 @@ impl VerifiedPacks {
         host: &str,
         time: Timestamp,
     ) -> Result<(), EvidenceError> {
-        keyring.need(Role::Restorer, "vouching for packs")?;
+        keyring.require_role(Role::Restorer, "vouching for packs")?;
         let mut packs: Vec<(Timestamp, PackName)> =
             self.packs.iter().map(|(name, time)| (*time, *name)).collect();
         packs.sort_unstable();
@@ -124,11 +124,12 @@ impl VerifiedPacks {
             for (time, name) in part {
                 by_time.entry(*time).or_default().extend_from_slice(&name.0);
             }
-            let read = by_time.into_iter().map(|(time, packs)| Read { time, packs: BASE64.encode(packs) });
+            let read =
+                by_time.into_iter().map(|(time, packs)| VerifiedBatch { time, packs: BASE64.encode(packs) });
             let name = hex::encode(&random_bytes::<16>());
-            let key = evidence::key(EVIDENCE_PREFIX, &[PLACE[0], PLACE[1], &name])?;
-            let new = New { key: &key, audience: Audience::Everyone, host, time };
-            evidence::put(client, keyring, &new, &List { read: read.collect() })?;
+            let key = evidence::key(EVIDENCE_PREFIX, &[KEY_PATH[0], KEY_PATH[1], &name])?;
+            let new = NewEvidence { key: &key, audience: EvidenceAudience::Everyone, host, time };
+            evidence::put(client, keyring, &new, &VerifiedList { read: read.collect() })?;
         }
         Ok(())
     }
@@ -152,7 +153,7 @@ impl VerifiedPacks {
 mod tests {
     use std::sync::Arc;
 
-    use super::{PLACE, VerifiedPacks};
+    use super::{KEY_PATH, VerifiedPacks};
     use crate::base::error_kind::ErrorKind;
     use crate::base::ids::PackName;
     use crate::base::role::Role;
@@ -160,7 +161,7 @@ mod tests {
     use crate::repo::config::{ChunkerSpec, Config};
     use crate::repo::keys::keyring::Keyring;
     use crate::repo::keys::slots::NewSlot;
-    use crate::repo::objects::evidence::{self, Audience, EVIDENCE_PREFIX, New};
+    use crate::repo::objects::evidence::{self, EVIDENCE_PREFIX, EvidenceAudience, NewEvidence};
     use crate::store::client::Client;
     use crate::store::memory::MemoryStore;
 
@@ -204,8 +205,8 @@ mod tests {
         let error = read(&[(1, 10)]).save(&client, &maintainer, "a", at(11)).unwrap_err();
         assert_eq!(error.kind(), ErrorKind::Key);
         // A list that such a key has stored does not count.
-        let key = evidence::key(EVIDENCE_PREFIX, &[PLACE[0], PLACE[1], "forged"]).unwrap();
-        let new = New { key: &key, audience: Audience::Everyone, host: "a", time: at(11) };
+        let key = evidence::key(EVIDENCE_PREFIX, &[KEY_PATH[0], KEY_PATH[1], "forged"]).unwrap();
+        let new = NewEvidence { key: &key, audience: EvidenceAudience::Everyone, host: "a", time: at(11) };
         let body = serde_json::json!({ "read": [{ "time": [1, 0], "packs": "A".repeat(22) }] });
         evidence::put(&client, &maintainer, &new, &body).unwrap();
         assert!(VerifiedPacks::load(&client, &owner).unwrap().is_empty());

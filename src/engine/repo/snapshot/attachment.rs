@@ -2,7 +2,7 @@
 //!
 //! Attachments are ordinary files below the directory `/.lifeboat` of the snapshot's tree, so everything that reads
 //! trees can read them; the snapshot's record describes them. A source of attachments implements [`Contributor`] and
-//! writes to a [`Sink`], which stores contents as they arrive, without temporary files. Both traits are in this layer
+//! writes to a [`AttachmentSink`], which stores contents as they arrive, without temporary files. Both traits are in this layer
 //! because `backup` and `system`, which use them, may not import each other.
 
 use std::collections::BTreeMap;
@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::limits;
 use crate::base::time::Timestamp;
-use crate::repo::snapshot::engine::Engine;
+use crate::repo::snapshot::engine::DatabaseEngine;
 use crate::sys::stat::Stat;
 
 /// The directory at the top of the snapshot's tree.
@@ -54,15 +54,15 @@ pub struct Attachment {
     /// Why the attachment is incomplete, if it is.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fault: Option<String>,
-    /// Data left out of an otherwise usable attachment, as reported to [`Sink::lack`].
+    /// Data left out of an otherwise usable attachment, as reported to [`AttachmentSink::report_omission`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub omissions: Vec<String>,
 }
 
 impl Attachment {
     /// The kind of database; `None` if this is no dump, or one of a later version.
-    pub fn engine(&self) -> Option<Engine> {
-        self.engine.as_deref().and_then(Engine::parse)
+    pub fn engine(&self) -> Option<DatabaseEngine> {
+        self.engine.as_deref().and_then(DatabaseEngine::parse)
     }
 }
 
@@ -86,7 +86,7 @@ pub enum Necessity {
     #[default]
     Required,
     /// The snapshot counts as partial.
-    Wanted,
+    Expected,
     /// Only a warning is given.
     Optional,
 }
@@ -97,18 +97,18 @@ pub enum Necessity {
 pub struct ContributeError(pub String);
 
 /// Contents that are read straight into the backup's buffer.
-pub trait Fill {
+pub trait ContentSource {
     /// Appends up to `max_bytes` to `onto`, and returns their number; 0 at the end.
     fn fill(&mut self, onto: &mut Vec<u8>, max_bytes: usize) -> io::Result<usize>;
 
     /// Called at the end. True if later backups may reuse these contents until the file's metadata changes.
-    fn is_lasting(&self) -> bool {
+    fn is_cacheable(&self) -> bool {
         false
     }
 }
 
 /// Receives the files of one attachment. Paths are relative to its directory.
-pub trait Sink {
+pub trait AttachmentSink {
     /// Stores all of `content` as `file`, and adds it to the attachment with its actual length. On failure,
     /// nothing of the file is kept. An error that does not come from `content` means that the whole backup
     /// has failed.
@@ -118,32 +118,32 @@ pub trait Sink {
     fn put_directory(&mut self, path: &[u8], stat: &Stat) -> io::Result<()>;
 
     /// True if `directory` is the repository or another of Lifeboat's own, which no backup saves.
-    fn is_own(&self, directory: &Stat) -> bool;
+    fn is_lifeboat_dir(&self, directory: &Stat) -> bool;
 
     /// Adds a live file without reading it, if the last backup has read it with this very `stat`.
     fn put_unchanged(&mut self, path: &[u8], stat: &Stat) -> io::Result<bool>;
 
-    /// Like [`Sink::put`], for one of the many files of a running server. It is not listed in the attachment's record,
+    /// Like [`AttachmentSink::put`], for one of the many files of a running server. It is not listed in the attachment's record,
     /// and may change while it is read. `stat` was taken before that.
-    fn put_live(&mut self, path: &[u8], stat: &Stat, content: &mut dyn Fill) -> io::Result<u64>;
+    fn put_live(&mut self, path: &[u8], stat: &Stat, content: &mut dyn ContentSource) -> io::Result<u64>;
 
     /// Adds a directory of live files to the attachment's record.
-    fn list(&mut self, directory: AttachedFile);
+    fn record_directory(&mut self, directory: AttachedFile);
 
     /// True if the repository has the file `name` in the WAL of the cluster `system`.
-    fn has_log(&self, system: u64, name: &str) -> io::Result<bool>;
+    fn has_wal_file(&self, system: u64, name: &str) -> io::Result<bool>;
 
     /// The position, in bytes, up to which the repository has that `timeline` of the cluster `system`.
-    fn end_of_log(&self, system: u64, timeline: u32) -> io::Result<u64>;
+    fn archived_wal_end(&self, system: u64, timeline: u32) -> io::Result<u64>;
 
     /// Why a recovery from this backup would refuse WAL that is signed with `key`, a slot's contents.
-    fn objection_to_key(&self, key: &[u8]) -> io::Result<Option<Objection>>;
+    fn check_archiver_key(&self, key: &[u8]) -> io::Result<Option<KeyRejection>>;
 
     /// Adds a warning that does not make the snapshot incomplete.
     fn warn(&mut self, text: &str);
 
     /// Warns that data may be missing, and marks the snapshot as incomplete.
-    fn lack(&mut self, text: &str);
+    fn report_omission(&mut self, text: &str);
 
     /// True if an interrupt was requested. A contributor that waits without reading must check it regularly.
     fn is_interrupted(&self) -> bool;
@@ -152,7 +152,7 @@ pub trait Sink {
 /// Why WAL signed with a key would be rejected for a backup. The message completes a sentence that begins with "the
 /// key".
 #[derive(Debug, thiserror::Error)]
-pub enum Objection {
+pub enum KeyRejection {
     #[error("{0}")]
     Unusable(&'static str),
     #[error("is that of {theirs}, not of {own} or its group")]
@@ -168,8 +168,11 @@ pub trait Contributor: Send {
     fn necessity(&self) -> Necessity;
 
     /// Writes everything to `sink` and completes `attachment`. If it fails, the files so far are kept.
-    fn contribute(&mut self, attachment: &mut Attachment, sink: &mut dyn Sink)
-    -> Result<(), ContributeError>;
+    fn contribute(
+        &mut self,
+        attachment: &mut Attachment,
+        sink: &mut dyn AttachmentSink,
+    ) -> Result<(), ContributeError>;
 }
 
 /// The components of `path` below `/.lifeboat`; `None` if it lies elsewhere or a name is invalid.

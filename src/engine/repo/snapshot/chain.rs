@@ -1,6 +1,6 @@
 //! Adds a snapshot to its host's chain: each holds its predecessor's hash, so that a lost one leaves a gap.
 //!
-//! The chain continues from the head that this machine remembers (`repo::snapshot::remembered`), or from a newer record
+//! The chain continues from the head that this machine remembers (`repo::snapshot::local_heads`), or from a newer record
 //! in the store. If the head is lost, the next snapshot still links to it, and the gap reveals the loss to every
 //! machine.
 
@@ -13,22 +13,22 @@ use bytes::Bytes;
 use crate::base::ids::{ObjectHash, SnapshotId};
 use crate::base::limits;
 use crate::base::time::Timestamp;
-use crate::repo::census::Standing;
-use crate::repo::census::records::Records;
 use crate::repo::layout::host_for_key;
 use crate::repo::open::Repository;
-use crate::repo::snapshot::remembered::{self, Head};
+use crate::repo::snapshot::local_heads::{self, ChainHead};
 use crate::repo::snapshot::{Snapshot, SnapshotError, decode, object_key, parse_key, spares};
+use crate::repo::status::SnapshotStatus;
+use crate::repo::status::records::ValidityRecords;
 use crate::repo::validity::epoch::Epoch;
 use crate::store::ObjectMeta;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 use crate::store::kind::ObjectKind;
-use crate::store::refetch::get_settled;
+use crate::store::refetch::get_stable;
 use crate::sys::error::SysError;
 use crate::sys::file::create_private_dir;
-use crate::sys::lock::{Lock, acquire_waiting};
+use crate::sys::lock::{FileLock, acquire_waiting};
 
 /// How many of its predecessors a head remembers.
 const EARLIER_MAX: usize = 256;
@@ -45,12 +45,12 @@ pub enum ChainError {
 
 /// The exclusive right to add the next snapshot, held by one process of this host at a time.
 #[derive(Debug)]
-pub struct Chain {
+pub struct ChainLock {
     state_dir: PathBuf,
     /// The host's name as in keys.
     host: String,
     /// `None` without a state directory. Concurrent backups may then fork the chain, which `check` reports.
-    _lock: Option<Lock>,
+    _lock: Option<FileLock>,
     /// The number of the next snapshot.
     sequence: u64,
     /// The value of the next snapshot's `previous` field.
@@ -61,14 +61,14 @@ pub struct Chain {
     pub stored: Vec<Timestamp>,
 }
 
-impl Chain {
+impl ChainLock {
     /// Finds the end of `host`'s chain and reserves it; `epoch` is the record that the backup has read.
-    pub fn hold(repository: &Repository, host: &str, epoch: &Epoch) -> Result<Self, ChainError> {
+    pub fn acquire(repository: &Repository, host: &str, epoch: &Epoch) -> Result<Self, ChainError> {
         let (client, state_dir, host) = (repository.client(), repository.history_dir(), host_for_key(host));
-        let dir = remembered::directory(&state_dir);
+        let dir = local_heads::directory(&state_dir);
         let lock = create_private_dir(&dir).ok();
         let lock = lock.and_then(|()| acquire_waiting(&dir.join(format!("{host}.lock"))).ok());
-        let head = Head::read(&state_dir, &host);
+        let head = ChainHead::read(&state_dir, &host);
         let mut listed = list_own(repository, &host, head.as_ref()).map_err(ChainError::Store)?;
         listed.sort_by_key(|meta| Reverse(meta.modified));
         let ids: Vec<SnapshotId> = listed.iter().filter_map(id_of).collect();
@@ -76,22 +76,26 @@ impl Chain {
         let missing_head = head.as_ref().filter(|_| stored_head.is_none());
         // The records matter only after a prune or a loss. They are read after the listing, so that they show every
         // deletion that it reflects.
-        let is_news = missing_head.is_some() || head.as_ref().map_or(0, |head| head.epoch) < epoch.settled;
-        let records = is_news.then(|| Records::read_collected(client, repository.keyring()).ok()).flatten();
+        let needs_records =
+            missing_head.is_some() || head.as_ref().map_or(0, |head| head.epoch) < epoch.settled;
+        let records = needs_records
+            .then(|| ValidityRecords::read_gc_state(client, repository.keyring()).ok())
+            .flatten();
         let is_lost = head.as_ref().is_some_and(|head| {
-            let head = head.as_set_aside(&state_dir, &host).unwrap_or_else(|| head.clone());
-            match records.as_ref().map(|records| records.of_head(&host, &head, stored_head.is_some())) {
-                Some(standing) => {
-                    head.note(&state_dir, &host, standing == Standing::Lost);
-                    return standing == Standing::Lost;
+            let head = head.load_retained(&state_dir, &host).unwrap_or_else(|| head.clone());
+            match records.as_ref().map(|records| records.status_of_head(&host, &head, stored_head.is_some()))
+            {
+                Some(status) => {
+                    head.record_status(&state_dir, &host, status == SnapshotStatus::Lost);
+                    return status == SnapshotStatus::Lost;
                 }
                 // Leave the decision to a later command.
-                None if is_news => head.set_aside(&state_dir, &host),
+                None if needs_records => head.retain(&state_dir, &host),
                 None => {}
             }
             head.is_lost
         });
-        let newest = newest_link(repository, &host, &listed, stored_head)?;
+        let newest = find_predecessor(repository, &host, &listed, stored_head)?;
         let follows_loss = is_lost && missing_head.is_some();
         let previous = match missing_head {
             Some(head) if follows_loss || newest.is_none() && records.is_none() => Some(head.hash),
@@ -99,12 +103,13 @@ impl Chain {
         };
         let last = match stored_head.filter(|head| newest.is_some_and(|(id, _)| id == head.id)) {
             Some(head) => head.sequence,
-            None => head.as_ref().map_or(0, |head| head.sequence).max(above_all(&listed)),
+            None => head.as_ref().map_or(0, |head| head.sequence).max(sequence_above_all(&listed)),
         };
         // Never reuse a number that a prune has seen, or the loss of that snapshot would look like a deletion.
         let seen = records.and_then(|records| records.heads?.highest(&host));
         // Snapshots from rotating disks may be copied into one repository, where the numbers determine their order.
-        let others = repository.other_histories().into_iter().filter_map(|dir| Head::read(&dir, &host));
+        let others =
+            repository.other_history_dirs().into_iter().filter_map(|dir| ChainHead::read(&dir, &host));
         let last = others.map(|head| head.sequence).fold(last, u64::max);
         let sequence = last.max(seen.filter(|seen| *seen < SEQUENCE_MAX).unwrap_or(0)) + 1;
         let finished = head.as_ref().and_then(|head| head.finished);
@@ -128,24 +133,29 @@ impl Chain {
         now: Timestamp,
     ) -> Result<(), ChainError> {
         let (sequence, earlier) = (self.sequence, self.earlier);
-        let head = Head { id, sequence, hash, epoch, finished: Some(now), is_lost: false, earlier };
+        let head = ChainHead { id, sequence, hash, epoch, finished: Some(now), is_lost: false, earlier };
         head.write(&self.state_dir, &self.host).map_err(ChainError::Local)
     }
 }
 
 /// The records of `host`. Redundant copies are checked only if the `head` is not among them, which saves most backups a
 /// request.
-fn list_own(repository: &Repository, host: &str, head: Option<&Head>) -> Result<Vec<ObjectMeta>, StoreError> {
+fn list_own(
+    repository: &Repository,
+    host: &str,
+    head: Option<&ChainHead>,
+) -> Result<Vec<ObjectMeta>, StoreError> {
     let (client, keyring) = (repository.client(), repository.keyring());
     let folder = format!("{}{host}/", ObjectKind::Snapshot.prefix());
     let Some(head) = head else { return spares::list(client, keyring, &folder) };
     let (mut listed, key) = (client.list(&folder)?, object_key(host, &head.id)?);
-    let counts = |records: Records| records.of_head(host, head, true) == Standing::There;
+    let counts =
+        |records: ValidityRecords| records.status_of_head(host, head, true) == SnapshotStatus::Visible;
     if listed.iter().all(|meta| id_of(meta) != Some(head.id))
         && spares::holds(client, &key, &head.hash)
-        && Records::read_collected(client, keyring).is_ok_and(counts)
+        && ValidityRecords::read_gc_state(client, keyring).is_ok_and(counts)
     {
-        client.watch().note_mended(&key);
+        client.repair_tracker().record_repaired(&key);
         listed.push(ObjectMeta { key, size: 0, modified: head.finished });
     }
     Ok(listed)
@@ -153,7 +163,7 @@ fn list_own(repository: &Repository, host: &str, head: Option<&Head>) -> Result<
 
 /// A number above those of all `listed` snapshots, for a machine that has not made the newest and may be
 /// unable to read it: the store's timestamps in milliseconds exceed any earlier number.
-fn above_all(listed: &[ObjectMeta]) -> u64 {
+fn sequence_above_all(listed: &[ObjectMeta]) -> u64 {
     let millis = |time: Timestamp| {
         u64::try_from(time.seconds).ok()?.checked_mul(1000)?.checked_add(u64::from(time.nanos / 1_000_000))
     };
@@ -161,7 +171,7 @@ fn above_all(listed: &[ObjectMeta]) -> u64 {
 }
 
 /// The last snapshots before the next: those in `stored` that are new to this machine, then those it knows.
-fn earlier(mut stored: Vec<SnapshotId>, head: Option<Head>) -> Vec<SnapshotId> {
+fn earlier(mut stored: Vec<SnapshotId>, head: Option<ChainHead>) -> Vec<SnapshotId> {
     let known: Vec<SnapshotId> =
         head.into_iter().flat_map(|head| [vec![head.id], head.earlier]).flatten().collect();
     let is_known: HashSet<&SnapshotId> = known.iter().collect();
@@ -177,11 +187,11 @@ fn id_of(meta: &ObjectMeta) -> Option<SnapshotId> {
 
 /// The hash of the record that the next snapshot follows, with its id: the first of `by_age` that is still
 /// stored. The store's clock only selects it: a wrong choice causes a fork that `check` reports.
-fn newest_link(
+fn find_predecessor(
     repository: &Repository,
     host: &str,
     by_age: &[ObjectMeta],
-    known: Option<&Head>,
+    known: Option<&ChainHead>,
 ) -> Result<Option<(SnapshotId, ObjectHash)>, ChainError> {
     // A link to damaged bytes would break when the record is repaired. A writer's key cannot detect the damage.
     let is_damaged = |id: &SnapshotId, object: &[u8]| {
@@ -199,11 +209,16 @@ fn newest_link(
             continue;
         }
         let accept = |object: &Bytes| (!is_damaged(&id, object)).then(|| object.clone());
-        let mended = || repository.client().get_mended(&meta.key, limits::SNAPSHOT_MAX_BYTES, accept).ok()?;
+        let repaired =
+            || repository.client().get_repaired(&meta.key, limits::SNAPSHOT_MAX_BYTES, accept).ok()?;
         let read = match most_common_copy(repository.client(), &meta.key) {
             Ok(object) if decode(repository.keyring(), host, &id, &object).is_ok() => Ok(object),
-            Err(error) if error.is_not_found() && !repository.client().watch().is_lost(&meta.key) => continue,
-            read => mended().map_or(read, Ok),
+            Err(error)
+                if error.is_not_found() && !repository.client().repair_tracker().is_lost(&meta.key) =>
+            {
+                continue;
+            }
+            read => repaired().map_or(read, Ok),
         };
         match read {
             Ok(object) if is_damaged(&id, &object) => continue,
@@ -216,15 +231,15 @@ fn newest_link(
 }
 
 /// The record `key` as most replicas have it. A link to a damaged copy would break when that is repaired.
-fn most_common_copy(client: &Client, key: &Key) -> Result<Bytes, StoreError> {
+fn most_common_copy(client: &Client, key: &ObjectKey) -> Result<Bytes, StoreError> {
     let mut copies = Vec::new();
-    client.each_copy(key, limits::SNAPSHOT_MAX_BYTES, |copy| {
+    client.for_each_copy(key, limits::SNAPSHOT_MAX_BYTES, |copy| {
         copies.push(copy);
         false
     });
     let rank = |copy: &&Bytes| (copies.iter().filter(|other| other == copy).count(), copy.len());
     match copies.iter().max_by_key(rank).filter(|copy| copies.len() > 1 && !copy.is_empty()) {
         Some(copy) => Ok(copy.clone()),
-        None => get_settled(client, key, limits::SNAPSHOT_MAX_BYTES),
+        None => get_stable(client, key, limits::SNAPSHOT_MAX_BYTES),
     }
 }

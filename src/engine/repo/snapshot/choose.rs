@@ -12,12 +12,12 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::SnapshotId;
-use crate::base::moment;
+use crate::base::period;
 use crate::base::time::Timestamp;
 use crate::repo::keys::keyring::Keyring;
 use crate::repo::layout::host_for_key;
-use crate::repo::snapshot::choose::name::{Base, Filter, SnapshotName};
-use crate::repo::snapshot::made::{Dates, Made};
+use crate::repo::snapshot::choose::name::{SnapshotFilter, SnapshotName, SnapshotSelector};
+use crate::repo::snapshot::dates::{DateEvidence, EarliestCompletion};
 use crate::repo::snapshot::{Snapshot, SnapshotError, clock, listing};
 use crate::repo::validity::visible;
 use crate::store::client::Client;
@@ -31,7 +31,7 @@ const AHEAD_MAX_SECONDS: i64 = 24 * 60 * 60;
 
 /// A snapshot whose record cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Unreadable {
+pub struct UnreadableRecord {
     pub id: SnapshotId,
     /// Its host, from the object's name.
     pub host: String,
@@ -42,7 +42,7 @@ pub struct Unreadable {
     pub lacks_key: bool,
 }
 
-impl Unreadable {
+impl UnreadableRecord {
     fn error(&self) -> SnapshotError {
         let (id, what) = (self.id.to_string(), self.why.clone());
         if self.lacks_key {
@@ -55,12 +55,12 @@ impl Unreadable {
 
 /// What could not be read when snapshots were listed, and the resulting kind of error.
 #[derive(Clone, Debug)]
-pub struct Skipped {
+pub struct SkipWarning {
     pub text: String,
     pub kind: ErrorKind,
 }
 
-impl Skipped {
+impl SkipWarning {
     fn damage(text: String) -> Self {
         Self { text, kind: ErrorKind::Damage }
     }
@@ -70,13 +70,13 @@ impl Skipped {
 pub struct SnapshotList {
     /// Readable snapshots, oldest first.
     pub snapshots: Vec<Snapshot>,
-    pub unreadable: Vec<Unreadable>,
+    pub unreadable: Vec<UnreadableRecord>,
     /// Hosts with snapshots that are invalid because their signing key had been removed.
     pub revoked: Vec<String>,
     /// Why the newest epoch record cannot be read, if so.
     pub epoch_damage: Option<String>,
     /// Empty until [`Self::read_dates`].
-    pub dates: Dates,
+    pub dates: DateEvidence,
     /// True if records were left unread; see [`partial`].
     pub is_partial: bool,
     /// The hosts of which only the newest records were read, by their names in keys.
@@ -89,20 +89,20 @@ pub struct SnapshotList {
 
 /// The chosen snapshot, with remarks on the choice.
 #[derive(Clone, Debug)]
-pub struct Chosen {
+pub struct ChosenSnapshot {
     pub snapshot: Snapshot,
     /// Says which snapshot was chosen, if others could have been meant.
     pub note: Option<String>,
     /// Names snapshots that were skipped because of their dates.
     pub warning: Option<String>,
     /// Names snapshots that were skipped because they cannot be read.
-    pub damage: Option<Skipped>,
+    pub damage: Option<SkipWarning>,
 }
 
 impl SnapshotList {
     pub fn read(client: &Client, keyring: &Keyring) -> Result<Self, SnapshotError> {
         keyring.meta_identities("listing snapshots")?;
-        let (visibility, damage) = visible::Visibility::read_past_damage(client, keyring)?;
+        let (visibility, damage) = visible::Visibility::read_despite_damage(client, keyring)?;
         Ok(Self::of(&visibility, damage, listing::list_all(client, keyring)?, |_| true)
             .confirm_missing(client, keyring))
     }
@@ -110,20 +110,20 @@ impl SnapshotList {
     fn of(
         visibility: &visible::Visibility,
         epoch_damage: Option<String>,
-        listed: Vec<super::Listed>,
+        listed: Vec<super::StoredSnapshot>,
         is_sought: impl Fn(&SnapshotId) -> bool,
     ) -> Self {
         let stored: HashSet<SnapshotId> = listed.iter().map(|entry| entry.id).collect();
         let mut missing: Vec<SnapshotId> = visibility.ledger.difference(&stored).copied().collect();
         missing.retain(|id| is_sought(id) && !visibility.decisions.is_forgotten(id));
         missing.sort_unstable();
-        let (listed, revoked) = visible::among(visibility, listed);
+        let (listed, revoked) = visible::filter_visible(visibility, listed);
         let mut snapshot_list = Self { epoch_damage, revoked, missing, ..Self::default() };
         for entry in listed {
             match entry.snapshot {
                 Ok(snapshot) => snapshot_list.snapshots.push(snapshot),
                 Err(error) => {
-                    snapshot_list.unreadable.push(Unreadable {
+                    snapshot_list.unreadable.push(UnreadableRecord {
                         id: entry.id,
                         host: entry.host,
                         why: error.reason(),
@@ -144,8 +144,8 @@ impl SnapshotList {
         } else {
             [ObjectKind::Snapshot.prefix().to_owned()].into()
         };
-        self.dates =
-            Dates::read_in(client, keyring, &self.snapshots, &folders).map_err(SnapshotError::Store)?;
+        self.dates = DateEvidence::read_in(client, keyring, &self.snapshots, &folders)
+            .map_err(SnapshotError::Store)?;
         Ok(())
     }
 
@@ -156,20 +156,20 @@ impl SnapshotList {
         names: &[SnapshotName],
     ) -> Result<Self, SnapshotError> {
         let mut snapshot_list = Self::read(client, keyring)?;
-        if names.iter().any(|name| matches!(name.base, Base::Time(_))) {
+        if names.iter().any(|name| matches!(name.base, SnapshotSelector::Time(_))) {
             snapshot_list.read_dates(client, keyring)?;
         }
         Ok(snapshot_list)
     }
 
     /// Names the unreadable snapshots of the selected hosts, if there are any.
-    pub fn damage(&self, fits_host: impl Fn(&str) -> bool) -> Option<Skipped> {
+    pub fn damage(&self, fits_host: impl Fn(&str) -> bool) -> Option<SkipWarning> {
         let mut damaged = self.unreadable.iter().filter(|one| fits_host(&one.host)).peekable();
         let lacks_key = self.epoch_damage.is_none() && damaged.clone().all(|one| one.lacks_key);
         if damaged.peek().is_none() {
-            return self.epoch_damage.clone().map(Skipped::damage);
+            return self.epoch_damage.clone().map(SkipWarning::damage);
         }
-        let describe = |one: &Unreadable| format!("{} of {} ({})", one.id.short(), one.host, one.why);
+        let describe = |one: &UnreadableRecord| format!("{} of {} ({})", one.id.short(), one.host, one.why);
         let listed: Vec<String> = damaged.by_ref().take(LISTED_MAX).map(describe).collect();
         let more = match damaged.count() {
             0 => String::new(),
@@ -178,30 +178,32 @@ impl SnapshotList {
         let listed = listed.join(", ");
         if lacks_key {
             let text = format!("skipped snapshots that cannot be checked: {listed}{more}");
-            return Some(Skipped { text, kind: ErrorKind::Key });
+            return Some(SkipWarning { text, kind: ErrorKind::Key });
         }
         let text = format!("skipped unreadable snapshots: {listed}{more}");
-        Some(Skipped::damage(format!("{text}; `lifeboat check` says what is damaged")))
+        Some(SkipWarning::damage(format!("{text}; `lifeboat check` says what is damaged")))
     }
 
     /// Finds the snapshot called `name` among those that `filter` matches.
     pub fn choose(
         &self,
         name: &SnapshotName,
-        filter: &Filter,
+        filter: &SnapshotFilter,
         now: Timestamp,
-    ) -> Result<Chosen, SnapshotError> {
+    ) -> Result<ChosenSnapshot, SnapshotError> {
         let is_host = |host: &str| {
-            filter.fits_host(host) && name.host.as_ref().is_none_or(|wanted| name::is_host(wanted, host))
+            filter.matches_host(host) && name.host.as_ref().is_none_or(|wanted| name::is_host(wanted, host))
         };
         let fits = |snapshot: &&Snapshot| {
             let is_job = name.job.is_none() || snapshot.job == name.job;
             let is_machine = name.host.as_ref().is_none_or(|wanted| name::is_machine(wanted, snapshot));
-            is_machine && is_job && filter.fits(snapshot)
+            is_machine && is_job && filter.matches(snapshot)
         };
         let mut candidates: Vec<&Snapshot> = self.snapshots.iter().filter(fits).collect();
         let others = match (&name.base, &filter.machine, &name.host) {
-            (Base::Latest | Base::Time(_), Some(machine), None) => leave_own(&mut candidates, machine),
+            (SnapshotSelector::Latest | SnapshotSelector::Time(_), Some(machine), None) => {
+                retain_own_machine(&mut candidates, machine)
+            }
             _ => None,
         };
         // This host's remaining snapshots all come from this machine, though perhaps before a reinstall.
@@ -211,41 +213,44 @@ impl SnapshotList {
         let newest = |is_selected: &dyn Fn(&Snapshot) -> bool| {
             candidates.iter().rposition(|snapshot| is_selected(snapshot))
         };
-        let mut doubt = None;
+        let mut date_warning = None;
         let found = match &name.base {
-            Base::Id(digits) => return self.by_id(digits, &candidates, name, &asked()),
-            Base::Latest => {
+            SnapshotSelector::Id(digits) => return self.by_id(digits, &candidates, name, &asked()),
+            SnapshotSelector::Latest => {
                 let by_date = newest(&|snapshot| !misdated.contains(&snapshot.id)).or(newest(&|_| true));
                 by_date.inspect(|at| reorder_misdated(&mut candidates, *at))
             }
-            Base::Time(text) => {
-                let time = moment::parse_loosely(text, now)
+            SnapshotSelector::Time(text) => {
+                let time = period::parse_lenient(text, now)
                     .map_err(|why| SnapshotError::Time { spec: text.clone(), why })?;
                 let claimed = newest(&|snapshot| snapshot.time <= time.last);
                 let against = |snapshot: &Snapshot| self.dates.begun_after(snapshot, time.last);
                 let proven = newest(&|snapshot| snapshot.time <= time.last && against(snapshot).is_none());
-                doubt = claimed.and_then(|at| {
-                    Some(misdating(candidates[at], against(candidates[at])?, proven.is_some()))
+                date_warning = claimed.and_then(|at| {
+                    Some(misdated_warning(candidates[at], against(candidates[at])?, proven.is_some()))
                 });
                 proven.or(claimed)
             }
         };
-        let Some(found) = found else { return Err(self.none(asked(), &candidates, is_host)) };
-        let snapshot = back(&candidates, found, name, of)?;
+        let Some(found) = found else { return Err(self.not_found_error(asked(), &candidates, is_host)) };
+        let snapshot = step_back(&candidates, found, name, of)?;
         let series: BTreeSet<String> = candidates.iter().map(|snapshot| series(snapshot)).collect();
         let note = (series.len() > 1
             || snapshot.twin.is_some()
             || others.is_some()
-            || matches!(name.base, Base::Time(_)))
-        .then(|| format!("{name} is {}{}", describe(snapshot), namesakes(snapshot, &candidates, others)));
-        let warning = (name.base == Base::Latest)
-            .then(|| dates(&candidates, found, &misdated, now))
+            || matches!(name.base, SnapshotSelector::Time(_)))
+        .then(|| {
+            format!("{name} is {}{}", describe(snapshot), same_name_note(snapshot, &candidates, others))
+        });
+        let warning = (name.base == SnapshotSelector::Latest)
+            .then(|| future_date_warning(&candidates, found, &misdated, now))
             .flatten()
-            .or(doubt);
+            .or(date_warning);
         let host = Some(&snapshot.host).filter(|_| name.host.is_some() || !filter.hosts.is_empty());
-        let damage =
-            self.damage(is_host).or_else(|| self.loss(host, name.base == Base::Latest && name.back == 0));
-        Ok(Chosen { snapshot: snapshot.clone(), note, warning, damage })
+        let damage = self
+            .damage(is_host)
+            .or_else(|| self.missing_warning(host, name.base == SnapshotSelector::Latest && name.back == 0));
+        Ok(ChosenSnapshot { snapshot: snapshot.clone(), note, warning, damage })
     }
 
     fn by_id(
@@ -254,15 +259,15 @@ impl SnapshotList {
         candidates: &[&Snapshot],
         name: &SnapshotName,
         asked: &str,
-    ) -> Result<Chosen, SnapshotError> {
+    ) -> Result<ChosenSnapshot, SnapshotError> {
         let is_selected = |id: &SnapshotId| id.to_string().starts_with(digits);
         let matching: Vec<usize> =
             (0..candidates.len()).filter(|at| is_selected(&candidates[*at].id)).collect();
         let damaged = self.unreadable.iter().find(|one| is_selected(&one.id));
         match (&matching[..], damaged) {
             ([one], None) => {
-                let snapshot = back(candidates, *one, name, series)?.clone();
-                Ok(Chosen { snapshot, note: None, warning: None, damage: None })
+                let snapshot = step_back(candidates, *one, name, series)?.clone();
+                Ok(ChosenSnapshot { snapshot, note: None, warning: None, damage: None })
             }
             ([], Some(one)) => Err(one.error()),
             ([], None) => Err(SnapshotError::NotFound { spec: asked.to_owned() }),
@@ -274,7 +279,12 @@ impl SnapshotList {
     }
 
     /// Explains why nothing was found, and lists similar snapshots.
-    fn none(&self, asked: String, candidates: &[&Snapshot], is_host: impl Fn(&str) -> bool) -> SnapshotError {
+    fn not_found_error(
+        &self,
+        asked: String,
+        candidates: &[&Snapshot],
+        is_host: impl Fn(&str) -> bool,
+    ) -> SnapshotError {
         if let Some(oldest) = candidates.first() {
             return SnapshotError::TooOld { spec: asked, oldest: describe(oldest) };
         }
@@ -307,10 +317,10 @@ impl SnapshotList {
     /// The newest snapshot of each host and job, newest first. Future-dated snapshots are a last resort. Imported
     /// snapshots are used only for a host that has no others.
     pub fn newest_of_each(&self, now: Timestamp) -> Vec<&Snapshot> {
-        let own = self.snapshots.iter().filter(|one| one.believed_import().is_none());
+        let own = self.snapshots.iter().filter(|one| one.trusted_import().is_none());
         let hosts: HashSet<&str> = own.map(Snapshot::current_host).collect();
         let is_current =
-            |one: &&Snapshot| one.believed_import().is_none() || !hosts.contains(one.current_host());
+            |one: &&Snapshot| one.trusted_import().is_none() || !hosts.contains(one.current_host());
         let all: Vec<&Snapshot> = self.snapshots.iter().filter(is_current).collect();
         let misdated = misdated(&all, now);
         let is_misdated = |snapshot: &&Snapshot| misdated.contains(&snapshot.id);
@@ -322,18 +332,18 @@ impl SnapshotList {
 
     /// The snapshot really made last: `newest`, unless a slow clock gave a later one an earlier date.
     fn made_last<'a>(&'a self, newest: &'a Snapshot) -> &'a Snapshot {
-        let later = self.snapshots.iter().filter(|one| is_slow(one, newest));
+        let later = self.snapshots.iter().filter(|one| is_backdated(one, newest));
         later.max_by_key(|one| one.number()).unwrap_or(newest)
     }
 
     /// Warnings about misdated snapshots that `newest_of_each` skips or falls back on.
-    pub fn wrong_dates(&self, now: Timestamp) -> Vec<String> {
+    pub fn date_warnings(&self, now: Timestamp) -> Vec<String> {
         let misdated = misdated(&self.snapshots.iter().collect::<Vec<_>>(), now);
         let mut all: BTreeMap<String, Vec<&Snapshot>> = BTreeMap::new();
         self.snapshots.iter().for_each(|snapshot| all.entry(series(snapshot)).or_default().push(snapshot));
         let warning = |own: &Vec<&Snapshot>| {
             let found = own.iter().rposition(|snapshot| !misdated.contains(&snapshot.id));
-            dates(own, found.unwrap_or(own.len() - 1), &misdated, now)
+            future_date_warning(own, found.unwrap_or(own.len() - 1), &misdated, now)
         };
         all.values().filter_map(warning).collect()
     }
@@ -344,18 +354,23 @@ pub fn choose(
     client: &Client,
     keyring: &Keyring,
     name: &SnapshotName,
-    filter: &Filter,
+    filter: &SnapshotFilter,
     now: Timestamp,
-) -> Result<Chosen, SnapshotError> {
+) -> Result<ChosenSnapshot, SnapshotError> {
     match &name.base {
-        Base::Id(digits)
+        SnapshotSelector::Id(digits)
             if name.back == 0
                 && name.host.is_none()
                 && name.job.is_none()
-                && Filter { machine: None, ..filter.clone() } == Filter::default() =>
+                && SnapshotFilter { machine: None, ..filter.clone() } == SnapshotFilter::default() =>
         {
-            let (snapshot, damage) = listing::find_past_damage(client, keyring, digits)?;
-            Ok(Chosen { snapshot, note: None, warning: None, damage: damage.map(Skipped::damage) })
+            let (snapshot, damage) = listing::find_despite_damage(client, keyring, digits)?;
+            Ok(ChosenSnapshot {
+                snapshot,
+                note: None,
+                warning: None,
+                damage: damage.map(SkipWarning::damage),
+            })
         }
         _ => {
             let list = SnapshotList::read_to_choose(client, keyring, name, filter, now)?;
@@ -405,7 +420,7 @@ pub fn host_of(snapshot: &Snapshot) -> String {
 /// Removes the snapshots of other machines that share this machine's host name, and returns their newest
 /// snapshot. Does nothing if this machine has no snapshots. Keeps the snapshots of a machine that stopped
 /// before this one started, because that may be this machine before a reinstall.
-fn leave_own<'a>(candidates: &mut Vec<&'a Snapshot>, machine: &str) -> Option<&'a Snapshot> {
+fn retain_own_machine<'a>(candidates: &mut Vec<&'a Snapshot>, machine: &str) -> Option<&'a Snapshot> {
     let is_own = |one: &Snapshot| one.machine.as_ref().is_some_and(|one| one.is(machine));
     let own = *candidates.iter().rfind(|one| is_own(one))?;
     let began = own.machine.as_ref().map_or(own.time, |machine| machine.since);
@@ -419,7 +434,7 @@ fn leave_own<'a>(candidates: &mut Vec<&'a Snapshot>, machine: &str) -> Option<&'
 }
 
 /// Names the newest snapshot of another machine that has the same host name.
-fn namesakes(chosen: &Snapshot, candidates: &[&Snapshot], others: Option<&Snapshot>) -> String {
+fn same_name_note(chosen: &Snapshot, candidates: &[&Snapshot], others: Option<&Snapshot>) -> String {
     let is_other = |one: &&Snapshot| one.host == chosen.host && one.twin != chosen.twin;
     let other =
         others.filter(|one| is_other(one)).or_else(|| candidates.iter().copied().rfind(is_other)).or(others);
@@ -435,7 +450,7 @@ fn namesakes(chosen: &Snapshot, candidates: &[&Snapshot], others: Option<&Snapsh
 }
 
 /// A warning that the evidence `made` contradicts the date of `snapshot`.
-pub fn misdating(snapshot: &Snapshot, made: Made, is_skipped: bool) -> String {
+pub fn misdated_warning(snapshot: &Snapshot, made: EarliestCompletion, is_skipped: bool) -> String {
     let (snapshot, why) = (describe(snapshot), made.describe());
     if is_skipped {
         format!("skipped {snapshot}: {why}; use its id to choose it")
@@ -450,7 +465,7 @@ pub fn describe(snapshot: &Snapshot) -> String {
 }
 
 /// Steps back `name.back` snapshots from index `found`, within the same host and job.
-fn back<'a>(
+fn step_back<'a>(
     candidates: &[&'a Snapshot],
     found: usize,
     name: &SnapshotName,
@@ -465,7 +480,7 @@ fn back<'a>(
             Some(job) => format!("job {job}"),
             None => format::paths(&newest.sources),
         };
-        let then = if name.base == Base::Latest { "" } else { " up to then" };
+        let then = if name.base == SnapshotSelector::Latest { "" } else { " up to then" };
         let there = format!("{} has only {count} of {of}{then}", newest.host);
         SnapshotError::NoneFits { spec: name.to_string(), there }
     })
@@ -484,9 +499,11 @@ fn misdated(candidates: &[&Snapshot], now: Timestamp) -> HashSet<SnapshotId> {
     let mut found = HashSet::new();
     for snapshot in in_order {
         let later = earliest.entry(&snapshot.host).or_insert(snapshot.time);
-        let is_overtaken = *later < snapshot.time;
+        let has_later_with_earlier_date = *later < snapshot.time;
         *later = snapshot.time.min(*later);
-        if snapshot.time > now && (is_overtaken || (is_far_ahead(snapshot, now) && !is_clock_wrong)) {
+        if snapshot.time > now
+            && (has_later_with_earlier_date || (is_far_ahead(snapshot, now) && !is_clock_wrong))
+        {
             found.insert(snapshot.id);
         }
     }
@@ -494,7 +511,7 @@ fn misdated(candidates: &[&Snapshot], now: Timestamp) -> HashSet<SnapshotId> {
 }
 
 /// True if the same machine and job made `one` after `other`, but a slow clock dated it earlier.
-fn is_slow(one: &Snapshot, other: &Snapshot) -> bool {
+fn is_backdated(one: &Snapshot, other: &Snapshot) -> bool {
     one.finished < other.time.min(other.finished)
         && one.number().zip(other.number()).is_some_and(|(one, other)| one.0 == other.0 && one.1 > other.1)
         && series(one) == series(other)
@@ -503,7 +520,7 @@ fn is_slow(one: &Snapshot, other: &Snapshot) -> bool {
 /// Moves snapshots that were made after `newest`, but dated earlier, to the end of `..=newest`.
 fn reorder_misdated(candidates: &mut [&Snapshot], newest: usize) {
     let by_date = candidates[newest];
-    candidates[..=newest].sort_by_key(|one| one.number().filter(|_| is_slow(one, by_date)));
+    candidates[..=newest].sort_by_key(|one| one.number().filter(|_| is_backdated(one, by_date)));
 }
 
 fn is_far_ahead(snapshot: &Snapshot, now: Timestamp) -> bool {
@@ -511,7 +528,7 @@ fn is_far_ahead(snapshot: &Snapshot, now: Timestamp) -> bool {
 }
 
 /// A warning if the chosen snapshot is future-dated, or if future-dated snapshots were skipped.
-fn dates(
+fn future_date_warning(
     candidates: &[&Snapshot],
     found: usize,
     misdated: &HashSet<SnapshotId>,

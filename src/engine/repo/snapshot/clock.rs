@@ -19,7 +19,7 @@ pub fn is_impossible(now: Timestamp) -> bool {
 }
 
 /// Returns a warning if `now` is too early, given the `known` timestamps in the repository.
-pub fn behind(now: Timestamp, known: impl Iterator<Item = Timestamp>) -> Option<String> {
+pub fn behind_warning(now: Timestamp, known: impl Iterator<Item = Timestamp>) -> Option<String> {
     let says = format!("this machine's clock says {}", format::timestamp(now));
     if is_impossible(now) {
         return Some(format!(
@@ -33,7 +33,7 @@ pub fn behind(now: Timestamp, known: impl Iterator<Item = Timestamp>) -> Option<
 
 /// Returns a warning if `now` is over a year after the last `known` time. Ignores times from the past week,
 /// which may come from the same wrong clock.
-pub fn ahead(now: Timestamp, known: impl Iterator<Item = Timestamp>) -> Option<String> {
+pub fn ahead_warning(now: Timestamp, known: impl Iterator<Item = Timestamp>) -> Option<String> {
     let is_earlier = |time: &Timestamp| !is_impossible(*time) && time.seconds < now.seconds - WEEK_SECONDS;
     let last = known.filter(is_earlier).max()?;
     (last.seconds < now.seconds - PAUSE_SECONDS).then(|| {
@@ -43,13 +43,13 @@ pub fn ahead(now: Timestamp, known: impl Iterator<Item = Timestamp>) -> Option<S
 }
 
 /// Returns a warning if `now` looks wrong, given the `known` times.
-pub fn doubt(now: Timestamp, known: &[Timestamp]) -> Option<String> {
-    behind(now, known.iter().copied()).or_else(|| ahead(now, known.iter().copied()))
+pub fn warning(now: Timestamp, known: &[Timestamp]) -> Option<String> {
+    behind_warning(now, known.iter().copied()).or_else(|| ahead_warning(now, known.iter().copied()))
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{PROGRAM_EPOCH, ahead, behind};
+    use super::{PROGRAM_EPOCH, ahead_warning, behind_warning};
     use crate::base::time::Timestamp;
 
     const DAY: i64 = 86_400;
@@ -61,15 +61,18 @@ mod tests {
     #[test]
     fn a_clock_that_contradicts_the_repository_is_named() {
         let all = || [at(100), at(101)].into_iter();
-        assert!(behind(at(102), all()).is_none() && ahead(at(102), all()).is_none());
-        assert!(behind(at(-1), all()).unwrap().contains("2026-11-30"));
-        assert!(behind(at(50), all()).unwrap().contains("one of the clocks is wrong"));
-        assert!(ahead(at(2000), all()).is_some());
-        assert!(ahead(at(2000), [at(100), at(2000)].into_iter()).is_some(), "made by the same wrong clock");
+        assert!(behind_warning(at(102), all()).is_none() && ahead_warning(at(102), all()).is_none());
+        assert!(behind_warning(at(-1), all()).unwrap().contains("2026-11-30"));
+        assert!(behind_warning(at(50), all()).unwrap().contains("one of the clocks is wrong"));
+        assert!(ahead_warning(at(2000), all()).is_some());
         assert!(
-            ahead(at(0), [at(-900)].into_iter()).is_none(),
+            ahead_warning(at(2000), [at(100), at(2000)].into_iter()).is_some(),
+            "made by the same wrong clock"
+        );
+        assert!(
+            ahead_warning(at(0), [at(-900)].into_iter()).is_none(),
             "an older clock was wrong, or it was imported"
         );
-        assert!(ahead(at(2000), [at(2000)].into_iter()).is_none(), "a new repository");
+        assert!(ahead_warning(at(2000), [at(2000)].into_iter()).is_none(), "a new repository");
     }
 }

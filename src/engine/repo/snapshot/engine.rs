@@ -4,7 +4,7 @@ use std::fmt;
 
 /// Kinds of databases, and ways to dump them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Engine {
+pub enum DatabaseEngine {
     /// PostgreSQL, each database by `pg_dump`.
     Postgres,
     /// PostgreSQL, the files of the whole cluster.
@@ -21,32 +21,32 @@ pub enum Engine {
     Command,
 }
 
-impl fmt::Display for Engine {
+impl fmt::Display for DatabaseEngine {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.name())
     }
 }
 
-impl Engine {
-    pub const ALL: [Engine; 7] = [
-        Engine::Postgres,
-        Engine::PostgresBase,
-        Engine::Mysql,
-        Engine::Mariadb,
-        Engine::Sqlite,
-        Engine::Redis,
-        Engine::Command,
+impl DatabaseEngine {
+    pub const ALL: [DatabaseEngine; 7] = [
+        DatabaseEngine::Postgres,
+        DatabaseEngine::PostgresBase,
+        DatabaseEngine::Mysql,
+        DatabaseEngine::Mariadb,
+        DatabaseEngine::Sqlite,
+        DatabaseEngine::Redis,
+        DatabaseEngine::Command,
     ];
 
     pub fn name(self) -> &'static str {
         match self {
-            Engine::Postgres => "postgres",
-            Engine::PostgresBase => "postgres-base",
-            Engine::Mysql => "mysql",
-            Engine::Mariadb => "mariadb",
-            Engine::Sqlite => "sqlite",
-            Engine::Redis => "redis",
-            Engine::Command => "command",
+            DatabaseEngine::Postgres => "postgres",
+            DatabaseEngine::PostgresBase => "postgres-base",
+            DatabaseEngine::Mysql => "mysql",
+            DatabaseEngine::Mariadb => "mariadb",
+            DatabaseEngine::Sqlite => "sqlite",
+            DatabaseEngine::Redis => "redis",
+            DatabaseEngine::Command => "command",
         }
     }
 
@@ -56,26 +56,26 @@ impl Engine {
 
     /// True if a dump is loaded through a client into a server that has named databases.
     pub fn has_server(self) -> bool {
-        matches!(self, Engine::Postgres | Engine::Mysql | Engine::Mariadb)
+        matches!(self, DatabaseEngine::Postgres | DatabaseEngine::Mysql | DatabaseEngine::Mariadb)
     }
 
     /// True if a dump is restored as one file.
     pub fn is_file(self) -> bool {
-        matches!(self, Engine::Sqlite | Engine::Redis)
+        matches!(self, DatabaseEngine::Sqlite | DatabaseEngine::Redis)
     }
 
     /// True if the backup is a server's own files, which are restored into a directory.
     pub fn is_base_backup(self) -> bool {
-        self == Engine::PostgresBase
+        self == DatabaseEngine::PostgresBase
     }
 
     /// True if the database is a file that its application opens without a server.
     pub fn is_embedded(self) -> bool {
-        self == Engine::Sqlite
+        self == DatabaseEngine::Sqlite
     }
 
     /// True if a dump is given to a program, and not written as files.
     pub fn loads_by_client(self) -> bool {
-        self.has_server() || self == Engine::Command
+        self.has_server() || self == DatabaseEngine::Command
     }
 }

@@ -7,11 +7,11 @@ use std::collections::BTreeSet;
 
 use crate::base::ids::SnapshotId;
 use crate::repo::keys::keyring::Keyring;
-use crate::repo::snapshot::{self, Listed, Snapshot, SnapshotError, read_listed, spares};
-use crate::repo::validity::visible::{Visibility, among};
+use crate::repo::snapshot::{self, Snapshot, SnapshotError, StoredSnapshot, read_listed, spares};
+use crate::repo::validity::visible::{Visibility, filter_visible};
 use crate::store::client::Client;
 use crate::store::kind::ObjectKind;
-use crate::store::{ObjectMeta, side};
+use crate::store::{ObjectMeta, sidecar};
 
 /// The objects of all snapshot records, including those of which only a redundant copy is left.
 pub(in crate::repo) fn stored(client: &Client, keyring: &Keyring) -> Result<Vec<ObjectMeta>, SnapshotError> {
@@ -19,7 +19,7 @@ pub(in crate::repo) fn stored(client: &Client, keyring: &Keyring) -> Result<Vec<
 }
 
 /// All stored snapshots, including forgotten and void ones; damaged ones at the end.
-pub fn list_all(client: &Client, keyring: &Keyring) -> Result<Vec<Listed>, SnapshotError> {
+pub fn list_all(client: &Client, keyring: &Keyring) -> Result<Vec<StoredSnapshot>, SnapshotError> {
     list_again(client, keyring, Vec::new())
 }
 
@@ -27,14 +27,14 @@ pub fn list_all(client: &Client, keyring: &Keyring) -> Result<Vec<Listed>, Snaps
 pub fn list_again(
     client: &Client,
     keyring: &Keyring,
-    earlier: Vec<Listed>,
-) -> Result<Vec<Listed>, SnapshotError> {
+    earlier: Vec<StoredSnapshot>,
+) -> Result<Vec<StoredSnapshot>, SnapshotError> {
     keyring.meta_identities("listing snapshots")?;
     read_listed(client, keyring, stored(client, keyring)?, earlier)
 }
 
 /// The visible snapshots, oldest first; damaged ones at the end.
-pub fn list(client: &Client, keyring: &Keyring) -> Result<Vec<Listed>, SnapshotError> {
+pub fn list(client: &Client, keyring: &Keyring) -> Result<Vec<StoredSnapshot>, SnapshotError> {
     keyring.meta_identities("listing snapshots")?;
     Ok(list_by(&Visibility::read(client, keyring)?, client, keyring)?.0)
 }
@@ -44,17 +44,17 @@ pub fn list_by(
     visibility: &Visibility,
     client: &Client,
     keyring: &Keyring,
-) -> Result<(Vec<Listed>, Vec<String>), SnapshotError> {
-    Ok(among(visibility, list_all(client, keyring)?))
+) -> Result<(Vec<StoredSnapshot>, Vec<String>), SnapshotError> {
+    Ok(filter_visible(visibility, list_all(client, keyring)?))
 }
 
 /// Finds the only snapshot whose id starts with the hexadecimal digits `spec`, and reads only its record.
 pub fn find(client: &Client, keyring: &Keyring, spec: &str) -> Result<Snapshot, SnapshotError> {
-    Ok(find_past_damage(client, keyring, spec)?.0)
+    Ok(find_despite_damage(client, keyring, spec)?.0)
 }
 
 /// Like [`find`], but also returns a warning if a lost epoch record makes it uncertain whether the snapshot is void.
-pub fn find_past_damage(
+pub fn find_despite_damage(
     client: &Client,
     keyring: &Keyring,
     spec: &str,
@@ -65,7 +65,7 @@ pub fn find_past_damage(
         return Err(not_found());
     }
     let wanted = spec.to_ascii_lowercase();
-    let (visibility, epoch_damage) = Visibility::read_past_damage(client, keyring)?;
+    let (visibility, epoch_damage) = Visibility::read_despite_damage(client, keyring)?;
     if let Some(snapshot) = find_unlisted(client, keyring, &visibility, &wanted) {
         return Ok((snapshot, epoch_damage));
     }
@@ -81,7 +81,7 @@ pub fn find_past_damage(
             Err(error) => damaged = Some((*id, error)),
         }
     }
-    matches.retain(|snapshot| visibility.shows(snapshot));
+    matches.retain(|snapshot| visibility.is_visible(snapshot));
     damaged = damaged.filter(|(id, _)| !visibility.decisions.is_forgotten(id));
     match (matches.len(), damaged) {
         (0, Some((_, error))) => Err(error),
@@ -101,17 +101,17 @@ fn find_unlisted(
     visibility: &Visibility,
     digits: &str,
 ) -> Option<Snapshot> {
-    let id = SnapshotId::parse(digits).or_else(|| complete(visibility, digits))?;
+    let id = SnapshotId::parse(digits).or_else(|| complete_id(visibility, digits))?;
     let noted = visibility.newest_note(client, keyring)?.host_of(&id).map(str::to_owned);
-    let host =
-        noted.or_else(|| stored_hosts(client)?.into_iter().find(|host| snapshot::belongs(host, &id)))?;
+    let host = noted
+        .or_else(|| stored_hosts(client)?.into_iter().find(|host| snapshot::id_belongs_to(host, &id)))?;
     let read = snapshot::read_object(client, keyring, &snapshot::object_key(&host, &id).ok()?, &host, &id).1;
-    read.ok().filter(|snapshot| visibility.shows(snapshot))
+    read.ok().filter(|snapshot| visibility.is_visible(snapshot))
 }
 
 /// The id in the ledger that begins with `digits`. Needs at least eight digits, because a shorter prefix might also
 /// match a snapshot that is not in the ledger yet.
-fn complete(visibility: &Visibility, digits: &str) -> Option<SnapshotId> {
+fn complete_id(visibility: &Visibility, digits: &str) -> Option<SnapshotId> {
     let start = u32::from_str_radix(digits.get(..8)?, 16).ok()?.to_be_bytes();
     let mut ids =
         visibility.ledger.iter().filter(|id| id.0.starts_with(&start) && id.to_string().starts_with(digits));
@@ -122,6 +122,6 @@ fn complete(visibility: &Visibility, digits: &str) -> Option<SnapshotId> {
 pub fn stored_hosts(client: &Client) -> Option<BTreeSet<String>> {
     let records = ObjectKind::Snapshot.prefix();
     let (spared, hosts) =
-        client.beside(|| client.folders(&format!("{}{records}", side::PREFIX)), || client.folders(records));
+        client.join(|| client.folders(&format!("{}{records}", sidecar::PREFIX)), || client.folders(records));
     Some(hosts?.ok()?.into_iter().chain(spared?.unwrap_or_default()).collect())
 }

@@ -9,9 +9,9 @@ use crate::repo::snapshot::Snapshot;
 const RECENT: Duration = Duration::from_secs(30 * 86_400);
 
 /// The last snapshot before a loss, and the one that is flagged for it.
-pub type Onset<'s> = [&'s Snapshot; 2];
+pub type MassChangeOnset<'s> = [&'s Snapshot; 2];
 
-fn is_marked(snapshot: &Snapshot) -> bool {
+fn is_suspicious(snapshot: &Snapshot) -> bool {
     snapshot.statistics.suspicion.is_some()
 }
 
@@ -21,44 +21,44 @@ fn last_until<'s>(own: &[&'s Snapshot], time: Timestamp) -> Option<&'s Snapshot>
 }
 
 /// Where each mass change of one job begins. `own` is sorted oldest first.
-pub fn onsets<'s>(own: &[&'s Snapshot]) -> Vec<Onset<'s>> {
+pub fn onsets<'s>(own: &[&'s Snapshot]) -> Vec<MassChangeOnset<'s>> {
     let onset = |at: usize| match own[at].statistics.lost_after {
         Some(time) => Some([last_until(&own[..at], time)?, own[at]]),
-        None => (!is_marked(own[at - 1])).then(|| [own[at - 1], own[at]]),
+        None => (!is_suspicious(own[at - 1])).then(|| [own[at - 1], own[at]]),
     };
-    let mut all: Vec<_> = (1..own.len()).filter(|at| is_marked(own[*at])).filter_map(onset).collect();
-    all.dedup_by_key(|[sound, _]| sound.id);
+    let mut all: Vec<_> = (1..own.len()).filter(|at| is_suspicious(own[*at])).filter_map(onset).collect();
+    all.dedup_by_key(|[intact, _]| intact.id);
     all
 }
 
 /// The intact snapshots that the newest of `own` marks for retention.
-pub fn held<'s>(own: &[&'s Snapshot]) -> Vec<&'s Snapshot> {
+pub fn to_retain<'s>(own: &[&'s Snapshot]) -> Vec<&'s Snapshot> {
     let Some((newest, older)) = own.split_last() else { return Vec::new() };
     let times = [newest.statistics.sound_until, newest.statistics.lost_after];
     times.into_iter().filter_map(|time| last_until(older, time?)).collect()
 }
 
 /// Whether nobody had acknowledged the loss in `marked` when the newest of `own` was made.
-pub fn is_open(own: &[&Snapshot], marked: &Snapshot) -> bool {
+pub fn is_unacknowledged(own: &[&Snapshot], marked: &Snapshot) -> bool {
     own.last().and_then(|newest| newest.statistics.sound_until).is_some_and(|until| until < marked.time)
 }
 
 fn is_recent(own: &[&Snapshot], marked: &Snapshot, now: Timestamp) -> bool {
-    marked.finished.plus(RECENT) > now || is_open(own, marked)
+    marked.finished.plus(RECENT) > now || is_unacknowledged(own, marked)
 }
 
 /// The changes that a user may still need to review: each onset, and the last snapshot before each alarm, which still
 /// has most of the files after a slow attack.
-pub fn recent<'s>(own: &[&'s Snapshot], now: Timestamp) -> Vec<Onset<'s>> {
-    let eves = own.windows(2).filter(|pair| !is_marked(pair[0]) && is_marked(pair[1]));
-    let all = onsets(own).into_iter().chain(eves.map(|pair| [pair[0], pair[1]]));
+pub fn recent<'s>(own: &[&'s Snapshot], now: Timestamp) -> Vec<MassChangeOnset<'s>> {
+    let before_alarms = own.windows(2).filter(|pair| !is_suspicious(pair[0]) && is_suspicious(pair[1]));
+    let all = onsets(own).into_iter().chain(before_alarms.map(|pair| [pair[0], pair[1]]));
     all.filter(|[_, marked]| is_recent(own, marked, now)).collect()
 }
 
 /// The last recent onset. Losses in backups that follow one another count as one.
-pub fn last<'s>(own: &[&'s Snapshot], now: Timestamp) -> Option<Onset<'s>> {
+pub fn last<'s>(own: &[&'s Snapshot], now: Timestamp) -> Option<MassChangeOnset<'s>> {
     let all = onsets(own);
     let [_, newest] = all.last().filter(|[_, marked]| is_recent(own, marked, now))?;
-    let [sound, _] = all.iter().rfind(|[sound, _]| !is_marked(sound)).or(all.first())?;
-    Some([sound, newest])
+    let [intact, _] = all.iter().rfind(|[intact, _]| !is_suspicious(intact)).or(all.first())?;
+    Some([intact, newest])
 }

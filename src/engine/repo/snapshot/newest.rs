@@ -12,16 +12,16 @@ use crate::base::limits::RECORD_MAX_BYTES;
 use crate::base::role::Role;
 use crate::repo::keys::keyring::Keyring;
 use crate::repo::objects::record;
-use crate::repo::snapshot::{SnapshotError, belongs};
+use crate::repo::snapshot::{SnapshotError, id_belongs_to};
 use crate::repo::validity::epoch::{Epoch, ListName};
 use crate::store::client::Client;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 use crate::store::kind::ObjectKind;
 
 const SCHEMA: &str = "lifeboat.newest/1";
 const SIGN_CONTEXT: &str = "newest";
 /// Fewer records than this are simply all read.
-pub const MANY: usize = 200;
+pub const MANY_SNAPSHOTS: usize = 200;
 
 #[derive(Debug, Serialize, Deserialize)]
 pub struct NewestNote {
@@ -33,9 +33,9 @@ pub struct NewestNote {
 
 impl NewestNote {
     /// The key of the note about the ledger of `epoch`, unless its `count` of snapshots is too small for one.
-    pub fn key(epoch: &Epoch, count: usize) -> Option<Key> {
-        let ledger = epoch.ledger.filter(|_| count >= MANY)?;
-        Key::new(format!("{}{ledger}", ObjectKind::Lookup.prefix())).ok()
+    pub fn key(epoch: &Epoch, count: usize) -> Option<ObjectKey> {
+        let ledger = epoch.ledger.filter(|_| count >= MANY_SNAPSHOTS)?;
+        ObjectKey::new(format!("{}{ledger}", ObjectKind::Lookup.prefix())).ok()
     }
 
     /// The note about that ledger, if there is a valid one.
@@ -45,7 +45,7 @@ impl NewestNote {
         let (note, signer) =
             record::unseal::<Self>(keyring, SIGN_CONTEXT, &object, identities, RECORD_MAX_BYTES).ok()?;
         let is_trusted =
-            signer.role >= Role::Maintainer && epoch.removed().all(|key| *key != signer.public_key);
+            signer.role >= Role::Maintainer && epoch.removed_keys().all(|key| *key != signer.public_key);
         (is_trusted && note.schema == SCHEMA && note.ledger == epoch.ledger).then_some(note)
     }
 
@@ -60,6 +60,6 @@ impl NewestNote {
     }
 
     pub fn host_of(&self, id: &SnapshotId) -> Option<&str> {
-        self.hosts.keys().map(String::as_str).find(|host| belongs(host, id))
+        self.hosts.keys().map(String::as_str).find(|host| id_belongs_to(host, id))
     }
 }

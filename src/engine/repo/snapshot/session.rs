@@ -25,12 +25,12 @@ use crate::repo::layout;
 use crate::repo::objects::delete;
 use crate::repo::objects::record::{self, RecordError};
 use crate::repo::snapshot::{self, Snapshot, SnapshotError};
-use crate::repo::validity::epoch_store::{self, EpochError, Standing};
+use crate::repo::validity::epoch_store::{self, EpochError, EpochState};
 use crate::store::client::Client;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 use crate::store::kind::ObjectKind;
-use crate::sys::process::ProcessMark;
+use crate::sys::process::ProcessIdentity;
 
 pub const SESSIONS_PREFIX: &str = ObjectKind::Session.prefix();
 const SCHEMA: &str = "lifeboat.session/1";
@@ -43,13 +43,13 @@ const RESTARTS_MAX: usize = 5;
 
 /// Runs `attempt` again while the predicate shows that a prune has invalidated it. Each attempt begins its own session,
 /// and its argument is true for a restart.
-pub fn until_valid<T, E>(
+pub fn retry_until_valid<T, E>(
     mut attempt: impl FnMut(bool) -> Result<T, E>,
-    is_overtaken: impl Fn(&E) -> bool,
+    is_invalidated: impl Fn(&E) -> bool,
 ) -> Result<T, E> {
     let mut result = attempt(false);
     for _ in 0..RESTARTS_MAX {
-        if !result.as_ref().is_err_and(&is_overtaken) {
+        if !result.as_ref().is_err_and(&is_invalidated) {
             break;
         }
         result = attempt(true);
@@ -66,7 +66,7 @@ pub struct SessionRecord {
     /// When the session began; `prune` uses this to decide how long to wait.
     pub started: Timestamp,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub process: Option<ProcessMark>,
+    pub process: Option<ProcessIdentity>,
     /// If set, this is a failure record instead of a running session: the session with this id announced its snapshot,
     /// but ended without a valid one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -75,11 +75,11 @@ pub struct SessionRecord {
 
 impl SessionRecord {
     /// Stores the record, and returns its key.
-    fn create(&self, client: &Client, keyring: &Keyring) -> Result<Key, SessionError> {
+    fn create(&self, client: &Client, keyring: &Keyring) -> Result<ObjectKey, SessionError> {
         let text = session_key(&self.host, &self.id);
         let body = record::encode(keyring, SESSION_CONTEXT, self)
             .map_err(|source| SessionError::Record { key: text.clone(), source })?;
-        let key = Key::new(text).map_err(SessionError::Store)?;
+        let key = ObjectKey::new(text).map_err(SessionError::Store)?;
         if let Err(error) = client.create(&key, Bytes::from(body)) {
             // Best-effort clean-up: the failed write may still have reached some replicas.
             let _ = delete::one(client, &key);
@@ -90,7 +90,12 @@ impl SessionRecord {
 }
 
 /// Records that the session `id` made no snapshot. The record is dated 1970, so that no release waits for it.
-fn note_failure(client: &Client, keyring: &Keyring, host: &str, id: SnapshotId) -> Result<(), SessionError> {
+fn record_failure(
+    client: &Client,
+    keyring: &Keyring,
+    host: &str,
+    id: SnapshotId,
+) -> Result<(), SessionError> {
     let (schema, own, host) = (SCHEMA.into(), snapshot::id_of(host, random_bytes()), host.to_owned());
     let record = SessionRecord {
         schema,
@@ -110,14 +115,14 @@ pub fn unfinished(client: &Client, keyring: &Keyring) -> Result<HashMap<Snapshot
         let key = meta.key.as_str();
         found.extend(SnapshotId::parse(meta.key.split().1).map(|id| (id, key.to_owned())));
         let body = match client.get_bounded(&meta.key, limits::RECORD_MAX_BYTES) {
-            Err(error) if error.is_of_one_object() => continue,
+            Err(error) if error.affects_one_object() => continue,
             body => body?,
         };
         let read = record::decode::<SessionRecord>(keyring, SESSION_CONTEXT, &body).ok();
         let own = read.filter(|(record, signer)| signer.allows_host(&record.host));
         // A host may only report the failure of its own sessions.
         let failed =
-            own.and_then(|(record, _)| record.failed.filter(|id| snapshot::belongs(&record.host, id)));
+            own.and_then(|(record, _)| record.failed.filter(|id| snapshot::id_belongs_to(&record.host, id)));
         found.extend(failed.map(|id| (id, key.to_owned())));
     }
     Ok(found)
@@ -160,7 +165,7 @@ pub enum SessionError {
         "a garbage collection overtook this backup, so it is not valid; older snapshots are safe; run it \
         again, and it will use the data already stored"
     )]
-    Overtaken,
+    InvalidatedByPrune,
 }
 
 impl SessionError {
@@ -178,16 +183,16 @@ impl SessionError {
 }
 
 #[derive(Debug)]
-pub struct Session {
+pub struct WriteSession {
     client: Client,
     id: SnapshotId,
     host: String,
-    key: Key,
-    standing: Standing,
+    key: ObjectKey,
+    epoch_state: EpochState,
     epoch: u64,
     chain: Mutex<SegmentChain>,
-    /// See [`Session::note_in`].
-    note: Option<PathBuf>,
+    /// See [`WriteSession::track_in_file`].
+    state_file: Option<PathBuf>,
     keyring: Keyring,
     /// True once the last segment may be in the store.
     is_announced: AtomicBool,
@@ -195,13 +200,13 @@ pub struct Session {
 
 /// A session whose record is stored, but which has not read the epoch record yet.
 #[derive(Debug)]
-pub struct Announced {
+pub struct PendingSession {
     id: SnapshotId,
     host: String,
-    key: Key,
+    key: ObjectKey,
 }
 
-impl Announced {
+impl PendingSession {
     /// Stores the record of a session of `host`; fails before writing if the slot is not for that host.
     pub fn announce(
         client: &Client,
@@ -209,28 +214,39 @@ impl Announced {
         host: &str,
         now: Timestamp,
     ) -> Result<Self, SessionError> {
-        keyring.need_host(host)?;
-        keyring.need_newest()?;
+        keyring.require_host(host)?;
+        keyring.require_newest_keys()?;
         let id = snapshot::id_of(host, random_bytes());
-        let (schema, host, process) = (SCHEMA.into(), host.to_owned(), ProcessMark::own());
+        let (schema, host, process) = (SCHEMA.into(), host.to_owned(), ProcessIdentity::current());
         let record = SessionRecord { schema, id, host, started: now, process, failed: None };
         Ok(Self { id, key: record.create(client, keyring)?, host: record.host })
     }
 
     /// Reads the newest epoch record.
-    pub fn settle(self, client: &Client, keyring: &Keyring) -> Result<Session, SessionError> {
+    pub fn read_epoch(self, client: &Client, keyring: &Keyring) -> Result<WriteSession, SessionError> {
         let Self { id, host, key } = self;
-        match epoch_store::standing_for_backup(client, keyring) {
-            Ok((standing, _))
-                if standing.epoch.removed().any(|key| *key == keyring.signing_key().public()) =>
+        match epoch_store::read_state_for_backup(client, keyring) {
+            Ok((epoch_state, _))
+                if epoch_state.epoch.removed_keys().any(|key| *key == keyring.signing_key().public()) =>
             {
                 let _ = delete::one(client, &key);
                 Err(SessionError::Revoked)
             }
-            Ok((standing, epoch)) => {
+            Ok((epoch_state, epoch)) => {
                 let (client, keyring) = (client.clone(), keyring.clone());
                 let (chain, note, is_announced) = Default::default();
-                Ok(Session { client, id, host, key, standing, epoch, chain, note, keyring, is_announced })
+                Ok(WriteSession {
+                    client,
+                    id,
+                    host,
+                    key,
+                    epoch_state,
+                    epoch,
+                    chain,
+                    state_file: note,
+                    keyring,
+                    is_announced,
+                })
             }
             Err(error) => {
                 let _ = delete::one(client, &key);
@@ -247,7 +263,7 @@ pub struct SegmentChain {
     pub names: Vec<SegmentName>,
 }
 
-impl Session {
+impl WriteSession {
     /// Announces a session, then reads the newest epoch record.
     pub fn begin(
         client: &Client,
@@ -255,7 +271,7 @@ impl Session {
         host: &str,
         now: Timestamp,
     ) -> Result<Self, SessionError> {
-        Announced::announce(client, keyring, host, now)?.settle(client, keyring)
+        PendingSession::announce(client, keyring, host, now)?.read_epoch(client, keyring)
     }
 
     /// The session's id, which becomes the snapshot's.
@@ -267,26 +283,26 @@ impl Session {
         &self.host
     }
 
-    pub fn key(&self) -> &Key {
+    pub fn key(&self) -> &ObjectKey {
         &self.key
     }
 
     /// Keeps the key of the session's record in the file `note` for as long as the record exists. A record
     /// that the file names already was left by an interrupted run; it is deleted, so that `prune` does not wait
     /// for it. Errors are ignored: at worst `prune` has to wait.
-    pub fn note_in(&mut self, note: PathBuf) {
+    pub fn track_in_file(&mut self, note: PathBuf) {
         if let Ok(left) = fs::read_to_string(&note) {
-            self.withdraw(&left);
+            self.end_interrupted(&left);
         }
         let _ = fs::write(&note, self.key.as_str());
-        self.note = Some(note);
+        self.state_file = Some(note);
     }
 
     /// Ends the interrupted session named in `left`, the contents of its state file.
-    fn withdraw(&self, left: &str) {
+    fn end_interrupted(&self, left: &str) {
         let (key, is_announced) = left.strip_suffix(ANNOUNCED).map_or((left, false), |key| (key, true));
-        if let (Some((host, id)), Ok(key)) = (parse_session_key(key), Key::new(key))
-            && (!is_announced || note_failure(&self.client, &self.keyring, host, id).is_ok())
+        if let (Some((host, id)), Ok(key)) = (parse_session_key(key), ObjectKey::new(key))
+            && (!is_announced || record_failure(&self.client, &self.keyring, host, id).is_ok())
         {
             let _ = delete::one(&self.client, &key);
         }
@@ -294,7 +310,7 @@ impl Session {
 
     fn end(&self) {
         if delete::one(&self.client, &self.key).is_ok() {
-            let _ = self.note.as_ref().map(fs::remove_file);
+            let _ = self.state_file.as_ref().map(fs::remove_file);
         }
     }
 
@@ -304,8 +320,8 @@ impl Session {
     }
 
     /// The epoch record that the session uses, and the packs that it must not rely on.
-    pub fn standing(&self) -> &Standing {
-        &self.standing
+    pub fn epoch_state(&self) -> &EpochState {
+        &self.epoch_state
     }
 
     /// Sorts `rows`, whose packs are durable, and publishes them as the session's next segment.
@@ -321,7 +337,7 @@ impl Session {
         rows: &mut SegmentRows,
     ) -> Result<SegmentName, SessionError> {
         self.is_announced.store(true, Ordering::Relaxed);
-        let _ = self.note.as_ref().map(|note| fs::write(note, format!("{}{ANNOUNCED}", self.key)));
+        let _ = self.state_file.as_ref().map(|note| fs::write(note, format!("{}{ANNOUNCED}", self.key)));
         self.publish_as(keyring, rows, true)
     }
 
@@ -349,7 +365,7 @@ impl Session {
         let object = segment::encode_segment(&header, rows, keyring.index_recipient(), sign)
             .map_err(SessionError::Segment)?;
         let name = segment::new_name(&self.id);
-        let key = Key::new(segment::segment_key(&name)).map_err(SessionError::Store)?;
+        let key = ObjectKey::new(segment::segment_key(&name)).map_err(SessionError::Store)?;
         let hash = ObjectHash(*blake3::hash(&object).as_bytes());
         self.client.create(&key, object).map_err(SessionError::Store)?;
         chain.last = Some(hash);
@@ -364,7 +380,7 @@ impl Session {
     /// Commits: creates the snapshot's object, then makes sure that it is valid. Returns its hash.
     pub fn commit(self, keyring: &Keyring, snapshot: &Snapshot) -> Result<ObjectHash, SessionError> {
         let stored = self.store(keyring, snapshot).and_then(|(key, object)| {
-            self.client.beside(|| self.client.add_side(&key, &object), || self.confirm(snapshot)).1?;
+            self.client.join(|| self.client.add_sidecar(&key, &object), || self.confirm(snapshot)).1?;
             Ok(ObjectHash(*blake3::hash(&object).as_bytes()))
         });
         // The session ends only now: a void record that no session explains counts as a loss.
@@ -378,24 +394,24 @@ impl Session {
 
     /// Fails unless the stored `snapshot` is valid. Any later prune will see it before deleting anything.
     fn confirm(&self, snapshot: &Snapshot) -> Result<(), SessionError> {
-        let newest = epoch_store::newest_since(&self.client, &self.keyring, &self.standing.epoch)?;
+        let newest = epoch_store::newest_since(&self.client, &self.keyring, &self.epoch_state.epoch)?;
         let (known, found) = (self.epoch, newest.number);
         if found < known {
             return Err(EpochError::RolledBack { known, found }.into());
         }
-        if newest.has_overtaken(snapshot.epoch) {
-            return Err(SessionError::Overtaken);
+        if newest.has_invalidated(snapshot.epoch) {
+            return Err(SessionError::InvalidatedByPrune);
         }
-        if newest.removed().any(|key| *key == self.keyring.signing_key().public()) {
+        if newest.removed_keys().any(|key| *key == self.keyring.signing_key().public()) {
             return Err(SessionError::Revoked);
         }
         Ok(())
     }
 
-    fn store(&self, keyring: &Keyring, snapshot: &Snapshot) -> Result<(Key, Bytes), SessionError> {
+    fn store(&self, keyring: &Keyring, snapshot: &Snapshot) -> Result<(ObjectKey, Bytes), SessionError> {
         let object = Bytes::from(snapshot::encode(keyring, snapshot)?);
         let key = snapshot::object_key(&self.host, &self.id).map_err(SessionError::Store)?;
-        match self.client.create_alone(&key, object.clone()) {
+        match self.client.create_without_sidecar(&key, object.clone()) {
             Ok(()) => Ok((key, object)),
             Err(StoreError::AlreadyExists { .. }) => {
                 // The existing object may be our own write, if the store's response was lost.
@@ -411,7 +427,7 @@ impl Session {
     pub fn abandon(self) {
         let is_announced = self.is_announced.load(Ordering::Relaxed);
         // If the failure cannot be recorded, keep the session's own record, which also explains the missing snapshot.
-        if !is_announced || note_failure(&self.client, &self.keyring, &self.host, self.id).is_ok() {
+        if !is_announced || record_failure(&self.client, &self.keyring, &self.host, self.id).is_ok() {
             self.end();
         }
     }

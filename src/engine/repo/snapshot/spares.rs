@@ -9,57 +9,59 @@ use bytes::Bytes;
 
 use crate::base::ids::ObjectHash;
 use crate::base::limits::SNAPSHOT_MAX_BYTES;
-use crate::repo::census::records::Records;
 use crate::repo::keys::keyring::Keyring;
-use crate::repo::snapshot::{Listed, SnapshotError, decode, parse_key};
+use crate::repo::snapshot::{SnapshotError, StoredSnapshot, decode, parse_key};
+use crate::repo::status::records::ValidityRecords;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
-use crate::store::{ObjectMeta, side};
+use crate::store::key::ObjectKey;
+use crate::store::{ObjectMeta, sidecar};
 use crate::sys::parallel;
 
 /// Lists the records below `folder`, including those of which only a spare is left. These can then be read.
 pub fn list(client: &Client, keyring: &Keyring, folder: &str) -> Result<Vec<ObjectMeta>, StoreError> {
     let (spares, listed) =
-        client.beside(|| client.list(&format!("{}{folder}", side::PREFIX)), || client.list(folder));
+        client.join(|| client.list(&format!("{}{folder}", sidecar::PREFIX)), || client.list(folder));
     let mut listed = listed?;
     // If the spares cannot be listed, a lost record is reported as lost.
-    let lone = lone(&listed, spares.unwrap_or_default());
-    let Some(Ok(records)) = (!lone.is_empty()).then(|| Records::read_collected(client, keyring)) else {
+    let lone = orphaned(&listed, spares.unwrap_or_default());
+    let Some(Ok(records)) = (!lone.is_empty()).then(|| ValidityRecords::read_gc_state(client, keyring))
+    else {
         return Ok(listed);
     };
-    let judge = |meta: &ObjectMeta| stands_in(client, keyring, &records, &meta.key).unwrap_or(false);
-    let verdicts = parallel::map(client.at_once(lone.len()), &lone, judge);
+    let check = |meta: &ObjectMeta| replaces_record(client, keyring, &records, &meta.key).unwrap_or(false);
+    let verdicts = parallel::map(client.concurrency(lone.len()), &lone, check);
     for (meta, _) in lone.into_iter().zip(verdicts).filter(|(_, stands_in)| *stands_in) {
-        client.watch().note_lost(&meta.key);
+        client.repair_tracker().record_lost(&meta.key);
         listed.push(meta);
     }
     Ok(listed)
 }
 
 /// The `spares` whose records are not `listed`, each under its record's key.
-fn lone(listed: &[ObjectMeta], spares: Vec<ObjectMeta>) -> Vec<ObjectMeta> {
+fn orphaned(listed: &[ObjectMeta], spares: Vec<ObjectMeta>) -> Vec<ObjectMeta> {
     // A case-insensitive share may spell the two folders of a host differently.
     let spelled = |meta: &ObjectMeta| meta.key.as_str().to_ascii_lowercase();
     let stored: HashSet<String> = listed.iter().map(spelled).collect();
-    let spared =
-        spares.into_iter().filter_map(|meta| Some(ObjectMeta { key: side::object_of(&meta.key)?, ..meta }));
+    let spared = spares
+        .into_iter()
+        .filter_map(|meta| Some(ObjectMeta { key: sidecar::object_of(&meta.key)?, ..meta }));
     spared.filter(|meta| !stored.contains(&spelled(meta))).collect()
 }
 
 /// Whether the spare of the missing record `key` takes its place. Read `records` after finding it missing.
-pub fn stands_in(
+pub fn replaces_record(
     client: &Client,
     keyring: &Keyring,
-    records: &Records,
-    key: &Key,
+    records: &ValidityRecords,
+    key: &ObjectKey,
 ) -> Result<bool, StoreError> {
     let Some((host, id)) = parse_key(key.as_str()) else { return Ok(false) };
-    let judge = |body: &Bytes| match decode(keyring, host, &id, body) {
+    let check = |body: &Bytes| match decode(keyring, host, &id, body) {
         Ok(snapshot) if records.would_keep(&snapshot, &hash_of(body)) => Some(true),
         // A release without spares may have missed the record, and pruned its data. The snapshot is then void, and is
         // listed only so that the loss is reported.
-        Ok(snapshot) => Some(records.is_unseen_void(&Listed {
+        Ok(snapshot) => Some(records.is_unseen_void(&StoredSnapshot {
             id,
             host: host.into(),
             hash: hash_of(body),
@@ -69,13 +71,13 @@ pub fn stands_in(
         // This key cannot decrypt the record, so decide by the ledger and the epoch number.
         Err(_) => Some(records.visibility.ledger.contains(&id) || records.visibility.epoch.number == 0),
     };
-    Ok(client.get_mended(key, SNAPSHOT_MAX_BYTES, judge)?.unwrap_or(false))
+    Ok(client.get_repaired(key, SNAPSHOT_MAX_BYTES, check)?.unwrap_or(false))
 }
 
 /// Whether the spare of the record `key` holds the record with this `hash`.
-pub fn holds(client: &Client, key: &Key, hash: &ObjectHash) -> bool {
+pub fn holds(client: &Client, key: &ObjectKey, hash: &ObjectHash) -> bool {
     matches!(
-        client.get_mended(key, SNAPSHOT_MAX_BYTES, |body| (hash_of(body) == *hash).then_some(())),
+        client.get_repaired(key, SNAPSHOT_MAX_BYTES, |body| (hash_of(body) == *hash).then_some(())),
         Ok(Some(()))
     )
 }

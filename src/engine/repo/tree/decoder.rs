@@ -3,21 +3,21 @@
 use std::io::BufRead as _;
 
 use crate::base::limits;
-use crate::repo::tree::{Entry, LeftOut, TreeError, decode_entry, left_out};
+use crate::repo::tree::{OmittedEntries, TreeEntry, TreeError, decode_entry, left_out};
 
 #[derive(Default)]
-pub struct Decoder {
+pub struct TreeDecoder {
     /// The beginning of a line whose end has not come yet.
-    begun: Vec<u8>,
+    partial_line: Vec<u8>,
     lines: usize,
     bytes: u64,
     last_name: Vec<u8>,
-    left_out: LeftOut,
+    left_out: OmittedEntries,
 }
 
-impl Decoder {
+impl TreeDecoder {
     /// Returns the entries that end in `part`, sorted and checked.
-    pub fn push(&mut self, mut part: &[u8]) -> Result<Vec<Entry>, TreeError> {
+    pub fn push(&mut self, mut part: &[u8]) -> Result<Vec<TreeEntry>, TreeError> {
         self.bytes += part.len() as u64;
         if self.bytes > limits::TREE_MAX_BYTES {
             return Err(TreeError::Value {
@@ -25,29 +25,29 @@ impl Decoder {
                 what: "the directory exceeds the size limit",
             });
         }
-        let (mut entries, mut line) = (Vec::new(), std::mem::take(&mut self.begun));
+        let (mut entries, mut line) = (Vec::new(), std::mem::take(&mut self.partial_line));
         // Reading from memory cannot fail.
         while part.read_until(b'\n', &mut line).is_ok() && line.ends_with(b"\n") {
             entries.extend(self.line(&line)?);
             line.clear();
         }
-        self.begun = line;
+        self.partial_line = line;
         Ok(entries)
     }
 
     /// Returns the names that were left out; fails if the last line is incomplete.
-    pub fn finish(mut self) -> Result<LeftOut, TreeError> {
-        let begun = std::mem::take(&mut self.begun);
-        if !begun.is_empty() {
-            self.line(&begun)?;
+    pub fn finish(mut self) -> Result<OmittedEntries, TreeError> {
+        let partial_line = std::mem::take(&mut self.partial_line);
+        if !partial_line.is_empty() {
+            self.line(&partial_line)?;
         }
         Ok(self.left_out)
     }
 
-    fn line(&mut self, text: &[u8]) -> Result<Option<Entry>, TreeError> {
+    fn line(&mut self, text: &[u8]) -> Result<Option<TreeEntry>, TreeError> {
         self.lines += 1;
-        if self.lines == 1 && text.starts_with(left_out::MARK) {
-            self.left_out = LeftOut::decode(text)?;
+        if self.lines == 1 && text.starts_with(left_out::LINE_PREFIX) {
+            self.left_out = OmittedEntries::decode(text)?;
             return Ok(None);
         }
         let entry = decode_entry(text, self.lines)?;

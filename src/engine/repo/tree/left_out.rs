@@ -3,68 +3,68 @@
 use serde::{Deserialize, Serialize};
 
 use crate::base::{hex, limits};
-use crate::filter::Rules;
+use crate::filter::ExcludeRules;
 use crate::repo::tree::{TreeError, encode_bytes, parse_bytes};
 
 /// Entries of a directory that are not in its tree: excluded, on another file system, or unreadable.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct LeftOut {
+pub struct OmittedEntries {
     /// Names of excluded entries.
     pub names: Vec<Vec<u8>>,
     /// Names of entries that should have been included, but could not be read.
     pub unread: Vec<Vec<u8>>,
     /// Names that were later removed from the snapshot, hashed because a name may itself be the secret.
-    pub taken_out: Vec<String>,
+    pub removed_hashes: Vec<String>,
     /// True if every name not in the tree is excluded, even if it is created later. Set for a mount point
     /// that was not entered, a tagged cache, or an ancestor of a source.
     pub rest: bool,
     /// In the tree of `/`: the rules of the whole backup, if it had any.
-    pub rules: Option<Rules>,
+    pub rules: Option<ExcludeRules>,
 }
 
-impl LeftOut {
+impl OmittedEntries {
     /// Marks everything that is not in the tree as left out.
     pub fn everything() -> Self {
         Self { rest: true, ..Self::default() }
     }
 
     /// True if the directory was backed up completely.
-    pub fn is_nothing(&self) -> bool {
-        let names = [self.names.len(), self.unread.len(), self.taken_out.len()];
+    pub fn is_empty(&self) -> bool {
+        let names = [self.names.len(), self.unread.len(), self.removed_hashes.len()];
         !self.rest && names == [0; 3] && self.rules.is_none()
     }
 
     /// True if `name`, which is not in the tree, may have existed and been left out.
     pub fn covers(&self, name: &[u8]) -> bool {
         let has = |names: &[Vec<u8>]| names.binary_search_by(|known| known.as_slice().cmp(name)).is_ok();
-        self.rest || has(&self.names) || has(&self.unread) || self.taken_out.contains(&name_hash(name))
+        self.rest || has(&self.names) || has(&self.unread) || self.removed_hashes.contains(&name_hash(name))
     }
 
     /// Records that `name` was removed from the tree.
-    pub fn take_out(&mut self, name: &[u8]) {
-        self.taken_out.push(name_hash(name));
+    pub fn record_removed(&mut self, name: &[u8]) {
+        self.removed_hashes.push(name_hash(name));
     }
 
     /// Appends this as the first line of `tree`, unless nothing was left out.
     pub fn encode(&mut self, tree: &mut Vec<u8>) -> Result<(), TreeError> {
-        let longest = self.names.len().max(self.unread.len()).max(self.taken_out.len());
-        if self.rest || longest > limits::LEFT_OUT_NAMES_MAX {
-            (self.rest, self.names, self.taken_out) = (true, Vec::new(), Vec::new());
+        let longest = self.names.len().max(self.unread.len()).max(self.removed_hashes.len());
+        if self.rest || longest > limits::OMITTED_NAMES_MAX {
+            (self.rest, self.names, self.removed_hashes) = (true, Vec::new(), Vec::new());
         }
-        if self.is_nothing() {
+        if self.is_empty() {
             return Ok(());
         }
         for names in [&mut self.names, &mut self.unread] {
             names.sort_unstable();
             names.dedup();
-            names.truncate(limits::LEFT_OUT_NAMES_MAX);
+            names.truncate(limits::OMITTED_NAMES_MAX);
         }
-        self.taken_out.sort_unstable();
+        self.removed_hashes.sort_unstable();
         let spell = |names: &[Vec<u8>]| names.iter().map(|name| encode_bytes(name)).collect();
         let line = LeftOutLine {
             left_out: spell(&self.names),
             unread: spell(&self.unread),
-            taken_out: self.taken_out.clone(),
+            taken_out: self.removed_hashes.clone(),
             rest: self.rest,
             rules: self.rules.clone(),
         };
@@ -84,7 +84,7 @@ impl LeftOut {
             Ok(names)
         };
         let (names, unread) = (parse(&line.left_out)?, parse(&line.unread)?);
-        Ok(Self { names, unread, taken_out: line.taken_out, rest: line.rest, rules: line.rules })
+        Ok(Self { names, unread, removed_hashes: line.taken_out, rest: line.rest, rules: line.rules })
     }
 }
 
@@ -93,8 +93,8 @@ fn name_hash(name: &[u8]) -> String {
     hex::encode(&blake3::derive_key("lifeboat v1 name taken out of a snapshot", name)[..16])
 }
 
-/// The prefix that distinguishes a [`LeftOut`] line from an entry.
-pub(super) const MARK: &[u8] = br#"{"left_out":"#;
+/// The prefix that distinguishes a [`OmittedEntries`] line from an entry.
+pub(super) const LINE_PREFIX: &[u8] = br#"{"left_out":"#;
 
 #[derive(Serialize, Deserialize)]
 struct LeftOutLine {
@@ -106,5 +106,5 @@ struct LeftOutLine {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     rest: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    rules: Option<Rules>,
+    rules: Option<ExcludeRules>,
 }

@@ -5,13 +5,13 @@
 //! numbers beside new ones, so equal numbers alone prove nothing. Entries are therefore linked only if all
 //! their other metadata matches too.
 
-use crate::repo::tree::{Entry, EntryKind};
+use crate::repo::tree::{EntryKind, TreeEntry};
 
 /// A hash of everything that hard links to one file share. Kept short: there may be millions.
 pub type FileIdentity = [u8; 16];
 
 /// The identity of a hard-linked entry; `None` if the entry has no other links.
-pub fn identity(entry: &Entry) -> Option<FileIdentity> {
+pub fn identity(entry: &TreeEntry) -> Option<FileIdentity> {
     let (device, inode) = entry.hardlink.filter(|_| entry.kind != EntryKind::Dir)?;
     let mut hasher = blake3::Hasher::new();
     let mut number = |value: u64| {

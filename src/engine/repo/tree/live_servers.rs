@@ -5,51 +5,51 @@
 
 use std::fmt;
 
-use crate::repo::snapshot::engine::Engine;
+use crate::repo::snapshot::engine::DatabaseEngine;
 
 /// Servers that change their files in place. Redis is not among them: it replaces its file whole.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Family {
+pub enum ServerFamily {
     Postgres,
     Mysql,
     Mongo,
 }
 
 /// A file that every data directory has, and one that is there, and not empty, while its server runs.
-const MARKS: [(Family, &[u8], &[u8]); 3] = [
-    (Family::Postgres, b"PG_VERSION", b"postmaster.pid"),
-    (Family::Mysql, b"ibdata1", b"ibtmp1"),
-    (Family::Mongo, b"WiredTiger", b"mongod.lock"),
+const MARKER_FILES: [(ServerFamily, &[u8], &[u8]); 3] = [
+    (ServerFamily::Postgres, b"PG_VERSION", b"postmaster.pid"),
+    (ServerFamily::Mysql, b"ibdata1", b"ibtmp1"),
+    (ServerFamily::Mongo, b"WiredTiger", b"mongod.lock"),
 ];
 
-impl Family {
+impl ServerFamily {
     /// The server that runs on a directory; `size_of` gives the length of a file in it.
     pub fn running_in(size_of: impl Fn(&[u8]) -> Option<u64>) -> Option<Self> {
         let runs = |always: &[u8], running: &[u8]| size_of(running) > Some(0) && size_of(always).is_some();
-        MARKS.iter().find(|(_, always, running)| runs(always, running)).map(|(family, ..)| *family)
+        MARKER_FILES.iter().find(|(_, always, running)| runs(always, running)).map(|(family, ..)| *family)
     }
 
     /// The server whose data a directory holds, running or not; `has` says whether it has a file.
     pub fn stored_in(has: impl Fn(&[u8]) -> bool) -> Option<Self> {
-        MARKS.iter().find(|(_, always, _)| has(always)).map(|(family, ..)| *family)
+        MARKER_FILES.iter().find(|(_, always, _)| has(always)).map(|(family, ..)| *family)
     }
 
     /// The family of a dump's engine.
-    pub fn of_engine(engine: Engine) -> Option<Self> {
+    pub fn of_engine(engine: DatabaseEngine) -> Option<Self> {
         match engine {
-            Engine::Postgres | Engine::PostgresBase => Some(Family::Postgres),
-            Engine::Mysql | Engine::Mariadb => Some(Family::Mysql),
-            Engine::Sqlite | Engine::Redis | Engine::Command => None,
+            DatabaseEngine::Postgres | DatabaseEngine::PostgresBase => Some(ServerFamily::Postgres),
+            DatabaseEngine::Mysql | DatabaseEngine::Mariadb => Some(ServerFamily::Mysql),
+            DatabaseEngine::Sqlite | DatabaseEngine::Redis | DatabaseEngine::Command => None,
         }
     }
 }
 
-impl fmt::Display for Family {
+impl fmt::Display for ServerFamily {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Family::Postgres => "PostgreSQL",
-            Family::Mysql => "MariaDB or MySQL",
-            Family::Mongo => "MongoDB",
+            ServerFamily::Postgres => "PostgreSQL",
+            ServerFamily::Mysql => "MariaDB or MySQL",
+            ServerFamily::Mongo => "MongoDB",
         })
     }
 }
@@ -57,24 +57,24 @@ impl fmt::Display for Family {
 /// The data directory of a running server.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LiveServer {
-    pub family: Family,
+    pub family: ServerFamily,
     pub path: Vec<u8>,
 }
 
 /// A dump, as its settings or its attachment describe it.
 #[derive(Clone, Copy, Debug)]
-pub struct Dump<'a> {
-    pub engine: Engine,
+pub struct DumpTarget<'a> {
+    pub engine: DatabaseEngine,
     pub host: Option<&'a str>,
 }
 
 /// The servers that `dumps` may not cover. Nothing ties a dump to a directory, so all servers of a family are
 /// named if this machine has fewer dumps of it.
-pub fn undumped<'a>(servers: &'a [LiveServer], dumps: &[Dump<'_>]) -> Vec<&'a LiveServer> {
+pub fn without_dump<'a>(servers: &'a [LiveServer], dumps: &[DumpTarget<'_>]) -> Vec<&'a LiveServer> {
     let is_here = |host: &str| ["localhost", "127.", "::1", "/"].iter().any(|here| host.starts_with(here));
     let lacks_dump = |server: &&LiveServer| {
-        let fits = |dump: &&Dump<'_>| {
-            Family::of_engine(dump.engine) == Some(server.family) && dump.host.is_none_or(is_here)
+        let fits = |dump: &&DumpTarget<'_>| {
+            ServerFamily::of_engine(dump.engine) == Some(server.family) && dump.host.is_none_or(is_here)
         };
         dumps.iter().filter(fits).count()
             < servers.iter().filter(|other| other.family == server.family).count()
@@ -89,15 +89,18 @@ mod tests {
     #[test]
     fn a_server_is_named_unless_this_machine_has_a_dump_for_each_of_its_family() {
         let server = |family, path: &str| LiveServer { family, path: path.into() };
-        let servers =
-            [server(Family::Postgres, "/a"), server(Family::Postgres, "/b"), server(Family::Mysql, "/c")];
+        let servers = [
+            server(ServerFamily::Postgres, "/a"),
+            server(ServerFamily::Postgres, "/b"),
+            server(ServerFamily::Mysql, "/c"),
+        ];
         let named = |dumps: &[(&str, Option<&str>)]| {
-            let dump = |&(engine, host)| Dump { engine: Engine::parse(engine).unwrap(), host };
-            let dumps: Vec<Dump<'_>> = dumps.iter().map(dump).collect();
-            undumped(&servers, &dumps).iter().flat_map(|server| server.path.clone()).collect::<Vec<u8>>()
+            let dump = |&(engine, host)| DumpTarget { engine: DatabaseEngine::parse(engine).unwrap(), host };
+            let dumps: Vec<DumpTarget<'_>> = dumps.iter().map(dump).collect();
+            without_dump(&servers, &dumps).iter().flat_map(|server| server.path.clone()).collect::<Vec<u8>>()
         };
         assert_eq!(named(&[("postgres", None), ("mariadb", Some("localhost"))]), b"/a/b");
         assert_eq!(named(&[("postgres", None), ("postgres-base", None), ("mysql", Some("db1"))]), b"/c");
-        assert_eq!(Family::running_in(|name| (name == b"PG_VERSION").then_some(3)), None);
+        assert_eq!(ServerFamily::running_in(|name| (name == b"PG_VERSION").then_some(3)), None);
     }
 }

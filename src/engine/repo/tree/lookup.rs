@@ -4,16 +4,16 @@
 //! (`/home/x`), not the stored one (`/var/home/x`). If a path does not exist, the error suggests existing
 //! ones: restoring a mistyped path must never look like an empty success.
 
-use crate::repo::tree::{ChunkList, Entry, EntryKind};
+use crate::repo::tree::{ChunkList, EntryKind, TreeEntry};
 use crate::sys::error::show_path;
 use crate::sys::path::{join, names_in};
 use crate::text::escape;
-use crate::text::similar::{SIMILARITY_MIN, plain, similarity};
+use crate::text::similar::{SIMILARITY_MIN, normalize, similarity};
 
 /// Maximum symbolic links followed in one path; the kernel has the same limit.
 const LINKS_MAX: usize = 40;
 /// Maximum suggestions for a missing name.
-const NEAR_MAX: usize = 3;
+const SUGGESTIONS_MAX: usize = 3;
 
 /// A path in a snapshot, for messages; the root is the empty path.
 pub fn show(path: &[u8]) -> String {
@@ -21,14 +21,14 @@ pub fn show(path: &[u8]) -> String {
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Found {
+pub struct ResolvedPath {
     /// The path components, with links resolved; empty for the root of the snapshot.
     pub names: Vec<Vec<u8>>,
     /// `None` for the root, which has no entry.
-    pub entry: Option<Entry>,
+    pub entry: Option<TreeEntry>,
 }
 
-impl Found {
+impl ResolvedPath {
     /// The absolute path, with links resolved; empty for the root.
     pub fn path(&self) -> Vec<u8> {
         join(&self.names)
@@ -37,15 +37,15 @@ impl Found {
 
 #[derive(Debug, PartialEq, Eq)]
 pub enum LookupError<E> {
-    Missing(Missing),
+    Missing(MissingPath),
     /// A directory on the way cannot be read.
     Unreadable(E),
 }
 
 /// A path that the snapshot does not have.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Missing {
-    #[error("the snapshot has no {}{}", show_path(path), instead(near, link.as_ref()))]
+pub enum MissingPath {
+    #[error("the snapshot has no {}{}", show_path(path), suggestion_text(near, link.as_ref()))]
     NotFound {
         /// The first missing part of the path, with links resolved.
         path: Vec<u8>,
@@ -59,11 +59,11 @@ pub enum Missing {
     NotADirectory { path: Vec<u8> },
     /// The links on the way form a cycle.
     #[error("the links at {} form a cycle", show_path(path))]
-    Circle { path: Vec<u8> },
+    SymlinkLoop { path: Vec<u8> },
 }
 
 /// Completes the message "the snapshot has no PATH" with the link that led there and similar paths.
-pub fn instead(near: &[Vec<u8>], link: Option<&(Vec<u8>, Vec<u8>)>) -> String {
+pub fn suggestion_text(near: &[Vec<u8>], link: Option<&(Vec<u8>, Vec<u8>)>) -> String {
     let mut text = link.map_or_else(String::new, |(link, target)| {
         format!(" ({} is a link to {})", show_path(link), show_path(target))
     });
@@ -81,21 +81,21 @@ pub fn instead(near: &[Vec<u8>], link: Option<&(Vec<u8>, Vec<u8>)>) -> String {
 pub fn look_up<E>(
     root: &ChunkList,
     path: &[u8],
-    mut read: impl FnMut(&[u8], &ChunkList) -> Result<Vec<Entry>, E>,
-) -> Result<Found, LookupError<E>> {
-    look_up_near(root, path, |above, list, _| read(above, list))
+    mut read: impl FnMut(&[u8], &ChunkList) -> Result<Vec<TreeEntry>, E>,
+) -> Result<ResolvedPath, LookupError<E>> {
+    look_up_with_name(root, path, |above, list, _| read(above, list))
 }
 
 /// Like [`look_up`], but `read` gets the name that is wanted, and may return only the entries around it.
-pub fn look_up_near<E>(
+pub fn look_up_with_name<E>(
     root: &ChunkList,
     path: &[u8],
-    mut read: impl FnMut(&[u8], &ChunkList, &[u8]) -> Result<Vec<Entry>, E>,
-) -> Result<Found, LookupError<E>> {
+    mut read: impl FnMut(&[u8], &ChunkList, &[u8]) -> Result<Vec<TreeEntry>, E>,
+) -> Result<ResolvedPath, LookupError<E>> {
     let missing = |why| Err(LookupError::Missing(why));
     let follows_last = path.ends_with(b"/") || path.ends_with(b"/.");
     let mut left: Vec<Vec<u8>> = names_of(path);
-    let mut reached: Vec<Entry> = Vec::new();
+    let mut reached: Vec<TreeEntry> = Vec::new();
     let (mut links, mut last_link) = (0, None);
     while let Some(name) = left.pop() {
         if name == b".." {
@@ -107,8 +107,8 @@ pub fn look_up_near<E>(
             .map_err(LookupError::Unreadable)?;
         let path = [&above[..], b"/", &name].concat();
         let Some(at) = entries.iter().position(|entry| entry.name == name) else {
-            let near = near(&above, &name, &entries);
-            return missing(Missing::NotFound { path, near, link: last_link });
+            let near = similar_names(&above, &name, &entries);
+            return missing(MissingPath::NotFound { path, near, link: last_link });
         };
         let entry = entries.swap_remove(at);
         match entry.kind {
@@ -116,7 +116,7 @@ pub fn look_up_near<E>(
             EntryKind::Symlink if follows_last || !left.is_empty() => {
                 links += 1;
                 if links > LINKS_MAX {
-                    return missing(Missing::Circle { path });
+                    return missing(MissingPath::SymlinkLoop { path });
                 }
                 let target = entry.target.unwrap_or_default();
                 if target.starts_with(b"/") {
@@ -128,34 +128,34 @@ pub fn look_up_near<E>(
             _ if left.is_empty() => {
                 let mut names: Vec<Vec<u8>> = reached.into_iter().map(|entry| entry.name).collect();
                 names.push(name);
-                return Ok(Found { names, entry: Some(entry) });
+                return Ok(ResolvedPath { names, entry: Some(entry) });
             }
-            _ => return missing(Missing::NotADirectory { path }),
+            _ => return missing(MissingPath::NotADirectory { path }),
         }
     }
     let names = reached.iter().map(|entry| entry.name.clone()).collect();
-    Ok(Found { names, entry: reached.pop() })
+    Ok(ResolvedPath { names, entry: reached.pop() })
 }
 
 /// Finds many paths of one snapshot, given in order, without reading their directories again for each.
 #[derive(Debug, Default)]
-pub struct Shortcut {
+pub struct LookupCache {
     /// The name and the entries of each directory on the way to the last path.
-    open: Vec<(Vec<u8>, Vec<Entry>)>,
+    open: Vec<(Vec<u8>, Vec<TreeEntry>)>,
 }
 
-impl Shortcut {
+impl LookupCache {
     /// Like [`look_up`], if the path leads only through directories. On `None`, the caller falls back on [`look_up`].
     pub fn find<E>(
         &mut self,
         root: &ChunkList,
         path: &[u8],
-        read: impl Fn(&ChunkList) -> Result<Vec<Entry>, E>,
-    ) -> Option<Found> {
+        read: impl Fn(&ChunkList) -> Result<Vec<TreeEntry>, E>,
+    ) -> Option<ResolvedPath> {
         if path.ends_with(b"/") || path.ends_with(b"/.") {
             return None;
         }
-        let mut found = Found::default();
+        let mut found = ResolvedPath::default();
         for (depth, name) in names_of(path).into_iter().rev().enumerate() {
             let (own, tree): (&[u8], &ChunkList) = match &found.entry {
                 None => (&b""[..], root),
@@ -181,15 +181,15 @@ fn names_of(path: &[u8]) -> Vec<Vec<u8>> {
 }
 
 /// The entries of `above` most similar to `name`; all of them if there are few.
-fn near(above: &[u8], name: &[u8], entries: &[Entry]) -> Vec<Vec<u8>> {
-    let typed = plain(name);
-    let mut rated: Vec<(f64, &Entry)> =
-        entries.iter().map(|entry| (similarity(&typed, &plain(&entry.name)), entry)).collect();
+fn similar_names(above: &[u8], name: &[u8], entries: &[TreeEntry]) -> Vec<Vec<u8>> {
+    let typed = normalize(name);
+    let mut rated: Vec<(f64, &TreeEntry)> =
+        entries.iter().map(|entry| (similarity(&typed, &normalize(&entry.name)), entry)).collect();
     rated.sort_by(|one, two| two.0.total_cmp(&one.0));
-    if entries.len() > NEAR_MAX || rated.first().is_some_and(|(best, _)| *best >= SIMILARITY_MIN) {
+    if entries.len() > SUGGESTIONS_MAX || rated.first().is_some_and(|(best, _)| *best >= SIMILARITY_MIN) {
         rated.retain(|(similarity, _)| *similarity >= SIMILARITY_MIN);
     }
-    rated.truncate(NEAR_MAX);
+    rated.truncate(SUGGESTIONS_MAX);
     rated.into_iter().map(|(_, entry)| [above, b"/", &entry.name].concat()).collect()
 }
 
@@ -197,21 +197,21 @@ fn near(above: &[u8], name: &[u8], entries: &[Entry]) -> Vec<Vec<u8>> {
 mod tests {
     use std::convert::Infallible;
 
-    use super::{Found, LookupError, Missing, look_up};
+    use super::{LookupError, MissingPath, ResolvedPath, look_up};
     use crate::base::ids::ChunkId;
     use crate::base::time::Timestamp;
-    use crate::repo::tree::{ChunkList, Entry, EntryKind};
+    use crate::repo::tree::{ChunkList, EntryKind, TreeEntry};
 
-    fn entry(name: &str, kind: EntryKind, target: Option<&str>, tree: u8) -> Entry {
-        Entry {
+    fn entry(name: &str, kind: EntryKind, target: Option<&str>, tree: u8) -> TreeEntry {
+        TreeEntry {
             target: target.map(Into::into),
             chunks: ChunkList { ids: vec![ChunkId([tree; 32])], indirect: false },
-            ..Entry::bare(name.as_bytes(), kind, 0o755, (0, 0), Timestamp::default())
+            ..TreeEntry::minimal(name.as_bytes(), kind, 0o755, (0, 0), Timestamp::default())
         }
     }
 
     /// `/home -> /var/home`, `/loop -> loop`, `/var/home/x/notes `, `/var/file`, `/var/here -> home/x`.
-    fn tree(list: &ChunkList) -> Vec<Entry> {
+    fn tree(list: &ChunkList) -> Vec<TreeEntry> {
         use crate::sys::stat::FileKind::{Dir, File, Symlink};
         match list.ids.first().map(|id| id.0[0]) {
             None => vec![
@@ -229,7 +229,7 @@ mod tests {
         }
     }
 
-    fn find(path: &str) -> Result<Found, Missing> {
+    fn find(path: &str) -> Result<ResolvedPath, MissingPath> {
         let read = |_: &[u8], list: &ChunkList| Ok::<_, Infallible>(tree(list));
         look_up(&ChunkList::default(), path.as_bytes(), read).map_err(|error| match error {
             LookupError::Missing(missing) => missing,
@@ -247,7 +247,7 @@ mod tests {
         assert_eq!(place("var/here/../x"), "/var/home/x");
         assert_eq!(place("/home"), "/home");
         assert_eq!(place("/home/"), "/var/home");
-        assert!(matches!(find("/loop/x"), Err(Missing::Circle { .. })));
+        assert!(matches!(find("/loop/x"), Err(MissingPath::SymlinkLoop { .. })));
     }
 
     #[test]
@@ -255,7 +255,7 @@ mod tests {
         for path in ["/var/home/x", "//var///home/x/", "var/./home/x", "/../var/home/x/."] {
             assert_eq!(place(path), "/var/home/x", "{path}");
         }
-        assert_eq!(find("//").unwrap(), Found::default());
+        assert_eq!(find("//").unwrap(), ResolvedPath::default());
     }
 
     #[test]
@@ -266,6 +266,6 @@ mod tests {
         assert_eq!(told, expected);
         let told = find("/vra/home").unwrap_err().to_string();
         assert_eq!(told, "the snapshot has no /vra; it has /var");
-        assert_eq!(find("/var/file/x"), Err(Missing::NotADirectory { path: b"/var/file".to_vec() }));
+        assert_eq!(find("/var/file/x"), Err(MissingPath::NotADirectory { path: b"/var/file".to_vec() }));
     }
 }

@@ -4,7 +4,7 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 
 use crate::repo::snapshot::attachment::Attachment;
-use crate::repo::snapshot::engine::Engine;
+use crate::repo::snapshot::engine::DatabaseEngine;
 use crate::sys::file::begins_with;
 
 /// The key in a dump's details for those of its database's files that changed while the backup read them.
@@ -22,13 +22,13 @@ pub fn is_sqlite(file: &Path) -> bool {
 }
 
 /// The database to which a log with this path belongs.
-pub fn main_of(log: &[u8]) -> Option<&[u8]> {
+pub fn database_of_log(log: &[u8]) -> Option<&[u8]> {
     LOGS.iter().find_map(|(end, _)| log.strip_suffix(end.as_bytes()))
 }
 
 /// The files on this machine that `dump` makes redundant: none unless it is a complete SQLite dump.
 pub fn dumped_files(dump: &Attachment) -> Vec<Vec<u8>> {
-    let is_whole = dump.engine() == Some(Engine::Sqlite) && dump.fault.is_none();
+    let is_whole = dump.engine() == Some(DatabaseEngine::Sqlite) && dump.fault.is_none();
     let Some(path) = dump.details.get("path").filter(|_| is_whole).map(Path::new) else { return Vec::new() };
     let paths = [path.to_owned()].into_iter().chain(path.canonicalize());
     let ends = ["", "-wal", "-shm", "-journal"];

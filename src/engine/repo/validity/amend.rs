@@ -13,24 +13,27 @@ use crate::repo::layout::host_for_key;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::validity::epoch::Epoch;
 use crate::repo::validity::epoch_store::{self, EpochError};
-use crate::repo::validity::heads::Heads;
+use crate::repo::validity::heads::HeadsList;
 use crate::store::client::Client;
 
 #[derive(Clone, Debug, Default)]
-pub struct Amendment {
+pub struct EpochAmendment {
     /// Void snapshots that enter the ledger.
     pub snapshots: Vec<Snapshot>,
     /// The hashes of forged records that later backups link to. The gaps that they leave are not losses.
-    pub junk: Vec<ObjectHash>,
+    pub forged_records: Vec<ObjectHash>,
     /// Packs that the index names again, although they are gone.
     pub gone: Vec<PackName>,
     /// Removed keys that become valid again.
     pub keys: BTreeSet<PublicKey>,
 }
 
-impl Amendment {
+impl EpochAmendment {
     pub fn is_empty(&self) -> bool {
-        self.snapshots.is_empty() && self.junk.is_empty() && self.gone.is_empty() && self.keys.is_empty()
+        self.snapshots.is_empty()
+            && self.forged_records.is_empty()
+            && self.gone.is_empty()
+            && self.keys.is_empty()
     }
 }
 
@@ -38,22 +41,22 @@ impl Amendment {
 pub fn write(
     client: &Client,
     keyring: &Keyring,
-    amendment: &Amendment,
+    amendment: &EpochAmendment,
     now: Timestamp,
 ) -> Result<(), EpochError> {
     if amendment.is_empty() {
         return Ok(());
     }
-    let newest = epoch_store::decided(client, keyring)?;
+    let newest = epoch_store::newest_decided(client, keyring)?;
     let (before, number) = (&newest.epoch, newest.next);
     // Keep the previous record's host, which determines the machine that may prune.
     let mut epoch = epoch_store::successor(&newest, &before.host, now);
     epoch.closing.retain(|key| !amendment.keys.contains(key));
     epoch.revoked.retain(|key| !amendment.keys.contains(key));
-    let mut heads = Heads::read(client, before)?.unwrap_or_else(|| Heads::begin(before));
-    amendment.junk.iter().for_each(|hash| heads.see_deleted(hash));
+    let mut heads = HeadsList::read(client, before)?.unwrap_or_else(|| HeadsList::begin(before));
+    amendment.forged_records.iter().for_each(|hash| heads.record_deleted(hash));
     for snapshot in &amendment.snapshots {
-        heads.see(&host_for_key(&snapshot.host), snapshot.sequence);
+        heads.record_sequence(&host_for_key(&snapshot.host), snapshot.sequence);
     }
     epoch.heads = Some(heads.write(client, number)?);
     if !amendment.snapshots.is_empty() {
@@ -70,5 +73,5 @@ pub fn write(
         epoch = Epoch { doomed: None, ..epoch.condemn(list) };
     }
     // A concurrent prune may be deleting the recovered data, so the recovery has to start over.
-    if epoch_store::write(client, keyring, &epoch)? { Ok(()) } else { Err(EpochError::Restless) }
+    if epoch_store::write(client, keyring, &epoch)? { Ok(()) } else { Err(EpochError::Contended) }
 }

@@ -51,7 +51,7 @@ pub struct Epoch {
     /// The highest sequence number that prunes have seen for each host; see `repo::validity::heads`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub heads: Option<ListName>,
-    /// The snapshots that were protected at the last prune, or since; see `repo::census::protections`.
+    /// The snapshots that were protected at the last prune, or since; see `repo::status::protections`.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub protected: BTreeSet<SnapshotId>,
     /// Signing keys being removed: only what they signed before the next record remains valid.
@@ -63,11 +63,11 @@ pub struct Epoch {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Step {
+pub enum PruneStep {
     /// Determine the packs that no snapshot needs, and condemn them.
     Condemn,
     /// Wait for earlier backups to end, then raise the floor.
-    Raise,
+    RaiseFloor,
     /// List the snapshots again, and doom the condemned packs that are still not needed.
     Doom,
     /// Delete the doomed packs, and remove them from the record.
@@ -76,16 +76,16 @@ pub enum Step {
 
 impl Epoch {
     /// The next step of the collection after this record.
-    pub fn next_step(&self) -> Step {
+    pub fn next_step(&self) -> PruneStep {
         if self.doomed.is_some() {
-            Step::Delete
+            PruneStep::Delete
         } else if self.condemned.is_none() {
-            Step::Condemn
+            PruneStep::Condemn
         } else if self.floor < self.since {
-            Step::Raise
+            PruneStep::RaiseFloor
         } else {
             // Raise the floor only once: two prunes that took turns raising it would never finish.
-            Step::Doom
+            PruneStep::Doom
         }
     }
 
@@ -99,7 +99,7 @@ impl Epoch {
     }
 
     /// Raises the floor to the record that condemned packs. Call once earlier backups have ended.
-    pub fn raise(self) -> Self {
+    pub fn raise_floor(self) -> Self {
         Self { floor: self.since, ..self }
     }
 
@@ -110,7 +110,7 @@ impl Epoch {
     }
 
     /// Stops acknowledging backups signed by `keys`.
-    pub fn close<'a>(mut self, keys: impl IntoIterator<Item = &'a PublicKey>) -> Self {
+    pub fn begin_revocation<'a>(mut self, keys: impl IntoIterator<Item = &'a PublicKey>) -> Self {
         self.closing.extend(keys);
         self
     }
@@ -122,17 +122,17 @@ impl Epoch {
     }
 
     /// The signing keys that were removed or are being removed.
-    pub fn removed(&self) -> impl Iterator<Item = &PublicKey> {
+    pub fn removed_keys(&self) -> impl Iterator<Item = &PublicKey> {
         self.closing.iter().chain(&self.revoked)
     }
 
     /// Removes the doomed packs from the record, once they are gone from every replica.
-    pub fn retire(self) -> Self {
+    pub fn clear_doomed(self) -> Self {
         Self { doomed: None, ..self }
     }
 
     /// Whether a prune has invalidated a backup that began in epoch `number`.
-    pub fn has_overtaken(&self, number: u64) -> bool {
+    pub fn has_invalidated(&self, number: u64) -> bool {
         self.floor > number
     }
 
@@ -202,7 +202,7 @@ impl<'de> Deserialize<'de> for ListName {
 
 #[cfg(test)]
 mod tests {
-    use super::{Epoch, ListName, Step, parse_record_key, record_key};
+    use super::{Epoch, ListName, PruneStep, parse_record_key, record_key};
     use crate::base::ids::ObjectHash;
     use crate::base::time::Timestamp;
 
@@ -214,17 +214,17 @@ mod tests {
     fn a_collection_takes_four_records_and_raises_the_floor_once() {
         let next = |epoch: &Epoch| epoch.successor(epoch.number + 1, "n".into(), "h", Timestamp::default());
         let idle = Epoch::default();
-        assert_eq!(idle.next_step(), Step::Condemn);
+        assert_eq!(idle.next_step(), PruneStep::Condemn);
         let condemned = next(&idle).condemn(list(1));
-        assert_eq!((condemned.next_step(), condemned.since, condemned.floor), (Step::Raise, 1, 0));
-        assert!(!condemned.has_overtaken(0), "a backup that began earlier may still finish");
-        let raised = next(&condemned).raise();
-        assert_eq!((raised.next_step(), raised.floor, raised.settled), (Step::Doom, 1, 0));
-        assert!(raised.has_overtaken(0) && !raised.has_overtaken(1));
+        assert_eq!((condemned.next_step(), condemned.since, condemned.floor), (PruneStep::RaiseFloor, 1, 0));
+        assert!(!condemned.has_invalidated(0), "a backup that began earlier may still finish");
+        let raised = next(&condemned).raise_floor();
+        assert_eq!((raised.next_step(), raised.floor, raised.settled), (PruneStep::Doom, 1, 0));
+        assert!(raised.has_invalidated(0) && !raised.has_invalidated(1));
         let doomed = next(&raised).doom(list(3), list(3));
-        assert_eq!((doomed.next_step(), doomed.settled, doomed.condemned), (Step::Delete, 1, None));
-        let done = next(&doomed).retire();
-        assert_eq!((done.next_step(), done.number, done.settled), (Step::Condemn, 4, 1));
+        assert_eq!((doomed.next_step(), doomed.settled, doomed.condemned), (PruneStep::Delete, 1, None));
+        let done = next(&doomed).clear_doomed();
+        assert_eq!((done.next_step(), done.number, done.settled), (PruneStep::Condemn, 4, 1));
         assert!(done.ledger.is_some(), "older snapshots are judged by it as long as there are any");
     }
 

@@ -27,14 +27,14 @@ use crate::repo::validity::epoch::{Epoch, ListName, NUMBER_MAX, PREFIX, parse_re
 use crate::store::ObjectMeta;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
-use crate::store::refetch::Unread;
+use crate::store::key::ObjectKey;
+use crate::store::refetch::VerifiedReadError;
 use crate::sys::error::SysError;
 use crate::sys::file::{atomic_write, create_private_dir};
 
 const SIGN_CONTEXT: &str = "epoch";
 /// Magic bytes at the start of a list; the last byte is the version.
-const LIST_MARK: &[u8; 8] = b"LBLIST\0\x01";
+const LIST_MAGIC: &[u8; 8] = b"LBLIST\0\x01";
 /// Number of old records kept as an audit trail.
 const RECORDS_KEPT: u64 = 32;
 /// Maximum read attempts while a collector keeps changing the records.
@@ -54,7 +54,7 @@ pub enum EpochError {
     )]
     RolledBack { known: u64, found: u64 },
     #[error("the epoch records change faster than they can be read; try again")]
-    Restless,
+    Contended,
     #[error(
         "the replicas within reach do not agree on {key}; try again when all are back, or after `lifeboat \
          replica sync`"
@@ -71,7 +71,7 @@ impl EpochError {
         match self {
             EpochError::Store(error) => error.kind(),
             EpochError::Damaged { .. } | EpochError::RolledBack { .. } => ErrorKind::Damage,
-            EpochError::Undecided { .. } => ErrorKind::NotNow,
+            EpochError::Undecided { .. } => ErrorKind::Deferred,
             _ => ErrorKind::Failed,
         }
     }
@@ -88,14 +88,14 @@ impl EpochError {
 
 /// The newest record, and the number for the next one.
 #[derive(Clone, Debug)]
-pub struct Newest {
+pub struct NewestEpoch {
     /// The newest record, or the default (number 0) before the first collection.
     pub epoch: Epoch,
     pub next: u64,
 }
 
 /// The newest record that a maintainer signed.
-pub fn newest(client: &Client, keyring: &Keyring) -> Result<Newest, EpochError> {
+pub fn newest(client: &Client, keyring: &Keyring) -> Result<NewestEpoch, EpochError> {
     newest_below(client, keyring, u64::MAX)
 }
 
@@ -116,7 +116,7 @@ pub fn highest(client: &Client) -> Result<u64, EpochError> {
 }
 
 /// Like [`newest`], for callers that act on the record or write the next one: fails if it is undecided.
-pub fn decided(client: &Client, keyring: &Keyring) -> Result<Newest, EpochError> {
+pub fn newest_decided(client: &Client, keyring: &Keyring) -> Result<NewestEpoch, EpochError> {
     let newest = newest(client, keyring)?;
     if is_undecided(client, &newest.epoch) {
         return Err(EpochError::Undecided { key: record_key(newest.epoch.number) });
@@ -126,10 +126,10 @@ pub fn decided(client: &Client, keyring: &Keyring) -> Result<Newest, EpochError>
 
 /// True if `epoch` was on too few replicas when it was read, so that another record may win its number.
 pub fn is_undecided(client: &Client, epoch: &Epoch) -> bool {
-    Key::new(record_key(epoch.number)).is_ok_and(|key| client.is_undecided(&key))
+    ObjectKey::new(record_key(epoch.number)).is_ok_and(|key| client.is_undecided(&key))
 }
 
-fn newest_below(client: &Client, keyring: &Keyring, limit: u64) -> Result<Newest, EpochError> {
+fn newest_below(client: &Client, keyring: &Keyring, limit: u64) -> Result<NewestEpoch, EpochError> {
     'anew: for _ in 0..ATTEMPTS_MAX {
         let listed = client.list(PREFIX).map_err(EpochError::Store)?;
         let mut numbers: Vec<u64> = listed.iter().filter_map(number_of).collect();
@@ -138,7 +138,7 @@ fn newest_below(client: &Client, keyring: &Keyring, limit: u64) -> Result<Newest
         let taken: HashSet<u64> = numbers.iter().copied().collect();
         let found = |epoch: Epoch| {
             let free = (epoch.number + 1..=NUMBER_MAX).find(|number| !taken.contains(number));
-            Newest { next: free.unwrap_or(NUMBER_MAX), epoch }
+            NewestEpoch { next: free.unwrap_or(NUMBER_MAX), epoch }
         };
         for number in numbers.into_iter().rev().filter(|number| *number < limit) {
             match read_record(client, keyring, number) {
@@ -151,7 +151,7 @@ fn newest_below(client: &Client, keyring: &Keyring, limit: u64) -> Result<Newest
         }
         return Ok(found(Epoch::default()));
     }
-    Err(EpochError::Restless)
+    Err(EpochError::Contended)
 }
 
 /// The record number in a listed key, which may be that of a spare copy.
@@ -178,8 +178,8 @@ fn read_record(client: &Client, keyring: &Keyring, number: u64) -> Result<Option
     let get = || read(client, record_key(number), limits::RECORD_MAX_BYTES, decode);
     let mut found = get()?;
     if let Some((_, body)) = found.as_ref().filter(|(epoch, _)| is_undecided(client, epoch)) {
-        let key = Key::new(record_key(number)).map_err(EpochError::Store)?;
-        client.ask_replicas(|set| set.finish_vote(&key, body));
+        let key = ObjectKey::new(record_key(number)).map_err(EpochError::Store)?;
+        client.with_replicas_interruptible(|set| set.finish_vote(&key, body));
         found = get()?;
     }
     Ok(found.map(|(epoch, _)| epoch))
@@ -219,7 +219,7 @@ pub fn all_ledgers(client: &Client, keyring: &Keyring) -> Result<HashSet<Snapsho
 }
 
 /// Whether `body` is a valid record or list for `key`.
-pub fn is_sound(keyring: &Keyring, key: &str, body: &[u8]) -> bool {
+pub fn is_valid(keyring: &Keyring, key: &str, body: &[u8]) -> bool {
     match (parse_record_key(key), ListName::parse_key(key)) {
         (Some(number), _) => decode_record(keyring, number, body).is_ok(),
         (_, Some(name)) => decode_list(&name, body).is_ok(),
@@ -233,51 +233,51 @@ fn read<T>(
     max_bytes: u64,
     decode: impl Fn(&Bytes) -> Result<T, String>,
 ) -> Result<T, EpochError> {
-    let key = Key::new(name.clone()).map_err(EpochError::Store)?;
+    let key = ObjectKey::new(name.clone()).map_err(EpochError::Store)?;
     spare::get_verified(client, &key, max_bytes, decode).map_err(|error| match error {
-        Unread::Store(error) => EpochError::Store(error),
-        Unread::Damaged(what) => EpochError::Damaged { key: name, what },
+        VerifiedReadError::Store(error) => EpochError::Store(error),
+        VerifiedReadError::Damaged(what) => EpochError::Damaged { key: name, what },
     })
 }
 
 /// The newest record, and the packs that a backup must not rely on.
 #[derive(Clone, Debug, Default)]
-pub struct Standing {
+pub struct EpochState {
     pub epoch: Epoch,
     /// Condemned and doomed packs.
     pub excluded: HashSet<PackName>,
 }
 
 /// Reads the newest record and its condemned and doomed packs.
-pub fn standing(client: &Client, keyring: &Keyring) -> Result<Standing, EpochError> {
+pub fn read_state(client: &Client, keyring: &Keyring) -> Result<EpochState, EpochError> {
     with_lists(client, keyring, |epoch| {
         let mut excluded = HashSet::new();
         for list in [epoch.condemned, epoch.doomed].into_iter().flatten() {
             excluded.extend(read_packs(client, &list)?);
         }
-        Ok(Standing { epoch: epoch.clone(), excluded })
+        Ok(EpochState { epoch: epoch.clone(), excluded })
     })
 }
 
-/// Like [`standing`], with the number that the backup's snapshot must record.
+/// Like [`state`], with the number that the backup's snapshot must record.
 ///
 /// If the newest record is undecided, the backup begins as if it had read the one before as well: it avoids that
 /// record's packs too, and records its number. That is safe whichever record wins.
-pub fn standing_for_backup(client: &Client, keyring: &Keyring) -> Result<(Standing, u64), EpochError> {
-    let mut standing = standing(client, keyring)?;
-    let mut number = standing.epoch.number;
-    if is_undecided(client, &standing.epoch) {
+pub fn read_state_for_backup(client: &Client, keyring: &Keyring) -> Result<(EpochState, u64), EpochError> {
+    let mut state = read_state(client, keyring)?;
+    let mut number = state.epoch.number;
+    if is_undecided(client, &state.epoch) {
         let before = newest_below(client, keyring, number)?.epoch;
         for list in [before.condemned, before.doomed].into_iter().flatten() {
             match read_packs(client, &list) {
                 // A collector has deleted the list, so it has seen the vote decided.
                 Err(error) if error.is_not_found() => {}
-                packs => standing.excluded.extend(packs?),
+                packs => state.excluded.extend(packs?),
             }
         }
         number = before.number;
     }
-    Ok((standing, number))
+    Ok((state, number))
 }
 
 /// Calls `read` to load the newest record's lists. Starts over if a list was deleted meanwhile.
@@ -300,11 +300,11 @@ pub fn with_lists<T>(
             result => return result,
         }
     }
-    Err(EpochError::Restless)
+    Err(EpochError::Contended)
 }
 
 /// The record after `newest`, written by this machine.
-pub fn successor(newest: &Newest, machine: &str, now: Timestamp) -> Epoch {
+pub fn successor(newest: &NewestEpoch, machine: &str, now: Timestamp) -> Epoch {
     newest.epoch.successor(newest.next, hex::encode(&random_bytes::<16>()), machine, now)
 }
 
@@ -314,18 +314,18 @@ pub fn write(client: &Client, keyring: &Keyring, epoch: &Epoch) -> Result<bool, 
 }
 
 /// Like [`write`], but returns the newest record if that is `epoch`, and otherwise `None`.
-pub fn advance(client: &Client, keyring: &Keyring, epoch: &Epoch) -> Result<Option<Newest>, EpochError> {
+pub fn advance(client: &Client, keyring: &Keyring, epoch: &Epoch) -> Result<Option<NewestEpoch>, EpochError> {
     let body = record::encode(keyring, SIGN_CONTEXT, epoch).map_err(EpochError::Encode)?;
-    let key = Key::new(record_key(epoch.number)).map_err(EpochError::Store)?;
+    let key = ObjectKey::new(record_key(epoch.number)).map_err(EpochError::Store)?;
     let body = Bytes::from(body);
     let own = || {
         // A single store has just confirmed our write, so cache it. Replicas may disagree about the winner.
         if client.store().replicas().is_none() {
-            client.remember(&key, &body);
+            client.add_to_cache(&key, &body);
         }
         newest(client, keyring)
     };
-    match spare::create_beside(client, &key, body.clone(), own) {
+    match spare::create_alongside(client, &key, body.clone(), own) {
         Ok(newest) => Ok(Some(newest?).filter(|newest| newest.epoch == *epoch)),
         Err(StoreError::AlreadyExists { .. }) => Ok(None),
         Err(error) => Err(EpochError::Store(error)),
@@ -336,11 +336,11 @@ pub fn advance(client: &Client, keyring: &Keyring, epoch: &Epoch) -> Result<Opti
 pub fn write_list(client: &Client, number: u64, mut ids: Vec<[u8; 16]>) -> Result<ListName, EpochError> {
     ids.sort_unstable();
     ids.dedup();
-    let body: Vec<u8> = LIST_MARK.iter().copied().chain(ids.into_iter().flatten()).collect();
+    let body: Vec<u8> = LIST_MAGIC.iter().copied().chain(ids.into_iter().flatten()).collect();
     let name = ListName { number, hash: ObjectHash(*blake3::hash(&body).as_bytes()) };
-    let key = Key::new(name.key()).map_err(EpochError::Store)?;
+    let key = ObjectKey::new(name.key()).map_err(EpochError::Store)?;
     let body = Bytes::from(body);
-    client.remember(&key, &body);
+    client.add_to_cache(&key, &body);
     // Lists are content-addressed, so the list and its spare copy can be written in either order.
     match spare::create_both(client, &key, body) {
         Ok(()) | Err(StoreError::AlreadyExists { .. }) => Ok(name),
@@ -356,7 +356,7 @@ fn decode_list(name: &ListName, body: &[u8]) -> Result<Vec<[u8; 16]>, String> {
     if blake3::hash(body).as_bytes() != &name.hash.0 {
         return Err("its contents do not match its name".to_owned());
     }
-    match body.strip_prefix(LIST_MARK).map(<[u8]>::as_chunks::<16>) {
+    match body.strip_prefix(LIST_MAGIC).map(<[u8]>::as_chunks::<16>) {
         Some((ids, [])) => Ok(ids.to_vec()),
         _ => Err("it is not a list".to_owned()),
     }
@@ -373,7 +373,7 @@ pub fn read_ledger(client: &Client, epoch: &Epoch) -> Result<HashSet<SnapshotId>
 }
 
 /// Whether `key` is an old record, or a list that can never be used again.
-pub fn is_spent(key: &str, newest: &Epoch) -> bool {
+pub fn is_obsolete(key: &str, newest: &Epoch) -> bool {
     parse_record_key(key).is_some_and(|number| number + RECORDS_KEPT < newest.number)
         || ListName::parse_key(key)
             .is_some_and(|list| list.number <= newest.number && !newest.lists().any(|named| named == list))
@@ -383,17 +383,17 @@ pub fn is_spent(key: &str, newest: &Epoch) -> bool {
 const SEEN_FILE: &str = "epoch";
 
 /// The highest epoch this machine has seen. Call before reading the store: other processes may raise it.
-pub fn seen(state_dir: &Path) -> u64 {
+pub fn highest_seen(state_dir: &Path) -> u64 {
     let text = std::fs::read_to_string(state_dir.join(SEEN_FILE)).ok();
     text.and_then(|text| text.trim().parse().ok()).unwrap_or(0)
 }
 
 /// Fails if `found` is older than epoch `known`; otherwise updates the highest epoch seen.
-pub fn check_seen(state_dir: &Path, known: u64, found: &Epoch) -> Result<(), EpochError> {
+pub fn check_rollback(state_dir: &Path, known: u64, found: &Epoch) -> Result<(), EpochError> {
     if found.number < known {
         return Err(EpochError::RolledBack { known, found: found.number });
     }
-    if found.number > seen(state_dir) {
+    if found.number > highest_seen(state_dir) {
         let path = state_dir.join(SEEN_FILE);
         create_private_dir(state_dir)?;
         atomic_write(&path, format!("{}\n", found.number).as_bytes())?;

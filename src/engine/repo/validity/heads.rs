@@ -2,7 +2,7 @@
 //! deleted.
 //!
 //! After a prune, a snapshot that it deleted looks like one that was lost before it: both are missing and void.
-//! `repo::census` tells them apart by this list. Some writers update only the hosts' entries and copy the others
+//! `repo::status` tells them apart by this list. Some writers update only the hosts' entries and copy the others
 //! unchanged, so the list also records the range of epochs for which its deletions are complete.
 
 use std::collections::HashMap;
@@ -14,7 +14,7 @@ use crate::store::client::Client;
 
 // No host has any of these names.
 /// The entry that holds the epoch from which the hosts' entries are complete.
-const BEGUN: &str = "";
+const COMPLETE_FROM: &str = "";
 /// The entry that holds the lowest `epoch` of snapshots whose deletion the list is sure to show.
 const DELETIONS_FROM: &str = "deletions from";
 /// The entry that holds `settled` of the last prune that listed its deletions.
@@ -26,7 +26,7 @@ const DELETED: u64 = 1 << 63;
 const DELETIONS_KEPT: u64 = 32;
 
 #[derive(Clone, Debug)]
-pub struct Heads {
+pub struct HeadsList {
     /// Values keyed by the hash of a name: a host name as in object keys, an unreadable snapshot's id, or one of the
     /// constants above.
     entries: HashMap<[u8; 8], u64>,
@@ -42,10 +42,10 @@ fn deleted_name(record: &ObjectHash) -> String {
     format!("deleted {record}")
 }
 
-impl Heads {
+impl HeadsList {
     /// A list that knows nothing of the snapshots that prunes up to `epoch` have deleted.
     pub(in crate::repo) fn begin(epoch: &Epoch) -> Self {
-        Self { entries: [(hash(BEGUN), epoch.settled)].into(), settled: epoch.settled }
+        Self { entries: [(hash(COMPLETE_FROM), epoch.settled)].into(), settled: epoch.settled }
     }
 
     /// The list of `epoch`; `None` if it has none, or the list is lost.
@@ -70,8 +70,8 @@ impl Heads {
     }
 
     /// Whether the hosts' entries go back to the first prune.
-    pub(in crate::repo) fn is_from_the_start(&self) -> bool {
-        self.entry(BEGUN) == Some(0)
+    pub(in crate::repo) fn is_complete(&self) -> bool {
+        self.entry(COMPLETE_FROM) == Some(0)
     }
 
     /// Whether a prune has seen the snapshot `id`, and could not read it.
@@ -81,7 +81,9 @@ impl Heads {
 
     /// False if no prune can have seen the snapshot `id`, whose backup began in `epoch`.
     pub(in crate::repo) fn covers(&self, host: &str, id: &SnapshotId, sequence: u64, epoch: u64) -> bool {
-        self.highest(host) >= Some(sequence) || self.entry(BEGUN) > Some(epoch) || self.saw_unreadable(id)
+        self.highest(host) >= Some(sequence)
+            || self.entry(COMPLETE_FROM) > Some(epoch)
+            || self.saw_unreadable(id)
     }
 
     /// Whether a recent prune deleted the record with this hash.
@@ -104,19 +106,19 @@ impl Heads {
         self.settled = settled;
     }
 
-    pub(in crate::repo) fn see(&mut self, host: &str, sequence: u64) {
+    pub(in crate::repo) fn record_sequence(&mut self, host: &str, sequence: u64) {
         let highest = self.entries.entry(hash(host)).or_default();
         *highest = sequence.max(*highest);
     }
 
     /// Records a snapshot whose sequence number cannot be read.
-    pub(in crate::repo) fn see_unreadable(&mut self, id: &SnapshotId) {
-        self.see(&id.to_string(), 0);
+    pub(in crate::repo) fn record_unreadable(&mut self, id: &SnapshotId) {
+        self.record_sequence(&id.to_string(), 0);
     }
 
     /// Records that this prune deletes the record with this hash.
-    pub(in crate::repo) fn see_deleted(&mut self, record: &ObjectHash) {
-        self.see(&deleted_name(record), DELETED | self.settled);
+    pub(in crate::repo) fn record_deleted(&mut self, record: &ObjectHash) {
+        self.record_sequence(&deleted_name(record), DELETED | self.settled);
     }
 
     /// Stores the list for the record `number`.

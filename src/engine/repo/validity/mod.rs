@@ -1,8 +1,8 @@
 //! The signed records that say which snapshots are valid: epoch records and user decisions.
 
 pub mod amend;
+pub mod decisions;
 pub mod epoch;
 pub mod epoch_store;
-pub mod forget;
 pub mod heads;
 pub mod visible;

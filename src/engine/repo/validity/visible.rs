@@ -10,10 +10,10 @@ use std::collections::{BTreeSet, HashSet};
 use crate::base::ids::SnapshotId;
 use crate::repo::keys::keyring::Keyring;
 use crate::repo::snapshot::newest::NewestNote;
-use crate::repo::snapshot::{Listed, Snapshot, twins};
+use crate::repo::snapshot::{Snapshot, StoredSnapshot, machines};
+use crate::repo::validity::decisions::{DecisionError, Decisions};
 use crate::repo::validity::epoch::Epoch;
 use crate::repo::validity::epoch_store::{self, EpochError};
-use crate::repo::validity::forget::{DecisionError, Decisions};
 use crate::store::client::Client;
 use crate::text::format;
 
@@ -31,12 +31,12 @@ impl Visibility {
     /// Reads the epoch record, ledger and decisions. Call before listing the snapshots.
     pub fn read(client: &Client, keyring: &Keyring) -> Result<Self, DecisionError> {
         let (decisions, collected) =
-            client.beside(|| Decisions::read(client, keyring), || Self::read_collected(client, keyring));
+            client.join(|| Decisions::read(client, keyring), || Self::read_gc_state(client, keyring));
         Ok(Self { decisions: decisions?, ..collected? })
     }
 
     /// Reads only the records about void snapshots, which every role can read.
-    pub fn read_collected(client: &Client, keyring: &Keyring) -> Result<Self, EpochError> {
+    pub fn read_gc_state(client: &Client, keyring: &Keyring) -> Result<Self, EpochError> {
         epoch_store::with_lists(client, keyring, |epoch| {
             let ledger = epoch_store::read_ledger(client, epoch)?;
             Ok(Self { epoch: epoch.clone(), ledger, decisions: Decisions::default() })
@@ -45,7 +45,7 @@ impl Visibility {
 
     /// Like [`Self::read`], but falls back on the newest intact record if the newest is lost, and returns a warning.
     /// Void snapshots may then appear valid, so this is only for reading them.
-    pub fn read_past_damage(
+    pub fn read_despite_damage(
         client: &Client,
         keyring: &Keyring,
     ) -> Result<(Self, Option<String>), DecisionError> {
@@ -71,19 +71,19 @@ impl Visibility {
         NewestNote::read(client, keyring, &self.epoch, self.ledger.len())
     }
 
-    pub fn shows(&self, snapshot: &Snapshot) -> bool {
-        self.counts(snapshot) && !self.decisions.is_forgotten(&snapshot.id)
+    pub fn is_visible(&self, snapshot: &Snapshot) -> bool {
+        self.is_valid(snapshot) && !self.decisions.is_forgotten(&snapshot.id)
     }
 
     /// Whether `snapshot` is not void.
-    pub fn counts(&self, snapshot: &Snapshot) -> bool {
+    pub fn is_valid(&self, snapshot: &Snapshot) -> bool {
         !self.is_void(&snapshot.id, snapshot.epoch) && !self.is_revoked(snapshot)
     }
 
     /// True if `snapshot` is certain to stay valid when the current collection ends, which is not so if the collection
     /// has invalidated its backup. The snapshot must have been stored before these records were read.
     pub fn is_decided(&self, snapshot: &Snapshot) -> bool {
-        !self.epoch.has_overtaken(snapshot.epoch) || self.ledger.contains(&snapshot.id)
+        !self.epoch.has_invalidated(snapshot.epoch) || self.ledger.contains(&snapshot.id)
     }
 
     /// Whether `snapshot` was signed by a key that had been removed.
@@ -94,7 +94,7 @@ impl Visibility {
     }
 
     /// Whether `snapshot` is void only because its key was revoked, so the user can still accept it.
-    pub fn can_admit(&self, snapshot: &Snapshot) -> bool {
+    pub fn can_accept(&self, snapshot: &Snapshot) -> bool {
         self.is_revoked(snapshot) && snapshot.epoch >= self.epoch.settled
     }
 
@@ -105,16 +105,19 @@ impl Visibility {
 }
 
 /// The visible ones among `listed`, and the host of each that is void because its key was removed.
-pub fn among(visibility: &Visibility, mut listed: Vec<Listed>) -> (Vec<Listed>, Vec<String>) {
+pub fn filter_visible(
+    visibility: &Visibility,
+    mut listed: Vec<StoredSnapshot>,
+) -> (Vec<StoredSnapshot>, Vec<String>) {
     let mut revoked = Vec::new();
     listed.retain(|entry| match &entry.snapshot {
         Ok(snapshot) => {
             revoked.extend(visibility.is_revoked(snapshot).then(|| snapshot.host.clone()));
-            visibility.shows(snapshot)
+            visibility.is_visible(snapshot)
         }
         Err(_) => !visibility.decisions.is_forgotten(&entry.id),
     });
-    twins::distinguish(listed.iter_mut().filter_map(|entry| entry.snapshot.as_mut().ok()));
+    machines::label_clones(listed.iter_mut().filter_map(|entry| entry.snapshot.as_mut().ok()));
     (listed, revoked)
 }
 
@@ -130,9 +133,9 @@ pub fn describe_revoked(hosts: &[&str]) -> Option<String> {
 
 /// The result of bringing a forgotten snapshot back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Return {
+pub enum UndeleteOutcome {
     /// The snapshot is visible again and complete.
-    Back,
+    Restored,
     /// A garbage collection has already discarded the snapshot.
     TooLate,
     /// A garbage collection is in progress, and the result is only known when it ends.
@@ -141,13 +144,13 @@ pub enum Return {
 
 impl Visibility {
     /// Whether `snapshot` was brought back in time. Call after storing the undo decision.
-    pub fn judge_return(&self, snapshot: &Snapshot) -> Return {
-        if !self.counts(snapshot) {
-            Return::TooLate
+    pub fn undelete_outcome(&self, snapshot: &Snapshot) -> UndeleteOutcome {
+        if !self.is_valid(snapshot) {
+            UndeleteOutcome::TooLate
         } else if self.epoch.condemned.is_some() && snapshot.epoch < self.epoch.since {
-            Return::Undecided
+            UndeleteOutcome::Undecided
         } else {
-            Return::Back
+            UndeleteOutcome::Restored
         }
     }
 }

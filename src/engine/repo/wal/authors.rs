@@ -10,32 +10,32 @@ use crate::base::time::Clock as _;
 use crate::crypto::sign::PublicKey;
 use crate::repo::keys::certificate::Certificate;
 use crate::repo::keys::keyring::Keyring;
-use crate::repo::keys::slots::contents::Contents;
+use crate::repo::keys::slots::contents::SlotContents;
 use crate::repo::keys::slots::{SlotInfo, list_slots};
 use crate::repo::open::Repository;
 use crate::repo::read::damage::{self, KnownDamage};
 use crate::repo::snapshot::Snapshot;
-use crate::repo::snapshot::attachment::Objection;
+use crate::repo::snapshot::attachment::KeyRejection;
 use crate::repo::validity::epoch_store;
 use crate::repo::wal::base::{ARCHIVER, SYSTEM};
 use crate::repo::wal::error::WalError;
-use crate::repo::wal::name::{File, Lsn, Stored};
+use crate::repo::wal::name::{Lsn, WalFile, WalObject};
 use crate::repo::wal::object;
 use crate::sys::clock::SystemClock;
 use crate::sys::process::host_name;
 
 /// The keys that belong to the repository now.
-pub struct Members {
+pub struct EnrolledKeys {
     slots: Vec<SlotInfo>,
     removed: Vec<PublicKey>,
 }
 
-impl Members {
+impl EnrolledKeys {
     pub fn load(repository: &Repository) -> Result<Self, WalError> {
         let (client, keyring) = (repository.client(), repository.keyring());
         let (slots, epoch) =
-            client.beside(|| list_slots(client), || epoch_store::newest_intact(client, keyring));
-        Ok(Self { slots: slots?, removed: epoch?.removed().copied().collect() })
+            client.join(|| list_slots(client), || epoch_store::newest_intact(client, keyring));
+        Ok(Self { slots: slots?, removed: epoch?.removed_keys().copied().collect() })
     }
 
     /// True if `key` was not removed. An exported key has no slot, and neither has any in a repository whose
@@ -47,7 +47,7 @@ impl Members {
     }
 }
 
-fn is_kin(signer: &Certificate, host: &str, group: Option<&String>) -> bool {
+fn is_trusted_signer(signer: &Certificate, host: &str, group: Option<&String>) -> bool {
     signer.role >= Role::Maintainer
         || signer.allows_host(host)
         || group.is_some() && group == signer.group.as_ref()
@@ -55,47 +55,48 @@ fn is_kin(signer: &Certificate, host: &str, group: Option<&String>) -> bool {
 
 /// Why WAL signed with `key` (a slot's contents) would be rejected for the backups that the key of `repository` makes
 /// for `host`.
-pub fn objection_to_key(
+pub fn check_archiver_key(
     repository: &Repository,
     key: &[u8],
     host: &str,
-) -> Result<Option<Objection>, WalError> {
-    let contents = Contents::decode(key).ok();
+) -> Result<Option<KeyRejection>, WalError> {
+    let contents = SlotContents::decode(key).ok();
     let Some(keyring) = contents.and_then(|it| Keyring::from_contents(it, repository.config(), "key").ok())
     else {
-        return Ok(Some(Objection::Unusable("is none of this repository")));
+        return Ok(Some(KeyRejection::Unusable("is none of this repository")));
     };
-    let signer = keyring.statement();
-    if !Members::load(repository)?.has(&signer.public_key, signer.role, &signer.label) {
-        return Ok(Some(Objection::Unusable("was removed")));
+    let signer = keyring.verified_certificate();
+    if !EnrolledKeys::load(repository)?.has(&signer.public_key, signer.role, &signer.label) {
+        return Ok(Some(KeyRejection::Unusable("was removed")));
     }
-    let is_kin = is_kin(signer, host, repository.keyring().statement().group.as_ref());
-    Ok((!is_kin).then(|| Objection::OtherHost { theirs: signer.host.clone(), own: host.to_owned() }))
+    let is_trusted =
+        is_trusted_signer(signer, host, repository.keyring().verified_certificate().group.as_ref());
+    Ok((!is_trusted).then(|| KeyRejection::OtherHost { theirs: signer.host.clone(), own: host.to_owned() }))
 }
 
 /// Reads WAL files, and rejects those of untrusted authors.
-pub struct Reader<'a> {
+pub struct WalReader<'a> {
     pub repository: &'a Repository,
     /// `None` if the user trusts every author.
-    members: Option<Members>,
+    enrolled_keys: Option<EnrolledKeys>,
     /// The snapshot with the base backup, where it is known.
     base: Option<&'a Snapshot>,
 }
 
-impl<'a> Reader<'a> {
+impl<'a> WalReader<'a> {
     pub fn open(
         repository: &'a Repository,
         base: Option<&'a Snapshot>,
         trusts_all: bool,
     ) -> Result<Self, WalError> {
-        repository.keyring().need(Role::Restorer, "reading the WAL of a database")?;
-        let members = (!trusts_all).then(|| Members::load(repository)).transpose()?;
-        Ok(Self { repository, members, base })
+        repository.keyring().require_role(Role::Restorer, "reading the WAL of a database")?;
+        let enrolled_keys = (!trusts_all).then(|| EnrolledKeys::load(repository)).transpose()?;
+        Ok(Self { repository, enrolled_keys, base })
     }
 
-    pub fn read(&self, stored: &Stored) -> Result<Vec<u8>, WalError> {
+    pub fn read(&self, stored: &WalObject) -> Result<Vec<u8>, WalError> {
         let (contents, signer) = match (object::read(self.repository, stored), stored.file, stored.summary) {
-            (Err(WalError::Damaged { key, what }), File::Segment(place), Some(summary)) => {
+            (Err(WalError::Damaged { key, what }), WalFile::Segment(place), Some(summary)) => {
                 let start = Lsn(place.number(summary.size_bits) << summary.size_bits);
                 self.record_damage(&key, &what);
                 return Err(WalError::of_segment(key, &what, &stored.name, start));
@@ -103,7 +104,7 @@ impl<'a> Reader<'a> {
             (read, ..) => read?,
         };
         // A history file holds no data, and a timeline with a forged history has no trusted segments.
-        match self.objection(&signer, stored).filter(|_| stored.summary.is_some()) {
+        match self.rejection_reason(&signer, stored).filter(|_| stored.summary.is_some()) {
             None => Ok(contents),
             Some(why) => Err(WalError::Untrusted { name: stored.name.clone(), label: signer.label, why }),
         }
@@ -117,8 +118,8 @@ impl<'a> Reader<'a> {
             damage::save(self.repository, &KnownDamage::default(), &known, &host_name(), SystemClock.now());
     }
 
-    fn objection(&self, signer: &Certificate, stored: &Stored) -> Option<String> {
-        if !self.members.as_ref()?.has(&signer.public_key, signer.role, &signer.label) {
+    fn rejection_reason(&self, signer: &Certificate, stored: &WalObject) -> Option<String> {
+        if !self.enrolled_keys.as_ref()?.has(&signer.public_key, signer.role, &signer.label) {
             return Some("whose key was removed".into());
         }
         let base = self.base?;
@@ -128,7 +129,7 @@ impl<'a> Reader<'a> {
             .iter()
             .filter(|dump| dump.details.get(SYSTEM) == Some(&stored.system.to_string()));
         let mut hosts = own.filter_map(|dump| dump.details.get(ARCHIVER)).chain([&base.host]);
-        (!hosts.any(|host| is_kin(signer, host, group)))
+        (!hosts.any(|host| is_trusted_signer(signer, host, group)))
             .then(|| format!("whose key is neither that of {} nor of its group", base.host))
     }
 }

@@ -10,8 +10,8 @@ use crate::base::role::Role;
 use crate::base::time::Timestamp;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::attachment::Attachment;
-use crate::repo::snapshot::engine::Engine;
-use crate::repo::wal::name::{Lsn, of_micros};
+use crate::repo::snapshot::engine::DatabaseEngine;
+use crate::repo::wal::name::{Lsn, from_micros};
 
 /// Details of the attachment: the cluster; the end of the backup by the server's clock, in microseconds since
 /// 1970; and how far back recoveries shall reach, in seconds.
@@ -19,7 +19,7 @@ pub const SYSTEM: &str = "system_identifier";
 pub const FINISHED: &str = "finished_micros";
 pub const WINDOW: &str = "point_in_time_seconds";
 /// Present if another server has written the archived WAL at the backup's position.
-pub const APART: &str = "log_is_foreign";
+pub const WAL_IS_FOREIGN: &str = "log_is_foreign";
 /// The host whose key the server archives with, if the backup was made from another machine.
 pub const ARCHIVER: &str = "archiver_host";
 /// The data directory, as the machine that made the backup sees it.
@@ -27,7 +27,7 @@ pub const DIRECTORY: &str = "data_directory";
 
 /// Where a base backup lies in the WAL.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Span {
+pub struct BackupSpan {
     pub system: u64,
     pub timeline: u32,
     pub start: Lsn,
@@ -46,11 +46,11 @@ pub struct Span {
     pub job: [u8; 16],
 }
 
-impl Span {
+impl BackupSpan {
     /// `None` unless `attachment` is a complete base backup with a known position. Earlier releases did not record when
     /// it finished; `stored` is used instead.
     pub fn of(attachment: &Attachment, stored: Timestamp) -> Option<Self> {
-        if !attachment.engine().is_some_and(Engine::is_base_backup) || attachment.fault.is_some() {
+        if !attachment.engine().is_some_and(DatabaseEngine::is_base_backup) || attachment.fault.is_some() {
             return None;
         }
         let (range, timeline) = attachment.position.as_deref()?.split_once(", timeline ")?;
@@ -61,9 +61,9 @@ impl Span {
             timeline: timeline.parse().ok()?,
             start: start.parse().ok()?,
             end: end.parse().ok()?,
-            finished: detail(FINISHED).and_then(|it| it.parse().ok()).map_or(stored, of_micros),
+            finished: detail(FINISHED).and_then(|it| it.parse().ok()).map_or(stored, from_micros),
             window: detail(WINDOW).and_then(|it| it.parse().ok()).map(Duration::from_secs),
-            is_apart: detail(APART).is_some(),
+            is_apart: detail(WAL_IS_FOREIGN).is_some(),
             circle: [0; 16],
             job: [0; 16],
         })
@@ -71,27 +71,27 @@ impl Span {
 
     /// Those of the base backups in `snapshots`, oldest first.
     pub fn all<'a>(snapshots: impl IntoIterator<Item = &'a Snapshot>) -> Vec<Self> {
-        spans(&Base::all(snapshots))
+        spans(&BaseBackup::all(snapshots))
     }
 }
 
 /// A base backup in a snapshot.
 #[derive(Clone, Copy, Debug)]
-pub struct Base<'a> {
+pub struct BaseBackup<'a> {
     pub snapshot: &'a Snapshot,
     pub attachment: &'a Attachment,
-    pub span: Span,
+    pub span: BackupSpan,
 }
 
-impl Deref for Base<'_> {
-    type Target = Span;
+impl Deref for BaseBackup<'_> {
+    type Target = BackupSpan;
 
-    fn deref(&self) -> &Span {
+    fn deref(&self) -> &BackupSpan {
         &self.span
     }
 }
 
-impl<'a> Base<'a> {
+impl<'a> BaseBackup<'a> {
     pub fn of(snapshot: &'a Snapshot, attachment: &'a Attachment) -> Option<Self> {
         let circle = match snapshot.signer.as_ref().map(|signer| (signer.role, &signer.group)) {
             Some((Role::Maintainer | Role::Restorer, _)) => String::new(),
@@ -100,7 +100,8 @@ impl<'a> Base<'a> {
         };
         let digest = |text: String| blake3::hash(text.as_bytes()).as_bytes().as_chunks::<16>().0[0];
         let job = digest(format!("{:?}", (&snapshot.host, &snapshot.job, &attachment.name)));
-        let span = Span { circle: digest(circle), job, ..Span::of(attachment, snapshot.finished)? };
+        let span =
+            BackupSpan { circle: digest(circle), job, ..BackupSpan::of(attachment, snapshot.finished)? };
         Some(Self { snapshot, attachment, span })
     }
 
@@ -127,11 +128,11 @@ pub fn known_fault(attachment: &Attachment) -> Option<&String> {
     attachment.omissions.iter().find(|text| text.contains(DAMAGED) || text.contains(LEFT_OUT))
 }
 
-pub fn spans(bases: &[Base<'_>]) -> Vec<Span> {
+pub fn spans(bases: &[BaseBackup<'_>]) -> Vec<BackupSpan> {
     bases.iter().map(|base| base.span).collect()
 }
 
 /// True if the job that made `attachment` asks for recovery to a point in time.
 pub fn has_window(attachment: &Attachment) -> bool {
-    attachment.engine().is_some_and(Engine::is_base_backup) && attachment.details.contains_key(WINDOW)
+    attachment.engine().is_some_and(DatabaseEngine::is_base_backup) && attachment.details.contains_key(WINDOW)
 }

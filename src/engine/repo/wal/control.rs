@@ -25,9 +25,9 @@ fn number(bytes: &[u8], at: usize) -> Option<u32> {
 
 /// The settings that a server writes to its WAL whenever they change, because a replay depends on them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Limits([u32; 8]);
+pub struct ServerLimits([u32; 8]);
 
-impl Limits {
+impl ServerLimits {
     const NAMES: [&str; 8] = [
         "max_connections",
         "max_worker_processes",
@@ -84,24 +84,24 @@ impl Limits {
     }
 
     /// These limits, with room for the prepared transactions that `earlier` had room for.
-    pub fn after(mut self, earlier: &Self) -> Self {
+    pub fn with_prepared_capacity_of(mut self, earlier: &Self) -> Self {
         self.0[3] = self.0[3].max(earlier.0[3]);
         self
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Control {
+pub struct ControlFile {
     pub system: u64,
     /// Part of the name of the cluster's directory in a tablespace.
     pub catalog_version: u32,
     /// Where the record of the last checkpoint lies.
     pub checkpoint: Lsn,
     pub timeline: u32,
-    pub limits: Limits,
+    pub limits: ServerLimits,
 }
 
-impl Control {
+impl ControlFile {
     /// `None` unless the checksum holds, which it does not while the server is writing the file.
     pub fn of(bytes: &[u8]) -> Option<Self> {
         let bytes = bytes.get(..FIELDS_MAX_BYTES)?;
@@ -114,7 +114,7 @@ impl Control {
             catalog_version: number(bytes, 12)?,
             checkpoint: Lsn(u64::from_le_bytes(field(bytes, 32)?)),
             timeline: number(bytes, 48)?,
-            limits: Limits::at(bytes, test - 28, [test - 36, test - 32, test - 8])?,
+            limits: ServerLimits::at(bytes, test - 28, [test - 36, test - 32, test - 8])?,
         })
     }
 }

@@ -7,21 +7,21 @@ use crate::base::time::Timestamp;
 use crate::repo::open::Repository;
 use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::Snapshot;
-use crate::repo::wal::authors::Reader;
-use crate::repo::wal::base::{Base, spans};
+use crate::repo::wal::archive::{WalArchive, WalGapKind};
+use crate::repo::wal::authors::WalReader;
+use crate::repo::wal::base::{BaseBackup, spans};
 use crate::repo::wal::error::WalError;
-use crate::repo::wal::known::{Known, Pushed};
-use crate::repo::wal::log::{Flaw, Log};
-use crate::repo::wal::name::{Stored, folder_of};
-use crate::repo::wal::object::Plain;
-use crate::repo::wal::stream::ahead;
-use crate::repo::wal::window::{expired, reach};
+use crate::repo::wal::name::{WalObject, folder_of};
+use crate::repo::wal::object::PlainWalFile;
+use crate::repo::wal::stream::read_ahead_count;
+use crate::repo::wal::upload::{PushStats, WalUploader};
+use crate::repo::wal::window::{coverage, expired};
 use crate::sys::parallel;
 
 /// What a WAL copy has done, or would do.
 #[derive(Debug, Default)]
-pub struct Copied {
-    pub pushed: Pushed,
+pub struct WalCopyReport {
+    pub pushed: PushStats,
     /// Why files were left out.
     pub failures: Vec<WalError>,
 }
@@ -34,35 +34,35 @@ pub fn copy(
     is_dry_run: bool,
     now: Timestamp,
     interrupt: &Interrupt,
-) -> Result<Copied, WalError> {
+) -> Result<WalCopyReport, WalError> {
     let (known, source) = (source.damage(), source.repository());
-    let (bases, mut copied) = (Base::all(snapshots), Copied::default());
+    let (bases, mut copied) = (BaseBackup::all(snapshots), WalCopyReport::default());
     for system in bases.iter().map(|base| base.system).collect::<BTreeSet<u64>>() {
         let spans = spans(&bases);
-        let log = Log::load(source, system)?.judged(source)?.with_lines_of(&spans);
-        let there = Log::load(target, system)?.judged(target)?;
-        let gaps = reach(&log, &spans, now).gaps.into_iter().map(|(gap, _)| gap);
+        let log = WalArchive::load(source, system)?.validated(source)?.with_timelines_of(&spans);
+        let there = WalArchive::load(target, system)?.validated(target)?;
+        let gaps = coverage(&log, &spans, now).gaps.into_iter().map(|(gap, _)| gap);
         let finding = |name: &str| format!("wal-gap {}{name}", folder_of(system, name));
         let is_accepted = |name: &str| known.has_accepted(&finding(name), &BTreeSet::new());
-        let gaps = gaps.filter(|gap| gap.is_settled(now) && gap.flaw == Flaw::Missing);
+        let gaps = gaps.filter(|gap| gap.is_settled(now) && gap.kind == WalGapKind::Missing);
         let gaps = gaps.filter(|gap| !there.has(&gap.name) && !is_accepted(&gap.name));
         copied.failures.extend(gaps.map(|gap| WalError::Gap { name: gap.name, reach: String::new() }));
-        let sound = there.files.iter().filter(|(stored, _)| there.is_sound(stored));
-        let skipped = sound.chain(expired(&log, &spans, now));
+        let intact = there.files.iter().filter(|(stored, _)| there.is_intact(stored));
+        let skipped = intact.chain(expired(&log, &spans, now));
         let skipped: BTreeSet<&str> = skipped.map(|(stored, _)| stored.name.as_str()).collect();
         let is_wanted =
-            |one: &Stored| !skipped.contains(one.name.as_str()) && log.file(&one.name) == Some(one);
+            |one: &WalObject| !skipped.contains(one.name.as_str()) && log.file(&one.name) == Some(one);
         let wanted = log.files.iter().filter(|(stored, _)| is_wanted(stored));
-        let known = Known { files: there.files.clone(), keyring: target.keyring().clone() };
+        let known = WalUploader { files: there.files.clone(), keyring: target.keyring().clone() };
         if is_dry_run {
-            let each = wanted.map(|(_, meta)| Pushed { files: 1, stored_bytes: meta.size });
-            copied.pushed = each.fold(copied.pushed, Pushed::and);
+            let each = wanted.map(|(_, meta)| PushStats { files: 1, stored_bytes: meta.size });
+            copied.pushed = each.fold(copied.pushed, PushStats::plus);
             continue;
         }
-        let wanted: Vec<&Stored> = wanted.map(|(stored, _)| stored).collect();
+        let wanted: Vec<&WalObject> = wanted.map(|(stored, _)| stored).collect();
         let newest = bases.iter().rfind(|base| base.system == system);
-        let reader = Reader::open(source, newest.map(|base| base.snapshot), false)?;
-        let threads = wanted.first().map_or(1, |first| ahead(&reader, first));
+        let reader = WalReader::open(source, newest.map(|base| base.snapshot), false)?;
+        let threads = wanted.first().map_or(1, |first| read_ahead_count(&reader, first));
         let results = parallel::try_map(threads, &wanted, |stored| {
             if interrupt.is_set() {
                 return Err(WalError::Interrupted);
@@ -76,12 +76,12 @@ pub fn copy(
                 }
                 contents => contents?,
             };
-            let plain = Plain::new(target.keyring(), &stored.name, contents, || Ok(system))?;
+            let plain = PlainWalFile::new(target.keyring(), &stored.name, contents, || Ok(system))?;
             known.add(target, &plain, None).map(Ok)
         })?;
         for result in results {
             match result {
-                Ok(pushed) => copied.pushed = copied.pushed.and(pushed),
+                Ok(pushed) => copied.pushed = copied.pushed.plus(pushed),
                 Err(error) => copied.failures.push(error),
             }
         }

@@ -24,7 +24,7 @@ pub enum WalError {
     #[error(transparent)]
     Local(#[from] SysError),
     #[error("{path} is no file of PostgreSQL's log: {why}")]
-    NotLog { path: String, why: &'static str },
+    NotWalFile { path: String, why: &'static str },
     #[error(
         "the repository has other contents under the name {name}: two servers write the same timeline of \
          system {system}, as a copy does that was started without a recovery; switch archiving off there"
@@ -50,13 +50,13 @@ pub enum WalError {
     Removed,
     /// The WAL ends before the target.
     #[error("{0}")]
-    Beyond(String),
+    TargetBeyondEnd(String),
     /// No base backup precedes the target on its timeline.
     #[error("{0}")]
     NoBase(String),
     /// The target matches no position in the WAL, or several.
     #[error("{0}")]
-    Unclear(String),
+    UnresolvedTarget(String),
     #[error(
         "the tablespace that was created at {at} would be written where the original lies; recover with \
          `--at {at}`, or into the original data directory"
@@ -69,8 +69,8 @@ pub enum WalError {
 impl WalError {
     /// The segment `name`, which begins at `start`, is damaged in the object `key`.
     pub fn of_segment(key: String, what: &str, name: &str, start: Lsn) -> Self {
-        let mend = format!("if a server still has the file, `lifeboat wal push DIR/pg_wal/{name}` mends it");
-        WalError::Damaged { key, what: format!("{what}; `--at {start}` recovers up to this segment; {mend}") }
+        let hint = format!("if a server still has the file, `lifeboat wal push DIR/pg_wal/{name}` mends it");
+        WalError::Damaged { key, what: format!("{what}; `--at {start}` recovers up to this segment; {hint}") }
     }
     pub fn kind(&self) -> ErrorKind {
         match self {
@@ -82,11 +82,11 @@ impl WalError {
             WalError::Damaged { .. } | WalError::Gap { .. } | WalError::Minimal { .. } => ErrorKind::Damage,
             WalError::Removed => ErrorKind::Key,
             WalError::Interrupted => ErrorKind::Interrupted,
-            WalError::NotLog { .. }
+            WalError::NotWalFile { .. }
             | WalError::Untrusted { .. }
-            | WalError::Beyond(_)
+            | WalError::TargetBeyondEnd(_)
             | WalError::NoBase(_)
-            | WalError::Unclear(_) => ErrorKind::Usage,
+            | WalError::UnresolvedTarget(_) => ErrorKind::Usage,
             WalError::Local(_)
             | WalError::Conflict { .. }
             | WalError::Encode { .. }

@@ -8,11 +8,11 @@ use std::fs;
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
-use crate::repo::wal::authors::Reader;
+use crate::repo::wal::archive::WalArchive;
+use crate::repo::wal::authors::WalReader;
 use crate::repo::wal::error::WalError;
-use crate::repo::wal::log::Log;
-use crate::repo::wal::name::{File, Stored, folder_of};
-use crate::repo::wal::stream::ahead;
+use crate::repo::wal::name::{WalFile, WalObject, folder_of};
+use crate::repo::wal::stream::read_ahead_count;
 use crate::store::error::StoreError;
 use crate::sys::file::{atomic_replace, create_private_dir};
 use crate::sys::{parallel, process};
@@ -21,9 +21,9 @@ use crate::sys::{parallel, process};
 const BATCH_MIN: usize = 8;
 
 /// The segments that were fetched ahead for one server.
-pub struct Spool(PathBuf);
+pub struct WalSpool(PathBuf);
 
-impl Spool {
+impl WalSpool {
     /// `whose` tells servers and repositories apart. The files are not synced, so they count only until the machine
     /// restarts; `None` if the boot id is unavailable.
     pub fn new(cache: &Path, whose: &str) -> Option<Self> {
@@ -46,38 +46,40 @@ impl Spool {
 
 /// Writes the file `name` of `system` to `to`. Returns false if the WAL ends before it.
 pub fn fetch(
-    reader: &Reader<'_>,
+    reader: &WalReader<'_>,
     system: u64,
     name: &str,
     to: &Path,
-    spool: Option<&Spool>,
+    spool: Option<&WalSpool>,
 ) -> Result<bool, WalError> {
-    let not_log = || WalError::NotLog { path: name.to_owned(), why: "the server gives no file this name" };
-    let file = File::parse(name).ok_or_else(not_log)?;
+    let not_log =
+        || WalError::NotWalFile { path: name.to_owned(), why: "the server gives no file this name" };
+    let file = WalFile::parse(name).ok_or_else(not_log)?;
     let listed = reader.repository.client().list(&folder_of(system, name))?;
-    let folder: Vec<Stored> = listed.iter().filter_map(|meta| Stored::parse(&meta.key)).collect();
-    let is_alone = |one: &Stored| folder.iter().all(|other| other.name != one.name || other == one);
+    let folder: Vec<WalObject> = listed.iter().filter_map(|meta| WalObject::parse(&meta.key)).collect();
+    let is_alone = |one: &WalObject| folder.iter().all(|other| other.name != one.name || other == one);
     let Some(wanted) = folder.iter().find(|stored| stored.name == name) else {
-        return match absent(reader, system, name, file)? {
-            Absence::End => Ok(false),
-            Absence::Arrived(stored) => write(to, &reader.read(&stored)?).map(|()| true),
+        return match confirm_missing(reader, system, name, file)? {
+            MissingFileOutcome::End => Ok(false),
+            MissingFileOutcome::Arrived(stored) => write(to, &reader.read(&stored)?).map(|()| true),
         };
     };
     if !is_alone(wanted) {
-        let log = Log::load(reader.repository, system)?.judged(reader.repository)?;
+        let log = WalArchive::load(reader.repository, system)?.validated(reader.repository)?;
         if log.conflicts.contains(name) {
             return Err(WalError::Conflict { system, name: name.to_owned() });
         }
         return write(to, &reader.read(log.file(name).unwrap_or(wanted))?).map(|()| true);
     }
     let spool = spool.filter(|spool| wanted.summary.is_some() && spool.clear());
-    let threads = ahead(reader, wanted);
+    let threads = read_ahead_count(reader, wanted);
     let later = folder.iter().filter(|one| one.summary.is_some() && one.name.as_str() > name);
     let count = if threads > 1 { threads.max(BATCH_MIN) } else { 0 };
-    let later: Vec<&Stored> = later.take(count).filter(|one| is_alone(one)).collect();
+    let later: Vec<&WalObject> = later.take(count).filter(|one| is_alone(one)).collect();
     // A segment that fails here fails again when it is asked for.
-    let keep = |one: &&Stored| Some(write(&spool?.0.join(&one.name), &reader.read(one).ok()?).is_ok());
-    let (_, contents) = process::beside(|| parallel::map(threads, &later, keep), || reader.read(wanted));
+    let keep = |one: &&WalObject| Some(write(&spool?.0.join(&one.name), &reader.read(one).ok()?).is_ok());
+    let (_, contents) =
+        process::run_concurrently(|| parallel::map(threads, &later, keep), || reader.read(wanted));
     write(to, &contents?).map(|()| true)
 }
 
@@ -85,41 +87,50 @@ fn write(path: &Path, contents: &[u8]) -> Result<(), WalError> {
     Ok(atomic_replace(path, |file| file.write_all(contents))?)
 }
 
-enum Absence {
+enum MissingFileOutcome {
     End,
     /// The file was stored a moment ago.
-    Arrived(Stored),
+    Arrived(WalObject),
 }
 
 /// Fails unless the WAL really ends before `file`.
-fn absent(reader: &Reader<'_>, system: u64, name: &str, file: File) -> Result<Absence, WalError> {
-    let (client, log) = (reader.repository.client(), Log::load(reader.repository, system)?);
+fn confirm_missing(
+    reader: &WalReader<'_>,
+    system: u64,
+    name: &str,
+    file: WalFile,
+) -> Result<MissingFileOutcome, WalError> {
+    let (client, log) = (reader.repository.client(), WalArchive::load(reader.repository, system)?);
     if let Some((stored, _)) = log.files.iter().find(|(stored, _)| stored.name == name) {
-        return Ok(Absence::Arrived(stored.clone()));
+        return Ok(MissingFileOutcome::Arrived(stored.clone()));
     }
     if client.store().replicas().is_some_and(|replicas| replicas.set().is_incomplete()) {
-        let why = format!("no answer from {}, which may have it", client.away().join(", ")).into();
+        let why =
+            format!("no answer from {}, which may have it", client.unreachable_replicas().join(", ")).into();
         let (location, key) = (client.location(), name.to_owned());
         return Err(StoreError::Quorum { location, key, action: "look for", why }.into());
     }
     if log.files.is_empty() {
-        return Err(WalError::Unclear(format!("the repository has no WAL of system {system}")));
+        return Err(WalError::UnresolvedTarget(format!("the repository has no WAL of system {system}")));
     }
     if let Some((key, what)) = log.damaged.first_key_value() {
         return Err(WalError::Damaged { key: key.clone(), what: what.clone() });
     }
     let is_followed = match file {
-        File::Segment(place) => {
+        WalFile::Segment(place) => {
             let number = place.number(log.size_bits);
-            let goes_on = |line| !log.along(line, number).is_empty() || log.lost_end(line) >= Some(number);
-            log.lines.iter().any(|line| log.name(line, number) == name && goes_on(line))
+            let goes_on =
+                |line| !log.segments_on(line, number).is_empty() || log.lost_end(line) >= Some(number);
+            log.timelines.iter().any(|line| log.name(line, number) == name && goes_on(line))
         }
-        File::History(timeline) => timeline > 1 && log.lines.iter().any(|line| line.timeline >= timeline),
-        File::Other(_) => false,
+        WalFile::History(timeline) => {
+            timeline > 1 && log.timelines.iter().any(|line| line.timeline >= timeline)
+        }
+        WalFile::Other(_) => false,
     };
     if is_followed {
         Err(WalError::Gap { name: name.to_owned(), reach: String::new() })
     } else {
-        Ok(Absence::End)
+        Ok(MissingFileOutcome::End)
     }
 }

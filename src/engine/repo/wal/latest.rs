@@ -5,55 +5,60 @@
 //! does, because the job has chosen its server.
 
 use crate::base::time::Timestamp;
-use crate::repo::wal::base::Span;
-use crate::repo::wal::log::{Line, Log};
-use crate::repo::wal::target::exact;
+use crate::repo::wal::archive::{TimelinePath, WalArchive};
+use crate::repo::wal::base::BackupSpan;
+use crate::repo::wal::target::format_exact;
 
 /// Another timeline that `latest` does not follow.
 #[derive(Clone, Debug)]
-pub struct Rival<'a> {
-    pub line: &'a Line,
+pub struct RivalTimeline<'a> {
+    pub line: &'a TimelinePath,
     /// Its last transaction in a segment of its own. In the segment of the fork, that may be one that both have.
     pub last: Option<Timestamp>,
     /// True if it may be the one that is meant.
-    pub is_open: bool,
+    pub is_candidate: bool,
 }
 
 /// The timeline that was written last, going by its commits and its `bases`. Ties go to the highest timeline.
-pub fn newest<'a>(log: &'a Log, bases: &[Span]) -> Option<&'a Line> {
-    log.lines.iter().max_by_key(|line| {
-        let on_line = bases.iter().filter(|base| line.has(base)).map(|base| base.finished);
+pub fn newest<'a>(log: &'a WalArchive, bases: &[BackupSpan]) -> Option<&'a TimelinePath> {
+    log.timelines.iter().max_by_key(|line| {
+        let on_line = bases.iter().filter(|base| line.can_start_from(base)).map(|base| base.finished);
         (on_line.chain(log.last_commit(line)).max(), line.timeline)
     })
 }
 
 /// The timelines that somebody who recovers `chosen` should know of.
-pub fn rivals<'a>(log: &'a Log, chosen: &Line, bases: &[Span]) -> Vec<Rival<'a>> {
-    let rival = |line: &'a Line| {
+pub fn rivals<'a>(
+    log: &'a WalArchive,
+    chosen: &TimelinePath,
+    bases: &[BackupSpan],
+) -> Vec<RivalTimeline<'a>> {
+    let rival = |line: &'a TimelinePath| {
         let fork = chosen.fork(line)?.0 >> log.size_bits;
-        let commits = |line: &Line, from: u64| -> Vec<Timestamp> {
-            let along = log.along(line, from).into_iter().filter(|(_, stored, _)| log.is_sound(stored));
+        let commits = |line: &TimelinePath, from: u64| -> Vec<Timestamp> {
+            let along =
+                log.segments_on(line, from).into_iter().filter(|(_, stored, _)| log.is_intact(stored));
             along.filter_map(|(_, stored, _)| stored.last_commit()).collect()
         };
         let last = commits(line, fork).into_iter().max();
-        let is_own = |base: &&Span| chosen.has(base) && !line.has(base);
+        let is_own = |base: &&BackupSpan| chosen.can_start_from(base) && !line.can_start_from(base);
         let is_settled = bases.iter().filter(is_own).any(|base| Some(base.finished) > last);
         if line.timeline > chosen.timeline {
-            return Some(Rival { line, last, is_open: last.is_some() && !is_settled });
+            return Some(RivalTimeline { line, last, is_candidate: last.is_some() && !is_settled });
         }
         let shared = log.segment(chosen, fork).and_then(|stored| stored.last_commit());
         let has_more = !commits(line, fork + 1).is_empty() || last > shared;
         let has_outlived = commits(chosen, fork + 1).first().is_some_and(|first| last > Some(*first));
-        (has_more && !is_settled).then_some(Rival { line, last, is_open: has_outlived })
+        (has_more && !is_settled).then_some(RivalTimeline { line, last, is_candidate: has_outlived })
     };
-    log.lines.iter().filter(|line| *line != chosen).filter_map(rival).collect()
+    log.timelines.iter().filter(|line| *line != chosen).filter_map(rival).collect()
 }
 
-impl Rival<'_> {
+impl RivalTimeline<'_> {
     /// Why `latest` is ambiguous.
-    pub fn question(&self, log: &Log, chosen: &Line) -> String {
+    pub fn ambiguity_message(&self, log: &WalArchive, chosen: &TimelinePath) -> String {
         let until = |last: Option<Timestamp>| {
-            last.map(|last| format!(" (until {})", exact(last))).unwrap_or_default()
+            last.map(|last| format!(" (until {})", format_exact(last))).unwrap_or_default()
         };
         let (own, other) = (chosen.timeline, self.line.timeline);
         format!(
@@ -65,10 +70,12 @@ impl Rival<'_> {
     }
 
     /// What a recovery of `chosen` leaves out.
-    pub fn remark(&self, chosen: &Line) -> String {
+    pub fn remark(&self, chosen: &TimelinePath) -> String {
         let (own, other) = (chosen.timeline, self.line.timeline);
-        let until =
-            self.last.map(|last| format!(", with transactions until {}", exact(last))).unwrap_or_default();
+        let until = self
+            .last
+            .map(|last| format!(", with transactions until {}", format_exact(last)))
+            .unwrap_or_default();
         format!("this follows timeline {own}; the WAL also has timeline {other}{until}: `--timeline {other}`")
     }
 }

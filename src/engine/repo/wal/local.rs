@@ -5,10 +5,10 @@ use std::io::Read as _;
 use std::path::Path;
 
 use crate::base::time::Timestamp;
-use crate::repo::wal::control::Control;
+use crate::repo::wal::control::ControlFile;
 use crate::repo::wal::error::WalError;
-use crate::repo::wal::name::{File, Lsn, SIZE_BITS, segment_name};
-use crate::repo::wal::records::{Header, summarise};
+use crate::repo::wal::name::{Lsn, SIZE_BITS, WalFile, segment_name};
+use crate::repo::wal::records::{WalSegmentHeader, summarise};
 use crate::sys::error::SysError;
 use crate::sys::file::read_bounded;
 
@@ -21,11 +21,11 @@ pub fn system_of(data: &Path) -> Result<u64, WalError> {
 }
 
 /// The names of the files that are waiting to be archived in the WAL directory `dir`, in order.
-pub fn waiting(dir: &Path) -> std::io::Result<Vec<String>> {
+pub fn ready_files(dir: &Path) -> std::io::Result<Vec<String>> {
     let entries = fs::read_dir(dir.join("archive_status"))?.flatten();
     let name = |entry: fs::DirEntry| Some(entry.file_name().to_str()?.strip_suffix(".ready")?.to_owned());
     let mut names: Vec<String> =
-        entries.filter_map(name).filter(|name| File::parse(name).is_some()).collect();
+        entries.filter_map(name).filter(|name| WalFile::parse(name).is_some()).collect();
     names.sort();
     Ok(names)
 }
@@ -40,15 +40,20 @@ fn size_bits(path: &Path, system: u64) -> Option<u32> {
 
 /// The segments of `system` in the WAL directory `dir`, of `timeline` or a later one and from the position `from` on,
 /// that have one of the given archive statuses, such as `.done`.
-pub fn marked(dir: &Path, system: u64, (timeline, from): (u32, Lsn), marks: &[&str]) -> Vec<String> {
+pub fn segments_with_status(
+    dir: &Path,
+    system: u64,
+    (timeline, from): (u32, Lsn),
+    statuses: &[&str],
+) -> Vec<String> {
     let is_wanted = |name: &String| {
-        let Some(File::Segment(place)) = File::parse(name) else { return false };
+        let Some(WalFile::Segment(place)) = WalFile::parse(name) else { return false };
         size_bits(&dir.join(name), system)
             .is_some_and(|bits| place.timeline >= timeline && place.number(bits) >= from.0 >> bits)
     };
     let name_of = |entry: fs::DirEntry| {
         let name = entry.file_name().into_string().ok()?;
-        marks.iter().find_map(|mark| name.strip_suffix(*mark)).map(str::to_owned)
+        statuses.iter().find_map(|mark| name.strip_suffix(*mark)).map(str::to_owned)
     };
     let entries = fs::read_dir(dir.join("archive_status")).into_iter().flatten().flatten();
     let mut names: Vec<String> = entries.filter_map(name_of).filter(is_wanted).collect();
@@ -58,8 +63,8 @@ pub fn marked(dir: &Path, system: u64, (timeline, from): (u32, Lsn), marks: &[&s
 
 /// The segment before the last checkpoint of the cluster in `data`, if that follows `from` on `timeline` and does not
 /// wait to be archived. The server may have removed it long ago, with its status file.
-pub fn passed(data: &Path, system: u64, (timeline, from): (u32, Lsn)) -> Option<String> {
-    let control = Control::of(&read_bounded(&data.join("global/pg_control"), 64 << 10).ok()?)?;
+pub fn segment_before_checkpoint(data: &Path, system: u64, (timeline, from): (u32, Lsn)) -> Option<String> {
+    let control = ControlFile::of(&read_bounded(&data.join("global/pg_control"), 64 << 10).ok()?)?;
     let dir = data.join("pg_wal");
     let name_at = |bits: u32, back: u64| {
         segment_name(timeline, (control.checkpoint.0 >> bits).saturating_sub(back), bits)
@@ -82,7 +87,7 @@ pub fn unfinished_commits(
         let name = segment_name(timeline, from.0.div_ceil(1 << bits), bits);
         size_bits(&dir.join(&name), system).filter(|own| *own == bits)?;
         let segment = read_bounded(&dir.join(&name), 1 << bits).ok()?;
-        let header = Header::of(&segment).filter(|header| header.start >= from)?;
+        let header = WalSegmentHeader::of(&segment).filter(|header| header.start >= from)?;
         Some((name, summarise(&segment, &header).last_commit?))
     })
 }

@@ -11,21 +11,21 @@ use serde::{Deserialize, Serialize};
 use crate::base::monitor::Interrupt;
 use crate::base::time::Timestamp;
 use crate::crypto::derive::random_bytes;
-use crate::repo::wal::authors::Reader;
-use crate::repo::wal::base::{Base, Span, spans};
+use crate::repo::wal::archive::{TimelinePath, WalArchive};
+use crate::repo::wal::authors::WalReader;
+use crate::repo::wal::base::{BackupSpan, BaseBackup, spans};
 use crate::repo::wal::error::WalError;
 use crate::repo::wal::latest;
-use crate::repo::wal::log::{Line, Log};
-use crate::repo::wal::name::{Lsn, Stored, of_micros, to_micros};
-use crate::repo::wal::records::{Kind, Record, Scanner};
-use crate::repo::wal::stream::{self, Stretch};
-use crate::repo::wal::target::{Target, exact};
+use crate::repo::wal::name::{Lsn, WalObject, from_micros, to_micros};
+use crate::repo::wal::records::{WalRecord, WalRecordKind, WalScanner};
+use crate::repo::wal::stream::{self, ReplayRange};
+use crate::repo::wal::target::{RecoveryTarget, format_exact};
 
 /// The most restore points that a message lists.
 const NAMED_MAX: usize = 10;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Commit {
+pub struct WalCommit {
     /// 0 for a transaction that was prepared.
     pub xid: u32,
     pub time: Timestamp,
@@ -34,12 +34,12 @@ pub struct Commit {
 
 /// Where a recovery stops.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Stop {
-    pub stretch: Stretch,
+pub struct StopPoint {
+    pub range: ReplayRange,
     /// The beginning of the last record to replay; `None` to stop as soon as the base backup is consistent.
     pub record: Option<Lsn>,
     /// The last transaction that is replayed; `None` if the WAL has none after the base backup.
-    pub last: Option<Commit>,
+    pub last: Option<WalCommit>,
     pub segments: u64,
     /// What else the WAL has that the user may have meant.
     pub remarks: Vec<String>,
@@ -47,78 +47,84 @@ pub struct Stop {
     moment: Timestamp,
 }
 
-impl Stop {
+impl StopPoint {
     /// What the recovery reaches, in words that follow "to".
     pub fn describe(&self) -> String {
-        let place = format!("{} on timeline {}", self.stretch.to, self.stretch.timeline);
+        let place = format!("{} on timeline {}", self.range.to, self.range.timeline);
         match self.last {
-            Some(Commit { xid: 0, time, .. }) => format!("the transaction of {} ({place})", exact(time)),
-            Some(Commit { xid, time, .. }) => format!("transaction {xid} of {} ({place})", exact(time)),
-            None => format!("the state of the base backup, of {} ({place})", exact(self.moment)),
+            Some(WalCommit { xid: 0, time, .. }) => {
+                format!("the transaction of {} ({place})", format_exact(time))
+            }
+            Some(WalCommit { xid, time, .. }) => {
+                format!("transaction {xid} of {} ({place})", format_exact(time))
+            }
+            None => format!("the state of the base backup, of {} ({place})", format_exact(self.moment)),
         }
     }
 }
 
-pub struct Search<'a, 'b> {
-    pub log: &'a Log,
-    pub reader: &'a Reader<'a>,
+pub struct TargetSearch<'a, 'b> {
+    pub log: &'a WalArchive,
+    pub reader: &'a WalReader<'a>,
     /// The base backups to choose from, oldest first.
-    pub bases: &'a [Base<'b>],
+    pub bases: &'a [BaseBackup<'b>],
     /// Further base backups. Each shows that the WAL before its end has all transactions up to its time.
-    pub witnesses: &'a [Span],
+    pub other_bases: &'a [BackupSpan],
     pub interrupt: &'a Interrupt,
 }
 
-type Found<'b> = Result<(Base<'b>, Stop), WalError>;
+type TargetResult<'b> = Result<(BaseBackup<'b>, StopPoint), WalError>;
 
-impl<'b> Search<'_, 'b> {
+impl<'b> TargetSearch<'_, 'b> {
     /// Finds `target` on `timeline`, or else on the timeline that was in use then.
-    pub fn find(&self, target: &Target, timeline: Option<u32>) -> Found<'b> {
-        let all = self.log.lines.iter();
-        let lines: Vec<&Line> = all.filter(|line| timeline.is_none_or(|own| own == line.timeline)).collect();
+    pub fn find(&self, target: &RecoveryTarget, timeline: Option<u32>) -> TargetResult<'b> {
+        let all = self.log.timelines.iter();
+        let lines: Vec<&TimelinePath> =
+            all.filter(|line| timeline.is_none_or(|own| own == line.timeline)).collect();
         let newest = if timeline.is_some() {
             lines.first().copied()
         } else {
             latest::newest(self.log, &spans(self.bases))
         };
         let Some(newest) = newest else {
-            let all: Vec<String> = self.log.lines.iter().map(|line| line.timeline.to_string()).collect();
-            return Err(WalError::Unclear(format!(
+            let all: Vec<String> = self.log.timelines.iter().map(|line| line.timeline.to_string()).collect();
+            return Err(WalError::UnresolvedTarget(format!(
                 "the WAL has no such timeline; it has {}",
                 all.join(", ")
             )));
         };
         match target {
-            Target::Latest if timeline.is_some() => self.latest(newest),
-            Target::Latest => {
-                let remarks = self.passed_over(newest)?;
-                self.latest(newest).map(|(base, stop)| (base, Stop { remarks, ..stop }))
+            RecoveryTarget::Latest if timeline.is_some() => self.latest(newest),
+            RecoveryTarget::Latest => {
+                let remarks = self.rival_remarks(newest)?;
+                self.latest(newest).map(|(base, stop)| (base, StopPoint { remarks, ..stop }))
             }
-            Target::Time(time) => self.at_time(&lines, *time),
-            Target::Position(position) => {
+            RecoveryTarget::Time(time) => self.at_time(&lines, *time),
+            RecoveryTarget::Position(position) => {
                 self.at_position(self.line_of(&lines, *position)?.unwrap_or(newest), *position)
             }
-            Target::Point(name) => self.at_point(&lines, name),
-            Target::Random => self.random(&lines),
+            RecoveryTarget::RestorePoint(name) => self.at_point(&lines, name),
+            RecoveryTarget::Random => self.random(&lines),
         }
     }
 
     /// Names the timelines beside `chosen`; fails if one of them may be the latest.
-    fn passed_over(&self, chosen: &Line) -> Result<Vec<String>, WalError> {
+    fn rival_remarks(&self, chosen: &TimelinePath) -> Result<Vec<String>, WalError> {
         let mut remarks = Vec::new();
         for mut rival in latest::rivals(self.log, chosen, &spans(self.bases)) {
             let fork = chosen.fork(rival.line).unwrap_or_default();
             let number = fork.0 >> self.log.size_bits;
             // The key of the segment with the fork does not tell on which side of it the commits lie.
-            if rival.is_open && self.log.last_commit_before(rival.line, number + 1) >= rival.last {
-                rival.is_open = false;
+            if rival.is_candidate && self.log.last_commit_before(rival.line, number + 1) >= rival.last {
+                rival.is_candidate = false;
                 self.scan(rival.line, number..=number, |record| {
-                    rival.is_open |= record.end > fork && matches!(record.kind, Kind::Commit { .. });
+                    rival.is_candidate |=
+                        record.end > fork && matches!(record.kind, WalRecordKind::Commit { .. });
                 })?;
-                rival.last = rival.last.filter(|_| rival.is_open);
+                rival.last = rival.last.filter(|_| rival.is_candidate);
             }
-            if rival.is_open {
-                return Err(WalError::Unclear(rival.question(self.log, chosen)));
+            if rival.is_candidate {
+                return Err(WalError::UnresolvedTarget(rival.ambiguity_message(self.log, chosen)));
             }
             remarks.push(rival.remark(chosen));
         }
@@ -126,8 +132,12 @@ impl<'b> Search<'_, 'b> {
     }
 
     /// The newest base backup on `line` that `fits`.
-    fn base(&self, line: &Line, fits: impl Fn(&Base<'b>) -> bool) -> Result<Base<'b>, WalError> {
-        let mut on_line = self.bases.iter().filter(|base| line.has(base));
+    fn base(
+        &self,
+        line: &TimelinePath,
+        fits: impl Fn(&BaseBackup<'b>) -> bool,
+    ) -> Result<BaseBackup<'b>, WalError> {
+        let mut on_line = self.bases.iter().filter(|base| line.can_start_from(base));
         let oldest = on_line.clone().next();
         let found = on_line.rfind(|base| fits(base));
         if let Some(base) = found.filter(|base| base.is_apart) {
@@ -142,7 +152,7 @@ impl<'b> Search<'_, 'b> {
                 Some(base) => format!(
                     "the target lies before the base backup in snapshot {}, which reaches back to {} ({})",
                     base.snapshot.id.short(),
-                    exact(base.finished),
+                    format_exact(base.finished),
                     base.end
                 ),
                 None => format!(
@@ -154,34 +164,36 @@ impl<'b> Search<'_, 'b> {
         })
     }
 
-    fn first_of(&self, base: &Base<'_>) -> u64 {
+    fn first_segment(&self, base: &BaseBackup<'_>) -> u64 {
         base.end.segment_before(self.log.size_bits)
     }
 
-    fn latest(&self, line: &Line) -> Found<'b> {
+    fn latest(&self, line: &TimelinePath) -> TargetResult<'b> {
         let base = self.base(line, |_| true)?;
-        self.expect_end(line, &base)?;
-        match self.log.along(line, self.first_of(&base)).last() {
+        self.ensure_end_not_lost(line, &base)?;
+        match self.log.segments_on(line, self.first_segment(&base)).last() {
             Some((last, ..)) => self.at_position(line, Lsn((last + 1) << self.log.size_bits)),
             None => Ok((base, self.stop(line, &base, None, None))),
         }
     }
 
     /// Fails if the last segments of `line` are lost, and `base` does not have them itself.
-    fn expect_end(&self, line: &Line, base: &Base<'b>) -> Result<(), WalError> {
-        let lost = self.log.lost_end(line).filter(|last| *last > self.first_of(base));
-        lost.map_or(Ok(()), |last| self.log.chain(line, self.first_of(base)..=last).map(drop))
+    fn ensure_end_not_lost(&self, line: &TimelinePath, base: &BaseBackup<'b>) -> Result<(), WalError> {
+        let lost = self.log.lost_end(line).filter(|last| *last > self.first_segment(base));
+        lost.map_or(Ok(()), |last| {
+            self.log.contiguous_segments(line, self.first_segment(base)..=last).map(drop)
+        })
     }
 
-    fn random(&self, lines: &[&Line]) -> Found<'b> {
-        let fitting = lines.iter().filter(|line| self.bases.iter().any(|base| line.has(base)));
+    fn random(&self, lines: &[&TimelinePath]) -> TargetResult<'b> {
+        let fitting = lines.iter().filter(|line| self.bases.iter().any(|base| line.can_start_from(base)));
         let line = fitting.max_by_key(|line| self.log.last_commit(line)).unwrap_or(&lines[0]);
         let base = self.base(line, |_| true)?;
-        self.expect_end(line, &base)?;
+        self.ensure_end_not_lost(line, &base)?;
         // A drill must not pass because its moment happens to lie before a gap, or before damage.
-        if let Some((last, ..)) = self.log.along(line, self.first_of(&base)).last() {
-            let chain = self.log.chain(line, self.first_of(&base)..=*last)?;
-            stream::in_order(self.reader, &chain, self.interrupt, |_, _| Ok(true))?;
+        if let Some((last, ..)) = self.log.segments_on(line, self.first_segment(&base)).last() {
+            let chain = self.log.contiguous_segments(line, self.first_segment(&base)..=*last)?;
+            stream::read_in_order(self.reader, &chain, self.interrupt, |_, _| Ok(true))?;
         }
 
         let first = to_micros(base.finished);
@@ -190,44 +202,49 @@ impl<'b> Search<'_, 'b> {
             return self.latest(line);
         }
         let offset = u64::from_le_bytes(random_bytes()) % length as u64;
-        self.on_line(line, of_micros(first + offset as i64))
+        self.at_time_on_timeline(line, from_micros(first + offset as i64))
     }
 
     /// The only timeline that has `position`, if any has.
-    fn line_of<'l>(&self, lines: &[&'l Line], position: Lsn) -> Result<Option<&'l Line>, WalError> {
+    fn line_of<'l>(
+        &self,
+        lines: &[&'l TimelinePath],
+        position: Lsn,
+    ) -> Result<Option<&'l TimelinePath>, WalError> {
         let number = position.segment_before(self.log.size_bits);
         let having = lines.iter().filter(|line| self.log.segment(line, number).is_some());
-        let writers: BTreeMap<u32, &Line> = having.map(|line| (line.writer_of(position), *line)).collect();
+        let writers: BTreeMap<u32, &TimelinePath> =
+            having.map(|line| (line.timeline_at(position), *line)).collect();
         if writers.len() > 1 {
             let all: Vec<String> = writers.keys().map(u32::to_string).collect();
             let all = all.join(" and ");
-            return Err(WalError::Unclear(format!(
+            return Err(WalError::UnresolvedTarget(format!(
                 "timelines {all} have {position}: choose with --timeline"
             )));
         }
         Ok(writers.into_values().next())
     }
 
-    fn at_position(&self, line: &Line, position: Lsn) -> Found<'b> {
+    fn at_position(&self, line: &TimelinePath, position: Lsn) -> TargetResult<'b> {
         let base = self.base(line, |base| base.end <= position)?;
         let last = position.segment_before(self.log.size_bits);
-        Ok((base, self.walk(line, &base, last, |record| Some(record.end > position))?.0))
+        Ok((base, self.find_stop(line, &base, last, |record| Some(record.end > position))?.0))
     }
 
     /// After a recovery, several timelines have a state for one time. The one that was in use then has the
     /// latest transaction before it.
-    fn at_time(&self, lines: &[&Line], time: Timestamp) -> Found<'b> {
+    fn at_time(&self, lines: &[&TimelinePath], time: Timestamp) -> TargetResult<'b> {
         let (mut found, mut failed) = (Vec::new(), Vec::new());
         for line in lines {
-            match self.on_line(line, time) {
+            match self.at_time_on_timeline(line, time) {
                 Ok((base, stop)) => found.push((*line, base, stop)),
                 Err(error) => failed.push((line.timeline, error)),
             }
         }
-        let is_plain = |error: &WalError| matches!(error, WalError::Beyond(_) | WalError::NoBase(_));
+        let is_plain = |error: &WalError| matches!(error, WalError::TargetBeyondEnd(_) | WalError::NoBase(_));
         let Some((line, base, stop)) = found.into_iter().max_by_key(|(_, _, stop)| stop.moment) else {
             let worst = failed.into_iter().map(|(_, error)| error).max_by_key(|error| !is_plain(error));
-            return Err(worst.unwrap_or_else(|| WalError::Unclear("the WAL is empty".into())));
+            return Err(worst.unwrap_or_else(|| WalError::UnresolvedTarget("the WAL is empty".into())));
         };
         // An unreadable earlier timeline may cover the target time.
         let hides = |(timeline, error): &(u32, WalError)| *timeline < line.timeline && !is_plain(error);
@@ -235,14 +252,14 @@ impl<'b> Search<'_, 'b> {
             return Err(error);
         }
         let is_later = |last: Timestamp| stop.moment < last && last <= time;
-        let has_more = |other: &&&Line| {
-            let is_apart = |number: u64, stored: &Stored| self.log.segment(line, number) != Some(stored);
-            let mut along = self.log.along(other, 0).into_iter();
+        let has_more = |other: &&&TimelinePath| {
+            let is_apart = |number: u64, stored: &WalObject| self.log.segment(line, number) != Some(stored);
+            let mut along = self.log.segments_on(other, 0).into_iter();
             along.any(|(number, one, _)| is_apart(number, one) && one.last_commit().is_some_and(is_later))
         };
         match lines.iter().find(has_more) {
             None => Ok((base, stop)),
-            Some(other) => Err(WalError::Unclear(format!(
+            Some(other) => Err(WalError::UnresolvedTarget(format!(
                 "timeline {0} has transactions before that time, and none after it, that timeline {1} has \
                  not; choose `--timeline {0} --at latest`, or `--timeline {1}`",
                 other.timeline, line.timeline
@@ -250,59 +267,67 @@ impl<'b> Search<'_, 'b> {
         }
     }
 
-    fn on_line(&self, line: &Line, time: Timestamp) -> Found<'b> {
+    fn at_time_on_timeline(&self, line: &TimelinePath, time: Timestamp) -> TargetResult<'b> {
         let base = self.base(line, |base| base.finished <= time)?;
-        let along = self.log.along(line, self.first_of(&base));
+        let along = self.log.segments_on(line, self.first_segment(&base));
         let later =
             along.iter().find(|(_, stored, _)| stored.last_commit() > Some(time)).map(|(number, ..)| *number);
-        let witness =
-            self.witnesses.iter().find(|one| line.has(one) && !one.is_apart && one.finished >= time);
-        let quiet = witness
+        let later_base = self
+            .other_bases
+            .iter()
+            .find(|one| line.can_start_from(one) && !one.is_apart && one.finished >= time);
+        let quiet = later_base
             .map(|one| one.end.segment_before(self.log.size_bits).max(along.last().map_or(0, |last| last.0)));
         let Some(last) = later.or(quiet) else {
-            let last = self.log.last_commit(line).map(|last| format!("; its last one is of {}", exact(last)));
-            return Err(WalError::Beyond(format!(
+            let last =
+                self.log.last_commit(line).map(|last| format!("; its last one is of {}", format_exact(last)));
+            return Err(WalError::TargetBeyondEnd(format!(
                 "the WAL has no transaction after {}, so it may lack some before{}; `--at latest` takes all \
                  that it has. If the server still runs, give it one: `SELECT txid_current()`, and then `SELECT pg_switch_wal()`",
-                exact(time),
+                format_exact(time),
                 last.unwrap_or_default()
             )));
         };
-        let is_past = |record: &Record| match record.kind {
-            Kind::Commit { time: own, .. } | Kind::Prepared { time: own } => Some(own > time),
+        let is_past = |record: &WalRecord| match record.kind {
+            WalRecordKind::Commit { time: own, .. } | WalRecordKind::Prepared { time: own } => {
+                Some(own > time)
+            }
             _ => None,
         };
-        match self.walk(line, &base, last, is_past)? {
+        match self.find_stop(line, &base, last, is_past)? {
             (stop, None) if later.is_none() => Ok((base, stop)),
             (stop, Some(next)) if next >= base.end => Ok((base, stop)),
             _ => Err(WalError::NoBase(format!(
                 "the base backup in snapshot {} holds a transaction of after {}, so a clock was set; take an \
                  older snapshot",
                 base.snapshot.id.short(),
-                exact(time)
+                format_exact(time)
             ))),
         }
     }
 
-    fn at_point(&self, lines: &[&Line], wanted: &str) -> Found<'b> {
+    fn at_point(&self, lines: &[&TimelinePath], wanted: &str) -> TargetResult<'b> {
         let (mut points, mut others, mut seen) = (BTreeMap::new(), BTreeSet::new(), BTreeSet::new());
         for line in lines {
-            let along = self.log.along(line, 0).into_iter();
-            for (number, stored, _) in along.filter(|(_, one, _)| one.summary.is_some_and(|it| it.has_point))
+            let along = self.log.segments_on(line, 0).into_iter();
+            for (number, stored, _) in
+                along.filter(|(_, one, _)| one.summary.is_some_and(|it| it.has_restore_point))
             {
                 let next = self.log.segment(line, number + 1);
                 if !seen.insert((&stored.key, next.map(|next| &next.key))) {
                     continue;
                 }
                 self.scan(line, number..=number + u64::from(next.is_some()), |record| match record.kind {
-                    Kind::Point { name, time } if name == wanted => {
-                        points.insert((record.end, line.writer_of(record.end)), (*line, time));
+                    WalRecordKind::RestorePoint { name, time } if name == wanted => {
+                        points.insert((record.end, line.timeline_at(record.end)), (*line, time));
                     }
                     // A name in another encoding than UTF-8 cannot be typed.
-                    Kind::Point { name, .. } if name.contains(char::REPLACEMENT_CHARACTER) => {
+                    WalRecordKind::RestorePoint { name, .. }
+                        if name.contains(char::REPLACEMENT_CHARACTER) =>
+                    {
                         others.insert(format!("{name:?} (`--at {}`)", record.end));
                     }
-                    Kind::Point { name, .. } => drop(others.insert(format!("{name:?}"))),
+                    WalRecordKind::RestorePoint { name, .. } => drop(others.insert(format!("{name:?}"))),
                     _ => {}
                 })?;
             }
@@ -310,16 +335,16 @@ impl<'b> Search<'_, 'b> {
         let list = |all: Vec<String>| all.into_iter().rev().take(NAMED_MAX).collect::<Vec<_>>().join(", ");
         match points.into_iter().collect::<Vec<_>>()[..] {
             [((position, _), (line, _))] => self.at_position(line, position),
-            [] => Err(WalError::Unclear(format!(
+            [] => Err(WalError::UnresolvedTarget(format!(
                 "the WAL has no restore point {wanted:?}; it has {}",
                 if others.is_empty() { "none".into() } else { list(others.into_iter().collect()) }
             ))),
             ref several => {
                 let places = several.iter().map(|((position, timeline), (_, time))| {
-                    format!("`--at {position} --timeline {timeline}` ({})", exact(*time))
+                    format!("`--at {position} --timeline {timeline}` ({})", format_exact(*time))
                 });
                 let places = list(places.collect());
-                Err(WalError::Unclear(format!(
+                Err(WalError::UnresolvedTarget(format!(
                     "several restore points are named {wanted:?}: choose {places}"
                 )))
             }
@@ -332,15 +357,15 @@ impl<'b> Search<'_, 'b> {
     ///
     /// A record for which `is_past` has no answer is replayed only if a wanted one follows it: `DROP DATABASE` and
     /// `setval` take effect before their commit, in records that have no time.
-    fn walk(
+    fn find_stop(
         &self,
-        line: &Line,
-        base: &Base<'_>,
+        line: &TimelinePath,
+        base: &BaseBackup<'_>,
         last: u64,
-        is_past: impl Fn(&Record) -> Option<bool>,
-    ) -> Result<(Stop, Option<Lsn>), WalError> {
-        let first = self.first_of(base);
-        let chain = self.log.chain(line, first..=last)?;
+        is_past: impl Fn(&WalRecord) -> Option<bool>,
+    ) -> Result<(StopPoint, Option<Lsn>), WalError> {
+        let first = self.first_segment(base);
+        let chain = self.log.contiguous_segments(line, first..=last)?;
         // The last transaction lies in the last segment, or in the one with commits before it; and that may
         // begin with the rest of a commit, which its key does not tell.
         let earlier = &chain[..chain.len().saturating_sub(1)];
@@ -350,8 +375,8 @@ impl<'b> Search<'_, 'b> {
         let mut is_cut = false;
         self.scan(line, from..=last, |record| {
             let Some(is_past) = is_past(&record) else { return };
-            let is_commit = matches!(record.kind, Kind::Commit { .. });
-            if next.is_none() && matches!(record.kind, Kind::Prepared { .. }) && is_past {
+            let is_commit = matches!(record.kind, WalRecordKind::Commit { .. });
+            if next.is_none() && matches!(record.kind, WalRecordKind::Prepared { .. }) && is_past {
                 is_cut = true;
                 return;
             }
@@ -359,8 +384,8 @@ impl<'b> Search<'_, 'b> {
                 next.get_or_insert(record.start);
                 return;
             }
-            if let Kind::Commit { xid, time } = record.kind {
-                (commit, moment) = (Some(Commit { xid, time, position: record.end }), moment.max(time));
+            if let WalRecordKind::Commit { xid, time } = record.kind {
+                (commit, moment) = (Some(WalCommit { xid, time, position: record.end }), moment.max(time));
             }
             is_cut &= !is_commit;
             if !is_cut {
@@ -368,28 +393,39 @@ impl<'b> Search<'_, 'b> {
             }
         })?;
         let kept = kept.filter(|record| record.end > base.end);
-        Ok((Stop { moment, ..self.stop(line, base, kept, commit) }, next))
+        Ok((StopPoint { moment, ..self.stop(line, base, kept, commit) }, next))
     }
 
-    fn stop(&self, line: &Line, base: &Base<'_>, record: Option<Record>, last: Option<Commit>) -> Stop {
+    fn stop(
+        &self,
+        line: &TimelinePath,
+        base: &BaseBackup<'_>,
+        record: Option<WalRecord>,
+        last: Option<WalCommit>,
+    ) -> StopPoint {
         let to = record.as_ref().map_or(base.end, |record| record.end);
         let (system, timeline) = (self.log.system, line.timeline);
-        let stretch = Stretch { system, timeline, from: base.end, to, makes_tablespaces: false };
-        let segments = stretch.numbers(self.log.size_bits).count() as u64;
+        let range = ReplayRange { system, timeline, from: base.end, to, makes_tablespaces: false };
+        let segments = range.numbers(self.log.size_bits).count() as u64;
         let record = record.map(|record| record.start);
-        Stop { stretch, record, last, segments, remarks: Vec::new(), moment: base.finished }
+        StopPoint { range, record, last, segments, remarks: Vec::new(), moment: base.finished }
     }
 
     fn scan(
         &self,
-        line: &Line,
+        line: &TimelinePath,
         numbers: RangeInclusive<u64>,
-        mut each: impl FnMut(Record),
+        mut each: impl FnMut(WalRecord),
     ) -> Result<(), WalError> {
-        let mut scanner = Scanner::default();
-        stream::in_order(self.reader, &self.log.chain(line, numbers)?, self.interrupt, |_, segment| {
-            scanner.scan(&segment, &mut each);
-            Ok(true)
-        })
+        let mut scanner = WalScanner::default();
+        stream::read_in_order(
+            self.reader,
+            &self.log.contiguous_segments(line, numbers)?,
+            self.interrupt,
+            |_, segment| {
+                scanner.scan(&segment, &mut each);
+                Ok(true)
+            },
+        )
     }
 }

@@ -5,17 +5,17 @@
 
 use std::collections::HashMap;
 
-use crate::repo::wal::name::Stored;
+use crate::repo::wal::name::WalObject;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
-use crate::store::{ObjectMeta, side};
+use crate::store::{ObjectMeta, sidecar};
 
 /// Lists the WAL below `prefix`, and the segments that are lost at the end of each cluster's WAL.
-pub fn list(client: &Client, prefix: &str) -> Result<(Vec<ObjectMeta>, Vec<Stored>), StoreError> {
-    let (sides, listed) =
-        client.beside(|| client.list(&format!("{}{prefix}", side::PREFIX)), || client.list(prefix));
+pub fn list(client: &Client, prefix: &str) -> Result<(Vec<ObjectMeta>, Vec<WalObject>), StoreError> {
+    let (sidecars, listed) =
+        client.join(|| client.list(&format!("{}{prefix}", sidecar::PREFIX)), || client.list(prefix));
     let listed = listed?;
-    let mut lost = among(&listed, &sides.unwrap_or_default());
+    let mut lost = from_listing(&listed, &sidecars.unwrap_or_default());
     // It may have been stored between the two listings.
     lost.retain(|one| client.stat(&one.key).is_err_and(|error| error.is_not_found()));
     Ok((listed, lost))
@@ -23,17 +23,17 @@ pub fn list(client: &Client, prefix: &str) -> Result<(Vec<ObjectMeta>, Vec<Store
 
 /// The segments that have a sidecar in the second listing, and follow the last that is `listed`. Both may hold other
 /// objects too.
-pub fn among(listed: &[ObjectMeta], sides: &[ObjectMeta]) -> Vec<Stored> {
-    let is_segment = |one: &Stored| one.summary.is_some();
-    let stored = listed.iter().filter_map(|meta| Stored::parse(&meta.key)).filter(is_segment);
-    let last: HashMap<u64, Stored> = stored.map(|one| (one.system, one)).collect();
-    let follows = |one: &Stored| {
+pub fn from_listing(listed: &[ObjectMeta], sidecars: &[ObjectMeta]) -> Vec<WalObject> {
+    let is_segment = |one: &WalObject| one.summary.is_some();
+    let stored = listed.iter().filter_map(|meta| WalObject::parse(&meta.key)).filter(is_segment);
+    let last: HashMap<u64, WalObject> = stored.map(|one| (one.system, one)).collect();
+    let follows = |one: &WalObject| {
         last.get(&one.system)
             .is_some_and(|last| last.file.timeline() == one.file.timeline() && last.name < one.name)
     };
-    sides
+    sidecars
         .iter()
-        .filter_map(|meta| Stored::parse(&side::object_of(&meta.key)?))
+        .filter_map(|meta| WalObject::parse(&sidecar::object_of(&meta.key)?))
         .filter(is_segment)
         .filter(follows)
         .collect()

@@ -7,17 +7,17 @@
 //! Every target of a recovery becomes a WAL position before a server starts (`locate`). A recovery that ends anywhere
 //! else has failed, whatever the server says.
 
+pub mod archive;
 pub mod authors;
 pub mod base;
 pub mod control;
 pub mod copy;
 pub mod error;
 pub mod fetch;
-pub mod known;
+pub mod inspect;
 pub mod latest;
 pub mod local;
 pub mod locate;
-pub mod log;
 pub mod lost_end;
 pub mod name;
 pub mod object;
@@ -27,7 +27,7 @@ pub mod records;
 pub mod stream;
 pub mod tablespace;
 pub mod target;
-pub mod watch;
+pub mod upload;
 pub mod window;
 
 use crate::store::kind::ObjectKind;

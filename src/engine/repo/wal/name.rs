@@ -10,7 +10,7 @@ use crate::base::hex;
 use crate::base::time::Timestamp;
 use crate::repo::wal::PREFIX;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 
 /// PostgreSQL allows segments of 1 MiB to 1 GiB.
 pub const SIZE_BITS: RangeInclusive<u32> = 20..=30;
@@ -65,13 +65,13 @@ fn number(digits: &str) -> Option<u32> {
 
 /// The timeline and segment number at the start of a segment's name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Place {
+pub struct SegmentId {
     pub timeline: u32,
     high: u32,
     low: u32,
 }
 
-impl Place {
+impl SegmentId {
     /// The segment's number, counted from the beginning of the WAL.
     pub fn number(self, size_bits: u32) -> u64 {
         (u64::from(self.high) << (32 - size_bits)) + u64::from(self.low)
@@ -80,28 +80,28 @@ impl Place {
 
 /// A file that PostgreSQL archives.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum File {
-    Segment(Place),
+pub enum WalFile {
+    Segment(SegmentId),
     /// The ancestry of this timeline.
     History(u32),
     /// A `.partial` segment or a `.backup` label, which no recovery reads.
-    Other(Place),
+    Other(SegmentId),
 }
 
-impl File {
+impl WalFile {
     pub fn parse(name: &str) -> Option<Self> {
         let is_upper = |text: &&str| !text.bytes().any(|byte| byte.is_ascii_lowercase());
         let part = |at: usize| number(name.get(at..at + 8).filter(is_upper)?);
         let timeline = part(0).filter(|timeline| *timeline > 0)?;
         if name.get(8..) == Some(".history") {
-            return Some(File::History(timeline));
+            return Some(WalFile::History(timeline));
         }
-        let place = Place { timeline, high: part(8)?, low: part(16)? };
+        let segment_id = SegmentId { timeline, high: part(8)?, low: part(16)? };
         match name.get(24..)? {
-            "" => Some(File::Segment(place)),
-            ".partial" => Some(File::Other(place)),
+            "" => Some(WalFile::Segment(segment_id)),
+            ".partial" => Some(WalFile::Other(segment_id)),
             rest if rest.starts_with('.') && rest.get(9..) == Some(".backup") => {
-                part(25).map(|_| File::Other(place))
+                part(25).map(|_| WalFile::Other(segment_id))
             }
             _ => None,
         }
@@ -109,8 +109,8 @@ impl File {
 
     pub fn timeline(self) -> u32 {
         match self {
-            File::Segment(place) | File::Other(place) => place.timeline,
-            File::History(timeline) => timeline,
+            WalFile::Segment(segment_id) | WalFile::Other(segment_id) => segment_id.timeline,
+            WalFile::History(timeline) => timeline,
         }
     }
 }
@@ -132,41 +132,43 @@ pub fn folder_of(system: u64, name: &str) -> String {
 
 /// What the key of a segment tells about its contents.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Summary {
+pub struct SegmentSummary {
     pub size_bits: u32,
     /// The latest time among the commits that lie wholly in the segment.
     pub last_commit: Option<Timestamp>,
     /// True if a restore point begins in the segment, or may.
-    pub has_point: bool,
+    pub has_restore_point: bool,
     /// True if the server has begun to run with `wal_level = minimal`, and so has left changes out of its WAL.
     pub is_minimal: bool,
 }
 
 /// A WAL file in the repository, as its key describes it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Stored {
-    pub key: Key,
+pub struct WalObject {
+    pub key: ObjectKey,
     /// The cluster's system identifier.
     pub system: u64,
     pub name: String,
-    pub file: File,
+    pub file: WalFile,
     /// The beginning of the keyed hash of the contents.
     pub digest: [u8; 16],
     /// Only for a segment.
-    pub summary: Option<Summary>,
+    pub summary: Option<SegmentSummary>,
 }
 
-impl Stored {
+impl WalObject {
     /// A `copy` above 1 takes the place of a damaged object, which a writer cannot replace.
     pub fn key_for(
         system: u64,
         name: &str,
         digest: &[u8; 16],
-        summary: Option<Summary>,
+        summary: Option<SegmentSummary>,
         copy: u16,
-    ) -> Result<Key, StoreError> {
+    ) -> Result<ObjectKey, StoreError> {
         let mut key = format!("{}{name}-{}", folder_of(system, name), hex::encode(digest));
-        if let Some(Summary { size_bits, last_commit, has_point, is_minimal }) = summary {
+        if let Some(SegmentSummary { size_bits, last_commit, has_restore_point: has_point, is_minimal }) =
+            summary
+        {
             let micros = last_commit.map_or(0, to_micros).max(0);
             key += &format!("-{size_bits}-{micros}{}", if has_point { "-p" } else { "" });
             key += if is_minimal { "-m" } else { "" };
@@ -174,21 +176,21 @@ impl Stored {
         if copy > 1 {
             key += &format!("-copy{copy}");
         }
-        Key::new(key)
+        ObjectKey::new(key)
     }
 
-    /// `None` for a key that [`Stored::key_for`] does not make.
-    pub fn parse(key: &Key) -> Option<Self> {
+    /// `None` for a key that [`WalObject::key_for`] does not make.
+    pub fn parse(key: &ObjectKey) -> Option<Self> {
         let system = key.as_str().strip_prefix(PREFIX)?.split('/').next()?.parse().ok()?;
         let (leaf, copy) = key.split().1.rsplit_once("-copy").unwrap_or((key.split().1, "1"));
         let (parts, copy): (Vec<&str>, u16) = (leaf.split('-').collect(), copy.parse().ok()?);
         let (name, digest) = (*parts.first()?, hex::decode(parts.get(1)?)?);
-        let file = File::parse(name)?;
+        let file = WalFile::parse(name)?;
         let summary = match file {
-            File::Segment(_) => Some(Summary {
+            WalFile::Segment(_) => Some(SegmentSummary {
                 size_bits: parts.get(2)?.parse().ok().filter(|bits| SIZE_BITS.contains(bits))?,
-                last_commit: Some(parts.get(3)?.parse::<i64>().ok()?).filter(|it| *it > 0).map(of_micros),
-                has_point: parts.contains(&"p"),
+                last_commit: Some(parts.get(3)?.parse::<i64>().ok()?).filter(|it| *it > 0).map(from_micros),
+                has_restore_point: parts.contains(&"p"),
                 is_minimal: parts.contains(&"m"),
             }),
             _ => None,
@@ -207,7 +209,7 @@ impl Stored {
 }
 
 /// The time that lies `micros` microseconds after the beginning of 1970.
-pub fn of_micros(micros: i64) -> Timestamp {
+pub fn from_micros(micros: i64) -> Timestamp {
     Timestamp { seconds: micros.div_euclid(1_000_000), nanos: micros.rem_euclid(1_000_000) as u32 * 1000 }
 }
 
@@ -223,23 +225,26 @@ mod tests {
     fn names_and_keys_are_read_back() {
         for (size_bits, number) in [(24, 0x1_23), (20, 0x5_FFF), (30, 7)] {
             let name = segment_name(3, number, size_bits);
-            let Some(File::Segment(place)) = File::parse(&name) else { panic!("{name}") };
-            assert_eq!((place.timeline, place.number(size_bits)), (3, number));
-            let summary = Some(Summary {
+            let Some(WalFile::Segment(segment_id)) = WalFile::parse(&name) else { panic!("{name}") };
+            assert_eq!((segment_id.timeline, segment_id.number(size_bits)), (3, number));
+            let summary = Some(SegmentSummary {
                 size_bits,
-                last_commit: Some(of_micros(1 << 50)),
-                has_point: true,
+                last_commit: Some(from_micros(1 << 50)),
+                has_restore_point: true,
                 is_minimal: true,
             });
             for copy in [1, 2] {
-                let key = Stored::key_for(7, &name, &[9; 16], summary, copy).unwrap();
-                assert_eq!(Stored::parse(&key).unwrap().summary, summary);
+                let key = WalObject::key_for(7, &name, &[9; 16], summary, copy).unwrap();
+                assert_eq!(WalObject::parse(&key).unwrap().summary, summary);
             }
         }
         assert_eq!(segment_name(1, 0x123, 24), "000000010000000100000023");
-        assert!(matches!(File::parse("000000010000000000000002.00000028.backup"), Some(File::Other(_))));
+        assert!(matches!(
+            WalFile::parse("000000010000000000000002.00000028.backup"),
+            Some(WalFile::Other(_))
+        ));
         for name in ["", "00000000.history", "00000001000000000000000a", "000000010000000000000001.x", "é"] {
-            assert_eq!(File::parse(name), None, "{name}");
+            assert_eq!(WalFile::parse(name), None, "{name}");
         }
     }
 }

@@ -22,11 +22,11 @@ use crate::repo::objects::record;
 use crate::repo::open::Repository;
 use crate::repo::read::damage::KnownDamage;
 use crate::repo::wal::error::WalError;
-use crate::repo::wal::name::{File, Stored};
-use crate::repo::wal::records::{Header, summarise};
+use crate::repo::wal::name::{WalFile, WalObject};
+use crate::repo::wal::records::{WalSegmentHeader, summarise};
 use crate::store::error::StoreError;
-use crate::store::key::Key;
-use crate::store::refetch::{Unread, get_verified};
+use crate::store::key::ObjectKey;
+use crate::store::refetch::{VerifiedReadError, get_verified};
 use crate::sys::parallel;
 
 const SCHEMA: &str = "lifeboat.wal/1";
@@ -40,7 +40,7 @@ const FRAME_BYTES: usize = 4 << 20;
 const LEVEL: i32 = 1;
 
 #[derive(Serialize, Deserialize)]
-struct Statement {
+struct WalFileRecord {
     schema: String,
     key: String,
     bytes: u64,
@@ -48,12 +48,12 @@ struct Statement {
 }
 
 /// A WAL file, with its key in one repository.
-pub struct Plain {
-    pub stored: Stored,
+pub struct PlainWalFile {
+    pub stored: WalObject,
     contents: Vec<u8>,
     digest: [u8; 32],
     /// Taken before the digest, to show that the contents have not changed in memory since.
-    sum: u64,
+    checksum: u64,
 }
 
 fn digest(keyring: &Keyring, contents: &[u8]) -> [u8; 32] {
@@ -63,22 +63,22 @@ fn digest(keyring: &Keyring, contents: &[u8]) -> [u8; 32] {
 
 /// The authentication mark, by which a writer that cannot decrypt the object `key` can tell that an enrolled key wrote
 /// it.
-fn mark(keyring: &Keyring, key: &Key) -> [u8; 32] {
+fn auth_mark(keyring: &Keyring, key: &ObjectKey) -> [u8; 32] {
     let secret = blake3::derive_key("lifeboat v1 wal mark", keyring.dedup_secret().expose());
     *blake3::keyed_hash(&secret, key.as_str().as_bytes()).as_bytes()
 }
 
 /// True if `stored` begins with its mark. Objects of earlier releases have none.
-pub fn is_marked(repository: &Repository, stored: &Stored, size: u64) -> Result<bool, WalError> {
+pub fn has_auth_mark(repository: &Repository, stored: &WalObject, size: u64) -> Result<bool, WalError> {
     let length = sealed::X25519_HEADER_LEN as u64;
     if size < length {
         return Ok(false);
     }
     let start = repository.client().get_range(&stored.key, 0..length)?;
-    Ok(sealed::is_marked(&start, &mark(repository.keyring(), &stored.key)))
+    Ok(sealed::is_marked(&start, &auth_mark(repository.keyring(), &stored.key)))
 }
 
-impl Plain {
+impl PlainWalFile {
     /// `system` is asked only for files that do not name their cluster.
     pub fn new(
         keyring: &Keyring,
@@ -86,43 +86,44 @@ impl Plain {
         contents: Vec<u8>,
         system: impl FnOnce() -> Result<u64, WalError>,
     ) -> Result<Self, WalError> {
-        let not_log = |why| WalError::NotLog { path: name.to_owned(), why };
-        let file = File::parse(name).ok_or_else(|| not_log("the server gives no file this name"))?;
+        let not_log = |why| WalError::NotWalFile { path: name.to_owned(), why };
+        let file = WalFile::parse(name).ok_or_else(|| not_log("the server gives no file this name"))?;
         let (system, summary) = match file {
-            File::Segment(place) => {
-                let header = Header::of(&contents).ok_or_else(|| not_log("it is not a whole segment"))?;
+            WalFile::Segment(place) => {
+                let header =
+                    WalSegmentHeader::of(&contents).ok_or_else(|| not_log("it is not a whole segment"))?;
                 if place.number(header.size_bits) != header.start.0 >> header.size_bits {
                     return Err(not_log("it holds another part of the WAL than its name says"));
                 }
                 (header.system, Some(summarise(&contents, &header)))
             }
-            _ => (Header::of(&contents).map_or_else(system, |header| Ok(header.system))?, None),
+            _ => (WalSegmentHeader::of(&contents).map_or_else(system, |header| Ok(header.system))?, None),
         };
         let sum = XxHash3_64::oneshot(&contents);
         let whole = digest(keyring, &contents);
         let digest = std::array::from_fn(|at| whole[at]);
-        let key = Stored::key_for(system, name, &digest, summary, 1)?;
-        let stored = Stored { key, system, name: name.to_owned(), file, digest, summary };
-        Ok(Self { stored, contents, digest: whole, sum })
+        let key = WalObject::key_for(system, name, &digest, summary, 1)?;
+        let stored = WalObject { key, system, name: name.to_owned(), file, digest, summary };
+        Ok(Self { stored, contents, digest: whole, checksum: sum })
     }
 
     /// The plaintext of the object `key`, compressed on up to `threads` threads.
-    pub fn pack(&self, keyring: &Keyring, key: &Key, threads: usize) -> Result<Vec<u8>, WalError> {
+    pub fn pack(&self, keyring: &Keyring, key: &ObjectKey, threads: usize) -> Result<Vec<u8>, WalError> {
         let failed = |what: String| WalError::Encode { name: self.stored.name.clone(), what };
         let parts: Vec<&[u8]> = self.contents.chunks(FRAME_BYTES).collect();
         let frames = parallel::try_map(threads, &parts, |part| compress::compress_record(part, LEVEL));
         let frames = frames.map_err(|error| failed(chain(&error)))?;
-        if XxHash3_64::oneshot(&self.contents) != self.sum {
+        if XxHash3_64::oneshot(&self.contents) != self.checksum {
             return Err(failed(CompressError::Altered.to_string()));
         }
-        let statement = Statement {
+        let signed = WalFileRecord {
             schema: SCHEMA.into(),
             key: key.to_string(),
             bytes: self.contents.len() as u64,
             digest: hex::encode(&self.digest),
         };
         let mut trailer =
-            record::encode(keyring, SIGN_CONTEXT, &statement).map_err(|error| failed(chain(&error)))?;
+            record::encode(keyring, SIGN_CONTEXT, &signed).map_err(|error| failed(chain(&error)))?;
         let length = trailer.len() as u32;
         trailer.extend_from_slice(&length.to_le_bytes());
         let least = frames.iter().map(Vec::len).sum::<usize>() + trailer.len();
@@ -132,20 +133,20 @@ impl Plain {
         Ok(plain)
     }
 
-    /// The object, from what [`Plain::pack`] has made.
-    pub fn seal(&self, keyring: &Keyring, key: &Key, packed: Vec<u8>) -> Result<Bytes, WalError> {
-        let is_history = matches!(self.stored.file, File::History(_));
+    /// The object, from what [`PlainWalFile::pack`] has made.
+    pub fn seal(&self, keyring: &Keyring, key: &ObjectKey, packed: Vec<u8>) -> Result<Bytes, WalError> {
+        let is_history = matches!(self.stored.file, WalFile::History(_));
         let recipient = if is_history { keyring.index_recipient() } else { keyring.data_recipient() };
         let failed =
             |error: CryptoError| WalError::Encode { name: self.stored.name.clone(), what: chain(&error) };
-        sealed::seal_marked(recipient, packed, &mark(keyring, key)).map(Bytes::from).map_err(failed)
+        sealed::seal_marked(recipient, packed, &auth_mark(keyring, key)).map(Bytes::from).map_err(failed)
     }
 }
 
 /// The identities that open the object of `file`.
-pub fn identities(keyring: &Keyring, file: File) -> Result<&[Identity], KeyError> {
+pub fn identities(keyring: &Keyring, file: WalFile) -> Result<&[Identity], KeyError> {
     match file {
-        File::History(_) => Ok(keyring.index_identities()),
+        WalFile::History(_) => Ok(keyring.index_identities()),
         _ => keyring.data_identities("reading the WAL of a database"),
     }
 }
@@ -154,7 +155,7 @@ pub fn identities(keyring: &Keyring, file: File) -> Result<&[Identity], KeyError
 pub fn open(
     keyring: &Keyring,
     identities: &[Identity],
-    key: &Key,
+    key: &ObjectKey,
     object: &[u8],
 ) -> Result<(Vec<u8>, Certificate), String> {
     let plain = sealed::open(identities, object).map_err(|error| chain(&error))?;
@@ -162,27 +163,27 @@ pub fn open(
         let length = u64::from(u32::from_le_bytes(*length)).min(limits::RECORD_MAX_BYTES);
         rest.get(rest.len().checked_sub(length as usize)?..)
     });
-    let (statement, signer): (Statement, _) =
+    let (signed, signer): (WalFileRecord, _) =
         record::decode(keyring, SIGN_CONTEXT, text.unwrap_or_default()).map_err(|error| chain(&error))?;
-    if statement.schema != SCHEMA || statement.key != key.as_str() || statement.bytes > FILE_MAX_BYTES {
-        return Err(format!("it was written as {:?}, with the schema {:?}", statement.key, statement.schema));
+    if signed.schema != SCHEMA || signed.key != key.as_str() || signed.bytes > FILE_MAX_BYTES {
+        return Err(format!("it was written as {:?}, with the schema {:?}", signed.key, signed.schema));
     }
-    let contents = zstd::bulk::decompress(&plain, statement.bytes as usize)
+    let contents = zstd::bulk::decompress(&plain, signed.bytes as usize)
         .map_err(|error| chain(&CompressError::Decompress(error)))?;
-    if hex::encode(&digest(keyring, &contents)) != statement.digest {
+    if hex::encode(&digest(keyring, &contents)) != signed.digest {
         return Err("its contents are not those that were signed".into());
     }
     Ok((contents, signer))
 }
 
 /// What is wrong with `stored`, if anything. A key that cannot open it relies on the damage that is `known`.
-pub fn fault(
+pub fn find_damage(
     repository: &Repository,
-    stored: &Stored,
+    stored: &WalObject,
     known: &KnownDamage,
 ) -> Result<Option<String>, WalError> {
     let keyring = repository.keyring();
-    if identities(keyring, stored.file).is_err() || keyring.need_newest().is_err() {
+    if identities(keyring, stored.file).is_err() || keyring.require_newest_keys().is_err() {
         return Ok(known.log.get(stored.key.as_str()).cloned());
     }
     match read(repository, stored) {
@@ -194,20 +195,20 @@ pub fn fault(
 }
 
 /// Fetches and verifies a file; if it is damaged, tries the other replicas.
-pub fn read(repository: &Repository, stored: &Stored) -> Result<(Vec<u8>, Certificate), WalError> {
+pub fn read(repository: &Repository, stored: &WalObject) -> Result<(Vec<u8>, Certificate), WalError> {
     let (keyring, key) = (repository.keyring(), &stored.key);
     let identities = identities(keyring, stored.file)?;
     match get_verified(repository.client(), key, OBJECT_MAX_BYTES, |body| {
         open(keyring, identities, key, body)
     }) {
         Ok(read) => Ok(read),
-        Err(Unread::Store(error)) if error.is_unreadable() => {
+        Err(VerifiedReadError::Store(error)) if error.is_unreadable() => {
             Err(WalError::Damaged { key: key.to_string(), what: chain(&error) })
         }
-        Err(Unread::Store(error)) => Err(error.into()),
-        Err(Unread::Damaged(what)) => {
+        Err(VerifiedReadError::Store(error)) => Err(error.into()),
+        Err(VerifiedReadError::Damaged(what)) => {
             // To a key from before a rotation, all that is newer looks damaged.
-            keyring.need_newest()?;
+            keyring.require_newest_keys()?;
             Err(WalError::Damaged { key: key.to_string(), what })
         }
     }

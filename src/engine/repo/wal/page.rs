@@ -40,10 +40,10 @@ const SEEDS: [u32; LANES] = [
     0xF2CA_9FD3,
     0x959B_D756,
 ];
-type Row = [u8; 4 * LANES];
+type LaneWords = [u8; 4 * LANES];
 
 /// True if `page` has the checksum of the block `number` of its relation, or has never been written.
-pub fn is_sound(page: &[u8], number: u32) -> bool {
+pub fn has_valid_checksum(page: &[u8], number: u32) -> bool {
     let Some((first, rest)) = page.as_chunks::<{ 4 * LANES }>().0.split_first() else { return false };
     // The offset of the end of the free space is 0 only in a new page.
     if first[14..16] == [0, 0] {
@@ -59,7 +59,7 @@ pub fn is_sound(page: &[u8], number: u32) -> bool {
     first[8..10] == (sum as u16).to_le_bytes()
 }
 
-fn mix(sums: &mut [u32; LANES], rows: &[Row]) {
+fn mix(sums: &mut [u32; LANES], rows: &[LaneWords]) {
     for row in rows {
         for (sum, word) in sums.iter_mut().zip(row.as_chunks::<4>().0) {
             let mixed = *sum ^ u32::from_le_bytes(*word);

@@ -13,12 +13,12 @@ use std::sync::OnceLock;
 use crate::repo::config::Config;
 use crate::repo::keys::keyring::Keyring;
 use crate::repo::open::Repository;
-use crate::repo::wal::authors::Members;
+use crate::repo::wal::authors::EnrolledKeys;
 use crate::repo::wal::error::WalError;
-use crate::repo::wal::known::{Known, Pushed};
-use crate::repo::wal::local::{system_of, waiting};
-use crate::repo::wal::name::{Stored, folder_of, history_name};
-use crate::repo::wal::object::{FILE_MAX_BYTES, Plain};
+use crate::repo::wal::local::{ready_files, system_of};
+use crate::repo::wal::name::{WalObject, folder_of, history_name};
+use crate::repo::wal::object::{FILE_MAX_BYTES, PlainWalFile};
+use crate::repo::wal::upload::{PushStats, WalUploader};
 use crate::sys::file::{create_private_dir, read_bounded};
 use crate::sys::{parallel, process};
 
@@ -31,20 +31,20 @@ const AT_ONCE_MAX_BYTES: u64 = 128 << 20;
 
 /// Where the config of an open repository came from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Configured {
-    ByStore,
+pub enum ConfigOrigin {
+    Store,
     /// The key's own copy, which may predate a rotation. The real one is read in parallel with the other requests,
     /// which saves most of a call's round trips, and before anything is sealed.
-    ByKey,
+    KeySlot,
 }
 
 /// Local records of files that were stored before the server asked. Losing them costs only time.
-pub struct Receipts {
+pub struct PushReceipts {
     dir: PathBuf,
     location: String,
 }
 
-impl Receipts {
+impl PushReceipts {
     /// The receipts below `cache` for the repository at `location`.
     pub fn new(cache: &Path, location: &str) -> Self {
         Self { dir: cache.join("wal-pushed"), location: location.to_owned() }
@@ -67,20 +67,20 @@ impl Receipts {
 /// Stores the file at `path`, and with `receipts` those that wait beside it. Succeeds only once that file is
 /// durable in the repository; a failure of the others is left to their own calls.
 pub fn push(
-    (repository, config): (&Repository, Configured),
+    (repository, config): (&Repository, ConfigOrigin),
     path: &Path,
-    receipts: Option<&Receipts>,
-) -> Result<Pushed, WalError> {
+    receipts: Option<&PushReceipts>,
+) -> Result<PushStats, WalError> {
     let (dir, keyring) = (path.parent().unwrap_or(Path::new("")), repository.keyring());
     let read = |name: &str| {
         let contents = read_bounded(&dir.join(name), FILE_MAX_BYTES)?;
         // The WAL directory may be a link, so `..` would lead elsewhere.
-        Plain::new(keyring, name, contents, || system_of(dir.parent().unwrap_or(Path::new(""))))
+        PlainWalFile::new(keyring, name, contents, || system_of(dir.parent().unwrap_or(Path::new(""))))
     };
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     let first = read(&name)?;
     let size = 1 << first.stored.summary.map_or(20, |summary| summary.size_bits);
-    let mut others = receipts.and_then(|_| waiting(dir).ok()).unwrap_or_default();
+    let mut others = receipts.and_then(|_| ready_files(dir).ok()).unwrap_or_default();
     others.retain(|other| *other != name);
     others.truncate((BATCH_MAX_BYTES / size).clamp(1, BATCH_MAX) as usize - 1);
     // A server that was recovered with archiving off never hands over the history of its timeline.
@@ -88,67 +88,73 @@ pub fn push(
     let names = others.iter().chain(&history).chain([&first.stored.name]);
     let folders: BTreeSet<String> = names.map(|name| folder_of(first.stored.system, name)).collect();
 
-    let looked = OnceLock::new();
+    let prepared = OnceLock::new();
     // A copy of the server that conflicts with this file must store none of the later ones either.
-    let admit = || {
-        let known = look(repository, config, &folders)?;
-        Ok::<_, WalError>((known.room(repository, &first.stored)?, known))
+    let check_first = || {
+        let known = prepare_uploader(repository, config, &folders)?;
+        Ok::<_, WalError>((known.destination(repository, &first.stored)?, known))
     };
-    let admitted = || looked.get_or_init(admit).as_ref().ok();
+    let checked = || prepared.get_or_init(check_first).as_ref().ok();
     let own = || {
         let body =
             first.pack(keyring, &first.stored.key, if others.is_empty() { process::cpus() } else { 1 })?;
-        let Some((room, known)) = admitted() else { return Ok(Pushed::default()) };
-        let mut pushed = Pushed::default();
+        let Some((destination, known)) = checked() else { return Ok(PushStats::default()) };
+        let mut pushed = PushStats::default();
         let is_new =
             |history: &&String| **history != name && known.files.iter().all(|(one, _)| one.name != **history);
         if let Some(history) = history.as_ref().filter(is_new) {
             pushed = known.add(repository, &read(history)?, None)?;
         }
-        Ok::<_, WalError>(pushed.and(known.store(repository, &first, room, Some(body))?))
+        Ok::<_, WalError>(pushed.plus(known.store(repository, &first, destination, Some(body))?))
     };
     let other = |name: &String| {
         let receipt = receipts?.path(&dir.join(name))?;
         let plain = read(name).ok().filter(|plain| plain.stored.system == first.stored.system)?;
         let body = plain.pack(keyring, &plain.stored.key, 1).ok()?;
-        let pushed = admitted()?.1.add(repository, &plain, Some(body)).ok()?;
+        let pushed = checked()?.1.add(repository, &plain, Some(body)).ok()?;
         // Without a receipt, the file's own call finds it in the repository.
         let _ = create_private_dir(&receipts?.dir).map(|()| fs::write(receipt, ""));
         Some(pushed)
     };
-    let most = if repository.client().is_distant() { AT_ONCE_MAX } else { process::cpus() as u64 };
+    let most = if repository.client().is_remote() { AT_ONCE_MAX } else { process::cpus() as u64 };
     let threads = (AT_ONCE_MAX_BYTES / size).clamp(1, most) as usize;
-    let rest = || process::beside(|| admitted().is_some(), || parallel::map(threads, &others, other)).1;
-    let (rest, own) = process::beside(rest, own);
-    if let Some(Err(error)) = looked.into_inner() {
+    let rest =
+        || process::run_concurrently(|| checked().is_some(), || parallel::map(threads, &others, other)).1;
+    let (rest, own) = process::run_concurrently(rest, own);
+    if let Some(Err(error)) = prepared.into_inner() {
         return Err(error);
     }
-    Ok(rest.into_iter().flatten().fold(own?, Pushed::and))
+    Ok(rest.into_iter().flatten().fold(own?, PushStats::plus))
 }
 
 /// Fails if the key was removed: no recovery would trust what it stores.
-pub fn expect_member(repository: &Repository) -> Result<(), WalError> {
+pub fn ensure_key_enrolled(repository: &Repository) -> Result<(), WalError> {
     let own = repository.keyring();
-    let is_member = Members::load(repository)?.has(&own.signing_key().public(), own.role(), own.label());
+    let is_member = EnrolledKeys::load(repository)?.has(&own.signing_key().public(), own.role(), own.label());
     if is_member { Ok(()) } else { Err(WalError::Removed) }
 }
 
-fn look(repository: &Repository, config: Configured, folders: &BTreeSet<String>) -> Result<Known, WalError> {
+fn prepare_uploader(
+    repository: &Repository,
+    config: ConfigOrigin,
+    folders: &BTreeSet<String>,
+) -> Result<WalUploader, WalError> {
     let (client, own) = (repository.client(), repository.keyring());
     let renew = || -> Result<Keyring, WalError> {
         Ok(match config {
-            Configured::ByStore => own.clone(),
-            Configured::ByKey => {
+            ConfigOrigin::Store => own.clone(),
+            ConfigOrigin::KeySlot => {
                 Keyring::from_contents(own.contents().clone(), &Config::load(client)?, own.origin())?
             }
         })
     };
     let folders: Vec<&String> = folders.iter().collect();
-    let list = || parallel::try_map(client.at_once(folders.len()), &folders, |folder| client.list(folder));
+    let list =
+        || parallel::try_map(client.concurrency(folders.len()), &folders, |folder| client.list(folder));
     let (keyring, (is_member, listed)) =
-        client.beside(renew, || client.beside(|| expect_member(repository), list));
+        client.join(renew, || client.join(|| ensure_key_enrolled(repository), list));
     let (keyring, listed) = (keyring?, listed?);
     is_member?;
-    let files = listed.into_iter().flatten().filter_map(|meta| Some((Stored::parse(&meta.key)?, meta)));
-    Ok(Known { files: files.collect(), keyring })
+    let files = listed.into_iter().flatten().filter_map(|meta| Some((WalObject::parse(&meta.key)?, meta)));
+    Ok(WalUploader { files: files.collect(), keyring })
 }

@@ -5,8 +5,8 @@
 //! the records, and must arrive at the position that was found here.
 
 use crate::base::time::Timestamp;
-use crate::repo::wal::control::{Limits, field};
-use crate::repo::wal::name::{Lsn, SIZE_BITS, Summary, of_micros};
+use crate::repo::wal::control::{ServerLimits, field};
+use crate::repo::wal::name::{Lsn, SIZE_BITS, SegmentSummary, from_micros};
 
 const PAGE_HEADER_BYTES: usize = 24;
 const LONG_HEADER_BYTES: usize = 40;
@@ -25,14 +25,14 @@ const EPOCH_MICROS: i64 = 946_684_800_000_000;
 
 /// The header of a segment's first page, which identifies its cluster and position.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Header {
+pub struct WalSegmentHeader {
     pub system: u64,
     pub start: Lsn,
     pub size_bits: u32,
     page_bytes: usize,
 }
 
-impl Header {
+impl WalSegmentHeader {
     /// `None` unless `segment` is a whole segment.
     pub fn of(segment: &[u8]) -> Option<Self> {
         let size = u32::from_le_bytes(field(segment, 32)?);
@@ -59,13 +59,13 @@ impl Header {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Kind {
+pub enum WalRecordKind {
     /// `xid` is 0 for a transaction that was prepared.
     Commit {
         xid: u32,
         time: Timestamp,
     },
-    Point {
+    RestorePoint {
         name: String,
         time: Timestamp,
     },
@@ -79,7 +79,7 @@ pub enum Kind {
         location: Vec<u8>,
     },
     /// The server was started with other limits.
-    Limits(Limits),
+    Limits(ServerLimits),
     /// Only an extension's library can replay it.
     Custom,
     /// The rest of the segment is unused.
@@ -88,15 +88,15 @@ pub enum Kind {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Record {
+pub struct WalRecord {
     pub start: Lsn,
     /// The position of a server that has replayed it.
     pub end: Lsn,
-    pub kind: Kind,
+    pub kind: WalRecordKind,
 }
 
 /// A record that continues on the next page.
-struct Open {
+struct PartialRecord {
     start: Lsn,
     total: usize,
     missing: usize,
@@ -106,19 +106,19 @@ struct Open {
 /// Follows the records through consecutive segments. It skips the rest of a record whose beginning it has not
 /// seen.
 #[derive(Default)]
-pub struct Scanner {
-    open: Option<Open>,
+pub struct WalScanner {
+    open: Option<PartialRecord>,
 }
 
-impl Scanner {
+impl WalScanner {
     /// Calls `each` for the records that end in `segment`, in order.
-    pub fn scan(&mut self, segment: &[u8], mut each: impl FnMut(Record)) {
-        let Some(header) = Header::of(segment) else { return };
+    pub fn scan(&mut self, segment: &[u8], mut each: impl FnMut(WalRecord)) {
+        let Some(header) = WalSegmentHeader::of(segment) else { return };
         let last = Lsn(header.start.0 + segment.len() as u64);
         let mut found = |start: Lsn, end: u64, head: &[u8]| {
-            let kind = kind_of(head).unwrap_or(Kind::Other);
-            let goes_on = kind != Kind::Switch;
-            each(Record { start, end: if goes_on { Lsn(end) } else { last }, kind });
+            let kind = kind_of(head).unwrap_or(WalRecordKind::Other);
+            let goes_on = kind != WalRecordKind::Switch;
+            each(WalRecord { start, end: if goes_on { Lsn(end) } else { last }, kind });
             goes_on
         };
         for (number, page) in segment.chunks(header.page_bytes).enumerate() {
@@ -170,7 +170,7 @@ impl Scanner {
             let head = &page[at..at + here.min(HEAD_BYTES)];
             at = (at + here).next_multiple_of(8);
             if here < total {
-                self.open = Some(Open { start, total, missing: total - here, head: head.to_vec() });
+                self.open = Some(PartialRecord { start, total, missing: total - here, head: head.to_vec() });
             } else {
                 found(start, address + at as u64, head).then_some(())?;
             }
@@ -179,29 +179,33 @@ impl Scanner {
     }
 }
 
-fn kind_of(head: &[u8]) -> Option<Kind> {
+fn kind_of(head: &[u8]) -> Option<WalRecordKind> {
     let (info, manager) = (*head.get(16)?, *head.get(17)?);
     let time =
-        |data: &[u8]| Some(of_micros(i64::from_le_bytes(field(data, 0)?).saturating_add(EPOCH_MICROS)));
+        |data: &[u8]| Some(from_micros(i64::from_le_bytes(field(data, 0)?).saturating_add(EPOCH_MICROS)));
     match (manager, info & 0xF0) {
-        (0, 0x40) => Some(Kind::Switch),
+        (0, 0x40) => Some(WalRecordKind::Switch),
         (0, 0x70) => {
             let data = data_of(head)?;
             let name = data.get(8..)?.split(|byte| *byte == 0).next()?;
-            Some(Kind::Point { name: String::from_utf8_lossy(name).into_owned(), time: time(data)? })
+            Some(WalRecordKind::RestorePoint {
+                name: String::from_utf8_lossy(name).into_owned(),
+                time: time(data)?,
+            })
         }
-        (1, 0x00 | 0x30 | 0x80 | 0xB0) => {
-            Some(Kind::Commit { xid: u32::from_le_bytes(field(head, 4)?), time: time(data_of(head)?)? })
-        }
-        (1, 0x10) => Some(Kind::Prepared { time: time(data_of(head)?.get(16..)?)? }),
-        (1, 0x40 | 0xC0) => Some(Kind::Prepared { time: time(data_of(head)?)? }),
-        (0, 0x60) => Limits::of_record(data_of(head)?).map(Kind::Limits),
+        (1, 0x00 | 0x30 | 0x80 | 0xB0) => Some(WalRecordKind::Commit {
+            xid: u32::from_le_bytes(field(head, 4)?),
+            time: time(data_of(head)?)?,
+        }),
+        (1, 0x10) => Some(WalRecordKind::Prepared { time: time(data_of(head)?.get(16..)?)? }),
+        (1, 0x40 | 0xC0) => Some(WalRecordKind::Prepared { time: time(data_of(head)?)? }),
+        (0, 0x60) => ServerLimits::of_record(data_of(head)?).map(WalRecordKind::Limits),
         (5, 0x00) => {
             let (oid, rest) = data_of(head)?.split_first_chunk()?;
             let location = rest.split(|byte| *byte == 0).next()?.to_vec();
-            Some(Kind::Tablespace { oid: u32::from_le_bytes(*oid), location })
+            Some(WalRecordKind::Tablespace { oid: u32::from_le_bytes(*oid), location })
         }
-        (CUSTOM_MANAGERS.., _) => Some(Kind::Custom),
+        (CUSTOM_MANAGERS.., _) => Some(WalRecordKind::Custom),
         _ => None,
     }
 }
@@ -222,15 +226,15 @@ fn data_of(head: &[u8]) -> Option<&[u8]> {
 }
 
 /// What can be known of a segment without its neighbours.
-pub fn summarise(segment: &[u8], header: &Header) -> Summary {
-    let mut summary = Summary { size_bits: header.size_bits, ..Summary::default() };
-    let mut scanner = Scanner::default();
+pub fn summarise(segment: &[u8], header: &WalSegmentHeader) -> SegmentSummary {
+    let mut summary = SegmentSummary { size_bits: header.size_bits, ..SegmentSummary::default() };
+    let mut scanner = WalScanner::default();
     scanner.scan(segment, |record| match record.kind {
-        Kind::Commit { time, .. } => summary.last_commit = summary.last_commit.max(Some(time)),
-        Kind::Point { .. } => summary.has_point = true,
-        Kind::Limits(limits) => summary.is_minimal |= limits.is_minimal(),
+        WalRecordKind::Commit { time, .. } => summary.last_commit = summary.last_commit.max(Some(time)),
+        WalRecordKind::RestorePoint { .. } => summary.has_restore_point = true,
+        WalRecordKind::Limits(limits) => summary.is_minimal |= limits.is_minimal(),
         _ => {}
     });
-    summary.has_point |= scanner.open.is_some_and(|open| open.total == POINT_BYTES);
+    summary.has_restore_point |= scanner.open.is_some_and(|open| open.total == POINT_BYTES);
     summary
 }

@@ -13,24 +13,24 @@ use crossbeam_channel::{Receiver, bounded};
 use serde::{Deserialize, Serialize};
 
 use crate::base::monitor::Interrupt;
-use crate::repo::wal::authors::Reader;
+use crate::repo::wal::archive::WalArchive;
+use crate::repo::wal::authors::WalReader;
 use crate::repo::wal::error::WalError;
-use crate::repo::wal::log::Log;
-use crate::repo::wal::name::{File, Lsn, Stored};
-use crate::repo::wal::records::{Kind, Scanner};
+use crate::repo::wal::name::{Lsn, WalFile, WalObject};
+use crate::repo::wal::records::{WalRecordKind, WalScanner};
 
 /// The most files, and the most bytes, that are fetched ahead.
 const AHEAD_MAX: usize = 16;
 const AHEAD_MAX_BYTES: usize = 256 << 20;
 /// A local directory has low latency, so more read-ahead would only cost memory.
-const AHEAD_NEARBY: usize = 2;
+const AHEAD_LOCAL: usize = 2;
 /// Every segment is a multiple of this.
 const BLOCK_BYTES: usize = 1 << 20;
 
 /// The range of WAL that one recovery replays.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Stretch {
+pub struct ReplayRange {
     /// As text, because other readers of JSON round such a number.
     #[serde(with = "as_text")]
     pub system: u64,
@@ -55,7 +55,7 @@ mod as_text {
     }
 }
 
-impl Stretch {
+impl ReplayRange {
     /// The segments that the base backup does not have whole; none if nothing is to be replayed.
     pub fn numbers(&self, size_bits: u32) -> RangeInclusive<u64> {
         let last = self.to.segment_before(size_bits);
@@ -63,33 +63,38 @@ impl Stretch {
     }
 
     /// The histories and the segments; fails unless the chain is whole.
-    pub fn files<'a>(&self, log: &'a Log) -> Result<(Vec<&'a Stored>, Vec<&'a Stored>), WalError> {
-        let is_history = |one: &&Stored| matches!(one.file, File::History(_)) && log.is_sound(one);
+    pub fn files<'a>(
+        &self,
+        log: &'a WalArchive,
+    ) -> Result<(Vec<&'a WalObject>, Vec<&'a WalObject>), WalError> {
+        let is_history = |one: &&WalObject| matches!(one.file, WalFile::History(_)) && log.is_intact(one);
         let histories = log.files.iter().map(|(stored, _)| stored).filter(is_history).collect();
         let numbers = self.numbers(log.size_bits);
-        match log.lines.iter().find(|line| line.timeline == self.timeline) {
+        match log.timelines.iter().find(|line| line.timeline == self.timeline) {
             _ if numbers.is_empty() => Ok((histories, Vec::new())),
-            Some(line) => Ok((histories, log.chain(line, numbers)?)),
-            None => Err(WalError::Beyond(format!("the WAL has no timeline {} any more", self.timeline))),
+            Some(line) => Ok((histories, log.contiguous_segments(line, numbers)?)),
+            None => {
+                Err(WalError::TargetBeyondEnd(format!("the WAL has no timeline {} any more", self.timeline)))
+            }
         }
     }
 }
 
 /// How many files like `one` to fetch at a time.
-pub fn ahead(reader: &Reader<'_>, one: &Stored) -> usize {
-    let most = if reader.repository.client().is_distant() { AHEAD_MAX } else { AHEAD_NEARBY };
+pub fn read_ahead_count(reader: &WalReader<'_>, one: &WalObject) -> usize {
+    let most = if reader.repository.client().is_remote() { AHEAD_MAX } else { AHEAD_LOCAL };
     (AHEAD_MAX_BYTES >> one.summary.map_or(0, |summary| summary.size_bits)).clamp(1, most)
 }
 
 /// Calls `each` with the contents of `files` in order, until it returns false. The next ones are fetched
 /// meanwhile.
-pub fn in_order(
-    reader: &Reader<'_>,
-    files: &[&Stored],
+pub fn read_in_order(
+    reader: &WalReader<'_>,
+    files: &[&WalObject],
     interrupt: &Interrupt,
-    mut each: impl FnMut(&Stored, Vec<u8>) -> Result<bool, WalError>,
+    mut each: impl FnMut(&WalObject, Vec<u8>) -> Result<bool, WalError>,
 ) -> Result<(), WalError> {
-    let count = files.first().map_or(0, |first| ahead(reader, first));
+    let count = files.first().map_or(0, |first| read_ahead_count(reader, first));
     thread::scope(|scope| {
         let (mut waiting, mut begun) = (files.iter(), VecDeque::new());
         for stored in files {
@@ -111,21 +116,21 @@ pub fn in_order(
 /// Calls `body` with the stream of the range. If a file cannot be read, the stream ends early, which its reader must
 /// take for a failure; the reason is returned in place of the result.
 pub fn with_stream<T>(
-    reader: &Reader<'_>,
-    stretch: &Stretch,
+    reader: &WalReader<'_>,
+    range: &ReplayRange,
     interrupt: &Interrupt,
-    body: impl FnOnce(&mut Stream) -> T,
+    body: impl FnOnce(&mut WalStream) -> T,
 ) -> Result<T, WalError> {
-    let log = Log::load(reader.repository, stretch.system)?.judged(reader.repository)?;
-    let (histories, segments) = stretch.files(&log)?;
+    let log = WalArchive::load(reader.repository, range.system)?.validated(reader.repository)?;
+    let (histories, segments) = range.files(&log)?;
     let (sender, receiver) = bounded(2);
     thread::scope(|scope| {
         let feeding = scope.spawn(move || {
-            let mut scanner = Scanner::default();
+            let mut scanner = WalScanner::default();
             for files in [histories, segments] {
-                in_order(reader, &files, interrupt, |stored, contents| {
-                    if !stretch.makes_tablespaces {
-                        refuse_tablespaces(&mut scanner, &contents, stretch)?;
+                read_in_order(reader, &files, interrupt, |stored, contents| {
+                    if !range.makes_tablespaces {
+                        refuse_tablespaces(&mut scanner, &contents, range)?;
                     }
                     let block = if stored.summary.is_some() { BLOCK_BYTES } else { contents.len().max(1) };
                     let line = format!("{} {block} {}\n", stored.name, contents.len() / block);
@@ -136,17 +141,17 @@ pub fn with_stream<T>(
             }
             Ok(())
         });
-        let answer = body(&mut Stream { receiver, piece: Cursor::default() });
+        let answer = body(&mut WalStream { receiver, piece: Cursor::default() });
         feeding.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)).map(|()| answer)
     })
 }
 
-fn refuse_tablespaces(scanner: &mut Scanner, segment: &[u8], stretch: &Stretch) -> Result<(), WalError> {
+fn refuse_tablespaces(scanner: &mut WalScanner, segment: &[u8], range: &ReplayRange) -> Result<(), WalError> {
     let mut first = None;
     scanner.scan(segment, |record| {
-        if matches!(record.kind, Kind::Tablespace { .. })
-            && record.start >= stretch.from
-            && record.end <= stretch.to
+        if matches!(record.kind, WalRecordKind::Tablespace { .. })
+            && record.start >= range.from
+            && record.end <= range.to
         {
             first.get_or_insert(record.start);
         }
@@ -154,12 +159,12 @@ fn refuse_tablespaces(scanner: &mut Scanner, segment: &[u8], stretch: &Stretch) 
     first.map_or(Ok(()), |at| Err(WalError::Tablespace { at: at.to_string() }))
 }
 
-pub struct Stream {
+pub struct WalStream {
     receiver: Receiver<Vec<u8>>,
     piece: Cursor<Vec<u8>>,
 }
 
-impl Read for Stream {
+impl Read for WalStream {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
         while self.piece.position() == self.piece.get_ref().len() as u64 {
             let Ok(piece) = self.receiver.recv() else { return Ok(0) };

@@ -11,20 +11,20 @@ use std::collections::BTreeSet;
 
 use crate::repo::wal::control::crc32c;
 use crate::repo::wal::name::Lsn;
-use crate::repo::wal::records::Header;
+use crate::repo::wal::records::WalSegmentHeader;
 
 /// Where the kind lies in a record: its flags, then its resource manager.
 const KIND_AT: u64 = 16;
 const CREATION: [u8; 2] = [0x00, 5];
-const NOTHING: [u8; 2] = [0x20, 0];
+const NOOP: [u8; 2] = [0x20, 0];
 
 /// The records that are hidden from one replay, by the position of their kind.
 #[derive(Clone, Debug, Default)]
-pub struct Hidden(BTreeSet<u64>);
+pub struct MaskedRecords(BTreeSet<u64>);
 
-impl Hidden {
+impl MaskedRecords {
     /// Adds the record that begins at `start`, in a log whose segments are like that of `header`.
-    pub fn add(&mut self, start: Lsn, header: &Header) {
+    pub fn add(&mut self, start: Lsn, header: &WalSegmentHeader) {
         self.0.insert(header.position_in(start, KIND_AT));
     }
 
@@ -33,18 +33,18 @@ impl Hidden {
     }
 
     /// Hides those in `segment`; returns whether there were any.
-    pub fn hide(&self, segment: &mut [u8]) -> bool {
+    pub fn mask(&self, segment: &mut [u8]) -> bool {
         self.change(segment, CREATION)
     }
 
-    /// The reverse of `hide`, for a segment that may be archived or sent to a standby.
-    pub fn reveal(&self, segment: &mut [u8]) -> bool {
-        self.change(segment, NOTHING)
+    /// The reverse of `mask`, for a segment that may be archived or sent to a standby.
+    pub fn unmask(&self, segment: &mut [u8]) -> bool {
+        self.change(segment, NOOP)
     }
 
     fn change(&self, segment: &mut [u8], from: [u8; 2]) -> bool {
-        let Some(Header { start, .. }) = Header::of(segment) else { return false };
-        let kind = [CREATION[0] ^ NOTHING[0], CREATION[1] ^ NOTHING[1], 0, 0];
+        let Some(WalSegmentHeader { start, .. }) = WalSegmentHeader::of(segment) else { return false };
+        let kind = [CREATION[0] ^ NOOP[0], CREATION[1] ^ NOOP[1], 0, 0];
         let difference = [kind, (crc32c(&kind) ^ crc32c(&[0; 4])).to_le_bytes()].concat();
         let mut has_changed = false;
         for position in self.0.range(start.0..start.0 + segment.len() as u64) {

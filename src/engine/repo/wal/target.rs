@@ -2,7 +2,7 @@
 
 use chrono::{DateTime, Local};
 
-use crate::base::moment;
+use crate::base::period;
 use crate::base::time::Timestamp;
 use crate::repo::wal::name::Lsn;
 
@@ -10,7 +10,7 @@ use crate::repo::wal::name::Lsn;
 const POINT_MAX_BYTES: usize = 63;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Target {
+pub enum RecoveryTarget {
     /// Everything that was archived.
     Latest,
     /// Every transaction up to the first that committed after this time.
@@ -18,27 +18,27 @@ pub enum Target {
     /// Every record that ends at or before this position.
     Position(Lsn),
     /// Everything up to the restore point of this name.
-    Point(String),
+    RestorePoint(String),
     /// Any moment after the base backup, for a drill.
     Random,
 }
 
-impl Target {
+impl RecoveryTarget {
     /// A time means its very beginning, so that `14:07` holds nothing of that minute.
     pub fn parse(text: &str, now: Timestamp) -> Result<Self, String> {
         let text = text.trim();
         let point = |name: &str| match name.len() {
-            1..=POINT_MAX_BYTES => Ok(Target::Point(name.to_owned())),
+            1..=POINT_MAX_BYTES => Ok(RecoveryTarget::RestorePoint(name.to_owned())),
             _ => Err(format!("the name of a restore point has 1 to {POINT_MAX_BYTES} bytes")),
         };
         if let Some(name) = text.strip_prefix("point:") {
             return point(name);
         }
-        match (text, text.parse(), moment::parse(text, now)) {
-            ("latest", ..) => Ok(Target::Latest),
-            ("random", ..) => Ok(Target::Random),
-            (_, Ok(position), _) => Ok(Target::Position(position)),
-            (.., Ok(time)) => Ok(Target::Time(time.first)),
+        match (text, text.parse(), period::parse(text, now)) {
+            ("latest", ..) => Ok(RecoveryTarget::Latest),
+            ("random", ..) => Ok(RecoveryTarget::Random),
+            (_, Ok(position), _) => Ok(RecoveryTarget::Position(position)),
+            (.., Ok(time)) => Ok(RecoveryTarget::Time(time.first)),
             (.., Err(why)) if text.contains([':', ' ']) || text.starts_with(|c: char| c.is_ascii_digit()) => {
                 Err(format!("{why}; write point:NAME for a restore point of such a name"))
             }
@@ -47,8 +47,8 @@ impl Target {
     }
 }
 
-/// `time` in this machine's zone, to the microsecond, in a form that [`Target::parse`] reads.
-pub fn exact(time: Timestamp) -> String {
+/// `time` in this machine's zone, to the microsecond, in a form that [`RecoveryTarget::parse`] reads.
+pub fn format_exact(time: Timestamp) -> String {
     match DateTime::from_timestamp(time.seconds, time.nanos) {
         Some(utc) => utc.with_timezone(&Local).format("%Y-%m-%d %H:%M:%S%.6f%:z").to_string(),
         None => format!("@{}", time.seconds),
@@ -62,16 +62,19 @@ mod tests {
     #[test]
     fn targets_are_told_apart() {
         let now = Timestamp { seconds: 1_800_000_000, nanos: 0 };
-        let parse = |text: &str| Target::parse(text, now);
+        let parse = |text: &str| RecoveryTarget::parse(text, now);
         let time = Timestamp { seconds: 1_799_999_000, nanos: 250_000_000 };
-        for text in
-            [&exact(time), "2027-01-15 07:43:20.25+00", "2027-01-15 07:43:20.250 UTC", &exact(time)[11..22]]
-        {
-            assert_eq!(parse(text), Ok(Target::Time(time)), "{text}");
+        for text in [
+            &format_exact(time),
+            "2027-01-15 07:43:20.25+00",
+            "2027-01-15 07:43:20.250 UTC",
+            &format_exact(time)[11..22],
+        ] {
+            assert_eq!(parse(text), Ok(RecoveryTarget::Time(time)), "{text}");
         }
-        assert_eq!(parse("1/2A"), Ok(Target::Position(Lsn(0x1_0000_002A))));
-        assert_eq!(parse("before_upgrade"), Ok(Target::Point("before_upgrade".into())));
-        assert_eq!(parse("point:latest"), Ok(Target::Point("latest".into())));
+        assert_eq!(parse("1/2A"), Ok(RecoveryTarget::Position(Lsn(0x1_0000_002A))));
+        assert_eq!(parse("before_upgrade"), Ok(RecoveryTarget::RestorePoint("before_upgrade".into())));
+        assert_eq!(parse("point:latest"), Ok(RecoveryTarget::RestorePoint("latest".into())));
         assert!(["25:00", "2027-13-01", ""].into_iter().all(|text| parse(text).is_err()));
     }
 }

@@ -9,15 +9,15 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use crate::base::ids::PackName;
-use crate::base::monitor::{Event, Interrupt, Monitor};
+use crate::base::monitor::{Interrupt, Monitor, MonitorEvent};
 use crate::restore::cold::{ColdCounts, ColdPack, find};
 use crate::restore::error::RestoreError;
 use crate::restore::plan::RestorePlan;
-use crate::restore::source::{PackRef, Source, SourceError};
-use crate::store::archive::WarmUp;
+use crate::restore::source::{PackRef, RestoreSource, SourceError};
+use crate::store::archive::WarmUpRequest;
 
 /// Longest sleep before checking for an interrupt.
-const NAP: Duration = Duration::from_millis(200);
+const SLEEP_STEP: Duration = Duration::from_millis(200);
 /// Shortest interval between two queries to the store.
 const POLL_MIN: Duration = Duration::from_secs(15);
 /// Longest interval between two queries to the store.
@@ -29,9 +29,9 @@ const ROUNDS_MAX: usize = 3;
 pub type WarmUpCommand<'a> = dyn Fn(&[PackName]) -> Result<(), SourceError> + 'a;
 
 /// Options for warming up cold packs.
-pub struct Warming<'a> {
+pub struct WarmUpOptions<'a> {
     /// The speed, and how long the copies are kept.
-    pub how: WarmUp,
+    pub how: WarmUpRequest,
     /// The command to run instead of asking the store.
     pub command: Option<&'a WarmUpCommand<'a>>,
     /// Wait until the packs can be read; otherwise return once everything has been requested.
@@ -44,9 +44,9 @@ pub struct Warming<'a> {
 
 /// Requests the plan's cold packs and, unless told otherwise, waits until all can be read.
 pub fn warm_up(
-    source: &dyn Source,
+    source: &dyn RestoreSource,
     plan: &mut RestorePlan,
-    warming: &Warming<'_>,
+    warming: &WarmUpOptions<'_>,
 ) -> Result<(), RestoreError> {
     let read = plan.packs_read();
     warm(source, &read, &mut plan.cold, warming)
@@ -54,10 +54,10 @@ pub fn warm_up(
 
 /// Warms up the packs in `cold`, a subset of `read`. Each is removed from `cold` once it is readable.
 pub fn warm(
-    source: &dyn Source,
+    source: &dyn RestoreSource,
     read: &[PackRef],
     cold: &mut Vec<ColdPack>,
-    warming: &Warming<'_>,
+    warming: &WarmUpOptions<'_>,
 ) -> Result<(), RestoreError> {
     if cold.is_empty() || !warming.waits {
         return warm_once(source, read, cold, warming);
@@ -74,13 +74,13 @@ pub fn warm(
 }
 
 fn warm_once(
-    source: &dyn Source,
+    source: &dyn RestoreSource,
     read: &[PackRef],
     cold: &mut Vec<ColdPack>,
-    warming: &Warming<'_>,
+    warming: &WarmUpOptions<'_>,
 ) -> Result<(), RestoreError> {
     let names = |packs: &[ColdPack]| packs.iter().map(|pack| pack.pack).collect::<Vec<_>>();
-    warming.monitor.event(Event::Stage("warming up"));
+    warming.monitor.event(MonitorEvent::Stage("warming up"));
     match warming.command {
         // If the store gives no information, any pack may be cold.
         Some(command) if !source.reports_warmth() && !read.is_empty() => {
@@ -91,32 +91,32 @@ fn warm_once(
     }
     let began = Instant::now();
     let all = ColdCounts::of(cold);
-    warming.monitor.event(Event::Total { files: all.packs, bytes: all.bytes });
+    warming.monitor.event(MonitorEvent::Total { files: all.packs, bytes: all.bytes });
     loop {
         if warming.command.is_none() {
             // Request every pending pack that is not warming, in case an earlier request has lapsed.
-            let asked: Vec<PackRef> = of(read, cold.iter().filter(|pack| !pack.is_warming));
+            let asked: Vec<PackRef> = pack_refs(read, cold.iter().filter(|pack| !pack.is_warming));
             source.warm_up(&asked, warming.how)?;
         }
         let before = ColdCounts::of(cold);
-        *cold = find(source, &of(read, cold.iter()))?;
+        *cold = find(source, &pack_refs(read, cold.iter()))?;
         let now = ColdCounts::of(cold);
         let (files, bytes) = (before.packs - now.packs, before.bytes - now.bytes);
-        warming.monitor.event(Event::Advance { files, bytes });
+        warming.monitor.event(MonitorEvent::Advance { files, bytes });
         if cold.is_empty() || !warming.waits {
             return Ok(());
         }
         let by_age = (began.elapsed() / 20).clamp(POLL_MIN, POLL_MAX);
-        rest(warming.poll.unwrap_or(by_age), warming.interrupt)?;
+        sleep_interruptibly(warming.poll.unwrap_or(by_age), warming.interrupt)?;
     }
 }
 
-fn of<'a>(read: &[PackRef], cold: impl Iterator<Item = &'a ColdPack>) -> Vec<PackRef> {
+fn pack_refs<'a>(read: &[PackRef], cold: impl Iterator<Item = &'a ColdPack>) -> Vec<PackRef> {
     let names: HashSet<PackName> = cold.map(|pack| pack.pack).collect();
     read.iter().filter(|pack| names.contains(&pack.name)).copied().collect()
 }
 
-fn rest(time: Duration, interrupt: &Interrupt) -> Result<(), RestoreError> {
+fn sleep_interruptibly(time: Duration, interrupt: &Interrupt) -> Result<(), RestoreError> {
     // Compare elapsed time instead of computing a deadline, which could overflow for a very long wait.
     let began = Instant::now();
     loop {
@@ -127,7 +127,7 @@ fn rest(time: Duration, interrupt: &Interrupt) -> Result<(), RestoreError> {
         if left.is_zero() {
             return Ok(());
         }
-        thread::sleep(left.min(NAP));
+        thread::sleep(left.min(SLEEP_STEP));
     }
 }
 
@@ -135,7 +135,7 @@ fn rest(time: Duration, interrupt: &Interrupt) -> Result<(), RestoreError> {
 mod tests {
     use std::time::Duration;
 
-    use super::rest;
+    use super::sleep_interruptibly;
     use crate::base::monitor::Interrupt;
     use crate::restore::error::RestoreError;
 
@@ -143,8 +143,8 @@ mod tests {
     fn a_rest_that_would_outlast_every_clock_can_be_interrupted() {
         let interrupt = Interrupt::default();
         interrupt.set();
-        let ended = rest(Duration::MAX, &interrupt);
+        let ended = sleep_interruptibly(Duration::MAX, &interrupt);
         assert!(matches!(ended, Err(RestoreError::Interrupted)), "{ended:?}");
-        assert!(rest(Duration::from_millis(1), &Interrupt::default()).is_ok());
+        assert!(sleep_interruptibly(Duration::from_millis(1), &Interrupt::default()).is_ok());
     }
 }

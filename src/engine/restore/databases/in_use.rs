@@ -16,62 +16,64 @@ use std::path::{Path, PathBuf};
 
 use crate::repo::tree::sqlite::is_sqlite;
 use crate::restore::databases::old_logs;
-use crate::restore::error::InUse;
+use crate::restore::error::DatabaseInUse;
 use crate::restore::plan::RestorePlan;
 use crate::sys::error::show_path;
 use crate::sys::exact_path::{bytes_of, path_of};
 use crate::sys::file::begins_with;
-use crate::sys::holders::{Holder, Identity, data_elsewhere, holders, identity, service};
+use crate::sys::open_files::{
+    DeviceInode, OtherProcess, external_data_dirs, identity, other_processes, service,
+};
 
 /// Servers whose working directory contains their data, and nothing else.
 const SERVERS: [&str; 4] = ["postgres", "postmaster", "mysqld", "mariadbd"];
 /// Servers that write a few dump files to their working directory, which may hold unrelated files.
-const DUMPING: [&str; 2] = ["redis-server", "valkey-server"];
+const DUMPING_SERVERS: [&str; 2] = ["redis-server", "valkey-server"];
 const DUMPS: [&str; 2] = [".rdb", ".aof"];
 /// Files that identify the data directories of `SERVERS`.
-const LANDMARKS: [&str; 4] = ["PG_VERSION", "ibdata1", "mysql.ibd", "aria_log_control"];
+const DATA_DIR_MARKERS: [&str; 4] = ["PG_VERSION", "ibdata1", "mysql.ibd", "aria_log_control"];
 /// Name fragments of files that are safe to change while the server runs.
 const HARMLESS: [&str; 7] = [".log", ".err", ".conf", ".cnf", ".pem", ".crt", ".key"];
 /// Magic bytes of a Redis dump, and of one of Valkey since version 9.
 const REDIS: [&[u8]; 2] = [b"REDIS", b"VALKEY"];
 /// Suffixes of a SQLite database's companion files.
-const BESIDE_SQLITE: [&str; 3] = ["-wal", "-shm", "-journal"];
+const SQLITE_SUFFIXES: [&str; 3] = ["-wal", "-shm", "-journal"];
 
 /// The databases in use in which `plan` would replace, delete or add files.
-pub fn databases(plan: &RestorePlan) -> Vec<InUse> {
+pub fn databases(plan: &RestorePlan) -> Vec<DatabaseInUse> {
     if is_clear_of_servers(plan) {
         return Vec::new();
     }
-    let holders = holders();
-    let mut search = Search::new(&plan.target, &holders);
+    let holders = other_processes();
+    let mut search = InUseSearch::new(&plan.target, &holders);
     let deleted = plan.deletions.iter().map(|deletion| deletion.path(&plan.items));
-    plan.overwritten().chain(deleted).for_each(|path| search.look(&path));
+    plan.overwritten().chain(deleted).for_each(|path| search.check_path(&path));
     for path in plan.added() {
-        search.look_for_server(&path);
+        search.check_server_data(&path);
     }
     // A log used by a running program is not a leftover, even if its database file is unchanged.
     let mut left = old_logs::find(plan);
-    left.iter().flat_map(|one| &one.paths).for_each(|path| search.look(bytes_of(path)));
-    let describe = |(below, holder): (Vec<u8>, &Holder)| {
-        let place = search.real(&below);
+    left.iter().flat_map(|one| &one.paths).for_each(|path| search.check_path(bytes_of(path)));
+    let describe = |(below, holder): (Vec<u8>, &OtherProcess)| {
+        let place = search.full_path(&below);
         let shown = show_path(place.as_os_str().as_bytes());
-        let what = format!("{} (process {}) is using {shown}", holder.program, holder.process);
-        let beside = BESIDE_SQLITE
+        let what = format!("{} (process {}) is using {shown}", holder.program, holder.pid);
+        let beside = SQLITE_SUFFIXES
             .iter()
             .filter(|_| !place.is_dir())
             .map(|end| path_of([&below[..], end.as_bytes()].concat()));
-        InUse {
+        DatabaseInUse {
             paths: [path_of(&below[..])].into_iter().chain(beside).collect(),
             below: path_of(below),
             what,
-            next: match service(holder.process) {
+            hint: match service(holder.pid) {
                 Some(unit) => format!("stop it with `systemctl stop {unit}`"),
                 None => "stop that program".into(),
             },
         }
     };
     let found = search.found.iter().map(|(below, holder)| (below.clone(), *holder)).map(describe);
-    let mut all: Vec<InUse> = found.collect();
+    let mut all: Vec<DatabaseInUse> = found.collect();
     left.retain(|one| !all.iter().any(|used| used.below == one.below));
     all.extend(left);
     all
@@ -81,64 +83,71 @@ pub fn databases(plan: &RestorePlan) -> Vec<InUse> {
 fn is_clear_of_servers(plan: &RestorePlan) -> bool {
     let Ok(target) = std::path::absolute(&plan.target) else { return false };
     let above = target.ancestors().find_map(|dir| dir.canonicalize().ok()).unwrap_or_default();
-    let is_home = |dir: &Path| {
+    let is_data_dir = |dir: &Path| {
         let is_tablespace = dir.file_name().is_some_and(|name| name.as_bytes().starts_with(b"PG_"));
-        is_tablespace || LANDMARKS.iter().any(|name| dir.join(name).exists())
+        is_tablespace || DATA_DIR_MARKERS.iter().any(|name| dir.join(name).exists())
     };
     let is_dump = |path: Vec<u8>| DUMPS.iter().any(|end| path.ends_with(end.as_bytes()));
-    !target.exists() && !above.ancestors().chain([&*target]).any(is_home) && !plan.added().any(is_dump)
+    !target.exists() && !above.ancestors().chain([&*target]).any(is_data_dir) && !plan.added().any(is_dump)
 }
 
 /// Maps each file that one of `holders` has open to the first that does.
-fn open_files<'a>(holders: impl DoubleEndedIterator<Item = &'a Holder>) -> HashMap<Identity, &'a Holder> {
-    holders.rev().flat_map(|holder| holder.files().into_iter().map(move |file| (file, holder))).collect()
+fn open_files<'a>(
+    holders: impl DoubleEndedIterator<Item = &'a OtherProcess>,
+) -> HashMap<DeviceInode, &'a OtherProcess> {
+    holders
+        .rev()
+        .flat_map(|holder| holder.writable_files().into_iter().map(move |file| (file, holder)))
+        .collect()
 }
 
-struct Search<'a> {
+struct InUseSearch<'a> {
     target: &'a Path,
-    holders: &'a [Holder],
+    holders: &'a [OtherProcess],
     /// The open files of `SERVERS`, and those of all processes.
-    served: OnceCell<HashMap<Identity, &'a Holder>>,
-    open: OnceCell<HashMap<Identity, &'a Holder>>,
+    server_files: OnceCell<HashMap<DeviceInode, &'a OtherProcess>>,
+    open: OnceCell<HashMap<DeviceInode, &'a OtherProcess>>,
     /// The servers' data directories.
-    homes: HashMap<Identity, &'a Holder>,
+    data_dirs: HashMap<DeviceInode, &'a OtherProcess>,
     /// Cached results of `server_of`, by directory.
-    known: HashMap<Vec<u8>, Option<(Vec<u8>, &'a Holder)>>,
-    found: BTreeMap<Vec<u8>, &'a Holder>,
+    known: HashMap<Vec<u8>, Option<(Vec<u8>, &'a OtherProcess)>>,
+    found: BTreeMap<Vec<u8>, &'a OtherProcess>,
 }
 
-impl<'a> Search<'a> {
-    fn new(target: &'a Path, holders: &'a [Holder]) -> Self {
-        let (mut homes, top) = (HashMap::new(), identity("/"));
-        for holder in holders.iter().filter(|holder| is_in(&SERVERS, holder) || is_in(&DUMPING, holder)) {
+impl<'a> InUseSearch<'a> {
+    fn new(target: &'a Path, holders: &'a [OtherProcess]) -> Self {
+        let (mut data_dirs, top) = (HashMap::new(), identity("/"));
+        for holder in
+            holders.iter().filter(|holder| is_in(&SERVERS, holder) || is_in(&DUMPING_SERVERS, holder))
+        {
             // All processes of a server share one data directory, so handle it only once.
             if let Some(home) =
-                holder.directory().filter(|home| Some(*home) != top && !homes.contains_key(home))
+                holder.working_directory().filter(|home| Some(*home) != top && !data_dirs.contains_key(home))
             {
-                homes.insert(home, holder);
+                data_dirs.insert(home, holder);
                 if is_in(&SERVERS, holder) {
-                    homes.extend(data_elsewhere(holder.process).into_iter().map(|place| (place, holder)));
+                    data_dirs.extend(external_data_dirs(holder.pid).into_iter().map(|place| (place, holder)));
                 }
             }
         }
         let (served, open, known, found) = Default::default();
-        Self { target, holders, served, open, homes, known, found }
+        Self { target, holders, server_files: served, open, data_dirs, known, found }
     }
 
-    fn real(&self, below: &[u8]) -> PathBuf {
+    fn full_path(&self, below: &[u8]) -> PathBuf {
         self.target.join(OsStr::from_bytes(below.strip_prefix(b"/").unwrap_or(below)))
     }
 
     /// Checks a path that will be replaced or deleted, recursing into directories.
-    fn look(&mut self, path: &[u8]) {
-        let real = self.real(path);
+    fn check_path(&mut self, path: &[u8]) {
+        let real = self.full_path(path);
         if real.symlink_metadata().is_ok_and(|stat| stat.is_dir()) {
             for entry in fs::read_dir(real).into_iter().flatten().flatten() {
-                self.look(&[path, b"/", entry.file_name().as_bytes()].concat());
+                self.check_path(&[path, b"/", entry.file_name().as_bytes()].concat());
             }
             return;
         }
-        if !self.look_for_server(path)
+        if !self.check_server_data(path)
             && let Some((path, holder)) = self.open_database(path)
         {
             self.found.entry(path).or_insert(holder);
@@ -146,15 +155,16 @@ impl<'a> Search<'a> {
     }
 
     /// Checks whether the file, which need not exist, is part of a server's data.
-    fn look_for_server(&mut self, path: &[u8]) -> bool {
-        if self.homes.is_empty() {
+    fn check_server_data(&mut self, path: &[u8]) -> bool {
+        if self.data_dirs.is_empty() {
             return false;
         }
         let (directory, name) = path.split_at(path.iter().rposition(|byte| *byte == b'/').unwrap_or(0));
         let used = match self.server_of(directory) {
             Some((home, server)) if is_in(&SERVERS, server) && is_data(name) => (home, server),
             Some((_, server))
-                if is_in(&DUMPING, server) && DUMPS.iter().any(|end| name.ends_with(end.as_bytes())) =>
+                if is_in(&DUMPING_SERVERS, server)
+                    && DUMPS.iter().any(|end| name.ends_with(end.as_bytes())) =>
             {
                 (path.to_vec(), server)
             }
@@ -165,12 +175,13 @@ impl<'a> Search<'a> {
     }
 
     /// The server data directory that is or contains `directory`, with its server.
-    fn server_of(&mut self, directory: &[u8]) -> Option<(Vec<u8>, &'a Holder)> {
+    fn server_of(&mut self, directory: &[u8]) -> Option<(Vec<u8>, &'a OtherProcess)> {
         if let Some(known) = self.known.get(directory) {
             return known.clone();
         }
-        let home = |path: &Path| identity(path).and_then(|id| self.homes.get(&id).copied());
-        let found = match (home(&self.real(directory)), directory.iter().rposition(|byte| *byte == b'/')) {
+        let home = |path: &Path| identity(path).and_then(|id| self.data_dirs.get(&id).copied());
+        let found = match (home(&self.full_path(directory)), directory.iter().rposition(|byte| *byte == b'/'))
+        {
             (Some(server), _) => Some((directory.to_vec(), server)),
             (None, Some(at)) => self.server_of(&directory[..at]),
             (None, None) => {
@@ -183,18 +194,19 @@ impl<'a> Search<'a> {
     }
 
     /// The open database that `path` belongs to: a SQLite file, or a server file outside its data directory.
-    fn open_database(&self, path: &[u8]) -> Option<(Vec<u8>, &'a Holder)> {
-        let user = |users: &HashMap<Identity, &'a Holder>, path: &[u8]| {
-            if users.is_empty() { None } else { users.get(&identity(self.real(path))?).copied() }
+    fn open_database(&self, path: &[u8]) -> Option<(Vec<u8>, &'a OtherProcess)> {
+        let user = |users: &HashMap<DeviceInode, &'a OtherProcess>, path: &[u8]| {
+            if users.is_empty() { None } else { users.get(&identity(self.full_path(path))?).copied() }
         };
-        let served =
-            self.served.get_or_init(|| open_files(self.holders.iter().filter(|one| is_in(&SERVERS, one))));
-        let server = user(served, path).or_else(|| user(&self.homes, path));
+        let served = self
+            .server_files
+            .get_or_init(|| open_files(self.holders.iter().filter(|one| is_in(&SERVERS, one))));
+        let server = user(served, path).or_else(|| user(&self.data_dirs, path));
         if let Some(server) = server.filter(|server| is_in(&SERVERS, server) && is_data(path)) {
             return Some((path.to_vec(), server));
         }
-        let main = BESIDE_SQLITE.iter().find_map(|end| path.strip_suffix(end.as_bytes())).unwrap_or(path);
-        if !is_sqlite(&self.real(main)) {
+        let main = SQLITE_SUFFIXES.iter().find_map(|end| path.strip_suffix(end.as_bytes())).unwrap_or(path);
+        if !is_sqlite(&self.full_path(main)) {
             return None;
         }
         let open = self.open.get_or_init(|| open_files(self.holders.iter()));
@@ -207,7 +219,7 @@ pub fn is_database(file: &Path) -> bool {
     is_sqlite(file) || REDIS.iter().any(|magic| begins_with(file, magic))
 }
 
-fn is_in(programs: &[&str], holder: &Holder) -> bool {
+fn is_in(programs: &[&str], holder: &OtherProcess) -> bool {
     programs.contains(&holder.program.as_str())
 }
 

@@ -6,21 +6,25 @@
 use std::collections::HashMap;
 
 use crate::base::ids::ChunkId;
-use crate::repo::tree::sqlite::{LOGS, is_log, main_of};
-use crate::repo::tree::{Entry, EntryKind};
-use crate::restore::execute::run::Run;
-use crate::restore::plan::items::{Action, ROOT};
-use crate::restore::plan::selection::Verdict;
-use crate::restore::plan::walk::{Frame, Scope, Walk};
+use crate::repo::tree::sqlite::{LOGS, database_of_log, is_log};
+use crate::repo::tree::{EntryKind, TreeEntry};
+use crate::restore::execute::run::RestoreRun;
+use crate::restore::plan::items::{EntryAction, ROOT};
+use crate::restore::plan::selection::SelectionMatch;
+use crate::restore::plan::walk::{DirScope, PlanFrame, RestorePlanner};
 
 /// Why a log is not restored.
-const WHY: &str = "the database that it belongs to is not restored";
+const ORPHANED_LOG_REASON: &str = "the database that it belongs to is not restored";
 
-impl Walk<'_> {
+impl RestorePlanner<'_> {
     /// The scope of the current entry and the patterns' verdict; `None` if it is not restored.
-    pub(in crate::restore) fn choose(&mut self, frame: &Frame, entry: &Entry) -> Option<(Scope, Verdict)> {
+    pub(in crate::restore) fn choose(
+        &mut self,
+        frame: &PlanFrame,
+        entry: &TreeEntry,
+    ) -> Option<(DirScope, SelectionMatch)> {
         let own = self.choose_by_path(frame, entry.kind);
-        let main = main_of(&self.path).filter(|_| entry.kind == EntryKind::File);
+        let main = database_of_log(&self.path).filter(|_| entry.kind == EntryKind::File);
         let Some(main) = main.map(<[u8]>::to_vec) else { return own };
         let is_excluded = self.patterns.excludes(&main, false);
         if own.is_some() && !is_excluded || self.patterns.excludes(&self.path, false) {
@@ -32,20 +36,20 @@ impl Walk<'_> {
         if own.is_some() == with_main.is_some() || !self.is_log(entry) { own } else { with_main }
     }
 
-    fn choose_by_path(&self, frame: &Frame, kind: EntryKind) -> Option<(Scope, Verdict)> {
+    fn choose_by_path(&self, frame: &PlanFrame, kind: EntryKind) -> Option<(DirScope, SelectionMatch)> {
         let scope = self.scope_of(frame.scope, kind)?;
         let is_selected = frame.selected && frame.item != ROOT;
         let verdict = self.patterns.verdict(&self.path, kind == EntryKind::Dir, is_selected);
-        (verdict != Verdict::Out).then_some((scope, verdict))
+        (verdict != SelectionMatch::Skipped).then_some((scope, verdict))
     }
 
     /// The snapshot's SQLite logs for the database at `path`.
-    pub(in crate::restore) fn logs_of(&self, path: &[u8]) -> Vec<Entry> {
+    pub(in crate::restore) fn logs_of(&self, path: &[u8]) -> Vec<TreeEntry> {
         let find = |(end, _): &(&str, _)| self.find(&[path, end.as_bytes()].concat()).ok()?.entry;
         LOGS.iter().filter_map(find).filter(|entry| self.is_log(entry)).collect()
     }
 
-    fn is_log(&self, entry: &Entry) -> bool {
+    fn is_log(&self, entry: &TreeEntry) -> bool {
         let first = self.source.resolve(&entry.chunks).ok().and_then(|ids| ids.first().copied());
         entry.kind == EntryKind::File && first.is_some_and(|first| self.begins_log(&entry.name, &first))
     }
@@ -56,13 +60,13 @@ impl Walk<'_> {
 
     /// Skips the logs of databases that will not be restored.
     pub(in crate::restore) fn skip_orphaned_logs(&mut self) {
-        let items = &self.found.items;
+        let items = &self.draft.items;
         let mut logs: HashMap<(u32, &[u8]), u32> = HashMap::new();
         for number in 0..items.len() {
             let item = items.get(number);
             if item.kind == EntryKind::File
                 && item.changes_contents()
-                && let Some(main) = main_of(items.name(number))
+                && let Some(main) = database_of_log(items.name(number))
             {
                 logs.insert((item.parent, main), number);
             }
@@ -73,8 +77,8 @@ impl Walk<'_> {
         let (mut left, mut updated) = (Vec::new(), Vec::new());
         for number in 0..items.len() {
             let action = items.get(number).action;
-            let stays = matches!(action, Action::Kept | Action::Refuse | Action::Lost);
-            if (stays || action == Action::Update)
+            let stays = matches!(action, EntryAction::Kept | EntryAction::Refuse | EntryAction::Lost);
+            if (stays || action == EntryAction::Update)
                 && let Some(log) = logs.get(&(items.get(number).parent, items.name(number)))
                 && let Some(first) = items.placements_of(*log).1.first()
                 && self.begins_log(items.name(*log), &first.id)
@@ -84,15 +88,15 @@ impl Walk<'_> {
         }
         for (log, action) in left {
             match action {
-                Action::Kept => self.found.items.get_mut(log).action = Action::Kept,
-                _ => self.refuse(log, WHY),
+                EntryAction::Kept => self.draft.items.get_mut(log).action = EntryAction::Kept,
+                _ => self.refuse(log, ORPHANED_LOG_REASON),
             }
         }
-        self.found.logs = updated;
+        self.draft.logs = updated;
     }
 }
 
-impl Run<'_> {
+impl RestoreRun<'_> {
     /// Removes the restored logs of databases that could not be updated.
     pub(in crate::restore) fn remove_orphaned_logs(&self) {
         let (items, mut dirs) = (&self.plan.items, self.dirs());
@@ -102,7 +106,7 @@ impl Run<'_> {
             }
             let removed = dirs.get(items.get(*log).parent).and_then(|dir| dir.unlink(items.name(*log)));
             match removed {
-                Ok(()) => self.fail_text(*log, WHY.into(), self.is_damage(*file)),
+                Ok(()) => self.fail_text(*log, ORPHANED_LOG_REASON.into(), self.is_damage(*file)),
                 Err(error) => self.fail(*log, &error),
             }
         }

@@ -11,17 +11,17 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 
 use crate::repo::tree::EntryKind;
-use crate::repo::tree::sqlite::{LOG_HEADER_BYTES, is_log, main_of};
-use crate::restore::error::InUse;
+use crate::repo::tree::sqlite::{LOG_HEADER_BYTES, database_of_log, is_log};
+use crate::restore::error::DatabaseInUse;
 use crate::restore::plan::RestorePlan;
-use crate::restore::plan::items::Action;
+use crate::restore::plan::items::EntryAction;
 use crate::restore::summary::at_target;
 use crate::sys::error::show_path;
 use crate::sys::exact_path::path_of;
 use crate::text::escape::shell;
 
 /// The databases in `plan` that have a leftover log at the target.
-pub fn find(plan: &RestorePlan) -> Vec<InUse> {
+pub fn find(plan: &RestorePlan) -> Vec<DatabaseInUse> {
     if plan.makes_target {
         return Vec::new();
     }
@@ -35,7 +35,7 @@ pub fn find(plan: &RestorePlan) -> Vec<InUse> {
         let real = plan.target.join(OsStr::from_bytes(directory.strip_prefix(b"/").unwrap_or_default()));
         for entry in fs::read_dir(real).into_iter().flatten().flatten() {
             let log = [&directory, &b"/"[..], entry.file_name().as_bytes()].concat();
-            if let Some(main) = main_of(&log).filter(|_| has_changes(&entry.path(), &log)) {
+            if let Some(main) = database_of_log(&log).filter(|_| has_changes(&entry.path(), &log)) {
                 logs.insert(log.clone(), main.to_vec());
             }
         }
@@ -47,7 +47,7 @@ pub fn find(plan: &RestorePlan) -> Vec<InUse> {
     for number in of_kind(false) {
         let path = items.path(number);
         logs.remove(&path);
-        if !matches!(items.get(number).action, Action::Kept | Action::Refuse | Action::Lost) {
+        if !matches!(items.get(number).action, EntryAction::Kept | EntryAction::Refuse | EntryAction::Lost) {
             restored.insert(path);
         }
     }
@@ -68,7 +68,7 @@ pub fn find(plan: &RestorePlan) -> Vec<InUse> {
             "its database is gone; keep the log in another directory".into()
         };
         let [below, log] = [main, log].map(path_of);
-        InUse { paths: vec![below.clone(), log], below, what, next }
+        DatabaseInUse { paths: vec![below.clone(), log], below, what, hint: next }
     };
     logs.into_iter().map(describe).collect()
 }

@@ -8,12 +8,12 @@ use bytes::Bytes;
 
 use crate::base::error_kind::{ErrorKind, chain};
 use crate::base::ids::ChunkKind;
-use crate::base::monitor::Event;
-use crate::base::{limits, recycle};
-use crate::index::rows::Location;
+use crate::base::monitor::MonitorEvent;
+use crate::base::{buffer_pool, limits};
+use crate::index::rows::ChunkLocation;
 use crate::repo::read::ReadError;
-use crate::repo::read::extents::MISFIT;
-use crate::restore::device::{DeviceError, Differences, Lost, Target, Watch};
+use crate::repo::read::extents::LENGTH_MISMATCH;
+use crate::restore::device::{DeviceDiff, DeviceError, DeviceProgress, DeviceTarget, LostRanges};
 use crate::restore::source::PackRef;
 use crate::sys::{parallel, process};
 
@@ -25,7 +25,7 @@ const BLOCK_BYTES: usize = 64 << 10;
 static ZEROS: [u8; BLOCK_BYTES] = [0; BLOCK_BYTES];
 
 /// A part of the device to compare.
-enum Part<'a> {
+enum DevicePart<'a> {
     Chunks(&'a [usize]),
     Hole(Range<u64>),
 }
@@ -42,41 +42,41 @@ fn append(ranges: &mut Vec<Range<u64>>, range: Range<u64>) {
     }
 }
 
-impl Watch<'_> {
+impl DeviceProgress<'_> {
     fn begin(self, stage: &str, bytes: u64) {
-        self.monitor.event(Event::Stage(stage));
-        self.monitor.event(Event::Total { files: 1, bytes });
+        self.monitor.event(MonitorEvent::Stage(stage));
+        self.monitor.event(MonitorEvent::Total { files: 1, bytes });
     }
 
     fn advance(self, bytes: u64) -> Result<(), DeviceError> {
-        self.monitor.event(Event::Advance { files: 0, bytes });
+        self.monitor.event(MonitorEvent::Advance { files: 0, bytes });
         if self.interrupt.is_set() { Err(DeviceError::Interrupted) } else { Ok(()) }
     }
 }
 
-impl Target<'_> {
+impl DeviceTarget<'_> {
     /// Reads the device, bypassing the cache, and finds what differs. Nothing is fetched: chunks are known by their
     /// ids.
-    pub fn compare(&self, watch: Watch<'_>) -> Result<Differences, DeviceError> {
-        watch.begin("comparing", self.entry.size);
+    pub fn compare(&self, progress: DeviceProgress<'_>) -> Result<DeviceDiff, DeviceError> {
+        progress.begin("comparing", self.entry.size);
         self.device.sync()?;
         let all: Vec<usize> = (0..self.extents.ids().len()).collect();
-        let start_of = |batch: &[usize]| self.extents.places_of(self.extents.chunk(batch[0])).next();
-        let mut parts: Vec<(u64, Part<'_>)> = Vec::new();
+        let start_of = |batch: &[usize]| self.extents.file_ranges_of(self.extents.chunk(batch[0])).next();
+        let mut parts: Vec<(u64, DevicePart<'_>)> = Vec::new();
         for batch in self.batches(&all) {
-            parts.push((start_of(batch).unwrap_or_default().start, Part::Chunks(batch)));
+            parts.push((start_of(batch).unwrap_or_default().start, DevicePart::Chunks(batch)));
         }
         for (start, len) in self.entry.holes.iter().copied() {
             let starts = (start..start + len).step_by(BATCH_BYTES as usize);
-            parts.extend(starts.map(|at| (at, Part::Hole(at..(start + len).min(at + BATCH_BYTES)))));
+            parts.extend(starts.map(|at| (at, DevicePart::Hole(at..(start + len).min(at + BATCH_BYTES)))));
         }
         parts.sort_by_key(|(start, _)| *start);
         let found =
             parallel::try_map(process::cpus().clamp(2, THREADS_MAX), &parts, |(_, part)| match part {
-                Part::Chunks(numbers) => Ok((self.wrong_chunks(numbers, watch)?, Vec::new())),
-                Part::Hole(range) => self.wrong_zeros(range, watch).map(|zeros| (Vec::new(), zeros)),
+                DevicePart::Chunks(numbers) => Ok((self.wrong_chunks(numbers, progress)?, Vec::new())),
+                DevicePart::Hole(range) => self.wrong_zeros(range, progress).map(|zeros| (Vec::new(), zeros)),
             })?;
-        let mut differences = Differences::default();
+        let mut differences = DeviceDiff::default();
         for (chunks, zeros) in found {
             differences.data_bytes += chunks.iter().map(|number| self.len(*number)).sum::<u64>();
             differences.zero_bytes += zeros.iter().map(len_of).sum::<u64>();
@@ -103,13 +103,17 @@ impl Target<'_> {
         batches
     }
 
-    fn wrong_chunks(&self, numbers: &[usize], watch: Watch<'_>) -> Result<Vec<usize>, DeviceError> {
+    fn wrong_chunks(
+        &self,
+        numbers: &[usize],
+        progress: DeviceProgress<'_>,
+    ) -> Result<Vec<usize>, DeviceError> {
         let (mut wrong, mut there) = (Vec::new(), Vec::new());
         for number in numbers.iter().copied() {
             there.clear();
             // A longer range stands for several lost chunks, and cannot match.
             if self.len(number) <= limits::CHUNK_MAX_BYTES as u64 {
-                for place in self.extents.places_of(self.extents.chunk(number)) {
+                for place in self.extents.file_ranges_of(self.extents.chunk(number)) {
                     let filled = there.len();
                     there.resize(filled + len_of(&place) as usize, 0);
                     self.device.read(place.start, &mut there[filled..])?;
@@ -118,12 +122,16 @@ impl Target<'_> {
             if !self.repository.verify(ChunkKind::Data, &self.extents.ids()[number], &there) {
                 wrong.push(number);
             }
-            watch.advance(self.len(number))?;
+            progress.advance(self.len(number))?;
         }
         Ok(wrong)
     }
 
-    fn wrong_zeros(&self, hole: &Range<u64>, watch: Watch<'_>) -> Result<Vec<Range<u64>>, DeviceError> {
+    fn wrong_zeros(
+        &self,
+        hole: &Range<u64>,
+        progress: DeviceProgress<'_>,
+    ) -> Result<Vec<Range<u64>>, DeviceError> {
         let (mut wrong, mut block) = (Vec::new(), vec![0; BLOCK_BYTES]);
         for at in hole.clone().step_by(BLOCK_BYTES) {
             let there = &mut block[..(hole.end - at).min(BLOCK_BYTES as u64) as usize];
@@ -132,16 +140,16 @@ impl Target<'_> {
                 append(&mut wrong, at..at + there.len() as u64);
             }
         }
-        watch.advance(len_of(hole))?;
+        progress.advance(len_of(hole))?;
         Ok(wrong)
     }
 
-    fn locate(&self, number: usize) -> Result<Location, ReadError> {
+    fn locate(&self, number: usize) -> Result<ChunkLocation, ReadError> {
         self.repository.locate(ChunkKind::Data, &self.extents.ids()[number])
     }
 
     /// The packs that [`Self::write`] will read.
-    pub fn packs(&self, differences: &Differences) -> Vec<PackRef> {
+    pub fn packs(&self, differences: &DeviceDiff) -> Vec<PackRef> {
         let mut seen = HashSet::new();
         let places = differences.chunks.iter().filter_map(|number| self.locate(*number).ok());
         let packs = places.map(|place| PackRef { name: place.pack, sealed_len: place.pack_len });
@@ -150,23 +158,27 @@ impl Target<'_> {
 
     /// Writes `differences`, and waits until they are on disk. Damage in the repository affects only the damaged
     /// chunks.
-    pub fn write(&self, differences: &Differences, watch: Watch<'_>) -> Result<Lost, DeviceError> {
-        self.expect_fit()?;
-        watch.begin("restoring", differences.bytes());
+    pub fn write(
+        &self,
+        differences: &DeviceDiff,
+        progress: DeviceProgress<'_>,
+    ) -> Result<LostRanges, DeviceError> {
+        self.check_compatible()?;
+        progress.begin("restoring", differences.bytes());
         for range in &differences.zeros {
             self.device.write_zeros(range.clone())?;
-            watch.advance(len_of(range))?;
+            progress.advance(len_of(range))?;
         }
         let threads =
-            if self.repository.is_distant() { THREADS_MAX } else { process::cpus().min(THREADS_MAX) };
+            if self.repository.is_remote() { THREADS_MAX } else { process::cpus().min(THREADS_MAX) };
         let batches = self.batches(&differences.chunks);
-        let missed = parallel::try_map(threads, &batches, |batch| self.write_batch(batch, watch))?;
-        watch.monitor.event(Event::Stage("waiting for the disk"));
+        let missed = parallel::try_map(threads, &batches, |batch| self.write_batch(batch, progress))?;
+        progress.monitor.event(MonitorEvent::Stage("waiting for the disk"));
         self.device.sync()?;
-        let mut lost = Lost::default();
+        let mut lost = LostRanges::default();
         for (number, why) in missed.into_iter().flatten() {
             self.extents
-                .places_of(self.extents.chunk(number))
+                .file_ranges_of(self.extents.chunk(number))
                 .for_each(|place| append(&mut lost.ranges, place));
             lost.why.get_or_insert(why);
         }
@@ -174,15 +186,20 @@ impl Target<'_> {
     }
 
     /// Writes the chunks `numbers`; returns those that are lost, with the reason.
-    fn write_batch(&self, numbers: &[usize], watch: Watch<'_>) -> Result<Vec<(usize, String)>, DeviceError> {
+    fn write_batch(
+        &self,
+        numbers: &[usize],
+        progress: DeviceProgress<'_>,
+    ) -> Result<Vec<(usize, String)>, DeviceError> {
         // Neighbours are written together, for the kernel has to read every page that a write covers in part.
-        let (mut lost, mut run, mut end) = (Vec::new(), recycle::take(2 * BATCH_BYTES as usize), 0);
+        let (mut lost, mut run, mut end) = (Vec::new(), buffer_pool::take(2 * BATCH_BYTES as usize), 0);
         for (number, fetched) in numbers.iter().copied().zip(self.fetch(numbers)?) {
             let id = &self.extents.ids()[number];
             // Another replica or another pack may have what was not in its block.
             let chunk = fetched.map_or_else(|| self.repository.read_chunk(ChunkKind::Data, id), Ok);
-            let fits =
-                |chunk: Bytes| if chunk.len() as u64 == self.len(number) { Ok(chunk) } else { Err(MISFIT) };
+            let fits = |chunk: Bytes| {
+                if chunk.len() as u64 == self.len(number) { Ok(chunk) } else { Err(LENGTH_MISMATCH) }
+            };
             let contents = self.extents.chunk(number);
             match chunk.and_then(fits) {
                 Ok(chunk) => {
@@ -195,17 +212,17 @@ impl Target<'_> {
                 Err(error) if error.kind() == ErrorKind::Damage => lost.push((number, chain(&error))),
                 Err(error) => return Err(error.into()),
             }
-            watch.advance(len_of(&contents))?;
+            progress.advance(len_of(&contents))?;
         }
         self.write_run(end, &mut run)?;
-        recycle::give(run);
+        buffer_pool::release(run);
         Ok(lost)
     }
 
     /// Writes and empties `run`, the contents that end at `end`.
     fn write_run(&self, end: u64, run: &mut Vec<u8>) -> Result<(), DeviceError> {
         let mut rest = &run[..];
-        for place in self.extents.places_of(end - run.len() as u64..end) {
+        for place in self.extents.file_ranges_of(end - run.len() as u64..end) {
             let (now, later) = rest.split_at(len_of(&place) as usize);
             self.device.write(place.start, now)?;
             rest = later;
@@ -225,7 +242,7 @@ impl Target<'_> {
                 blocks => blocks?,
             };
             for ((place, at), block) in span.iter().zip(blocks) {
-                // `Location::join` has checked that the chunk lies within the block.
+                // `ChunkLocation::join` has checked that the chunk lies within the block.
                 let chunk = &block[place.offset as usize..][..place.len as usize];
                 let is_right =
                     self.repository.verify(ChunkKind::Data, &self.extents.ids()[numbers[*at]], chunk);

@@ -9,44 +9,44 @@ use std::collections::HashSet;
 use std::sync::PoisonError;
 
 use crate::repo::tree::EntryKind;
-use crate::restore::execute::run::Run;
-use crate::restore::plan::items::{Action, ROOT};
-use crate::sys::meta::flags::FORBIDDING;
+use crate::restore::execute::run::RestoreRun;
+use crate::restore::plan::items::{EntryAction, ROOT};
+use crate::sys::meta::flags::LOCKING;
 use crate::sys::process;
 
-impl Run<'_> {
+impl RestoreRun<'_> {
     /// Makes directories writable if their contents will change.
-    pub fn open_up(&self) {
+    pub fn make_writable(&self) {
         let items = &self.plan.items;
-        let root_refuses = self.target.root().handle().stat().is_ok_and(|stat| stat.refuses_work());
-        if !root_refuses && items.list().iter().all(|item| !item.needs_opening) {
+        let root_refuses = self.target.root().handle().stat().is_ok_and(|stat| stat.needs_unlocking());
+        if !root_refuses && items.list().iter().all(|item| !item.needs_chmod) {
             return;
         }
-        let changes = |action| matches!(action, Action::Create | Action::Update);
+        let changes = |action| matches!(action, EntryAction::Create | EntryAction::Update);
         let changed = items.list().iter().filter(|item| changes(item.action)).map(|item| item.parent);
         let changed = changed.chain(self.plan.respellings.iter().map(|one| one.parent));
         let busy: HashSet<u32> = changed.chain(self.plan.deletions.iter().map(|one| one.parent)).collect();
         if root_refuses && busy.contains(&ROOT) {
-            match self.target.root().open_up_self(None) {
+            match self.target.root().make_self_writable(None) {
                 Ok(opened) => self.opened.lock().unwrap_or_else(PoisonError::into_inner).push(opened),
                 Err(error) => self.warn(&error),
             }
         }
         let mut dirs = self.dirs();
-        for number in (0..items.len()).filter(|number| items.get(*number).needs_opening) {
+        for number in (0..items.len()).filter(|number| items.get(*number).needs_chmod) {
             let item = items.get(number);
-            if item.is_way && process::is_root() && !busy.contains(&number) {
+            if item.is_ancestor && process::is_root() && !busy.contains(&number) {
                 continue;
             }
-            let wanted = (!item.is_way).then_some(u32::from(item.mode));
-            let opened = match self.ways.get(&number) {
-                Some(dir) => dir.open_up_self(wanted),
-                None => dirs.get(item.parent).and_then(|dir| dir.open_up(items.name(number), wanted)),
+            let wanted = (!item.is_ancestor).then_some(u32::from(item.mode));
+            let opened = match self.linked_dirs.get(&number) {
+                Some(dir) => dir.make_self_writable(wanted),
+                None => dirs.get(item.parent).and_then(|dir| dir.make_writable(items.name(number), wanted)),
             };
             match opened {
                 // Only ancestors need resetting: requested directories get the snapshot's permissions at the
                 // end.
-                Ok(opened) if item.is_way => {
+                Ok(opened) if item.is_ancestor => {
                     self.opened.lock().unwrap_or_else(PoisonError::into_inner).push(opened);
                 }
                 Err(error) if busy.contains(&number) => self.fail(number, &error),
@@ -56,17 +56,17 @@ impl Run<'_> {
     }
 
     /// Restores the original permissions of directories that are only ancestors of the requested paths.
-    pub fn close_again(&self) {
+    pub fn restore_ancestor_modes(&self) {
         let mut opened = std::mem::take(&mut *self.opened.lock().unwrap_or_else(PoisonError::into_inner));
         while let Some(dir) = opened.pop() {
-            if let Err(error) = dir.close_again() {
+            if let Err(error) = dir.restore_permissions() {
                 self.warn(&error);
             }
         }
     }
 
     /// Makes files immutable or append-only again. Afterwards they can be neither renamed nor linked.
-    pub fn lock_files(&self) {
+    pub fn set_immutable_flags(&self) {
         if !process::is_root() {
             // Only root can set these flags; the plan has already reported that.
             return;
@@ -74,18 +74,19 @@ impl Run<'_> {
         let items = &self.plan.items;
         let mut dirs = self.dirs();
         for number in 0..items.len() {
-            let Some(extra) = items.extra(number).filter(|extra| extra.flags & FORBIDDING != 0) else {
+            let Some(extra) = items.extra(number).filter(|extra| extra.flags & LOCKING != 0) else {
                 continue;
             };
             let item = items.get(number);
-            let is_restored = !matches!(item.action, Action::Kept | Action::Refuse | Action::Lost);
+            let is_restored =
+                !matches!(item.action, EntryAction::Kept | EntryAction::Refuse | EntryAction::Lost);
             if item.kind != EntryKind::File || !is_restored || self.has_failed(number) {
                 continue;
             }
             let locked =
                 dirs.get(item.parent).and_then(|dir| dir.set_file_flags(items.name(number), extra.flags));
             if let Err(error) = locked {
-                self.note_metadata(number, &[error]);
+                self.record_metadata_errors(number, &[error]);
             }
         }
     }

@@ -16,15 +16,15 @@ use crate::base::limits;
 use crate::chunker::Chunker;
 use crate::repo::tree::EntryKind;
 use crate::restore::execute::content::segments;
-use crate::restore::execute::run::{Run, Slot, WriteMode};
+use crate::restore::execute::run::{PartialFile, RestoreRun, WriteMode};
 use crate::restore::execute::verify::has_chunk;
-use crate::restore::plan::items::{Action, Hole, Item, Placement};
+use crate::restore::plan::items::{EntryAction, Hole, Placement, PlanItem};
 use crate::sys::error::{SysError, SysResult};
 use crate::sys::meta::sparse;
 use crate::sys::parallel;
 use crate::sys::process;
 use crate::sys::stat::Stat;
-use crate::sys::target::attributes::Attributes;
+use crate::sys::target::attributes::FileAttributes;
 use crate::sys::target::{TargetDir, content};
 
 /// Smaller files are replaced via a temporary file, which is cheap and never leaves a partial update.
@@ -34,25 +34,25 @@ const IN_PLACE_MIN_BYTES: u64 = 16 << 20;
 const RUN_CHUNKS: usize = 64;
 
 /// Marks the placements that must still be fetched; `None` means all.
-pub type WantedList = Option<Vec<AtomicBool>>;
+pub type FetchMask = Option<Vec<AtomicBool>>;
 
-impl Run<'_> {
+impl RestoreRun<'_> {
     /// Compares all files to be updated; returns the placements that must be fetched.
-    pub fn compare(&self) -> WantedList {
+    pub fn compare(&self) -> FetchMask {
         let items = &self.plan.items;
         let is_update = |number: &u32| {
             let item = items.get(*number);
             let is_link = items.extra(*number).is_some_and(|extra| extra.link_to.is_some());
-            item.kind == EntryKind::File && item.action == Action::Update && !is_link
+            item.kind == EntryKind::File && item.action == EntryAction::Update && !is_link
         };
         let updates: Vec<u32> = (0..items.len()).filter(is_update).collect();
         if updates.is_empty() {
             return None;
         }
-        let changes = |want: &Placement| items.get(want.item).changes_contents();
+        let changes = |placement: &Placement| items.get(placement.item).changes_contents();
         let wanted: Vec<AtomicBool> =
-            items.placements().iter().map(|want| AtomicBool::new(changes(want))).collect();
-        self.find_at_home(&updates, &wanted);
+            items.placements().iter().map(|placement| AtomicBool::new(changes(placement))).collect();
+        self.find_unmoved(&updates, &wanted);
         let start = || self.dirs();
         parallel::for_each(self.workers, updates.len(), 1, start, |dirs, at| {
             let number = updates[at];
@@ -61,14 +61,14 @@ impl Run<'_> {
             if let Err(error) = compared {
                 self.fail(number, &error);
                 if let Ok(dir) = dirs.get(items.get(number).parent) {
-                    self.give_up(&dir, number);
+                    self.abandon_file(&dir, number);
                 }
             }
             if self.has_failed(number) {
                 let (first, list) = items.placements_of(number);
                 wanted[first..first + list.len()]
                     .iter()
-                    .for_each(|want| want.store(false, Ordering::Relaxed));
+                    .for_each(|placement| placement.store(false, Ordering::Relaxed));
             }
             !self.stopped()
         });
@@ -76,7 +76,7 @@ impl Run<'_> {
     }
 
     /// Clears from `wanted` the chunks that the large files among `updates` already have at the right offsets.
-    fn find_at_home(&self, updates: &[u32], wanted: &[AtomicBool]) {
+    fn find_unmoved(&self, updates: &[u32], wanted: &[AtomicBool]) {
         let items = &self.plan.items;
         let runs = |number: &u32| {
             let (number, count) = (*number, items.placements_of(*number).1.len());
@@ -91,9 +91,9 @@ impl Run<'_> {
             let dir = dirs.get(items.get(number).parent);
             let old = dir.and_then(|dir| dir.handle().open_regular_child(items.name(number))).ok();
             for at in run {
-                let is_home =
+                let is_unmoved =
                     |(old, _): &(File, Stat)| has_chunk(self.source, old, &placements[at], holes, buffer);
-                wanted[first + at].store(!old.as_ref().is_some_and(is_home), Ordering::Relaxed);
+                wanted[first + at].store(!old.as_ref().is_some_and(is_unmoved), Ordering::Relaxed);
             }
             !self.stopped()
         });
@@ -108,92 +108,96 @@ impl Run<'_> {
             // An unreadable file can still be replaced.
             wanted[first..first + placements.len()]
                 .iter()
-                .for_each(|want| want.store(true, Ordering::Relaxed));
-            self.set_way(number, WriteMode::Beside);
-            return self.finish_if_whole(dir, number, &[]);
+                .for_each(|placement| placement.store(true, Ordering::Relaxed));
+            self.set_write_mode(number, WriteMode::Replace);
+            return self.finish_if_complete(dir, number, &[]);
         };
-        let mut reader = Reader { run: self, file: &old, size: stat.size, buffer: Vec::new() };
-        let is_home = |(want, is_wanted): (&Placement, &AtomicBool)| {
+        let mut reader = OldFileReader { run: self, file: &old, size: stat.size, buffer: Vec::new() };
+        let is_unmoved = |(placement, is_wanted): (&Placement, &AtomicBool)| {
             if is_large(item) {
                 !is_wanted.swap(true, Ordering::Relaxed)
             } else {
-                reader.is_in_place(want, holes)
+                reader.is_in_place(placement, holes)
             }
         };
-        let mut found: Vec<Option<Place>> = placements
+        let mut found: Vec<Option<ChunkMatch>> = placements
             .iter()
             .zip(&wanted[first..])
-            .map(is_home)
-            .map(|is| is.then_some(Place::Home))
+            .map(is_unmoved)
+            .map(|is| is.then_some(ChunkMatch::SameOffset))
             .collect();
-        let is_whole = found.iter().all(Option::is_some);
-        if is_whole && stat.size == item.size && has_holes(&old, &stat, holes) {
+        let all_match = found.iter().all(Option::is_some);
+        if all_match && stat.size == item.size && has_holes(&old, &stat, holes) {
             wanted[first..first + placements.len()]
                 .iter()
-                .for_each(|want| want.store(false, Ordering::Relaxed));
-            let wanted = self.wanted(number, false);
+                .for_each(|placement| placement.store(false, Ordering::Relaxed));
+            let wanted = self.metadata_for(number, false);
             let mut attributes = wanted.attributes();
-            if attributes.are_of(&stat) {
+            if attributes.matches(&stat) {
                 // Skip matching attributes: setting them would only bump the ctime, which backups use to
                 // detect changes.
-                attributes = Attributes {
+                attributes = FileAttributes {
                     xattrs: attributes.xattrs,
                     flags: attributes.flags,
-                    ..Attributes::default()
+                    ..FileAttributes::default()
                 };
             }
-            self.note_metadata(number, &dir.set_child_attributes(name, &attributes));
+            self.record_metadata_errors(number, &dir.set_child_attributes(name, &attributes));
             self.count_matching(number);
             return Ok(());
         }
         // An update in place has no use for moved chunks, so skip the search if no result could change the write mode.
-        let at_best: Vec<Option<Place>> = found.iter().map(|place| place.or(Some(Place::Moved(0)))).collect();
-        let may_gain = choose_way(&stat, item, is_whole, placements, &at_best) != WriteMode::InPlace;
-        if !is_whole && holes.is_empty() && (may_gain || is_running(dir, name)) {
+        let at_best: Vec<Option<ChunkMatch>> =
+            found.iter().map(|place| place.or(Some(ChunkMatch::Moved(0)))).collect();
+        let may_gain = choose_write_mode(&stat, item, all_match, placements, &at_best) != WriteMode::InPlace;
+        if !all_match && holes.is_empty() && (may_gain || is_running(dir, name)) {
             reader.find_moved(placements, &mut found);
         }
-        let mut way = choose_way(&stat, item, is_whole, placements, &found);
-        if way == WriteMode::InPlace && is_running(dir, name) {
-            way = WriteMode::Beside;
+        let mut mode = choose_write_mode(&stat, item, all_match, placements, &found);
+        if mode == WriteMode::InPlace && is_running(dir, name) {
+            mode = WriteMode::Replace;
         } else if stat.is_mount_root() && !dir.is_writable() {
-            way = WriteMode::InPlace;
+            mode = WriteMode::InPlace;
         }
-        self.set_way(number, way);
-        if way == WriteMode::InPlace {
-            found.iter_mut().filter(|place| **place != Some(Place::Home)).for_each(|place| *place = None);
+        self.set_write_mode(number, mode);
+        if mode == WriteMode::InPlace {
+            found
+                .iter_mut()
+                .filter(|place| **place != Some(ChunkMatch::SameOffset))
+                .for_each(|place| *place = None);
         }
-        self.take_over(dir, number, &mut reader, &mut found)?;
+        self.reuse_chunks(dir, number, &mut reader, &mut found)?;
         for (at, place) in found.iter().enumerate() {
             if place.is_some() {
                 wanted[first + at].store(false, Ordering::Relaxed);
                 self.counters.reused.fetch_add(u64::from(placements[at].len), Ordering::Relaxed);
             }
         }
-        self.finish_if_whole(dir, number, &found)
+        self.finish_if_complete(dir, number, &found)
     }
 
-    fn set_way(&self, number: u32, way: WriteMode) {
-        let slot = Slot { way, ..Slot::default() };
-        let mut slots = self.slots.lock().unwrap_or_else(PoisonError::into_inner);
+    fn set_write_mode(&self, number: u32, mode: WriteMode) {
+        let slot = PartialFile { mode, ..PartialFile::default() };
+        let mut slots = self.partial_files.lock().unwrap_or_else(PoisonError::into_inner);
         slots.insert(number, Arc::new(Mutex::new(slot)));
     }
 
     /// Copies chunks found in the old file to their new offsets. A chunk that has changed in the meantime is
     /// fetched instead.
-    fn take_over(
+    fn reuse_chunks(
         &self,
         dir: &TargetDir,
         number: u32,
-        reader: &mut Reader<'_>,
-        found: &mut [Option<Place>],
+        reader: &mut OldFileReader<'_>,
+        found: &mut [Option<ChunkMatch>],
     ) -> SysResult<()> {
         let items = &self.plan.items;
         let (_, placements) = items.placements_of(number);
         let holes = items.holes(number);
         let named = |error| SysError::new("write", self.path(number), error);
-        if self.slot_way(number) == WriteMode::InPlace {
+        if self.write_mode(number) == WriteMode::InPlace {
             if reader.size != items.get(number).size || !holes.is_empty() {
-                let file = self.open_slot(dir, number)?;
+                let file = self.open_partial(dir, number)?;
                 file.set_len(items.get(number).size).map_err(named)?;
                 for hole in holes {
                     content::punch_hole(&file, hole.offset, hole.len).map_err(named)?;
@@ -204,19 +208,19 @@ impl Run<'_> {
         if found.iter().all(Option::is_none) {
             return Ok(());
         }
-        let file = self.open_slot(dir, number)?;
-        for (want, place) in placements.iter().zip(found) {
+        let file = self.open_partial(dir, number)?;
+        for (placement, place) in placements.iter().zip(found) {
             let is_here = match place {
                 None => continue,
-                Some(Place::Home) => reader.is_in_place(want, holes),
-                Some(Place::Moved(offset)) => reader.is_at(want, *offset),
+                Some(ChunkMatch::SameOffset) => reader.is_in_place(placement, holes),
+                Some(ChunkMatch::Moved(offset)) => reader.is_at(placement, *offset),
             };
             if !is_here {
                 *place = None;
                 continue;
             }
             let mut left = reader.buffer.as_slice();
-            for (offset, len) in segments(holes, want.content_at, u64::from(want.len)) {
+            for (offset, len) in segments(holes, placement.content_at, u64::from(placement.len)) {
                 let (now, after) = left.split_at(len as usize);
                 file.write_all_at(now, offset).map_err(named)?;
                 left = after;
@@ -229,7 +233,12 @@ impl Run<'_> {
     }
 
     /// Finishes a file for which nothing needs to be fetched.
-    fn finish_if_whole(&self, dir: &TargetDir, number: u32, found: &[Option<Place>]) -> SysResult<()> {
+    fn finish_if_complete(
+        &self,
+        dir: &TargetDir,
+        number: u32,
+        found: &[Option<ChunkMatch>],
+    ) -> SysResult<()> {
         let count = self.plan.items.get(number).chunk_count as usize;
         if found.iter().flatten().count() == count && !self.stopped() {
             self.finish_file(dir, number)?;
@@ -241,8 +250,8 @@ impl Run<'_> {
 
 /// Where in the old file a chunk was found.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Place {
-    Home,
+enum ChunkMatch {
+    SameOffset,
     /// At another offset.
     Moved(u64),
 }
@@ -262,66 +271,66 @@ fn is_running(dir: &TargetDir, name: &[u8]) -> bool {
     opened.is_err_and(|error| error.io_kind() == io::ErrorKind::ExecutableFileBusy)
 }
 
-fn is_large(item: &Item) -> bool {
+fn is_large(item: &PlanItem) -> bool {
     item.size >= IN_PLACE_MIN_BYTES
 }
 
-fn choose_way(
+fn choose_write_mode(
     stat: &Stat,
-    item: &Item,
-    is_whole: bool,
+    item: &PlanItem,
+    all_match: bool,
     placements: &[Placement],
-    found: &[Option<Place>],
+    found: &[Option<ChunkMatch>],
 ) -> WriteMode {
-    let bytes = |wanted: fn(&Place) -> bool| -> u64 {
+    let bytes = |wanted: fn(&ChunkMatch) -> bool| -> u64 {
         let pairs = placements.iter().zip(found);
         pairs
             .filter(|(_, place)| place.as_ref().is_some_and(wanted))
-            .map(|(want, _)| u64::from(want.len))
+            .map(|(placement, _)| u64::from(placement.len))
             .sum()
     };
-    let moved = bytes(|place| matches!(place, Place::Moved(_)));
-    let home = bytes(|place| *place == Place::Home);
+    let moved = bytes(|place| matches!(place, ChunkMatch::Moved(_)));
+    let unmoved = bytes(|place| *place == ChunkMatch::SameOffset);
     let has_others = stat.nlink > 1 && !item.keeps_links;
     if has_others || (stat.mode12 & 0o600 != 0o600 && !process::is_root()) {
         // Replace the file: either it is not writable, or it has hard links that may be separate files in the
         // snapshot.
-        WriteMode::Beside
-    } else if is_whole || item.keeps_links || (is_large(item) && home >= moved && home > 0) {
+        WriteMode::Replace
+    } else if all_match || item.keeps_links || (is_large(item) && unmoved >= moved && unmoved > 0) {
         WriteMode::InPlace
     } else {
-        WriteMode::Beside
+        WriteMode::Replace
     }
 }
 
-struct Reader<'a> {
-    run: &'a Run<'a>,
+struct OldFileReader<'a> {
+    run: &'a RestoreRun<'a>,
     file: &'a File,
     size: u64,
     buffer: Vec<u8>,
 }
 
-impl Reader<'_> {
-    fn is_in_place(&mut self, want: &Placement, holes: &[Hole]) -> bool {
-        has_chunk(self.run.source, self.file, want, holes, &mut self.buffer)
+impl OldFileReader<'_> {
+    fn is_in_place(&mut self, placement: &Placement, holes: &[Hole]) -> bool {
+        has_chunk(self.run.source, self.file, placement, holes, &mut self.buffer)
     }
 
-    fn is_at(&mut self, want: &Placement, offset: u64) -> bool {
-        self.buffer.resize(want.len as usize, 0);
+    fn is_at(&mut self, placement: &Placement, offset: u64) -> bool {
+        self.buffer.resize(placement.len as usize, 0);
         self.file.read_exact_at(&mut self.buffer, offset).is_ok()
-            && self.run.source.chunk_id(&self.buffer) == want.id
+            && self.run.source.chunk_id(&self.buffer) == placement.id
     }
 
     /// Searches the whole old file for chunks that are not at their expected offsets.
-    fn find_moved(&mut self, placements: &[Placement], found: &mut [Option<Place>]) {
+    fn find_moved(&mut self, placements: &[Placement], found: &mut [Option<ChunkMatch>]) {
         let pairs = placements.iter().zip(found.iter());
         let missing: HashSet<ChunkId> =
-            pairs.filter(|(_, place)| place.is_none()).map(|(want, _)| want.id).collect();
+            pairs.filter(|(_, place)| place.is_none()).map(|(placement, _)| placement.id).collect();
         // Without a chunker, or if reading fails, everything is simply fetched.
         let Ok(chunker) = self.run.source.chunker() else { return };
         let moved = self.chunks(&chunker, &missing);
-        for (want, place) in placements.iter().zip(found).filter(|(_, place)| place.is_none()) {
-            *place = moved.get(&want.id).map(|offset| Place::Moved(*offset));
+        for (placement, place) in placements.iter().zip(found).filter(|(_, place)| place.is_none()) {
+            *place = moved.get(&placement.id).map(|offset| ChunkMatch::Moved(*offset));
         }
     }
 

@@ -14,14 +14,14 @@ use crate::base::hex;
 use crate::base::ids::ChunkId;
 use crate::base::limits;
 use crate::compress::Decompressor;
-use crate::restore::earlier::journal::path_hash;
-use crate::restore::execute::dirs::Dirs;
-use crate::restore::execute::run::{Run, Slot, WriteMode};
+use crate::restore::execute::dirs::DirCache;
+use crate::restore::execute::run::{PartialFile, RestoreRun, WriteMode};
 use crate::restore::plan::items::{Hole, Placement};
-use crate::restore::plan::schedule::{Job, Schedule};
+use crate::restore::plan::schedule::{BlockJob, FetchSchedule};
+use crate::restore::previous::journal::path_hash;
 use crate::restore::source::SourceError;
+use crate::sys::capabilities;
 use crate::sys::error::{SysError, SysResult, show_path};
-use crate::sys::habits;
 use crate::sys::target::{TargetDir, content};
 
 /// Shortest run of zeros that becomes a hole with `--sparse`.
@@ -32,7 +32,7 @@ const OPEN_FILES_MAX: usize = 192;
 const PREALLOCATE_MIN_BYTES: u64 = 4 << 20;
 
 /// The temporary name of an incomplete file.
-fn name_beside(path: &[u8]) -> Vec<u8> {
+fn temp_name(path: &[u8]) -> Vec<u8> {
     format!(".lifeboat-{}", hex::encode(&path_hash(path))).into_bytes()
 }
 
@@ -42,17 +42,17 @@ fn name_incomplete(path: &[u8]) -> Vec<u8> {
 }
 
 /// The state of one writing thread.
-pub struct Writer<'r> {
-    run: &'r Run<'r>,
-    dirs: Dirs<'r>,
+pub struct FileWriter<'r> {
+    run: &'r RestoreRun<'r>,
+    dirs: DirCache<'r>,
     decompressor: Decompressor,
     block: Vec<u8>,
     /// Results for the chunks of the current block, by offset and length: the id, and whether it matched.
     checked: HashMap<(u32, u32), (ChunkId, bool)>,
 }
 
-impl<'r> Writer<'r> {
-    pub fn new(run: &'r Run<'r>) -> Result<Self, SourceError> {
+impl<'r> FileWriter<'r> {
+    pub fn new(run: &'r RestoreRun<'r>) -> Result<Self, SourceError> {
         let decompressor = Decompressor::new().map_err(|error| SourceError {
             kind: ErrorKind::Failed,
             what: "zstd cannot be set up".into(),
@@ -64,12 +64,12 @@ impl<'r> Writer<'r> {
     }
 
     /// Writes the contents of a job's block; `frame` is its data, or the reason why it could not be read.
-    pub fn write_job(&mut self, schedule: &Schedule, job: &Job, frame: Result<Bytes, String>) {
+    pub fn write_job(&mut self, schedule: &FetchSchedule, job: &BlockJob, frame: Result<Bytes, String>) {
         self.write_block(schedule, job, frame);
         self.run.journal.flush();
     }
 
-    fn lose_block(&mut self, schedule: &Schedule, job: &Job, why: &str) {
+    fn fail_block(&mut self, schedule: &FetchSchedule, job: &BlockJob, why: &str) {
         let block = &self.run.plan.blocks[job.block as usize];
         self.run.source.record_damage(self.run.plan.packs[block.pack as usize].name, block.offset);
         let placements = self.run.plan.items.placements();
@@ -81,7 +81,7 @@ impl<'r> Writer<'r> {
         }
     }
 
-    fn write_block(&mut self, schedule: &Schedule, job: &Job, frame: Result<Bytes, String>) {
+    fn write_block(&mut self, schedule: &FetchSchedule, job: &BlockJob, frame: Result<Bytes, String>) {
         let run = self.run;
         let found = &run.plan.blocks[job.block as usize];
         let mut block = std::mem::take(&mut self.block);
@@ -90,11 +90,11 @@ impl<'r> Writer<'r> {
             let name = run.plan.packs[found.pack as usize].name;
             decoded.map_err(|error| format!("pack {name} is damaged: {}", chain(&error)))
         });
-        let is_right = decoded.is_ok() && run.is_right(schedule, job, &block);
-        if !is_right && let Some(better) = run.better_block(schedule, job) {
+        let is_verified = decoded.is_ok() && run.is_block_valid(schedule, job, &block);
+        if !is_verified && let Some(better) = run.recover_block(schedule, job) {
             block = better;
         } else if let Err(why) = decoded {
-            self.lose_block(schedule, job, &why);
+            self.fail_block(schedule, job, &why);
             self.block = block;
             return;
         }
@@ -104,11 +104,11 @@ impl<'r> Writer<'r> {
         let (mut files, mut bytes) = (0, 0);
         for group in numbers.chunk_by(|one, two| same_item(placements, *one, *two)) {
             let item = placements[group[0] as usize].item;
-            match self.write_group(item, group, &block, is_right) {
+            match self.write_group(item, group, &block, is_verified) {
                 Ok(written) => bytes += written,
                 Err(WriteFailure::System(error)) => run.fail(item, &error),
                 Err(WriteFailure::Damage(why)) => run.fail_text(item, why, true),
-                Err(WriteFailure::Before) => {}
+                Err(WriteFailure::AlreadyFailed) => {}
             }
             files += u64::from(self.release(item, group.len()));
             if run.stopped() {
@@ -126,14 +126,14 @@ impl<'r> Writer<'r> {
         number: u32,
         group: &[u32],
         block: &[u8],
-        is_right: bool,
+        is_verified: bool,
     ) -> Result<u64, WriteFailure> {
         let run = self.run;
         let items = &run.plan.items;
         if run.has_failed(number) {
-            return Err(WriteFailure::Before);
+            return Err(WriteFailure::AlreadyFailed);
         }
-        for at in group.iter().filter(|_| !is_right) {
+        for at in group.iter().filter(|_| !is_verified) {
             self.check(&items.placements()[*at as usize], block)?;
         }
         let item = items.get(number);
@@ -145,7 +145,7 @@ impl<'r> Writer<'r> {
         } else {
             (None, self.open(number)?)
         };
-        let is_new = is_simple || run.slot_way(number) != WriteMode::InPlace;
+        let is_new = is_simple || run.write_mode(number) != WriteMode::InPlace;
         let named = |error| SysError::new("write", run.path(number), error);
         let holes = items.holes(number);
         let skip_zeros = run.options.sparse && is_new;
@@ -203,7 +203,7 @@ impl<'r> Writer<'r> {
         }
         if run.has_failed(number) {
             if let Ok(dir) = self.dirs.get(run.plan.items.get(number).parent) {
-                run.give_up(&dir, number);
+                run.abandon_file(&dir, number);
             }
             return false;
         }
@@ -214,11 +214,11 @@ impl<'r> Writer<'r> {
     /// Opens the file `number`, creating it on first use.
     fn open(&mut self, number: u32) -> SysResult<Arc<File>> {
         let dir = self.dirs.get(self.run.plan.items.get(number).parent)?;
-        self.run.open_slot(&dir, number)
+        self.run.open_partial(&dir, number)
     }
 }
 
-impl Run<'_> {
+impl RestoreRun<'_> {
     /// Completes the new `file` in one step: `write` gives it its contents. Removes it if that fails.
     pub fn fill_new<T>(
         &self,
@@ -229,8 +229,8 @@ impl Run<'_> {
     ) -> SysResult<T> {
         let name = self.plan.items.name(number);
         let confirm = |written| {
-            if dir.handle().habits().reports_errors_late() {
-                habits::sync_file(file).map_err(|error| dir.handle().error("write", name, error))?;
+            if dir.handle().capabilities().reports_errors_late() {
+                capabilities::sync_file(file).map_err(|error| dir.handle().error("write", name, error))?;
             }
             Ok(written)
         };
@@ -238,25 +238,25 @@ impl Run<'_> {
         if written.is_err() {
             self.warn_all(dir.unlink(name).err().into_iter().collect());
         } else {
-            let wanted = self.wanted(number, true);
-            self.note_metadata(number, &dir.set_file_attributes(name, file, &wanted.attributes()));
+            let wanted = self.metadata_for(number, true);
+            self.record_metadata_errors(number, &dir.set_file_attributes(name, file, &wanted.attributes()));
             self.check_mode(dir, number, file);
         }
         written
     }
 
     /// Opens a file that is written in several steps, creating it on first use.
-    pub fn open_slot(&self, dir: &TargetDir, number: u32) -> SysResult<Arc<File>> {
+    pub fn open_partial(&self, dir: &TargetDir, number: u32) -> SysResult<Arc<File>> {
         let items = &self.plan.items;
         let slot = {
-            let mut slots = self.slots.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut slots = self.partial_files.lock().unwrap_or_else(PoisonError::into_inner);
             if slots.len() > OPEN_FILES_MAX.min(self.open_files_max / 4) {
                 close_idle(&slots);
             }
             Arc::clone(slots.entry(number).or_default())
         };
         let mut slot = slot.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(error) = slot.lost.take() {
+        if let Some(error) = slot.sync_error.take() {
             // Other threads must not finish the file meanwhile.
             let error = SysError::new("write", self.path(number), error);
             self.fail(number, &error);
@@ -265,26 +265,26 @@ impl Run<'_> {
         if let Some(file) = &slot.file {
             return Ok(Arc::clone(file));
         }
-        slot.needs_sync = needs_sync(dir, slot.way);
-        let beside = name_beside(&items.path(number));
-        let name = if slot.way == WriteMode::Beside { beside.as_slice() } else { items.name(number) };
-        let file = if slot.begun || slot.way == WriteMode::InPlace {
+        slot.needs_sync = needs_sync(dir, slot.mode);
+        let temporary = temp_name(&items.path(number));
+        let name = if slot.mode == WriteMode::Replace { temporary.as_slice() } else { items.name(number) };
+        let file = if slot.begun || slot.mode == WriteMode::InPlace {
             let file = match dir.open_existing_for_update(name) {
-                Err(error) if error.is_denied() && dir.clear_forbidding_flags(name) => {
+                Err(error) if error.is_denied() && dir.clear_locking_flags(name) => {
                     dir.open_existing_for_update(name)?.0
                 }
                 opened => opened?.0,
             };
-            if slot.way == WriteMode::InPlace && !slot.begun {
+            if slot.mode == WriteMode::InPlace && !slot.begun {
                 if self.is_dense(number) {
                     content::reserve(&file, self.plan.items.get(number).size)
                         .map_err(|error| SysError::new("reserve space for", self.path(number), error))?;
                 }
-                dir.close_to_others(name, &file, &self.wanted(number, false).attributes())?;
+                dir.make_private(name, &file, &self.metadata_for(number, false).attributes())?;
             }
             file
         } else {
-            if slot.way == WriteMode::Beside {
+            if slot.mode == WriteMode::Replace {
                 dir.unlink(name)?;
             }
             let file = dir.create_file(name)?;
@@ -309,58 +309,60 @@ impl Run<'_> {
         let size = self.plan.items.get(number).size;
         file.set_len(size)?;
         if self.is_dense(number) && size >= PREALLOCATE_MIN_BYTES {
-            content::expect_room(file, size)?;
+            content::preallocate_new(file, size)?;
         }
         Ok(())
     }
 
-    pub fn slot_way(&self, number: u32) -> WriteMode {
-        let slots = self.slots.lock().unwrap_or_else(PoisonError::into_inner);
+    pub fn write_mode(&self, number: u32) -> WriteMode {
+        let slots = self.partial_files.lock().unwrap_or_else(PoisonError::into_inner);
         slots
             .get(&number)
-            .map_or(WriteMode::New, |slot| slot.lock().unwrap_or_else(PoisonError::into_inner).way)
+            .map_or(WriteMode::New, |slot| slot.lock().unwrap_or_else(PoisonError::into_inner).mode)
     }
 
     /// Sets the metadata of a file written in several steps, and renames it if necessary.
     pub fn finish_file(&self, dir: &TargetDir, number: u32) -> SysResult<()> {
         let items = &self.plan.items;
-        let file = self.open_slot(dir, number)?;
-        let way = self.slot_way(number);
-        if needs_sync(dir, way) {
-            habits::sync_file(&file).map_err(|error| SysError::new("write", self.path(number), error))?;
+        let file = self.open_partial(dir, number)?;
+        let mode = self.write_mode(number);
+        if needs_sync(dir, mode) {
+            capabilities::sync_file(&file)
+                .map_err(|error| SysError::new("write", self.path(number), error))?;
         }
-        let wanted = self.wanted(number, way != WriteMode::InPlace);
-        let beside = name_beside(&items.path(number));
-        let name = if way == WriteMode::Beside { beside.as_slice() } else { items.name(number) };
+        let wanted = self.metadata_for(number, mode != WriteMode::InPlace);
+        let temporary = temp_name(&items.path(number));
+        let name = if mode == WriteMode::Replace { temporary.as_slice() } else { items.name(number) };
         let mut failed = dir.set_file_attributes(name, &file, &wanted.attributes());
-        if way == WriteMode::Beside {
-            let (name, wanted) = (items.name(number), self.wanted(number, false));
-            dir.clear_forbidding_flags(name);
-            if let Some(mounted) = dir.put_in_place(&beside, &file, name, &wanted.attributes())? {
+        if mode == WriteMode::Replace {
+            let (name, wanted) = (items.name(number), self.metadata_for(number, false));
+            dir.clear_locking_flags(name);
+            if let Some(mounted) = dir.put_in_place(&temporary, &file, name, &wanted.attributes())? {
                 failed = dir.set_file_attributes(name, &mounted, &wanted.attributes());
             }
         }
-        self.note_metadata(number, &failed);
-        self.slots.lock().unwrap_or_else(PoisonError::into_inner).remove(&number);
+        self.record_metadata_errors(number, &failed);
+        self.partial_files.lock().unwrap_or_else(PoisonError::into_inner).remove(&number);
         Ok(())
     }
 
     /// Ensures that an incomplete file does not keep its name: a new file is removed, and a partly updated
     /// file is renamed.
-    pub fn give_up(&self, dir: &TargetDir, number: u32) {
+    pub fn abandon_file(&self, dir: &TargetDir, number: u32) {
         let items = &self.plan.items;
-        let Some(slot) = self.slots.lock().unwrap_or_else(PoisonError::into_inner).remove(&number) else {
+        let Some(slot) = self.partial_files.lock().unwrap_or_else(PoisonError::into_inner).remove(&number)
+        else {
             return;
         };
         let slot = slot.lock().unwrap_or_else(PoisonError::into_inner);
         if !slot.begun {
             return;
         }
-        let way = slot.way;
+        let mode = slot.mode;
         let path = items.path(number);
-        let done = match way {
+        let done = match mode {
             WriteMode::New => dir.unlink(items.name(number)),
-            WriteMode::Beside => dir.unlink(&name_beside(&path)),
+            WriteMode::Replace => dir.unlink(&temp_name(&path)),
             WriteMode::InPlace => {
                 let incomplete = name_incomplete(&path);
                 let renamed = dir.rename(items.name(number), dir, &incomplete, true);
@@ -368,7 +370,10 @@ impl Run<'_> {
                     Ok(()) => format!("is now called {}", show_path(&incomplete)),
                     Err(_) => "its old contents are gone".to_owned(),
                 };
-                self.note(format!("{} was only updated in part, and {fate}", show_path(&self.path(number))));
+                self.warn_text(format!(
+                    "{} was only updated in part, and {fate}",
+                    show_path(&self.path(number))
+                ));
                 renamed
             }
         };
@@ -378,13 +383,13 @@ impl Run<'_> {
     }
 
     /// Removes the incomplete files of a restore that ends early.
-    pub fn give_up_all(&self) {
+    pub fn abandon_all(&self) {
         let open: Vec<u32> =
-            self.slots.lock().unwrap_or_else(PoisonError::into_inner).keys().copied().collect();
+            self.partial_files.lock().unwrap_or_else(PoisonError::into_inner).keys().copied().collect();
         let mut dirs = self.dirs();
-        for number in open.into_iter().filter(|number| self.slot_way(*number) != WriteMode::InPlace) {
+        for number in open.into_iter().filter(|number| self.write_mode(*number) != WriteMode::InPlace) {
             if let Ok(dir) = dirs.get(self.plan.items.get(number).parent) {
-                self.give_up(&dir, number);
+                self.abandon_file(&dir, number);
             }
         }
     }
@@ -396,7 +401,7 @@ enum WriteFailure {
     System(SysError),
     Damage(String),
     /// The file had already failed.
-    Before,
+    AlreadyFailed,
 }
 
 impl From<SysError> for WriteFailure {
@@ -411,18 +416,18 @@ fn same_item(placements: &[Placement], one: u32, two: u32) -> bool {
 
 /// Whether a file in `dir` must be synced to detect write errors. One that is updated in place may be mounted from
 /// another file system.
-fn needs_sync(dir: &TargetDir, way: WriteMode) -> bool {
-    way == WriteMode::InPlace || dir.handle().habits().reports_errors_late()
+fn needs_sync(dir: &TargetDir, mode: WriteMode) -> bool {
+    mode == WriteMode::InPlace || dir.handle().capabilities().reports_errors_late()
 }
 
 /// Closes files that no thread is writing to.
-fn close_idle(slots: &HashMap<u32, Arc<Mutex<Slot>>>) {
+fn close_idle(slots: &HashMap<u32, Arc<Mutex<PartialFile>>>) {
     for slot in slots.values() {
         if let Ok(mut slot) = slot.try_lock()
             && let Some(file) = slot.file.take_if(|file| Arc::strong_count(file) == 1)
             && slot.needs_sync
         {
-            slot.lost = habits::sync_file(&file).err();
+            slot.sync_error = capabilities::sync_file(&file).err();
         }
     }
 }

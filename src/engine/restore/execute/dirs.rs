@@ -5,29 +5,34 @@
 
 use std::collections::HashMap;
 
-use crate::restore::plan::items::{Items, ROOT};
+use crate::restore::plan::items::{PlanItems, ROOT};
 use crate::sys::error::{SysError, SysResult};
-use crate::sys::target::{Target, TargetDir};
+use crate::sys::target::{TargetDir, TargetRoot};
 
 /// Maximum directories that one worker keeps open.
 const OPEN_MAX: usize = 24;
 
 /// One worker's open directories.
 #[derive(Debug)]
-pub struct Dirs<'a> {
-    target: &'a Target,
-    items: &'a Items,
-    ways: &'a LinkedDirs,
+pub struct DirCache<'a> {
+    target: &'a TargetRoot,
+    items: &'a PlanItems,
+    linked: &'a LinkedDirs,
     open_max: usize,
     /// The most recently used is last.
     open: Vec<(u32, TargetDir)>,
 }
 
-impl<'a> Dirs<'a> {
+impl<'a> DirCache<'a> {
     /// An empty cache for up to `open_max` directories.
-    pub fn new(target: &'a Target, items: &'a Items, ways: &'a LinkedDirs, open_max: usize) -> Self {
+    pub fn new(
+        target: &'a TargetRoot,
+        items: &'a PlanItems,
+        linked: &'a LinkedDirs,
+        open_max: usize,
+    ) -> Self {
         let open_max = open_max.clamp(2, OPEN_MAX);
-        Self { target, items, ways, open_max, open: Vec::with_capacity(open_max) }
+        Self { target, items, linked, open_max, open: Vec::with_capacity(open_max) }
     }
 
     /// Opens the directory of item `dir`, which must exist.
@@ -35,7 +40,7 @@ impl<'a> Dirs<'a> {
         if dir == ROOT {
             return Ok(self.target.root().clone());
         }
-        if let Some(dir) = self.ways.get(&dir) {
+        if let Some(dir) = self.linked.get(&dir) {
             return Ok(dir.clone());
         }
         if let Some(at) = self.open.iter().rposition(|(known, _)| *known == dir) {
@@ -54,24 +59,24 @@ impl<'a> Dirs<'a> {
         };
         let handle = match above {
             Some(above) => above.open_dir(self.items.name(dir))?,
-            None => self.reach(dir)?,
+            None => self.open_from_ancestor(dir)?,
         };
         self.put(dir, handle.clone());
         Ok(handle)
     }
 
     /// Opens a directory, starting from its nearest ancestor behind a link, or else from the target's root.
-    fn reach(&self, dir: u32) -> SysResult<TargetDir> {
-        if self.ways.is_empty() {
+    fn open_from_ancestor(&self, dir: u32) -> SysResult<TargetDir> {
+        if self.linked.is_empty() {
             return self.target.dir(&self.items.names(dir));
         }
         let (mut names, mut at) = (Vec::new(), dir);
-        while at != ROOT && !self.ways.contains_key(&at) {
+        while at != ROOT && !self.linked.contains_key(&at) {
             names.push(self.items.name(at));
             at = self.items.get(at).parent;
         }
         names.reverse();
-        self.ways.get(&at).unwrap_or_else(|| self.target.root()).open_below(&names)
+        self.linked.get(&at).unwrap_or_else(|| self.target.root()).open_below(&names)
     }
 
     /// Adds the directory `dir`, which the caller has just created.
@@ -87,13 +92,13 @@ impl<'a> Dirs<'a> {
 pub type LinkedDirs = HashMap<u32, TargetDir>;
 
 /// Opens the directories that are reached through symbolic links; also returns the failures.
-pub fn open_ways(target: &Target, items: &Items) -> (LinkedDirs, Vec<(u32, SysError)>) {
-    let (mut ways, mut failed) = (LinkedDirs::new(), Vec::new());
-    for number in (0..items.len()).filter(|number| items.get(*number).by_link) {
-        match target.on_the_way(&items.names(number)) {
-            Ok(dir) => drop(ways.insert(number, dir)),
+pub fn open_linked_dirs(target: &TargetRoot, items: &PlanItems) -> (LinkedDirs, Vec<(u32, SysError)>) {
+    let (mut linked, mut failed) = (LinkedDirs::new(), Vec::new());
+    for number in (0..items.len()).filter(|number| items.get(*number).via_symlink) {
+        match target.ancestor_dir(&items.names(number)) {
+            Ok(dir) => drop(linked.insert(number, dir)),
             Err(error) => failed.push((number, error)),
         }
     }
-    (ways, failed)
+    (linked, failed)
 }

@@ -3,12 +3,12 @@
 use std::collections::{HashMap, HashSet};
 
 use crate::compress::Decompressor;
-use crate::restore::execute::run::Run;
-use crate::restore::plan::schedule::{Job, Schedule};
+use crate::restore::execute::run::RestoreRun;
+use crate::restore::plan::schedule::{BlockJob, FetchSchedule};
 
-impl Run<'_> {
+impl RestoreRun<'_> {
     /// True if every needed chunk of a block matches its id.
-    pub fn is_right(&self, schedule: &Schedule, job: &Job, block: &[u8]) -> bool {
+    pub fn is_block_valid(&self, schedule: &FetchSchedule, job: &BlockJob, block: &[u8]) -> bool {
         let placements = self.plan.items.placements();
         let mut known = HashMap::new();
         schedule.order[job.order.clone()].iter().all(|number| {
@@ -22,23 +22,23 @@ impl Run<'_> {
     }
 
     /// Finds a better copy of the block, with as many of the needed chunks as possible.
-    pub fn better_block(&self, schedule: &Schedule, job: &Job) -> Option<Vec<u8>> {
+    pub fn recover_block(&self, schedule: &FetchSchedule, job: &BlockJob) -> Option<Vec<u8>> {
         let block = &self.plan.blocks[job.block as usize];
         let decode = |frame: &[u8]| {
             let mut plain = Vec::new();
             let mut decompressor = Decompressor::new().ok()?;
             decompressor.decompress_into(frame, block.raw_len as usize, &mut plain).ok()?;
-            self.is_right(schedule, job, &plain).then_some(plain)
+            self.is_block_valid(schedule, job, &plain).then_some(plain)
         };
         let plain = u64::from(block.offset)..block.end();
         let pack = &self.plan.packs[block.pack as usize];
-        let copied = self.source.another_copy(pack, plain, &|frame| decode(frame).is_some());
+        let copied = self.source.read_other_copy(pack, plain, &|frame| decode(frame).is_some());
         copied
             .and_then(|frame| decode(&frame))
-            .or_else(|| self.gathered(schedule, job, block.raw_len as usize))
+            .or_else(|| self.assemble_block(schedule, job, block.raw_len as usize))
     }
 
-    fn gathered(&self, schedule: &Schedule, job: &Job, raw_len: usize) -> Option<Vec<u8>> {
+    fn assemble_block(&self, schedule: &FetchSchedule, job: &BlockJob, raw_len: usize) -> Option<Vec<u8>> {
         let placements = self.plan.items.placements();
         let mut block = vec![0; raw_len];
         let mut filled = HashSet::new();

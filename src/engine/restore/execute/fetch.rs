@@ -9,18 +9,18 @@ use std::thread;
 use bytes::Bytes;
 use crossbeam_channel::{Receiver, Sender, bounded, unbounded};
 
+use crate::base::buffer_pool;
 use crate::base::error_kind::{ErrorKind, chain};
-use crate::base::recycle;
 use crate::restore::error::RestoreError;
-use crate::restore::execute::content::Writer;
-use crate::restore::execute::run::Run;
-use crate::restore::plan::schedule::{Schedule, Span};
+use crate::restore::execute::content::FileWriter;
+use crate::restore::execute::run::RestoreRun;
+use crate::restore::plan::schedule::{FetchSchedule, FetchSpan};
 use crate::restore::source::SourceError;
 
 /// A job's number, and the frame of its block, or why that is lost.
-type Fetched = (usize, Result<Bytes, String>);
+type FetchedBlock = (usize, Result<Bytes, String>);
 
-pub fn write_all(run: &Run<'_>, schedule: &Schedule) -> Result<(), RestoreError> {
+pub fn write_all(run: &RestoreRun<'_>, schedule: &FetchSchedule) -> Result<(), RestoreError> {
     let fetcher = &Fetcher { run, schedule, next: AtomicUsize::new(0) };
     let fetchers = run.options.fetchers.min(schedule.spans.len());
     // A fetching thread waits until its blocks are taken, which limits memory. A writing thread fetches only
@@ -42,16 +42,16 @@ pub fn write_all(run: &Run<'_>, schedule: &Schedule) -> Result<(), RestoreError>
 }
 
 struct Fetcher<'a> {
-    run: &'a Run<'a>,
-    schedule: &'a Schedule,
+    run: &'a RestoreRun<'a>,
+    schedule: &'a FetchSchedule,
     /// The next span to fetch.
     next: AtomicUsize,
 }
 
 impl Fetcher<'_> {
     /// Writes blocks until there are no more. With `give`, fetches them as well.
-    fn write(&self, mut give: Option<Sender<Fetched>>, take: &Receiver<Fetched>) {
-        let mut writer = match Writer::new(self.run) {
+    fn write(&self, mut give: Option<Sender<FetchedBlock>>, take: &Receiver<FetchedBlock>) {
+        let mut writer = match FileWriter::new(self.run) {
             Ok(writer) => writer,
             Err(error) => return self.run.stop(no_writer(&error)),
         };
@@ -67,12 +67,12 @@ impl Fetcher<'_> {
     }
 
     /// Fetches the next span; false if there is none, or the restore has ended.
-    fn fetch_next(&self, give: &Sender<Fetched>) -> bool {
+    fn fetch_next(&self, give: &Sender<FetchedBlock>) -> bool {
         let span = self.schedule.spans.get(self.next.fetch_add(1, Ordering::Relaxed));
         span.is_some_and(|span| self.fetch(span, give))
     }
 
-    fn fetch(&self, span: &Span, give: &Sender<Fetched>) -> bool {
+    fn fetch(&self, span: &FetchSpan, give: &Sender<FetchedBlock>) -> bool {
         let (run, mut jobs) = (self.run, span.jobs.clone());
         if run.stopped() {
             return false;
@@ -81,7 +81,7 @@ impl Fetcher<'_> {
         run.counters.fetched(span.plain.end - span.plain.start);
         match run.source.read_plain(&run.plan.packs[span.pack as usize], span.plain.clone()) {
             Ok(plain) => {
-                let plain = recycle::into_bytes(plain);
+                let plain = buffer_pool::into_bytes(plain);
                 jobs.all(|job| {
                     let start = (u64::from(block(job).offset) - span.plain.start) as usize;
                     let frame = plain.get(start..start + block(job).frame_len as usize).unwrap_or_default();
@@ -91,7 +91,7 @@ impl Fetcher<'_> {
             // Part of it may still be intact: try each block separately.
             Err(error) if error.kind == ErrorKind::Damage && jobs.len() > 1 => jobs.all(|job| {
                 let plain = u64::from(block(job).offset)..block(job).end();
-                self.fetch(&Span { pack: span.pack, plain, jobs: job..job + 1 }, give)
+                self.fetch(&FetchSpan { pack: span.pack, plain, jobs: job..job + 1 }, give)
             }),
             Err(error) if error.kind == ErrorKind::Damage => {
                 give.send((jobs.start, Err(chain(&error)))).is_ok()

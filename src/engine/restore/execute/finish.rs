@@ -5,51 +5,51 @@ use std::fs::File;
 use std::sync::atomic::Ordering;
 
 use crate::repo::tree::EntryKind;
-use crate::restore::execute::run::Run;
+use crate::restore::execute::run::RestoreRun;
 use crate::restore::execute::times::wrong_date;
 use crate::restore::guard::trust::CAPABILITY;
-use crate::restore::plan::items::{Action, Owner, ROOT};
+use crate::restore::plan::items::{EntryAction, EntryOwner, ROOT};
+use crate::sys::capabilities::times::GRANULARITY_MAX_SECONDS;
 use crate::sys::error::show_path;
-use crate::sys::habits::times::STEP_MAX_SECONDS;
 use crate::sys::meta::acl::mode_without_acl;
-use crate::sys::meta::flags::FORBIDDING;
+use crate::sys::meta::flags::LOCKING;
 use crate::sys::stat::Stat;
 use crate::sys::target::TargetDir;
-use crate::sys::target::attributes::Attributes;
+use crate::sys::target::attributes::FileAttributes;
 
-type Pairs<'a> = Cow<'a, [(Vec<u8>, Vec<u8>)]>;
+type CowXattrs<'a> = Cow<'a, [(Vec<u8>, Vec<u8>)]>;
 
 /// The metadata of one entry, ready to be set.
-pub struct Wanted<'a> {
-    pairs: Option<Pairs<'a>>,
-    plain: Attributes<'static>,
+pub struct EntryMetadata<'a> {
+    pairs: Option<CowXattrs<'a>>,
+    plain: FileAttributes<'static>,
 }
 
-impl Wanted<'_> {
-    pub fn attributes(&self) -> Attributes<'_> {
-        Attributes { xattrs: self.pairs.as_deref(), ..self.plain }
+impl EntryMetadata<'_> {
+    pub fn attributes(&self) -> FileAttributes<'_> {
+        FileAttributes { xattrs: self.pairs.as_deref(), ..self.plain }
     }
 }
 
-impl<'a> Run<'a> {
+impl<'a> RestoreRun<'a> {
     /// The metadata to set on entry `number`. For a new entry, only what differs from the defaults.
-    pub fn wanted(&self, number: u32, is_new: bool) -> Wanted<'a> {
+    pub fn metadata_for(&self, number: u32, is_new: bool) -> EntryMetadata<'a> {
         let plan = self.plan;
         let item = plan.items.get(number);
         let extra = plan.items.extra(number);
         let (uid, gid) = self.ids[plan.items.owner_number(number) as usize];
-        let is_own = is_new && self.own.is_some_and(|own| (uid, gid) == (Some(own.0), Some(own.1)));
+        let is_own = is_new && self.default_owner.is_some_and(|own| (uid, gid) == (Some(own.0), Some(own.1)));
         let mut mode = u32::from(item.mode);
         if !self.options.xattrs {
             let pairs = extra.and_then(|extra| extra.xattrs.as_deref());
             mode = mode_without_acl(mode, pairs.unwrap_or_default());
         }
         let keeps_mode = is_new && item.kind == EntryKind::File && mode == 0o600;
-        // Leave these flags to `lock_files`: an immutable file could not be renamed to its final name.
-        let late = if item.kind == EntryKind::File { FORBIDDING } else { 0 };
+        // Leave these flags to `set_immutable_flags`: an immutable file could not be renamed to its final name.
+        let late = if item.kind == EntryKind::File { LOCKING } else { 0 };
         let flags = extra.map_or(0, |extra| extra.flags & !late);
         let has_flags = matches!(item.kind, EntryKind::File | EntryKind::Dir) && (!is_new || flags != 0);
-        let plain = Attributes {
+        let plain = FileAttributes {
             uid: if is_own { None } else { uid },
             gid: if is_own { None } else { gid },
             mode12: (!keeps_mode && item.kind != EntryKind::Symlink).then_some(mode),
@@ -59,20 +59,20 @@ impl<'a> Run<'a> {
             xattrs: None,
             flags: has_flags.then_some(flags),
         };
-        Wanted { pairs: self.wanted_xattrs(number, is_new), plain }
+        EntryMetadata { pairs: self.wanted_xattrs(number, is_new), plain }
     }
 
     fn keeps_privileges(&self, number: u32) -> bool {
         let items = &self.plan.items;
         let mode = u32::from(items.get(number).mode);
-        !self.plan.withheld.privileges.is_any() && self.resolver.keeps(items.owner(number), mode)
+        !self.plan.withheld.privileges.is_any() && self.resolver.keeps_setid(items.owner(number), mode)
     }
 
-    fn wanted_xattrs(&self, number: u32, is_new: bool) -> Option<Pairs<'a>> {
+    fn wanted_xattrs(&self, number: u32, is_new: bool) -> Option<CowXattrs<'a>> {
         let plan = self.plan;
         let item = plan.items.get(number);
         // New files may inherit an ACL from an existing directory.
-        let inherits = item.parent == ROOT || plan.items.get(item.parent).action != Action::Create;
+        let inherits = item.parent == ROOT || plan.items.get(item.parent).action != EntryAction::Create;
         let nothing = Some(Cow::Borrowed(&[][..])).filter(|_| item.kind != EntryKind::Symlink);
         if !self.options.xattrs {
             return nothing.filter(|_| is_new && inherits);
@@ -80,8 +80,8 @@ impl<'a> Run<'a> {
         let Some(pairs) = plan.items.extra(number).and_then(|extra| extra.xattrs.as_deref()) else {
             return nothing.filter(|_| !is_new || inherits);
         };
-        let has_power = pairs.iter().any(|(name, _)| name == CAPABILITY);
-        if !has_power || !self.plan.withheld.privileges.is_any() {
+        let has_capabilities = pairs.iter().any(|(name, _)| name == CAPABILITY);
+        if !has_capabilities || !self.plan.withheld.privileges.is_any() {
             return Some(Cow::Borrowed(pairs));
         }
         Some(Cow::Owned(pairs.iter().filter(|(name, _)| name != CAPABILITY).cloned().collect()))
@@ -89,15 +89,15 @@ impl<'a> Run<'a> {
 
     /// Warns, once, if the file system of the new `file` has dropped its permissions without an error.
     pub fn check_mode(&self, dir: &TargetDir, number: u32, file: &File) {
-        if dir.handle().habits().keeps_metadata() || self.told_of_modes.load(Ordering::Relaxed) {
+        if dir.handle().capabilities().keeps_metadata() || self.warned_about_modes.load(Ordering::Relaxed) {
             return;
         }
         let wanted = u32::from(self.plan.items.get(number).mode) & 0o777;
         let Ok(found) = Stat::of_fd(file).map(|stat| stat.mode12 & 0o777) else { return };
         let is_wider = found & !wanted != 0 && !self.is_incomplete(number);
-        if is_wider && !self.told_of_modes.swap(true, Ordering::Relaxed) {
+        if is_wider && !self.warned_about_modes.swap(true, Ordering::Relaxed) {
             let path = show_path(&self.path(number));
-            self.note(format!(
+            self.warn_text(format!(
                 "the file system of {path} does not keep permissions: its mode is {found:o}, not {wanted:o}"
             ));
         }
@@ -110,16 +110,16 @@ impl<'a> Run<'a> {
         for number in (0..self.plan.items.len()).rev() {
             let item = self.plan.items.get(number);
             if item.kind != EntryKind::Dir
-                || !matches!(item.action, Action::Create | Action::Update | Action::Metadata)
+                || !matches!(item.action, EntryAction::Create | EntryAction::Update | EntryAction::Metadata)
             {
                 continue;
             }
             if self.stopped() || self.has_failed(number) {
                 continue;
             }
-            let wanted = self.wanted(number, item.action == Action::Create);
+            let wanted = self.metadata_for(number, item.action == EntryAction::Create);
             match dirs.get(number) {
-                Ok(dir) => self.note_metadata(number, &dir.set_attributes(&wanted.attributes())),
+                Ok(dir) => self.record_metadata_errors(number, &dir.set_attributes(&wanted.attributes())),
                 Err(error) => self.fail(number, &error),
             }
         }
@@ -127,10 +127,12 @@ impl<'a> Run<'a> {
     }
 
     /// Denies others access to a target that we created, until it has its final metadata.
-    pub fn close_new_target(&self) {
+    pub fn restrict_new_target(&self) {
         if self.plan.root.is_some() && self.plan.makes_target {
             let root = self.target.root();
-            self.warn_all(root.set_attributes(&Attributes { mode12: Some(0o700), ..Attributes::default() }));
+            self.warn_all(
+                root.set_attributes(&FileAttributes { mode12: Some(0o700), ..FileAttributes::default() }),
+            );
             self.warn_all(root.drop_default_acl().err().into_iter().collect());
         }
     }
@@ -138,13 +140,13 @@ impl<'a> Run<'a> {
     /// Sets the metadata of the target itself.
     fn finish_root(&self) {
         let Some(entry) = &self.plan.root else { return };
-        let (uid, gid) = self.resolver.resolve(&Owner::of(entry));
+        let (uid, gid) = self.resolver.resolve(&EntryOwner::of(entry));
         let (mode, xattrs) = if self.options.xattrs {
             (entry.mode, entry.xattrs.as_slice())
         } else {
             (mode_without_acl(entry.mode, &entry.xattrs), &[][..])
         };
-        let attributes = Attributes {
+        let attributes = FileAttributes {
             uid,
             gid,
             mode12: Some(mode),
@@ -155,11 +157,11 @@ impl<'a> Run<'a> {
             flags: (entry.flags != 0).then_some(entry.flags),
         };
         let root = self.target.root();
-        self.note_metadata(ROOT, &root.set_attributes(&attributes));
+        self.record_metadata_errors(ROOT, &root.set_attributes(&attributes));
         if let Ok(stat) = root.handle().stat()
-            && stat.mtime.seconds.abs_diff(entry.mtime.seconds) > STEP_MAX_SECONDS
+            && stat.mtime.seconds.abs_diff(entry.mtime.seconds) > GRANULARITY_MAX_SECONDS
         {
-            self.note_incomplete(ROOT, wrong_date(entry.mtime, stat.mtime));
+            self.record_incomplete(ROOT, wrong_date(entry.mtime, stat.mtime));
         }
     }
 }

@@ -6,19 +6,19 @@ use std::sync::atomic::Ordering;
 
 use crate::base::error_kind::chain;
 use crate::repo::tree::EntryKind;
-use crate::restore::execute::dirs::Dirs;
-use crate::restore::execute::run::Run;
-use crate::restore::plan::items::{Action, ROOT};
-use crate::restore::summary::Failure;
+use crate::restore::execute::dirs::DirCache;
+use crate::restore::execute::run::RestoreRun;
+use crate::restore::plan::items::{EntryAction, ROOT};
+use crate::restore::summary::EntryFailure;
 use crate::sys::error::{SysError, SysResult, show_path};
 use crate::sys::parallel;
 use crate::sys::stat::FileKind;
-use crate::sys::target::{Special, TargetDir};
+use crate::sys::target::{SpecialFile, TargetDir};
 
 /// Entries that a worker takes at once.
 const STEP: usize = 128;
 
-impl Run<'_> {
+impl RestoreRun<'_> {
     /// Removes entries that the snapshot does not have.
     pub fn delete(&self) {
         let mut dirs = self.dirs();
@@ -41,7 +41,7 @@ impl Run<'_> {
                     let path = show_path(&deletion.path(&self.plan.items));
                     let why = format!("it is not in the snapshot, but cannot be deleted: {}", chain(&error));
                     let mut undeleted = self.undeleted.lock().unwrap_or_else(PoisonError::into_inner);
-                    undeleted.push(Failure { path, why, damage: false });
+                    undeleted.push(EntryFailure { path, why, damage: false });
                 }
             }
         }
@@ -54,7 +54,7 @@ impl Run<'_> {
         for number in 0..items.len() {
             let item = items.get(number);
             let is_dir = item.kind == EntryKind::Dir;
-            let acts = matches!(item.action, Action::Create | Action::Update);
+            let acts = matches!(item.action, EntryAction::Create | EntryAction::Update);
             if !acts || !(is_dir || item.replaces) {
                 continue;
             }
@@ -63,7 +63,7 @@ impl Run<'_> {
             }
             let made = dirs.get(item.parent).and_then(|parent| {
                 if item.replaces {
-                    self.clear_way(&parent, items.name(number))?;
+                    self.remove_existing(&parent, items.name(number))?;
                 }
                 if is_dir {
                     dirs.put(number, self.make_dir(&parent, number)?);
@@ -82,32 +82,32 @@ impl Run<'_> {
         let items = &self.plan.items;
         let (item, name) = (items.get(number), items.name(number));
         // The plan was made without access to this directory.
-        let is_unknown = item.action == Action::Update;
-        if is_unknown && parent.look(name)?.is_some_and(|stat| stat.kind != FileKind::Dir) {
-            self.clear_way(parent, name)?;
+        let is_unknown = item.action == EntryAction::Update;
+        if is_unknown && parent.stat_if_exists(name)?.is_some_and(|stat| stat.kind != FileKind::Dir) {
+            self.remove_existing(parent, name)?;
         }
         let (dir, is_new) = parent.ensure_dir(name)?;
-        if !is_new && item.action == Action::Create && !item.replaces {
+        if !is_new && item.action == EntryAction::Create && !item.replaces {
             let why = "a directory of this name already exists: the target ignores case, or another \
                 program has just created it";
-            self.note_incomplete(number, why.into());
+            self.record_incomplete(number, why.into());
         }
-        if is_new && (item.parent == ROOT || items.get(item.parent).action != Action::Create) {
+        if is_new && (item.parent == ROOT || items.get(item.parent).action != EntryAction::Create) {
             dir.drop_default_acl()?;
         }
         Ok(dir)
     }
 
     /// Removes `name`. A non-empty directory is removed only with `--delete`.
-    fn clear_way(&self, dir: &TargetDir, name: &[u8]) -> SysResult<()> {
-        let Some(stat) = dir.look(name)? else { return Ok(()) };
+    fn remove_existing(&self, dir: &TargetDir, name: &[u8]) -> SysResult<()> {
+        let Some(stat) = dir.stat_if_exists(name)? else { return Ok(()) };
         let remove = || match (stat.kind, self.options.delete) {
             (FileKind::Dir, true) => dir.remove_tree(name),
             (FileKind::Dir, false) => dir.remove_dir(name),
             _ => dir.unlink(name),
         };
         match remove() {
-            Err(error) if error.is_denied() && dir.clear_forbidding_flags(name) => remove(),
+            Err(error) if error.is_denied() && dir.clear_locking_flags(name) => remove(),
             result => result,
         }
     }
@@ -125,24 +125,24 @@ impl Run<'_> {
                 return !self.stopped();
             }
             let acts = match (item.kind, item.action) {
-                (EntryKind::File, Action::Create) => item.chunk_count == 0,
-                (EntryKind::File, Action::Update) => false,
-                (_, Action::Create | Action::Update) | (_, Action::Metadata) => true,
+                (EntryKind::File, EntryAction::Create) => item.chunk_count == 0,
+                (EntryKind::File, EntryAction::Update) => false,
+                (_, EntryAction::Create | EntryAction::Update) | (_, EntryAction::Metadata) => true,
                 _ => false,
             };
             if acts && !self.has_failed(number) {
                 let made = dirs.get(item.parent).and_then(|dir| self.make_node(&dir, number));
-                self.note_node(number, made);
+                self.record_node(number, made);
             }
             !self.stopped()
         });
     }
 
-    fn note_node(&self, number: u32, made: SysResult<()>) {
+    fn record_node(&self, number: u32, made: SysResult<()>) {
         let item = self.plan.items.get(number);
         match made {
             Err(error) => self.fail(number, &error),
-            Ok(()) if item.action == Action::Metadata => {}
+            Ok(()) if item.action == EntryAction::Metadata => {}
             Ok(()) if item.kind == EntryKind::File => self.finished_file(number),
             Ok(()) => drop(self.counters.others.fetch_add(1, Ordering::Relaxed)),
         }
@@ -151,14 +151,14 @@ impl Run<'_> {
     fn make_node(&self, dir: &TargetDir, number: u32) -> SysResult<()> {
         let items = &self.plan.items;
         let (item, extra, name) = (items.get(number), items.extra(number), items.name(number));
-        let is_new = item.action != Action::Metadata;
-        let wanted = self.wanted(number, is_new);
+        let is_new = item.action != EntryAction::Metadata;
+        let wanted = self.metadata_for(number, is_new);
         if !is_new {
-            self.note_metadata(number, &dir.set_child_attributes(name, &wanted.attributes()));
+            self.record_metadata_errors(number, &dir.set_child_attributes(name, &wanted.attributes()));
             return Ok(());
         }
-        if item.action == Action::Update {
-            self.clear_way(dir, name)?;
+        if item.action == EntryAction::Update {
+            self.remove_existing(dir, name)?;
         }
         let device = extra.and_then(|extra| extra.device).unwrap_or_default();
         match item.kind {
@@ -171,13 +171,13 @@ impl Run<'_> {
             EntryKind::Symlink => {
                 dir.make_symlink(name, extra.and_then(|extra| extra.target.as_deref()).unwrap_or_default())?;
             }
-            EntryKind::Fifo => dir.make_special(name, Special::Fifo)?,
-            EntryKind::Socket => dir.make_special(name, Special::Socket)?,
-            EntryKind::CharDev => dir.make_special(name, Special::CharDev(device.0, device.1))?,
-            EntryKind::BlockDev => dir.make_special(name, Special::BlockDev(device.0, device.1))?,
+            EntryKind::Fifo => dir.make_special(name, SpecialFile::Fifo)?,
+            EntryKind::Socket => dir.make_special(name, SpecialFile::Socket)?,
+            EntryKind::CharDev => dir.make_special(name, SpecialFile::CharDev(device.0, device.1))?,
+            EntryKind::BlockDev => dir.make_special(name, SpecialFile::BlockDev(device.0, device.1))?,
             EntryKind::Dir => {}
         }
-        self.note_metadata(number, &dir.set_child_attributes(name, &wanted.attributes()));
+        self.record_metadata_errors(number, &dir.set_child_attributes(name, &wanted.attributes()));
         Ok(())
     }
 
@@ -188,14 +188,16 @@ impl Run<'_> {
         for number in 0..items.len() {
             let Some(first) = items.extra(number).and_then(|extra| extra.link_to) else { continue };
             let item = items.get(number);
-            if !matches!(item.action, Action::Create | Action::Update | Action::Metadata) {
+            if !matches!(item.action, EntryAction::Create | EntryAction::Update | EntryAction::Metadata) {
                 continue;
             }
             if self.stopped() {
                 return;
             }
-            if self.has_failed(first) || matches!(items.get(first).action, Action::Lost | Action::Refuse) {
-                let damage = items.get(first).action == Action::Lost || self.is_damage(first);
+            if self.has_failed(first)
+                || matches!(items.get(first).action, EntryAction::Lost | EntryAction::Refuse)
+            {
+                let damage = items.get(first).action == EntryAction::Lost || self.is_damage(first);
                 self.fail_text(number, "the file that it is a hard link to was not restored".into(), damage);
                 continue;
             }
@@ -208,22 +210,24 @@ impl Run<'_> {
     }
 
     /// Returns true if the link had to be created.
-    fn make_link(&self, dirs: &mut Dirs<'_>, number: u32, first: u32) -> SysResult<bool> {
+    fn make_link(&self, dirs: &mut DirCache<'_>, number: u32, first: u32) -> SysResult<bool> {
         let items = &self.plan.items;
         let from = dirs.get(items.get(first).parent)?;
         let dir = dirs.get(items.get(number).parent)?;
         let (name, first_name) = (items.name(number), items.name(first));
         // Whatever has the name of a new link was made by this restore, under another spelling.
-        let is_new = items.get(number).action == Action::Create;
-        if !is_new && let Some(present) = dir.look(name)? {
+        let is_new = items.get(number).action == EntryAction::Create;
+        if !is_new && let Some(present) = dir.stat_if_exists(name)? {
             // FUSE may give different files one inode number.
-            if present.nlink > 1 && from.look(first_name)?.is_some_and(|stat| stat.is_same_file(&present)) {
+            if present.nlink > 1
+                && from.stat_if_exists(first_name)?.is_some_and(|stat| stat.is_same_file(&present))
+            {
                 return Ok(false);
             }
-            self.clear_way(&dir, name)?;
+            self.remove_existing(&dir, name)?;
         }
         let linked = match dir.make_link(name, &from, first_name) {
-            Err(error) if error.is_denied() && from.clear_forbidding_flags(first_name) => {
+            Err(error) if error.is_denied() && from.clear_locking_flags(first_name) => {
                 dir.make_link(name, &from, first_name)
             }
             linked => linked,
@@ -234,7 +238,7 @@ impl Run<'_> {
             Err(error) if lacks_links(error.io_kind()) => {
                 self.copy_file(&dir, number, &from, first)?;
                 if error.io_kind() != io::ErrorKind::CrossesDevices {
-                    self.note_incomplete(
+                    self.record_incomplete(
                         number,
                         format!("restored as a separate file, not a hard link: {}", error.source),
                     );

@@ -9,23 +9,23 @@ use std::time::Instant;
 
 use crate::base::error_kind::chain;
 use crate::repo::tree::EntryKind;
-use crate::restore::earlier::receipt::Receipt;
-use crate::restore::execute::run::Run;
-use crate::restore::plan::items::Action;
-use crate::restore::summary::{Failure, RestoreSummary, SCHEMA};
+use crate::restore::execute::run::RestoreRun;
+use crate::restore::plan::items::EntryAction;
+use crate::restore::previous::receipt::RestoreReceipt;
+use crate::restore::summary::{EntryFailure, RestoreSummary, SCHEMA};
+use crate::sys::capabilities::times::KernelTime;
 use crate::sys::error::{SysResult, show_path};
-use crate::sys::habits::times::Moment;
-use crate::sys::mounts::{Mount, Mounts};
+use crate::sys::mounts::{MountEntry, MountTable};
 
-impl Run<'_> {
+impl RestoreRun<'_> {
     /// Syncs the file systems that the plan wrote to: the target's, those reached through followed links, and
     /// those mounted below the target. Others are skipped, because a network file system may hang.
     pub fn sync_file_systems(&self) -> SysResult<()> {
         self.target.root().sync_file_system()?;
-        self.ways.values().try_for_each(|dir| dir.sync_file_system())?;
+        self.linked_dirs.values().try_for_each(|dir| dir.sync_file_system())?;
         let target = fs::canonicalize(&self.plan.target).unwrap_or_else(|_| self.plan.target.clone());
-        let here = Mounts::of_system()?;
-        let mut mounts: HashMap<Vec<u8>, &Mount> = HashMap::new();
+        let here = MountTable::read()?;
+        let mut mounts: HashMap<Vec<u8>, &MountEntry> = HashMap::new();
         for mount in here.at_or_below(&target) {
             if let Ok(below) = mount.point.strip_prefix(&target) {
                 mounts.insert([b"/", below.as_os_str().as_bytes()].concat(), mount);
@@ -37,9 +37,9 @@ impl Run<'_> {
                 break;
             }
             let item = items.get(number);
-            let is_used = item.kind == EntryKind::Dir && item.action != Action::Refuse;
+            let is_used = item.kind == EntryKind::Dir && item.action != EntryAction::Refuse;
             let mount = is_used.then(|| mounts.remove(&items.path(number))).flatten();
-            if let Some(Err(error)) = mount.map(Mount::sync) {
+            if let Some(Err(error)) = mount.map(MountEntry::sync) {
                 self.fail(number, &error);
             }
         }
@@ -47,20 +47,23 @@ impl Run<'_> {
     }
 
     /// Records which files are as in the snapshot; the last change was made before `ended`.
-    pub fn leave_receipt(&self, ended: Moment) {
-        let (items, marks) = (&self.plan.items, &self.plan.for_receipt);
-        if marks.is_empty() || !self.target.root().handle().habits().tracks_changes() {
+    pub fn write_receipt(&self, ended: KernelTime) {
+        let (items, fingerprints) = (&self.plan.items, &self.plan.for_receipt);
+        if fingerprints.is_empty() || !self.target.root().handle().capabilities().tracks_changes() {
             return;
         }
         let is_right = |number: u32| {
-            let is_left = matches!(items.get(number).action, Action::Kept | Action::Refuse | Action::Lost);
+            let is_left = matches!(
+                items.get(number).action,
+                EntryAction::Kept | EntryAction::Refuse | EntryAction::Lost
+            );
             !is_left && !self.has_failed(number)
         };
-        let files = marks.iter().filter(|(number, _)| is_right(*number));
-        let files = files.map(|(number, mark)| (items.get(*number).parent, *mark));
+        let files = fingerprints.iter().filter(|(number, _)| is_right(*number));
+        let files = files.map(|(number, fingerprint)| (items.get(*number).parent, *fingerprint));
         let mut dirs = self.dirs();
-        let look = |number| dirs.get(number).and_then(|dir| dir.handle().stat()).ok();
-        Receipt::write((self.options, &self.source.repository_id()), ended, files, look);
+        let stat_dir = |number| dirs.get(number).and_then(|dir| dir.handle().stat()).ok();
+        RestoreReceipt::write((self.options, &self.source.repository_id()), ended, files, stat_dir);
     }
 
     /// Removes the journal and returns the summary.
@@ -68,17 +71,17 @@ impl Run<'_> {
         let plan = self.plan;
         let items = &plan.items;
         let shown = |number: u32| show_path(&items.path(number));
-        let refused = (0..items.len()).filter(|number| items.get(*number).action == Action::Refuse);
-        let refusals: Vec<Failure> = refused
+        let refused = (0..items.len()).filter(|number| items.get(*number).action == EntryAction::Refuse);
+        let refusals: Vec<EntryFailure> = refused
             .map(|number| {
                 let why = items.extra(number).and_then(|extra| extra.reason.clone()).unwrap_or_default();
-                Failure { path: shown(number), why, damage: false }
+                EntryFailure { path: shown(number), why, damage: false }
             })
             .collect();
         let failures = std::mem::take(&mut *self.failures.lock().unwrap_or_else(PoisonError::into_inner));
         let failed = failures
             .into_iter()
-            .map(|(number, (why, damage))| Failure { path: shown(number), why, damage })
+            .map(|(number, (why, damage))| EntryFailure { path: shown(number), why, damage })
             .chain(std::mem::take(&mut *self.undeleted.lock().unwrap_or_else(PoisonError::into_inner)))
             .collect();
         let incomplete = self.all_incomplete();
@@ -91,11 +94,11 @@ impl Run<'_> {
         let counts = plan.counts();
         let counted = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
         let dirs_there = items.list().iter().filter(|item| item.kind == EntryKind::Dir);
-        let dirs_there = dirs_there.filter(|item| item.action == Action::Metadata).count() as u64;
+        let dirs_there = dirs_there.filter(|item| item.action == EntryAction::Metadata).count() as u64;
         let links = |number: &u32| items.extra(*number).is_some_and(|extra| extra.link_to.is_some());
         let links_there = (0..items.len())
             .filter(links)
-            .filter(|number| items.get(*number).action == Action::Metadata)
+            .filter(|number| items.get(*number).action == EntryAction::Metadata)
             .count() as u64;
         RestoreSummary {
             schema: SCHEMA,

@@ -7,18 +7,18 @@ use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use crate::base::error_kind::chain;
-use crate::base::monitor::{Event, Interrupt, Monitor};
-use crate::restore::earlier::journal::{Journal, path_hash};
+use crate::base::monitor::{Interrupt, Monitor, MonitorEvent};
 use crate::restore::error::RestoreError;
-use crate::restore::execute::dirs::{Dirs, LinkedDirs, open_ways};
+use crate::restore::execute::dirs::{DirCache, LinkedDirs, open_linked_dirs};
 use crate::restore::options::RestoreOptions;
 use crate::restore::plan::RestorePlan;
-use crate::restore::plan::items::Action;
-use crate::restore::plan::owners::{Ids, Resolver};
-use crate::restore::source::Source;
-use crate::restore::summary::{Failure, at_target};
+use crate::restore::plan::items::EntryAction;
+use crate::restore::plan::owners::{OwnerResolver, ResolvedOwner};
+use crate::restore::previous::journal::{RestoreJournal, path_hash};
+use crate::restore::source::RestoreSource;
+use crate::restore::summary::{EntryFailure, at_target};
 use crate::sys::error::SysError;
-use crate::sys::target::{OpenedUp, Target};
+use crate::sys::target::{TargetRoot, UnlockedEntry};
 use crate::sys::{parallel, process};
 
 /// Maximum warnings kept; the rest are only counted.
@@ -30,15 +30,15 @@ pub enum WriteMode {
     #[default]
     New,
     /// Under a temporary name, and renamed when complete.
-    Beside,
+    Replace,
     /// Into the existing file.
     InPlace,
 }
 
 /// The state of a file that is written in several steps.
 #[derive(Debug, Default)]
-pub struct Slot {
-    pub way: WriteMode,
+pub struct PartialFile {
+    pub mode: WriteMode,
     /// The open file, unless too many are open.
     pub file: Option<Arc<File>>,
     /// True once the file was created or written to.
@@ -46,16 +46,16 @@ pub struct Slot {
     /// True if the file must be synced to detect write errors.
     pub needs_sync: bool,
     /// The error of a file that had to be closed in between.
-    pub lost: Option<io::Error>,
+    pub sync_error: Option<io::Error>,
 }
 
-pub type Slots = Mutex<HashMap<u32, Arc<Mutex<Slot>>>>;
+pub type PartialFiles = Mutex<HashMap<u32, Arc<Mutex<PartialFile>>>>;
 
 /// Why each entry is incomplete; the reason is empty for entries beyond `NAMED_MAX`.
-pub type Reasons = BTreeMap<u32, String>;
+pub type IncompleteReasons = BTreeMap<u32, String>;
 
 #[derive(Debug, Default)]
-pub struct Counters {
+pub struct RestoreCounters {
     pub(in crate::restore) files: AtomicU64,
     pub dirs: AtomicU64,
     /// Links and special files created.
@@ -70,7 +70,7 @@ pub struct Counters {
     pub reused: AtomicU64,
 }
 
-impl Counters {
+impl RestoreCounters {
     pub fn fetched(&self, bytes: u64) {
         self.fetched.fetch_add(bytes, Ordering::Relaxed);
         self.requests.fetch_add(1, Ordering::Relaxed);
@@ -78,40 +78,40 @@ impl Counters {
 }
 
 /// The state that all steps share.
-pub struct Run<'a> {
-    pub source: &'a dyn Source,
+pub struct RestoreRun<'a> {
+    pub source: &'a dyn RestoreSource,
     pub plan: &'a RestorePlan,
     /// The options that the plan was made with.
     pub options: &'a RestoreOptions,
     /// User and group on this machine, by owner number.
-    pub ids: Arc<[Ids]>,
+    pub ids: Arc<[ResolvedOwner]>,
     /// Resolves owners that are not in the plan.
-    pub resolver: Resolver,
+    pub resolver: OwnerResolver,
     /// The default user and group of new files; `None` if files may inherit a directory's group.
-    pub own: Option<(u32, u32)>,
+    pub default_owner: Option<(u32, u32)>,
     pub workers: usize,
     /// The journal, which lists the finished files.
-    pub journal: Journal,
+    pub journal: RestoreJournal,
     /// Files being written in several steps.
-    pub slots: Slots,
+    pub partial_files: PartialFiles,
     /// Number of placements still to be written, by item.
     pub remaining: Vec<AtomicU32>,
-    pub counters: Counters,
-    pub target: Target,
+    pub counters: RestoreCounters,
+    pub target: TargetRoot,
     /// Directories reached through symbolic links.
-    pub ways: LinkedDirs,
+    pub linked_dirs: LinkedDirs,
     /// This process's limit on open files.
     pub open_files_max: usize,
     /// Ancestor directories that were temporarily made writable.
-    pub opened: Mutex<Vec<OpenedUp>>,
+    pub opened: Mutex<Vec<UnlockedEntry>>,
     /// Marks existing files that were compared and already match, so they need no verification.
-    pub right: Vec<AtomicBool>,
+    pub matching: Vec<AtomicBool>,
     /// Entries that lack some of their metadata.
-    pub incomplete: Mutex<Reasons>,
+    pub incomplete: Mutex<IncompleteReasons>,
     /// True once the user knows that the target drops permissions.
-    pub told_of_modes: AtomicBool,
+    pub warned_about_modes: AtomicBool,
     /// Extraneous files that could not be deleted.
-    pub undeleted: Mutex<Vec<Failure>>,
+    pub undeleted: Mutex<Vec<EntryFailure>>,
     pub(in crate::restore) monitor: &'a dyn Monitor,
     interrupt: &'a Interrupt,
     halted: AtomicBool,
@@ -121,46 +121,46 @@ pub struct Run<'a> {
     pub(in crate::restore) warnings: Mutex<(Vec<String>, u64)>,
 }
 
-impl<'a> Run<'a> {
+impl<'a> RestoreRun<'a> {
     pub(in crate::restore) fn begin(
-        source: &'a dyn Source,
+        source: &'a dyn RestoreSource,
         plan: &'a RestorePlan,
         options: &'a RestoreOptions,
         monitor: &'a dyn Monitor,
         interrupt: &'a Interrupt,
     ) -> Result<Self, RestoreError> {
         let open_files_max = process::raise_open_files_limit();
-        let target = Target::create(&options.target).map_err(RestoreError::Target)?;
+        let target = TargetRoot::create(&options.target).map_err(RestoreError::Target)?;
         // A newly created target may inherit its group from a parent that the plan has not seen.
         let top = target.root().handle().stat().map_err(RestoreError::Target)?;
         let has_own_group = top.mode12 & 0o2000 == 0 && top.gid == process::own_ids().1;
         let own = (has_own_group && !plan.inherits_group).then(process::own_ids);
         let items = &plan.items;
         let kept = (0..items.len())
-            .filter(|number| items.get(*number).action == Action::Kept)
+            .filter(|number| items.get(*number).action == EntryAction::Kept)
             .map(|number| path_hash(&items.path(number)));
-        let journal = Journal::open(&plan.journal, plan.resumes, plan.makes_target, kept);
-        let resolver = Resolver::new(&options.owners);
-        let (ways, unreachable) = open_ways(&target, items);
+        let journal = RestoreJournal::open(&plan.journal, plan.resumes, plan.makes_target, kept);
+        let resolver = OwnerResolver::new(&options.owners);
+        let (linked_dirs, unreachable) = open_linked_dirs(&target, items);
         let run = Self {
             source,
             plan,
             options,
             ids: resolver.resolve_all(items.owners()),
             resolver,
-            own,
+            default_owner: own,
             workers: parallel::workers(options.workers),
             journal,
-            slots: Slots::default(),
+            partial_files: PartialFiles::default(),
             remaining: items.list().iter().map(|item| AtomicU32::new(item.chunk_count)).collect(),
-            counters: Counters::default(),
+            counters: RestoreCounters::default(),
             target,
-            ways,
+            linked_dirs,
             open_files_max: usize::try_from(open_files_max).unwrap_or(usize::MAX),
             opened: Mutex::default(),
-            right: items.list().iter().map(|_| AtomicBool::new(false)).collect(),
+            matching: items.list().iter().map(|_| AtomicBool::new(false)).collect(),
             incomplete: Mutex::default(),
-            told_of_modes: AtomicBool::new(false),
+            warned_about_modes: AtomicBool::new(false),
             undeleted: Mutex::default(),
             monitor,
             interrupt,
@@ -170,18 +170,23 @@ impl<'a> Run<'a> {
             failures: Mutex::default(),
             warnings: Mutex::new((plan.warnings().to_vec(), plan.warnings().len() as u64)),
         };
-        for number in (0..items.len()).filter(|number| items.get(*number).action == Action::Lost) {
+        for number in (0..items.len()).filter(|number| items.get(*number).action == EntryAction::Lost) {
             let why = items.extra(number).and_then(|extra| extra.reason.clone()).unwrap_or_default();
             run.fail_text(number, why, true);
         }
         unreachable.iter().for_each(|(number, error)| run.fail(*number, error));
-        plan.warnings().iter().for_each(|warning| monitor.event(Event::Warning(warning)));
-        run.close_new_target();
+        plan.warnings().iter().for_each(|warning| monitor.event(MonitorEvent::Warning(warning)));
+        run.restrict_new_target();
         Ok(run)
     }
 
-    pub fn dirs(&self) -> Dirs<'_> {
-        Dirs::new(&self.target, &self.plan.items, &self.ways, self.open_files_max / (8 * self.workers))
+    pub fn dirs(&self) -> DirCache<'_> {
+        DirCache::new(
+            &self.target,
+            &self.plan.items,
+            &self.linked_dirs,
+            self.open_files_max / (8 * self.workers),
+        )
     }
 
     /// True if all work must stop.
@@ -240,12 +245,12 @@ impl<'a> Run<'a> {
 
     /// Adds a warning about an error that does not affect file contents.
     pub fn warn(&self, error: &SysError) {
-        self.note(chain(error));
+        self.warn_text(chain(error));
     }
 
     /// Adds a free-text warning.
-    pub fn note(&self, text: String) {
-        self.monitor.event(Event::Warning(&text));
+    pub fn warn_text(&self, text: String) {
+        self.monitor.event(MonitorEvent::Warning(&text));
         let mut warnings = self.warnings.lock().unwrap_or_else(PoisonError::into_inner);
         warnings.1 += 1;
         if warnings.0.len() < WARNINGS_MAX {
@@ -264,30 +269,30 @@ impl<'a> Run<'a> {
 
     /// True if the plan updates an existing entry.
     pub fn updates(&self, number: u32) -> bool {
-        self.plan.items.get(number).action == Action::Update
+        self.plan.items.get(number).action == EntryAction::Update
     }
 
     /// Counts and reports written files and bytes.
     pub fn advance(&self, files: u64, bytes: u64) {
         self.counters.written.fetch_add(bytes, Ordering::Relaxed);
-        self.monitor.event(Event::Advance { files, bytes });
+        self.monitor.event(MonitorEvent::Advance { files, bytes });
     }
 
     /// Counts a finished file and adds it to the journal.
     pub fn finished_file(&self, number: u32) {
         self.counters.files.fetch_add(1, Ordering::Relaxed);
-        self.note_done(number);
+        self.record_done(number);
     }
 
     /// Counts a file that was planned for update but already matched.
     pub fn count_matching(&self, number: u32) {
-        self.right[number as usize].store(true, Ordering::Relaxed);
+        self.matching[number as usize].store(true, Ordering::Relaxed);
         self.counters.unchanged.fetch_add(1, Ordering::Relaxed);
-        self.monitor.event(Event::Advance { files: 1, bytes: self.plan.items.content_bytes(number) });
-        self.note_done(number);
+        self.monitor.event(MonitorEvent::Advance { files: 1, bytes: self.plan.items.content_bytes(number) });
+        self.record_done(number);
     }
 
-    fn note_done(&self, number: u32) {
+    fn record_done(&self, number: u32) {
         let item = self.plan.items.get(number);
         self.journal.done(&self.plan.items.path(number), item.size, item.mtime);
     }

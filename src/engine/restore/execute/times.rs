@@ -10,56 +10,57 @@ use std::collections::HashMap;
 use std::ops::RangeInclusive;
 
 use crate::base::time::Timestamp;
-use crate::restore::execute::run::Run;
-use crate::restore::plan::items::{Action, ROOT};
+use crate::restore::execute::run::RestoreRun;
+use crate::restore::plan::items::{EntryAction, ROOT};
+use crate::sys::capabilities::times::GRANULARITY_MAX_SECONDS;
 use crate::sys::error::show_path;
-use crate::sys::habits::times::STEP_MAX_SECONDS;
 use crate::text::format::rfc3339;
 
 /// Unix times that every file system can store, from 1980-01-02 (FAT) to 2038-01-18 (32 bits).
-const EVERYWHERE: RangeInclusive<i64> = 315_619_200..=2_147_385_600;
+const PORTABLE_RANGE: RangeInclusive<i64> = 315_619_200..=2_147_385_600;
 
 /// The limits of one file system.
-struct Known {
+struct TimeLimits {
     seconds: RangeInclusive<i64>,
     fractions: bool,
 }
 
-impl Run<'_> {
+impl RestoreRun<'_> {
     /// Reads back times that the file systems may not be able to store. Wrong dates make their entries
     /// incomplete; lost fractions of a second are reported once for each file system.
     pub fn check_times(&self) {
         let items = &self.plan.items;
         let systems = 1 + items.list().iter().filter(|item| item.begins_file_system).count();
-        let mut known: HashMap<u32, Known> = HashMap::new();
+        let mut known: HashMap<u32, TimeLimits> = HashMap::new();
         let mut dirs = self.dirs();
         let mut known_fractions = 0;
         for number in 0..items.len() {
             let item = items.get(number);
-            let is_strange = !EVERYWHERE.contains(&item.mtime.seconds);
+            let is_unportable = !PORTABLE_RANGE.contains(&item.mtime.seconds);
             let has_fraction = item.mtime.nanos != 0 && known_fractions < systems;
-            let is_set = matches!(item.action, Action::Create | Action::Update | Action::Metadata)
-                && !(item.is_way || item.by_link)
-                && items.extra(number).is_none_or(|extra| extra.link_to.is_none());
-            if !is_set || !(is_strange || has_fraction) {
+            let is_set =
+                matches!(item.action, EntryAction::Create | EntryAction::Update | EntryAction::Metadata)
+                    && !(item.is_ancestor || item.via_symlink)
+                    && items.extra(number).is_none_or(|extra| extra.link_to.is_none());
+            if !is_set || !(is_unportable || has_fraction) {
                 continue;
             }
-            let first = || Known { seconds: EVERYWHERE, fractions: false };
+            let first = || TimeLimits { seconds: PORTABLE_RANGE, fractions: false };
             let system = known.entry(self.file_system_of(number)).or_insert_with(first);
-            let is_held = system.seconds.contains(&item.mtime.seconds);
-            if is_held && (item.mtime.nanos == 0 || system.fractions) {
+            let is_storable = system.seconds.contains(&item.mtime.seconds);
+            if is_storable && (item.mtime.nanos == 0 || system.fractions) {
                 continue;
             }
             if self.has_failed(number) || self.is_incomplete(number) {
                 continue;
             }
-            let looked = dirs.get(item.parent).and_then(|dir| dir.look(items.name(number)));
+            let looked = dirs.get(item.parent).and_then(|dir| dir.stat_if_exists(items.name(number)));
             let Ok(Some(stat)) = looked else { continue };
             let (wanted, found) = (item.mtime, stat.mtime);
-            if wanted.seconds.abs_diff(found.seconds) > STEP_MAX_SECONDS {
+            if wanted.seconds.abs_diff(found.seconds) > GRANULARITY_MAX_SECONDS {
                 // Too far off for rounding. If the date is known to be storable, another program changed it.
-                if !is_held {
-                    self.note_incomplete(number, wrong_date(wanted, found));
+                if !is_storable {
+                    self.record_incomplete(number, wrong_date(wanted, found));
                 }
                 continue;
             }
@@ -70,7 +71,7 @@ impl Run<'_> {
                 if wanted != found {
                     let path = show_path(&self.path(number));
                     let (wanted, found) = (rfc3339(wanted), rfc3339(found));
-                    self.note(format!(
+                    self.warn_text(format!(
                         "the file system of {path} drops fractions of a second: its time is {found}, \
                          not {wanted}"
                     ));

@@ -7,38 +7,38 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::repo::tree::EntryKind;
 use crate::restore::execute::content::segments;
-use crate::restore::execute::dirs::Dirs;
-use crate::restore::execute::run::Run;
-use crate::restore::plan::items::{Action, Hole, Placement};
-use crate::restore::source::Source;
+use crate::restore::execute::dirs::DirCache;
+use crate::restore::execute::run::RestoreRun;
+use crate::restore::plan::items::{EntryAction, Hole, Placement};
+use crate::restore::source::RestoreSource;
 use crate::sys::error::SysResult;
 use crate::sys::parallel;
 
 /// Chunks that a worker takes at once.
 const STEP: usize = 32;
 
-struct Checker<'a> {
-    dirs: Dirs<'a>,
+struct ReadBackState<'a> {
+    dirs: DirCache<'a>,
     open: Option<(u32, File)>,
     buffer: Vec<u8>,
 }
 
-impl Run<'_> {
+impl RestoreRun<'_> {
     /// Reads back all written files; returns how many are correct, including existing ones.
     pub fn verify(&self) -> u64 {
         let items = &self.plan.items;
-        let is_right = |number: u32| self.right[number as usize].load(Ordering::Relaxed);
+        let is_right = |number: u32| self.matching[number as usize].load(Ordering::Relaxed);
         let is_written = |number: u32| {
             let item = items.get(number);
             let is_link = items.extra(number).is_some_and(|extra| extra.link_to.is_some());
             item.kind == EntryKind::File
-                && matches!(item.action, Action::Create | Action::Update)
+                && matches!(item.action, EntryAction::Create | EntryAction::Update)
                 && !is_link
                 && !is_right(number)
                 && !self.has_failed(number)
         };
         let wrong: Vec<AtomicBool> = (0..items.len()).map(|_| AtomicBool::new(false)).collect();
-        let start = || Checker { dirs: self.dirs(), open: None, buffer: Vec::new() };
+        let start = || ReadBackState { dirs: self.dirs(), open: None, buffer: Vec::new() };
         let placements = items.placements();
         parallel::for_each(self.workers, placements.len(), STEP, start, |checker, at| {
             let placement = &placements[at];
@@ -55,7 +55,8 @@ impl Run<'_> {
         parallel::for_each(self.workers, items.len() as usize, STEP, start, |dirs, number| {
             let number = number as u32;
             if is_written(number) {
-                let stat = dirs.get(items.get(number).parent).and_then(|dir| dir.look(items.name(number)));
+                let stat =
+                    dirs.get(items.get(number).parent).and_then(|dir| dir.stat_if_exists(items.name(number)));
                 if !matches!(stat, Ok(Some(stat)) if stat.size == items.get(number).size) {
                     wrong[number as usize].store(true, Ordering::Relaxed);
                 }
@@ -75,7 +76,7 @@ impl Run<'_> {
         right
     }
 
-    fn reads_back(&self, checker: &mut Checker<'_>, placement: &Placement) -> SysResult<bool> {
+    fn reads_back(&self, checker: &mut ReadBackState<'_>, placement: &Placement) -> SysResult<bool> {
         let items = &self.plan.items;
         if checker.open.as_ref().is_none_or(|(number, _)| *number != placement.item) {
             let dir = checker.dirs.get(items.get(placement.item).parent)?;
@@ -90,7 +91,7 @@ impl Run<'_> {
 
 /// True if `file` has the chunk of `placement` at its position; `buffer` contains what was read.
 pub fn has_chunk(
-    source: &dyn Source,
+    source: &dyn RestoreSource,
     file: &File,
     placement: &Placement,
     holes: &[Hole],

@@ -7,7 +7,7 @@
 use crate::repo::keys::author;
 use crate::repo::open::Repository;
 use crate::repo::snapshot::Snapshot;
-use crate::repo::tree::{Entry, EntryKind};
+use crate::repo::tree::{EntryKind, TreeEntry};
 
 /// The xattr for file capabilities.
 pub const CAPABILITY: &[u8] = b"security.capability";
@@ -20,104 +20,104 @@ pub const STRIPPED: &str = "restored without setuid and setgid bits and capabili
 
 /// The user's explicit choices. `None` leaves the decision to the snapshot's key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Consent {
+pub struct TrustOverrides {
     /// Setuid and setgid bits, and file capabilities.
     pub privileges: Option<bool>,
     pub devices: Option<bool>,
 }
 
-impl Consent {
+impl TrustOverrides {
     /// The same answer for everything.
     pub fn to_all(answer: Option<bool>) -> Self {
         Self { privileges: answer, devices: answer }
     }
 
-    fn withheld(self, unanswered: Distrust) -> Withheld {
+    fn withheld(self, unanswered: WithholdReason) -> WithheldFeatures {
         let of = |answer| match answer {
-            Some(true) => Distrust::No,
-            Some(false) => Distrust::Asked,
+            Some(true) => WithholdReason::No,
+            Some(false) => WithholdReason::Requested,
             None => unanswered,
         };
-        Withheld { privileges: of(self.privileges), devices: of(self.devices) }
+        WithheldFeatures { privileges: of(self.privileges), devices: of(self.devices) }
     }
 }
 
 /// The trust in one snapshot. It can only be made from the snapshot and its repository.
 #[derive(Clone, Copy)]
-pub struct Trust<'a> {
+pub struct AuthorTrust<'a> {
     /// `None` only in tests that have no repository.
     author: Option<(&'a Repository, &'a Snapshot)>,
-    consent: Consent,
+    consent: TrustOverrides,
 }
 
-impl<'a> Trust<'a> {
-    pub fn of(repository: &'a Repository, snapshot: &'a Snapshot, consent: Consent) -> Self {
+impl<'a> AuthorTrust<'a> {
+    pub fn of(repository: &'a Repository, snapshot: &'a Snapshot, consent: TrustOverrides) -> Self {
         Self { author: Some((repository, snapshot)), consent }
     }
 
     /// The trust in a snapshot whose key is unknown.
     #[cfg(test)]
-    pub fn of_stranger(consent: Consent) -> Self {
+    pub fn of_unknown_author(consent: TrustOverrides) -> Self {
         Self { author: None, consent }
     }
 
     /// What is withheld. Lists the repository's keys, unless the user has decided everything.
-    pub fn withheld(&self) -> Withheld {
+    pub fn withheld(&self) -> WithheldFeatures {
         let is_known = |(repository, snapshot): (&Repository, &Snapshot)| {
             author::is_known(repository.client(), repository.keyring(), snapshot)
         };
         let is_decided = self.consent.privileges.is_some() && self.consent.devices.is_some();
-        let is_doubted = !is_decided && !self.author.is_some_and(is_known);
-        self.consent.withheld(if is_doubted { Distrust::OfKey } else { Distrust::No })
+        let is_untrusted = !is_decided && !self.author.is_some_and(is_known);
+        self.consent.withheld(if is_untrusted { WithholdReason::RemovedKey } else { WithholdReason::No })
     }
 
     /// What is withheld whoever has signed the snapshot.
-    pub(in crate::restore) fn declined(&self) -> Withheld {
-        self.consent.withheld(Distrust::No)
+    pub(in crate::restore) fn declined(&self) -> WithheldFeatures {
+        self.consent.withheld(WithholdReason::No)
     }
 }
 
 /// The reason, if any, to leave something out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Distrust {
+pub enum WithholdReason {
     No,
-    Asked,
+    Requested,
     /// The key that signed the snapshot was removed from the repository. The user did not ask for this, so
     /// the restore reports what it left out.
-    OfKey,
+    RemovedKey,
 }
 
-impl Distrust {
+impl WithholdReason {
     pub fn is_any(self) -> bool {
-        self != Distrust::No
+        self != WithholdReason::No
     }
 }
 
 /// What a restore leaves out, and why.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Withheld {
+pub struct WithheldFeatures {
     /// Setuid and setgid bits, and file capabilities.
-    pub privileges: Distrust,
-    pub devices: Distrust,
+    pub privileges: WithholdReason,
+    pub devices: WithholdReason,
 }
 
-impl Withheld {
-    pub const NOTHING: Self = Self { privileges: Distrust::No, devices: Distrust::No };
+impl WithheldFeatures {
+    pub const NOTHING: Self = Self { privileges: WithholdReason::No, devices: WithholdReason::No };
 
     /// True if anything is withheld that the user did not ask to leave out.
-    pub fn is_of_key(self) -> bool {
-        self.privileges == Distrust::OfKey || self.devices == Distrust::OfKey
+    pub fn is_due_to_key(self) -> bool {
+        self.privileges == WithholdReason::RemovedKey || self.devices == WithholdReason::RemovedKey
     }
 }
 
 /// True if restoring `entry` exactly could grant privileges to the snapshot's author.
-pub fn has_privileges(entry: &Entry) -> bool {
+pub fn has_privileges(entry: &TreeEntry) -> bool {
     entry.kind == EntryKind::File
         && (entry.mode & 0o6000 != 0 || entry.xattrs.iter().any(|(name, _)| name == CAPABILITY))
 }
 
 /// `entry` without setuid and setgid bits and capabilities.
-pub fn without_privileges(entry: &Entry) -> Entry {
+pub fn without_privileges(entry: &TreeEntry) -> TreeEntry {
     let mut plain = entry.clone();
     plain.mode &= !0o6000;
     plain.xattrs.retain(|(name, _)| name != CAPABILITY);

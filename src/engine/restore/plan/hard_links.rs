@@ -10,34 +10,36 @@ use std::collections::{HashMap, HashSet};
 use crate::base::limits;
 use crate::repo::tree::links::{FileIdentity, identity};
 use crate::repo::tree::{ChunkList, EntryKind};
-use crate::restore::options::Selection;
-use crate::restore::plan::items::{Action, ITEMS_MAX};
-use crate::restore::plan::walk::{Shared, Walk};
+use crate::restore::options::RestoreSelection;
+use crate::restore::plan::items::{EntryAction, ITEMS_MAX};
+use crate::restore::plan::walk::{HardLinkedFile, RestorePlanner};
 use crate::restore::source::SourceError;
 use crate::sys::dir::DirHandle;
 use crate::sys::stat::Stat;
 
-impl Walk<'_> {
+impl RestorePlanner<'_> {
     /// Decides how files with several names are updated.
     pub(in crate::restore) fn keep_links(&mut self) {
-        let shared = std::mem::take(&mut self.shared);
-        let is_update = |shared: &Shared| self.found.items.get(shared.item).action == Action::Update;
-        let shared: Vec<Shared> = shared.into_iter().filter(is_update).collect();
-        let Selection { subpath, paths, include, exclude, sample } = &self.options.selection;
+        let shared = std::mem::take(&mut self.hard_linked);
+        let is_update =
+            |shared: &HardLinkedFile| self.draft.items.get(shared.item).action == EntryAction::Update;
+        let shared: Vec<HardLinkedFile> = shared.into_iter().filter(is_update).collect();
+        let RestoreSelection { subpath, paths, include, exclude, sample } = &self.options.selection;
         let is_narrowed = !(paths.is_empty() && include.is_empty() && exclude.is_empty());
         let is_all = subpath.is_none() && sample.is_none() && !is_narrowed;
         let Some(root) = self.root.clone().filter(|_| !is_all && !shared.is_empty()) else { return };
         let wanted = shared.iter().map(|shared| shared.identity).collect();
         // Names in unreadable trees are missed, so they are treated as separate files.
         let names = self.names_of(&wanted);
-        for Shared { item, identity, stat } in shared {
-            let is_one = |path: &&Vec<u8>| look(&root, path).is_some_and(|there| there.is_same_file(&stat));
+        for HardLinkedFile { item, identity, stat } in shared {
+            let is_one =
+                |path: &&Vec<u8>| stat_below(&root, path).is_some_and(|there| there.is_same_file(&stat));
             let known = names.get(&identity).into_iter().flatten().filter(is_one).count();
             if known as u64 == u64::from(stat.nlink) {
-                self.found.items.get_mut(item).keeps_links = true;
+                self.draft.items.get_mut(item).keeps_links = true;
             } else {
-                let path = self.shown(&self.found.items.path(item));
-                self.found.warnings.push(format!(
+                let path = self.display_path(&self.draft.items.path(item));
+                self.draft.warnings.push(format!(
                     "{path} has hard links at the target that the snapshot does not have: it becomes a \
                      separate file, and the other links keep their contents"
                 ));
@@ -65,7 +67,7 @@ impl Walk<'_> {
                         open.push((below, entry.chunks));
                     }
                 } else if let Some(identity) = identity(&entry).filter(|identity| wanted.contains(identity))
-                    && let Some(path) = below.strip_prefix(&self.above[..])
+                    && let Some(path) = below.strip_prefix(&self.prefix[..])
                 {
                     found.entry(identity).or_default().push(path.to_vec());
                 }
@@ -76,7 +78,7 @@ impl Walk<'_> {
 }
 
 /// The metadata of the entry at this path below `root`.
-fn look(root: &DirHandle, path: &[u8]) -> Option<Stat> {
+fn stat_below(root: &DirHandle, path: &[u8]) -> Option<Stat> {
     let names: Vec<&[u8]> = path.split(|byte| *byte == b'/').filter(|name| !name.is_empty()).collect();
     let (name, above) = names.split_last()?;
     root.open_below(above).ok()?.stat_child(name).ok()

@@ -4,19 +4,19 @@
 
 use std::sync::PoisonError;
 
-use crate::repo::tree::{Entry, EntryKind, LeftOut};
-use crate::restore::execute::run::Run;
+use crate::repo::tree::{EntryKind, OmittedEntries, TreeEntry};
+use crate::restore::execute::run::RestoreRun;
 use crate::restore::plan::items::ROOT;
-use crate::restore::plan::listing::Listing;
+use crate::restore::plan::listing::DirEntryQueue;
 use crate::restore::plan::scope::is_below;
-use crate::restore::plan::selection::Verdict;
-use crate::restore::plan::walk::{Frame, Walk};
-use crate::restore::summary::{Incomplete, NAMED_MAX};
+use crate::restore::plan::selection::SelectionMatch;
+use crate::restore::plan::walk::{PlanFrame, RestorePlanner};
+use crate::restore::summary::{IncompleteEntries, NAMED_MAX};
 use crate::sys::error::{SysError, show_path};
 
-impl Walk<'_> {
+impl RestorePlanner<'_> {
     /// Records that `entry`, at the current path, was not backed up completely.
-    pub(in crate::restore) fn note_fault(&mut self, entry: &Entry) {
+    pub(in crate::restore) fn record_fault(&mut self, entry: &TreeEntry) {
         if let Some(fault) = &entry.fault {
             let spared = if self.options.delete && entry.kind == EntryKind::Dir {
                 "; so none of its current contents are deleted"
@@ -24,13 +24,18 @@ impl Walk<'_> {
                 ""
             };
             let why = format!("it is incomplete in the snapshot: {}{spared}", show_path(fault.as_bytes()));
-            self.found.incomplete.add(&self.path, why);
+            self.draft.incomplete.add(&self.path, why);
         }
     }
 
     /// Records requested entries in the directory of `frame` that the backup could not read.
-    pub(in crate::restore) fn note_unread(&mut self, frame: &Frame, entries: &Listing, left_out: &LeftOut) {
-        if !frame.scope.asked {
+    pub(in crate::restore) fn record_unread(
+        &mut self,
+        frame: &PlanFrame,
+        entries: &DirEntryQueue,
+        left_out: &OmittedEntries,
+    ) {
+        if !frame.scope.is_requested {
             return;
         }
         let at = self.path.len();
@@ -42,39 +47,40 @@ impl Walk<'_> {
             self.path.extend_from_slice(name);
             // Match the entry as a file: the snapshot does not say whether it was a directory.
             let is_selected = frame.selected && frame.item != ROOT;
-            if self.patterns.verdict(&self.path, false, is_selected) == Verdict::Selected {
+            if self.patterns.verdict(&self.path, false, is_selected) == SelectionMatch::Selected {
                 let why = "the snapshot does not have it: the backup could not read it".to_owned();
-                self.found.incomplete.add(&self.path, why);
+                self.draft.incomplete.add(&self.path, why);
             }
             self.path.truncate(at);
         }
     }
 }
 
-impl Walk<'_> {
+impl RestorePlanner<'_> {
     /// Records requested sources that the backup could not reach.
-    pub(in crate::restore) fn note_missing(&mut self) {
+    pub(in crate::restore) fn record_missing(&mut self) {
         let (above, asked): (String, Vec<String>) =
-            (show_path(&self.above), self.paths.iter().map(|path| show_path(path)).collect());
+            (show_path(&self.prefix), self.paths.iter().map(|path| show_path(path)).collect());
         for source in &self.origin.missing {
             let Some(path) = source.strip_prefix(&above).filter(|path| path.starts_with('/')) else {
                 continue;
             };
             let is_in = |asked: &String| source == asked || is_below(source.as_bytes(), asked.as_bytes());
             let is_asked = asked.is_empty() || asked.iter().any(is_in);
-            let is_known = || self.found.incomplete.named.iter().any(|known| known.path == path);
-            let is_selected = || self.patterns.verdict(path.as_bytes(), true, false) == Verdict::Selected;
+            let is_known = || self.draft.incomplete.named.iter().any(|known| known.path == path);
+            let is_selected =
+                || self.patterns.verdict(path.as_bytes(), true, false) == SelectionMatch::Selected;
             if is_asked && is_selected() && !is_known() {
                 let why = "the snapshot does not have it: the backup could not reach this source".to_owned();
-                self.found.incomplete.push(path.to_owned(), why);
+                self.draft.incomplete.push(path.to_owned(), why);
             }
         }
     }
 }
 
-impl Run<'_> {
+impl RestoreRun<'_> {
     /// Records metadata that could not be set on the entry `number`, or on the target itself for [`ROOT`].
-    pub fn note_metadata(&self, number: u32, errors: &[SysError]) {
+    pub fn record_metadata_errors(&self, number: u32, errors: &[SysError]) {
         let mut whys: Vec<String> = errors
             .iter()
             .map(|error| format!("cannot {}: {}", error.op.trim_end_matches(" of"), error.source))
@@ -82,12 +88,12 @@ impl Run<'_> {
         whys.sort_unstable();
         whys.dedup();
         if !whys.is_empty() {
-            self.note_incomplete(number, whys.join("; "));
+            self.record_incomplete(number, whys.join("; "));
         }
     }
 
     /// Records that the entry `number` was restored, but differs from the snapshot.
-    pub fn note_incomplete(&self, number: u32, why: String) {
+    pub fn record_incomplete(&self, number: u32, why: String) {
         let mut reasons = self.incomplete.lock().unwrap_or_else(PoisonError::into_inner);
         let is_named = reasons.len() < NAMED_MAX;
         reasons.entry(number).or_insert_with(|| if is_named { why } else { String::new() });
@@ -99,7 +105,7 @@ impl Run<'_> {
     }
 
     /// All entries that the backup could not read completely, or that differ at the target.
-    pub fn all_incomplete(&self) -> Incomplete {
+    pub fn all_incomplete(&self) -> IncompleteEntries {
         let mut all = self.plan.incomplete.clone();
         let reasons = std::mem::take(&mut *self.incomplete.lock().unwrap_or_else(PoisonError::into_inner));
         for (number, why) in reasons {

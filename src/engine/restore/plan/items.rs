@@ -9,10 +9,10 @@ use std::sync::Arc;
 
 use crate::base::ids::ChunkId;
 use crate::base::time::Timestamp;
-use crate::repo::tree::{Entry, EntryKind};
+use crate::repo::tree::{EntryKind, TreeEntry};
 use crate::restore::error::RestoreError;
 use crate::sys::path::join;
-use crate::sys::table::Table;
+use crate::sys::spill_vec::SpillVec;
 
 /// Maximum entries in a plan. Guards against trees crafted to exhaust memory by repeating subtrees.
 pub const ITEMS_MAX: usize = 1 << 27;
@@ -24,7 +24,7 @@ const NONE: u32 = u32::MAX;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Action {
+pub enum EntryAction {
     /// The entry does not exist and is created.
     Create,
     /// The entry exists and is compared; differences are written.
@@ -43,7 +43,7 @@ pub enum Action {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub struct Item {
+pub struct PlanItem {
     name_at: u64,
     pub size: u64,
     pub mtime: Timestamp,
@@ -57,33 +57,33 @@ pub struct Item {
     name_len: u16,
     pub mode: u16,
     pub kind: EntryKind,
-    pub action: Action,
+    pub action: EntryAction,
     /// True if all the item's placements are in one block.
     pub one_block: bool,
     /// True if the target has an entry of another kind under this name, which must be removed first.
     pub replaces: bool,
     /// True for an ancestor of the requested paths: created if missing, otherwise left alone.
-    pub is_way: bool,
+    pub is_ancestor: bool,
     /// True if the directory is reached by a link at the target.
-    pub by_link: bool,
+    pub via_symlink: bool,
     /// True if the directory's permissions must be changed before work in it begins.
-    pub needs_opening: bool,
+    pub needs_chmod: bool,
     /// True if the file is updated in place, which affects all its hard links at the target.
     pub keeps_links: bool,
     /// Whether the directory at the target may be on a different file system from its parent.
     pub begins_file_system: bool,
 }
 
-impl Item {
+impl PlanItem {
     /// True if something may have to be written to the file.
     pub fn changes_contents(&self) -> bool {
-        matches!(self.action, Action::Create | Action::Update)
+        matches!(self.action, EntryAction::Create | EntryAction::Update)
     }
 }
 
-/// Metadata that few entries have, stored separately to keep `Item` small.
+/// Metadata that few entries have, stored separately to keep `PlanItem` small.
 #[derive(Clone, Debug, Default)]
-pub struct Extra {
+pub struct ItemExtra {
     pub target: Option<Vec<u8>>,
     pub device: Option<(u32, u32)>,
     /// The item that this one is a hard link to.
@@ -107,15 +107,15 @@ pub struct Hole {
 
 /// Owner and group as recorded in the snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Owner {
+pub struct EntryOwner {
     pub uid: u32,
     pub gid: u32,
     pub user: Option<String>,
     pub group: Option<String>,
 }
 
-impl Owner {
-    pub fn of(entry: &Entry) -> Self {
+impl EntryOwner {
+    pub fn of(entry: &TreeEntry) -> Self {
         Self { uid: entry.uid, gid: entry.gid, user: entry.user.clone(), group: entry.group.clone() }
     }
 }
@@ -134,21 +134,21 @@ pub struct Placement {
 
 /// All entries; each directory comes before its contents.
 #[derive(Debug, Default)]
-pub struct Items {
-    names: Table<u8>,
-    list: Table<Item>,
-    extras: Vec<Extra>,
-    owners: Vec<Owner>,
-    owner_numbers: HashMap<Owner, u32>,
+pub struct PlanItems {
+    names: SpillVec<u8>,
+    list: SpillVec<PlanItem>,
+    extras: Vec<ItemExtra>,
+    owners: Vec<EntryOwner>,
+    owner_numbers: HashMap<EntryOwner, u32>,
     shared_xattrs: HashMap<XattrList, ()>,
-    placements: Table<Placement>,
+    placements: SpillVec<Placement>,
 }
 
 /// Names and values of extended attributes. Entries with identical lists share one allocation.
 pub type XattrList = Arc<[(Vec<u8>, Vec<u8>)]>;
 
-impl Items {
-    pub fn list(&self) -> &[Item] {
+impl PlanItems {
+    pub fn list(&self) -> &[PlanItem] {
         &self.list
     }
 
@@ -157,11 +157,11 @@ impl Items {
         self.list.len() as u32
     }
 
-    pub fn get(&self, item: u32) -> &Item {
+    pub fn get(&self, item: u32) -> &PlanItem {
         &self.list[item as usize]
     }
 
-    pub fn get_mut(&mut self, item: u32) -> &mut Item {
+    pub fn get_mut(&mut self, item: u32) -> &mut PlanItem {
         &mut self.list[item as usize]
     }
 
@@ -198,7 +198,7 @@ impl Items {
     }
 
     /// An entry's uncommon metadata, if it has any.
-    pub fn extra(&self, item: u32) -> Option<&Extra> {
+    pub fn extra(&self, item: u32) -> Option<&ItemExtra> {
         match self.get(item).extra {
             NONE => None,
             extra => Some(&self.extras[extra as usize]),
@@ -206,25 +206,25 @@ impl Items {
     }
 
     /// An entry's uncommon metadata, created if necessary.
-    pub fn extra_mut(&mut self, item: u32) -> &mut Extra {
+    pub fn extra_mut(&mut self, item: u32) -> &mut ItemExtra {
         let at = &mut self.list[item as usize].extra;
         if *at == NONE {
             *at = self.extras.len() as u32;
-            self.extras.push(Extra::default());
+            self.extras.push(ItemExtra::default());
         }
         &mut self.extras[*at as usize]
     }
 
-    pub fn owner(&self, item: u32) -> &Owner {
+    pub fn owner(&self, item: u32) -> &EntryOwner {
         &self.owners[self.get(item).owner as usize]
     }
 
-    /// Index of an entry's owner in [`Items::owners`].
+    /// Index of an entry's owner in [`PlanItems::owners`].
     pub fn owner_number(&self, item: u32) -> u32 {
         self.get(item).owner
     }
 
-    pub fn owners(&self) -> &[Owner] {
+    pub fn owners(&self) -> &[EntryOwner] {
         &self.owners
     }
 
@@ -250,12 +250,12 @@ impl Items {
         (at, &self.placements[at..at + item.chunk_count as usize])
     }
 
-    pub fn push(&mut self, parent: u32, entry: &Entry, action: Action) -> Result<u32, RestoreError> {
+    pub fn push(&mut self, parent: u32, entry: &TreeEntry, action: EntryAction) -> Result<u32, RestoreError> {
         if self.list.len() >= ITEMS_MAX {
-            return Err(RestoreError::TooMuch { what: "entries", limit: ITEMS_MAX as u64 });
+            return Err(RestoreError::TooLarge { what: "entries", limit: ITEMS_MAX as u64 });
         }
         let number = self.list.len() as u32;
-        let owner = Owner::of(entry);
+        let owner = EntryOwner::of(entry);
         let owner = match self.owner_numbers.get(&owner) {
             Some(owner) => *owner,
             None => {
@@ -265,7 +265,7 @@ impl Items {
                 number
             }
         };
-        self.list.push(Item {
+        self.list.push(PlanItem {
             name_at: self.names.len() as u64,
             size: entry.size,
             mtime: entry.mtime,
@@ -281,9 +281,9 @@ impl Items {
             action,
             one_block: false,
             replaces: false,
-            is_way: false,
-            by_link: false,
-            needs_opening: false,
+            is_ancestor: false,
+            via_symlink: false,
+            needs_chmod: false,
             keeps_links: false,
             begins_file_system: false,
         });
@@ -292,7 +292,7 @@ impl Items {
         Ok(number)
     }
 
-    fn push_extra(&mut self, number: u32, entry: &Entry) {
+    fn push_extra(&mut self, number: u32, entry: &TreeEntry) {
         let has_extra = entry.target.is_some()
             || entry.device.is_some()
             || !entry.xattrs.is_empty()
@@ -327,9 +327,9 @@ impl Items {
     }
 
     /// Adds a placement to the last entry.
-    pub fn place(&mut self, placement: Placement) -> Result<(), RestoreError> {
+    pub fn add_placement(&mut self, placement: Placement) -> Result<(), RestoreError> {
         if self.placements.len() >= PLACEMENTS_MAX {
-            return Err(RestoreError::TooMuch { what: "chunks", limit: PLACEMENTS_MAX as u64 });
+            return Err(RestoreError::TooLarge { what: "chunks", limit: PLACEMENTS_MAX as u64 });
         }
         let item = &mut self.list[placement.item as usize];
         item.chunk_count += 1;
@@ -338,7 +338,7 @@ impl Items {
     }
 
     /// Removes the placements of the last entry.
-    pub fn unplace(&mut self, item: u32) {
+    pub fn clear_placements(&mut self, item: u32) {
         let item = &mut self.list[item as usize];
         self.placements.truncate(item.chunks_at as usize);
         item.chunk_count = 0;
@@ -369,7 +369,7 @@ pub struct Deletion {
 
 impl Deletion {
     /// The entry's path below the target.
-    pub fn path(&self, items: &Items) -> Vec<u8> {
+    pub fn path(&self, items: &PlanItems) -> Vec<u8> {
         let below = self.below.iter().chain([&self.name]).map(Vec::as_slice);
         join(items.names(self.parent).into_iter().chain(below))
     }
@@ -377,7 +377,7 @@ impl Deletion {
 
 /// An entry at the target that gets the snapshot's spelling.
 #[derive(Clone, Debug)]
-pub struct Respelling {
+pub struct CaseRename {
     pub parent: u32,
     pub listed: Vec<u8>,
     pub wanted: Vec<u8>,

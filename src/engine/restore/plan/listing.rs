@@ -8,44 +8,44 @@ use std::sync::Arc;
 
 use crate::base::error_kind::chain;
 use crate::filter::IGNORE_FILE;
-use crate::index::rows::Location;
+use crate::index::rows::ChunkLocation;
 use crate::repo::tree::{
-    ChunkList, Entry, EntryKind, LeftOut, TreeError, decode_entry, encode_entry, entry_lines,
+    ChunkList, EntryKind, OmittedEntries, TreeEntry, TreeError, decode_entry, encode_entry, entry_lines,
 };
-use crate::restore::plan::scouts::{Scouts, Ticket};
-use crate::restore::source::{Source, SourceError};
+use crate::restore::plan::prefetch::{PrefetchTicket, TreePrefetcher};
+use crate::restore::source::{RestoreSource, SourceError};
 use crate::sys::path::check_name;
-use crate::sys::table::Table;
+use crate::sys::spill_vec::SpillVec;
 
 const DECODED_MAX: usize = 4096;
 
 #[derive(Default)]
-pub(in crate::restore) struct Listing {
-    names: Table<u8>,
+pub(in crate::restore) struct DirEntryQueue {
+    names: SpillVec<u8>,
     /// Where each name begins and ends in `names`.
-    bounds: Table<(usize, usize)>,
-    ignore_file: Option<Entry>,
-    decoded: VecDeque<(Entry, Scouted)>,
+    bounds: SpillVec<(usize, usize)>,
+    ignore_file: Option<TreeEntry>,
+    decoded: VecDeque<(TreeEntry, PrefetchedEntry)>,
     /// How many of `decoded` were offered to the prefetcher, and how many of those have a ticket.
     offered: usize,
     tickets: usize,
-    lines: Table<u8>,
+    lines: SpillVec<u8>,
     /// Bytes of `lines` that were taken.
     taken_bytes: usize,
 }
 
 /// Prefetched or pending data for an entry.
 #[derive(Default)]
-pub(in crate::restore) struct Scouted {
+pub(in crate::restore) struct PrefetchedEntry {
     /// The locations of a file's first chunks.
-    pub places: Vec<Location>,
-    pub directory: Option<Arc<Ticket<(Listing, LeftOut)>>>,
+    pub locations: Vec<ChunkLocation>,
+    pub directory: Option<Arc<PrefetchTicket<(DirEntryQueue, OmittedEntries)>>>,
 }
 
-impl Listing {
+impl DirEntryQueue {
     /// Reads the tree `list`, and rejects invalid, repeated or unsorted names. Also returns what the backup left
     /// out.
-    pub fn read(source: &dyn Source, list: &ChunkList) -> Result<(Self, LeftOut), SourceError> {
+    pub fn read(source: &dyn RestoreSource, list: &ChunkList) -> Result<(Self, OmittedEntries), SourceError> {
         let mut listing = Self::default();
         let left_out = source.each_entry(list, &mut |entry| {
             let what = if check_name(&entry.name).is_err() {
@@ -61,14 +61,14 @@ impl Listing {
     }
 
     /// Adds the next entry by name.
-    pub fn push(&mut self, entry: Entry) -> Result<(), SourceError> {
+    pub fn push(&mut self, entry: TreeEntry) -> Result<(), SourceError> {
         self.bounds.push((self.names.len(), self.names.len() + entry.name.len()));
         self.names.extend_from_slice(&entry.name);
         if entry.name == IGNORE_FILE {
             self.ignore_file = Some(entry.clone());
         }
         if self.bounds.len() <= DECODED_MAX {
-            self.decoded.push_back((entry, Scouted::default()));
+            self.decoded.push_back((entry, PrefetchedEntry::default()));
         } else {
             let mut line = Vec::new();
             encode_entry(&entry, &mut line).map_err(damage)?;
@@ -86,46 +86,47 @@ impl Listing {
         self.bounds.binary_search_by(|(start, end)| self.names[*start..*end].cmp(name)).is_ok()
     }
 
-    pub fn ignore_file(&self) -> Option<&Entry> {
+    pub fn ignore_file(&self) -> Option<&TreeEntry> {
         self.ignore_file.as_ref()
     }
 
     /// Like [`Self::read`], and looks up the chunks of the files too.
-    pub fn scout(source: &dyn Source, list: &ChunkList) -> Option<(Self, LeftOut)> {
+    pub fn prefetch(source: &dyn RestoreSource, list: &ChunkList) -> Option<(Self, OmittedEntries)> {
         let (mut listing, left_out) = Self::read(source, list).ok()?;
         let files = listing
             .decoded
             .iter_mut()
             .filter(|(entry, _)| entry.kind == EntryKind::File && !entry.chunks.indirect);
-        for (entry, scouted) in files {
-            scouted.places = entry.chunks.ids.iter().map_while(|id| source.locate(id).ok()).collect();
+        for (entry, prefetched) in files {
+            prefetched.locations = entry.chunks.ids.iter().map_while(|id| source.locate(id).ok()).collect();
         }
         Some((listing, left_out))
     }
 
     /// Queues the next subdirectories for prefetching.
-    pub fn look_ahead(&mut self, scouts: &Scouts<(Self, LeftOut)>) {
-        while self.tickets < scouts.reach
-            && let Some((entry, scouted)) = self.decoded.get_mut(self.offered)
+    pub fn prefetch_subdirs(&mut self, prefetcher: &TreePrefetcher<(Self, OmittedEntries)>) {
+        while self.tickets < prefetcher.lookahead
+            && let Some((entry, prefetched)) = self.decoded.get_mut(self.offered)
         {
-            scouted.directory = (entry.kind == EntryKind::Dir).then(|| scouts.send(&entry.chunks)).flatten();
-            self.tickets += usize::from(scouted.directory.is_some());
+            prefetched.directory =
+                (entry.kind == EntryKind::Dir).then(|| prefetcher.send(&entry.chunks)).flatten();
+            self.tickets += usize::from(prefetched.directory.is_some());
             self.offered += 1;
         }
     }
 
     /// Takes the next entry.
-    pub fn take(&mut self) -> Result<Option<(Entry, Scouted)>, SourceError> {
-        if let Some((entry, scouted)) = self.decoded.pop_front() {
+    pub fn take(&mut self) -> Result<Option<(TreeEntry, PrefetchedEntry)>, SourceError> {
+        if let Some((entry, prefetched)) = self.decoded.pop_front() {
             self.offered = self.offered.saturating_sub(1);
-            self.tickets -= usize::from(scouted.directory.is_some());
-            return Ok(Some((entry, scouted)));
+            self.tickets -= usize::from(prefetched.directory.is_some());
+            return Ok(Some((entry, prefetched)));
         }
         let Some((number, line)) = entry_lines(&self.lines[self.taken_bytes..]).next() else {
             return Ok(None);
         };
         self.taken_bytes += line.len();
-        decode_entry(line, number).map(|entry| Some((entry, Scouted::default()))).map_err(damage)
+        decode_entry(line, number).map(|entry| Some((entry, PrefetchedEntry::default()))).map_err(damage)
     }
 }
 

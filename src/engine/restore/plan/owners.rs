@@ -5,26 +5,26 @@ use std::sync::Arc;
 use crate::repo::tree::lookup::look_up;
 use crate::restore::error::RestoreError;
 use crate::restore::options::{OwnerMode, OwnerPolicy};
-use crate::restore::plan::items::Owner;
-use crate::restore::source::{Origin, Source};
-use crate::sys::meta::owners::Owners;
+use crate::restore::plan::items::EntryOwner;
+use crate::restore::source::{RestoreSource, SnapshotToRestore};
+use crate::sys::meta::owners::OwnerCache;
 use crate::sys::process;
 
 /// Resolves owners on this machine. Without root privileges no owner is changed, and files belong to the
 /// current user.
 #[derive(Debug)]
-pub struct Resolver {
+pub struct OwnerResolver {
     policy: OwnerPolicy,
-    names: Owners,
-    may_give: bool,
+    names: OwnerCache,
+    can_chown: bool,
 }
 
 /// User and group by number; `None` leaves the owner unchanged.
-pub type Ids = (Option<u32>, Option<u32>);
+pub type ResolvedOwner = (Option<u32>, Option<u32>);
 
-impl Resolver {
+impl OwnerResolver {
     pub fn new(policy: &OwnerPolicy) -> Self {
-        Self { policy: policy.clone(), names: Owners::new(), may_give: process::is_root() }
+        Self { policy: policy.clone(), names: OwnerCache::new(), can_chown: process::is_root() }
     }
 
     /// Fails if the policy maps to a user or group that this machine does not have.
@@ -42,28 +42,28 @@ impl Resolver {
         let (uid, gid) = process::own_ids();
         let is_own_user = |to: &str| to.parse().ok().or_else(|| self.names.uid_of(to)) == Some(uid);
         let is_own_group = |to: &str| to.parse().ok().or_else(|| self.names.gid_of(to)) == Some(gid);
-        !self.may_give
+        !self.can_chown
             && (self.policy.users.iter().any(|(_, to)| !is_own_user(to))
                 || self.policy.groups.iter().any(|(_, to)| !is_own_group(to)))
     }
 
     /// True if owners are restored at all.
-    pub fn gives(&self) -> bool {
-        self.may_give && self.policy.mode != OwnerMode::None
+    pub fn restores_owners(&self) -> bool {
+        self.can_chown && self.policy.mode != OwnerMode::None
     }
 
     /// True if a file of `owner` with this mode may keep its setuid and setgid bits: it must not run as a
     /// different user than before.
-    pub fn keeps(&self, owner: &Owner, mode12: u32) -> bool {
+    pub fn keeps_setid(&self, owner: &EntryOwner, mode12: u32) -> bool {
         // Called for every entry, so the common case must avoid a system call.
-        self.gives()
+        self.restores_owners()
             || ((mode12 & 0o4000 == 0 || process::own_ids().0 == owner.uid)
                 && (mode12 & 0o2000 == 0 || process::own_ids().1 == owner.gid))
     }
 
     /// The local uid and gid for files of `owner`.
-    pub fn resolve(&self, owner: &Owner) -> Ids {
-        if !self.gives() {
+    pub fn resolve(&self, owner: &EntryOwner) -> ResolvedOwner {
+        if !self.restores_owners() {
             return (None, None);
         }
         let by_name = self.policy.mode == OwnerMode::ByName;
@@ -79,7 +79,7 @@ impl Resolver {
     }
 
     /// Resolves all `owners`, in order.
-    pub fn resolve_all(&self, owners: &[Owner]) -> Arc<[Ids]> {
+    pub fn resolve_all(&self, owners: &[EntryOwner]) -> Arc<[ResolvedOwner]> {
         owners.iter().map(|owner| self.resolve(owner)).collect()
     }
 }
@@ -87,7 +87,7 @@ impl Resolver {
 /// Whether the directory `path` of the snapshot is an installed system with its own accounts, like `/` of a
 /// whole machine. Restored below another root, its files get their owners by number only, because the running
 /// system, often a rescue system, may use other numbers for the same names.
-pub fn has_accounts(source: &dyn Source, origin: &Origin, path: Option<&[u8]>) -> bool {
+pub fn has_accounts(source: &dyn RestoreSource, origin: &SnapshotToRestore, path: Option<&[u8]>) -> bool {
     let accounts = [path.unwrap_or_default(), b"/etc/passwd"].concat();
     look_up(&origin.root, &accounts, |_, list| source.tree(list)).is_ok()
 }
@@ -111,14 +111,14 @@ fn mapped(
 mod tests {
     use super::*;
 
-    fn owner(uid: u32, user: Option<&str>) -> Owner {
-        Owner { uid, gid: 7, user: user.map(Into::into), group: None }
+    fn owner(uid: u32, user: Option<&str>) -> EntryOwner {
+        EntryOwner { uid, gid: 7, user: user.map(Into::into), group: None }
     }
 
-    fn resolver(mode: OwnerMode, users: &[(&str, &str)]) -> Resolver {
+    fn resolver(mode: OwnerMode, users: &[(&str, &str)]) -> OwnerResolver {
         let users = users.iter().map(|(from, to)| ((*from).to_owned(), (*to).to_owned())).collect();
         let policy = OwnerPolicy { mode, users, groups: Vec::new() };
-        Resolver { policy, names: Owners::new(), may_give: true }
+        OwnerResolver { policy, names: OwnerCache::new(), can_chown: true }
     }
 
     #[test]
@@ -145,7 +145,10 @@ mod tests {
         for (to, may_give, needs_root) in
             [(own, false, false), (own + 1, false, true), (own + 1, true, false)]
         {
-            let resolver = Resolver { may_give, ..resolver(OwnerMode::ByName, &[("a", &to.to_string())]) };
+            let resolver = OwnerResolver {
+                can_chown: may_give,
+                ..resolver(OwnerMode::ByName, &[("a", &to.to_string())])
+            };
             assert_eq!(resolver.needs_root(), needs_root);
         }
     }
@@ -153,7 +156,7 @@ mod tests {
     #[test]
     fn who_is_not_root_gives_nothing_away() {
         let mut resolver = resolver(OwnerMode::ByName, &[]);
-        resolver.may_give = false;
+        resolver.can_chown = false;
         assert_eq!(resolver.resolve(&owner(0, Some("root"))), (None, None));
     }
 }

@@ -7,9 +7,9 @@ use serde::{Serialize, Serializer};
 
 use crate::repo::tree::EntryKind;
 use crate::restore::cold::ColdCounts;
-use crate::restore::plan::items::Action;
+use crate::restore::plan::items::EntryAction;
 use crate::restore::plan::{RestorePlan, SCHEMA};
-use crate::restore::summary::Failure;
+use crate::restore::summary::EntryFailure;
 
 impl Serialize for RestorePlan {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
@@ -23,38 +23,38 @@ impl Serialize for RestorePlan {
         map.serialize_entry("incomplete_count", &self.incomplete.count)?;
         map.serialize_entry("incomplete", &self.incomplete.named)?;
         map.serialize_entry("warnings", self.warnings())?;
-        map.serialize_entry("packs", &Packs(self))?;
+        map.serialize_entry("packs", &PacksJson(self))?;
         map.serialize_entry("cold", &ColdCounts::of(self.cold()))?;
         map.serialize_entry("cold_packs", self.cold())?;
-        map.serialize_entry("entries", &Entries(self))?;
+        map.serialize_entry("entries", &PlanEntriesJson(self))?;
         map.end()
     }
 }
 
 impl RestorePlan {
     /// The whole path of an entry that the plan names, for messages.
-    pub fn place_of(&self, entry: &Failure) -> String {
-        entry.place(&self.target)
+    pub fn full_path_of(&self, entry: &EntryFailure) -> String {
+        entry.full_path(&self.target)
     }
 
     /// Calls `visit` for every entry that is not up to date, with its path, the planned action, and the reason if it is
     /// not restored.
-    pub fn each(&self, mut see: impl FnMut(&[u8], Action, Option<&str>)) {
+    pub fn for_each_change(&self, mut visit: impl FnMut(&[u8], EntryAction, Option<&str>)) {
         for number in 0..self.items.len() {
             let action = self.items.get(number).action;
-            if action != Action::Unchanged {
+            if action != EntryAction::Unchanged {
                 let reason = self.items.extra(number).and_then(|extra| extra.reason.as_deref());
-                see(&self.items.path(number), action, reason);
+                visit(&self.items.path(number), action, reason);
             }
         }
         for deletion in &self.deletions {
-            see(&deletion.path(&self.items), Action::Delete, None);
+            visit(&deletion.path(&self.items), EntryAction::Delete, None);
         }
     }
 }
 
 #[derive(Serialize)]
-struct Line<'a> {
+struct PlanEntryJson<'a> {
     /// The path below the target, if it is valid UTF-8.
     #[serde(skip_serializing_if = "Option::is_none")]
     path: Option<&'a str>,
@@ -63,26 +63,26 @@ struct Line<'a> {
     path64: Option<String>,
     #[serde(rename = "type", skip_serializing_if = "Option::is_none")]
     kind: Option<EntryKind>,
-    action: Action,
+    action: EntryAction,
     #[serde(skip_serializing_if = "Option::is_none")]
     size: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     reason: Option<&'a str>,
 }
 
-struct Entries<'a>(&'a RestorePlan);
+struct PlanEntriesJson<'a>(&'a RestorePlan);
 
-impl Serialize for Entries<'_> {
+impl Serialize for PlanEntriesJson<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let plan = self.0;
         let mut list = serializer.serialize_seq(None)?;
         for number in 0..plan.items.len() {
             let item = plan.items.get(number);
-            if item.is_way && item.action == Action::Unchanged {
+            if item.is_ancestor && item.action == EntryAction::Unchanged {
                 continue;
             }
             let path = plan.items.path(number);
-            list.serialize_element(&Line {
+            list.serialize_element(&PlanEntryJson {
                 kind: Some(item.kind),
                 action: item.action,
                 size: (item.kind == EntryKind::File).then_some(item.size),
@@ -97,30 +97,30 @@ impl Serialize for Entries<'_> {
     }
 }
 
-fn line(path: &[u8]) -> Line<'_> {
+fn line(path: &[u8]) -> PlanEntryJson<'_> {
     let text = std::str::from_utf8(path).ok();
     let path64 = text.is_none().then(|| BASE64.encode(path));
-    Line { path: text, path64, kind: None, action: Action::Delete, size: None, reason: None }
+    PlanEntryJson { path: text, path64, kind: None, action: EntryAction::Delete, size: None, reason: None }
 }
 
 /// The packs of a plan, with the ranges read from each.
-struct Packs<'a>(&'a RestorePlan);
+struct PacksJson<'a>(&'a RestorePlan);
 
 #[derive(Serialize)]
-struct PackLine {
+struct PackJson {
     pack: crate::base::ids::PackName,
     /// Offsets and lengths in the pack's plaintext.
     ranges: Vec<(u64, u64)>,
 }
 
-impl Serialize for Packs<'_> {
+impl Serialize for PacksJson<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let plan = self.0;
         let mut list = serializer.serialize_seq(None)?;
         for spans in plan.schedule.spans.chunk_by(|one, two| one.pack == two.pack) {
             let ranges = spans.iter().map(|span| (span.plain.start, span.plain.end - span.plain.start));
             let pack = plan.packs[spans[0].pack as usize].name;
-            list.serialize_element(&PackLine { pack, ranges: ranges.collect() })?;
+            list.serialize_element(&PackJson { pack, ranges: ranges.collect() })?;
         }
         list.end()
     }

@@ -7,16 +7,16 @@
 use std::io::Read as _;
 
 use crate::filter::{DirFilter, IGNORE_FILE, IGNORE_FILE_MAX_BYTES};
-use crate::repo::tree::{Entry, EntryKind};
+use crate::repo::tree::{EntryKind, TreeEntry};
 use crate::restore::error::RestoreError;
-use crate::restore::plan::listing::Listing;
-use crate::restore::plan::walk::Walk;
+use crate::restore::plan::listing::DirEntryQueue;
+use crate::restore::plan::walk::RestorePlanner;
 use crate::restore::source::SourceError;
 use crate::sys::dir::DirHandle;
 use crate::sys::error::show_path;
 use crate::sys::stat::Stat;
 
-impl Walk<'_> {
+impl RestorePlanner<'_> {
     /// Reads the rules stored in the snapshot, if anything may be deleted.
     pub(in crate::restore) fn load_rules(&mut self) -> Result<(), RestoreError> {
         if self.options.delete {
@@ -33,10 +33,10 @@ impl Walk<'_> {
     /// The rules inside the snapshot directory that becomes the target. `entries` are its contents.
     pub(in crate::restore) fn rules_at_start(
         &mut self,
-        entries: &Listing,
+        entries: &DirEntryQueue,
         there: Option<&Stat>,
     ) -> Option<DirFilter> {
-        let (above, there) = (self.above.clone(), there?);
+        let (above, there) = (self.prefix.clone(), there?);
         self.rules.as_ref()?;
         let mut rules = None;
         for (end, _) in above.iter().enumerate().filter(|(_, byte)| **byte == b'/') {
@@ -53,7 +53,7 @@ impl Walk<'_> {
     pub(in crate::restore) fn rules_inside(
         &mut self,
         above: Option<&DirFilter>,
-        entries: &Listing,
+        entries: &DirEntryQueue,
         there: &Stat,
         dir: Option<&DirHandle>,
     ) -> Option<DirFilter> {
@@ -72,7 +72,7 @@ impl Walk<'_> {
         &mut self,
         above: Option<&DirFilter>,
         path: &[u8],
-        ignore_file: Option<&Entry>,
+        ignore_file: Option<&TreeEntry>,
         there: &Stat,
     ) -> Option<DirFilter> {
         let path = if path.is_empty() { b"/" } else { path };
@@ -90,7 +90,7 @@ impl Walk<'_> {
         match self.small_contents(entry) {
             Some(contents) => Some(rules.with_ignore_file(path, &contents, &mut known)),
             None => {
-                self.found.warnings.push(format!(
+                self.draft.warnings.push(format!(
                     "nothing is deleted below {shown}: its {} in the snapshot cannot be read",
                     String::from_utf8_lossy(IGNORE_FILE)
                 ));
@@ -100,7 +100,7 @@ impl Walk<'_> {
     }
 
     /// The contents of an ignore file in the snapshot; empty if it is so long that the backup ignored it.
-    fn small_contents(&self, entry: &Entry) -> Option<Vec<u8>> {
+    fn small_contents(&self, entry: &TreeEntry) -> Option<Vec<u8>> {
         let mut contents = Vec::new();
         if entry.size <= IGNORE_FILE_MAX_BYTES {
             for id in self.source.resolve(&entry.chunks).ok()? {
@@ -112,6 +112,6 @@ impl Walk<'_> {
 
     /// The current path within the snapshot; empty for the snapshot's root.
     pub(in crate::restore) fn full_path(&self) -> Vec<u8> {
-        [&self.above[..], &self.path].concat()
+        [&self.prefix[..], &self.path].concat()
     }
 }

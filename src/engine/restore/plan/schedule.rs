@@ -1,7 +1,7 @@
 //! Orders fetches by pack and block, and coalesces them into a few ranged reads. Does no I/O.
 
 use crate::restore::plan::items::Placement;
-use crate::sys::table::Table;
+use crate::sys::spill_vec::SpillVec;
 
 /// A plan's reference to a block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -22,31 +22,31 @@ impl BlockRef {
 
 /// The placements served by one block.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Job {
+pub struct BlockJob {
     pub block: u32,
-    /// This job's range in [`Schedule::order`].
+    /// This job's range in [`FetchSchedule::order`].
     pub order: std::ops::Range<usize>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Span {
+pub struct FetchSpan {
     pub pack: u32,
     pub plain: std::ops::Range<u64>,
-    /// This span's range in [`Schedule::jobs`].
+    /// This span's range in [`FetchSchedule::jobs`].
     pub jobs: std::ops::Range<usize>,
 }
 
 /// Everything that must be fetched, in order.
 #[derive(Debug, Default)]
-pub struct Schedule {
+pub struct FetchSchedule {
     /// Indices of placements, ordered by block, then file, then offset in the file.
-    pub order: Table<u32>,
+    pub order: SpillVec<u32>,
     /// The blocks, by pack and offset.
-    pub jobs: Vec<Job>,
-    pub spans: Vec<Span>,
+    pub jobs: Vec<BlockJob>,
+    pub spans: Vec<FetchSpan>,
 }
 
-impl Schedule {
+impl FetchSchedule {
     /// Schedules those `placements` for which `wanted` is true.
     pub fn new(
         blocks: &[BlockRef],
@@ -62,10 +62,10 @@ impl Schedule {
         let mut needed: Vec<u32> =
             (0..blocks.len() as u32).filter(|block| next[*block as usize] > 0).collect();
         needed.sort_unstable_by_key(|block| blocks[*block as usize]);
-        let (mut jobs, mut order) = (Vec::with_capacity(needed.len()), Table::default());
+        let (mut jobs, mut order) = (Vec::with_capacity(needed.len()), SpillVec::default());
         for block in needed {
             let count = std::mem::replace(&mut next[block as usize], order.len());
-            jobs.push(Job { block, order: order.len()..order.len() + count });
+            jobs.push(BlockJob { block, order: order.len()..order.len() + count });
             order.extend(std::iter::repeat_n(0, count));
         }
         for (at, placement) in each() {
@@ -83,8 +83,13 @@ impl Schedule {
 }
 
 /// Joins neighbouring blocks into one read if the gap is short and the read does not become too large.
-pub fn coalesce(blocks: &[BlockRef], jobs: &[Job], gap_bytes: u64, span_max_bytes: u64) -> Vec<Span> {
-    let mut spans: Vec<Span> = Vec::new();
+pub fn coalesce(
+    blocks: &[BlockRef],
+    jobs: &[BlockJob],
+    gap_bytes: u64,
+    span_max_bytes: u64,
+) -> Vec<FetchSpan> {
+    let mut spans: Vec<FetchSpan> = Vec::new();
     for (number, job) in jobs.iter().enumerate() {
         let block = &blocks[job.block as usize];
         let start = u64::from(block.offset);
@@ -97,7 +102,7 @@ pub fn coalesce(blocks: &[BlockRef], jobs: &[Job], gap_bytes: u64, span_max_byte
                 continue;
             }
         }
-        spans.push(Span { pack: block.pack, plain: start..block.end(), jobs: number..number + 1 });
+        spans.push(FetchSpan { pack: block.pack, plain: start..block.end(), jobs: number..number + 1 });
     }
     spans
 }
@@ -116,7 +121,7 @@ mod tests {
         }
     }
 
-    fn random_blocks(numbers: &mut Numbers) -> (Vec<BlockRef>, Vec<Job>) {
+    fn random_blocks(numbers: &mut Numbers) -> (Vec<BlockRef>, Vec<BlockJob>) {
         let mut blocks = Vec::new();
         for pack in 0..1 + numbers.below(4) as u32 {
             let mut offset = 0u32;
@@ -127,7 +132,7 @@ mod tests {
                 offset += frame_len;
             }
         }
-        let jobs = (0..blocks.len()).map(|n| Job { block: n as u32, order: n..n + 1 }).collect();
+        let jobs = (0..blocks.len()).map(|n| BlockJob { block: n as u32, order: n..n + 1 }).collect();
         (blocks, jobs)
     }
 
@@ -174,7 +179,7 @@ mod tests {
     fn blocks_that_a_hostile_index_lets_overlap_are_still_read_whole() {
         let block = |offset, frame_len| BlockRef { pack: 0, offset, frame_len, raw_len: 9 };
         let blocks = [block(0, 100), block(10, 20), block(90, 50)];
-        let jobs: Vec<Job> = (0..3).map(|n| Job { block: n, order: 0..1 }).collect();
-        assert_eq!(coalesce(&blocks, &jobs, 0, 1000), [Span { pack: 0, plain: 0..140, jobs: 0..3 }]);
+        let jobs: Vec<BlockJob> = (0..3).map(|n| BlockJob { block: n, order: 0..1 }).collect();
+        assert_eq!(coalesce(&blocks, &jobs, 0, 1000), [FetchSpan { pack: 0, plain: 0..140, jobs: 0..3 }]);
     }
 }

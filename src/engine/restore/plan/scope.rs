@@ -6,63 +6,68 @@
 
 use std::ops::Bound;
 
-use crate::repo::tree::lookup::{Found as Place, LookupError, Shortcut, look_up};
-use crate::repo::tree::{Entry, EntryKind, LeftOut};
+use crate::repo::tree::lookup::{LookupCache, LookupError, ResolvedPath, look_up};
+use crate::repo::tree::{EntryKind, OmittedEntries, TreeEntry};
 use crate::restore::error::RestoreError;
+use crate::restore::plan::case_folding;
 use crate::restore::plan::items::ROOT;
-use crate::restore::plan::listing::Listing;
-use crate::restore::plan::spellings;
-use crate::restore::plan::walk::{Existing, Frame, Scope, Walk};
+use crate::restore::plan::listing::DirEntryQueue;
+use crate::restore::plan::walk::{DirAccess, DirScope, PlanFrame, RestorePlanner};
 use crate::sys::error::show_path;
 
-impl Walk<'_> {
+impl RestorePlanner<'_> {
     /// Creates the first frame.
-    pub(in crate::restore) fn start(&mut self) -> Result<Frame, RestoreError> {
-        let mut shortcut = Shortcut::default();
+    pub(in crate::restore) fn start(&mut self) -> Result<PlanFrame, RestoreError> {
+        let mut shortcut = LookupCache::default();
         for path in &self.options.selection.paths {
             let place = match shortcut.find(&self.origin.root, path, |list| self.source.tree(list)) {
                 Some(place) => place,
                 None => self.find(path)?,
             };
-            self.note_link(&place);
+            self.warn_if_dir_link(&place);
             self.paths.push(place.path());
         }
         self.paths.sort_unstable();
         let place = self.find(self.options.selection.subpath.as_deref().unwrap_or_default())?;
         let (tree, (entries, left_out)) = match &place.entry {
             Some(entry) if entry.kind != EntryKind::Dir => {
-                self.note_link(&place);
+                self.warn_if_dir_link(&place);
                 let logs = self.logs_of(&place.path());
-                let mut entries = Listing::default();
+                let mut entries = DirEntryQueue::default();
                 [entry.clone()].into_iter().chain(logs).try_for_each(|entry| entries.push(entry))?;
-                (None, (entries, LeftOut::default()))
+                (None, (entries, OmittedEntries::default()))
             }
             entry => {
                 let tree =
                     entry.as_ref().map_or_else(|| self.origin.root.clone(), |entry| entry.chunks.clone());
-                let directory = Listing::read(self.source, &tree)?;
+                let directory = DirEntryQueue::read(self.source, &tree)?;
                 (Some(tree), directory)
             }
         };
-        self.above = place.path();
+        self.prefix = place.path();
         if tree.is_none() {
             // A single file is restored into the target itself, under its own name.
-            self.above.truncate(self.above.iter().rposition(|byte| *byte == b'/').unwrap_or(0));
+            self.prefix.truncate(self.prefix.iter().rposition(|byte| *byte == b'/').unwrap_or(0));
         }
         // Without explicit paths, everything is requested.
         let is_everything = self.paths.is_empty() || self.paths.iter().any(Vec::is_empty);
-        let sourced = self.is_source_or_below(&self.above);
-        let is_way = tree.is_some() && (!is_everything || !sourced);
-        let scope = Scope { asked: is_everything, sourced, is_way, is_named: true };
-        self.patterns.begin_at(&self.above);
+        let sourced = self.is_source_or_below(&self.prefix);
+        let is_ancestor = tree.is_some() && (!is_everything || !sourced);
+        let scope =
+            DirScope { is_requested: is_everything, is_in_source: sourced, is_ancestor, is_named: true };
+        self.patterns.begin_at(&self.prefix);
         let selected = self.patterns.selects_all();
         let stat = self.root.as_ref().map(|root| root.stat()).transpose().map_err(RestoreError::Target)?;
-        let frame = Frame {
+        let frame = PlanFrame {
             item: ROOT,
             tree: tree.clone().unwrap_or_default(),
-            entries: Listing::default(),
-            repeated: self.root.as_ref().map(|root| spellings::repeated(root, &entries)).unwrap_or_default(),
-            existing: self.root.clone().map(Existing::Open),
+            entries: DirEntryQueue::default(),
+            collisions: self
+                .root
+                .as_ref()
+                .map(|root| case_folding::collisions(root, &entries))
+                .unwrap_or_default(),
+            existing: self.root.clone().map(DirAccess::Open),
             base: self.root.clone(),
             rules: self.rules_at_start(&entries, stat.as_ref()),
             stat,
@@ -71,17 +76,17 @@ impl Walk<'_> {
             boundary: None,
             path_len: 0,
         };
-        self.found.root = place.entry.filter(|_| tree.is_some());
-        let fault = self.found.root.clone().filter(|entry| entry.fault.is_some());
-        fault.iter().for_each(|entry| self.note_fault(entry));
-        self.note_unread(&frame, &entries, &left_out);
+        self.draft.root = place.entry.filter(|_| tree.is_some());
+        let fault = self.draft.root.clone().filter(|entry| entry.fault.is_some());
+        fault.iter().for_each(|entry| self.record_fault(entry));
+        self.record_unread(&frame, &entries, &left_out);
         if tree.is_some() && fault.is_none() {
             self.plan_deletions(&frame, &entries, &left_out)?;
         }
-        Ok(Frame { entries, ..frame })
+        Ok(PlanFrame { entries, ..frame })
     }
 
-    pub(in crate::restore) fn find(&self, path: &[u8]) -> Result<Place, RestoreError> {
+    pub(in crate::restore) fn find(&self, path: &[u8]) -> Result<ResolvedPath, RestoreError> {
         look_up(&self.origin.root, path, |_, list| self.source.tree(list)).map_err(|error| match error {
             LookupError::Missing(missing) => missing.into(),
             LookupError::Unreadable(error) => error.into(),
@@ -89,11 +94,13 @@ impl Walk<'_> {
     }
 
     /// Warns that a requested link to a directory is restored only as a link, and names the directory.
-    fn note_link(&mut self, place: &Place) {
-        let Some(Entry { kind: EntryKind::Symlink, target: Some(target), .. }) = &place.entry else { return };
+    fn warn_if_dir_link(&mut self, place: &ResolvedPath) {
+        let Some(TreeEntry { kind: EntryKind::Symlink, target: Some(target), .. }) = &place.entry else {
+            return;
+        };
         let path = [&place.path()[..], b"/"].concat();
         if let Ok(behind) = self.find(&path) {
-            self.found.warnings.push(format!(
+            self.draft.warnings.push(format!(
                 "{} is a link to {}, and only the link is restored; the directory is at {}",
                 show_path(&place.path()),
                 show_path(target),
@@ -103,12 +110,12 @@ impl Walk<'_> {
     }
 
     /// The scope of the current entry; `None` if it has nothing to do with the request.
-    pub(in crate::restore) fn scope_of(&self, above: Scope, kind: EntryKind) -> Option<Scope> {
-        if above.asked && (above.sourced || !above.is_way) {
-            return Some(Scope { is_way: false, is_named: false, ..above });
+    pub(in crate::restore) fn scope_of(&self, above: DirScope, kind: EntryKind) -> Option<DirScope> {
+        if above.is_requested && (above.is_in_source || !above.is_ancestor) {
+            return Some(DirScope { is_ancestor: false, is_named: false, ..above });
         }
         let is_dir = kind == EntryKind::Dir;
-        let asked = above.asked || self.paths.binary_search(&self.path).is_ok();
+        let asked = above.is_requested || self.paths.binary_search(&self.path).is_ok();
         let leads_there = is_dir && {
             let inside = [&self.path[..], b"/"].concat();
             let next = self.paths.get(self.paths.partition_point(|path| *path <= inside));
@@ -117,23 +124,23 @@ impl Walk<'_> {
         if !asked && !leads_there {
             return None;
         }
-        let full = [&self.above[..], &self.path].concat();
-        let sourced = above.sourced || self.is_source_or_below(&full);
+        let full = [&self.prefix[..], &self.path].concat();
+        let sourced = above.is_in_source || self.is_source_or_below(&full);
         let leads_to_source = || {
             let inside = show_path(&full) + "/";
             let from = (Bound::Included(inside.as_str()), Bound::Unbounded);
             self.sources.range::<str, _>(from).next().is_some_and(|source| source.starts_with(&inside))
         };
-        Some(Scope {
-            asked,
-            sourced,
-            is_way: match kind {
+        Some(DirScope {
+            is_requested: asked,
+            is_in_source: sourced,
+            is_ancestor: match kind {
                 EntryKind::Dir => !asked || (!sourced && leads_to_source()),
                 // A snapshot contains a link outside of its sources only if the link leads to one.
-                EntryKind::Symlink => above.asked && !sourced,
+                EntryKind::Symlink => above.is_requested && !sourced,
                 _ => false,
             },
-            is_named: (asked && !above.asked) || (sourced && !above.sourced),
+            is_named: (asked && !above.is_requested) || (sourced && !above.is_in_source),
         })
     }
 

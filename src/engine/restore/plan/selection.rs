@@ -1,40 +1,40 @@
 //! Selects entries of a snapshot by the patterns of a restore.
 
 use crate::filter::{self, FilterError};
-use crate::restore::options::Selection;
+use crate::restore::options::RestoreSelection;
 
 /// The compiled patterns. Paths start with `/`, the root of what is restored.
 #[derive(Debug)]
-pub struct Patterns {
-    include: filter::Patterns,
-    exclude: filter::Patterns,
+pub struct SelectionPatterns {
+    include: filter::EntryPatterns,
+    exclude: filter::EntryPatterns,
     /// The include patterns as they were written.
     texts: Vec<String>,
     /// The path in the snapshot that becomes the target.
-    above: Vec<u8>,
+    prefix: Vec<u8>,
 }
 
 /// The result for an entry whose parent is not excluded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Verdict {
+pub enum SelectionMatch {
     /// The entry is selected with everything below it that is not excluded.
     Selected,
     /// Something below the entry may be selected.
     Maybe,
     /// Neither the entry nor anything below it is selected.
-    Out,
+    Skipped,
 }
 
-impl Patterns {
-    pub fn new(selection: &Selection) -> Result<Self, FilterError> {
+impl SelectionPatterns {
+    pub fn new(selection: &RestoreSelection) -> Result<Self, FilterError> {
         let (include, exclude) = (&selection.include, &selection.exclude);
-        let (include, exclude) = (filter::Patterns::new(include)?, filter::Patterns::new(exclude)?);
-        Ok(Self { include, exclude, texts: selection.include.clone(), above: Vec::new() })
+        let (include, exclude) = (filter::EntryPatterns::new(include)?, filter::EntryPatterns::new(exclude)?);
+        Ok(Self { include, exclude, texts: selection.include.clone(), prefix: Vec::new() })
     }
 
     /// Sets the path in the snapshot that becomes the target.
     pub fn begin_at(&mut self, above: &[u8]) {
-        self.above = above.to_vec();
+        self.prefix = above.to_vec();
     }
 
     /// True if there is no include pattern that could leave something out.
@@ -42,12 +42,12 @@ impl Patterns {
         self.include.is_empty()
     }
 
-    fn has(&self, patterns: &filter::Patterns, path: &[u8], is_dir: bool) -> bool {
-        let match_from = |path: &[u8]| patterns.matches(path, self.above.len(), is_dir);
-        match (patterns.is_empty(), self.above.is_empty()) {
+    fn has(&self, patterns: &filter::EntryPatterns, path: &[u8], is_dir: bool) -> bool {
+        let match_from = |path: &[u8]| patterns.matches(path, self.prefix.len(), is_dir);
+        match (patterns.is_empty(), self.prefix.is_empty()) {
             (true, _) => false,
             (false, true) => match_from(path),
-            (false, false) => match_from(&[&self.above, path].concat()),
+            (false, false) => match_from(&[&self.prefix, path].concat()),
         }
     }
 
@@ -62,7 +62,7 @@ impl Patterns {
             let names = literal.filter(|name| !name.is_empty()).map(str::as_bytes);
             names.zip(path.split(|byte| *byte == b'/').skip(1)).all(|(wanted, name)| wanted == name)
         };
-        let whole = [&self.above, path].concat();
+        let whole = [&self.prefix, path].concat();
         let may_match =
             |text: &String| !text.starts_with('/') || leads_into(text, path) || leads_into(text, &whole);
         self.texts.iter().any(may_match)
@@ -74,21 +74,21 @@ impl Patterns {
     }
 
     /// Exclude patterns that match nothing, in the snapshot or at the target.
-    pub fn idle_excludes(&self) -> Vec<String> {
+    pub fn unmatched_excludes(&self) -> Vec<String> {
         self.exclude.unmatched()
     }
 
     /// Matches `path` against the patterns; `parent_selected` means its whole directory is selected.
-    pub fn verdict(&self, path: &[u8], is_dir: bool, parent_selected: bool) -> Verdict {
+    pub fn verdict(&self, path: &[u8], is_dir: bool, parent_selected: bool) -> SelectionMatch {
         // Always evaluated, because patterns without a match are reported.
         let is_included = self.has(&self.include, path, is_dir);
         if self.excludes(path, is_dir) {
-            return Verdict::Out;
+            return SelectionMatch::Skipped;
         }
         if parent_selected || self.selects_all() || is_included {
-            return Verdict::Selected;
+            return SelectionMatch::Selected;
         }
-        if is_dir { Verdict::Maybe } else { Verdict::Out }
+        if is_dir { SelectionMatch::Maybe } else { SelectionMatch::Skipped }
     }
 }
 
@@ -96,10 +96,11 @@ impl Patterns {
 mod tests {
     use super::*;
 
-    fn patterns(include: &[&str], exclude: &[&str]) -> Patterns {
+    fn patterns(include: &[&str], exclude: &[&str]) -> SelectionPatterns {
         let own = |list: &[&str]| list.iter().map(|text| (*text).to_owned()).collect();
-        let selection = Selection { include: own(include), exclude: own(exclude), ..Selection::default() };
-        Patterns::new(&selection).unwrap()
+        let selection =
+            RestoreSelection { include: own(include), exclude: own(exclude), ..RestoreSelection::default() };
+        SelectionPatterns::new(&selection).unwrap()
     }
 
     #[test]
@@ -114,22 +115,22 @@ mod tests {
     #[test]
     fn without_includes_everything_but_the_excluded_is_meant() {
         let patterns = patterns(&[], &["*.tmp", "/cache/"]);
-        assert_eq!(patterns.verdict(b"/a/b.txt", false, true), Verdict::Selected);
-        assert_eq!(patterns.verdict(b"/a/b.tmp", false, true), Verdict::Out);
-        assert_eq!(patterns.verdict(b"/cache", true, true), Verdict::Out);
-        assert_eq!(patterns.verdict(b"/a/cache", true, true), Verdict::Selected);
-        assert_eq!(patterns.verdict(b"/cache", false, true), Verdict::Selected);
+        assert_eq!(patterns.verdict(b"/a/b.txt", false, true), SelectionMatch::Selected);
+        assert_eq!(patterns.verdict(b"/a/b.tmp", false, true), SelectionMatch::Skipped);
+        assert_eq!(patterns.verdict(b"/cache", true, true), SelectionMatch::Skipped);
+        assert_eq!(patterns.verdict(b"/a/cache", true, true), SelectionMatch::Selected);
+        assert_eq!(patterns.verdict(b"/cache", false, true), SelectionMatch::Selected);
     }
 
     #[test]
     fn with_includes_only_what_matches_and_what_lies_below_is_meant() {
         let patterns = patterns(&["*.conf", "/srv/www"], &["secret.conf"]);
-        assert_eq!(patterns.verdict(b"/etc", true, false), Verdict::Maybe);
-        assert_eq!(patterns.verdict(b"/etc/a.conf", false, false), Verdict::Selected);
-        assert_eq!(patterns.verdict(b"/etc/secret.conf", false, false), Verdict::Out);
-        assert_eq!(patterns.verdict(b"/etc/passwd", false, false), Verdict::Out);
-        assert_eq!(patterns.verdict(b"/srv/www", true, false), Verdict::Selected);
-        assert_eq!(patterns.verdict(b"/srv/www/index", false, true), Verdict::Selected);
+        assert_eq!(patterns.verdict(b"/etc", true, false), SelectionMatch::Maybe);
+        assert_eq!(patterns.verdict(b"/etc/a.conf", false, false), SelectionMatch::Selected);
+        assert_eq!(patterns.verdict(b"/etc/secret.conf", false, false), SelectionMatch::Skipped);
+        assert_eq!(patterns.verdict(b"/etc/passwd", false, false), SelectionMatch::Skipped);
+        assert_eq!(patterns.verdict(b"/srv/www", true, false), SelectionMatch::Selected);
+        assert_eq!(patterns.verdict(b"/srv/www/index", false, true), SelectionMatch::Selected);
     }
 
     #[test]
@@ -141,6 +142,6 @@ mod tests {
 
     #[test]
     fn names_that_are_no_text_can_be_matched() {
-        assert_eq!(patterns(&[], &["*.o"]).verdict(b"/\xff\xfe.o", false, true), Verdict::Out);
+        assert_eq!(patterns(&[], &["*.o"]).verdict(b"/\xff\xfe.o", false, true), SelectionMatch::Skipped);
     }
 }

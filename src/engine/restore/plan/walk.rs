@@ -8,53 +8,53 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 
 use crate::base::error_kind::chain;
 use crate::base::ids::PackName;
-use crate::base::monitor::{Event, Interrupt, Monitor};
+use crate::base::monitor::{Interrupt, Monitor, MonitorEvent};
 use crate::filter::{DirFilter, Filter};
 use crate::repo::tree::links::FileIdentity;
-use crate::repo::tree::{ChunkList, Entry, EntryKind, LeftOut};
-use crate::restore::earlier::journal::Past;
-use crate::restore::earlier::receipt::{Mark, Receipt};
+use crate::repo::tree::{ChunkList, EntryKind, OmittedEntries, TreeEntry};
 use crate::restore::error::RestoreError;
-use crate::restore::guard::marks::Marks;
-use crate::restore::guard::trust::{REMOVED_KEY, Withheld};
-use crate::restore::options::{RestoreOptions, Sample};
-use crate::restore::plan::items::{Action, Deletion, Items, ROOT, Respelling, is_device};
-use crate::restore::plan::listing::{Listing, Scouted};
-use crate::restore::plan::owners::Resolver;
+use crate::restore::guard::inodes::ProtectedInodes;
+use crate::restore::guard::trust::{REMOVED_KEY, WithheldFeatures};
+use crate::restore::options::{FileSample, RestoreOptions};
+use crate::restore::plan::items::{CaseRename, Deletion, EntryAction, PlanItems, ROOT, is_device};
+use crate::restore::plan::listing::{DirEntryQueue, PrefetchedEntry};
+use crate::restore::plan::owners::OwnerResolver;
+use crate::restore::plan::prefetch::TreePrefetcher;
 use crate::restore::plan::schedule::BlockRef;
-use crate::restore::plan::scouts::Scouts;
-use crate::restore::plan::selection::{Patterns, Verdict};
-use crate::restore::source::{Origin, PackRef, Source};
-use crate::restore::summary::{Incomplete, at_target};
-use crate::sources::saved::Saved;
+use crate::restore::plan::selection::{SelectionMatch, SelectionPatterns};
+use crate::restore::previous::journal::JournalState;
+use crate::restore::previous::receipt::{ReceiptHash, RestoreReceipt};
+use crate::restore::source::{PackRef, RestoreSource, SnapshotToRestore};
+use crate::restore::summary::{IncompleteEntries, at_target};
+use crate::sources::unchanged::UnchangedFiles;
 use crate::sys::dir::DirHandle;
 use crate::sys::error::{SysError, SysResult, show_path};
-use crate::sys::path::Place;
+use crate::sys::path::SharedPath;
 use crate::sys::process;
+use crate::sys::spill_vec::SpillVec;
 use crate::sys::stat::Stat;
-use crate::sys::table::Table;
 
 /// Maximum directories kept open during the walk; deeper ones are opened on demand.
 const OPEN_DEPTH_MAX: u64 = 128;
 /// Each level keeps some directories that were read ahead, so deeper ones get none.
-const SCOUTED_DEPTH_MAX: usize = 16;
+const PREFETCH_DEPTH_MAX: usize = 16;
 /// Number of entries between interrupt checks and progress reports.
 const REPORT_EVERY: u32 = 4096;
 /// ENAMETOOLONG on Linux: an entry with such a name cannot exist.
 const NAME_TOO_LONG: i32 = 36;
 
 #[derive(Debug, Default)]
-pub struct Found {
-    pub items: Items,
+pub struct RestoreDraft {
+    pub items: PlanItems,
     /// Packs that hold the contents.
     pub packs: Vec<PackRef>,
     /// Blocks of these packs.
     pub blocks: Vec<BlockRef>,
     /// Extraneous files to be removed.
     pub deletions: Vec<Deletion>,
-    pub respellings: Vec<Respelling>,
+    pub respellings: Vec<CaseRename>,
     /// The files for the receipt, by item number.
-    pub for_receipt: Table<(u32, Mark)>,
+    pub for_receipt: SpillVec<(u32, ReceiptHash)>,
     /// Item numbers of (log, database) for each database being updated.
     pub logs: Vec<(u32, u32)>,
     /// Warnings to read before agreeing to the plan.
@@ -62,40 +62,40 @@ pub struct Found {
     /// Include patterns that match nothing in the snapshot.
     pub unmatched: Vec<String>,
     /// Exclude patterns that match nothing, in the snapshot or at the target.
-    pub idle_excludes: Vec<String>,
+    pub unmatched_excludes: Vec<String>,
     /// True if a directory at the target passes its group on to new files.
     pub inherits_group: bool,
     /// True if something in the snapshot could grant privileges to its author.
     pub grants_privileges: bool,
     /// Requested entries that the backup could not read.
-    pub incomplete: Incomplete,
+    pub incomplete: IncompleteEntries,
     /// Number of entries with attributes that only root can set, if this process does not run as root.
     pub unprivileged: u64,
     /// Number of files restored without their setuid or setgid bits or capabilities.
     pub stripped: u64,
     /// The entry of the directory that becomes the target, if a path was requested.
-    pub root: Option<Entry>,
+    pub root: Option<TreeEntry>,
 }
 
 /// An existing directory at the target.
 #[derive(Clone)]
-pub(in crate::restore) enum Existing {
+pub(in crate::restore) enum DirAccess {
     Open(DirHandle),
     /// Too deep to keep open, so stored as a path below an open directory.
-    Far(DirHandle, Place),
+    Deferred(DirHandle, SharedPath),
     /// A directory that we own but cannot read. The restore will make it accessible.
-    Closed,
+    Unreadable,
 }
 
 /// A file whose contents must be compared with the snapshot.
-pub(in crate::restore) struct Doubt {
+pub(in crate::restore) struct PendingComparison {
     pub item: u32,
     /// The file's parent directory.
     pub dir: DirHandle,
 }
 
 /// A planned file that has several names at the target, and had several in the snapshot.
-pub(in crate::restore) struct Shared {
+pub(in crate::restore) struct HardLinkedFile {
     pub item: u32,
     pub identity: FileIdentity,
     pub stat: Stat,
@@ -103,62 +103,62 @@ pub(in crate::restore) struct Shared {
 
 /// The relation of a directory to the request, and to the backup's sources.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Scope {
+pub struct DirScope {
     /// True if the directory or one of its ancestors was requested.
-    pub asked: bool,
+    pub is_requested: bool,
     /// True if the directory was backed up in full: it is a source or lies below one.
-    pub sourced: bool,
+    pub is_in_source: bool,
     /// True if the directory only leads to a requested entry.
-    pub is_way: bool,
+    pub is_ancestor: bool,
     /// True if the user named the directory, in this restore or in the backup.
     pub is_named: bool,
 }
 
 /// A directory that is being walked.
-pub(in crate::restore) struct Frame {
+pub(in crate::restore) struct PlanFrame {
     pub item: u32,
     pub tree: ChunkList,
-    pub entries: Listing,
-    pub existing: Option<Existing>,
+    pub entries: DirEntryQueue,
+    pub existing: Option<DirAccess>,
     /// The handle from which `existing` is reached without following a link.
     pub base: Option<DirHandle>,
     pub stat: Option<Stat>,
     /// True if the patterns select everything in this directory.
     pub selected: bool,
-    pub scope: Scope,
+    pub scope: DirScope,
     /// Index into `boundaries`, if this directory is on another file system, where nothing is deleted.
     pub boundary: Option<usize>,
     /// The backup's rules for this directory; `None` outside the sources or without `--delete`.
     pub rules: Option<DirFilter>,
     /// Names that the target cannot distinguish from those of earlier entries.
-    pub repeated: HashSet<Vec<u8>>,
+    pub collisions: HashSet<Vec<u8>>,
     pub path_len: usize,
 }
 
-pub struct Walk<'a> {
-    pub(in crate::restore) source: &'a dyn Source,
-    pub(in crate::restore) origin: &'a Origin,
+pub struct RestorePlanner<'a> {
+    pub(in crate::restore) source: &'a dyn RestoreSource,
+    pub(in crate::restore) origin: &'a SnapshotToRestore,
     /// The origin's sources without a slash at the end, for look-ups: there may be as many as files.
     pub(in crate::restore) sources: BTreeSet<&'a str>,
     pub(in crate::restore) options: &'a RestoreOptions,
-    pub(in crate::restore) marks: &'a Marks<'a>,
-    pub(in crate::restore) withheld: Withheld,
-    pub(in crate::restore) past: Option<&'a Past>,
-    pub(in crate::restore) saved: Option<Saved>,
-    pub(in crate::restore) receipt: Option<Receipt>,
-    pub(in crate::restore) patterns: Patterns,
-    pub(in crate::restore) resolver: Resolver,
+    pub(in crate::restore) protected_inodes: &'a ProtectedInodes<'a>,
+    pub(in crate::restore) withheld: WithheldFeatures,
+    pub(in crate::restore) previous: Option<&'a JournalState>,
+    pub(in crate::restore) saved: Option<UnchangedFiles>,
+    pub(in crate::restore) receipt: Option<RestoreReceipt>,
+    pub(in crate::restore) patterns: SelectionPatterns,
+    pub(in crate::restore) resolver: OwnerResolver,
     pub(in crate::restore) monitor: &'a dyn Monitor,
     pub(in crate::restore) interrupt: &'a Interrupt,
     pub(in crate::restore) root: Option<DirHandle>,
-    pub(in crate::restore) found: Found,
+    pub(in crate::restore) draft: RestoreDraft,
     pub(in crate::restore) pack_numbers: HashMap<PackName, u32>,
     pub(in crate::restore) block_numbers: HashMap<BlockRef, u32>,
     pub(in crate::restore) links: HashMap<FileIdentity, u32>,
     /// Files with several names, at the target and in the snapshot.
-    pub(in crate::restore) shared: Vec<Shared>,
+    pub(in crate::restore) hard_linked: Vec<HardLinkedFile>,
     /// Files that must be read to determine whether they are up to date.
-    pub(in crate::restore) doubts: Vec<Doubt>,
+    pub(in crate::restore) to_compare: Vec<PendingComparison>,
     /// The rules of the backup, if anything is to be deleted.
     pub(in crate::restore) rules: Option<Filter>,
     /// Maximum directories open at once, scaled to the process's open-file limit.
@@ -168,21 +168,21 @@ pub struct Walk<'a> {
     /// Requested paths, with links resolved, sorted; everything if empty.
     pub(in crate::restore) paths: Vec<Vec<u8>>,
     /// The path in the snapshot that becomes the target, with links resolved.
-    pub(in crate::restore) above: Vec<u8>,
+    pub(in crate::restore) prefix: Vec<u8>,
     /// The current path below the target, starting with `/`.
     pub(in crate::restore) path: Vec<u8>,
     /// Prefetched data for the current entry.
-    pub(in crate::restore) scouted: Scouted,
+    pub(in crate::restore) prefetched: PrefetchedEntry,
 }
 
-impl<'a> Walk<'a> {
+impl<'a> RestorePlanner<'a> {
     /// Creates a walk that compares with `root`, the target if it exists.
     pub fn new(
-        source: &'a dyn Source,
-        origin: &'a Origin,
+        source: &'a dyn RestoreSource,
+        origin: &'a SnapshotToRestore,
         options: &'a RestoreOptions,
-        (marks, withheld): (&'a Marks<'a>, Withheld),
-        past: Option<&'a Past>,
+        (marks, withheld): (&'a ProtectedInodes<'a>, WithheldFeatures),
+        past: Option<&'a JournalState>,
         root: Option<DirHandle>,
         (monitor, interrupt): (&'a dyn Monitor, &'a Interrupt),
     ) -> Result<Self, RestoreError> {
@@ -191,48 +191,48 @@ impl<'a> Walk<'a> {
             origin,
             sources: origin.sources.iter().map(|source| source.trim_end_matches('/')).collect(),
             options,
-            marks,
+            protected_inodes: marks,
             withheld,
-            past,
-            saved: source.state_dir().as_deref().map(Saved::new),
-            receipt: root.as_ref().and_then(|_| Receipt::read(options, &source.repository_id())),
-            patterns: Patterns::new(&options.selection)?,
-            resolver: Resolver::new(&options.owners),
+            previous: past,
+            saved: source.state_dir().as_deref().map(UnchangedFiles::new),
+            receipt: root.as_ref().and_then(|_| RestoreReceipt::read(options, &source.repository_id())),
+            patterns: SelectionPatterns::new(&options.selection)?,
+            resolver: OwnerResolver::new(&options.owners),
             monitor,
             interrupt,
             root,
-            found: Found::default(),
+            draft: RestoreDraft::default(),
             pack_numbers: HashMap::new(),
             block_numbers: HashMap::new(),
             links: HashMap::new(),
-            shared: Vec::new(),
-            doubts: Vec::new(),
+            hard_linked: Vec::new(),
+            to_compare: Vec::new(),
             rules: None,
             open_depth_max: (process::raise_open_files_limit() / 4).min(OPEN_DEPTH_MAX) as usize,
             boundaries: Vec::new(),
             paths: Vec::new(),
-            above: Vec::new(),
+            prefix: Vec::new(),
             path: Vec::new(),
-            scouted: Scouted::default(),
+            prefetched: PrefetchedEntry::default(),
         })
     }
 
     pub(in crate::restore) fn run(
         mut self,
-        scouts: &Scouts<(Listing, LeftOut)>,
-    ) -> Result<Found, RestoreError> {
+        prefetcher: &TreePrefetcher<(DirEntryQueue, OmittedEntries)>,
+    ) -> Result<RestoreDraft, RestoreError> {
         self.load_rules()?;
         let mut frames = vec![self.start()?];
         while let (depth, Some(frame)) = (frames.len(), frames.last_mut()) {
             // Where files exist already, most of their chunks are not needed.
             let is_all_new =
                 frame.existing.is_none() && frame.selected && self.options.selection.sample.is_none();
-            if is_all_new && frame.scope.asked && depth <= SCOUTED_DEPTH_MAX {
-                frame.entries.look_ahead(scouts);
+            if is_all_new && frame.scope.is_requested && depth <= PREFETCH_DEPTH_MAX {
+                frame.entries.prefetch_subdirs(prefetcher);
             }
             match frame.entries.take()? {
-                Some((entry, scouted)) => {
-                    self.scouted = scouted;
+                Some((entry, prefetched)) => {
+                    self.prefetched = prefetched;
                     self.path.truncate(frame.path_len);
                     self.path.push(b'/');
                     self.path.extend_from_slice(&entry.name);
@@ -242,50 +242,51 @@ impl<'a> Walk<'a> {
                 }
                 None => {
                     let item = frame.item;
-                    let is_on_way = item != ROOT && self.found.items.get(item).is_way;
+                    let is_ancestor = item != ROOT && self.draft.items.get(item).is_ancestor;
                     frames.pop();
                     // Drop an intermediate directory if nothing below it was selected.
-                    if is_on_way && self.found.items.len() == item + 1 {
-                        self.found.items.truncate(item);
+                    if is_ancestor && self.draft.items.len() == item + 1 {
+                        self.draft.items.truncate(item);
                     }
                 }
             }
         }
-        self.settle_doubts()?;
+        self.compare_queued()?;
         self.skip_orphaned_logs();
         self.keep_links();
-        self.note_missing();
-        self.found.unmatched = self.patterns.unmatched();
-        self.found.idle_excludes = self.patterns.idle_excludes();
-        if self.found.root.is_none() && self.found.items.list().iter().all(|item| item.is_way) {
+        self.record_missing();
+        self.draft.unmatched = self.patterns.unmatched();
+        self.draft.unmatched_excludes = self.patterns.unmatched_excludes();
+        if self.draft.root.is_none() && self.draft.items.list().iter().all(|item| item.is_ancestor) {
             let mut excludes = self.options.selection.exclude.clone();
-            excludes
-                .retain(|pattern| !self.found.idle_excludes.contains(pattern) && !pattern.starts_with('!'));
-            return Err(RestoreError::Nothing { patterns: self.found.unmatched, excludes });
+            excludes.retain(|pattern| {
+                !self.draft.unmatched_excludes.contains(pattern) && !pattern.starts_with('!')
+            });
+            return Err(RestoreError::NothingSelected { patterns: self.draft.unmatched, excludes });
         }
-        self.note_warnings();
-        Ok(self.found)
+        self.add_warnings();
+        Ok(self.draft)
     }
 
-    fn note_warnings(&mut self) {
-        self.found.warnings.extend(self.withheld.is_of_key().then(|| REMOVED_KEY.to_owned()));
-        if self.found.stripped > 0 {
+    fn add_warnings(&mut self) {
+        self.draft.warnings.extend(self.withheld.is_due_to_key().then(|| REMOVED_KEY.to_owned()));
+        if self.draft.stripped > 0 {
             let why = if self.withheld.privileges.is_any() {
                 "the snapshot is not trusted"
             } else {
                 "their owners change"
             };
-            let files = match self.found.stripped {
+            let files = match self.draft.stripped {
                 1 => "1 file is".to_owned(),
                 count => format!("{count} files are"),
             };
-            self.found
+            self.draft
                 .warnings
                 .push(format!("{files} restored without setuid and setgid bits and capabilities: {why}"));
         }
         let (uid, _) = process::own_ids();
-        let others = self.found.items.owners().iter().any(|owner| owner.uid != uid);
-        let left_out = match self.found.unprivileged {
+        let others = self.draft.items.owners().iter().any(|owner| owner.uid != uid);
+        let left_out = match self.draft.unprivileged {
             0 => None,
             1 => Some("1 entry may lack attributes that only root can set".to_owned()),
             count => Some(format!("{count} entries may lack attributes that only root can set")),
@@ -294,98 +295,98 @@ impl<'a> Walk<'a> {
             .then(|| "everything will belong to the user who restores it".to_owned());
         let lacks: Vec<String> = owners.into_iter().chain(left_out).collect();
         if !lacks.is_empty() {
-            self.found.warnings.push(format!("not run as root: {}", lacks.join(", and ")));
+            self.draft.warnings.push(format!("not run as root: {}", lacks.join(", and ")));
         }
     }
 
     /// Plans one entry; returns a frame if it is a directory to descend into.
-    fn visit(&mut self, entry: Entry, frames: &[Frame]) -> Result<Option<Frame>, RestoreError> {
+    fn visit(&mut self, entry: TreeEntry, frames: &[PlanFrame]) -> Result<Option<PlanFrame>, RestoreError> {
         // The caller holds at least the frame that the entry came from.
         let Some(frame) = frames.last() else { return Ok(None) };
-        if self.found.items.len().is_multiple_of(REPORT_EVERY) {
+        if self.draft.items.len().is_multiple_of(REPORT_EVERY) {
             if self.interrupt.is_set() {
                 return Err(RestoreError::Interrupted);
             }
-            let files = u64::from(self.found.items.len());
-            self.monitor.event(Event::Total { files, bytes: 0 });
+            let files = u64::from(self.draft.items.len());
+            self.monitor.event(MonitorEvent::Total { files, bytes: 0 });
         }
         let is_dir = entry.kind == EntryKind::Dir;
         let Some((scope, verdict)) = self.choose(frame, &entry) else { return Ok(None) };
-        let is_sampled = |sample: Sample| entry.kind != EntryKind::File || sample.takes(&self.path);
+        let is_sampled = |sample: FileSample| entry.kind != EntryKind::File || sample.includes(&self.path);
         let is_refused = self.options.without_devices && is_device(entry.kind);
         if is_refused || !self.options.selection.sample.is_none_or(is_sampled) {
             return Ok(None);
         }
         let looked = self.open(frame.existing.as_ref()).and_then(|dir| {
-            let there = dir.as_ref().map(|dir| look(dir, &entry.name)).transpose()?.flatten();
+            let there = dir.as_ref().map(|dir| stat_if_exists(dir, &entry.name)).transpose()?.flatten();
             Ok((dir, there))
         });
         let (dir, there) = match looked {
             Ok(looked) => looked,
             Err(error) => {
-                self.give_up(frame.item, &entry, &error)?;
+                self.refuse_with_error(frame.item, &entry, &error)?;
                 return Ok(None);
             }
         };
-        if frame.repeated.contains(&entry.name) {
-            let item = self.found.items.push(frame.item, &entry, Action::Refuse)?;
+        if frame.collisions.contains(&entry.name) {
+            let item = self.draft.items.push(frame.item, &entry, EntryAction::Refuse)?;
             let why = "the target ignores case, and another entry has the same name there";
             self.refuse(item, why);
             return Ok(None);
         }
         if let Some(there) = &there
-            && self.leaves_alone(frame, &entry, there, scope)?
+            && self.skip_if_protected(frame, &entry, there, scope)?
         {
             return Ok(None);
         }
         if is_dir {
-            return self.plan_dir(&entry, frames, there, (scope, verdict == Verdict::Selected));
+            return self.plan_dir(&entry, frames, there, (scope, verdict == SelectionMatch::Selected));
         }
-        self.plan_leaf(frame, &entry, dir.as_ref(), there, scope.is_way)?;
+        self.plan_leaf(frame, &entry, dir.as_ref(), there, scope.is_ancestor)?;
         Ok(None)
     }
 
     /// Opens a directory of the target; `None` if it does not exist or cannot be read yet.
-    pub(in crate::restore) fn open(&self, existing: Option<&Existing>) -> SysResult<Option<DirHandle>> {
+    pub(in crate::restore) fn open(&self, existing: Option<&DirAccess>) -> SysResult<Option<DirHandle>> {
         match existing {
-            Some(Existing::Open(dir)) => Ok(Some(dir.clone())),
-            Some(Existing::Far(base, place)) => base.reopen(place).map(Some),
-            Some(Existing::Closed) | None => Ok(None),
+            Some(DirAccess::Open(dir)) => Ok(Some(dir.clone())),
+            Some(DirAccess::Deferred(base, place)) => base.reopen(place).map(Some),
+            Some(DirAccess::Unreadable) | None => Ok(None),
         }
     }
 
     /// Adds `entry` to the plan as refused, because of an `error` at the target.
-    pub(in crate::restore) fn give_up(
+    pub(in crate::restore) fn refuse_with_error(
         &mut self,
         parent: u32,
-        entry: &Entry,
+        entry: &TreeEntry,
         error: &SysError,
     ) -> Result<(), RestoreError> {
-        let item = self.found.items.push(parent, entry, Action::Refuse)?;
+        let item = self.draft.items.push(parent, entry, EntryAction::Refuse)?;
         self.refuse(item, chain(error));
         Ok(())
     }
 
     /// The whole path of `below`, a path below the target, for messages.
-    pub(in crate::restore) fn shown(&self, below: &[u8]) -> String {
+    pub(in crate::restore) fn display_path(&self, below: &[u8]) -> String {
         show_path(&at_target(&self.options.target, below))
     }
 
     pub(in crate::restore) fn refuse(&mut self, item: u32, why: impl Into<String>) {
-        let planned = self.found.items.get_mut(item);
-        (planned.action, planned.is_way) = (Action::Refuse, false);
-        self.found.items.extra_mut(item).reason = Some(why.into());
+        let planned = self.draft.items.get_mut(item);
+        (planned.action, planned.is_ancestor) = (EntryAction::Refuse, false);
+        self.draft.items.extra_mut(item).reason = Some(why.into());
     }
 
-    pub(in crate::restore) fn lose(&mut self, item: u32, why: impl Into<String>) {
-        let planned = self.found.items.get_mut(item);
-        (planned.action, planned.is_way) = (Action::Lost, false);
-        self.found.items.extra_mut(item).reason = Some(why.into());
+    pub(in crate::restore) fn mark_lost(&mut self, item: u32, why: impl Into<String>) {
+        let planned = self.draft.items.get_mut(item);
+        (planned.action, planned.is_ancestor) = (EntryAction::Lost, false);
+        self.draft.items.extra_mut(item).reason = Some(why.into());
     }
 }
 
 /// The metadata of `name` in a directory of the target, if it exists.
-fn look(dir: &DirHandle, name: &[u8]) -> SysResult<Option<Stat>> {
+fn stat_if_exists(dir: &DirHandle, name: &[u8]) -> SysResult<Option<Stat>> {
     match dir.stat_child(name) {
         Ok(stat) => Ok(Some(stat)),
         Err(error) if error.is_not_found() => Ok(None),

@@ -3,7 +3,7 @@
 
 use super::world::{Place, World, noise};
 use crate::base::error_kind::ErrorKind;
-use crate::restore::options::Overwrite;
+use crate::restore::options::OverwriteMode;
 use crate::restore::summary::RestoreSummary;
 
 fn lost(summary: &RestoreSummary) -> Vec<&str> {
@@ -134,7 +134,7 @@ fn a_large_file_half_changed_in_place_does_not_keep_its_name() {
     let end = old.len() - 1;
     old[end] ^= 1;
     place.put("f", &old);
-    place.options.overwrite = Overwrite::Always;
+    place.options.overwrite = OverwriteMode::Always;
     place.options.workers = 1;
     let summary = world.restore(&origin, &place.options).unwrap();
     assert_eq!(lost(&summary), ["/f"]);

@@ -7,7 +7,7 @@ use super::world::{Place, World, entry, noise};
 use crate::base::error_kind::ErrorKind;
 use crate::base::monitor::Interrupt;
 use crate::repo::tree::EntryKind;
-use crate::restore::options::{Overwrite, RestoreOptions};
+use crate::restore::options::{OverwriteMode, RestoreOptions};
 
 #[test]
 fn the_overwrite_matrix() {
@@ -15,18 +15,18 @@ fn the_overwrite_matrix() {
     let other = b"quite another text!";
     // Existing contents, whether the modification time matches, the mode, and whether the snapshot's text is
     // the result.
-    let cases: [(&[u8], bool, Overwrite, bool); 11] = [
-        (other, true, Overwrite::Never, false),
-        (other, false, Overwrite::Never, false),
-        (other, true, Overwrite::IfChanged, true),
-        (other, false, Overwrite::IfChanged, true),
-        (b"short", true, Overwrite::IfChanged, true),
-        (other, true, Overwrite::ByTime, false),
-        (other, false, Overwrite::ByTime, true),
-        (other, true, Overwrite::Always, true),
-        (other, false, Overwrite::Always, true),
-        (snapshot, true, Overwrite::Always, true),
-        (b"much longer than what the snapshot has", false, Overwrite::Always, true),
+    let cases: [(&[u8], bool, OverwriteMode, bool); 11] = [
+        (other, true, OverwriteMode::Never, false),
+        (other, false, OverwriteMode::Never, false),
+        (other, true, OverwriteMode::IfChanged, true),
+        (other, false, OverwriteMode::IfChanged, true),
+        (b"short", true, OverwriteMode::IfChanged, true),
+        (other, true, OverwriteMode::ByTime, false),
+        (other, false, OverwriteMode::ByTime, true),
+        (other, true, OverwriteMode::Always, true),
+        (other, false, OverwriteMode::Always, true),
+        (snapshot, true, OverwriteMode::Always, true),
+        (b"much longer than what the snapshot has", false, OverwriteMode::Always, true),
     ];
     for (there, same_time, overwrite, becomes) in cases {
         let (world, origin) = World::of(&[("f", snapshot), ("new", b"new")]);
@@ -41,7 +41,7 @@ fn the_overwrite_matrix() {
         let expected: &[u8] = if becomes { snapshot } else { there };
         assert_eq!(place.read("f"), expected, "{overwrite:?} {same_time}");
         assert_eq!(place.read("new"), b"new");
-        assert_eq!(summary.kept, u64::from(overwrite == Overwrite::Never));
+        assert_eq!(summary.kept, u64::from(overwrite == OverwriteMode::Never));
         assert_eq!(place.names(), ["f", "new"]);
     }
 }
@@ -53,7 +53,7 @@ fn what_the_snapshot_does_not_have_whole_replaces_nothing() {
         vec![world.file("new", &[0; 9]), world.file("old", &[0; 9]), world.file("same", &[0; 9])];
     entries.iter_mut().for_each(|entry| entry.fault = Some("zeros replace 9 B of lost data".into()));
     let origin = world.origin(entries);
-    for overwrite in [Overwrite::IfChanged, Overwrite::Always] {
+    for overwrite in [OverwriteMode::IfChanged, OverwriteMode::Always] {
         let place = Place::new();
         place.put("old", b"the good contents");
         place.put("same", b"good text");
@@ -79,7 +79,7 @@ fn an_unchanged_tree_is_neither_fetched_nor_written() {
     assert_eq!((summary.unchanged, summary.files, summary.requests), (2, 0, 0), "{summary:?}");
     assert_eq!(world.fetched_bytes(), before);
     assert_eq!(place.target.join("a").metadata().unwrap().ctime_nsec(), ctime);
-    place.options.overwrite = Overwrite::Always;
+    place.options.overwrite = OverwriteMode::Always;
     let summary = world.restore(&origin, &place.options).unwrap();
     assert_eq!((summary.unchanged, summary.files, summary.requests), (2, 0, 0), "{summary:?}");
 }
@@ -147,7 +147,7 @@ fn a_link_in_the_way_is_replaced_and_never_followed() {
     symlink(&outside, place.target.join("d")).unwrap();
     symlink(outside.join("f"), place.target.join("g")).unwrap();
     let mut options = place.options.clone();
-    options.overwrite = Overwrite::Never;
+    options.overwrite = OverwriteMode::Never;
     world.restore(&origin, &options).unwrap();
     assert!(place.target.join("d").is_symlink() && place.target.join("g").is_symlink());
     let mut options = place.options.clone();
@@ -219,7 +219,7 @@ fn an_incomplete_directory_of_the_snapshot_deletes_nothing() {
 
 #[test]
 fn an_interrupted_restore_goes_on_where_it_stopped() {
-    for overwrite in [Overwrite::Never, Overwrite::IfChanged, Overwrite::Always] {
+    for overwrite in [OverwriteMode::Never, OverwriteMode::IfChanged, OverwriteMode::Always] {
         let mut world = World::default();
         let files = (0..40u8).map(|n| world.file(&format!("f{n:02}"), &noise(100_000, n))).collect();
         let empty = entry("empty", EntryKind::File);
@@ -249,7 +249,7 @@ fn a_file_left_half_written_by_a_crash_is_made_whole_even_where_nothing_may_be_o
     let (mut world, origin) = World::of(&[("a", &noise(200_000, 1)), ("b", b"theirs?")]);
     let mut place = Place::new();
     place.put("b", b"mine");
-    (place.options.overwrite, place.options.workers, place.options.gap_bytes) = (Overwrite::Never, 1, 0);
+    (place.options.overwrite, place.options.workers, place.options.gap_bytes) = (OverwriteMode::Never, 1, 0);
     world.interrupt_after = Some((1, Interrupt::default()));
     world.restore(&origin, &place.options).unwrap_err();
     // As after kill -9: the file has its name and full length, but only half its contents.
@@ -299,7 +299,7 @@ fn a_resumed_restore_that_may_not_overwrite_keeps_what_the_user_wrote_in_between
     ] {
         let (mut world, origin) = World::of(&[("a", &data), ("b", b"theirs")]);
         let place = Place::new();
-        let options = RestoreOptions { overwrite: Overwrite::Never, workers: 1, ..place.options.clone() };
+        let options = RestoreOptions { overwrite: OverwriteMode::Never, workers: 1, ..place.options.clone() };
         world.interrupt_after = Some((1, Interrupt::default()));
         world.restore(&origin, &options).unwrap_err();
         place.put("a", found);
@@ -317,7 +317,7 @@ fn a_file_that_was_finished_before_a_reboot_and_is_shorter_now_is_not_overwritte
     let data = noise(200_000, 1);
     let (mut world, origin) = World::of(&[("a", &data), ("b", b"theirs")]);
     let place = Place::new();
-    let options = RestoreOptions { overwrite: Overwrite::Never, workers: 1, ..place.options.clone() };
+    let options = RestoreOptions { overwrite: OverwriteMode::Never, workers: 1, ..place.options.clone() };
     world.interrupt_after = Some((1, Interrupt::default()));
     world.restore(&origin, &options).unwrap_err();
     let journal =
@@ -325,7 +325,7 @@ fn a_file_that_was_finished_before_a_reboot_and_is_shorter_now_is_not_overwritte
     let done = |path: &str| {
         format!(
             "done {} 200000 0 0\n",
-            crate::base::hex::encode(&crate::restore::earlier::journal::path_hash(path.as_bytes()))
+            crate::base::hex::encode(&crate::restore::previous::journal::path_hash(path.as_bytes()))
         )
     };
     let lines = std::fs::read_to_string(&journal).unwrap().replace("boot ", "boot earlier-");

@@ -3,12 +3,12 @@
 use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _, PermissionsExt as _};
 
 use super::world::{Meeting, Place, TIME, World, entry, link, noise};
-use crate::repo::tree::{Entry, EntryKind};
-use crate::restore::source::Origin;
+use crate::repo::tree::{EntryKind, TreeEntry};
+use crate::restore::source::SnapshotToRestore;
 
-fn sample() -> (World, Origin) {
+fn sample() -> (World, SnapshotToRestore) {
     let mut world = World::default();
-    let small: Vec<Entry> = (0..300)
+    let small: Vec<TreeEntry> = (0..300)
         .map(|n| world.file(&format!("f{n:03}"), format!("file number {n}").repeat(n + 1).as_bytes()))
         .collect();
     let big = world.file("big", &noise(700_000, 1));
@@ -209,7 +209,7 @@ fn a_target_that_exists_keeps_its_mode() {
     let mut entries = vec![world.file("new", b"new")];
     for name in place.target.iter().skip(1).collect::<Vec<_>>().into_iter().rev() {
         let dir = world.dir(name.to_str().unwrap(), entries);
-        entries = vec![Entry { mode: 0o750, ..dir }];
+        entries = vec![TreeEntry { mode: 0o750, ..dir }];
     }
     let origin = world.origin(entries);
     let mode_after = |target: &std::path::Path, exists: bool| {

@@ -3,13 +3,13 @@
 
 use super::world::{Place, World, entry, link};
 use crate::base::error_kind::ErrorKind;
-use crate::repo::tree::{ChunkList, Entry, EntryKind};
+use crate::repo::tree::{ChunkList, EntryKind, TreeEntry};
 
-fn refused(make: impl FnOnce(&mut World) -> Vec<Entry>, word: &str) {
+fn refused(make: impl FnOnce(&mut World) -> Vec<TreeEntry>, word: &str) {
     let mut world = World::default();
     let bad = make(&mut world);
     let chunks = world.raw_tree(bad);
-    let bad = Entry { mode: 0o755, chunks, ..entry("bad", EntryKind::Dir) };
+    let bad = TreeEntry { mode: 0o755, chunks, ..entry("bad", EntryKind::Dir) };
     let good = world.file("good", b"good");
     let origin = world.origin(vec![bad, good]);
     let place = Place::new();
@@ -47,7 +47,7 @@ fn lengths_that_do_not_add_up_are_refused() {
         refused(
             |world| {
                 let file = world.file("f", &[7; 100]);
-                vec![Entry { size, ..file }]
+                vec![TreeEntry { size, ..file }]
             },
             "do not add up",
         );
@@ -58,10 +58,10 @@ fn lengths_that_do_not_add_up_are_refused() {
 fn a_tree_that_contains_itself_ends() {
     let mut world = World::default();
     let list = world.raw_tree(Vec::new());
-    let again = |list: &ChunkList| Entry { chunks: list.clone(), ..entry("again", EntryKind::Dir) };
+    let again = |list: &ChunkList| TreeEntry { chunks: list.clone(), ..entry("again", EntryKind::Dir) };
     let inner = world.raw_tree(vec![again(&list)]);
-    world.replace_tree(&list, vec![Entry { chunks: inner, ..entry("inner", EntryKind::Dir) }]);
-    let top = Entry { chunks: list, ..entry("top", EntryKind::Dir) };
+    world.replace_tree(&list, vec![TreeEntry { chunks: inner, ..entry("inner", EntryKind::Dir) }]);
+    let top = TreeEntry { chunks: list, ..entry("top", EntryKind::Dir) };
     let origin = world.origin(vec![top]);
     let place = Place::new();
     let summary = world.restore(&origin, &place.options).unwrap();

@@ -11,7 +11,7 @@ use super::world::{Place, World, entry, noise};
 use crate::base::error_kind::ErrorKind;
 use crate::repo::tree::EntryKind;
 use crate::restore::options::OwnerMode;
-use crate::sys::meta::owners::Owners;
+use crate::sys::meta::owners::OwnerCache;
 use crate::sys::meta::{acl, flags, xattrs};
 use crate::sys::process::is_root;
 
@@ -21,7 +21,7 @@ fn mode(path: &Path) -> u32 {
 
 /// An ACL that gives user 4000 full access, as an access ACL (`system.posix_acl_access`) or a default one.
 fn open_acl() -> Vec<u8> {
-    acl::parse("user::rwx,user:4000:rwx,group::rwx,mask::rwx,other::rwx", &Owners::new()).unwrap()
+    acl::parse("user::rwx,user:4000:rwx,group::rwx,mask::rwx,other::rwx", &OwnerCache::new()).unwrap()
 }
 
 #[test]
@@ -145,8 +145,7 @@ fn immutable_files_and_directories_are_restored_again_and_leave_nothing_behind()
     dir.flags = flags::IMMUTABLE;
     let origin = world.origin(vec![dir]);
     let set = |path: &str, bits| flags::set(File::open(place.target.join(path)).unwrap(), bits).unwrap();
-    let get =
-        |path: &str| flags::get(File::open(place.target.join(path)).unwrap()).unwrap() & flags::FORBIDDING;
+    let get = |path: &str| flags::get(File::open(place.target.join(path)).unwrap()).unwrap() & flags::LOCKING;
     for round in 0..3 {
         let summary = world.restore(&origin, &place.options).unwrap();
         let found = (get("d"), get("d/i"), get("d/log"));

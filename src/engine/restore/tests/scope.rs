@@ -5,12 +5,12 @@ use std::os::unix::fs::{MetadataExt as _, PermissionsExt, symlink};
 use super::world::{Place, TIME, World, link, noise};
 use crate::base::error_kind::ErrorKind;
 use crate::base::monitor::Interrupt;
-use crate::repo::tree::LeftOut;
-use crate::restore::options::{Overwrite, RestoreOptions, Selection};
-use crate::restore::source::Origin;
+use crate::repo::tree::OmittedEntries;
+use crate::restore::options::{OverwriteMode, RestoreOptions, RestoreSelection};
+use crate::restore::source::SnapshotToRestore;
 
 /// `/srv/www/{site/index,other}`, `/home -> var/home`, `/var/home/ann/notes `.
-fn sample() -> (World, Origin) {
+fn sample() -> (World, SnapshotToRestore) {
     let mut world = World::default();
     let (index, other) = (world.file("index", b"v1"), world.file("other", b"other"));
     let site = world.dir("site", vec![index]);
@@ -147,10 +147,11 @@ fn deleting_stays_within_what_was_asked_for_and_spares_what_is_excluded() {
 fn deleting_spares_what_the_backup_had_left_out() {
     let mut world = World::default();
     let (cache, data) = (world.dir("cache", vec![]), world.dir("data", vec![]));
-    world.left_out.insert(cache.chunks.ids[0], LeftOut::everything());
-    world
-        .left_out
-        .insert(data.chunks.ids[0], LeftOut { names: vec![b"disk.img".to_vec()], ..LeftOut::default() });
+    world.left_out.insert(cache.chunks.ids[0], OmittedEntries::everything());
+    world.left_out.insert(
+        data.chunks.ids[0],
+        OmittedEntries { names: vec![b"disk.img".to_vec()], ..OmittedEntries::default() },
+    );
     let origin = world.origin(vec![cache, data]);
     let mut place = Place::new();
     for path in ["cache/new", "data/disk.img", "data/new"] {
@@ -166,7 +167,7 @@ fn an_interrupted_restore_of_one_path_says_nothing_about_the_files_at_another() 
     let (mut world, origin) = World::of(&[("a", &noise(300_000, 1)), ("b", b"theirs")]);
     let mut place = Place::new();
     place.put("b", b"mine");
-    (place.options.overwrite, place.options.workers, place.options.gap_bytes) = (Overwrite::Never, 1, 0);
+    (place.options.overwrite, place.options.workers, place.options.gap_bytes) = (OverwriteMode::Never, 1, 0);
     place.options.selection.paths = vec![b"/a".to_vec()];
     world.interrupt_after = Some((1, Interrupt::default()));
     world.restore(&origin, &place.options).unwrap_err();
@@ -201,7 +202,7 @@ fn what_the_backup_could_not_read_is_named_where_it_was_asked_for() {
     log.fault = Some("it changed while it was read".into());
     let data = world.dir("data", vec![log]);
     let unread = vec![b"closed".to_vec(), b"notes.tmp".to_vec()];
-    world.left_out.insert(data.chunks.ids[0], LeftOut { unread, ..LeftOut::default() });
+    world.left_out.insert(data.chunks.ids[0], OmittedEntries { unread, ..OmittedEntries::default() });
     let entries = vec![data, world.file("other", b"x")];
     let origin = world.origin(entries);
     let mut place = Place::new();
@@ -212,6 +213,7 @@ fn what_the_backup_could_not_read_is_named_where_it_was_asked_for() {
     assert_eq!(summary.kind(), Some(ErrorKind::Partial));
     place.options.selection.subpath = Some(b"/data".to_vec());
     assert_eq!(world.plan(&origin, &place.options).unwrap().incomplete().named[0].path, "/closed");
-    place.options.selection = Selection { paths: vec![b"/other".to_vec()], ..Selection::default() };
+    place.options.selection =
+        RestoreSelection { paths: vec![b"/other".to_vec()], ..RestoreSelection::default() };
     assert_eq!(world.restore(&origin, &place.options).unwrap().kind(), None, "it lies elsewhere");
 }

@@ -12,22 +12,22 @@ use bytes::Bytes;
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::{ChunkId, ChunkKind, PackName, SnapshotId};
-use crate::base::monitor::{Interrupt, Silent};
+use crate::base::monitor::{Interrupt, NullMonitor};
 use crate::base::secret::Secret32;
 use crate::base::time::Timestamp;
 use crate::chunker::{Chunker, ChunkerParams};
 use crate::compress::{Compressor, Decompressor};
-use crate::index::rows::Location;
-use crate::repo::tree::{ChunkList, Entry, EntryKind, LeftOut};
+use crate::index::rows::ChunkLocation;
+use crate::repo::tree::{ChunkList, EntryKind, OmittedEntries, TreeEntry};
 use crate::restore::error::RestoreError;
 use crate::restore::execute::execute;
-use crate::restore::guard::trust::{Consent, Trust};
-use crate::restore::guard::{Guards, UNPROTECTED};
+use crate::restore::guard::trust::{AuthorTrust, TrustOverrides};
+use crate::restore::guard::{RestoreGuards, UNPROTECTED};
 use crate::restore::options::RestoreOptions;
 use crate::restore::plan::{RestorePlan, plan};
-use crate::restore::source::{Origin, PackRef, Source, SourceError, TakeEntry};
+use crate::restore::source::{EntryCallback, PackRef, RestoreSource, SnapshotToRestore, SourceError};
 use crate::restore::summary::RestoreSummary;
-use crate::store::archive::{ArchiveClass, WarmUp, Warmth};
+use crate::store::archive::{ArchiveClass, ArchiveStatus, WarmUpRequest};
 
 /// Size at which a block is full.
 const BLOCK_BYTES: usize = 64 << 10;
@@ -45,10 +45,10 @@ pub struct World {
     blocks_in_pack: usize,
     block: Vec<u8>,
     open_chunks: Vec<(ChunkId, u32)>,
-    places: HashMap<ChunkId, Location>,
-    trees: HashMap<ChunkId, Vec<Entry>>,
+    places: HashMap<ChunkId, ChunkLocation>,
+    trees: HashMap<ChunkId, Vec<TreeEntry>>,
     /// Names that the backup left out, by tree.
-    pub left_out: HashMap<ChunkId, LeftOut>,
+    pub left_out: HashMap<ChunkId, OmittedEntries>,
     next_tree: u64,
     /// Packs that cannot be fetched.
     pub gone: HashSet<usize>,
@@ -95,7 +95,7 @@ impl Meeting {
 
 impl World {
     /// A snapshot of `files`, by name and contents, in a repository of its own.
-    pub fn of(files: &[(&str, &[u8])]) -> (Self, Origin) {
+    pub fn of(files: &[(&str, &[u8])]) -> (Self, SnapshotToRestore) {
         let mut world = Self::default();
         let entries = files.iter().map(|(name, data)| world.file(name, data)).collect();
         let origin = world.origin(entries);
@@ -151,7 +151,7 @@ impl World {
         let frame_len = Compressor::new(3).unwrap().compress(&self.block, pack).unwrap() as u32;
         let mut offset = 0;
         for (id, len) in self.open_chunks.drain(..) {
-            let location = Location {
+            let location = ChunkLocation {
                 pack: pack_name(number),
                 kind: ChunkKind::Data,
                 pack_len: 1 << 20,
@@ -167,13 +167,13 @@ impl World {
         self.block.clear();
     }
 
-    pub fn tree_of(&mut self, mut entries: Vec<Entry>) -> ChunkList {
+    pub fn tree_of(&mut self, mut entries: Vec<TreeEntry>) -> ChunkList {
         entries.sort_by(|one, two| one.name.cmp(&two.name));
         self.raw_tree(entries)
     }
 
     /// Stores a tree without checking it.
-    pub fn raw_tree(&mut self, entries: Vec<Entry>) -> ChunkList {
+    pub fn raw_tree(&mut self, entries: Vec<TreeEntry>) -> ChunkList {
         self.next_tree += 1;
         let id = ChunkId(*blake3::hash(&self.next_tree.to_le_bytes()).as_bytes());
         self.trees.insert(id, entries);
@@ -181,26 +181,26 @@ impl World {
     }
 
     /// Replaces the contents of the tree `list`.
-    pub fn replace_tree(&mut self, list: &ChunkList, entries: Vec<Entry>) {
+    pub fn replace_tree(&mut self, list: &ChunkList, entries: Vec<TreeEntry>) {
         self.trees.insert(list.ids[0], entries);
     }
 
-    pub fn dir(&mut self, name: &str, entries: Vec<Entry>) -> Entry {
+    pub fn dir(&mut self, name: &str, entries: Vec<TreeEntry>) -> TreeEntry {
         let chunks = self.tree_of(entries);
-        Entry { mode: 0o755, chunks, ..entry(name, EntryKind::Dir) }
+        TreeEntry { mode: 0o755, chunks, ..entry(name, EntryKind::Dir) }
     }
 
-    pub fn file(&mut self, name: &str, data: &[u8]) -> Entry {
+    pub fn file(&mut self, name: &str, data: &[u8]) -> TreeEntry {
         let chunks = ChunkList { ids: self.store(data), indirect: false };
-        Entry { size: data.len() as u64, chunks, ..entry(name, EntryKind::File) }
+        TreeEntry { size: data.len() as u64, chunks, ..entry(name, EntryKind::File) }
     }
 
     /// A snapshot whose `/` holds `entries`, with `/` as the source.
-    pub fn origin(&mut self, entries: Vec<Entry>) -> Origin {
+    pub fn origin(&mut self, entries: Vec<TreeEntry>) -> SnapshotToRestore {
         self.close_block();
         let root = self.tree_of(entries);
         let (sources, missing) = (vec!["/".into()], Vec::new());
-        Origin { snapshot: SnapshotId([1; 16]), root, sources, missing }
+        SnapshotToRestore { snapshot: SnapshotId([1; 16]), root, sources, missing }
     }
 
     /// Flips a bit in the middle of the block that holds the chunk `id`.
@@ -234,20 +234,28 @@ impl World {
     }
 
     /// Plans and executes.
-    pub fn restore(&self, origin: &Origin, options: &RestoreOptions) -> Result<RestoreSummary, RestoreError> {
+    pub fn restore(
+        &self,
+        origin: &SnapshotToRestore,
+        options: &RestoreOptions,
+    ) -> Result<RestoreSummary, RestoreError> {
         let interrupt = self.interrupt_after.as_ref().map(|(_, flag)| flag.clone()).unwrap_or_default();
-        let plan = plan(self, origin, options, self.guards(), &Silent, &interrupt)?;
-        execute(self, &plan, options, &Silent, &interrupt)
+        let plan = plan(self, origin, options, self.guards(), &NullMonitor, &interrupt)?;
+        execute(self, &plan, options, &NullMonitor, &interrupt)
     }
 
     /// Only plans.
-    pub fn plan(&self, origin: &Origin, options: &RestoreOptions) -> Result<RestorePlan, RestoreError> {
-        plan(self, origin, options, self.guards(), &Silent, &Interrupt::default())
+    pub fn plan(
+        &self,
+        origin: &SnapshotToRestore,
+        options: &RestoreOptions,
+    ) -> Result<RestorePlan, RestoreError> {
+        plan(self, origin, options, self.guards(), &NullMonitor, &Interrupt::default())
     }
 
-    fn guards(&self) -> Guards<'_> {
-        let trust = Trust::of_stranger(Consent::to_all(Some(!self.is_untrusted)));
-        Guards { protected: &UNPROTECTED, trust, typed_excludes: &[] }
+    fn guards(&self) -> RestoreGuards<'_> {
+        let trust = AuthorTrust::of_unknown_author(TrustOverrides::to_all(Some(!self.is_untrusted)));
+        RestoreGuards { protected: &UNPROTECTED, trust, typed_excludes: &[] }
     }
 }
 
@@ -261,23 +269,27 @@ fn pack_number(name: &PackName) -> usize {
     u64::from_le_bytes(name.0[..8].try_into().unwrap()) as usize
 }
 
-impl Source for World {
+impl RestoreSource for World {
     fn repository_id(&self) -> String {
         "world".into()
     }
 
-    fn is_distant(&self) -> bool {
+    fn is_remote(&self) -> bool {
         !self.is_local
     }
 
-    fn tree(&self, list: &ChunkList) -> Result<Vec<Entry>, SourceError> {
+    fn tree(&self, list: &ChunkList) -> Result<Vec<TreeEntry>, SourceError> {
         match list.ids.first() {
             None => Ok(Vec::new()),
             Some(id) => self.trees.get(id).cloned().ok_or_else(|| SourceError::damage("the tree is lost")),
         }
     }
 
-    fn each_entry(&self, list: &ChunkList, take: &mut TakeEntry<'_>) -> Result<LeftOut, SourceError> {
+    fn each_entry(
+        &self,
+        list: &ChunkList,
+        take: &mut EntryCallback<'_>,
+    ) -> Result<OmittedEntries, SourceError> {
         self.tree(list)?.into_iter().try_for_each(take)?;
         Ok(list.ids.first().and_then(|id| self.left_out.get(id)).cloned().unwrap_or_default())
     }
@@ -286,7 +298,7 @@ impl Source for World {
         Ok(list.ids.clone())
     }
 
-    fn locate(&self, id: &ChunkId) -> Result<Location, SourceError> {
+    fn locate(&self, id: &ChunkId) -> Result<ChunkLocation, SourceError> {
         self.places.get(id).copied().ok_or_else(|| SourceError::damage(format!("chunk {id} is lost")))
     }
 
@@ -326,19 +338,19 @@ impl Source for World {
         (World::id_of(chunk) == *id).then(|| Bytes::copy_from_slice(chunk))
     }
 
-    fn warmth(&self, packs: &[PackRef]) -> Result<Vec<Warmth>, SourceError> {
+    fn warmth(&self, packs: &[PackRef]) -> Result<Vec<ArchiveStatus>, SourceError> {
         let cold = self.cold.lock().unwrap().first().cloned().unwrap_or_default();
         let of = |pack: &PackRef| {
             if cold.contains(&pack_number(&pack.name)) {
-                Warmth::Cold(ArchiveClass::Glacier)
+                ArchiveStatus::Cold(ArchiveClass::Glacier)
             } else {
-                Warmth::Warm
+                ArchiveStatus::Warm
             }
         };
         Ok(packs.iter().map(of).collect())
     }
 
-    fn warm_up(&self, _: &[PackRef], _: WarmUp) -> Result<(), SourceError> {
+    fn warm_up(&self, _: &[PackRef], _: WarmUpRequest) -> Result<(), SourceError> {
         self.cold.lock().unwrap().remove(0);
         Ok(())
     }
@@ -352,12 +364,12 @@ impl Source for World {
     }
 }
 
-pub fn entry(name: &str, kind: EntryKind) -> Entry {
-    Entry::bare(name.as_bytes(), kind, 0o640, crate::sys::process::own_ids(), TIME)
+pub fn entry(name: &str, kind: EntryKind) -> TreeEntry {
+    TreeEntry::minimal(name.as_bytes(), kind, 0o640, crate::sys::process::own_ids(), TIME)
 }
 
-pub fn link(name: &str, target: &[u8]) -> Entry {
-    Entry { target: Some(target.to_vec()), ..entry(name, EntryKind::Symlink) }
+pub fn link(name: &str, target: &[u8]) -> TreeEntry {
+    TreeEntry { target: Some(target.to_vec()), ..entry(name, EntryKind::Symlink) }
 }
 
 /// Incompressible bytes, different for each `seed`.

@@ -9,25 +9,25 @@ use std::os::unix::fs::FileExt as _;
 
 use crate::store::BlockingStore as _;
 use crate::store::directory::DirectoryStore;
-use crate::store::draft::Spool;
+use crate::store::draft::ObjectSpool;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
-use crate::sys::habits;
+use crate::store::key::ObjectKey;
+use crate::sys::capabilities;
 
 #[derive(Debug)]
-pub(super) struct Nameless {
+pub(super) struct UnnamedFile {
     store: DirectoryStore,
-    key: Key,
+    key: ObjectKey,
     file: File,
 }
 
-impl Nameless {
+impl UnnamedFile {
     /// `None` if an unnamed file cannot be created. The caller falls back to an ordinary write, which reports any
     /// error.
-    pub(super) fn begin(store: &DirectoryStore, key: &Key) -> Option<Self> {
-        let drafts = store.0.drafts(key).ok()?;
-        let file = drafts.create_nameless()?;
-        store.0.sharing.adopt(&file, &drafts);
+    pub(super) fn begin(store: &DirectoryStore, key: &ObjectKey) -> Option<Self> {
+        let drafts = store.0.draft_dir(key).ok()?;
+        let file = drafts.create_unnamed()?;
+        store.0.sharing.apply(&file, &drafts);
         Some(Self { store: store.clone(), key: key.clone(), file })
     }
 
@@ -36,7 +36,7 @@ impl Nameless {
     }
 }
 
-impl Spool for Nameless {
+impl ObjectSpool for UnnamedFile {
     fn write_at(&self, offset: u64, bytes: &[u8]) -> Result<(), StoreError> {
         self.file.write_all_at(bytes, offset).map_err(|error| self.failed(error))
     }
@@ -47,14 +47,14 @@ impl Spool for Nameless {
 
     fn create(self: Box<Self>) -> Result<(), StoreError> {
         let (path, leaf) = self.key.split();
-        let sync = || habits::sync_file(&self.file).map_err(|error| self.failed(error));
+        let sync = || capabilities::sync_file(&self.file).map_err(|error| self.failed(error));
         sync()?;
         let folder = self.store.0.make_folder(path).map_err(|error| self.failed(error.source))?;
-        if folder.name_file(&self.file, leaf.as_bytes()).is_err() {
+        if folder.link_unnamed(&self.file, leaf.as_bytes()).is_err() {
             // Linking needs /proc, and may be forbidden. This also reports an object that exists.
             let len = self.file.metadata().map_err(|error| self.failed(error))?.len();
             let body = self.store.0.read_exactly(&self.key, self.file, 0..len)?;
-            return self.store.create_now(&self.key, &body);
+            return self.store.blocking_create(&self.key, &body);
         }
         // Sync both: the link count is in the inode, and the name is in the directory.
         sync()?;

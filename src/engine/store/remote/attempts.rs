@@ -16,10 +16,10 @@ use crate::base::duration;
 use crate::base::error_kind::chain;
 use crate::store::error::StoreError;
 use crate::store::random::fraction;
-use crate::store::remote::{RemoteStore, SILENCE_MAX, SLOWEST_BYTES_PER_SECOND, Task};
+use crate::store::remote::{RemoteStore, RequestSpec, SILENCE_MAX, SLOWEST_BYTES_PER_SECOND};
 
 /// Maximum pause that a store can request, so that a hostile store cannot stall the run forever.
-const AFTER_MAX: Duration = Duration::from_secs(120);
+const RETRY_AFTER_MAX: Duration = Duration::from_secs(120);
 /// Cap on the back-off, as a multiple of the first wait.
 const WAIT_GROWTH_MAX: u32 = 200;
 /// How much longer the wait is after throttling.
@@ -32,7 +32,7 @@ const FIRST_ATTEMPT_MAX: Duration = Duration::from_secs(10);
 const REFUSED_MAX: Duration = Duration::from_secs(2);
 
 /// The attempts of one operation.
-pub(super) struct Attempts<'a> {
+pub(super) struct RetryState<'a> {
     store: &'a RemoteStore,
     made: u32,
     began: Duration,
@@ -40,25 +40,25 @@ pub(super) struct Attempts<'a> {
     waited: Duration,
 }
 
-impl<'a> Attempts<'a> {
+impl<'a> RetryState<'a> {
     pub(super) fn begin(store: &'a RemoteStore) -> Self {
-        store.tuning.counters.note(|counts| counts.operations += 1);
+        store.tuning.counters.update(|counts| counts.operations += 1);
         Self { store, made: 1, began: store.clock.now(), waited: Duration::ZERO }
     }
 
     /// Time limit for the next attempt: shorter for small requests until the store first answers.
-    pub(super) fn limit(&self, task: &Task) -> Duration {
-        if self.store.has_answered.load(Ordering::Relaxed) || task.sent_bytes > SLOWEST_BYTES_PER_SECOND {
-            return task.limit;
+    pub(super) fn limit(&self, spec: &RequestSpec) -> Duration {
+        if self.store.has_answered.load(Ordering::Relaxed) || spec.sent_bytes > SLOWEST_BYTES_PER_SECOND {
+            return spec.limit;
         }
         // Short enough for a second and third attempt: a single connection may hang.
-        task.limit.min(FIRST_ATTEMPT_MAX)
+        spec.limit.min(FIRST_ATTEMPT_MAX)
     }
 
     /// Waits for the next attempt after one that failed with `error`; `false` if there will be none.
-    pub(super) async fn again(&mut self, error: &StoreError) -> bool {
+    pub(super) async fn wait_for_retry(&mut self, error: &StoreError) -> bool {
         let RemoteStore { tuning, clock, random, .. } = self.store;
-        tuning.counters.note(|counts| match error {
+        tuning.counters.update(|counts| match error {
             StoreError::Throttled { .. } => counts.throttled += 1,
             StoreError::Io { source, .. } if source.kind() == io::ErrorKind::TimedOut => {
                 counts.timed_out += 1
@@ -66,23 +66,23 @@ impl<'a> Attempts<'a> {
             _ => {}
         });
         // A host name that resolved earlier may stop resolving while the network or VPN is down.
-        let is_nameless = matches!(error, StoreError::Io { source, .. }
+        let is_dns_failure = matches!(error, StoreError::Io { source, .. }
             if source.kind() == io::ErrorKind::NotFound && source.raw_os_error().is_none());
-        if !(error.is_transient() || is_nameless && self.store.has_answered.load(Ordering::Relaxed)) {
+        if !(error.is_transient() || is_dns_failure && self.store.has_answered.load(Ordering::Relaxed)) {
             return false;
         }
         let wait = wait(tuning.first_wait, error, self.made, random.next());
         let passed = clock.now().saturating_sub(self.began).saturating_add(wait);
         self.waited = self.waited.saturating_add(wait);
-        if self.made >= tuning.attempts || self.is_late(error, passed) {
-            tuning.counters.note(|counts| counts.given_up += 1);
+        if self.made >= tuning.attempts || self.is_past_deadline(error, passed) {
+            tuning.counters.update(|counts| counts.given_up += 1);
             return false;
         }
         if self.store.has_answered.load(Ordering::Relaxed) && passed >= SILENCE_MAX {
-            self.store.notify(|| format!("{}; trying again {}", chain(error), self.how_long()));
+            self.store.notify(|| format!("{}; trying again {}", chain(error), self.describe_limit()));
         }
         self.made += 1;
-        tuning.counters.note(|counts| {
+        tuning.counters.update(|counts| {
             counts.retries += 1;
             counts.waited = counts.waited.saturating_add(wait);
         });
@@ -91,7 +91,7 @@ impl<'a> Attempts<'a> {
     }
 
     /// Whether an attempt that begins `passed` after the first would be too late.
-    fn is_late(&self, error: &StoreError, passed: Duration) -> bool {
+    fn is_past_deadline(&self, error: &StoreError, passed: Duration) -> bool {
         let tuning = &self.store.tuning;
         if matches!(error, StoreError::Expired { .. }) && !self.store.has_accepted.load(Ordering::Relaxed) {
             return self.made >= ATTEMPTS_MIN;
@@ -107,9 +107,9 @@ impl<'a> Attempts<'a> {
         passed >= limit.min(tuning.first_answer_limit).min(tuning.retry_deadline)
     }
 
-    fn how_long(&self) -> String {
+    fn describe_limit(&self) -> String {
         let tuning = &self.store.tuning;
-        let limit = duration::spell(tuning.retry_deadline);
+        let limit = duration::format_duration(tuning.retry_deadline);
         match tuning.attempts {
             u32::MAX => format!("for up to {limit}"),
             attempts => format!("within {limit}; attempts left: {}", attempts - self.made),
@@ -122,8 +122,8 @@ pub(super) fn wait(first: Duration, error: &StoreError, made: u32, random: u64) 
     let growth = 2u32.saturating_pow(made.saturating_sub(1).min(31)).min(WAIT_GROWTH_MAX);
     let bound = first.saturating_mul(growth);
     match error {
-        StoreError::Throttled { after, .. } => {
-            let asked = after.unwrap_or_default().min(AFTER_MAX);
+        StoreError::Throttled { with_partial_body: after, .. } => {
+            let asked = after.unwrap_or_default().min(RETRY_AFTER_MAX);
             let bound = first.saturating_mul(THROTTLED_FACTOR).saturating_mul(growth.min(64));
             asked.saturating_add(bound.mul_f64(fraction(random)))
         }

@@ -11,10 +11,10 @@ use std::sync::atomic::Ordering;
 use bytes::Bytes;
 
 use crate::base::error_kind::chain;
-use crate::store::action::Action;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
-use crate::store::remote::{RemoteStore, Task, nothing};
+use crate::store::key::ObjectKey;
+use crate::store::operation::StoreOperation;
+use crate::store::remote::{RemoteStore, RequestSpec, no_bytes};
 use crate::store::{Store as _, StoreFuture};
 
 /// Minimum size of the pieces in which a range is read under a download limit.
@@ -23,7 +23,7 @@ const PIECE_MIN_BYTES: u64 = 256 << 10;
 const PROGRESS_MIN_BYTES: usize = 4 << 10;
 
 /// The bytes that one attempt received.
-struct Part {
+struct ReceivedPart {
     bytes: Bytes,
     announced_bytes: u64,
 }
@@ -32,15 +32,19 @@ impl RemoteStore {
     /// Reads an object with `whole`; if that is cut short, reads the remainder with `rest`.
     pub(super) fn read_whole<'a>(
         &'a self,
-        key: &'a Key,
+        key: &'a ObjectKey,
         max_bytes: u64,
         whole: impl Fn() -> StoreFuture<'a, Bytes> + Send + 'a,
         rest: impl Fn(Range<u64>) -> StoreFuture<'a, Bytes> + Copy + Send + 'a,
     ) -> StoreFuture<'a, Bytes> {
-        let task = self.reading(Action::Get, key, max_bytes);
-        let first = self.repeat(task, |part: &Part| part.bytes.len() as u64, move || self.part_of(whole()));
+        let spec = self.read_spec(StoreOperation::Get, key, max_bytes);
+        let first = self.with_retries(
+            spec,
+            |part: &ReceivedPart| part.bytes.len() as u64,
+            move || self.accept_partial(whole()),
+        );
         Box::pin(async move {
-            let Part { bytes, announced_bytes } = first.await?;
+            let ReceivedPart { bytes, announced_bytes } = first.await?;
             let reached = bytes.len() as u64;
             if reached == announced_bytes {
                 return Ok(bytes);
@@ -53,7 +57,7 @@ impl RemoteStore {
     /// Reads `range` with `read`. Under a download limit, each request fetches one second's worth.
     pub(super) fn read_range<'a>(
         &'a self,
-        key: &'a Key,
+        key: &'a ObjectKey,
         range: Range<u64>,
         read: impl Fn(Range<u64>) -> StoreFuture<'a, Bytes> + Copy + Send + 'a,
     ) -> StoreFuture<'a, Bytes> {
@@ -63,9 +67,13 @@ impl RemoteStore {
                 let step = self.tuning.rates().download.map_or(u64::MAX, |rate| rate.max(PIECE_MIN_BYTES));
                 let piece = at..range.end.min(at.saturating_add(step));
                 let expected_bytes = piece.end.saturating_sub(piece.start);
-                let task = Task { expected_bytes, ..self.reading(Action::GetRange, key, expected_bytes) };
-                let attempt = move || self.of_length(key, expected_bytes, self.part_of(read(piece.clone())));
-                let bytes = self.repeat(task, nothing, attempt).await?;
+                let spec = RequestSpec {
+                    expected_bytes,
+                    ..self.read_spec(StoreOperation::GetRange, key, expected_bytes)
+                };
+                let attempt =
+                    move || self.expect_length(key, expected_bytes, self.accept_partial(read(piece.clone())));
+                let bytes = self.with_retries(spec, no_bytes, attempt).await?;
                 at += bytes.len() as u64;
                 if at >= range.end && body.is_empty() {
                     return Ok(bytes);
@@ -79,14 +87,14 @@ impl RemoteStore {
     }
 
     /// Treats a response of the wrong length as truncated in transit.
-    fn of_length<'a>(
+    fn expect_length<'a>(
         &'a self,
-        key: &'a Key,
+        key: &'a ObjectKey,
         wanted: u64,
-        part: StoreFuture<'a, Part>,
+        part: StoreFuture<'a, ReceivedPart>,
     ) -> StoreFuture<'a, Bytes> {
         Box::pin(async move {
-            let Part { bytes, announced_bytes } = part.await?;
+            let ReceivedPart { bytes, announced_bytes } = part.await?;
             if announced_bytes == wanted {
                 return Ok(bytes);
             }
@@ -97,23 +105,23 @@ impl RemoteStore {
     }
 
     /// The result of `reading`, or the bytes received before it was cut short.
-    fn part_of<'a>(&'a self, reading: StoreFuture<'a, Bytes>) -> StoreFuture<'a, Part> {
+    fn accept_partial<'a>(&'a self, reading: StoreFuture<'a, Bytes>) -> StoreFuture<'a, ReceivedPart> {
         Box::pin(async move {
             let part = match reading.await {
-                Ok(bytes) => return Ok(Part { announced_bytes: bytes.len() as u64, bytes }),
-                Err(StoreError::CutOff(part)) => part,
+                Ok(bytes) => return Ok(ReceivedPart { announced_bytes: bytes.len() as u64, bytes }),
+                Err(StoreError::PartialRead(part)) => part,
                 Err(error) => return Err(error),
             };
             if part.received.len() < PROGRESS_MIN_BYTES {
                 return Err(part.cause);
             }
-            self.tuning.counters.note(|counts| counts.retries += 1);
+            self.tuning.counters.update(|counts| counts.retries += 1);
             if let Some(notice) = &self.tuning.notice
                 && !self.has_resumed.swap(true, Ordering::Relaxed)
             {
                 (notice.0)(&format!("{}; retrying from the byte that was reached", chain(&part.cause)));
             }
-            Ok(Part { bytes: part.received, announced_bytes: part.announced_bytes })
+            Ok(ReceivedPart { bytes: part.received, announced_bytes: part.announced_bytes })
         })
     }
 }

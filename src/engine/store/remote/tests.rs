@@ -6,35 +6,35 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 
-use crate::store::action::Action;
 use crate::store::client::Client;
-use crate::store::clock::{Clock as _, VirtualClock};
+use crate::store::clock::{AsyncClock as _, VirtualClock};
 use crate::store::contract::{body, check_contract, key};
-use crate::store::counters::Counters;
+use crate::store::counters::StoreCounters;
 use crate::store::error::StoreError;
 use crate::store::faulty::{Fault, FaultPlan, FaultyStore};
 use crate::store::inline::InlineStore;
 use crate::store::memory::MemoryStore;
+use crate::store::operation::StoreOperation;
+use crate::store::options::{BandwidthSchedule, NoticeCallback, RateLimits, StoreOptions};
 use crate::store::random::Random;
 use crate::store::recording::RecordingStore;
 use crate::store::remote::attempts::wait;
 use crate::store::remote::{wrap, wrap_with};
-use crate::store::tuning::{Notice, Rates, Timetable, Tuning};
 
 struct World {
     memory: MemoryStore,
     record: RecordingStore,
     clock: VirtualClock,
-    counters: Arc<Counters>,
+    counters: Arc<StoreCounters>,
     client: Client,
 }
 
 /// A store that fails by `plan`, behind the wrapper.
 fn world(plan: FaultPlan) -> World {
-    world_with(plan, Tuning::default())
+    world_with(plan, StoreOptions::default())
 }
 
-fn world_with(plan: FaultPlan, tuning: Tuning) -> World {
+fn world_with(plan: FaultPlan, tuning: StoreOptions) -> World {
     let (memory, clock) = (MemoryStore::new(), VirtualClock::default());
     let faulty = FaultyStore::new(Arc::new(InlineStore::new(Arc::new(memory.clone()))), plan);
     let record = RecordingStore::new(Arc::new(faulty));
@@ -45,7 +45,7 @@ fn world_with(plan: FaultPlan, tuning: Tuning) -> World {
 #[test]
 fn a_store_behind_the_wrapper_keeps_the_contract() {
     check_contract(|| {
-        let tuning = Tuning { upload_bytes_per_second: Some(1 << 40), ..Tuning::default() };
+        let tuning = StoreOptions { upload_bytes_per_second: Some(1 << 40), ..StoreOptions::default() };
         let clock = Arc::new(VirtualClock::default());
         // Ready at once, for by that clock any wait is over at once.
         let memory = Arc::new(InlineStore::new(Arc::new(MemoryStore::new())));
@@ -81,13 +81,13 @@ fn a_permanent_error_fails_at_once() {
 
 #[test]
 fn attempts_and_time_are_bounded_and_the_last_error_is_what_is_told() {
-    let tuning = Tuning { attempts: 5, ..Tuning::default() };
+    let tuning = StoreOptions { attempts: 5, ..StoreOptions::default() };
     let World { client, record, counters, .. } = world_with(FaultPlan::new(1).from(0, Fault::Reset), tuning);
     assert!(matches!(client.stat(&key("a")), Err(StoreError::Io { .. })));
     assert_eq!((record.operations().len(), counters.read().given_up), (5, 1));
 
     let limit = Duration::from_secs(100);
-    let tuning = Tuning { attempts: u32::MAX, retry_deadline: limit, ..Tuning::default() };
+    let tuning = StoreOptions { attempts: u32::MAX, retry_deadline: limit, ..StoreOptions::default() };
     let World { client, clock, .. } = world_with(FaultPlan::new(1).from(0, Fault::Throttle), tuning);
     assert!(matches!(client.stat(&key("a")), Err(StoreError::Throttled { .. })));
     assert!(clock.now() <= limit && clock.now() > limit / 4, "{:?}", clock.now());
@@ -110,8 +110,12 @@ fn waits_double_within_their_bounds_with_full_jitter() {
         let longest = wait(first, &reset, made, most).as_secs_f64() * 1000.0;
         assert!((longest - f64::from(bound)).abs() < 1.0, "{made}: {longest}");
     }
-    let throttled =
-        |after| StoreError::Throttled { location: "s".into(), key: "k".into(), action: "read", after };
+    let throttled = |after| StoreError::Throttled {
+        location: "s".into(),
+        key: "k".into(),
+        action: "read",
+        with_partial_body: after,
+    };
     // Slower than other failures, never earlier than asked, and no longer than is sensible.
     assert!(wait(first, &throttled(None), 1, most) > Duration::from_millis(999));
     let asked = wait(first, &throttled(Some(Duration::from_secs(30))), 1, least);
@@ -150,7 +154,7 @@ fn another_object_is_a_conflict_whether_or_not_an_attempt_was_in_doubt() {
     let again = client.create(&key("a"), body("same"));
     // Without a doubt there is nothing to read back: an equal object of somebody else's is a conflict.
     assert!(matches!(again, Err(StoreError::AlreadyExists { .. })), "{again:?}");
-    assert_eq!(record.count(Action::Get, ""), 0);
+    assert_eq!(record.count(StoreOperation::Get, ""), 0);
 }
 
 #[test]
@@ -159,11 +163,11 @@ fn damage_on_the_way_back_does_not_make_a_conflict_of_ones_own_object() {
         let plan = FaultPlan::new(5)
             .nth(0, Fault::LoseAcknowledgement)
             .nth(0, fault)
-            .only(Action::Get)
+            .only(StoreOperation::Get)
             .nth(1, fault)
-            .only(Action::Get)
+            .only(StoreOperation::Get)
             .nth(2, Fault::Reset)
-            .only(Action::Get);
+            .only(StoreOperation::Get);
         let World { client, .. } = world(plan);
         client.create(&key("a"), body("a body of some length, so that damage differs")).unwrap();
     }
@@ -174,11 +178,11 @@ fn credentials_that_may_add_packs_but_not_read_them_recognise_their_own_by_name_
     let plan = || {
         FaultPlan::new(1)
             .nth(0, Fault::LoseAcknowledgement)
-            .only(Action::Create)
+            .only(StoreOperation::Create)
             .from(0, Fault::Deny)
-            .only(Action::Get)
+            .only(StoreOperation::Get)
             .nth(0, Fault::Reset)
-            .only(Action::List)
+            .only(StoreOperation::List)
     };
     let World { client, counters, .. } = world(plan());
     client.create(&key("packs/00/a"), body("mine")).unwrap();
@@ -197,19 +201,19 @@ fn credentials_that_may_add_packs_but_not_read_them_recognise_their_own_by_name_
 
 #[test]
 fn an_answer_cut_off_on_its_way_is_asked_for_again() {
-    let plan = FaultPlan::new(7).nth(0, Fault::Shorten).only(Action::GetRange);
+    let plan = FaultPlan::new(7).nth(0, Fault::Shorten).only(StoreOperation::GetRange);
     let World { client, record, .. } = world(plan);
     client.create(&key("a"), body("0123456789")).unwrap();
     assert_eq!(client.get_range(&key("a"), 2..9).unwrap(), body("2345678"));
-    assert_eq!(record.count(Action::GetRange, ""), 2);
+    assert_eq!(record.count(StoreOperation::GetRange, ""), 2);
     // Where the object itself is short, asking again helps nothing.
     assert!(matches!(client.get_range(&key("a"), 5..11), Err(StoreError::ShortRead { .. })));
-    assert_eq!(record.count(Action::GetRange, ""), 3);
+    assert_eq!(record.count(StoreOperation::GetRange, ""), 3);
 }
 
 #[test]
 fn deletes_are_repeated_and_stay_deletes() {
-    let plan = FaultPlan::new(1).nth(0, Fault::LoseAcknowledgement).only(Action::Delete);
+    let plan = FaultPlan::new(1).nth(0, Fault::LoseAcknowledgement).only(StoreOperation::Delete);
     let World { client, memory, .. } = world(plan);
     client.create(&key("a"), body("a")).unwrap();
     client.delete(&key("a")).unwrap();
@@ -228,8 +232,8 @@ fn a_store_that_never_answers_is_given_up_after_half_a_minute() {
 fn people_are_told_what_is_waited_for_once() {
     let told: Arc<Mutex<Vec<String>>> = Arc::default();
     let heard = Arc::clone(&told);
-    let notice = Notice(Arc::new(move |text| heard.lock().unwrap().push(text.to_owned())));
-    let tuning = Tuning { notice: Some(notice), ..Tuning::default() };
+    let notice = NoticeCallback(Arc::new(move |text| heard.lock().unwrap().push(text.to_owned())));
+    let tuning = StoreOptions { notice: Some(notice), ..StoreOptions::default() };
     let stalling = FaultyStore::new(Arc::new(MemoryStore::new()), FaultPlan::new(1).from(0, Fault::Stall));
     let client = Client::new(wrap(Arc::new(stalling), &tuning)).unwrap();
     let pending = [key("a"), key("b")].map(|key| client.create_in_background(key, body("x")));
@@ -247,8 +251,8 @@ fn people_are_told_what_is_waited_for_once() {
 fn a_store_that_goes_away_is_asked_on_and_people_are_told_what_for() {
     let told: Arc<Mutex<Vec<String>>> = Arc::default();
     let heard = Arc::clone(&told);
-    let notice = Notice(Arc::new(move |text| heard.lock().unwrap().push(text.to_owned())));
-    let tuning = Tuning { notice: Some(notice), ..Tuning::default() };
+    let notice = NoticeCallback(Arc::new(move |text| heard.lock().unwrap().push(text.to_owned())));
+    let tuning = StoreOptions { notice: Some(notice), ..StoreOptions::default() };
     let away = (1..10).fold(FaultPlan::new(2), |plan, n| plan.nth(n, Fault::Fail));
     let World { client, clock, .. } = world_with(away, tuning);
     client.list("").unwrap();
@@ -260,17 +264,17 @@ fn a_store_that_goes_away_is_asked_on_and_people_are_told_what_for() {
 
 #[test]
 fn a_store_that_has_answered_gets_all_the_time_there_is_when_it_stalls() {
-    let tuning = Tuning { attempts: 3, ..Tuning::default() };
+    let tuning = StoreOptions { attempts: 3, ..StoreOptions::default() };
     let World { client, clock, counters, .. } = world_with(FaultPlan::new(1).from(1, Fault::Stall), tuning);
     client.list("").unwrap();
     assert!(client.stat(&key("a")).unwrap_err().is_transient());
     assert_eq!(counters.read().timed_out, 3);
-    assert!(clock.now() >= Tuning::default().attempt_limit * 3, "{:?}", clock.now());
+    assert!(clock.now() >= StoreOptions::default().attempt_limit * 3, "{:?}", clock.now());
 }
 
 #[test]
 fn uploads_take_as_long_as_the_limit_says_and_downloads_are_paid_for_by_the_next() {
-    let tuning = Tuning { upload_bytes_per_second: Some(1000), ..Tuning::default() };
+    let tuning = StoreOptions { upload_bytes_per_second: Some(1000), ..StoreOptions::default() };
     let World { client, clock, .. } = world_with(FaultPlan::new(1), tuning);
     for n in 0..11 {
         client.create(&key(&format!("packs/{n}")), Bytes::from(vec![0; 2000])).unwrap();
@@ -280,7 +284,7 @@ fn uploads_take_as_long_as_the_limit_says_and_downloads_are_paid_for_by_the_next
     client.get(&key("packs/0")).unwrap();
     assert_eq!(clock.now(), Duration::from_secs(20));
 
-    let tuning = Tuning { download_bytes_per_second: Some(1000), ..Tuning::default() };
+    let tuning = StoreOptions { download_bytes_per_second: Some(1000), ..StoreOptions::default() };
     let World { client, clock, .. } = world_with(FaultPlan::new(1), tuning);
     client.create(&key("a"), Bytes::from(vec![0; 3000])).unwrap();
     client.get(&key("a")).unwrap();
@@ -291,7 +295,7 @@ fn uploads_take_as_long_as_the_limit_says_and_downloads_are_paid_for_by_the_next
 
 #[test]
 fn a_single_long_range_keeps_to_the_download_limit() {
-    let tuning = Tuning { download_bytes_per_second: Some(1 << 20), ..Tuning::default() };
+    let tuning = StoreOptions { download_bytes_per_second: Some(1 << 20), ..StoreOptions::default() };
     let World { client, clock, .. } = world_with(FaultPlan::new(1), tuning);
     let body: Bytes = (0..5 << 20).map(|at| (at % 251) as u8).collect();
     client.create(&key("a"), body.clone()).unwrap();
@@ -304,7 +308,7 @@ fn retries_last_as_long_as_the_user_is_told() {
     let World { client, clock, .. } = world(FaultPlan::new(1).from(1, Fault::Reset));
     client.list("").unwrap();
     assert!(client.stat(&key("a")).unwrap_err().is_transient());
-    let deadline = Tuning::default().retry_deadline;
+    let deadline = StoreOptions::default().retry_deadline;
     assert!((deadline - Duration::from_secs(21)..=deadline).contains(&clock.now()), "{:?}", clock.now());
 }
 
@@ -312,9 +316,13 @@ fn retries_last_as_long_as_the_user_is_told() {
 fn the_limit_changes_with_the_time_of_day_in_the_middle_of_a_run() {
     let rate = Arc::new(Mutex::new(None));
     let read = Arc::clone(&rate);
-    let timetable = Timetable(Arc::new(move || Rates { upload: *read.lock().unwrap(), download: None }));
-    let tuning =
-        Tuning { upload_bytes_per_second: Some(1000), timetable: Some(timetable), ..Tuning::default() };
+    let timetable =
+        BandwidthSchedule(Arc::new(move || RateLimits { upload: *read.lock().unwrap(), download: None }));
+    let tuning = StoreOptions {
+        upload_bytes_per_second: Some(1000),
+        schedule: Some(timetable),
+        ..StoreOptions::default()
+    };
     let World { client, clock, .. } = world_with(FaultPlan::new(1), tuning);
     for (name, now, seconds) in [("usual", None, 20), ("free", Some(0), 0), ("slow", Some(100), 200)] {
         *rate.lock().unwrap() = now;

@@ -5,33 +5,33 @@
 
 use std::sync::Arc;
 
-use crate::store::archive::{Archive, WarmUp, Warmth};
+use crate::store::archive::{ArchiveStatus, ColdStorage, WarmUpRequest};
 use crate::store::error::StoreError;
-use crate::store::key::Key;
-use crate::store::replicas::breaker::State;
-use crate::store::replicas::member::Member;
-use crate::store::replicas::{ReplicatedStore, Set};
+use crate::store::key::ObjectKey;
+use crate::store::replicas::breaker::BreakerState;
+use crate::store::replicas::replica::Replica;
+use crate::store::replicas::{ReplicaSet, ReplicatedStore};
 use crate::store::{Store, StoreFuture};
 
-impl Archive for ReplicatedStore {
+impl ColdStorage for ReplicatedStore {
     /// A replica without archive classes does not prove the object warm, because it may lack the object.
-    fn may_be_cold(&self, key: &Key) -> bool {
-        let is_surely_warm = |member: &Arc<Member>| {
+    fn may_be_cold(&self, key: &ObjectKey) -> bool {
+        let is_surely_warm = |member: &Arc<Replica>| {
             let store = member.store();
             store.is_some_and(|store| store.archive().is_some_and(|archive| !archive.may_be_cold(key)))
         };
         !self.set().holders(key).any(is_surely_warm)
     }
 
-    fn warmth<'a>(&'a self, key: &'a Key) -> StoreFuture<'a, Warmth> {
-        Box::pin(async move { self.set().warmest(key).await.map(|(_, warmth)| warmth) })
+    fn archive_status<'a>(&'a self, key: &'a ObjectKey) -> StoreFuture<'a, ArchiveStatus> {
+        Box::pin(async move { self.set().warmest_copy(key).await.map(|(_, warmth)| warmth) })
     }
 
     /// Asks one replica: the one that is already warming the object up, or else the first that has it.
-    fn warm_up<'a>(&'a self, key: &'a Key, how: WarmUp) -> StoreFuture<'a, ()> {
+    fn warm_up<'a>(&'a self, key: &'a ObjectKey, how: WarmUpRequest) -> StoreFuture<'a, ()> {
         Box::pin(async move {
-            let (member, warmth) = self.set().warmest(key).await?;
-            if !matches!(warmth, Warmth::Cold(_)) {
+            let (member, warmth) = self.set().warmest_copy(key).await?;
+            if !matches!(warmth, ArchiveStatus::Cold(_)) {
                 return Ok(());
             }
             let request = |store: Arc<dyn Store>| async move {
@@ -40,42 +40,44 @@ impl Archive for ReplicatedStore {
                     None => Ok(()),
                 }
             };
-            member.ask(member.read_limit(0), None, request).await
+            member.request(member.read_limit(0), None, request).await
         })
     }
 }
 
-impl Set {
+impl ReplicaSet {
     /// Healthy replicas that are believed to have the object, in the configured order.
-    fn holders(&self, key: &Key) -> impl Iterator<Item = &Arc<Member>> {
+    fn holders(&self, key: &ObjectKey) -> impl Iterator<Item = &Arc<Replica>> {
         self.members().iter().filter(move |member| {
-            member.state() == State::Closed && !member.queue.hides(key) && !member.queue.contains(key)
+            member.state() == BreakerState::Closed
+                && !member.queue.has_pending_delete(key)
+                && !member.queue.contains(key)
         })
     }
 
     /// The replica whose copy is the warmest, and how warm it is.
-    async fn warmest(&self, key: &Key) -> Result<(&Member, Warmth), StoreError> {
-        let mut best: Option<(&Member, Warmth)> = None;
+    async fn warmest_copy(&self, key: &ObjectKey) -> Result<(&Replica, ArchiveStatus), StoreError> {
+        let mut best: Option<(&Replica, ArchiveStatus)> = None;
         let mut failure = None;
         for member in self.holders(key) {
             let ask = |store: Arc<dyn Store>| async move {
                 match store.archive() {
-                    Some(archive) => archive.warmth(key).await,
-                    None => store.stat(key).await.map(|_| Warmth::Warm),
+                    Some(archive) => archive.archive_status(key).await,
+                    None => store.stat(key).await.map(|_| ArchiveStatus::Warm),
                 }
             };
-            let warmth = match member.ask(member.read_limit(0), None, ask).await {
+            let warmth = match member.request(member.read_limit(0), None, ask).await {
                 Ok(warmth) => warmth,
                 Err(error) => {
                     failure.get_or_insert(error);
                     continue;
                 }
             };
-            member.note_warmth(key, warmth == Warmth::Warm);
+            member.set_warm(key, warmth == ArchiveStatus::Warm);
             if best.as_ref().is_none_or(|(_, best)| rank(warmth) < rank(*best)) {
                 best = Some((member, warmth));
             }
-            if warmth == Warmth::Warm {
+            if warmth == ArchiveStatus::Warm {
                 break;
             }
         }
@@ -84,10 +86,10 @@ impl Set {
     }
 }
 
-fn rank(warmth: Warmth) -> u8 {
+fn rank(warmth: ArchiveStatus) -> u8 {
     match warmth {
-        Warmth::Warm => 0,
-        Warmth::Warming(_) => 1,
-        Warmth::Cold(_) => 2,
+        ArchiveStatus::Warm => 0,
+        ArchiveStatus::Warming(_) => 1,
+        ArchiveStatus::Cold(_) => 2,
     }
 }

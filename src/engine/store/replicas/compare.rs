@@ -8,34 +8,34 @@ use serde::Serialize;
 
 use crate::base::error_kind::chain;
 use crate::base::limits;
-use crate::base::monitor::{Event, Interrupt, Monitor};
+use crate::base::monitor::{Interrupt, Monitor, MonitorEvent};
 use crate::store::error::StoreError;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 use crate::store::kind::ObjectKind;
-use crate::store::replicas::Set;
-use crate::store::replicas::member::{Listing, Member};
+use crate::store::replicas::ReplicaSet;
+use crate::store::replicas::replica::{ListResult, Replica};
 
 /// A replica holds a repository only if it has this object.
 const CONFIG: &str = ObjectKind::Config.prefix();
 
 /// How much a comparison reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Depth {
+pub enum CompareDepth {
     Listings,
     /// All copies of everything but packs, which are nearly all of a repository's size.
     Metadata,
     Contents,
 }
 
-impl Depth {
+impl CompareDepth {
     pub fn deep_if(is_deep: bool) -> Self {
-        if is_deep { Depth::Contents } else { Depth::Listings }
+        if is_deep { CompareDepth::Contents } else { CompareDepth::Listings }
     }
 }
 
 /// One replica compared with the union of all.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-pub struct Compared {
+pub struct ReplicaDiff {
     pub name: String,
     pub is_reachable: bool,
     pub error: Option<String>,
@@ -56,24 +56,24 @@ pub struct Compared {
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-pub struct Comparison {
+pub struct ReplicaComparison {
     pub objects: u64,
     pub bytes: u64,
     pub is_deep: bool,
-    pub replicas: Vec<Compared>,
+    pub replicas: Vec<ReplicaDiff>,
     /// Extra objects on which nothing depends.
     #[serde(skip)]
     pub optional: BTreeSet<String>,
 }
 
-impl Comparison {
+impl ReplicaComparison {
     /// The objects that are on too few replicas.
     pub fn extra(&self) -> BTreeSet<String> {
         self.replicas.iter().flat_map(|one| &one.extra).cloned().collect()
     }
 
     /// Reclassifies the extra objects that are known to be `needed`, `garbage` or `optional`.
-    pub fn settle(
+    pub fn classify_extra(
         &mut self,
         needed: &BTreeSet<String>,
         garbage: &BTreeSet<String>,
@@ -89,129 +89,135 @@ impl Comparison {
     }
 
     /// The extra objects that may have been either deleted or lost on the other replicas.
-    pub fn unsettled(&self) -> BTreeSet<String> {
+    pub fn unclassified(&self) -> BTreeSet<String> {
         &self.extra() - &self.optional
     }
 
-    pub fn is_settled(&self) -> bool {
-        self.unsettled().is_empty()
+    pub fn is_classified(&self) -> bool {
+        self.unclassified().is_empty()
     }
 
     /// Whether every replica has the whole repository. Leftovers of deletions do no harm.
-    pub fn is_same(&self) -> bool {
-        let same = |one: &Compared| one.is_reachable && one.missing.is_empty() && !one.is_damaged();
+    pub fn is_in_sync(&self) -> bool {
+        let same = |one: &ReplicaDiff| one.is_reachable && one.missing.is_empty() && !one.is_damaged();
         self.replicas.iter().all(same)
     }
 }
 
-impl Compared {
+impl ReplicaDiff {
     pub fn is_damaged(&self) -> bool {
         !self.different.is_empty() || !self.unreadable.is_empty()
     }
 }
 
 /// The objects of all replicas, according to their listings.
-pub(super) struct Census {
+pub(super) struct ReplicaListings {
     /// Each replica's listing, in the configured order.
-    pub listings: Vec<Listing>,
+    pub listings: Vec<ListResult>,
     /// The replicas that have each object, and its size there.
-    pub holders: BTreeMap<Key, Vec<(usize, u64)>>,
+    pub holders: BTreeMap<ObjectKey, Vec<(usize, u64)>>,
     /// Required replicas that hold no repository yet.
     empty: usize,
     /// Required replicas that could not be listed, and may hold anything.
-    away: usize,
+    unreachable: usize,
 }
 
 /// Whether an object that some replicas have belongs to the repository.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Standing {
+pub(super) enum Liveness {
     /// The object belongs to the repository.
     Live,
     /// Too few replicas have the object.
     Extra,
     /// The answer depends on replicas that are unreachable.
-    Unjudged,
+    Unknown,
 }
 
-impl Census {
+impl ReplicaListings {
     /// Classifies an object by the replicas that hold it.
-    pub fn judge(&self, set: &Set, holders: &[(usize, u64)]) -> Standing {
+    pub fn classify(&self, set: &ReplicaSet, holders: &[(usize, u64)]) -> Liveness {
         let required = holders.iter().filter(|(at, _)| set.members[*at].is_required()).count();
         if set.is_live(required, self.empty) {
-            Standing::Live
-        } else if set.is_live(required + self.away, self.empty) {
-            Standing::Unjudged
+            Liveness::Live
+        } else if set.is_live(required + self.unreachable, self.empty) {
+            Liveness::Unknown
         } else {
-            Standing::Extra
+            Liveness::Extra
         }
     }
 }
 
-impl Set {
-    pub(super) async fn census(&self, prefix: &str) -> Census {
-        self.census_of(prefix, &vec![true; self.members.len()]).await
+impl ReplicaSet {
+    pub(super) async fn collect_listings(&self, prefix: &str) -> ReplicaListings {
+        self.collect_listings_from(prefix, &vec![true; self.members.len()]).await
     }
 
-    /// Like [`Self::census`], but lists only the selected replicas.
-    pub(super) async fn census_of(&self, prefix: &str, go: &[bool]) -> Census {
-        let answers = self.list_all(prefix, go, usize::MAX).await;
-        let told = |(answer, member): (Option<Listing>, &Arc<Member>)| {
-            answer.unwrap_or_else(|| Err(member.left_out()))
+    /// Like [`Self::collect_listings`], but lists only the selected replicas.
+    pub(super) async fn collect_listings_from(&self, prefix: &str, selected: &[bool]) -> ReplicaListings {
+        let answers = self.list_all(prefix, selected, usize::MAX).await;
+        let or_excluded = |(answer, member): (Option<ListResult>, &Arc<Replica>)| {
+            answer.unwrap_or_else(|| Err(member.excluded_error()))
         };
-        let listings: Vec<Listing> = answers.into_iter().zip(&self.members).map(told).collect();
-        let mut holders: BTreeMap<Key, Vec<(usize, u64)>> = BTreeMap::new();
-        let (mut empty, mut away) = (0, 0);
+        let listings: Vec<ListResult> = answers.into_iter().zip(&self.members).map(or_excluded).collect();
+        let mut holders: BTreeMap<ObjectKey, Vec<(usize, u64)>> = BTreeMap::new();
+        let (mut empty, mut unreachable) = (0, 0);
         for ((at, member), listing) in self.members.iter().enumerate().zip(&listings) {
             let Ok(listed) = listing else {
-                away += usize::from(member.is_required());
+                unreachable += usize::from(member.is_required());
                 continue;
             };
             let has_config = listed.iter().any(|meta| meta.key.as_str() == CONFIG);
             empty += usize::from(prefix.is_empty() && member.is_required() && !has_config);
-            for meta in listed.iter().filter(|meta| !member.queue.hides(&meta.key)) {
+            for meta in listed.iter().filter(|meta| !member.queue.has_pending_delete(&meta.key)) {
                 holders.entry(meta.key.clone()).or_default().push((at, meta.size));
             }
         }
-        Census { listings, holders, empty, away }
+        ReplicaListings { listings, holders, empty, unreachable }
     }
 
     /// Counts snapshots held by fewer required replicas than the write quorum.
-    pub async fn count_thin_snapshots(&self) {
-        let census = self.census(ObjectKind::Snapshot.prefix()).await;
-        let is_thin = |holders: &&Vec<(usize, u64)>| {
+    pub async fn count_under_replicated(&self) {
+        let inventory = self.collect_listings(ObjectKind::Snapshot.prefix()).await;
+        let is_under_replicated = |holders: &&Vec<(usize, u64)>| {
             holders.iter().filter(|(at, _)| self.members[*at].is_required()).count() < self.quorum()
         };
-        let count = census.holders.values().filter(is_thin).count() as u64;
-        self.thin_snapshots.store(count, Ordering::Relaxed);
+        let count = inventory.holders.values().filter(is_under_replicated).count() as u64;
+        self.under_replicated.store(count, Ordering::Relaxed);
     }
 
     /// Compares listings and sizes, and the BLAKE3 hashes of the copies that `depth` includes.
-    pub async fn compare(&self, depth: Depth, monitor: &dyn Monitor, interrupt: &Interrupt) -> Comparison {
-        let census = self.census("").await;
-        let mut compared = Comparison { is_deep: depth == Depth::Contents, ..Comparison::default() };
-        for (member, listing) in self.members.iter().zip(&census.listings) {
-            let mut one = Compared { name: member.spec.name.clone(), ..Compared::default() };
+    pub async fn compare(
+        &self,
+        depth: CompareDepth,
+        monitor: &dyn Monitor,
+        interrupt: &Interrupt,
+    ) -> ReplicaComparison {
+        let inventory = self.collect_listings("").await;
+        let mut compared =
+            ReplicaComparison { is_deep: depth == CompareDepth::Contents, ..ReplicaComparison::default() };
+        for (member, listing) in self.members.iter().zip(&inventory.listings) {
+            let mut one = ReplicaDiff { name: member.spec.name.clone(), ..ReplicaDiff::default() };
             match listing {
                 Ok(listed) => {
                     one.is_reachable = true;
                     one.objects = listed.len() as u64;
                     one.bytes = listed.iter().map(|meta| meta.size).fold(0, u64::saturating_add);
                 }
-                Err(error) => one.error = Some(member.trouble().unwrap_or_else(|| chain(error))),
+                Err(error) => one.error = Some(member.last_error().unwrap_or_else(|| chain(error))),
             }
             compared.replicas.push(one);
         }
-        let mut live: BTreeMap<&Key, &Vec<(usize, u64)>> = BTreeMap::new();
-        for (key, holders) in &census.holders {
-            let standing = census.judge(self, holders);
-            if standing == Standing::Extra {
+        let mut live: BTreeMap<&ObjectKey, &Vec<(usize, u64)>> = BTreeMap::new();
+        for (key, holders) in &inventory.holders {
+            let liveness = inventory.classify(self, holders);
+            if liveness == Liveness::Extra {
                 holders.iter().for_each(|(at, _)| compared.replicas[*at].extra.push(key.to_string()));
                 continue;
             }
             let usual = most_common(holders.iter().map(|(_, size)| *size));
             compared.objects += 1;
             compared.bytes = compared.bytes.saturating_add(usual.unwrap_or(0));
-            if standing == Standing::Unjudged {
+            if liveness == Liveness::Unknown {
                 holders.iter().for_each(|(at, _)| compared.replicas[*at].unjudged.push(key.to_string()));
                 continue;
             }
@@ -224,10 +230,10 @@ impl Set {
                 }
             }
         }
-        if depth == Depth::Metadata {
-            live.retain(|key, _| !key.kind().traits().is_bulk);
+        if depth == CompareDepth::Metadata {
+            live.retain(|key, _| !key.kind().properties().is_bulk);
         }
-        if depth != Depth::Listings {
+        if depth != CompareDepth::Listings {
             self.compare_contents(&live, &mut compared, monitor, interrupt).await;
         }
         compared
@@ -235,23 +241,25 @@ impl Set {
 
     async fn compare_contents(
         &self,
-        live: &BTreeMap<&Key, &Vec<(usize, u64)>>,
-        compared: &mut Comparison,
+        live: &BTreeMap<&ObjectKey, &Vec<(usize, u64)>>,
+        compared: &mut ReplicaComparison,
         monitor: &dyn Monitor,
         interrupt: &Interrupt,
     ) {
         let bytes = live.values().filter_map(|holders| Some(holders.first()?.1)).fold(0, u64::saturating_add);
-        monitor.event(Event::Total { files: live.len() as u64, bytes });
+        monitor.event(MonitorEvent::Total { files: live.len() as u64, bytes });
         for (key, holders) in live {
             if interrupt.is_set() {
                 return;
             }
             let mut hashes = Vec::new();
             for (at, _) in *holders {
-                match self.copy(*at, key, limits::PACK_MAX_BYTES).await {
+                match self.read_copy(*at, key, limits::PACK_MAX_BYTES).await {
                     Ok(body) => hashes.push((*at, *blake3::hash(&body).as_bytes())),
                     Err(StoreError::Cold { .. }) => compared.replicas[*at].cold += 1,
-                    Err(error) if error.is_of_one_object() && !matches!(error, StoreError::Denied { .. }) => {
+                    Err(error)
+                        if error.affects_one_object() && !matches!(error, StoreError::Denied { .. }) =>
+                    {
                         compared.replicas[*at].unreadable.push(key.to_string());
                     }
                     // A copy that cannot be reached is not known to be wrong.
@@ -269,7 +277,10 @@ impl Set {
                     compared.replicas[*at].different.push(key.to_string());
                 }
             }
-            monitor.event(Event::Advance { files: 1, bytes: holders.first().map_or(0, |(_, size)| *size) });
+            monitor.event(MonitorEvent::Advance {
+                files: 1,
+                bytes: holders.first().map_or(0, |(_, size)| *size),
+            });
         }
         for one in &mut compared.replicas {
             let once: BTreeSet<String> = std::mem::take(&mut one.different).into_iter().collect();

@@ -11,8 +11,8 @@ const GRACE_FACTOR: u32 = 4;
 /// four times the elapsed time, but at least the minimum grace period, before they are abandoned.
 pub(super) async fn gather<T: Send + 'static>(
     mut work: JoinSet<(usize, T)>,
-    least: Duration,
-    mut see: impl FnMut(usize, T) -> bool,
+    min_grace: Duration,
+    mut on_result: impl FnMut(usize, T) -> bool,
 ) {
     let began = Instant::now();
     let mut deadline: Option<Instant> = None;
@@ -25,9 +25,9 @@ pub(super) async fn gather<T: Send + 'static>(
             }
         };
         let Some(joined) = joined else { return };
-        let is_enough = joined.is_ok_and(|(at, result)| see(at, result));
+        let is_enough = joined.is_ok_and(|(at, result)| on_result(at, result));
         if is_enough && deadline.is_none() {
-            deadline = Some(Instant::now() + (began.elapsed() * GRACE_FACTOR).max(least));
+            deadline = Some(Instant::now() + (began.elapsed() * GRACE_FACTOR).max(min_grace));
         }
     }
 }

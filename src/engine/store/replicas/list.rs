@@ -9,112 +9,121 @@ use tokio::task::JoinSet;
 
 use crate::store::ObjectMeta;
 use crate::store::error::StoreError;
-use crate::store::key::{Key, check_prefix};
-use crate::store::replicas::Set;
+use crate::store::key::{ObjectKey, check_prefix};
+use crate::store::replicas::ReplicaSet;
 use crate::store::replicas::gather::gather;
-use crate::store::replicas::member::{Listing, Member};
+use crate::store::replicas::replica::{ListResult, Replica};
 
 /// The shortest wait for replicas that the result does not depend on.
-const LEAST_GRACE: Duration = Duration::from_secs(1);
+const GRACE_MIN: Duration = Duration::from_secs(1);
 
-impl Set {
+impl ReplicaSet {
     /// From now on, a listing fails unless every required replica answers. A quorum only sees every
     /// acknowledged object as long as no replica has been replaced or rolled back.
-    pub fn demand_all(&self) {
-        self.demands_all.store(true, Ordering::Relaxed);
+    pub fn require_all(&self) {
+        self.requires_all.store(true, Ordering::Relaxed);
     }
 
     /// Every object on any replica, ignoring copies that are queued for deletion.
     pub(super) async fn list_union(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError> {
         // A read quorum of listings covers every acknowledged object, though slower replicas may have more.
-        let answers = self.list_some(prefix, self.sight()).await?;
-        if self.heard(&answers) < self.sight() {
+        let answers = self.list_some(prefix, self.read_quorum()).await?;
+        if self.count_responses(&answers) < self.read_quorum() {
             self.mark_incomplete();
         }
-        Ok(self.unite(answers, 0))
+        Ok(self.merge_listings(answers, 0))
     }
 
     /// Every object held by a write quorum of the required replicas.
     pub async fn list_stored(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError> {
-        Ok(self.unite(self.list_some(prefix, self.quorum()).await?, self.quorum()))
+        Ok(self.merge_listings(self.list_some(prefix, self.quorum()).await?, self.quorum()))
     }
 
     /// The keys that any replica holds, even if they are queued for deletion; `None` unless all answer.
-    pub async fn list_everywhere(&self, prefix: &str) -> Option<Vec<Key>> {
+    pub async fn list_everywhere(&self, prefix: &str) -> Option<Vec<ObjectKey>> {
         let answers = self.list_all(prefix, &vec![true; self.members.len()], self.required().count()).await;
         let listings: Vec<_> = answers.into_iter().map(|answer| answer?.ok()).collect::<Option<_>>()?;
         Some(listings.into_iter().flatten().map(|meta| meta.key).collect())
     }
 
     /// The listings of the replicas that answer. If all fail, returns the first error.
-    async fn list_some(&self, prefix: &str, enough: usize) -> Result<Vec<Option<Listing>>, StoreError> {
+    async fn list_some(&self, prefix: &str, enough: usize) -> Result<Vec<Option<ListResult>>, StoreError> {
         check_prefix(prefix)?;
-        let demanded = if self.demands_all.load(Ordering::Relaxed) { self.required().count() } else { 0 };
+        let demanded = if self.requires_all.load(Ordering::Relaxed) { self.required().count() } else { 0 };
         let enough = enough.max(demanded);
         self.await_replicas(demanded).await;
         // Replicas with an open breaker are asked only if the others are too few. A replica that returned
         // damaged data is always asked, because it may hold an object's only copy.
-        let mut go: Vec<bool> = self.members.iter().map(|member| member.takes_part()).collect();
-        let reached =
-            self.members.iter().zip(&go).filter(|(member, go)| member.is_required() && **go).count();
+        let mut selected: Vec<bool> = self.members.iter().map(|member| member.is_participating()).collect();
+        let reached = self
+            .members
+            .iter()
+            .zip(&selected)
+            .filter(|(member, selected)| member.is_required() && **selected)
+            .count();
         if reached < enough {
-            go.fill(true);
+            selected.fill(true);
         }
-        let mut answers = self.list_all(prefix, &go, enough).await;
+        let mut answers = self.list_all(prefix, &selected, enough).await;
         if answers.iter().flatten().all(Result::is_err) {
             let failure = answers.iter_mut().find_map(|answer| answer.take()?.err());
-            return Err(failure.unwrap_or_else(|| self.members[0].left_out()));
+            return Err(failure.unwrap_or_else(|| self.members[0].excluded_error()));
         }
-        if self.heard(&answers) < demanded {
-            let heard = self.members.iter().zip(&answers).filter(|(one, _)| one.is_required());
-            let silent = heard.filter(|(_, answer)| !matches!(answer, Some(Ok(_))));
+        if self.count_responses(&answers) < demanded {
+            let required = self.members.iter().zip(&answers).filter(|(one, _)| one.is_required());
+            let silent = required.filter(|(_, answer)| !matches!(answer, Some(Ok(_))));
             let names: Vec<&str> = silent.map(|(one, _)| one.spec.name.as_str()).collect();
-            return Err(self.too_few(prefix, "list", format!("no answer from {}", names.join(", "))));
+            return Err(self.quorum_error(prefix, "list", format!("no answer from {}", names.join(", "))));
         }
         Ok(answers)
     }
 
     /// Lists the selected replicas. Once `enough` required ones answer, the rest get a grace period.
-    pub(super) async fn list_all(&self, prefix: &str, go: &[bool], enough: usize) -> Vec<Option<Listing>> {
+    pub(super) async fn list_all(
+        &self,
+        prefix: &str,
+        selected: &[bool],
+        enough: usize,
+    ) -> Vec<Option<ListResult>> {
         let mut listings = JoinSet::new();
-        for (at, member) in self.members.iter().enumerate().filter(|(at, _)| go[*at]) {
+        for (at, member) in self.members.iter().enumerate().filter(|(at, _)| selected[*at]) {
             let (member, prefix) = (Arc::clone(member), prefix.to_owned());
             listings.spawn(async move { (at, member.list(&prefix).await) });
         }
-        let mut answers: Vec<Option<Listing>> = self.members.iter().map(|_| None).collect();
-        gather(listings, LEAST_GRACE, |at, answer| {
+        let mut answers: Vec<Option<ListResult>> = self.members.iter().map(|_| None).collect();
+        gather(listings, GRACE_MIN, |at, answer| {
             answers[at] = Some(answer);
-            self.heard(&answers) >= enough
+            self.count_responses(&answers) >= enough
         })
         .await;
         answers
     }
 
-    fn heard(&self, answers: &[Option<Listing>]) -> usize {
-        let is_heard = |(member, answer): &(&Arc<Member>, &Option<Listing>)| {
+    fn count_responses(&self, answers: &[Option<ListResult>]) -> usize {
+        let is_heard = |(member, answer): &(&Arc<Replica>, &Option<ListResult>)| {
             member.is_required() && matches!(answer, Some(Ok(_)))
         };
         self.members.iter().zip(answers).filter(is_heard).count()
     }
 
     /// The objects that at least `holders` required replicas have.
-    fn unite(&self, answers: Vec<Option<Listing>>, holders: usize) -> Vec<ObjectMeta> {
-        let mut union: BTreeMap<Key, (usize, Vec<ObjectMeta>)> = BTreeMap::new();
+    fn merge_listings(&self, answers: Vec<Option<ListResult>>, holders: usize) -> Vec<ObjectMeta> {
+        let mut union: BTreeMap<ObjectKey, (usize, Vec<ObjectMeta>)> = BTreeMap::new();
         for (member, answer) in self.members.iter().zip(answers) {
             let listed = answer.and_then(Result::ok).unwrap_or_default();
-            for meta in listed.into_iter().filter(|meta| !member.queue.hides(&meta.key)) {
+            for meta in listed.into_iter().filter(|meta| !member.queue.has_pending_delete(&meta.key)) {
                 let (required, metas) = union.entry(meta.key.clone()).or_default();
                 *required += usize::from(member.is_required());
                 metas.push(meta);
             }
         }
         let kept = union.into_values().filter(|(required, _)| *required >= holders);
-        kept.filter_map(|(_, metas)| common(metas)).collect()
+        kept.filter_map(|(_, metas)| merge_metadata(metas)).collect()
     }
 }
 
 /// Merges metadata using the most common size. The larger wins a tie, because damage usually truncates.
-fn common(metas: Vec<ObjectMeta>) -> Option<ObjectMeta> {
+fn merge_metadata(metas: Vec<ObjectMeta>) -> Option<ObjectMeta> {
     let count = |size: u64| metas.iter().filter(|meta| meta.size == size).count();
     let size = metas.iter().map(|meta| (count(meta.size), meta.size)).max()?.1;
     let modified = metas.iter().filter_map(|meta| meta.modified).min();

@@ -9,7 +9,7 @@
 //!
 //! Nearly all keys are random and used once: their objects are written everywhere in parallel, and
 //! acknowledged once Q replicas have them. The few keys that several hosts may race for
-//! ([`Key::is_contested`]) are decided by vote. Each required replica votes, through its create-only write,
+//! ([`ObjectKey::is_contested`]) are decided by vote. Each required replica votes, through its create-only write,
 //! for the first body to reach it, and never changes that vote. A body held by a majority is *chosen*. Only
 //! one body can have a majority, so two writers never both win, whichever replicas they see. If all votes are
 //! cast without a majority, the body with the most votes is chosen, and the earliest replica breaks a tie.
@@ -33,19 +33,19 @@
 
 mod archive;
 pub mod breaker;
+mod catch_up;
 pub mod compare;
-mod fill;
+mod disk_sync;
 mod gather;
-mod level;
+pub mod handshake;
 mod list;
-pub mod meet;
-mod member;
 mod pieces;
 pub mod policy;
 pub mod queue;
 mod read;
 mod remove;
 mod repair;
+mod replica;
 pub mod spec;
 pub mod speed;
 pub mod status;
@@ -61,58 +61,58 @@ use std::sync::{Arc, Mutex, PoisonError};
 use bytes::Bytes;
 use tokio::sync::Semaphore;
 
-use crate::store::archive::Archive;
+use crate::store::archive::ColdStorage;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 use crate::store::random::mix;
-pub use crate::store::replicas::fill::{DEEP_ADVICE, FillContext, Filled, SpareRules};
-pub use crate::store::replicas::member::{Member, is_answer};
-use crate::store::replicas::queue::{Queue, Task};
-use crate::store::replicas::spec::{ReplicaSpec, SetOptions, majority};
-use crate::store::side;
+pub use crate::store::replicas::catch_up::{DEEP_SYNC_HINT, SpareRules, SyncContext, SyncStats};
+use crate::store::replicas::queue::{MissedOperation, ReplicaQueue};
+pub use crate::store::replicas::replica::{Replica, is_definite_response};
+use crate::store::replicas::spec::{ReplicaSetOptions, ReplicaSpec, majority};
+use crate::store::sidecar;
 use crate::store::ssh::address::SshAddress;
 use crate::store::{ObjectMeta, Store, StoreFuture};
 use crate::sys::error::SysError;
 use crate::sys::home::is_url;
 
-const NOTES_MAX: usize = 1000;
+const WARNINGS_MAX: usize = 1000;
 /// Maximum keys whose failed verifications are counted.
-const DOUBTS_MAX: usize = 65_536;
+const SUSPECT_KEYS_MAX: usize = 65_536;
 
 /// A replica's configuration, with its store or the reason the store could not be opened.
 #[derive(Debug)]
-pub struct Opened {
+pub struct OpenedReplica {
     pub spec: ReplicaSpec,
     pub store: Result<Arc<dyn Store>, String>,
 }
 
 /// Several stores acting as one. Clones share state.
 #[derive(Clone, Debug)]
-pub struct ReplicatedStore(Arc<Set>);
+pub struct ReplicatedStore(Arc<ReplicaSet>);
 
 #[derive(Debug)]
-pub struct Set {
-    members: Vec<Arc<Member>>,
-    options: SetOptions,
+pub struct ReplicaSet {
+    members: Vec<Arc<Replica>>,
+    options: ReplicaSetOptions,
     /// Reads so far, and how many of them were also sent to a second replica.
     reads: AtomicU64,
     hedged: AtomicU64,
     /// Limits the pieces of large reads in progress.
     pieces: Semaphore,
     /// Number of failed verifications per key.
-    doubts: Mutex<HashMap<Key, usize>>,
+    failed_verifications: Mutex<HashMap<ObjectKey, usize>>,
     incomplete: AtomicBool,
-    /// See [`Set::demand_all`].
-    demands_all: AtomicBool,
+    /// See [`ReplicaSet::require_all`].
+    requires_all: AtomicBool,
     /// Contested keys whose last read found a body, but none that is chosen.
-    undecided: Mutex<HashSet<Key>>,
+    undecided: Mutex<HashSet<ObjectKey>>,
     /// Snapshots on too few replicas, at the last count.
-    thin_snapshots: AtomicU64,
-    notes: Mutex<Vec<String>>,
+    under_replicated: AtomicU64,
+    warnings: Mutex<Vec<String>>,
 }
 
 #[derive(Debug, thiserror::Error)]
-pub enum SetError {
+pub enum ReplicaSetError {
     #[error("the replicas cannot be used: {0}")]
     Spec(String),
     #[error("cannot record what replicas have missed")]
@@ -121,48 +121,54 @@ pub enum SetError {
 
 impl ReplicatedStore {
     /// A set of `replicas`, in order. Missed writes are queued in the directory `queues`, or else in memory.
-    pub fn new(replicas: Vec<Opened>, options: SetOptions, queues: Option<&Path>) -> Result<Self, SetError> {
+    pub fn new(
+        replicas: Vec<OpenedReplica>,
+        options: ReplicaSetOptions,
+        queues: Option<&Path>,
+    ) -> Result<Self, ReplicaSetError> {
         let specs: Vec<ReplicaSpec> = replicas.iter().map(|one| one.spec.clone()).collect();
-        if let Some(why) = spec::fault(&specs, options.write_quorum) {
-            return Err(SetError::Spec(why));
+        if let Some(why) = spec::validation_error(&specs, options.write_quorum) {
+            return Err(ReplicaSetError::Spec(why));
         }
         let pieces = Semaphore::new(replicas.len() * pieces::PIECES_PER_REPLICA);
         let mut members = Vec::new();
-        for (Opened { spec, store }, number) in replicas.into_iter().zip(0u64..) {
+        for (OpenedReplica { spec, store }, number) in replicas.into_iter().zip(0u64..) {
             let queue = match queues {
-                Some(directory) => Queue::open(directory, &spec.name).map_err(SetError::Queue)?,
-                None => Queue::in_memory(),
+                Some(directory) => {
+                    ReplicaQueue::open(directory, &spec.name).map_err(ReplicaSetError::Queue)?
+                }
+                None => ReplicaQueue::in_memory(),
             };
             let seed = mix(number ^ u64::from(std::process::id()) << 8);
-            members.push(Arc::new(Member::new(spec, store, queue, options.timing, seed)));
+            members.push(Arc::new(Replica::new(spec, store, queue, options.timing, seed)));
         }
-        Ok(Self(Arc::new(Set {
+        Ok(Self(Arc::new(ReplicaSet {
             members,
             options,
             reads: AtomicU64::new(0),
             hedged: AtomicU64::new(0),
             pieces,
-            doubts: Mutex::default(),
+            failed_verifications: Mutex::default(),
             incomplete: AtomicBool::new(false),
-            demands_all: AtomicBool::new(false),
+            requires_all: AtomicBool::new(false),
             undecided: Mutex::default(),
-            thin_snapshots: AtomicU64::new(0),
-            notes: Mutex::default(),
+            under_replicated: AtomicU64::new(0),
+            warnings: Mutex::default(),
         })))
     }
 
-    pub fn set(&self) -> &Arc<Set> {
+    pub fn set(&self) -> &Arc<ReplicaSet> {
         &self.0
     }
 }
 
-impl Set {
+impl ReplicaSet {
     /// The replicas, in the configured order.
-    pub fn members(&self) -> &[Arc<Member>] {
+    pub fn members(&self) -> &[Arc<Replica>] {
         &self.members
     }
 
-    fn required(&self) -> impl Iterator<Item = &Arc<Member>> {
+    fn required(&self) -> impl Iterator<Item = &Arc<Replica>> {
         self.members.iter().filter(|member| member.is_required())
     }
 
@@ -184,31 +190,31 @@ impl Set {
     }
 
     /// How many required replicas must answer so that no acknowledged object is overlooked.
-    fn sight(&self) -> usize {
+    fn read_quorum(&self) -> usize {
         self.required().count() + 1 - self.quorum()
     }
 
     /// The replicas that have refused sidecars.
-    pub fn refusing_sides(&self) -> impl Iterator<Item = &Arc<Member>> {
-        self.members.iter().filter(|one| one.refuses_sides.load(Ordering::Relaxed))
+    pub fn refusing_sidecars(&self) -> impl Iterator<Item = &Arc<Replica>> {
+        self.members.iter().filter(|one| one.refuses_sidecars.load(Ordering::Relaxed))
     }
 
     /// Takes the messages recorded since the last call.
-    pub fn take_notes(&self) -> Vec<String> {
-        for member in self.refusing_sides() {
-            self.note(format!(
+    pub fn take_warnings(&self) -> Vec<String> {
+        for member in self.refusing_sidecars() {
+            self.warn(format!(
                 "replica {} refuses parity and spares; {}",
                 member.spec.name,
-                side::REFUSAL_ADVICE
+                sidecar::REFUSAL_HINT
             ));
         }
-        std::mem::take(&mut *self.notes.lock().unwrap_or_else(PoisonError::into_inner))
+        std::mem::take(&mut *self.warnings.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    fn note(&self, text: String) {
-        let mut notes = self.notes.lock().unwrap_or_else(PoisonError::into_inner);
-        if notes.len() < NOTES_MAX && !notes.contains(&text) {
-            notes.push(text);
+    fn warn(&self, text: String) {
+        let mut warnings = self.warnings.lock().unwrap_or_else(PoisonError::into_inner);
+        if warnings.len() < WARNINGS_MAX && !warnings.contains(&text) {
+            warnings.push(text);
         }
     }
 
@@ -223,10 +229,10 @@ impl Set {
     }
 
     /// Records durably that `member` missed `key`.
-    fn missed(&self, member: &Member, key: &Key, task: Task) {
+    fn record_missed(&self, member: &Replica, key: &ObjectKey, task: MissedOperation) {
         match member.queue.add(key, task) {
             Ok(is_new) => drop(member.missed.fetch_add(u64::from(is_new), Ordering::Relaxed)),
-            Err(error) => self.note(format!(
+            Err(error) => self.warn(format!(
                 "cannot record that replica {} missed {key} ({error}); run `lifeboat replica sync`",
                 member.spec.name
             )),
@@ -234,23 +240,28 @@ impl Set {
     }
 
     /// Records that `member` has caught up with `key`.
-    fn caught_up(&self, member: &Member, key: &Key) {
+    fn record_caught_up(&self, member: &Replica, key: &ObjectKey) {
         if let Err(error) = member.queue.done(key) {
-            self.note(format!("the queue of replica {} cannot be written: {error}", member.spec.name));
+            self.warn(format!("the queue of replica {} cannot be written: {error}", member.spec.name));
         }
     }
 
     /// Records that a copy of `key` failed verification. The next read uses a single, different replica.
-    pub fn doubt(&self, key: &Key) {
-        let mut doubts = self.doubts.lock().unwrap_or_else(PoisonError::into_inner);
-        if doubts.len() >= DOUBTS_MAX {
-            doubts.clear();
+    pub fn mark_suspect(&self, key: &ObjectKey) {
+        let mut failures = self.failed_verifications.lock().unwrap_or_else(PoisonError::into_inner);
+        if failures.len() >= SUSPECT_KEYS_MAX {
+            failures.clear();
         }
-        *doubts.entry(key.clone()).or_default() += 1;
+        *failures.entry(key.clone()).or_default() += 1;
     }
 
-    fn doubts(&self, key: &Key) -> usize {
-        self.doubts.lock().unwrap_or_else(PoisonError::into_inner).get(key).copied().unwrap_or(0)
+    fn failed_verifications(&self, key: &ObjectKey) -> usize {
+        self.failed_verifications
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .get(key)
+            .copied()
+            .unwrap_or(0)
     }
 
     fn location(&self) -> String {
@@ -266,18 +277,28 @@ impl Set {
     }
 
     /// The error for a write that only `have` required replicas accepted; `why` has the others' errors.
-    fn not_enough(&self, key: &Key, action: &'static str, have: usize, mut why: Vec<String>) -> StoreError {
+    fn write_quorum_error(
+        &self,
+        key: &ObjectKey,
+        action: &'static str,
+        have: usize,
+        mut why: Vec<String>,
+    ) -> StoreError {
         let is_named =
-            |member: &Arc<Member>| why.iter().any(|one| one.starts_with(&format!("{}: ", member.spec.name)));
+            |member: &Arc<Replica>| why.iter().any(|one| one.starts_with(&format!("{}: ", member.spec.name)));
         let others = self.required().filter(|member| !is_named(member));
         let left: Vec<String> =
-            others.filter_map(|one| Some(format!("{}: {}", one.spec.name, one.trouble()?))).collect();
+            others.filter_map(|one| Some(format!("{}: {}", one.spec.name, one.last_error()?))).collect();
         why.extend(left);
         let why = why.join("; ");
-        self.too_few(key, action, format!("{have} of {} required replicas succeeded: {why}", self.quorum()))
+        self.quorum_error(
+            key,
+            action,
+            format!("{have} of {} required replicas succeeded: {why}", self.quorum()),
+        )
     }
 
-    fn too_few(&self, key: impl ToString, action: &'static str, why: String) -> StoreError {
+    fn quorum_error(&self, key: impl ToString, action: &'static str, why: String) -> StoreError {
         StoreError::Quorum { location: self.location(), key: key.to_string(), action, why: why.into() }
     }
 }
@@ -287,7 +308,7 @@ impl Store for ReplicatedStore {
         self.0.location()
     }
 
-    fn create<'a>(&'a self, key: &'a Key, body: Bytes) -> StoreFuture<'a, ()> {
+    fn create<'a>(&'a self, key: &'a ObjectKey, body: Bytes) -> StoreFuture<'a, ()> {
         if key.is_contested() {
             Box::pin(self.0.create_by_vote(key, body))
         } else {
@@ -295,11 +316,11 @@ impl Store for ReplicatedStore {
         }
     }
 
-    fn put<'a>(&'a self, key: &'a Key, body: Bytes) -> StoreFuture<'a, ()> {
+    fn put<'a>(&'a self, key: &'a ObjectKey, body: Bytes) -> StoreFuture<'a, ()> {
         Box::pin(self.0.write_everywhere(key, body, true))
     }
 
-    fn get_bounded<'a>(&'a self, key: &'a Key, max_bytes: u64) -> StoreFuture<'a, Bytes> {
+    fn get_bounded<'a>(&'a self, key: &'a ObjectKey, max_bytes: u64) -> StoreFuture<'a, Bytes> {
         if key.is_contested() {
             Box::pin(self.0.get_chosen(key, max_bytes))
         } else {
@@ -307,11 +328,11 @@ impl Store for ReplicatedStore {
         }
     }
 
-    fn get_range<'a>(&'a self, key: &'a Key, range: Range<u64>) -> StoreFuture<'a, Bytes> {
+    fn get_range<'a>(&'a self, key: &'a ObjectKey, range: Range<u64>) -> StoreFuture<'a, Bytes> {
         Box::pin(self.0.get_range_anywhere(key, range))
     }
 
-    fn stat<'a>(&'a self, key: &'a Key) -> StoreFuture<'a, ObjectMeta> {
+    fn stat<'a>(&'a self, key: &'a ObjectKey) -> StoreFuture<'a, ObjectMeta> {
         Box::pin(self.0.stat_anywhere(key))
     }
 
@@ -319,7 +340,7 @@ impl Store for ReplicatedStore {
         Box::pin(self.0.list_union(prefix))
     }
 
-    fn delete<'a>(&'a self, key: &'a Key) -> StoreFuture<'a, ()> {
+    fn delete<'a>(&'a self, key: &'a ObjectKey) -> StoreFuture<'a, ()> {
         Box::pin(self.0.delete_everywhere(key))
     }
 
@@ -327,8 +348,8 @@ impl Store for ReplicatedStore {
         Some(self)
     }
 
-    fn archive(&self) -> Option<&dyn Archive> {
-        let has_classes = |member: &Arc<Member>| member.store().is_some_and(|one| one.archive().is_some());
+    fn archive(&self) -> Option<&dyn ColdStorage> {
+        let has_classes = |member: &Arc<Replica>| member.store().is_some_and(|one| one.archive().is_some());
         self.0.members.iter().any(has_classes).then_some(self)
     }
 }

@@ -11,32 +11,33 @@ use std::sync::Arc;
 use bytes::Bytes;
 use tokio::task::JoinSet;
 
+use crate::base::buffer_pool;
 use crate::base::limits;
-use crate::base::recycle;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
-use crate::store::replicas::Set;
-use crate::store::replicas::breaker::State;
+use crate::store::key::ObjectKey;
+use crate::store::replicas::ReplicaSet;
+use crate::store::replicas::breaker::BreakerState;
 
 /// The size of a piece: large enough that an additional request hardly matters.
 pub const PIECE_BYTES: u64 = 4 << 20;
 /// Maximum pieces in flight, per replica in the set.
 pub const PIECES_PER_REPLICA: usize = 4;
 
-impl Set {
+impl ReplicaSet {
     /// Whether the range is large enough, and there are replicas to share it.
-    pub(super) fn is_worth_pieces(&self, range: &Range<u64>) -> bool {
+    pub(super) fn should_split(&self, range: &Range<u64>) -> bool {
         // No object is larger than a pack, so memory for a longer range is never allocated.
         let bytes = range.end.saturating_sub(range.start);
         let is_large = (2 * PIECE_BYTES..=limits::PACK_MAX_BYTES).contains(&bytes);
-        let usable = self.members.iter().filter(|one| one.spec.weight > 0 && one.state() == State::Closed);
+        let usable =
+            self.members.iter().filter(|one| one.spec.weight > 0 && one.state() == BreakerState::Closed);
         is_large && usable.count() > 1
     }
 
     /// Reads exactly `range` in pieces, stopping at the first failure.
     pub(super) async fn get_in_pieces(
         self: &Arc<Self>,
-        key: &Key,
+        key: &ObjectKey,
         range: Range<u64>,
     ) -> Result<Bytes, StoreError> {
         let mut pieces = JoinSet::new();
@@ -51,7 +52,7 @@ impl Set {
         }
         // The range is no longer than a pack, so it fits in a `usize`.
         let length = (range.end - range.start) as usize;
-        let mut whole = recycle::take(length);
+        let mut whole = buffer_pool::take(length);
         whole.resize(length, 0);
         while let Some(piece) = pieces.join_next().await {
             // Tasks are cancelled only with the whole set, so an error is a panic, which means a bug.
@@ -59,6 +60,6 @@ impl Set {
             let (from, bytes) = ((start - range.start) as usize, bytes?);
             whole[from..from + bytes.len()].copy_from_slice(&bytes);
         }
-        Ok(recycle::into_bytes(whole))
+        Ok(buffer_pool::into_bytes(whole))
     }
 }

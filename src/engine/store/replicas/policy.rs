@@ -1,20 +1,20 @@
 //! Orders replicas for a read, as the read policy says. Weights and health count under every policy.
 
 use crate::store::random::mix;
-use crate::store::replicas::breaker::State;
+use crate::store::replicas::breaker::BreakerState;
 use crate::store::replicas::spec::ReadPolicy;
-use crate::store::replicas::speed::Speed;
+use crate::store::replicas::speed::SpeedEstimate;
 
 /// One read in this many starts with a replica other than the fastest, to keep the measurements up to date.
 const EXPLORE_EVERY: u64 = 32;
 
 /// The state of one replica when a read begins.
 #[derive(Clone, Copy, Debug)]
-pub struct Candidate<'a> {
+pub struct ReadCandidate<'a> {
     pub name: &'a str,
     pub weight: u32,
-    pub state: State,
-    pub speed: Speed,
+    pub state: BreakerState,
+    pub speed: SpeedEstimate,
     /// Requests that the replica has not answered yet.
     pub requests: u64,
     /// Bytes requested from the replica but not yet delivered.
@@ -25,12 +25,12 @@ pub struct Candidate<'a> {
 /// come last.
 pub fn order(
     policy: ReadPolicy,
-    candidates: &[Candidate<'_>],
+    candidates: &[ReadCandidate<'_>],
     key: &str,
     bytes: u64,
     turn: u64,
 ) -> Vec<usize> {
-    let cost = |one: &Candidate<'_>| {
+    let cost = |one: &ReadCandidate<'_>| {
         let cost = match policy {
             ReadPolicy::Fastest => one.speed.expected_seconds(bytes, one.outstanding_bytes),
             ReadPolicy::RoundRobin => 0.0,
@@ -53,7 +53,7 @@ pub fn order(
         }
         ReadPolicy::RoundRobin | ReadPolicy::LeastConnections => {
             let equal = order[..usable].iter().take_while(|at| costs[**at] == costs[order[0]]).count();
-            take_turns(&mut order[..equal], candidates, turn);
+            weighted_round_robin(&mut order[..equal], candidates, turn);
         }
         ReadPolicy::Fastest | ReadPolicy::Hash => {}
     }
@@ -72,27 +72,27 @@ fn distance(name: &str, key: &str) -> f64 {
 }
 
 /// Puts first the replica whose turn it is. In a cycle, each comes first as often as its weight says.
-fn take_turns(order: &mut [usize], candidates: &[Candidate<'_>], turn: u64) {
+fn weighted_round_robin(order: &mut [usize], candidates: &[ReadCandidate<'_>], turn: u64) {
     let weights = || order.iter().map(|at| u64::from(candidates[*at].weight));
-    let Some(mut place) = turn.checked_rem(weights().sum()) else { return };
+    let Some(mut position) = turn.checked_rem(weights().sum()) else { return };
     // A cycle consists of rounds, and a replica takes part in as many of them as its weight says.
     for round in 0.. {
         let members = || weights().enumerate().filter(|(_, weight)| *weight > round);
-        let first = members().nth(place as usize);
+        let first = members().nth(position as usize);
         if let Some((first, _)) = first {
             return order.rotate_left(first);
         }
-        place -= members().count() as u64;
+        position -= members().count() as u64;
     }
 }
 
-fn rank(candidate: &Candidate<'_>) -> u8 {
+fn rank(candidate: &ReadCandidate<'_>) -> u8 {
     match candidate.state {
-        State::Closed if candidate.weight > 0 => 0,
+        BreakerState::Closed if candidate.weight > 0 => 0,
         // A half-open replica is worth trying, but only after all healthy ones.
-        State::Closed => 1,
-        State::HalfOpen => 2,
-        State::Open => 3,
+        BreakerState::Closed => 1,
+        BreakerState::HalfOpen => 2,
+        BreakerState::Open => 3,
     }
 }
 
@@ -102,12 +102,19 @@ mod tests {
 
     use super::*;
 
-    fn candidate(weight: u32) -> Candidate<'static> {
-        let speed = Speed::default();
-        Candidate { name: "", weight, state: State::Closed, speed, requests: 0, outstanding_bytes: 0 }
+    fn candidate(weight: u32) -> ReadCandidate<'static> {
+        let speed = SpeedEstimate::default();
+        ReadCandidate {
+            name: "",
+            weight,
+            state: BreakerState::Closed,
+            speed,
+            requests: 0,
+            outstanding_bytes: 0,
+        }
     }
 
-    fn firsts(policy: ReadPolicy, candidates: &[Candidate<'_>], reads: u64) -> Vec<usize> {
+    fn firsts(policy: ReadPolicy, candidates: &[ReadCandidate<'_>], reads: u64) -> Vec<usize> {
         (0..reads).map(|turn| order(policy, candidates, &format!("packs/{turn}"), 1, turn)[0]).collect()
     }
 
@@ -128,14 +135,14 @@ mod tests {
 
     #[test]
     fn hash_shares_objects_by_weight_and_moves_only_those_of_a_replica_that_fails() {
-        let named = |(name, weight)| Candidate { name, ..candidate(weight) };
+        let named = |(name, weight)| ReadCandidate { name, ..candidate(weight) };
         let mut candidates = [("a", 1), ("b", 2), ("c", 1)].map(named);
         let before = firsts(ReadPolicy::Hash, &candidates, 4000);
         for (at, share) in [1000, 2000, 1000].into_iter().enumerate() {
             let count = before.iter().filter(|first| **first == at).count();
             assert!(count.abs_diff(share) < 120, "replica {at} has {count}");
         }
-        candidates[2].state = State::Open;
+        candidates[2].state = BreakerState::Open;
         let after = firsts(ReadPolicy::Hash, &candidates, 4000);
         assert!(before.iter().zip(after).all(|(before, after)| after != 2 && [after, 2].contains(before)));
     }
@@ -144,7 +151,7 @@ mod tests {
     fn the_fastest_is_asked_and_the_others_now_and_then() {
         let mut candidates = [candidate(1); 3];
         for (one, latency) in candidates.iter_mut().zip([50, 5, 80]) {
-            one.speed.measured(100, Duration::from_millis(latency));
+            one.speed.record(100, Duration::from_millis(latency));
         }
         let mut firsts = [0; 3];
         (0..3200).for_each(|turn| firsts[order(ReadPolicy::Fastest, &candidates, "", 1000, turn)[0]] += 1);
@@ -155,7 +162,7 @@ mod tests {
     #[test]
     fn open_breakers_and_weight_zero_come_last() {
         let mut candidates = [candidate(5), candidate(0), candidate(1), candidate(1)];
-        candidates[0].state = State::Open;
+        candidates[0].state = BreakerState::Open;
         for policy in ReadPolicy::WORDS.iter().map(|word| ReadPolicy::parse(word).unwrap()) {
             for turn in 0..100 {
                 assert_eq!(order(policy, &candidates, &turn.to_string(), 1, turn)[2..], [1, 0]);

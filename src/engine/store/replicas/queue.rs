@@ -14,18 +14,18 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use crate::base::time::Clock as _;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 use crate::sys::clock::SystemClock;
 use crate::sys::error::{SysError, SysResult};
 use crate::sys::file::{atomic_write, create_private_dir, read_bounded, sync_dir};
-use crate::sys::lock::{Lock, LockError, acquire_waiting};
+use crate::sys::lock::{FileLock, FileLockError, acquire_waiting};
 
 const JOURNAL_MAX_BYTES: u64 = 1 << 30;
 /// A journal is compacted once it exceeds `2 * entries + SLACK_LINES` lines.
 const SLACK_LINES: usize = 4096;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Task {
+pub enum MissedOperation {
     /// The replica lacks the object, or its copy differs from the others.
     Put,
     /// The replica still has an object that was deleted.
@@ -33,28 +33,28 @@ pub enum Task {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Entry {
-    pub task: Task,
+pub struct QueueEntry {
+    pub operation: MissedOperation,
     /// When the operation was missed, in Unix seconds.
     pub since: i64,
 }
 
-impl Entry {
-    fn line(&self, key: &Key) -> String {
-        let word = if self.task == Task::Put { "put" } else { "del" };
+impl QueueEntry {
+    fn line(&self, key: &ObjectKey) -> String {
+        let word = if self.operation == MissedOperation::Put { "put" } else { "del" };
         format!("{word} {} {key}", self.since)
     }
 }
 
 /// The queue of one replica, shared by the processes of this machine.
 #[derive(Debug)]
-pub struct Queue {
+pub struct ReplicaQueue {
     /// `None` for an in-memory queue.
     path: Option<PathBuf>,
-    known: Mutex<BTreeMap<Key, Entry>>,
+    known: Mutex<BTreeMap<ObjectKey, QueueEntry>>,
 }
 
-impl Queue {
+impl ReplicaQueue {
     pub fn in_memory() -> Self {
         Self { path: None, known: Mutex::default() }
     }
@@ -68,32 +68,32 @@ impl Queue {
     }
 
     /// Records durably that `task` has to be done for `key`; `false` if that was recorded before.
-    pub fn add(&self, key: &Key, task: Task) -> SysResult<bool> {
-        let entry = Entry { task, since: SystemClock.now().seconds };
+    pub fn add(&self, key: &ObjectKey, task: MissedOperation) -> SysResult<bool> {
+        let entry = QueueEntry { operation: task, since: SystemClock.now().seconds };
         // Many reads may miss the same object at once: only the first records it.
-        if self.known().insert(key.clone(), entry).is_some_and(|before| before.task == task) {
+        if self.known().insert(key.clone(), entry).is_some_and(|before| before.operation == task) {
             return Ok(false);
         }
         self.append(&entry.line(key)).map(|()| true)
     }
 
-    pub fn done(&self, key: &Key) -> SysResult<()> {
+    pub fn done(&self, key: &ObjectKey) -> SysResult<()> {
         if self.known().remove(key).is_none() {
             return Ok(());
         }
         self.append(&format!("end 0 {key}"))
     }
 
-    pub fn entries(&self) -> BTreeMap<Key, Entry> {
+    pub fn entries(&self) -> BTreeMap<ObjectKey, QueueEntry> {
         self.known().clone()
     }
 
     /// Whether the replica still has `key` although it was deleted.
-    pub fn hides(&self, key: &Key) -> bool {
-        self.known().get(key).is_some_and(|entry| entry.task == Task::Delete)
+    pub fn has_pending_delete(&self, key: &ObjectKey) -> bool {
+        self.known().get(key).is_some_and(|entry| entry.operation == MissedOperation::Delete)
     }
 
-    pub fn contains(&self, key: &Key) -> bool {
+    pub fn contains(&self, key: &ObjectKey) -> bool {
         self.known().contains_key(key)
     }
 
@@ -116,7 +116,7 @@ impl Queue {
         };
         let (entries, lines) = parse(&text);
         if lines > entries.len() * 2 + SLACK_LINES || (entries.is_empty() && lines > 0) {
-            let line = |(key, entry): (&Key, &Entry)| format!("\n{} .", entry.line(key));
+            let line = |(key, entry): (&ObjectKey, &QueueEntry)| format!("\n{} .", entry.line(key));
             atomic_write(path, entries.iter().map(line).collect::<String>().as_bytes())?;
         }
         *self.known() = entries;
@@ -145,20 +145,20 @@ impl Queue {
         }
     }
 
-    fn lock(&self, path: &Path) -> SysResult<Lock> {
+    fn lock(&self, path: &Path) -> SysResult<FileLock> {
         acquire_waiting(&path.with_extension("lock")).map_err(|error| match error {
-            LockError::Sys(error) => error,
+            FileLockError::Sys(error) => error,
             busy => SysError::at("lock", path, std::io::Error::other(busy.to_string())),
         })
     }
 
-    fn known(&self) -> MutexGuard<'_, BTreeMap<Key, Entry>> {
+    fn known(&self) -> MutexGuard<'_, BTreeMap<ObjectKey, QueueEntry>> {
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 /// Replays a journal; returns the outstanding entries and the line count.
-fn parse(text: &[u8]) -> (BTreeMap<Key, Entry>, usize) {
+fn parse(text: &[u8]) -> (BTreeMap<ObjectKey, QueueEntry>, usize) {
     let mut entries = BTreeMap::new();
     let mut lines = 0;
     for line in text.split(|byte| *byte == b'\n').filter(|line| !line.is_empty()) {
@@ -166,10 +166,10 @@ fn parse(text: &[u8]) -> (BTreeMap<Key, Entry>, usize) {
         let words: Vec<&str> =
             std::str::from_utf8(line).map(|line| line.split(' ').collect()).unwrap_or_default();
         let [word, since, key, "."] = words[..] else { continue };
-        let (Ok(since), Ok(key)) = (since.parse(), Key::new(key)) else { continue };
+        let (Ok(since), Ok(key)) = (since.parse(), ObjectKey::new(key)) else { continue };
         match word {
-            "put" => drop(entries.insert(key, Entry { task: Task::Put, since })),
-            "del" => drop(entries.insert(key, Entry { task: Task::Delete, since })),
+            "put" => drop(entries.insert(key, QueueEntry { operation: MissedOperation::Put, since })),
+            "del" => drop(entries.insert(key, QueueEntry { operation: MissedOperation::Delete, since })),
             "end" => drop(entries.remove(&key)),
             _ => {}
         }
@@ -185,15 +185,18 @@ mod tests {
     #[test]
     fn entries_outlive_the_process_and_are_shared_between_processes() {
         let dir = tempfile::tempdir().unwrap();
-        let (one, two) = (Queue::open(dir.path(), "r").unwrap(), Queue::open(dir.path(), "r").unwrap());
-        one.add(&key("packs/00/a"), Task::Put).unwrap();
-        two.add(&key("sessions/b"), Task::Delete).unwrap();
-        one.add(&key("packs/00/c"), Task::Put).unwrap();
+        let (one, two) =
+            (ReplicaQueue::open(dir.path(), "r").unwrap(), ReplicaQueue::open(dir.path(), "r").unwrap());
+        one.add(&key("packs/00/a"), MissedOperation::Put).unwrap();
+        two.add(&key("sessions/b"), MissedOperation::Delete).unwrap();
+        one.add(&key("packs/00/c"), MissedOperation::Put).unwrap();
         one.done(&key("packs/00/c")).unwrap();
         drop(one);
-        let again = Queue::open(dir.path(), "r").unwrap();
+        let again = ReplicaQueue::open(dir.path(), "r").unwrap();
         assert_eq!(again.entries().into_keys().collect::<Vec<_>>(), [key("packs/00/a"), key("sessions/b")]);
-        assert!(again.hides(&key("sessions/b")) && !again.hides(&key("packs/00/a")));
+        assert!(
+            again.has_pending_delete(&key("sessions/b")) && !again.has_pending_delete(&key("packs/00/a"))
+        );
         two.reload().unwrap();
         assert_eq!(two.entries(), again.entries());
     }
@@ -205,9 +208,9 @@ mod tests {
         let whole = "\nput 1 packs/00/a .\ndel 2 packs/00/b .\nend 0 packs/00/a .";
         for cut in 0..=whole.len() {
             std::fs::write(&path, &whole[..cut]).unwrap();
-            let queue = Queue::open(dir.path(), "r").unwrap();
-            queue.add(&key("packs/00/new"), Task::Put).unwrap();
-            let entries = Queue::open(dir.path(), "r").unwrap().entries();
+            let queue = ReplicaQueue::open(dir.path(), "r").unwrap();
+            queue.add(&key("packs/00/new"), MissedOperation::Put).unwrap();
+            let entries = ReplicaQueue::open(dir.path(), "r").unwrap().entries();
             assert!(entries.contains_key(&key("packs/00/new")), "{cut}");
             let put_whole = (19..whole.len()).contains(&cut);
             assert_eq!(entries.contains_key(&key("packs/00/a")), put_whole, "{cut}");
@@ -218,9 +221,9 @@ mod tests {
     #[test]
     fn history_is_written_away() {
         let dir = tempfile::tempdir().unwrap();
-        let queue = Queue::open(dir.path(), "r").unwrap();
+        let queue = ReplicaQueue::open(dir.path(), "r").unwrap();
         for n in 0..20 {
-            queue.add(&key(&format!("packs/00/{n}")), Task::Put).unwrap();
+            queue.add(&key(&format!("packs/00/{n}")), MissedOperation::Put).unwrap();
             queue.done(&key(&format!("packs/00/{n}"))).unwrap();
         }
         queue.reload().unwrap();

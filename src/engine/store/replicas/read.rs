@@ -12,81 +12,81 @@ use bytes::Bytes;
 use tokio::task::JoinSet;
 
 use crate::base::limits;
-use crate::store::client::exactly;
+use crate::store::client::check_length;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 use crate::store::kind::ObjectKind;
-use crate::store::replicas::breaker::State;
-use crate::store::replicas::member::Member;
-use crate::store::replicas::queue::Task;
-use crate::store::replicas::{Set, policy};
+use crate::store::replicas::breaker::BreakerState;
+use crate::store::replicas::queue::MissedOperation;
+use crate::store::replicas::replica::Replica;
+use crate::store::replicas::{ReplicaSet, policy};
 use crate::store::{ObjectMeta, Store, StoreFuture};
 
 /// The assumed size of an object whose size is unknown.
-pub(super) const USUAL_BYTES: u64 = limits::PACK_TARGET_BYTES as u64;
+pub(super) const TYPICAL_BYTES: u64 = limits::PACK_TARGET_BYTES as u64;
 /// Maximum share of reads hedged to a second replica. Kept small in case all replicas are slow.
 const HEDGED_PERCENT: u64 = 3;
 
 /// A request that can be sent to any replica.
-type Request<T> = Arc<dyn Fn(Arc<dyn Store>, Key) -> StoreFuture<'static, T> + Send + Sync>;
+type ReadFn<T> = Arc<dyn Fn(Arc<dyn Store>, ObjectKey) -> StoreFuture<'static, T> + Send + Sync>;
 
-struct Reading<T> {
-    key: Key,
+struct ReadState<T> {
+    key: ObjectKey,
     bytes: u64,
-    request: Request<T>,
+    request: ReadFn<T>,
     attempts: JoinSet<(usize, Result<T, StoreError>)>,
     /// The replicas still to ask, as a stack: the next is at the end.
-    left: Vec<usize>,
+    remaining: Vec<usize>,
     lacking: Vec<usize>,
     failure: Option<StoreError>,
     absent: usize,
-    patience: ReplyState,
+    reply_state: ReplyState,
 }
 
 /// Whether the most recently asked replica is late.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum ReplyState {
     /// Not late yet.
-    Fresh,
+    OnTime,
     /// Late, but the hedging budget did not allow asking another replica.
     Late,
     /// Another replica was asked as well.
-    Over,
+    Hedged,
 }
 
-impl Set {
-    pub(super) async fn get_anywhere(&self, key: &Key, max_bytes: u64) -> Result<Bytes, StoreError> {
-        let request: Request<Bytes> =
+impl ReplicaSet {
+    pub(super) async fn get_anywhere(&self, key: &ObjectKey, max_bytes: u64) -> Result<Bytes, StoreError> {
+        let request: ReadFn<Bytes> =
             Arc::new(move |store, key| Box::pin(async move { store.get_bounded(&key, max_bytes).await }));
-        self.read_anywhere(key, USUAL_BYTES.min(max_bytes), request).await
+        self.read_anywhere(key, TYPICAL_BYTES.min(max_bytes), request).await
     }
 
     pub(super) async fn get_range_anywhere(
         self: &Arc<Self>,
-        key: &Key,
+        key: &ObjectKey,
         range: Range<u64>,
     ) -> Result<Bytes, StoreError> {
-        if self.is_worth_pieces(&range) && self.doubts(key) == 0 {
+        if self.should_split(&range) && self.failed_verifications(key) == 0 {
             self.get_in_pieces(key, range).await
         } else {
             self.get_piece(key, range).await
         }
     }
 
-    pub(super) async fn get_piece(&self, key: &Key, range: Range<u64>) -> Result<Bytes, StoreError> {
+    pub(super) async fn get_piece(&self, key: &ObjectKey, range: Range<u64>) -> Result<Bytes, StoreError> {
         let bytes = range.end.saturating_sub(range.start);
-        let request: Request<Bytes> = Arc::new(move |store, key| {
+        let request: ReadFn<Bytes> = Arc::new(move |store, key| {
             let range = range.clone();
             // An answer of the wrong length counts as a failure, so that another replica is asked.
-            Box::pin(
-                async move { exactly(store.get_range(&key, range.clone()).await?, &*store, &key, range) },
-            )
+            Box::pin(async move {
+                check_length(store.get_range(&key, range.clone()).await?, &*store, &key, range)
+            })
         });
         self.read_anywhere(key, bytes, request).await
     }
 
-    pub(super) async fn stat_anywhere(&self, key: &Key) -> Result<ObjectMeta, StoreError> {
-        let request: Request<ObjectMeta> =
+    pub(super) async fn stat_anywhere(&self, key: &ObjectKey) -> Result<ObjectMeta, StoreError> {
+        let request: ReadFn<ObjectMeta> =
             Arc::new(|store, key| Box::pin(async move { store.stat(&key).await }));
         self.read_anywhere(key, 0, request).await
     }
@@ -98,25 +98,25 @@ impl Set {
 
     async fn read_anywhere<T: Send + 'static>(
         &self,
-        key: &Key,
+        key: &ObjectKey,
         bytes: u64,
-        request: Request<T>,
+        request: ReadFn<T>,
     ) -> Result<T, StoreError> {
         self.try_half_open(key);
-        let mut reading = Reading {
+        let mut reading = ReadState {
             key: key.clone(),
             bytes,
             request,
             attempts: JoinSet::new(),
-            left: self.order(key, bytes),
+            remaining: self.order(key, bytes),
             lacking: Vec::new(),
             failure: None,
             absent: 0,
-            patience: ReplyState::Fresh,
+            reply_state: ReplyState::OnTime,
         };
         let mut current = self.start(&mut reading);
         loop {
-            let joined = match self.wait_for(&reading, current) {
+            let joined = match self.hedge_delay(&reading, current) {
                 None => reading.attempts.join_next().await,
                 Some((wait, is_known)) => {
                     match tokio::time::timeout(wait, reading.attempts.join_next()).await {
@@ -124,7 +124,7 @@ impl Set {
                         // Without a measurement, just recompute the wait: there may be one by now.
                         Err(_) => {
                             if is_known {
-                                self.ask_another(&mut reading);
+                                self.hedge(&mut reading);
                             }
                             continue;
                         }
@@ -137,62 +137,62 @@ impl Set {
                     // write has already queued them; otherwise `replica sync` copies them, packs first.
                     let is_record = [ObjectKind::Snapshot, ObjectKind::Segment].contains(&key.kind());
                     for at in reading.lacking.into_iter().filter(|_| !is_record) {
-                        self.missed(&self.members[at], key, Task::Put);
+                        self.record_missed(&self.members[at], key, MissedOperation::Put);
                     }
                     return Ok(found);
                 }
                 Some(Ok((at, Err(error)))) => {
-                    self.take_failure(&mut reading, at, error);
+                    self.record_read_failure(&mut reading, at, error);
                     if let Some(next) = self.start(&mut reading) {
-                        (current, reading.patience) = (Some(next), ReplyState::Fresh);
+                        (current, reading.reply_state) = (Some(next), ReplyState::OnTime);
                     }
                 }
                 // The attempt's thread died; the others may still answer.
                 Some(Err(_)) => drop(self.start(&mut reading)),
-                None if reading.left.is_empty() => return Err(self.not_read(reading)),
+                None if reading.remaining.is_empty() => return Err(self.read_error(reading)),
                 None => current = self.start(&mut reading),
             }
         }
     }
 
     /// How long to wait before asking another replica, and whether that was measured; `None` if none is left.
-    fn wait_for<T>(&self, reading: &Reading<T>, at: Option<usize>) -> Option<(Duration, bool)> {
-        let at = at.filter(|_| !reading.left.is_empty())?;
+    fn hedge_delay<T>(&self, reading: &ReadState<T>, at: Option<usize>) -> Option<(Duration, bool)> {
+        let at = at.filter(|_| !reading.remaining.is_empty())?;
         let late = self.late_after(at, reading.bytes);
         let soon = self.options.timing.read_limit / 10;
-        match reading.patience {
-            ReplyState::Fresh => Some((late.unwrap_or(soon), late.is_some())),
-            ReplyState::Late => Some((self.members[at].hasty_read_limit(reading.bytes, late), true)),
-            ReplyState::Over => None,
+        match reading.reply_state {
+            ReplyState::OnTime => Some((late.unwrap_or(soon), late.is_some())),
+            ReplyState::Late => Some((self.members[at].failover_read_limit(reading.bytes, late), true)),
+            ReplyState::Hedged => None,
         }
     }
 
     /// Asks another replica as well, if the hedging budget allows or the first has timed out.
-    fn ask_another<T: Send + 'static>(&self, reading: &mut Reading<T>) {
-        if reading.patience == ReplyState::Fresh {
+    fn hedge<T: Send + 'static>(&self, reading: &mut ReadState<T>) {
+        if reading.reply_state == ReplyState::OnTime {
             if (self.hedged() + 1) * 100 > self.reads.load(Ordering::Relaxed) * HEDGED_PERCENT {
-                reading.patience = ReplyState::Late;
+                reading.reply_state = ReplyState::Late;
                 return;
             }
             self.hedged.fetch_add(1, Ordering::Relaxed);
         }
-        reading.patience = ReplyState::Over;
+        reading.reply_state = ReplyState::Hedged;
         self.start(reading);
     }
 
     /// Time until a replica is late. An unmeasured replica may have stalled, so it gets the slowest one's
     /// time.
     pub(super) fn late_after(&self, at: usize, bytes: u64) -> Option<Duration> {
-        let of = |member: &Arc<Member>| member.late_after(bytes);
+        let of = |member: &Arc<Replica>| member.late_after(bytes);
         of(&self.members[at]).or_else(|| self.members.iter().filter_map(of).max())
     }
 
     /// The replicas to ask, best last, skipping those where the object is queued for deletion.
-    fn order(&self, key: &Key, bytes: u64) -> Vec<usize> {
+    fn order(&self, key: &ObjectKey, bytes: u64) -> Vec<usize> {
         let candidates: Vec<_> = self.members.iter().map(|member| member.candidate()).collect();
         let turn = self.reads.fetch_add(1, Ordering::Relaxed);
         let mut order = policy::order(self.options.read_policy, &candidates, key.as_str(), bytes, turn);
-        order.retain(|at| !self.members[*at].queue.hides(key));
+        order.retain(|at| !self.members[*at].queue.has_pending_delete(key));
         // A replica that lacks the object is asked last, and one that has it in cold storage just before.
         order.sort_by_key(|at| {
             let member = &self.members[*at];
@@ -200,37 +200,37 @@ impl Set {
         });
         let is_usable = |at: &&usize| {
             let member = &self.members[**at];
-            member.state() == State::Closed && !member.queue.contains(key) && !member.is_cold(key)
+            member.state() == BreakerState::Closed && !member.queue.contains(key) && !member.is_cold(key)
         };
         let usable = order.iter().take_while(is_usable).count();
-        let doubts = self.doubts(key);
-        if doubts > 0 && usable > 1 {
+        let failures = self.failed_verifications(key);
+        if failures > 0 && usable > 1 {
             // After a failed verification, rotate through the configured order, regardless of speed.
             order[..usable].sort_unstable();
-            order[..usable].rotate_left(doubts % usable);
+            order[..usable].rotate_left(failures % usable);
         }
         order.reverse();
         order
     }
 
     /// Asks the next replica, and returns its number.
-    fn start<T: Send + 'static>(&self, reading: &mut Reading<T>) -> Option<usize> {
-        let at = reading.left.pop()?;
+    fn start<T: Send + 'static>(&self, reading: &mut ReadState<T>) -> Option<usize> {
+        let at = reading.remaining.pop()?;
         let (member, bytes) = (Arc::clone(&self.members[at]), reading.bytes);
-        let is_last = reading.left.iter().all(|at| self.members[*at].state() == State::Open);
+        let is_last = reading.remaining.iter().all(|at| self.members[*at].state() == BreakerState::Open);
         let limit = if is_last {
             member.read_limit(bytes)
         } else {
-            member.hasty_read_limit(bytes, self.late_after(at, bytes))
+            member.failover_read_limit(bytes, self.late_after(at, bytes))
         };
         let (request, key) = (Arc::clone(&reading.request), reading.key.clone());
-        reading
-            .attempts
-            .spawn(async move { (at, member.ask(limit, Some(bytes), |store| request(store, key)).await) });
+        reading.attempts.spawn(async move {
+            (at, member.request(limit, Some(bytes), |store| request(store, key)).await)
+        });
         Some(at)
     }
 
-    fn take_failure<T>(&self, reading: &mut Reading<T>, at: usize, error: StoreError) {
+    fn record_read_failure<T>(&self, reading: &mut ReadState<T>, at: usize, error: StoreError) {
         let member = &self.members[at];
         match error {
             StoreError::NotFound { .. } => {
@@ -241,15 +241,15 @@ impl Set {
             StoreError::ShortRead { .. } | StoreError::TooLarge { .. } => reading.failure = Some(error),
             // Another replica may have a warm copy.
             StoreError::Cold { .. } => {
-                member.note_warmth(&reading.key, false);
+                member.set_warm(&reading.key, false);
                 reading.failure = Some(error);
             }
             error => drop(reading.failure.get_or_insert(error)),
         }
     }
 
-    fn not_read<T>(&self, reading: Reading<T>) -> StoreError {
-        let hidden = self.required().filter(|member| member.queue.hides(&reading.key)).count();
+    fn read_error<T>(&self, reading: ReadState<T>) -> StoreError {
+        let hidden = self.required().filter(|member| member.queue.has_pending_delete(&reading.key)).count();
         let is_seen = |error: &StoreError| {
             matches!(
                 error,
@@ -257,7 +257,7 @@ impl Set {
             )
         };
         let failure =
-            reading.failure.filter(|error| reading.absent + hidden < self.sight() || is_seen(error));
+            reading.failure.filter(|error| reading.absent + hidden < self.read_quorum() || is_seen(error));
         failure.unwrap_or_else(|| StoreError::NotFound {
             location: self.location(),
             key: reading.key.to_string(),
@@ -265,14 +265,14 @@ impl Set {
     }
 
     /// Tests with one small request whether a replica is back.
-    fn try_half_open(&self, key: &Key) {
-        for member in self.members.iter().filter(|member| member.state() == State::HalfOpen) {
-            if member.admits() {
+    fn try_half_open(&self, key: &ObjectKey) {
+        for member in self.members.iter().filter(|member| member.state() == BreakerState::HalfOpen) {
+            if member.allow_request() {
                 let (member, key) = (Arc::clone(member), key.clone());
                 let limit = member.read_limit(0).max(Duration::from_millis(100));
                 // The breaker records the outcome.
                 tokio::spawn(async move {
-                    drop(member.ask(limit, Some(0), |store| async move { store.stat(&key).await }).await);
+                    drop(member.request(limit, Some(0), |store| async move { store.stat(&key).await }).await);
                 });
             }
         }

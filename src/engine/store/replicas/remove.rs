@@ -8,35 +8,35 @@ use tokio::task::JoinSet;
 
 use crate::base::error_kind::chain;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 use crate::store::kind::ObjectKind;
-use crate::store::replicas::Set;
+use crate::store::replicas::ReplicaSet;
 use crate::store::replicas::gather::gather;
-use crate::store::replicas::queue::Task;
+use crate::store::replicas::queue::MissedOperation;
 
 /// The shortest wait for the others once the quorum has deleted.
 const GRACE: Duration = Duration::from_millis(500);
 
-impl Set {
-    pub(super) async fn delete_everywhere(&self, key: &Key) -> Result<(), StoreError> {
+impl ReplicaSet {
+    pub(super) async fn delete_everywhere(&self, key: &ObjectKey) -> Result<(), StoreError> {
         let is_slot = key.kind() == ObjectKind::Slot;
-        let is_small_matter = is_slot || key.kind() == ObjectKind::Session;
-        if self.is_incomplete() && !is_small_matter {
+        let is_always_safe = is_slot || key.kind() == ObjectKind::Session;
+        if self.is_incomplete() && !is_always_safe {
             let why =
                 "too few replicas answered, so the deletion may be based on outdated information".to_owned();
-            return Err(self.too_few(key, "delete", why));
+            return Err(self.quorum_error(key, "delete", why));
         }
         let mut failed: Vec<(usize, StoreError)> = Vec::new();
         let mut removed = 0;
         let mut deletes = JoinSet::new();
         let mut late = BTreeSet::new();
         for (at, member) in self.members.iter().enumerate() {
-            if member.takes_part() || member.is_required() {
+            if member.is_participating() || member.is_required() {
                 let (member, key) = (Arc::clone(member), key.clone());
                 deletes.spawn(async move { (at, member.delete(&key).await) });
                 late.insert(at);
             } else {
-                failed.push((at, member.left_out()));
+                failed.push((at, member.excluded_error()));
             }
         }
         // Wait longer for key slots: a revoked slot can still be opened on any replica that keeps it.
@@ -47,7 +47,7 @@ impl Set {
             match result {
                 Ok(()) => {
                     removed += usize::from(self.members[at].is_required());
-                    self.caught_up(&self.members[at], key);
+                    self.record_caught_up(&self.members[at], key);
                 }
                 Err(error) => failed.push((at, error)),
             }
@@ -55,20 +55,22 @@ impl Set {
         })
         .await;
         for at in late {
-            self.members[at].was_late();
-            failed.push((at, self.members[at].left_out()));
+            self.members[at].record_too_slow();
+            failed.push((at, self.members[at].excluded_error()));
         }
         // Queue session deletes even without a quorum: an ended session would only hold up `prune`.
         let is_final = key.kind() == ObjectKind::Session;
         if removed >= self.quorum() || is_final {
-            failed.iter().for_each(|(at, _)| self.missed(&self.members[*at], key, Task::Delete));
+            failed
+                .iter()
+                .for_each(|(at, _)| self.record_missed(&self.members[*at], key, MissedOperation::Delete));
         }
         if removed < self.quorum() {
-            let told: Vec<String> = failed
+            let errors: Vec<String> = failed
                 .iter()
                 .map(|(at, error)| format!("{}: {}", self.members[*at].spec.name, chain(error)))
                 .collect();
-            return Err(self.not_enough(key, "delete", removed, told));
+            return Err(self.write_quorum_error(key, "delete", removed, errors));
         }
         Ok(())
     }

@@ -9,7 +9,7 @@ pub const PRIMARY: &str = "primary";
 pub const WEIGHT_MAX: u32 = 1000;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Role {
+pub enum ReplicaRole {
     /// Counts towards the write quorum.
     #[default]
     Required,
@@ -17,16 +17,16 @@ pub enum Role {
     Mirror,
 }
 
-impl Role {
+impl ReplicaRole {
     pub fn as_str(self) -> &'static str {
         match self {
-            Role::Required => "required",
-            Role::Mirror => "mirror",
+            ReplicaRole::Required => "required",
+            ReplicaRole::Mirror => "mirror",
         }
     }
 
     pub fn parse(word: &str) -> Option<Self> {
-        [Role::Required, Role::Mirror].into_iter().find(|role| role.as_str() == word)
+        [ReplicaRole::Required, ReplicaRole::Mirror].into_iter().find(|role| role.as_str() == word)
     }
 }
 
@@ -37,19 +37,19 @@ pub struct ReplicaSpec {
     pub url: String,
     /// Replicas that fail together share a zone: a site, a provider, a disk shelf. Configured, never guessed.
     pub zone: Option<String>,
-    pub role: Role,
+    pub role: ReplicaRole,
     /// The replica's share of reads. With 0, it is read only if no other replica answers.
     pub weight: u32,
 }
 
 impl ReplicaSpec {
     pub fn new(name: impl Into<String>, url: impl Into<String>) -> Self {
-        Self { name: name.into(), url: url.into(), zone: None, role: Role::Required, weight: 1 }
+        Self { name: name.into(), url: url.into(), zone: None, role: ReplicaRole::Required, weight: 1 }
     }
 }
 
 #[derive(Clone, Copy, Debug)]
-pub struct Timing {
+pub struct ReplicaTimeouts {
     /// How long an acknowledged write waits for the other replicas, which then continue in the background.
     pub tail_grace: Duration,
     pub write_limit: Duration,
@@ -61,7 +61,7 @@ pub struct Timing {
     pub list_limit: Duration,
 }
 
-impl Default for Timing {
+impl Default for ReplicaTimeouts {
     fn default() -> Self {
         Self {
             tail_grace: Duration::from_secs(5),
@@ -101,11 +101,11 @@ impl ReadPolicy {
 }
 
 #[derive(Clone, Copy, Debug, Default)]
-pub struct SetOptions {
+pub struct ReplicaSetOptions {
     /// How many required replicas must hold a write; a majority by default.
     pub write_quorum: Option<usize>,
     pub read_policy: ReadPolicy,
-    pub timing: Timing,
+    pub timing: ReplicaTimeouts,
 }
 
 pub fn majority(count: usize) -> usize {
@@ -113,26 +113,26 @@ pub fn majority(count: usize) -> usize {
 }
 
 /// The reason why replicas cannot work together, if there is one.
-pub fn fault(specs: &[ReplicaSpec], write_quorum: Option<usize>) -> Option<String> {
-    if let Some(why) = clash(specs) {
+pub fn validation_error(specs: &[ReplicaSpec], write_quorum: Option<usize>) -> Option<String> {
+    if let Some(why) = spec_error(specs) {
         return Some(why);
     }
     if specs.len() > REPLICAS_MAX {
         return Some(format!("there are more than {REPLICAS_MAX} replicas"));
     }
-    let required = specs.iter().filter(|spec| spec.role == Role::Required).count();
+    let required = specs.iter().filter(|spec| spec.role == ReplicaRole::Required).count();
     if required == 0 {
         return Some("at least one replica must be `required`".into());
     }
-    quorum_fault(required, write_quorum)
+    quorum_error(required, write_quorum)
 }
 
 /// Describes the first invalid or duplicate name, duplicate URL or excessive weight, if any.
-pub fn clash(specs: &[ReplicaSpec]) -> Option<String> {
+pub fn spec_error(specs: &[ReplicaSpec]) -> Option<String> {
     let (mut names, mut urls) = (BTreeSet::new(), BTreeSet::new());
     for spec in specs {
         let name = &spec.name;
-        if let Some(why) = name_fault(name) {
+        if let Some(why) = name_error(name) {
             return Some(format!("`{name}` cannot be the name of a replica: {why}"));
         }
         if !names.insert(name.as_str()) {
@@ -149,7 +149,7 @@ pub fn clash(specs: &[ReplicaSpec]) -> Option<String> {
 }
 
 /// Why a quorum is invalid, if it is. Below a majority, hosts seeing different replicas could both win.
-pub fn quorum_fault(required: usize, write_quorum: Option<usize>) -> Option<String> {
+pub fn quorum_error(required: usize, write_quorum: Option<usize>) -> Option<String> {
     let (least, quorum) = (majority(required), write_quorum?);
     let wrong = quorum < least || quorum > required;
     wrong.then(|| {
@@ -161,7 +161,7 @@ pub fn quorum_fault(required: usize, write_quorum: Option<usize>) -> Option<Stri
 }
 
 /// Why `name` cannot be the name of a replica.
-pub fn name_fault(name: &str) -> Option<&'static str> {
+pub fn name_error(name: &str) -> Option<&'static str> {
     let right = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
     match name {
         "" => Some("it is empty"),
@@ -184,7 +184,7 @@ mod tests {
     fn a_quorum_is_at_least_a_majority_of_the_required_ones() {
         for (count, right) in [(1, 1..=1), (2, 2..=2), (3, 2..=3), (4, 3..=4), (5, 3..=5)] {
             for quorum in 0..=6 {
-                let fault = fault(&specs(count), Some(quorum));
+                let fault = validation_error(&specs(count), Some(quorum));
                 assert_eq!(fault.is_none(), right.contains(&quorum), "{quorum} of {count}: {fault:?}");
             }
         }
@@ -197,10 +197,10 @@ mod tests {
         let mut same_place = specs(2);
         same_place[1].url = "/r0/".into();
         let mut mirrors = specs(2);
-        mirrors.iter_mut().for_each(|spec| spec.role = Role::Mirror);
+        mirrors.iter_mut().for_each(|spec| spec.role = ReplicaRole::Mirror);
         for wrong in [twice, same_place, mirrors, specs(17), vec![ReplicaSpec::new("../x", "/x")]] {
-            assert!(fault(&wrong, None).is_some(), "{wrong:?}");
+            assert!(validation_error(&wrong, None).is_some(), "{wrong:?}");
         }
-        assert_eq!(fault(&specs(3), None), None);
+        assert_eq!(validation_error(&specs(3), None), None);
     }
 }

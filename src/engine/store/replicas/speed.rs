@@ -9,17 +9,17 @@ use std::time::Duration;
 /// Reads up to this many bytes count as measurements of latency.
 const SMALL_BYTES: u64 = 64 << 10;
 /// The assumed throughput before anything is measured: high, so that every replica is tried.
-const HOPED_BYTES_PER_SECOND: f64 = 1e9;
+const ASSUMED_BYTES_PER_SECOND: f64 = 1e9;
 
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Speed {
+pub struct SpeedEstimate {
     latency_seconds: Option<f64>,
     deviation_seconds: f64,
     bytes_per_second: Option<f64>,
 }
 
-impl Speed {
-    pub fn measured(&mut self, bytes: u64, took: Duration) {
+impl SpeedEstimate {
+    pub fn record(&mut self, bytes: u64, took: Duration) {
         let seconds = took.as_secs_f64();
         if bytes <= SMALL_BYTES || self.latency_seconds.is_none() {
             match self.latency_seconds {
@@ -39,7 +39,7 @@ impl Speed {
 
     /// Expected seconds to read `bytes` when `outstanding_bytes` are queued ahead.
     pub fn expected_seconds(&self, bytes: u64, outstanding_bytes: u64) -> f64 {
-        let rate = self.bytes_per_second.unwrap_or(HOPED_BYTES_PER_SECOND);
+        let rate = self.bytes_per_second.unwrap_or(ASSUMED_BYTES_PER_SECOND);
         self.latency_seconds.unwrap_or(0.0) + bytes.saturating_add(outstanding_bytes) as f64 / rate
     }
 
@@ -55,11 +55,11 @@ impl Speed {
 mod tests {
     use super::*;
 
-    fn speed(latency_ms: u64, bytes: u64, took_ms: u64) -> Speed {
-        let mut speed = Speed::default();
+    fn speed(latency_ms: u64, bytes: u64, took_ms: u64) -> SpeedEstimate {
+        let mut speed = SpeedEstimate::default();
         for _ in 0..50 {
-            speed.measured(100, Duration::from_millis(latency_ms));
-            speed.measured(bytes, Duration::from_millis(took_ms));
+            speed.record(100, Duration::from_millis(latency_ms));
+            speed.record(bytes, Duration::from_millis(took_ms));
         }
         speed
     }
@@ -75,7 +75,7 @@ mod tests {
 
     #[test]
     fn what_is_late_follows_what_is_usual() {
-        assert_eq!(Speed::default().late_after(10, 0), None);
+        assert_eq!(SpeedEstimate::default().late_after(10, 0), None);
         let usual = speed(20, 1 << 20, 120);
         let late = usual.late_after(100, 0).unwrap();
         assert!(late > Duration::from_millis(40) && late < Duration::from_millis(80), "{late:?}");
@@ -85,7 +85,7 @@ mod tests {
     #[test]
     fn a_replica_that_becomes_slow_is_seen_as_slow() {
         let mut speed = speed(2, 1 << 20, 12);
-        (0..20).for_each(|_| speed.measured(100, Duration::from_millis(500)));
+        (0..20).for_each(|_| speed.record(100, Duration::from_millis(500)));
         assert!(speed.expected_seconds(0, 0) > 0.4);
     }
 }

@@ -5,8 +5,8 @@ use std::sync::atomic::Ordering;
 use serde::Serialize;
 
 use crate::base::time::Clock as _;
-use crate::store::replicas::Set;
-use crate::store::replicas::breaker::State;
+use crate::store::replicas::ReplicaSet;
+use crate::store::replicas::breaker::BreakerState;
 use crate::sys::clock::SystemClock;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -30,7 +30,7 @@ pub struct ReplicaState {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct SetState {
+pub struct ReplicaSetState {
     /// `degraded` if any replica is not `ok` or a snapshot is on too few replicas; otherwise `ok`.
     pub state: &'static str,
     pub write_quorum: usize,
@@ -41,16 +41,16 @@ pub struct SetState {
     pub replicas: Vec<ReplicaState>,
 }
 
-impl SetState {
+impl ReplicaSetState {
     /// Whether any replica is not `ok`, or a snapshot is on too few of them.
     pub fn is_degraded(&self) -> bool {
         self.state != "ok"
     }
 }
 
-impl Set {
+impl ReplicaSet {
     /// The state of the replicas, as far as this process knows.
-    pub fn state(&self) -> SetState {
+    pub fn state(&self) -> ReplicaSetState {
         let now = SystemClock.now().seconds;
         let replicas: Vec<ReplicaState> = self
             .members()
@@ -58,9 +58,9 @@ impl Set {
             .map(|member| {
                 let entries = member.queue.entries();
                 let oldest = entries.values().map(|entry| entry.since).min();
-                let queued_objects = entries.len() as u64 + member.lacking.load(Ordering::Relaxed);
-                let error = member.trouble();
-                let is_down = member.store().is_none() || member.state() != State::Closed;
+                let queued_objects = entries.len() as u64 + member.unqueued_missing.load(Ordering::Relaxed);
+                let error = member.last_error();
+                let is_down = member.store().is_none() || member.state() != BreakerState::Closed;
                 ReplicaState {
                     name: member.spec.name.clone(),
                     url: member.spec.url.clone(),
@@ -72,7 +72,7 @@ impl Set {
                         (false, false) => "behind",
                         (false, true) => "ok",
                     },
-                    is_reachable: !is_down || member.is_misled(),
+                    is_reachable: !is_down || member.is_avoided_for_damage(),
                     missed_objects: member.missed.load(Ordering::Relaxed),
                     queued_objects,
                     lag_seconds: oldest.map_or(0, |since| now.saturating_sub(since).max(0) as u64),
@@ -81,9 +81,9 @@ impl Set {
                 }
             })
             .collect();
-        let thin_snapshots = self.thin_snapshots.load(Ordering::Relaxed);
+        let thin_snapshots = self.under_replicated.load(Ordering::Relaxed);
         let is_ok = thin_snapshots == 0 && replicas.iter().all(|replica| replica.state == "ok");
-        SetState {
+        ReplicaSetState {
             state: if is_ok { "ok" } else { "degraded" },
             write_quorum: self.quorum(),
             thin_snapshots,

@@ -8,25 +8,25 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 
-use crate::base::monitor::{Interrupt, Silent};
-use crate::store::action::Action;
+use crate::base::monitor::{Interrupt, NullMonitor};
 use crate::store::client::Client;
 use crate::store::contract::{body, check_contract, key};
 use crate::store::delay::{DelayedStore, Latency};
 use crate::store::directory::DirectoryStore;
 use crate::store::error::StoreError;
 use crate::store::faulty::{Fault, FaultPlan, FaultyStore};
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 use crate::store::memory::MemoryStore;
+use crate::store::operation::StoreOperation;
 use crate::store::random::mix;
-use crate::store::replicas::breaker::State;
-use crate::store::replicas::compare::Depth;
-use crate::store::replicas::meet::Token;
+use crate::store::read_repair::RepairedObject;
+use crate::store::replicas::breaker::BreakerState;
+use crate::store::replicas::compare::CompareDepth;
+use crate::store::replicas::handshake::IdentityObject;
 use crate::store::replicas::pieces::{PIECE_BYTES, PIECES_PER_REPLICA};
-use crate::store::replicas::queue::Task;
-use crate::store::replicas::spec::{ReplicaSpec, Role, SetOptions, Timing};
-use crate::store::replicas::{FillContext, Opened, ReplicatedStore, SpareRules};
-use crate::store::rescue::Rescued;
+use crate::store::replicas::queue::MissedOperation;
+use crate::store::replicas::spec::{ReplicaRole, ReplicaSetOptions, ReplicaSpec, ReplicaTimeouts};
+use crate::store::replicas::{OpenedReplica, ReplicatedStore, SpareRules, SyncContext};
 use crate::store::{BlockingStore as _, Store};
 
 mod contests;
@@ -38,23 +38,27 @@ mod writes;
 const VOUCHING: SpareRules =
     SpareRules { spare_of: |_| None, confirms: |_, body, _| body.starts_with(b"sound") };
 
-fn quick() -> SetOptions {
-    let timing = Timing {
+fn quick() -> ReplicaSetOptions {
+    let timing = ReplicaTimeouts {
         tail_grace: Duration::from_millis(200),
         write_limit: Duration::from_secs(3),
         read_limit: Duration::from_secs(3),
         list_limit: Duration::from_secs(2),
-        ..Timing::default()
+        ..ReplicaTimeouts::default()
     };
-    SetOptions { timing, ..SetOptions::default() }
+    ReplicaSetOptions { timing, ..ReplicaSetOptions::default() }
 }
 
 fn spec(n: usize) -> ReplicaSpec {
     ReplicaSpec::new(format!("r{n}"), format!("/nowhere/{n}"))
 }
 
-fn opened(stores: Vec<Arc<dyn Store>>) -> Vec<Opened> {
-    stores.into_iter().enumerate().map(|(n, store)| Opened { spec: spec(n), store: Ok(store) }).collect()
+fn opened(stores: Vec<Arc<dyn Store>>) -> Vec<OpenedReplica> {
+    stores
+        .into_iter()
+        .enumerate()
+        .map(|(n, store)| OpenedReplica { spec: spec(n), store: Ok(store) })
+        .collect()
 }
 
 fn set_of(stores: Vec<Arc<dyn Store>>) -> ReplicatedStore {
@@ -83,8 +87,8 @@ fn slow_down(store: &mut Arc<dyn Store>, milliseconds: u64) -> DelayedStore {
     slow
 }
 
-fn filling(interrupt: &Interrupt) -> FillContext<'_> {
-    FillContext { vouching: VOUCHING, monitor: &Silent, interrupt, until: None }
+fn filling(interrupt: &Interrupt) -> SyncContext<'_> {
+    SyncContext { spare_rules: VOUCHING, monitor: &NullMonitor, interrupt, until: None }
 }
 
 fn drain(client: &Client) -> u64 {
@@ -92,7 +96,7 @@ fn drain(client: &Client) -> u64 {
     let count = client.store().replicas().unwrap().set().members().len();
     for at in 0..count {
         let filling = filling(&interrupt);
-        left += client.with_replicas(|set| set.drain(at, &filling)).unwrap().left_objects;
+        left += client.with_replicas(|set| set.drain(at, &filling)).unwrap().remaining_objects;
     }
     left
 }
@@ -105,8 +109,8 @@ fn index_and_snapshots_wait_for_a_pack_that_could_not_be_copied() {
     let client = client_of(stores);
     let set = client.store().replicas().unwrap().set();
     for name in ["index/1", "packs/00/1", "snapshots/h/1"] {
-        memories[0].create_now(&key(name), &body("sound")).unwrap();
-        set.missed(&set.members()[1], &key(name), Task::Put);
+        memories[0].blocking_create(&key(name), &body("sound")).unwrap();
+        set.record_missed(&set.members()[1], &key(name), MissedOperation::Put);
     }
     assert_eq!((drain(&client), memories[1].len()), (3, 0));
     assert_eq!((drain(&client), memories[1].len()), (0, 3));
@@ -153,7 +157,7 @@ fn the_contract_is_kept_with_a_mirror_that_fails_now_and_then_and_loses_acknowle
         let plan = FaultPlan::new(7).chance(0.1, Fault::Fail).chance(0.1, Fault::LoseAcknowledgement);
         stores[2] = Arc::new(FaultyStore::new(Arc::clone(&stores[2]), plan));
         let mut replicas = opened(stores);
-        replicas[2].spec.role = Role::Mirror;
+        replicas[2].spec.role = ReplicaRole::Mirror;
         Arc::new(ReplicatedStore::new(replicas, quick(), None).unwrap())
     });
 }
@@ -223,16 +227,17 @@ fn an_empty_replica_is_filled_and_a_filling_goes_on_where_it_ended() {
     let three = client_of(stores);
     let interrupt = Interrupt::default();
     let fill = |until| {
-        let filling = FillContext { until, ..filling(&interrupt) };
+        let filling = SyncContext { until, ..filling(&interrupt) };
         three.with_replicas(|set| set.sync(&[2], NO_MORE, &filling)).unwrap().remove(0)
     };
     assert_eq!(fill(Some(Instant::now())).copied_objects, 0);
-    memories[2].create_now(&key("packs/00/7"), &body("0123456789")).unwrap();
+    memories[2].blocking_create(&key("packs/00/7"), &body("0123456789")).unwrap();
     let filled = fill(None);
-    assert_eq!((filled.copied_objects, filled.left_objects), (41, 0), "{filled:?}");
+    assert_eq!((filled.copied_objects, filled.remaining_objects), (41, 0), "{filled:?}");
     assert_eq!(memories[2].len(), 42);
-    let compared = three.with_replicas(|set| set.compare(Depth::Contents, &Silent, &interrupt)).unwrap();
-    assert!(compared.is_same(), "{compared:?}");
+    let compared =
+        three.with_replicas(|set| set.compare(CompareDepth::Contents, &NullMonitor, &interrupt)).unwrap();
+    assert!(compared.is_in_sync(), "{compared:?}");
 }
 
 #[test]
@@ -248,19 +253,23 @@ fn a_sync_never_spreads_damage() {
     ] {
         let (memories, stores) = memories(3);
         for (memory, text) in memories.iter().zip(before).filter(|(_, text)| !text.is_empty()) {
-            memory.create_now(&key(name), &body(text)).unwrap();
+            memory.blocking_create(&key(name), &body(text)).unwrap();
         }
         let client = client_of(stores);
         let interrupt = Interrupt::default();
         let filling = filling(&interrupt);
         let set = client.store().replicas().unwrap().set();
         if name.starts_with("keys/") {
-            set.missed(&set.members()[2], &key(name), Task::Put);
+            set.record_missed(&set.members()[2], &key(name), MissedOperation::Put);
         }
         let filled = client.with_replicas(|set| set.sync(&[2], NO_MORE, &filling)).unwrap().remove(0);
-        let found = memories.iter().map(|one| one.get_now(&key(name), 99).unwrap_or_default());
+        let found = memories.iter().map(|one| one.blocking_get(&key(name), 99).unwrap_or_default());
         assert_eq!(found.collect::<Vec<_>>(), after.map(body), "{name} {before:?}");
-        assert_eq!(filled.left_objects > 0 && !filled.failures.is_empty(), is_left, "{before:?}: {filled:?}");
+        assert_eq!(
+            filled.remaining_objects > 0 && !filled.failures.is_empty(),
+            is_left,
+            "{before:?}: {filled:?}"
+        );
     }
 }
 
@@ -272,9 +281,9 @@ fn a_sync_copies_what_was_acknowledged_and_not_what_the_others_deleted() {
         client.create(&key(name), body(name)).unwrap();
     }
     // Another host deleted one while the third replica was away, and the second lost the other.
-    memories[0].delete_now(&key("snapshots/h/forgotten")).unwrap();
-    memories[1].delete_now(&key("snapshots/h/forgotten")).unwrap();
-    memories[1].delete_now(&key("snapshots/h/kept")).unwrap();
+    memories[0].blocking_delete(&key("snapshots/h/forgotten")).unwrap();
+    memories[1].blocking_delete(&key("snapshots/h/forgotten")).unwrap();
+    memories[1].blocking_delete(&key("snapshots/h/kept")).unwrap();
     let interrupt = Interrupt::default();
     let sync = |also| {
         let filling = filling(&interrupt);
@@ -282,8 +291,9 @@ fn a_sync_copies_what_was_acknowledged_and_not_what_the_others_deleted() {
         memories.iter().map(MemoryStore::len).collect::<Vec<_>>()
     };
     assert_eq!(sync([].into()), [2, 2, 3]);
-    let compared = client.with_replicas(|set| set.compare(Depth::Listings, &Silent, &interrupt)).unwrap();
-    assert!(compared.is_same(), "{compared:?}");
+    let compared =
+        client.with_replicas(|set| set.compare(CompareDepth::Listings, &NullMonitor, &interrupt)).unwrap();
+    assert!(compared.is_in_sync(), "{compared:?}");
     assert_eq!(compared.replicas[2].extra, ["snapshots/h/forgotten"]);
     assert_eq!(sync(compared.extra()), [3, 3, 3], "unless somebody says that it was lost");
 }
@@ -293,9 +303,10 @@ fn an_object_counts_as_stored_only_if_as_many_have_it_as_must_hold_a_write() {
     let (memories, stores) = memories(3);
     let client = client_of(stores);
     client.create(&key("packs/00/a"), body("a")).unwrap();
-    memories[1].create_now(&key("packs/00/b"), &body("b")).unwrap();
+    memories[1].blocking_create(&key("packs/00/b"), &body("b")).unwrap();
     assert_eq!(client.list("packs/").unwrap().len(), 2);
-    let stored: Vec<Key> = client.list_stored("packs/").unwrap().into_iter().map(|meta| meta.key).collect();
+    let stored: Vec<ObjectKey> =
+        client.list_stored("packs/").unwrap().into_iter().map(|meta| meta.key).collect();
     assert_eq!(stored, [key("packs/00/a")]);
 }
 
@@ -313,12 +324,12 @@ fn replicas_that_refuse_or_hold_something_else_are_left_out_and_slow_ones_come_b
     slow.set_round_trip(2500);
     let client = client_of(stores);
     let identity = |body: &Bytes| Some(String::from_utf8_lossy(body).into_owned());
-    let token = Token { key: key("config"), max_bytes: 100, identity };
-    client.with_replicas(|set| set.meet(&token, &[])).unwrap();
+    let token = IdentityObject { key: key("config"), max_bytes: 100, identity };
+    client.with_replicas(|set| set.handshake(&token, &[])).unwrap();
     let members = client.store().replicas().unwrap().set().members();
     let is_in = || members.iter().map(|member| member.store().is_some()).collect::<Vec<_>>();
     assert_eq!(is_in(), [true, false, false, false], "the slow one is not waited for");
-    let troubles: Vec<String> = members[1..3].iter().map(|member| member.trouble().unwrap()).collect();
+    let troubles: Vec<String> = members[1..3].iter().map(|member| member.last_error().unwrap()).collect();
     assert!(troubles[0].contains("faults") && troubles[1].contains("another repository"), "{troubles:?}");
     let deadline = Instant::now() + Duration::from_secs(60);
     while !is_in()[3] && Instant::now() < deadline {
@@ -334,12 +345,15 @@ fn comparing_tells_what_is_missing_cut_off_or_changed() {
     for name in ["packs/00/a", "packs/00/b", "packs/00/c"] {
         client.create(&key(name), body("0123456789")).unwrap();
     }
-    memories[0].delete_now(&key("packs/00/a")).unwrap();
+    memories[0].blocking_delete(&key("packs/00/a")).unwrap();
     memories[1].overwrite(&key("packs/00/b"), body("0123"));
     memories[2].overwrite(&key("packs/00/c"), body("012345678X"));
     let interrupt = Interrupt::default();
-    let compare =
-        |deep| client.with_replicas(|set| set.compare(Depth::deep_if(deep), &Silent, &interrupt)).unwrap();
+    let compare = |deep| {
+        client
+            .with_replicas(|set| set.compare(CompareDepth::deep_if(deep), &NullMonitor, &interrupt))
+            .unwrap()
+    };
     let cheap = compare(false);
     assert_eq!(cheap.replicas[0].missing, ["packs/00/a"]);
     assert_eq!(cheap.replicas[1].different, ["packs/00/b"]);
@@ -357,18 +371,18 @@ fn a_damaged_copy_is_never_carried_over_good_ones() {
             memories[0].overwrite(&key(name), body("evil"));
             for at in 0..count {
                 let set = client.store().replicas().unwrap().set();
-                set.members()[at].queue.add(&key(name), Task::Put).unwrap();
+                set.members()[at].queue.add(&key(name), MissedOperation::Put).unwrap();
             }
             client.get(&key(name)).unwrap();
         }
         drain(&client);
         for memory in &memories[1..] {
-            assert_eq!(memory.get_now(&key("config"), 9).unwrap(), body("good"));
-            assert_eq!(memory.get_now(&key("snapshots/h/s"), 9).unwrap(), body("good"));
+            assert_eq!(memory.blocking_get(&key("config"), 9).unwrap(), body("good"));
+            assert_eq!(memory.blocking_get(&key("snapshots/h/s"), 9).unwrap(), body("good"));
         }
-        let found = client.rescue(&key("config"), 9, &|copy| *copy == body("good"));
+        let found = client.read_repair(&key("config"), 9, &|copy| *copy == body("good"));
         assert_eq!(found.map(|rescued| rescued.body), Some(body("good")));
-        assert_eq!(memories[0].get_now(&key("config"), 9).unwrap(), body("good"));
+        assert_eq!(memories[0].blocking_get(&key("config"), 9).unwrap(), body("good"));
     }
 }
 
@@ -411,7 +425,7 @@ fn nothing_acknowledged_is_lost_whatever_fails_and_any_one_replica_is_lost_after
             later.with_replicas(|set| set.sync(&which, NO_MORE, &filling)).unwrap();
         }
         for memory in &memories {
-            assert!(acknowledged.iter().all(|name| memory.get_now(name, 99).is_ok()));
+            assert!(acknowledged.iter().all(|name| memory.blocking_get(name, 99).is_ok()));
         }
     }
 }

@@ -13,18 +13,18 @@ use tokio::task::JoinSet;
 use crate::base::error_kind::chain;
 use crate::base::limits;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
-use crate::store::replicas::Set;
-use crate::store::replicas::member::Member;
-use crate::store::replicas::queue::Task;
+use crate::store::key::ObjectKey;
+use crate::store::replicas::ReplicaSet;
+use crate::store::replicas::queue::MissedOperation;
+use crate::store::replicas::replica::Replica;
 use crate::store::replicas::spec::majority;
 
 /// The largest body under a contested key.
 const BODY_MAX_BYTES: u64 = limits::SNAPSHOT_MAX_BYTES;
 /// Typical size of a contested body, for calculating time limits.
-const BODY_USUAL_BYTES: u64 = 64 << 10;
+const BODY_TYPICAL_BYTES: u64 = 64 << 10;
 /// How long each replica may take in the first round.
-const IMPATIENT: Duration = Duration::from_secs(5);
+const FIRST_ROUND_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The winning body among `votes` (in replica order); `None` while a missing vote could change it.
 fn chosen<B: PartialEq>(votes: &[Option<B>]) -> Option<&B> {
@@ -39,24 +39,24 @@ fn chosen<B: PartialEq>(votes: &[Option<B>]) -> Option<&B> {
     best.filter(|(supporters, _)| is_decided(*supporters)).map(|(_, body)| body)
 }
 
-impl Set {
+impl ReplicaSet {
     /// Creates `key` if `body` wins the vote.
     ///
     /// Votes are cast sequentially, in the configured order, so racing writers meet at the first replica that
     /// both see. The later writer then proposes the body it found there to the remaining replicas.
-    pub(super) async fn create_by_vote(&self, key: &Key, body: Bytes) -> Result<(), StoreError> {
+    pub(super) async fn create_by_vote(&self, key: &ObjectKey, body: Bytes) -> Result<(), StoreError> {
         self.await_replicas(self.quorum()).await;
-        let voters: Vec<&Arc<Member>> = self.required().collect();
+        let voters: Vec<&Arc<Replica>> = self.required().collect();
         let mut votes: Vec<Option<Bytes>> = vec![None; voters.len()];
         let (mut proposal, mut new, mut why) = (body.clone(), 0, Vec::new());
         // The first round uses a short timeout. If it is inconclusive, retry with the full timeout.
-        for haste in [Some(IMPATIENT), None] {
+        for short_limit in [Some(FIRST_ROUND_TIMEOUT), None] {
             why.clear();
             for (at, voter) in voters.iter().enumerate() {
-                if votes[at].is_some() || (haste.is_some() && !voter.takes_part()) {
+                if votes[at].is_some() || (short_limit.is_some() && !voter.is_participating()) {
                     continue;
                 }
-                match cast(voter, key, &proposal, haste).await {
+                match cast_vote(voter, key, &proposal, short_limit).await {
                     Ok(None) => {
                         new += usize::from(proposal == body);
                         votes[at] = Some(proposal.clone());
@@ -74,58 +74,60 @@ impl Set {
             // Another writer's body, or ours from an earlier attempt: the caller reads it back to find out.
             let is_taken = *winner != body || new == 0;
             if is_taken || votes.iter().flatten().filter(|vote| *vote == winner).count() >= self.quorum() {
-                self.spread(key, &votes, winner).await;
+                self.propagate_winner(key, &votes, winner).await;
                 let taken = || StoreError::AlreadyExists { location: self.location(), key: key.to_string() };
                 return if is_taken { Err(taken()) } else { Ok(()) };
             }
         }
-        Err(self.not_enough(key, "write", new, why))
+        Err(self.write_quorum_error(key, "write", new, why))
     }
 
     /// Records which replicas lack the chosen body, and copies it to the mirrors, which have no vote.
-    async fn spread(&self, key: &Key, votes: &[Option<Bytes>], winner: &Bytes) {
+    async fn propagate_winner(&self, key: &ObjectKey, votes: &[Option<Bytes>], winner: &Bytes) {
         for (voter, _) in self.required().zip(votes).filter(|(_, vote)| vote.as_ref() != Some(winner)) {
-            self.missed(voter, key, Task::Put);
+            self.record_missed(voter, key, MissedOperation::Put);
         }
         for mirror in self.members.iter().filter(|member| !member.is_required()) {
-            if !mirror.takes_part() || !matches!(cast(mirror, key, winner, Some(IMPATIENT)).await, Ok(None)) {
-                self.missed(mirror, key, Task::Put);
+            if !mirror.is_participating()
+                || !matches!(cast_vote(mirror, key, winner, Some(FIRST_ROUND_TIMEOUT)).await, Ok(None))
+            {
+                self.record_missed(mirror, key, MissedOperation::Put);
             }
         }
     }
 
-    fn undecided(&self) -> MutexGuard<'_, HashSet<Key>> {
+    fn undecided(&self) -> MutexGuard<'_, HashSet<ObjectKey>> {
         self.undecided.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// True if the last read of `key` returned a body that may have lost the vote, or may still lose it.
-    pub fn is_undecided(&self, key: &Key) -> bool {
+    pub fn is_undecided(&self, key: &ObjectKey) -> bool {
         self.undecided().contains(key)
     }
 
     /// Proposes `body`, which some replica holds, to those that have not voted: its writer may have died
     /// before it reached them. Failures are ignored; the next read shows whether a body is chosen.
-    pub async fn finish_vote(&self, key: &Key, body: &Bytes) {
-        for voter in self.required().filter(|voter| voter.takes_part()) {
+    pub async fn finish_vote(&self, key: &ObjectKey, body: &Bytes) {
+        for voter in self.required().filter(|voter| voter.is_participating()) {
             // Read first, because some stores would overwrite a vote.
             if matches!(read_vote(voter, key, BODY_MAX_BYTES).await, Ok(None)) {
-                drop(cast(voter, key, body, Some(IMPATIENT)).await);
+                drop(cast_vote(voter, key, body, Some(FIRST_ROUND_TIMEOUT)).await);
             }
         }
     }
 
-    /// The chosen body of a contested key. If there is none, returns any copy; see [`Set::is_undecided`].
-    pub(super) async fn get_chosen(&self, key: &Key, max_bytes: u64) -> Result<Bytes, StoreError> {
-        let voters: Vec<&Arc<Member>> = self.required().collect();
+    /// The chosen body of a contested key. If there is none, returns any copy; see [`ReplicaSet::is_undecided`].
+    pub(super) async fn get_chosen(&self, key: &ObjectKey, max_bytes: u64) -> Result<Bytes, StoreError> {
+        let voters: Vec<&Arc<Replica>> = self.required().collect();
         let mut votes: Vec<Option<Bytes>> = vec![None; voters.len()];
         let (mut absent, mut failures) = (0, Vec::new());
         // Replicas with an open breaker are asked only if the others are too few.
-        let mut go: Vec<bool> = voters.iter().map(|voter| voter.takes_part()).collect();
-        if go.iter().filter(|go| **go).count() < self.majority() {
-            go.fill(true);
+        let mut selected: Vec<bool> = voters.iter().map(|voter| voter.is_participating()).collect();
+        if selected.iter().filter(|selected| **selected).count() < self.majority() {
+            selected.fill(true);
         }
         let mut reads = JoinSet::new();
-        for (at, voter) in voters.iter().enumerate().filter(|(at, _)| go[*at]) {
+        for (at, voter) in voters.iter().enumerate().filter(|(at, _)| selected[*at]) {
             let (voter, key) = (Arc::clone(voter), key.clone());
             reads.spawn(async move { (at, read_vote(&voter, &key, max_bytes).await) });
         }
@@ -137,7 +139,7 @@ impl Set {
                 Err(error) => failures.push(error),
             }
             if let Some(body) = chosen(&votes) {
-                self.note_losers(key, &votes, body);
+                self.queue_losers(key, &votes, body);
                 self.undecided().remove(key);
                 return Ok(body.clone());
             }
@@ -152,7 +154,7 @@ impl Set {
         for mirror in self.members.iter().filter(|member| !member.is_required()) {
             match read_vote(mirror, key, max_bytes).await {
                 Ok(Some(body)) => {
-                    self.required().for_each(|member| self.missed(member, key, Task::Put));
+                    self.required().for_each(|member| self.record_missed(member, key, MissedOperation::Put));
                     return Ok(body);
                 }
                 Ok(None) => {}
@@ -162,34 +164,34 @@ impl Set {
         failures.sort_by_key(|error| !matches!(error, StoreError::TooLarge { .. }));
         match failures.into_iter().next() {
             Some(error @ StoreError::TooLarge { .. }) => Err(error),
-            Some(error) if absent < self.sight() => Err(error),
+            Some(error) if absent < self.read_quorum() => Err(error),
             _ => Err(StoreError::NotFound { location: self.location(), key: key.to_string() }),
         }
     }
 
     /// Records the replicas that hold a body other than the chosen one: losers of a vote, or damaged copies.
-    fn note_losers(&self, key: &Key, votes: &[Option<Bytes>], found: &Bytes) {
+    fn queue_losers(&self, key: &ObjectKey, votes: &[Option<Bytes>], found: &Bytes) {
         for (voter, vote) in self.required().zip(votes) {
             if vote.as_ref().is_some_and(|vote| vote != found) {
                 let name = &voter.spec.name;
-                self.note(format!("replica {name} has a different {key} from the others: queued for repair"));
-                self.missed(voter, key, Task::Put);
+                self.warn(format!("replica {name} has a different {key} from the others: queued for repair"));
+                self.record_missed(voter, key, MissedOperation::Put);
             }
         }
     }
 }
 
 /// Asks one replica to create `key`; returns the existing body if there is one.
-async fn cast(
-    member: &Member,
-    key: &Key,
+async fn cast_vote(
+    member: &Replica,
+    key: &ObjectKey,
     body: &Bytes,
-    haste: Option<Duration>,
+    short_limit: Option<Duration>,
 ) -> Result<Option<Bytes>, StoreError> {
-    let limit = member.read_limit(BODY_USUAL_BYTES.max(body.len() as u64));
-    let limit = haste.map_or(limit, |haste| haste.min(limit));
+    let limit = member.read_limit(BODY_TYPICAL_BYTES.max(body.len() as u64));
+    let limit = short_limit.map_or(limit, |short_limit| short_limit.min(limit));
     let create = |store: Arc<dyn crate::store::Store>| async move { store.create(key, body.clone()).await };
-    match member.ask(limit, None, create).await {
+    match member.request(limit, None, create).await {
         Ok(()) => Ok(None),
         // The existing object may be deleted before we can read it.
         Err(error @ StoreError::AlreadyExists { .. }) => {
@@ -200,12 +202,12 @@ async fn cast(
 }
 
 /// The copy of `key` on `member`; `None` if it is missing or queued for deletion.
-async fn read_vote(member: &Member, key: &Key, max_bytes: u64) -> Result<Option<Bytes>, StoreError> {
-    if member.queue.hides(key) {
+async fn read_vote(member: &Replica, key: &ObjectKey, max_bytes: u64) -> Result<Option<Bytes>, StoreError> {
+    if member.queue.has_pending_delete(key) {
         return Ok(None);
     }
     let read = |store: Arc<dyn crate::store::Store>| async move { store.get_bounded(key, max_bytes).await };
-    match member.ask(member.read_limit(BODY_USUAL_BYTES), Some(BODY_USUAL_BYTES), read).await {
+    match member.request(member.read_limit(BODY_TYPICAL_BYTES), Some(BODY_TYPICAL_BYTES), read).await {
         Ok(body) => Ok(Some(body)),
         Err(StoreError::NotFound { .. }) => Ok(None),
         Err(error) => Err(error),

@@ -12,24 +12,26 @@ use aws_sdk_s3::types::{GlacierJobParameters, RestoreRequest, StorageClass, Tier
 
 use crate::store::ObjectMeta;
 use crate::store::StoreFuture;
-use crate::store::archive::{Archive, ArchiveClass, Bill, WarmUp, WarmUpSpeed, Warmth};
+use crate::store::archive::{
+    ArchiveClass, ArchiveStatus, BillingTerms, ColdStorage, WarmUpRequest, WarmUpSpeed,
+};
 use crate::store::error::StoreError;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 use crate::store::kind::ObjectKind;
 use crate::store::s3::S3Store;
 
 /// The keys of objects that were seen in an immediately readable class. Any other object may be cold or missing.
 #[derive(Debug, Default)]
-pub(super) struct Classes(Mutex<BTreeSet<String>>);
+pub(super) struct WarmKeys(Mutex<BTreeSet<String>>);
 
-impl Classes {
+impl WarmKeys {
     fn warm(&self) -> MutexGuard<'_, BTreeSet<String>> {
         // The set stays valid even if a thread panicked while holding the lock.
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Records which objects a listing of `prefix` showed to be warm.
-    pub(super) fn listed(&self, prefix: &str, warm: Vec<String>) {
+    pub(super) fn record_listing(&self, prefix: &str, warm: Vec<String>) {
         let mut known = self.warm();
         let earlier = known.range(prefix.to_owned()..).take_while(|key| key.starts_with(prefix));
         for key in Vec::from_iter(earlier.cloned()) {
@@ -39,8 +41,8 @@ impl Classes {
     }
 
     /// Records the class of a single object.
-    pub(super) fn saw(&self, key: &Key, head: &HeadObjectOutput) {
-        if head.storage_class().is_some_and(|class| is_doubtful(class.as_str())) {
+    pub(super) fn record_head(&self, key: &ObjectKey, head: &HeadObjectOutput) {
+        if head.storage_class().is_some_and(|class| may_need_warm_up(class.as_str())) {
             self.warm().remove(key.as_str());
         } else {
             self.warm().insert(key.as_str().to_owned());
@@ -48,51 +50,51 @@ impl Classes {
     }
 
     /// Records that an object was written in a class that may be cold.
-    pub(super) fn wrote(&self, key: &Key) {
+    pub(super) fn record_write(&self, key: &ObjectKey) {
         self.warm().remove(key.as_str());
     }
 
-    fn may_be_cold(&self, key: &Key) -> bool {
+    fn may_be_cold(&self, key: &ObjectKey) -> bool {
         !self.warm().contains(key.as_str())
     }
 }
 
 /// Whether an object of this class may have to be warmed up.
-pub(super) fn is_doubtful(class: &str) -> bool {
+pub(super) fn may_need_warm_up(class: &str) -> bool {
     ArchiveClass::parse(class).is_some() || class == "INTELLIGENT_TIERING"
 }
 
 /// Whether an object can be read, according to its metadata.
-fn warmth_of(head: &HeadObjectOutput) -> Warmth {
+fn archive_status_of(head: &HeadObjectOutput) -> ArchiveStatus {
     let by_class = head.storage_class().map(StorageClass::as_str).and_then(ArchiveClass::parse);
     let by_tier = head.archive_status().map(|status| status.as_str()).and_then(ArchiveClass::parse);
-    let Some(class) = by_tier.or(by_class) else { return Warmth::Warm };
+    let Some(class) = by_tier.or(by_class) else { return ArchiveStatus::Warm };
     match head.restore() {
-        None => Warmth::Cold(class),
-        Some(text) if text.contains("ongoing-request=\"true\"") => Warmth::Warming(class),
+        None => ArchiveStatus::Cold(class),
+        Some(text) if text.contains("ongoing-request=\"true\"") => ArchiveStatus::Warming(class),
         // A readable copy exists: S3 stops reporting a copy once it has expired.
-        Some(_) => Warmth::Warm,
+        Some(_) => ArchiveStatus::Warm,
     }
 }
 
-impl Archive for S3Store {
-    fn may_be_cold(&self, key: &Key) -> bool {
-        self.classes.may_be_cold(key)
+impl ColdStorage for S3Store {
+    fn may_be_cold(&self, key: &ObjectKey) -> bool {
+        self.warm_keys.may_be_cold(key)
     }
 
-    fn bill(&self, key: &Key) -> Option<Bill> {
+    fn billing_terms(&self, key: &ObjectKey) -> Option<BillingTerms> {
         self.billed.lock().unwrap_or_else(PoisonError::into_inner).get(key).copied()
     }
 
-    fn warmth<'a>(&'a self, key: &'a Key) -> StoreFuture<'a, Warmth> {
-        Box::pin(async move { self.head(key).await.map(|head| warmth_of(&head)) })
+    fn archive_status<'a>(&'a self, key: &'a ObjectKey) -> StoreFuture<'a, ArchiveStatus> {
+        Box::pin(async move { self.head(key).await.map(|head| archive_status_of(&head)) })
     }
 
-    fn warm_up<'a>(&'a self, key: &'a Key, how: WarmUp) -> StoreFuture<'a, ()> {
+    fn warm_up<'a>(&'a self, key: &'a ObjectKey, how: WarmUpRequest) -> StoreFuture<'a, ()> {
         Box::pin(async move {
-            match self.warmth(key).await? {
-                Warmth::Cold(class) => self.request_copy(key, class, how).await,
-                Warmth::Warm | Warmth::Warming(_) => Ok(()),
+            match self.archive_status(key).await? {
+                ArchiveStatus::Cold(class) => self.request_copy(key, class, how).await,
+                ArchiveStatus::Warm | ArchiveStatus::Warming(_) => Ok(()),
             }
         })
     }
@@ -100,8 +102,8 @@ impl Archive for S3Store {
 
 impl S3Store {
     /// Notes how a listed pack of this `class` is billed. Some servers list no class.
-    pub(super) fn note_bill(&self, meta: &ObjectMeta, class: Option<&str>) {
-        let bill = self.options.bill(
+    pub(super) fn record_billing_terms(&self, meta: &ObjectMeta, class: Option<&str>) {
+        let bill = self.options.billing_terms(
             class.or(self.options.class_of(&meta.key)),
             meta.modified.unwrap_or_else(|| self.clock.now()),
         );
@@ -110,19 +112,24 @@ impl S3Store {
         }
     }
 
-    async fn request_copy(&self, key: &Key, class: ArchiveClass, how: WarmUp) -> Result<(), StoreError> {
+    async fn request_copy(
+        &self,
+        key: &ObjectKey,
+        class: ArchiveClass,
+        how: WarmUpRequest,
+    ) -> Result<(), StoreError> {
         let tier = match how.speed {
             WarmUpSpeed::Expedited => Tier::Expedited,
             WarmUpSpeed::Standard => Tier::Standard,
             WarmUpSpeed::Bulk => Tier::Bulk,
         };
-        let asked = self.asked(key.as_str(), "warm up");
+        let context = self.context(key.as_str(), "warm up");
         // The tier is set, so no required field is missing.
         let parameters = GlacierJobParameters::builder().tier(tier).build().ok();
-        let days = class.has_days().then_some(i32::try_from(how.days).unwrap_or(i32::MAX));
+        let days = class.has_expiry().then_some(i32::try_from(how.days).unwrap_or(i32::MAX));
         let wanted = RestoreRequest::builder().set_days(days).set_glacier_job_parameters(parameters).build();
         let request = request!(self, restore_object, key).restore_request(wanted);
-        let error = match self.answer(asked, request.send()).await {
+        let error = match self.await_response(context, request.send()).await {
             Ok(_) => return Ok(()),
             Err(error) => error,
         };

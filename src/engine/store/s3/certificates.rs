@@ -12,7 +12,7 @@ use crate::store::s3::options::S3Options;
 use crate::sys::file::read_pem;
 
 /// Where administrators add certificates of their own: Debian, Red Hat, SUSE and Arch.
-const ADDED: [&str; 4] = [
+const LOCAL_CA_DIRS: [&str; 4] = [
     "/usr/local/share/ca-certificates",
     "/etc/pki/ca-trust/source/anchors",
     "/etc/pki/trust/anchors",
@@ -21,17 +21,19 @@ const ADDED: [&str; 4] = [
 const FILE_MAX_BYTES: u64 = 4 << 20;
 
 /// `path`, or the entries of that directory.
-fn within(path: PathBuf) -> Vec<PathBuf> {
+fn expand_dir(path: PathBuf) -> Vec<PathBuf> {
     path.read_dir().map_or(vec![path], |entries| entries.flatten().map(|entry| entry.path()).collect())
 }
 
 /// The certificates in the bucket's CA bundle, or else those added to the system trust store, as PEM. Private keys in
 /// the same files are omitted.
-pub fn private(options: &S3Options) -> String {
+pub fn custom_ca_pem(options: &S3Options) -> String {
     let files = match (&options.ca_bundle, &options.endpoint) {
         (Some(bundle), _) => vec![bundle.clone()],
         (None, Some(url)) if url.starts_with("http:") => Vec::new(),
-        (None, _) => ADDED.iter().map(PathBuf::from).flat_map(within).flat_map(within).collect(),
+        (None, _) => {
+            LOCAL_CA_DIRS.iter().map(PathBuf::from).flat_map(expand_dir).flat_map(expand_dir).collect()
+        }
     };
     let mut text = String::new();
     for pem in files.iter().flat_map(|file| read_pem(file, FILE_MAX_BYTES)) {

@@ -34,9 +34,9 @@ use rustls::pki_types::pem::PemObject as _;
 
 use crate::base::secret::SecretText;
 use crate::store::error::StoreError;
-use crate::store::s3::answers::Bounds;
 use crate::store::s3::errors;
 use crate::store::s3::options::S3Options;
+use crate::store::s3::response_limit::ResponseLimit;
 use crate::sys::file::read_pem;
 
 const BUNDLE_MAX_BYTES: u64 = 4 << 20;
@@ -54,10 +54,10 @@ pub async fn connect(
     location: &str,
     credentials: Option<Credentials>,
 ) -> Result<(Client, Option<SystemTime>), StoreError> {
-    let shared = environment(options, location, credentials).await?;
+    let shared = load_sdk_config(options, location, credentials).await?;
     let found = credentials_of(&shared).await.map_err(|error| StoreError::Credentials {
         location: location.to_owned(),
-        why: errors::of_provider(&error),
+        why: errors::describe_provider_error(&error),
     })?;
     // Without their expiry, so that the SDK leaves renewals to `lease`.
     let token = found.session_token().map(str::to_owned);
@@ -73,7 +73,7 @@ pub async fn connect(
         // One call is one attempt; `watch` detects stalled transfers by this store's own limits.
         .retry_config(RetryConfig::disabled())
         .stalled_stream_protection(StalledStreamProtectionConfig::disabled())
-        .interceptor(Bounds)
+        .interceptor(ResponseLimit)
         .timeout_config(TimeoutConfig::builder().connect_timeout(connect_timeout).build())
         // Uploads carry their own checksum; responses are checked if the server sends one, unless `checksum=off`.
         .request_checksum_calculation(RequestChecksumCalculation::WhenRequired)
@@ -116,7 +116,7 @@ impl Intercept for RequesterPays {
 
 /// The bucket's access key, region and any endpoint that its address lacks, in credentials-file format; `None` without a long-term key.
 pub async fn long_term_key(options: &S3Options, location: &str) -> Result<Option<SecretText>, StoreError> {
-    let shared = environment(options, location, None).await?;
+    let shared = load_sdk_config(options, location, None).await?;
     let Some(provider) = shared.credentials_provider() else { return Ok(None) };
     let found = provider.provide_credentials().await.ok();
     let lasting = found.filter(|found| found.session_token().is_none() && found.expiry().is_none());
@@ -132,7 +132,7 @@ pub async fn long_term_key(options: &S3Options, location: &str) -> Result<Option
 }
 
 /// HTTP, region and credentials, found as every AWS tool finds them.
-async fn environment(
+async fn load_sdk_config(
     options: &S3Options,
     location: &str,
     credentials: Option<Credentials>,

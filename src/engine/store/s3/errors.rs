@@ -13,19 +13,19 @@ use aws_sdk_s3::error::{ProvideErrorMetadata, SdkError};
 
 use crate::base::error_kind::chain;
 use crate::store::error::StoreError;
-use crate::store::s3::watch::Broken;
+use crate::store::s3::transfer::TransferError;
 const MESSAGE_MAX_CHARS: usize = 300;
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(600);
 
 #[derive(Clone, Copy, Debug)]
-pub struct Asked<'a> {
+pub struct RequestContext<'a> {
     pub location: &'a str,
     pub key: &'a str,
     pub action: &'static str,
 }
 
 #[derive(Debug, Default)]
-struct Answer {
+struct ErrorResponse {
     status: u16,
     code: String,
     message: String,
@@ -55,91 +55,91 @@ const TRANSIENT: &str = "InternalError InternalFailure ServiceUnavailable Servic
     XMinioReadQuorum XMinioWriteQuorum";
 
 /// Converts an SDK error to a store error.
-pub fn of_sdk<E>(asked: Asked<'_>, error: &SdkError<E, HttpResponse>) -> StoreError
+pub fn from_sdk<E>(context: RequestContext<'_>, error: &SdkError<E, HttpResponse>) -> StoreError
 where
     E: ProvideErrorMetadata + Error + 'static,
 {
-    let Some(response) = error.raw_response() else { return of_silence(asked, error) };
+    let Some(response) = error.raw_response() else { return from_no_response(context, error) };
     let header = |name: &str| response.headers().get(name).map(str::to_owned);
-    let answer = Answer {
+    let reply = ErrorResponse {
         status: response.status().as_u16(),
         code: error.code().unwrap_or_default().to_owned(),
         message: shortened(error.message().unwrap_or_default()),
         region: header("x-amz-bucket-region"),
         retry_after: header("retry-after").and_then(|text| text.trim().parse().ok()).map(Duration::from_secs),
     };
-    if (200..300).contains(&answer.status) {
+    if (200..300).contains(&reply.status) {
         let text = chain(error);
         // Minimal servers ignore the versions query and list objects instead. Retrying would not help.
         if text.contains("expected ListVersionsResult") && text.contains("ListBucketResult") {
             let why = "the server keeps no versions: it lists plain objects instead".to_owned();
-            return StoreError::Unsupported { location: asked.location.to_owned(), why };
+            return StoreError::Unsupported { location: context.location.to_owned(), why };
         }
         if header("content-type").is_some_and(|kind| kind.starts_with("text/html")) {
-            return no_s3_server(asked.location);
+            return no_s3_server(context.location);
         }
         // Any other unreadable success response was truncated or garbled in transit.
-        return transient(asked, "a garbled answer", &text);
+        return transient(context, "a garbled answer", &text);
     }
-    of_answer(asked, answer)
+    from_response(context, reply)
 }
 
-fn of_answer(asked: Asked<'_>, answer: Answer) -> StoreError {
-    let (location, key) = (asked.location.to_owned(), asked.key.to_owned());
-    let is = |codes: &str| codes.split(' ').any(|code| code == answer.code);
-    match (answer.code.as_str(), answer.status) {
+fn from_response(context: RequestContext<'_>, reply: ErrorResponse) -> StoreError {
+    let (location, key) = (context.location.to_owned(), context.key.to_owned());
+    let is = |codes: &str| codes.split(' ').any(|code| code == reply.code);
+    match (reply.code.as_str(), reply.status) {
         ("NoSuchBucket", _) => StoreError::NoStore { location },
         ("PreconditionFailed", _) | ("", 412) => StoreError::AlreadyExists { location, key },
-        _ if is(THROTTLING) || answer.status == 429 => {
-            let after = answer.retry_after.map(|after| after.min(RETRY_AFTER_MAX));
-            StoreError::Throttled { location, key, action: asked.action, after }
+        _ if is(THROTTLING) || reply.status == 429 => {
+            let after = reply.retry_after.map(|after| after.min(RETRY_AFTER_MAX));
+            StoreError::Throttled { location, key, action: context.action, with_partial_body: after }
         }
         ("InvalidObjectState", _) => StoreError::Cold { location, key, class: "an archive class".into() },
         _ if is(FULL)
-            || answer.status == 507
-            || FULL_WORDS.iter().any(|words| answer.message.contains(words)) =>
+            || reply.status == 507
+            || FULL_WORDS.iter().any(|words| reply.message.contains(words)) =>
         {
             StoreError::Full { location, key }
         }
-        _ if is(TRANSIENT) => service(asked, answer, true),
+        _ if is(TRANSIENT) => service(context, reply, true),
         // On real S3, a listing returns 404 only for a missing bucket, and then with an error code.
-        ("", 404) if asked.action == "list" => no_s3_server(&location),
+        ("", 404) if context.action == "list" => no_s3_server(&location),
         ("NoSuchKey" | "NotFound", _) | ("", 404) => StoreError::NotFound { location, key },
         ("AuthorizationHeaderMalformed" | "IllegalLocationConstraintException" | "IncorrectEndpoint", _)
-        | (_, 301 | 307 | 308) => wrong_region(asked, &answer),
+        | (_, 301 | 307 | 308) => wrong_region(context, &reply),
         ("RequestTimeTooSkewed" | "RequestExpired", _) => StoreError::Unsupported {
             location,
             why: "this machine's clock and the server's differ too much; set the clock and run again".into(),
         },
-        _ => match credentials_fault(&answer) {
+        _ => match credentials_hint(&reply) {
             Some(why) if is(EXPIRED) => StoreError::Expired { location, why },
             Some(why) => StoreError::Credentials { location, why },
-            None if is("AccessDenied AllAccessDisabled AccessForbidden") || answer.status == 403 => {
-                let is_plain = answer.message.trim_end_matches('.').eq_ignore_ascii_case("access denied");
-                let said = if is_plain { "".into() } else { answer.message.into() };
-                StoreError::Denied { location, key, action: asked.action, said }
+            None if is("AccessDenied AllAccessDisabled AccessForbidden") || reply.status == 403 => {
+                let is_plain = reply.message.trim_end_matches('.').eq_ignore_ascii_case("access denied");
+                let said = if is_plain { "".into() } else { reply.message.into() };
+                StoreError::Denied { location, key, action: context.action, server_message: said }
             }
-            None if answer.status == 503 && answer.retry_after.is_some() => {
-                let after = answer.retry_after.map(|after| after.min(RETRY_AFTER_MAX));
-                StoreError::Throttled { location, key, action: asked.action, after }
+            None if reply.status == 503 && reply.retry_after.is_some() => {
+                let after = reply.retry_after.map(|after| after.min(RETRY_AFTER_MAX));
+                StoreError::Throttled { location, key, action: context.action, with_partial_body: after }
             }
             // Proxies have statuses of their own above 511: Cloudflare 520 to 530, others 598 and 599.
-            None if matches!(answer.status, 408 | 425 | 499 | 500 | 502..=504 | 509 | 512..=599) => {
-                service(asked, answer, true)
+            None if matches!(reply.status, 408 | 425 | 499 | 500 | 502..=504 | 509 | 512..=599) => {
+                service(context, reply, true)
             }
-            None => service(asked, answer, false),
+            None => service(context, reply, false),
         },
     }
 }
 
-fn service(asked: Asked<'_>, answer: Answer, is_transient: bool) -> StoreError {
-    let status = answer.status;
-    let code = if answer.code.is_empty() { format!("HTTP {status}") } else { shortened(&answer.code) };
-    let message = if answer.message.is_empty() { format!("HTTP status {status}") } else { answer.message };
+fn service(context: RequestContext<'_>, reply: ErrorResponse, is_transient: bool) -> StoreError {
+    let status = reply.status;
+    let code = if reply.code.is_empty() { format!("HTTP {status}") } else { shortened(&reply.code) };
+    let message = if reply.message.is_empty() { format!("HTTP status {status}") } else { reply.message };
     StoreError::Service {
-        location: asked.location.to_owned(),
-        key: asked.key.to_owned(),
-        action: asked.action,
+        location: context.location.to_owned(),
+        key: context.key.to_owned(),
+        action: context.action,
         code: code.into(),
         message: message.into(),
         is_transient,
@@ -147,8 +147,8 @@ fn service(asked: Asked<'_>, answer: Answer, is_transient: bool) -> StoreError {
 }
 
 /// Describes the problem and its fix, if the credentials caused the error.
-fn credentials_fault(answer: &Answer) -> Option<String> {
-    let (what, todo) = match answer.code.as_str() {
+fn credentials_hint(reply: &ErrorResponse) -> Option<String> {
+    let (what, todo) = match reply.code.as_str() {
         "InvalidAccessKeyId" => ("does not know the access key", "check AWS_ACCESS_KEY_ID or the profile"),
         "SignatureDoesNotMatch" => (
             "does not accept the signature",
@@ -166,25 +166,25 @@ fn credentials_fault(answer: &Answer) -> Option<String> {
         "AccountProblem" | "NotSignedUp" | "OptInRequired" => {
             ("refuses the account", "ask the account's owner")
         }
-        _ if answer.status == 401 => ("accepts no credentials of this kind", "check them"),
+        _ if reply.status == 401 => ("accepts no credentials of this kind", "check them"),
         _ => return None,
     };
     Some(format!("the server {what}; {todo}"))
 }
 
-fn wrong_region(asked: Asked<'_>, answer: &Answer) -> StoreError {
-    let why = match (&answer.region, answer.message.is_empty()) {
+fn wrong_region(context: RequestContext<'_>, reply: &ErrorResponse) -> StoreError {
+    let why = match (&reply.region, reply.message.is_empty()) {
         (Some(region), _) => format!("the bucket is in another region; set region={}", shortened(region)),
         (None, false) => {
-            format!("the region or the endpoint is wrong for this bucket; set it ({})", answer.message)
+            format!("the region or the endpoint is wrong for this bucket; set it ({})", reply.message)
         }
         (None, true) => "the region or the endpoint is wrong for this bucket; set region or endpoint".into(),
     };
-    StoreError::Unsupported { location: asked.location.to_owned(), why }
+    StoreError::Unsupported { location: context.location.to_owned(), why }
 }
 
 /// The store error for a request that got no response.
-fn of_silence<E>(asked: Asked<'_>, error: &SdkError<E, HttpResponse>) -> StoreError
+fn from_no_response<E>(context: RequestContext<'_>, error: &SdkError<E, HttpResponse>) -> StoreError
 where
     E: Error + 'static,
 {
@@ -206,8 +206,12 @@ where
         _ => innermost(error),
     };
     let is_unreachable = matches!(error, SdkError::DispatchFailure(failure) if failure.is_io());
-    let asked = if is_unreachable { Asked { key: "the server", action: "reach", ..asked } } else { asked };
-    io_error(asked, kind, why)
+    let context = if is_unreachable {
+        RequestContext { key: "the server", action: "reach", ..context }
+    } else {
+        context
+    };
+    io_error(context, kind, why)
 }
 
 /// The text of the innermost error, which says what happened; the outer ones only name layers.
@@ -245,7 +249,7 @@ fn kind_of_connection(error: &(dyn Error + 'static)) -> io::ErrorKind {
 }
 
 /// Why there are no credentials, and what to do about it.
-pub fn of_provider(error: &CredentialsError) -> String {
+pub fn describe_provider_error(error: &CredentialsError) -> String {
     match error {
         CredentialsError::CredentialsNotLoaded(_) => {
             "there are no credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or a profile in ~/.aws, \
@@ -272,33 +276,37 @@ fn explain_credentials_failure(why: &str) -> String {
 }
 
 /// The store error for a failed body transfer.
-pub fn of_broken(asked: Asked<'_>, broken: Broken, max_bytes: u64) -> StoreError {
-    match broken {
-        Broken::TooLarge(size) => StoreError::TooLarge {
-            location: asked.location.to_owned(),
-            key: asked.key.to_owned(),
+pub fn from_transfer_error(
+    context: RequestContext<'_>,
+    failure: TransferError,
+    max_bytes: u64,
+) -> StoreError {
+    match failure {
+        TransferError::TooLarge(size) => StoreError::TooLarge {
+            location: context.location.to_owned(),
+            key: context.key.to_owned(),
             size,
             max: max_bytes,
         },
-        Broken::Stalled(allowed) => {
+        TransferError::Stalled(allowed) => {
             let text = format!("no data for {} s", allowed.as_secs_f32());
-            io_error(asked, io::ErrorKind::TimedOut, text)
+            io_error(context, io::ErrorKind::TimedOut, text)
         }
-        Broken::CutOff(got, announced) => {
+        TransferError::Truncated(got, announced) => {
             let text = format!("the answer ended after {got} of {announced} bytes");
-            transient(asked, "a cut-off answer", &text)
+            transient(context, "a cut-off answer", &text)
         }
-        Broken::Failed(error) => {
+        TransferError::Failed(error) => {
             let text = format!("the connection broke: {}", innermost(error.as_ref()));
-            io_error(asked, io::ErrorKind::ConnectionAborted, text)
+            io_error(context, io::ErrorKind::ConnectionAborted, text)
         }
     }
 }
 
 /// A transient network error.
-fn transient(asked: Asked<'_>, code: &str, message: &str) -> StoreError {
-    let answer = Answer { code: code.into(), message: shortened(message), ..Answer::default() };
-    service(asked, answer, true)
+fn transient(context: RequestContext<'_>, code: &str, message: &str) -> StoreError {
+    let reply = ErrorResponse { code: code.into(), message: shortened(message), ..ErrorResponse::default() };
+    service(context, reply, true)
 }
 
 /// The error for a response that no S3 server would send.
@@ -308,16 +316,17 @@ pub fn no_s3_server(location: &str) -> StoreError {
 }
 
 /// A permanent fault of the server itself: it does not behave like S3.
-pub fn unsound(asked: Asked<'_>, what: &str) -> StoreError {
-    let answer = Answer { code: "something else".into(), message: what.into(), ..Answer::default() };
-    service(asked, answer, false)
+pub fn protocol_violation(context: RequestContext<'_>, what: &str) -> StoreError {
+    let reply =
+        ErrorResponse { code: "something else".into(), message: what.into(), ..ErrorResponse::default() };
+    service(context, reply, false)
 }
 
-fn io_error(asked: Asked<'_>, kind: io::ErrorKind, text: String) -> StoreError {
+fn io_error(context: RequestContext<'_>, kind: io::ErrorKind, text: String) -> StoreError {
     StoreError::Io {
-        location: asked.location.to_owned(),
-        key: asked.key.to_owned(),
-        action: asked.action,
+        location: context.location.to_owned(),
+        key: context.key.to_owned(),
+        action: context.action,
         source: io::Error::new(kind, shortened(&text)),
     }
 }
@@ -333,7 +342,7 @@ fn shortened(text: &str) -> String {
 }
 
 /// Whether the server has said that it does not implement the request, or one of its headers.
-pub fn is_unknown_request(error: &StoreError) -> bool {
+pub fn is_not_implemented(error: &StoreError) -> bool {
     matches!(error, StoreError::Service { code, .. } if matches!(&**code, "NotImplemented" | "HTTP 501"))
 }
 
@@ -344,8 +353,8 @@ mod tests {
     #[test]
     fn a_quota_is_no_lack_of_rights() {
         let (code, message) = ("AccessDenied".into(), "Forbidden: Bucket size quota is reached".into());
-        let answer = Answer { status: 403, code, message, ..Answer::default() };
-        let asked = Asked { location: "s3://bucket", key: "config", action: "write" };
-        assert!(matches!(of_answer(asked, answer), StoreError::Full { .. }));
+        let reply = ErrorResponse { status: 403, code, message, ..ErrorResponse::default() };
+        let context = RequestContext { location: "s3://bucket", key: "config", action: "write" };
+        assert!(matches!(from_response(context, reply), StoreError::Full { .. }));
     }
 }

@@ -7,13 +7,13 @@ use bytes::Bytes;
 
 use crate::store::StoreFuture;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
-use crate::store::s3::write::Upload;
+use crate::store::key::ObjectKey;
+use crate::store::s3::write::PutRequest;
 use crate::store::s3::{S3Store, errors};
-use crate::store::vault::{LockMode, LockPolicy, Retention, Vault as _, VersionId};
+use crate::store::vault::{LockMode, LockPolicy, ObjectRetention, Vault as _, VersionId};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Extra {
+pub enum FeatureSupport {
     /// The feature is supported and enabled.
     Yes,
     /// The feature is disabled or unsupported.
@@ -23,36 +23,36 @@ pub enum Extra {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Features {
+pub struct S3Features {
     /// Uploads are checked against their checksum.
-    pub checksums: Extra,
+    pub checksums: FeatureSupport,
     /// Objects that are deleted or replaced are kept as versions.
-    pub versioning: Extra,
-    pub object_lock: Extra,
+    pub versioning: FeatureSupport,
+    pub object_lock: FeatureSupport,
     /// Many objects can be deleted with one request.
-    pub batch_deletes: Extra,
+    pub batch_deletes: FeatureSupport,
     /// A deleted object can be listed, read and brought back, and a version destroyed: what `recover` and `lock sweep` do.
-    pub undeletes: Extra,
+    pub undeletes: FeatureSupport,
     /// The lock that the bucket gives every new object: mode and days.
     pub default_retention: Option<(LockMode, u32)>,
     /// The result of a test lock, if objects can be locked.
-    pub retention: Option<RetentionTrial>,
+    pub retention: Option<RetentionProbe>,
 }
 
 /// The result of locking an object for a moment.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct RetentionTrial {
+pub struct RetentionProbe {
     /// Whether the lock held; unknown if these credentials may not lock objects, or a request failed.
-    pub honoured: Extra,
+    pub honoured: FeatureSupport,
     /// How the lock failed, or why it could not be tested.
-    pub fault: Option<String>,
+    pub failure: Option<String>,
     /// Whether anyone holding these credentials can delete objects locked in governance mode.
     pub can_bypass: bool,
     /// The test object, if it could not be removed and remains until its lock expires.
-    pub left: Option<Key>,
+    pub leftover: Option<ObjectKey>,
 }
 
-const TRIAL: Duration = Duration::from_secs(60);
+const PROBE_LOCK_DURATION: Duration = Duration::from_secs(60);
 
 /// True if the server understood the request and rejected it. Servers differ in the code that they use.
 pub(super) fn is_refusal(error: &StoreError) -> bool {
@@ -65,36 +65,44 @@ pub(super) fn is_refusal(error: &StoreError) -> bool {
     )
 }
 
-impl Extra {
+impl FeatureSupport {
     fn of(tried: Result<bool, StoreError>) -> Self {
         match tried {
-            Ok(true) => Extra::Yes,
-            Err(error) if matches!(error, StoreError::Denied { .. }) || !is_refusal(&error) => Extra::Unknown,
-            Ok(false) | Err(_) => Extra::No,
+            Ok(true) => FeatureSupport::Yes,
+            Err(error) if matches!(error, StoreError::Denied { .. }) || !is_refusal(&error) => {
+                FeatureSupport::Unknown
+            }
+            Ok(false) | Err(_) => FeatureSupport::No,
         }
     }
 }
 
 impl S3Store {
     /// Finds the optional features. Keys beginning with the given key must be unused; objects may remain there.
-    pub fn features(&self, spare: &Key) -> StoreFuture<'_, Features> {
-        let spare = spare.clone();
+    pub fn features(&self, scratch: &ObjectKey) -> StoreFuture<'_, S3Features> {
+        let scratch = scratch.clone();
         Box::pin(async move {
-            let guard = self.guard().await?;
+            let guard = self.protection().await?;
             let known = |answer: Option<bool>| match answer {
-                Some(true) => Extra::Yes,
-                Some(false) => Extra::No,
-                None => Extra::Unknown,
+                Some(true) => FeatureSupport::Yes,
+                Some(false) => FeatureSupport::No,
+                None => FeatureSupport::Unknown,
             };
             let retention = match guard.object_lock {
-                Some(true) => Some(self.tries_retention(&Key::new(format!("{spare}-locked"))?).await?),
+                Some(true) => {
+                    Some(self.probe_retention(&ObjectKey::new(format!("{scratch}-locked"))?).await?)
+                }
                 _ => None,
             };
-            Ok(Features {
-                checksums: self.checks_checksums(&spare).await,
-                batch_deletes: Extra::of(self.deletes_batches(&Key::new(format!("{spare}-batch"))?).await),
+            Ok(S3Features {
+                checksums: self.probe_checksums(&scratch).await,
+                batch_deletes: FeatureSupport::of(
+                    self.probe_batch_delete(&ObjectKey::new(format!("{scratch}-batch"))?).await,
+                ),
                 undeletes: match known(guard.versioning) {
-                    Extra::Yes => Extra::of(self.undeletes(&Key::new(format!("{spare}-hidden"))?).await),
+                    FeatureSupport::Yes => FeatureSupport::of(
+                        self.probe_undelete(&ObjectKey::new(format!("{scratch}-hidden"))?).await,
+                    ),
                     other => other,
                 },
                 versioning: known(guard.versioning),
@@ -105,38 +113,38 @@ impl S3Store {
         })
     }
 
-    async fn deletes_batches(&self, key: &Key) -> Result<bool, StoreError> {
-        self.create_now(key, Bytes::from_static(b"one of many")).await?;
+    async fn probe_batch_delete(&self, key: &ObjectKey) -> Result<bool, StoreError> {
+        self.create_object(key, Bytes::from_static(b"one of many")).await?;
         let deleted = self.delete_objects(std::slice::from_ref(key)).await;
-        if self.stat_now(key).await.is_err_and(|error| error.is_not_found()) {
+        if self.stat_object(key).await.is_err_and(|error| error.is_not_found()) {
             return deleted.map(|()| true);
         }
-        self.delete_now(key).await.and(deleted).map(|()| false)
+        self.delete_object(key).await.and(deleted).map(|()| false)
     }
 
-    async fn undeletes(&self, key: &Key) -> Result<bool, StoreError> {
+    async fn probe_undelete(&self, key: &ObjectKey) -> Result<bool, StoreError> {
         let body = Bytes::from_static(b"hidden for a moment");
-        self.create_now(key, body.clone()).await?;
-        self.delete_now(key).await?;
+        self.create_object(key, body.clone()).await?;
+        self.delete_object(key).await?;
         let [marker, version] = &self.versions(key.as_str()).await?[..] else { return Ok(false) };
         let is_read = self.get_version(key, &version.id, 100).await? == body;
         self.delete_version(key, &marker.id).await?;
-        let is_back = self.stat_now(key).await.is_ok();
+        let is_back = self.stat_object(key).await.is_ok();
         match self.delete_version(key, &version.id).await {
             Ok(()) => {}
             // Locked by the bucket's default retention.
-            Err(StoreError::Locked { .. }) => self.delete_now(key).await?,
-            Err(error) => self.delete_now(key).await.and(Err(error))?,
+            Err(StoreError::Locked { .. }) => self.delete_object(key).await?,
+            Err(error) => self.delete_object(key).await.and(Err(error))?,
         }
         Ok(is_read && is_back)
     }
 
     /// Describes the problem if the server does not report the `wanted` retention.
-    async fn lacks(
+    async fn check_retention(
         &self,
-        key: &Key,
+        key: &ObjectKey,
         id: &VersionId,
-        wanted: Retention,
+        wanted: ObjectRetention,
     ) -> Result<Option<String>, StoreError> {
         Ok(match self.retention(key, Some(id)).await {
             Ok(Some(found)) if found.until.seconds >= wanted.until.seconds => None,
@@ -148,9 +156,13 @@ impl S3Store {
 
     /// Locks an object for a moment, renews the lock, and tries to shorten it and to delete the object. The renewal is the
     /// same request as the shortening, so the refusal of that one is due to the lock.
-    async fn tries_retention(&self, key: &Key) -> Result<RetentionTrial, StoreError> {
-        let mut trial =
-            RetentionTrial { honoured: Extra::Unknown, fault: None, can_bypass: false, left: None };
+    async fn probe_retention(&self, key: &ObjectKey) -> Result<RetentionProbe, StoreError> {
+        let mut probe = RetentionProbe {
+            honoured: FeatureSupport::Unknown,
+            failure: None,
+            can_bypass: false,
+            leftover: None,
+        };
         let locked = match self.put_locked(key, LockMode::Governance).await {
             // A role's policy allows only one lock mode.
             Err(StoreError::Denied { .. }) => self.put_locked(key, LockMode::Compliance).await,
@@ -159,20 +171,22 @@ impl S3Store {
         let (id, retention) = match locked {
             Ok(locked) => locked,
             Err(error) => {
-                trial.fault = Some(format!("no object could be locked: {error}"));
-                return Ok(trial);
+                probe.failure = Some(format!("no object could be locked: {error}"));
+                return Ok(probe);
             }
         };
-        let [shorter, longer] = [-30, 5]
-            .map(|seconds| Retention { until: (retention.until.seconds + seconds, 0).into(), ..retention });
-        trial.fault = self.lacks(key, &id, retention).await?;
+        let [shorter, longer] = [-30, 5].map(|seconds| ObjectRetention {
+            until: (retention.until.seconds + seconds, 0).into(),
+            ..retention
+        });
+        probe.failure = self.check_retention(key, &id, retention).await?;
         // Only a refusal shows that the lock holds. Any other error proves nothing.
         let mut unanswered = None;
-        if trial.fault.is_none() {
+        if probe.failure.is_none() {
             match self.retain(key, longer).await {
-                Ok(()) => trial.fault = self.lacks(key, &id, longer).await?,
+                Ok(()) => probe.failure = self.check_retention(key, &id, longer).await?,
                 Err(error) if is_refusal(&error) => {
-                    trial.fault = Some(format!("a lock cannot be renewed: {error}"))
+                    probe.failure = Some(format!("a lock cannot be renewed: {error}"))
                 }
                 Err(error) => unanswered = Some(error),
             }
@@ -184,66 +198,69 @@ impl S3Store {
             }
             false
         };
-        if trial.fault.is_none() && succeeds(self.retain(key, shorter).await) {
-            trial.fault = Some("a retention was shortened".to_owned());
+        if probe.failure.is_none() && succeeds(self.retain(key, shorter).await) {
+            probe.failure = Some("a retention was shortened".to_owned());
         }
-        if trial.fault.is_none() && succeeds(self.delete_version(key, &id).await) {
-            trial.fault = Some("a locked version was deleted before its time".to_owned());
+        if probe.failure.is_none() && succeeds(self.delete_version(key, &id).await) {
+            probe.failure = Some("a locked version was deleted before its time".to_owned());
         }
-        trial.honoured = if trial.fault.is_none() { Extra::Yes } else { Extra::No };
-        trial.can_bypass = succeeds(self.delete_version_now(key, &id, true).await);
-        if !trial.can_bypass {
-            self.delete_now(key).await?;
-            trial.left = Some(key.clone());
+        probe.honoured = if probe.failure.is_none() { FeatureSupport::Yes } else { FeatureSupport::No };
+        probe.can_bypass = succeeds(self.delete_object_version(key, &id, true).await);
+        if !probe.can_bypass {
+            self.delete_object(key).await?;
+            probe.leftover = Some(key.clone());
         }
-        if let Some(error) = unanswered.filter(|_| trial.honoured == Extra::Yes) {
-            trial.honoured = Extra::Unknown;
-            trial.fault = Some(format!("the lock could not be tested: {error}"));
+        if let Some(error) = unanswered.filter(|_| probe.honoured == FeatureSupport::Yes) {
+            probe.honoured = FeatureSupport::Unknown;
+            probe.failure = Some(format!("the lock could not be tested: {error}"));
         }
-        Ok(trial)
+        Ok(probe)
     }
 
     /// Writes an object that is locked for a minute.
     pub(super) async fn put_locked(
         &self,
-        key: &Key,
+        key: &ObjectKey,
         mode: LockMode,
-    ) -> Result<(VersionId, Retention), StoreError> {
-        let retention =
-            LockPolicy { mode, duration: TRIAL, renew_below: Duration::ZERO }.retention_at(self.clock.now());
+    ) -> Result<(VersionId, ObjectRetention), StoreError> {
+        let retention = LockPolicy { mode, duration: PROBE_LOCK_DURATION, renew_below: Duration::ZERO }
+            .retention_at(self.clock.now());
         match self.put_sample(key, None, Some(retention)).await?.version_id() {
             Some(id) => Ok((VersionId(id.to_owned()), retention)),
-            None => Err(errors::unsound(self.asked(key.as_str(), "lock"), "an object without a version")),
+            None => Err(errors::protocol_violation(
+                self.context(key.as_str(), "lock"),
+                "an object without a version",
+            )),
         }
     }
 
     /// Writes a new object: with the condition that a role's policy demands, unless the server does not know it.
     pub(super) async fn put_sample(
         &self,
-        key: &Key,
+        key: &ObjectKey,
         checksum: Option<&str>,
-        retention: Option<Retention>,
+        retention: Option<ObjectRetention>,
     ) -> Result<PutObjectOutput, StoreError> {
-        let put = |is_new| Upload {
+        let put = |is_new| PutRequest {
             body: Bytes::from_static(b"a test of the store"),
-            is_new,
+            is_conditional: is_new,
             checksum: checksum.map(Into::into),
             retention,
         };
         match self.send(key, put(true)).await {
-            Err(error) if errors::is_unknown_request(&error) => self.send(key, put(false)).await,
+            Err(error) if errors::is_not_implemented(&error) => self.send(key, put(false)).await,
             sent => sent,
         }
     }
 
     /// Tests whether the server rejects a body with a deliberately wrong checksum.
-    async fn checks_checksums(&self, spare: &Key) -> Extra {
-        match self.put_sample(spare, Some("AAAAAA=="), None).await {
-            Ok(_) => Extra::No,
+    async fn probe_checksums(&self, scratch: &ObjectKey) -> FeatureSupport {
+        match self.put_sample(scratch, Some("AAAAAA=="), None).await {
+            Ok(_) => FeatureSupport::No,
             Err(StoreError::Service { code, .. }) if code.contains("Digest") || code.contains("Checksum") => {
-                Extra::Yes
+                FeatureSupport::Yes
             }
-            Err(_) => Extra::Unknown,
+            Err(_) => FeatureSupport::Unknown,
         }
     }
 }

@@ -7,19 +7,19 @@ use aws_sdk_s3::types::EncodingType;
 use crate::store::error::StoreError;
 use crate::store::key::check_prefix;
 use crate::store::s3::options::decode;
-use crate::store::s3::pages::Pages;
+use crate::store::s3::pagination::PaginationGuard;
 use crate::store::s3::{S3Store, errors};
 
 impl S3Store {
-    pub(super) async fn folders_now(&self, prefix: &str) -> Result<BTreeSet<String>, StoreError> {
+    pub(super) async fn list_folders(&self, prefix: &str) -> Result<BTreeSet<String>, StoreError> {
         check_prefix(prefix)?;
-        let (below, asked) = (format!("{}{prefix}", self.options.prefix), self.asked(prefix, "list"));
-        let (mut found, mut pages, mut token) = (BTreeSet::new(), Pages::default(), None);
+        let (below, context) = (format!("{}{prefix}", self.options.prefix), self.context(prefix, "list"));
+        let (mut found, mut pages, mut token) = (BTreeSet::new(), PaginationGuard::default(), None);
         loop {
             let request = self.client().await?.list_objects_v2().bucket(&self.options.bucket).prefix(&below);
             let request =
                 request.delimiter("/").encoding_type(EncodingType::Url).set_continuation_token(token);
-            let page = self.answer(asked, request.send()).await?;
+            let page = self.await_response(context, request.send()).await?;
             let is_encoded = page.encoding_type() == Some(&EncodingType::Url);
             let folder_of = |text: &str| {
                 let path = if is_encoded { decode(text)? } else { text.to_owned() };
@@ -34,7 +34,9 @@ impl S3Store {
                 return Ok(found);
             }
             token = page.next_continuation_token().map(str::to_owned);
-            pages.turn(token.as_deref(), found.len()).map_err(|why| errors::unsound(asked, why))?;
+            pages
+                .next_page(token.as_deref(), found.len())
+                .map_err(|why| errors::protocol_violation(context, why))?;
         }
     }
 }

@@ -14,23 +14,23 @@ use tokio::sync::Mutex;
 use crate::store::error::StoreError;
 
 /// How long before their end credentials are renewed, unless that is more than half of their life.
-const EARLY: Duration = Duration::from_secs(300);
+const RENEWAL_MARGIN: Duration = Duration::from_secs(300);
 /// The least time between two renewals that the server has not asked for.
-const PAUSE: Duration = Duration::from_secs(10);
+const RENEWAL_INTERVAL_MIN: Duration = Duration::from_secs(10);
 
 /// A value that expires and is renewed on demand.
 pub struct Lease<T> {
-    held: Mutex<Option<Held<T>>>,
+    held: Mutex<Option<LeasedValue<T>>>,
     is_refused: AtomicBool,
     /// The time, location and reason of the last failure to obtain initial credentials.
     failure: std::sync::Mutex<Option<(Instant, String, String)>>,
 }
 
-struct Held<T> {
+struct LeasedValue<T> {
     value: T,
     /// Wall-clock times, because credentials also age while the machine sleeps.
     expires: Option<SystemTime>,
-    due: Option<SystemTime>,
+    renew_at: Option<SystemTime>,
 }
 
 impl<T: Clone> Lease<T> {
@@ -43,7 +43,7 @@ impl<T: Clone> Lease<T> {
     }
 
     /// Notes that the server has called the credentials expired.
-    pub fn refused(&self) {
+    pub fn mark_expired(&self) {
         self.is_refused.store(true, Ordering::Relaxed);
     }
 
@@ -62,21 +62,22 @@ impl<T: Clone> Lease<T> {
         }
         if let Some(old) = held.as_mut() {
             if self.is_refused.swap(false, Ordering::Relaxed) {
-                (old.expires, old.due) = (Some(now), Some(now));
+                (old.expires, old.renew_at) = (Some(now), Some(now));
             }
-            if old.due.is_none_or(|due| now < due) {
+            if old.renew_at.is_none_or(|due| now < due) {
                 return Ok(old.value.clone());
             }
         }
         match (obtain.await, held.as_mut()) {
             (Ok((value, expires)), _) => {
                 let life = expires.map(|end| end.duration_since(now).unwrap_or_default());
-                let due = life.map(|life| now + (life - EARLY.min(life / 2)).max(PAUSE));
-                *held = Some(Held { value: value.clone(), expires, due });
+                let due =
+                    life.map(|life| now + (life - RENEWAL_MARGIN.min(life / 2)).max(RENEWAL_INTERVAL_MIN));
+                *held = Some(LeasedValue { value: value.clone(), expires, renew_at: due });
                 Ok(value)
             }
             (Err(_), Some(old)) if old.expires.is_some_and(|end| now < end) => {
-                old.due = old.expires.min(Some(now + PAUSE));
+                old.renew_at = old.expires.min(Some(now + RENEWAL_INTERVAL_MIN));
                 Ok(old.value.clone())
             }
             (Err(StoreError::Credentials { location, why }), Some(_)) => {
@@ -129,7 +130,7 @@ mod tests {
         assert_eq!(get(3301, Some("too soon after")), Ok("first"));
         assert_eq!(get(3600, None), Err(true));
         assert_eq!(get(3601, Some("second")), Ok("second"));
-        lease.refused();
+        lease.mark_expired();
         assert_eq!(get(3602, None), Err(true));
         assert_eq!(get(3602, Some("third")), Ok("third"));
     }

@@ -15,20 +15,20 @@ macro_rules! request {
     };
 }
 
-mod answers;
 mod archive;
 pub mod certificates;
 mod client;
+pub mod effective_permissions;
 pub mod errors;
 pub mod features;
 mod folders;
 mod lease;
-pub mod maker;
 pub mod options;
-mod pages;
-pub mod powers;
+mod pagination;
+mod response_limit;
+mod transfer;
 mod vault;
-mod watch;
+pub mod vendor;
 mod write;
 
 use std::collections::{BTreeSet, HashMap};
@@ -52,17 +52,17 @@ use tokio::sync::OnceCell;
 
 use crate::base::secret::SecretText;
 use crate::base::time::{Clock, Timestamp};
-use crate::store::archive::{Archive, Bill};
-use crate::store::counters::Counters;
+use crate::store::archive::{BillingTerms, ColdStorage};
+use crate::store::counters::StoreCounters;
 use crate::store::error::StoreError;
-use crate::store::key::{Key, check_prefix};
-use crate::store::s3::archive::{Classes, is_doubtful};
-use crate::store::s3::errors::Asked;
+use crate::store::key::{ObjectKey, check_prefix};
+use crate::store::s3::archive::{WarmKeys, may_need_warm_up};
+use crate::store::s3::errors::RequestContext;
 use crate::store::s3::lease::Lease;
 use crate::store::s3::options::{S3Options, decode};
-use crate::store::s3::pages::{Pages, sort};
-use crate::store::s3::watch::{read_all, until_response};
-use crate::store::vault::{LockPolicy, Retention, Vault, VersionId};
+use crate::store::s3::pagination::{PaginationGuard, sort_and_dedup};
+use crate::store::s3::transfer::{read_all, until_response};
+use crate::store::vault::{LockPolicy, ObjectRetention, Vault, VersionId};
 use crate::store::{ObjectMeta, Store, StoreFuture};
 use crate::sys::clock::SystemClock;
 
@@ -75,9 +75,9 @@ pub struct S3Store {
     /// Created at first use, because finding credentials takes time and a runtime.
     client: Lease<Client>,
     create_bucket: bool,
-    bucket_is_made: OnceCell<()>,
+    bucket_created: OnceCell<()>,
     /// Set once the server has shown that the bucket exists.
-    bucket_is_there: AtomicBool,
+    bucket_exists: AtomicBool,
     /// Set once the server has shown that it does not support conditional writes.
     refuses_conditions: AtomicBool,
     /// The lock policy in the repository's config. Applies if the URL's policy is absent or weaker.
@@ -85,11 +85,11 @@ pub struct S3Store {
     /// The clock used to calculate retention dates.
     clock: Arc<dyn Clock>,
     /// Objects written with a lock that has not been verified yet.
-    granted: Mutex<Vec<(Key, Retention)>>,
-    classes: Classes,
+    granted: Mutex<Vec<(ObjectKey, ObjectRetention)>>,
+    warm_keys: WarmKeys,
     /// The listed packs that are billed for a minimum time.
-    billed: Mutex<HashMap<Key, Bill>>,
-    counters: Arc<Counters>,
+    billed: Mutex<HashMap<ObjectKey, BillingTerms>>,
+    counters: Arc<StoreCounters>,
 }
 
 impl fmt::Debug for S3Store {
@@ -107,20 +107,20 @@ impl S3Store {
             credentials: None,
             client: Lease::new(),
             create_bucket,
-            bucket_is_made: OnceCell::new(),
-            bucket_is_there: AtomicBool::new(false),
+            bucket_created: OnceCell::new(),
+            bucket_exists: AtomicBool::new(false),
             refuses_conditions: AtomicBool::new(false),
             recorded_lock: Mutex::default(),
             clock: Arc::new(SystemClock),
             granted: Mutex::default(),
-            classes: Classes::default(),
+            warm_keys: WarmKeys::default(),
             billed: Mutex::default(),
             counters: Arc::default(),
         }
     }
 
     /// Counts the bytes that are sent in `counters`.
-    pub fn counting(self, counters: &Arc<Counters>) -> Self {
+    pub fn with_counters(self, counters: &Arc<StoreCounters>) -> Self {
         Self { counters: Arc::clone(counters), ..self }
     }
 
@@ -136,24 +136,24 @@ impl S3Store {
         Box::pin(client::long_term_key(&self.options, &self.location))
     }
 
-    fn asked<'a>(&'a self, key: &'a str, action: &'static str) -> Asked<'a> {
-        Asked { location: &self.location, key, action }
+    fn context<'a>(&'a self, key: &'a str, action: &'static str) -> RequestContext<'a> {
+        RequestContext { location: &self.location, key, action }
     }
 
-    fn path(&self, key: &Key) -> String {
+    fn path(&self, key: &ObjectKey) -> String {
         format!("{}{key}", self.options.prefix)
     }
 
     /// Returns the SDK client, first creating the bucket if requested.
     async fn client(&self) -> Result<Client, StoreError> {
-        let client = self.signed_in().await?;
+        let client = self.authenticated_client().await?;
         if self.create_bucket {
-            self.bucket_is_made.get_or_try_init(|| self.make_bucket(&client)).await?;
+            self.bucket_created.get_or_try_init(|| self.make_bucket(&client)).await?;
         }
         Ok(client)
     }
 
-    async fn signed_in(&self) -> Result<Client, StoreError> {
+    async fn authenticated_client(&self) -> Result<Client, StoreError> {
         // Boxed when it is needed: the future is large, and nearly every request does without it.
         let connect = async {
             Box::pin(client::connect(&self.options, &self.location, self.credentials.clone())).await
@@ -162,21 +162,21 @@ impl S3Store {
     }
 
     /// The store error for a request that failed.
-    fn failure<E>(&self, asked: Asked<'_>, error: &SdkError<E, HttpResponse>) -> StoreError
+    fn failure<E>(&self, context: RequestContext<'_>, error: &SdkError<E, HttpResponse>) -> StoreError
     where
         E: ProvideErrorMetadata + std::error::Error + 'static,
     {
-        let error = errors::of_sdk(asked, error);
+        let error = errors::from_sdk(context, error);
         if matches!(error, StoreError::Expired { .. }) {
-            self.client.refused();
+            self.client.mark_expired();
         }
         error
     }
 
     /// The response to a request without a body.
-    async fn answer<T, E>(
+    async fn await_response<T, E>(
         &self,
-        asked: Asked<'_>,
+        context: RequestContext<'_>,
         request: impl Future<Output = Result<T, SdkError<E, HttpResponse>>>,
     ) -> Result<T, StoreError>
     where
@@ -184,25 +184,25 @@ impl S3Store {
     {
         match until_response(request, self.options.response_timeout()).await {
             Ok(Ok(answer)) => {
-                self.bucket_is_there.store(true, Ordering::Relaxed);
+                self.bucket_exists.store(true, Ordering::Relaxed);
                 Ok(answer)
             }
-            Ok(Err(error)) => Err(self.failure(asked, &error)),
-            Err(broken) => Err(errors::of_broken(asked, broken, u64::MAX)),
+            Ok(Err(error)) => Err(self.failure(context, &error)),
+            Err(broken) => Err(errors::from_transfer_error(context, broken, u64::MAX)),
         }
     }
 
     /// Starts to read an object, or a version of it.
     async fn open_object(
         &self,
-        key: &Key,
+        key: &ObjectKey,
         version: Option<&VersionId>,
         range: Option<String>,
     ) -> Result<GetObjectOutput, StoreError> {
         let request = request!(self, get_object, key)
             .set_version_id(version.map(|version| version.0.clone()))
             .set_range(range);
-        match self.answer(self.asked(key.as_str(), "read"), request.send()).await {
+        match self.await_response(self.context(key.as_str(), "read"), request.send()).await {
             // Objects always have an ETag on S3.
             Ok(object) if object.e_tag().is_none() => Err(errors::no_s3_server(&self.location)),
             answer => answer,
@@ -210,7 +210,12 @@ impl S3Store {
     }
 
     /// The whole object, or a version of it.
-    async fn get_now(&self, key: &Key, id: Option<&VersionId>, max_bytes: u64) -> Result<Bytes, StoreError> {
+    async fn get_object(
+        &self,
+        key: &ObjectKey,
+        id: Option<&VersionId>,
+        max_bytes: u64,
+    ) -> Result<Bytes, StoreError> {
         let object = self.open_object(key, id, None).await?;
         let announced = length(&object);
         self.body(key, object, announced, max_bytes).await
@@ -218,62 +223,66 @@ impl S3Store {
 
     async fn body(
         &self,
-        key: &Key,
+        key: &ObjectKey,
         object: GetObjectOutput,
         announced: Option<u64>,
         max_bytes: u64,
     ) -> Result<Bytes, StoreError> {
         let read = read_all(object.body, announced, max_bytes, self.options.transfer_timeout()).await;
         read.map_err(|(broken, received)| {
-            let error = errors::of_broken(self.asked(key.as_str(), "read"), broken, max_bytes);
-            error.after(received, announced.unwrap_or(0))
+            let error = errors::from_transfer_error(self.context(key.as_str(), "read"), broken, max_bytes);
+            error.with_partial_body(received, announced.unwrap_or(0))
         })
     }
 
-    async fn get_range_now(
+    async fn get_object_range(
         &self,
-        key: &Key,
+        key: &ObjectKey,
         id: Option<&VersionId>,
         range: Range<u64>,
     ) -> Result<Bytes, StoreError> {
-        let asked = self.asked(key.as_str(), "read");
+        let context = self.context(key.as_str(), "read");
         let wanted = range.end.checked_sub(range.start);
         // Send no GET for an empty range, or for one beyond S3's maximum size, which servers misread.
         let Some(wanted) = wanted.filter(|bytes| *bytes > 0 && range.end <= OBJECT_MAX_BYTES) else {
-            let size = self.stat_now(key).await?.size;
+            let size = self.stat_object(key).await?.size;
             let is_empty = range.start == range.end && range.end <= size;
-            return if is_empty { Ok(Bytes::new()) } else { Err(self.short(key, range, size)) };
+            return if is_empty { Ok(Bytes::new()) } else { Err(self.short_read(key, range, size)) };
         };
         let header = format!("bytes={}-{}", range.start, range.end - 1);
         let object = match self.open_object(key, id, Some(header)).await {
             Err(StoreError::Service { code, .. }) if matches!(&*code, "InvalidRange" | "HTTP 416") => {
-                let size = if id.is_some() { range.start } else { self.stat_now(key).await?.size };
-                return Err(self.short(key, range, size));
+                let size = if id.is_some() { range.start } else { self.stat_object(key).await?.size };
+                return Err(self.short_read(key, range, size));
             }
             opened => opened?,
         };
         match (object.content_range().and_then(parse_content_range), length(&object)) {
             (Some((first, last, _)), _) if first == range.start && last == range.end - 1 => {}
             (Some((first, last, total)), _) if first == range.start && last < range.end => {
-                return Err(self.short(key, range, total.unwrap_or(last.saturating_add(1))));
+                return Err(self.short_read(key, range, total.unwrap_or(last.saturating_add(1))));
             }
-            (Some(_), _) => return Err(errors::unsound(asked, "a different range from the one requested")),
+            (Some(_), _) => {
+                return Err(errors::protocol_violation(context, "a different range from the one requested"));
+            }
             // The whole object is exactly the requested range.
             (None, Some(size)) if range.start == 0 && size == range.end => {}
-            (None, Some(size)) if size < range.end => return Err(self.short(key, range, size)),
-            (None, _) => return Err(errors::unsound(asked, "the whole object instead of a range")),
+            (None, Some(size)) if size < range.end => return Err(self.short_read(key, range, size)),
+            (None, _) => {
+                return Err(errors::protocol_violation(context, "the whole object instead of a range"));
+            }
         }
         self.body(key, object, Some(wanted), wanted).await
     }
 
-    fn short(&self, key: &Key, range: Range<u64>, size: u64) -> StoreError {
+    fn short_read(&self, key: &ObjectKey, range: Range<u64>, size: u64) -> StoreError {
         StoreError::ShortRead { location: self.location.clone(), key: key.to_string(), range, size }
     }
 
-    async fn head(&self, key: &Key) -> Result<HeadObjectOutput, StoreError> {
+    async fn head(&self, key: &ObjectKey) -> Result<HeadObjectOutput, StoreError> {
         let client = self.client().await?;
         let request = client.head_object().bucket(&self.options.bucket).key(self.path(key));
-        match self.answer(self.asked(key.as_str(), "look at"), request.send()).await {
+        match self.await_response(self.context(key.as_str(), "look at"), request.send()).await {
             Ok(head) if head.e_tag().is_none() => Err(errors::no_s3_server(&self.location)),
             // A HEAD response has no body to say whether the object or the whole bucket is missing.
             Err(error @ StoreError::NotFound { .. }) => {
@@ -290,36 +299,39 @@ impl S3Store {
 
     /// `NoStore` if the bucket is missing; checked only once.
     async fn check_bucket(&self, client: &Client) -> Result<(), StoreError> {
-        if self.bucket_is_there.load(Ordering::Relaxed) {
+        if self.bucket_exists.load(Ordering::Relaxed) {
             return Ok(());
         }
         let request = client.head_bucket().bucket(&self.options.bucket);
-        match self.answer(self.asked(&self.options.bucket, "look at"), request.send()).await {
+        match self.await_response(self.context(&self.options.bucket, "look at"), request.send()).await {
             Err(StoreError::NotFound { .. }) => Err(StoreError::NoStore { location: self.location.clone() }),
             // Ignore other errors: these credentials may not be allowed to check the bucket.
             _ => {
-                self.bucket_is_there.store(true, Ordering::Relaxed);
+                self.bucket_exists.store(true, Ordering::Relaxed);
                 Ok(())
             }
         }
     }
 
-    async fn stat_now(&self, key: &Key) -> Result<ObjectMeta, StoreError> {
+    async fn stat_object(&self, key: &ObjectKey) -> Result<ObjectMeta, StoreError> {
         let head = self.head(key).await?;
         let Some(size) = head.content_length().and_then(|bytes| u64::try_from(bytes).ok()) else {
-            return Err(errors::unsound(self.asked(key.as_str(), "look at"), "an object without a length"));
+            return Err(errors::protocol_violation(
+                self.context(key.as_str(), "look at"),
+                "an object without a length",
+            ));
         };
-        self.classes.saw(key, &head);
+        self.warm_keys.record_head(key, &head);
         Ok(ObjectMeta { key: key.clone(), size, modified: head.last_modified().map(timestamp) })
     }
 
-    async fn list_now(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError> {
+    async fn list_objects(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError> {
         check_prefix(prefix)?;
         let below = format!("{}{prefix}", self.options.prefix);
-        let asked = self.asked(if prefix.is_empty() { "objects" } else { prefix }, "list");
+        let context = self.context(if prefix.is_empty() { "objects" } else { prefix }, "list");
         let mut found: Vec<ObjectMeta> = Vec::new();
         let mut warm = Vec::new();
-        let mut pages = Pages::default();
+        let mut pages = PaginationGuard::default();
         let mut token = None;
         loop {
             let request = self
@@ -330,27 +342,29 @@ impl S3Store {
                 .prefix(&below)
                 .encoding_type(EncodingType::Url)
                 .set_continuation_token(token);
-            let page = self.answer(asked, request.send()).await?;
+            let page = self.await_response(context, request.send()).await?;
             let is_encoded = page.encoding_type() == Some(&EncodingType::Url);
             for object in page.contents() {
                 let Some(meta) = self.meta(object, prefix, is_encoded) else { continue };
-                if !object.storage_class().is_some_and(|class| is_doubtful(class.as_str())) {
+                if !object.storage_class().is_some_and(|class| may_need_warm_up(class.as_str())) {
                     warm.push(meta.key.as_str().to_owned());
                 }
-                self.note_bill(&meta, object.storage_class().map(|class| class.as_str()));
+                self.record_billing_terms(&meta, object.storage_class().map(|class| class.as_str()));
                 found.push(meta);
             }
             if !page.is_truncated().unwrap_or(false) {
                 break;
             }
             token = page.next_continuation_token().map(str::to_owned);
-            if pages.is_due(found.len()) {
-                sort(&mut found);
+            if pages.is_dedup_due(found.len()) {
+                sort_and_dedup(&mut found);
             }
-            pages.turn(token.as_deref(), found.len()).map_err(|why| errors::unsound(asked, why))?;
+            pages
+                .next_page(token.as_deref(), found.len())
+                .map_err(|why| errors::protocol_violation(context, why))?;
         }
-        self.classes.listed(prefix, warm);
-        sort(&mut found);
+        self.warm_keys.record_listing(prefix, warm);
+        sort_and_dedup(&mut found);
         Ok(found)
     }
 
@@ -359,7 +373,7 @@ impl S3Store {
         Box::pin(async move {
             let request = self.client().await?.list_objects_v2().bucket(&self.options.bucket);
             let request = request.prefix(&self.options.prefix).encoding_type(EncodingType::Url);
-            let page = self.answer(self.asked("objects", "list"), request.send()).await?;
+            let page = self.await_response(self.context("objects", "list"), request.send()).await?;
             let names = page.contents().iter().filter_map(|object| {
                 let name = decode(object.key()?).unwrap_or_else(|| object.key().unwrap_or_default().into());
                 Some(name.strip_prefix(&self.options.prefix)?.to_owned())
@@ -378,17 +392,17 @@ impl S3Store {
     }
 
     /// The key of an entry in a listing below `prefix`, if it can be one of ours.
-    fn key_of(&self, text: &str, prefix: &str, is_encoded: bool) -> Option<Key> {
+    fn key_of(&self, text: &str, prefix: &str, is_encoded: bool) -> Option<ObjectKey> {
         let decoded = if is_encoded { decode(text)? } else { text.to_owned() };
-        let key = Key::new(decoded.strip_prefix(&self.options.prefix)?).ok()?;
+        let key = ObjectKey::new(decoded.strip_prefix(&self.options.prefix)?).ok()?;
         let is_folder = prefix.is_empty() || prefix.ends_with('/');
         let fits = if is_folder { key.as_str().starts_with(prefix) } else { key.as_str() == prefix };
-        (fits && !key.is_litter()).then_some(key)
+        (fits && !key.is_junk()).then_some(key)
     }
 
-    async fn delete_now(&self, key: &Key) -> Result<(), StoreError> {
+    async fn delete_object(&self, key: &ObjectKey) -> Result<(), StoreError> {
         let request = request!(self, delete_object, key);
-        match self.answer(self.asked(key.as_str(), "delete"), request.send()).await {
+        match self.await_response(self.context(key.as_str(), "delete"), request.send()).await {
             Ok(_) | Err(StoreError::NotFound { .. }) => Ok(()),
             Err(error) => Err(error),
         }
@@ -428,50 +442,50 @@ impl Store for S3Store {
     }
 
     fn prepare(&self) -> Option<StoreFuture<'_, ()>> {
-        Some(Box::pin(async { self.signed_in().await.map(drop) }))
+        Some(Box::pin(async { self.authenticated_client().await.map(drop) }))
     }
 
     fn vault(&self) -> Option<&dyn Vault> {
         Some(self)
     }
 
-    fn archive(&self) -> Option<&dyn Archive> {
+    fn archive(&self) -> Option<&dyn ColdStorage> {
         Some(self)
     }
 
-    fn create<'a>(&'a self, key: &'a Key, body: Bytes) -> StoreFuture<'a, ()> {
-        Box::pin(self.create_now(key, body))
+    fn create<'a>(&'a self, key: &'a ObjectKey, body: Bytes) -> StoreFuture<'a, ()> {
+        Box::pin(self.create_object(key, body))
     }
 
-    fn put<'a>(&'a self, key: &'a Key, body: Bytes) -> StoreFuture<'a, ()> {
+    fn put<'a>(&'a self, key: &'a ObjectKey, body: Bytes) -> StoreFuture<'a, ()> {
         Box::pin(self.write(key, body, false))
     }
 
-    fn get_bounded<'a>(&'a self, key: &'a Key, max_bytes: u64) -> StoreFuture<'a, Bytes> {
-        Box::pin(self.get_now(key, None, max_bytes))
+    fn get_bounded<'a>(&'a self, key: &'a ObjectKey, max_bytes: u64) -> StoreFuture<'a, Bytes> {
+        Box::pin(self.get_object(key, None, max_bytes))
     }
 
-    fn get_range<'a>(&'a self, key: &'a Key, range: Range<u64>) -> StoreFuture<'a, Bytes> {
-        Box::pin(self.get_range_now(key, None, range))
+    fn get_range<'a>(&'a self, key: &'a ObjectKey, range: Range<u64>) -> StoreFuture<'a, Bytes> {
+        Box::pin(self.get_object_range(key, None, range))
     }
 
-    fn stat<'a>(&'a self, key: &'a Key) -> StoreFuture<'a, ObjectMeta> {
-        Box::pin(self.stat_now(key))
+    fn stat<'a>(&'a self, key: &'a ObjectKey) -> StoreFuture<'a, ObjectMeta> {
+        Box::pin(self.stat_object(key))
     }
 
     fn list<'a>(&'a self, prefix: &'a str) -> StoreFuture<'a, Vec<ObjectMeta>> {
-        Box::pin(self.list_now(prefix))
+        Box::pin(self.list_objects(prefix))
     }
 
     fn folders<'a>(&'a self, prefix: &'a str) -> Option<StoreFuture<'a, BTreeSet<String>>> {
-        Some(Box::pin(self.folders_now(prefix)))
+        Some(Box::pin(self.list_folders(prefix)))
     }
 
-    fn delete<'a>(&'a self, key: &'a Key) -> StoreFuture<'a, ()> {
-        Box::pin(self.delete_now(key))
+    fn delete<'a>(&'a self, key: &'a ObjectKey) -> StoreFuture<'a, ()> {
+        Box::pin(self.delete_object(key))
     }
 
-    fn delete_batch<'a>(&'a self, keys: &'a [Key]) -> Option<StoreFuture<'a, ()>> {
+    fn delete_batch<'a>(&'a self, keys: &'a [ObjectKey]) -> Option<StoreFuture<'a, ()>> {
         Some(Box::pin(self.delete_objects(keys)))
     }
 }

@@ -11,8 +11,8 @@ use crate::base::duration;
 use crate::base::hex::{percent_decode, percent_encode_except};
 use crate::base::limits::META_PACK_DIGIT;
 use crate::base::time::Timestamp;
-use crate::store::archive::{ArchiveClass, Bill};
-use crate::store::key::Key;
+use crate::store::archive::{ArchiveClass, BillingTerms};
+use crate::store::key::ObjectKey;
 use crate::store::kind::ObjectKind;
 use crate::store::vault::{LockMode, LockPolicy};
 
@@ -68,7 +68,7 @@ pub struct S3Options {
     /// The storage class of all other objects.
     pub other_class: Option<String>,
     pub billed_for: Option<Duration>,
-    pub checksum: Option<Checksum>,
+    pub checksum: Option<ChecksumAlgorithm>,
     /// How long the server may be silent: before a connection, a response, or the next piece of a body.
     pub timeout: Duration,
     /// Limits that replace `timeout` for one of these three.
@@ -79,12 +79,12 @@ pub struct S3Options {
     /// Whether to use the proxy set in the environment. Not a URL option.
     pub uses_proxy: bool,
     /// The file that exists while this server is known to refuse conditional writes. Not a URL option.
-    pub habit: Option<PathBuf>,
+    pub no_conditional_marker: Option<PathBuf>,
 }
 
 /// The checksum that goes with an upload, for the server to verify.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Checksum {
+pub enum ChecksumAlgorithm {
     Crc32,
     Crc32c,
     Crc64Nvme,
@@ -92,7 +92,7 @@ pub enum Checksum {
 
 /// Options that mean something only together with others.
 #[derive(Default)]
-struct Related {
+struct DependentOptions {
     path_style: Option<bool>,
     packs_class: Option<String>,
     lock: Option<LockMode>,
@@ -111,12 +111,12 @@ impl S3Options {
         let mut options = Self {
             bucket: checked_bucket(bucket)?,
             prefix: checked_prefix(prefix)?,
-            checksum: Some(Checksum::Crc32),
+            checksum: Some(ChecksumAlgorithm::Crc32),
             timeout: TIMEOUT_DEFAULT,
             ..Self::default()
         };
         let mut seen: Vec<&str> = Vec::new();
-        let mut related = Related::default();
+        let mut dependent = DependentOptions::default();
         for pair in query.split('&').filter(|pair| !pair.is_empty()) {
             let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
             let value = decode(value).ok_or_else(|| format!("the value of `{name}` is not understood"))?;
@@ -127,18 +127,18 @@ impl S3Options {
                 return Err(format!("the option `{name}` is given twice"));
             }
             seen.push(name);
-            options.set(name, value, &mut related)?;
+            options.set(name, value, &mut dependent)?;
         }
-        options.relate(related)?;
+        options.apply_dependent(dependent)?;
         Ok(options)
     }
 
-    fn set(&mut self, name: &str, value: String, related: &mut Related) -> Result<(), String> {
-        let single_timeout = || fine_time(name, &value).map(Some);
+    fn set(&mut self, name: &str, value: String, dependent: &mut DependentOptions) -> Result<(), String> {
+        let single_timeout = || parse_legacy_timeout(name, &value).map(Some);
         match name {
             "endpoint" => self.endpoint = Some(checked_url(name, value)?),
-            "region" => self.region = Some(word(name, value)?),
-            "path-style" => related.path_style = Some(choice(name, &value, ["true", "false"])?),
+            "region" => self.region = Some(checked_word(name, value)?),
+            "path-style" => dependent.path_style = Some(parse_choice(name, &value, ["true", "false"])?),
             "profile" => self.profile = Some(value),
             "ca-bundle" => self.ca_bundle = Some(value.into()),
             "proxy" => self.proxy = Some(checked_url(name, value)?),
@@ -150,37 +150,37 @@ impl S3Options {
                 self.sse_kms_key = Some(value)
             }
             "sse-kms-key" => return Err("`sse-kms-key` is the id, alias or ARN of a key".into()),
-            "request-payer" => self.request_payer = choice(name, &value, ["true", "false"])?,
-            "storage-class" => self.storage_class = Some(word(name, value)?),
+            "request-payer" => self.request_payer = parse_choice(name, &value, ["true", "false"])?,
+            "storage-class" => self.storage_class = Some(checked_word(name, value)?),
             "billed-for" => {
                 self.billed_for = Some(duration::parse(&value).map_err(|why| format!("`{name}`: {why}"))?)
             }
             "checksum" => self.checksum = checksum(&value)?,
-            "timeout" => self.timeout = time(name, &value, TIMEOUT_MAX)?,
+            "timeout" => self.timeout = parse_duration(name, &value, TIMEOUT_MAX)?,
             "lock" => {
-                related.lock = Some(LockMode::parse(&value).ok_or("`lock` is governance or compliance")?)
+                dependent.lock = Some(LockMode::parse(&value).ok_or("`lock` is governance or compliance")?)
             }
-            "lock-for" => related.lock_for = Some(time(name, &value, Duration::MAX)?),
+            "lock-for" => dependent.lock_for = Some(parse_duration(name, &value, Duration::MAX)?),
             // The rest are former options: see `settings::former`.
-            "storage-class-packs" => related.packs_class = Some(word(name, value)?),
+            "storage-class-packs" => dependent.packs_class = Some(checked_word(name, value)?),
             "connect-timeout" => self.connect_timeout = single_timeout()?,
             "first-byte-timeout" => self.first_byte_timeout = single_timeout()?,
             "stall-timeout" => self.stall_timeout = single_timeout()?,
-            "lock-renew" => related.lock_renew = Some(time(name, &value, Duration::MAX)?),
+            "lock-renew" => dependent.lock_renew = Some(parse_duration(name, &value, Duration::MAX)?),
             "conditional" if ["auto", "server", "single-writer", "time-based"].contains(&value.as_str()) => {}
             "conditional" => return Err("`conditional` is server, time-based or single-writer".into()),
             "settle" => _ = single_timeout()?,
-            _ => return Err(unknown(name)),
+            _ => return Err(unknown_option(name)),
         }
         Ok(())
     }
 
-    fn relate(&mut self, related: Related) -> Result<(), String> {
-        self.path_style = related.path_style.unwrap_or(self.endpoint.is_some());
+    fn apply_dependent(&mut self, dependent: DependentOptions) -> Result<(), String> {
+        self.path_style = dependent.path_style.unwrap_or(self.endpoint.is_some());
         if self.sse_kms_key.is_some() && !self.sse.as_deref().is_some_and(|sse| sse.starts_with("aws:kms")) {
             return Err("`sse-kms-key` requires sse=aws:kms or sse=aws:kms:dsse".into());
         }
-        if let Some(class) = related.packs_class {
+        if let Some(class) = dependent.packs_class {
             self.other_class = self.storage_class.replace(class);
         }
         if let Some(class) = self.other_class.as_deref().filter(|class| ArchiveClass::parse(class).is_some())
@@ -190,14 +190,15 @@ impl S3Options {
                  objects"
             ));
         }
-        let Some(mode) = related.lock else {
-            return match related.lock_for.map(|_| "lock-for").or(related.lock_renew.map(|_| "lock-renew")) {
+        let Some(mode) = dependent.lock else {
+            return match dependent.lock_for.map(|_| "lock-for").or(dependent.lock_renew.map(|_| "lock-renew"))
+            {
                 Some(name) => Err(format!("`{name}` requires lock=governance or lock=compliance")),
                 None => Ok(()),
             };
         };
-        let mut policy = LockPolicy::new(mode, related.lock_for.unwrap_or(LOCK_DEFAULT))?;
-        policy.renew_below = related.lock_renew.unwrap_or(policy.renew_below);
+        let mut policy = LockPolicy::new(mode, dependent.lock_for.unwrap_or(LOCK_DEFAULT))?;
+        policy.renew_below = dependent.lock_renew.unwrap_or(policy.renew_below);
         if policy.renew_below >= policy.duration {
             return Err("`lock-renew` must be shorter than `lock-for`".into());
         }
@@ -225,28 +226,28 @@ impl S3Options {
     }
 
     /// Whether the endpoint is in `domain`.
-    pub fn is_at(&self, domain: &str) -> bool {
+    pub fn is_in_domain(&self, domain: &str) -> bool {
         let host = self.endpoint.as_deref().and_then(|url| url.split(':').nth(1)?.strip_suffix(domain));
         host.is_some_and(|rest| rest.ends_with(['.', '/']))
     }
 
     /// The minimum storage duration and retrieval fees of this class, from the price lists of Amazon, Google and
     /// Wasabi.
-    pub fn bill(&self, class: Option<&str>, written: Timestamp) -> Option<Bill> {
+    pub fn billing_terms(&self, class: Option<&str>, written: Timestamp) -> Option<BillingTerms> {
         let (days, charges_reads) = match class {
             Some("STANDARD_IA" | "ONEZONE_IA" | "NEARLINE") => (30, true),
             Some("GLACIER_IR" | "GLACIER" | "COLDLINE") => (90, true),
             Some("DEEP_ARCHIVE") => (180, true),
             Some("ARCHIVE") => (365, true),
-            _ if self.is_at("wasabisys.com") => (90, false),
+            _ if self.is_in_domain("wasabisys.com") => (90, false),
             _ => (0, false),
         };
         let time = self.billed_for.unwrap_or(Duration::from_secs(days * 86_400));
-        (!time.is_zero()).then(|| Bill { until: written.plus(time), charges_reads })
+        (!time.is_zero()).then(|| BillingTerms { until: written.plus(time), charges_reads })
     }
 
     /// The storage class for `key`, if not the default. Only data packs may get a cold one.
-    pub fn class_of(&self, key: &Key) -> Option<&str> {
+    pub fn class_of(&self, key: &ObjectKey) -> Option<&str> {
         let is_content = key
             .as_str()
             .strip_prefix(ObjectKind::Pack.prefix())
@@ -278,18 +279,18 @@ fn no_credentials(place: &str) -> String {
     )
 }
 
-fn unknown(name: &str) -> String {
+fn unknown_option(name: &str) -> String {
     let secret = ["key-id", "access-key", "secret", "token", "password", "user"];
     if secret.iter().any(|word| name.to_ascii_lowercase().replace('_', "-").contains(word)) {
         return no_credentials("a URL");
     }
     let shown: String = name.chars().take(40).flat_map(char::escape_default).collect();
-    let near = OPTIONS
+    let closest = OPTIONS
         .iter()
         .map(|(known, _)| (strsim::jaro_winkler(name, known), *known))
         .max_by(|left, right| left.0.total_cmp(&right.0));
-    match near {
-        Some((likeness, known)) if likeness > 0.8 => {
+    match closest {
+        Some((similarity, known)) if similarity > 0.8 => {
             format!("there is no option `{shown}`; did you mean `{known}`?")
         }
         _ => {
@@ -317,7 +318,7 @@ fn checked_prefix(prefix: &str) -> Result<String, String> {
         return Ok(String::new());
     }
     // Validate below a dummy folder, because `tmp` is a valid prefix but not a valid key.
-    let fault = Key::new(format!("p/{prefix}")).err();
+    let fault = ObjectKey::new(format!("p/{prefix}")).err();
     match fault {
         Some(_) => Err("a prefix has letters, digits and . _ @ : + - between single slashes".into()),
         None if prefix.len() > PREFIX_MAX_BYTES => {
@@ -340,7 +341,7 @@ fn checked_url(name: &str, value: String) -> Result<String, String> {
     Ok(value.trim_end_matches('/').to_owned())
 }
 
-fn word(name: &str, value: String) -> Result<String, String> {
+fn checked_word(name: &str, value: String) -> Result<String, String> {
     if value.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte)) {
         return Ok(value);
     }
@@ -348,37 +349,37 @@ fn word(name: &str, value: String) -> Result<String, String> {
 }
 
 /// True for the first of the two words, false for the second.
-fn choice(name: &str, value: &str, words: [&str; 2]) -> Result<bool, String> {
+fn parse_choice(name: &str, value: &str, words: [&str; 2]) -> Result<bool, String> {
     match words.iter().position(|word| *word == value) {
         Some(at) => Ok(at == 0),
         None => Err(format!("`{name}` is {} or {}", words[0], words[1])),
     }
 }
 
-fn checksum(value: &str) -> Result<Option<Checksum>, String> {
+fn checksum(value: &str) -> Result<Option<ChecksumAlgorithm>, String> {
     match value {
-        "on" | "auto" | "crc32" => Ok(Some(Checksum::Crc32)),
-        "crc32c" => Ok(Some(Checksum::Crc32c)),
-        "crc64nvme" => Ok(Some(Checksum::Crc64Nvme)),
+        "on" | "auto" | "crc32" => Ok(Some(ChecksumAlgorithm::Crc32)),
+        "crc32c" => Ok(Some(ChecksumAlgorithm::Crc32c)),
+        "crc64nvme" => Ok(Some(ChecksumAlgorithm::Crc64Nvme)),
         "off" => Ok(None),
         _ => Err("`checksum` is on or off, or one of crc32, crc32c and crc64nvme".into()),
     }
 }
 
-fn time(name: &str, value: &str, most: Duration) -> Result<Duration, String> {
+fn parse_duration(name: &str, value: &str, most: Duration) -> Result<Duration, String> {
     let time = duration::parse(value).map_err(|why| format!("`{name}`: {why}"))?;
     if time.is_zero() || time > most {
-        return Err(format!("`{name}` must be more than 0 and at most {}", duration::spell(most)));
+        return Err(format!("`{name}` must be more than 0 and at most {}", duration::format_duration(most)));
     }
     Ok(time)
 }
 
 /// A time limit of a former option, which may be in milliseconds.
-fn fine_time(name: &str, value: &str) -> Result<Duration, String> {
+fn parse_legacy_timeout(name: &str, value: &str) -> Result<Duration, String> {
     let exact = value.strip_suffix("ms").and_then(|count| count.parse().ok()).map(Duration::from_millis);
     match exact.filter(|exact| !exact.is_zero() && *exact <= SINGLE_TIMEOUT_MAX) {
         Some(exact) => Ok(exact),
-        None => time(name, value, SINGLE_TIMEOUT_MAX),
+        None => parse_duration(name, value, SINGLE_TIMEOUT_MAX),
     }
 }
 

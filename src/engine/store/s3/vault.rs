@@ -15,13 +15,13 @@ use bytes::Bytes;
 use crate::base::time::Timestamp;
 use crate::store::StoreFuture;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 use crate::store::s3::client::add_md5;
 use crate::store::s3::options::decode;
-use crate::store::s3::pages::{ETAG_MAX_BYTES, Pages, VERSION_ID_MAX_BYTES, is_word};
+use crate::store::s3::pagination::{ETAG_MAX_BYTES, PaginationGuard, VERSION_ID_MAX_BYTES, is_safe_token};
 use crate::store::s3::{S3Store, errors, timestamp};
 use crate::store::vault::{
-    Guard, LockMode, LockPolicy, ObjectVersion, Retention, Vault, VersionId, is_locked_kind,
+    BucketProtection, LockMode, LockPolicy, ObjectRetention, ObjectVersion, Vault, VersionId, is_locked_kind,
 };
 
 /// Error codes that mean "no retention" on various servers and buckets.
@@ -35,13 +35,13 @@ const NO_RETENTION: &[&str] = &[
 
 impl S3Store {
     /// The retention for a new object `key`, if it gets one.
-    pub(super) fn retention_of(&self, key: &Key) -> Option<Retention> {
+    pub(super) fn retention_of(&self, key: &ObjectKey) -> Option<ObjectRetention> {
         let policy = self.policy().filter(|_| is_locked_kind(key))?;
         Some(policy.retention_at(self.clock.now()))
     }
 
     /// Records that an object was written with a retention.
-    pub(super) fn note_granted(&self, key: &Key, retention: Option<Retention>) {
+    pub(super) fn record_retention(&self, key: &ObjectKey, retention: Option<ObjectRetention>) {
         if let Some(retention) = retention {
             let mut granted = self.granted.lock().unwrap_or_else(PoisonError::into_inner);
             granted.push((key.clone(), retention));
@@ -49,7 +49,11 @@ impl S3Store {
     }
 
     /// Explains a refused write if the retention may be the reason.
-    pub(super) fn explain_refusal(&self, error: StoreError, retention: Option<Retention>) -> StoreError {
+    pub(super) fn explain_refusal(
+        &self,
+        error: StoreError,
+        retention: Option<ObjectRetention>,
+    ) -> StoreError {
         match error {
             StoreError::Service { code, message, is_transient: false, .. }
                 if retention.is_some() && &*code == "InvalidRequest" =>
@@ -64,16 +68,17 @@ impl S3Store {
         }
     }
 
-    async fn guard_now(&self) -> Result<Guard, StoreError> {
+    async fn query_protection(&self) -> Result<BucketProtection, StoreError> {
         let client = self.client().await?;
         let bucket = &self.options.bucket;
         let request = client.get_bucket_versioning().bucket(bucket).send();
-        let versioning = match self.answer(self.asked("the bucket's versioning", "look at"), request).await {
-            Ok(answer) => Some(answer.status() == Some(&BucketVersioningStatus::Enabled)),
-            Err(error) => of_refusal(error)?,
-        };
+        let versioning =
+            match self.await_response(self.context("the bucket's versioning", "look at"), request).await {
+                Ok(answer) => Some(answer.status() == Some(&BucketVersioningStatus::Enabled)),
+                Err(error) => support_from_error(error)?,
+            };
         let request = client.get_object_lock_configuration().bucket(bucket).send();
-        let answer = self.answer(self.asked("the bucket's Object Lock", "look at"), request).await;
+        let answer = self.await_response(self.context("the bucket's Object Lock", "look at"), request).await;
         let (object_lock, default_retention) = match answer {
             Ok(answer) => {
                 let lock = answer.object_lock_configuration();
@@ -86,16 +91,17 @@ impl S3Store {
                 });
                 (Some(enabled == Some(&ObjectLockEnabled::Enabled)), default)
             }
-            Err(error) => (of_refusal(error)?, None),
+            Err(error) => (support_from_error(error)?, None),
         };
-        Ok(Guard { versioning, object_lock, default_retention })
+        Ok(BucketProtection { versioning, object_lock, default_retention })
     }
 
-    async fn versions_now(&self, prefix: &str) -> Result<Vec<ObjectVersion>, StoreError> {
+    async fn list_versions(&self, prefix: &str) -> Result<Vec<ObjectVersion>, StoreError> {
         let below = format!("{}{prefix}", self.options.prefix);
-        let asked = self.asked(if prefix.is_empty() { "objects" } else { prefix }, "list the versions of");
+        let context =
+            self.context(if prefix.is_empty() { "objects" } else { prefix }, "list the versions of");
         let mut found: Vec<ObjectVersion> = Vec::new();
-        let mut pages = Pages::default();
+        let mut pages = PaginationGuard::default();
         let (mut key_marker, mut id_marker) = (None, None);
         loop {
             let request = self
@@ -107,11 +113,11 @@ impl S3Store {
                 .encoding_type(EncodingType::Url)
                 .set_key_marker(key_marker)
                 .set_version_id_marker(id_marker);
-            let page = self.answer(asked, request.send()).await?;
+            let page = self.await_response(context, request.send()).await?;
             let is_encoded = page.encoding_type() == Some(&EncodingType::Url);
             let key = |text: Option<&str>| self.key_of(text?, prefix, is_encoded);
             let id = |text: Option<&str>| {
-                let text = text.filter(|text| is_word(text, VERSION_ID_MAX_BYTES))?;
+                let text = text.filter(|text| is_safe_token(text, VERSION_ID_MAX_BYTES))?;
                 Some(VersionId(text.to_owned()))
             };
             found.extend(page.versions().iter().filter_map(|version| {
@@ -124,7 +130,7 @@ impl S3Store {
                     is_marker: false,
                     etag: version
                         .e_tag()
-                        .filter(|etag| is_word(etag, ETAG_MAX_BYTES))
+                        .filter(|etag| is_safe_token(etag, ETAG_MAX_BYTES))
                         .map(|etag| etag.trim_matches('"').to_owned()),
                 })
             }));
@@ -147,15 +153,17 @@ impl S3Store {
             id_marker = page.next_version_id_marker().map(str::to_owned);
             let place =
                 key_marker.as_ref().map(|key| format!("{key}\n{}", id_marker.as_deref().unwrap_or_default()));
-            if pages.is_due(found.len()) {
+            if pages.is_dedup_due(found.len()) {
                 found.sort_by(|left, right| (&left.key, &left.id.0).cmp(&(&right.key, &right.id.0)));
                 found.dedup_by(|left, right| left.key == right.key && left.id == right.id);
             }
-            pages.turn(place.as_deref(), found.len()).map_err(|why| errors::unsound(asked, why))?;
+            pages
+                .next_page(place.as_deref(), found.len())
+                .map_err(|why| errors::protocol_violation(context, why))?;
         }
         let now = self.clock.now();
         for version in &mut found {
-            version.modified = time_in(&version.id, now).unwrap_or(version.modified);
+            version.modified = ulid_time(&version.id, now).unwrap_or(version.modified);
         }
         // Random ids could pass for those of SeaweedFS, but not all of them.
         let times: Option<Vec<Timestamp>> = found.iter().map(seaweed_time).collect();
@@ -166,27 +174,27 @@ impl S3Store {
         Ok(found)
     }
 
-    async fn retention_now(
+    async fn get_retention(
         &self,
-        key: &Key,
+        key: &ObjectKey,
         id: Option<&VersionId>,
-    ) -> Result<Option<Retention>, StoreError> {
+    ) -> Result<Option<ObjectRetention>, StoreError> {
         let request = request!(self, get_object_retention, key).set_version_id(id.map(|id| id.0.clone()));
-        let asked = self.asked(key.as_str(), "look at the retention of");
+        let context = self.context(key.as_str(), "look at the retention of");
         let sent = async {
             match request.send().await {
                 Err(error) if error.raw_response().is_some_and(has_wrong_root) => Ok(None),
                 answer => answer.map(Some),
             }
         };
-        let answer = match self.answer(asked, sent).await {
+        let answer = match self.await_response(context, sent).await {
             Ok(Some(answer)) => answer,
             Ok(None) => {
                 let request = request!(self, head_object, key).set_version_id(id.map(|id| id.0.clone()));
-                let head = self.answer(asked, request.send()).await?;
+                let head = self.await_response(context, request.send()).await?;
                 let mode = head.object_lock_mode().and_then(|mode| LockMode::parse(mode.as_str()));
                 let until = head.object_lock_retain_until_date().map(timestamp);
-                return Ok(mode.zip(until).map(|(mode, until)| Retention { mode, until }));
+                return Ok(mode.zip(until).map(|(mode, until)| ObjectRetention { mode, until }));
             }
             Err(StoreError::Service { code, .. }) if NO_RETENTION.contains(&&*code) => return Ok(None),
             Err(error) => return Err(error),
@@ -194,55 +202,55 @@ impl S3Store {
         let retention = answer.retention();
         let mode = retention.and_then(|retention| LockMode::parse(retention.mode()?.as_str()));
         let until = retention.and_then(|retention| retention.retain_until_date()).map(timestamp);
-        Ok(mode.zip(until).map(|(mode, until)| Retention { mode, until }))
+        Ok(mode.zip(until).map(|(mode, until)| ObjectRetention { mode, until }))
     }
 
-    async fn retain_now(&self, key: &Key, retention: Retention) -> Result<(), StoreError> {
+    async fn put_retention(&self, key: &ObjectKey, retention: ObjectRetention) -> Result<(), StoreError> {
         let mode = ObjectLockRetentionMode::from(mode_of(retention.mode).as_str());
         let until = date_of(retention.until);
         let request = request!(self, put_object_retention, key)
             .retention(ObjectLockRetention::builder().mode(mode).retain_until_date(until).build())
             .customize()
             .mutate_request(add_md5);
-        match self.answer(self.asked(key.as_str(), "set the retention of"), request.send()).await {
+        match self.await_response(self.context(key.as_str(), "set the retention of"), request.send()).await {
             Ok(_) => Ok(()),
-            Err(error) => {
-                Err(self
-                    .explain_refusal(self.locked(error, key, None, retention.until).await, Some(retention)))
-            }
+            Err(error) => Err(self.explain_refusal(
+                self.classify_refusal(error, key, None, retention.until).await,
+                Some(retention),
+            )),
         }
     }
 
     /// Deletes a version. `bypasses` overrides governance mode, if the credentials permit it.
-    pub(super) async fn delete_version_now(
+    pub(super) async fn delete_object_version(
         &self,
-        key: &Key,
+        key: &ObjectKey,
         id: &VersionId,
         bypasses: bool,
     ) -> Result<(), StoreError> {
         let request = request!(self, delete_object, key)
             .version_id(&id.0)
             .set_bypass_governance_retention(bypasses.then_some(true));
-        match self.answer(self.asked(key.as_str(), "delete a version of"), request.send()).await {
+        match self.await_response(self.context(key.as_str(), "delete a version of"), request.send()).await {
             Ok(_) | Err(StoreError::NotFound { .. }) => Ok(()),
-            Err(error) => Err(self.locked(error, key, Some(id), self.clock.now()).await),
+            Err(error) => Err(self.classify_refusal(error, key, Some(id), self.clock.now()).await),
         }
     }
 
     /// Turns a refusal into `Locked` if the object is retained until `time` or longer. Each server has its own code for
     /// that, and uses it for other reasons too.
-    async fn locked(
+    async fn classify_refusal(
         &self,
         denied: StoreError,
-        key: &Key,
+        key: &ObjectKey,
         id: Option<&VersionId>,
         time: Timestamp,
     ) -> StoreError {
         if !matches!(denied, StoreError::Denied { .. } | StoreError::Service { is_transient: false, .. }) {
             return denied;
         }
-        match self.retention_now(key, id).await {
-            Ok(Some(Retention { mode, until })) if until >= time => {
+        match self.get_retention(key, id).await {
+            Ok(Some(ObjectRetention { mode, until })) if until >= time => {
                 let shown = date_of(until).fmt(DateTimeFormat::DateTime);
                 StoreError::Locked {
                     location: self.location.clone(),
@@ -269,7 +277,7 @@ const YEAR_2023_SECONDS: i64 = 1_672_531_200;
 ///
 /// Versity's gateway uses such ids, and lists wrong dates: an old version has the time when it was replaced,
 /// and a delete marker has the time of the object that it hides.
-fn time_in(id: &VersionId, now: Timestamp) -> Option<Timestamp> {
+fn ulid_time(id: &VersionId, now: Timestamp) -> Option<Timestamp> {
     const DIGITS: &str = "0123456789ABCDEFGHJKMNPQRSTVWXYZ";
 
     let digits: Vec<usize> = id.0.chars().map(|digit| DIGITS.find(digit)).collect::<Option<_>>()?;
@@ -300,7 +308,7 @@ fn newest_first(found: &mut [ObjectVersion]) {
 }
 
 /// Interprets a failed feature query: `Some(false)` if unsupported, `None` if inconclusive.
-fn of_refusal(error: StoreError) -> Result<Option<bool>, StoreError> {
+fn support_from_error(error: StoreError) -> Result<Option<bool>, StoreError> {
     match error {
         StoreError::NotFound { .. } | StoreError::Service { is_transient: false, .. } => Ok(Some(false)),
         error if error.is_transient() => Err(error),
@@ -328,48 +336,53 @@ impl Vault for S3Store {
         recorded.map_or(self.options.lock, |recorded| Some(recorded.or_stronger(self.options.lock)))
     }
 
-    fn lock_as_recorded(&self, policy: LockPolicy) {
+    fn set_recorded_lock(&self, policy: LockPolicy) {
         *self.recorded_lock.lock().unwrap_or_else(PoisonError::into_inner) = Some(policy);
     }
 
-    fn guard(&self) -> StoreFuture<'_, Guard> {
-        Box::pin(self.guard_now())
+    fn protection(&self) -> StoreFuture<'_, BucketProtection> {
+        Box::pin(self.query_protection())
     }
 
     fn versions<'a>(&'a self, prefix: &'a str) -> StoreFuture<'a, Vec<ObjectVersion>> {
-        Box::pin(self.versions_now(prefix))
+        Box::pin(self.list_versions(prefix))
     }
 
-    fn get_version<'a>(&'a self, key: &'a Key, id: &'a VersionId, max_bytes: u64) -> StoreFuture<'a, Bytes> {
-        Box::pin(self.get_now(key, Some(id), max_bytes))
+    fn get_version<'a>(
+        &'a self,
+        key: &'a ObjectKey,
+        id: &'a VersionId,
+        max_bytes: u64,
+    ) -> StoreFuture<'a, Bytes> {
+        Box::pin(self.get_object(key, Some(id), max_bytes))
     }
 
     fn get_version_range<'a>(
         &'a self,
-        key: &'a Key,
+        key: &'a ObjectKey,
         id: &'a VersionId,
         range: Range<u64>,
     ) -> StoreFuture<'a, Bytes> {
-        Box::pin(self.get_range_now(key, Some(id), range))
+        Box::pin(self.get_object_range(key, Some(id), range))
     }
 
     fn retention<'a>(
         &'a self,
-        key: &'a Key,
+        key: &'a ObjectKey,
         id: Option<&'a VersionId>,
-    ) -> StoreFuture<'a, Option<Retention>> {
-        Box::pin(self.retention_now(key, id))
+    ) -> StoreFuture<'a, Option<ObjectRetention>> {
+        Box::pin(self.get_retention(key, id))
     }
 
-    fn retain<'a>(&'a self, key: &'a Key, retention: Retention) -> StoreFuture<'a, ()> {
-        Box::pin(self.retain_now(key, retention))
+    fn retain<'a>(&'a self, key: &'a ObjectKey, retention: ObjectRetention) -> StoreFuture<'a, ()> {
+        Box::pin(self.put_retention(key, retention))
     }
 
-    fn delete_version<'a>(&'a self, key: &'a Key, id: &'a VersionId) -> StoreFuture<'a, ()> {
-        Box::pin(self.delete_version_now(key, id, false))
+    fn delete_version<'a>(&'a self, key: &'a ObjectKey, id: &'a VersionId) -> StoreFuture<'a, ()> {
+        Box::pin(self.delete_object_version(key, id, false))
     }
 
-    fn take_granted(&self) -> Vec<(Key, Retention)> {
+    fn take_new_retentions(&self) -> Vec<(ObjectKey, ObjectRetention)> {
         std::mem::take(&mut *self.granted.lock().unwrap_or_else(PoisonError::into_inner))
     }
 }

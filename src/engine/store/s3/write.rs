@@ -26,15 +26,15 @@ use bytes::Bytes;
 use crc_fast::CrcAlgorithm;
 
 use crate::store::error::StoreError;
-use crate::store::key::Key;
-use crate::store::kind::Locking;
-use crate::store::s3::archive::is_doubtful;
+use crate::store::key::ObjectKey;
+use crate::store::kind::LockCoverage;
+use crate::store::s3::archive::may_need_warm_up;
 use crate::store::s3::client::add_md5;
-use crate::store::s3::options::Checksum;
+use crate::store::s3::options::ChecksumAlgorithm;
+use crate::store::s3::transfer::{upload, while_progressing};
 use crate::store::s3::vault::{date_of, mode_of};
-use crate::store::s3::watch::{upload, while_progressing};
 use crate::store::s3::{S3Store, errors};
-use crate::store::vault::Retention;
+use crate::store::vault::ObjectRetention;
 use crate::sys::file::{remove_if_present, write_json};
 
 /// The largest object that a single request may write: 5 GiB.
@@ -42,26 +42,26 @@ const PUT_MAX_BYTES: u64 = 5 << 30;
 /// Maximum retries after a write collides with another at the server.
 const CONFLICTS_MAX: u32 = 6;
 
-pub(super) struct Upload {
+pub(super) struct PutRequest {
     pub body: Bytes,
     /// True for a create-only write.
-    pub is_new: bool,
+    pub is_conditional: bool,
     /// A CRC-32 to send instead of the one computed from the body.
     pub checksum: Option<String>,
-    pub retention: Option<Retention>,
+    pub retention: Option<ObjectRetention>,
 }
 
 impl S3Store {
-    pub(super) async fn create_now(&self, key: &Key, body: Bytes) -> Result<(), StoreError> {
+    pub(super) async fn create_object(&self, key: &ObjectKey, body: Bytes) -> Result<(), StoreError> {
         let mut pause = Duration::from_millis(20);
         let mut conflicts = 0;
-        let habit = self.options.habit.as_deref();
-        let was_refused = habit.is_some_and(|file| file.exists());
-        let mut goes_by_habit = was_refused && !key.is_contested();
+        let marker = self.options.no_conditional_marker.as_deref();
+        let was_refused = marker.is_some_and(|file| file.exists());
+        let mut omits_condition = was_refused && !key.is_contested();
         loop {
-            let is_new = !goes_by_habit && !self.refuses_conditions.load(Ordering::Relaxed);
-            match self.write(key, body.clone(), is_new).await {
-                Err(error) if is_new && errors::is_unknown_request(&error) => {
+            let is_conditional = !omits_condition && !self.refuses_conditions.load(Ordering::Relaxed);
+            match self.write(key, body.clone(), is_conditional).await {
+                Err(error) if is_conditional && errors::is_not_implemented(&error) => {
                     self.refuses_conditions.store(true, Ordering::Relaxed);
                 }
                 Err(StoreError::Service { code, .. })
@@ -73,11 +73,11 @@ impl S3Store {
                     pause *= 2;
                 }
                 // A policy may demand the condition by now.
-                Err(StoreError::Denied { .. }) if goes_by_habit => goes_by_habit = false,
-                Ok(()) if is_new == was_refused => {
+                Err(StoreError::Denied { .. }) if omits_condition => omits_condition = false,
+                Ok(()) if is_conditional == was_refused => {
                     // A stale marker file only costs requests.
-                    let _ = habit.map(|file| {
-                        if is_new {
+                    let _ = marker.map(|file| {
+                        if is_conditional {
                             remove_if_present(file)
                         } else {
                             write_json(file, &"no conditional writes")
@@ -90,34 +90,39 @@ impl S3Store {
         }
     }
 
-    pub(super) async fn write(&self, key: &Key, body: Bytes, is_new: bool) -> Result<(), StoreError> {
+    pub(super) async fn write(
+        &self,
+        key: &ObjectKey,
+        body: Bytes,
+        is_conditional: bool,
+    ) -> Result<(), StoreError> {
         let size = body.len() as u64;
         if size > PUT_MAX_BYTES {
             let (location, key) = (self.location.clone(), key.to_string());
             return Err(StoreError::TooLarge { location, key, size, max: PUT_MAX_BYTES });
         }
         let mut retention = self.retention_of(key);
-        let upload = |retention| Upload { body: body.clone(), is_new, checksum: None, retention };
+        let upload = |retention| PutRequest { body: body.clone(), is_conditional, checksum: None, retention };
         let mut written = self.send(key, upload(retention)).await;
         if matches!(written, Err(StoreError::Denied { .. }))
-            && retention.take_if(|_| key.kind().traits().locking == Locking::IfAllowed).is_some()
+            && retention.take_if(|_| key.kind().properties().locking == LockCoverage::IfAllowed).is_some()
         {
             // The next renewal of locks reports it.
             written = self.send(key, upload(None)).await;
         }
         written.map_err(|error| self.explain_refusal(error, retention))?;
-        self.note_granted(key, retention);
-        if self.options.class_of(key).is_some_and(is_doubtful) {
-            self.classes.wrote(key);
+        self.record_retention(key, retention);
+        if self.options.class_of(key).is_some_and(may_need_warm_up) {
+            self.warm_keys.record_write(key);
         }
         Ok(())
     }
 
-    pub(super) async fn send(&self, key: &Key, put: Upload) -> Result<PutObjectOutput, StoreError> {
-        let asked = self.asked(key.as_str(), "write");
+    pub(super) async fn send(&self, key: &ObjectKey, put: PutRequest) -> Result<PutObjectOutput, StoreError> {
+        let context = self.context(key.as_str(), "write");
         // S3 requires a checksum for locked objects.
-        let kind = self.options.checksum.or(put.retention.map(|_| Checksum::Crc32));
-        let given = put.checksum.map(|sum| (Checksum::Crc32, sum));
+        let kind = self.options.checksum.or(put.retention.map(|_| ChecksumAlgorithm::Crc32));
+        let given = put.checksum.map(|sum| (ChecksumAlgorithm::Crc32, sum));
         let checksum = given.or_else(|| kind.map(|kind| (kind, checksum_of(kind, &put.body))));
         let request = request!(self, put_object, key)
             // At most 5 GiB, so it fits in an `i64`.
@@ -127,11 +132,13 @@ impl S3Store {
             .set_ssekms_key_id(self.options.sse_kms_key.clone())
             .set_object_lock_mode(put.retention.map(|retention| mode_of(retention.mode)))
             .set_object_lock_retain_until_date(put.retention.map(|retention| date_of(retention.until)))
-            .set_if_none_match(put.is_new.then(|| "*".to_owned()));
+            .set_if_none_match(put.is_conditional.then(|| "*".to_owned()));
         let (request, algorithm) = match checksum {
-            Some((Checksum::Crc32, sum)) => (request.checksum_crc32(sum), Some("CRC32")),
-            Some((Checksum::Crc32c, sum)) => (request.checksum_crc32_c(sum), Some("CRC32C")),
-            Some((Checksum::Crc64Nvme, sum)) => (request.checksum_crc64_nvme(sum), Some("CRC64NVME")),
+            Some((ChecksumAlgorithm::Crc32, sum)) => (request.checksum_crc32(sum), Some("CRC32")),
+            Some((ChecksumAlgorithm::Crc32c, sum)) => (request.checksum_crc32_c(sum), Some("CRC32C")),
+            Some((ChecksumAlgorithm::Crc64Nvme, sum)) => {
+                (request.checksum_crc64_nvme(sum), Some("CRC64NVME"))
+            }
             None => (request, None),
         };
         let (stream, progress) = upload(put.body, &self.counters);
@@ -146,27 +153,27 @@ impl S3Store {
         let limit = self.options.transfer_timeout().max(self.options.response_timeout());
         match while_progressing(request.send(), &progress, limit).await {
             Ok(Ok(done)) => Ok(done),
-            Ok(Err(error)) => Err(self.failure(asked, &error)),
-            Err(broken) => Err(errors::of_broken(asked, broken, u64::MAX)),
+            Ok(Err(error)) => Err(self.failure(context, &error)),
+            Err(broken) => Err(errors::from_transfer_error(context, broken, u64::MAX)),
         }
     }
 
     /// Deletes `keys` with one request. Fails unless the server confirms every key.
-    pub(super) async fn delete_objects(&self, keys: &[Key]) -> Result<(), StoreError> {
-        let asked = self.asked("objects", "delete");
+    pub(super) async fn delete_objects(&self, keys: &[ObjectKey]) -> Result<(), StoreError> {
+        let context = self.context("objects", "delete");
         let objects = keys.iter().flat_map(|key| ObjectIdentifier::builder().key(self.path(key)).build());
         let delete = Delete::builder().set_objects(Some(objects.collect())).build().ok();
         let request = self.client().await?.delete_objects().bucket(&self.options.bucket).set_delete(delete);
-        let answer = self.answer(asked, request.customize().mutate_request(add_md5).send()).await?;
+        let answer = self.await_response(context, request.customize().mutate_request(add_md5).send()).await?;
         let is_complete = answer.errors().is_empty() && answer.deleted().len() == keys.len();
-        if is_complete { Ok(()) } else { Err(errors::unsound(asked, "an incomplete deletion")) }
+        if is_complete { Ok(()) } else { Err(errors::protocol_violation(context, "an incomplete deletion")) }
     }
 
     /// Creates the bucket unless it exists.
     pub(super) async fn make_bucket(&self, client: &Client) -> Result<(), StoreError> {
         let bucket = &self.options.bucket;
-        let asked = self.asked(bucket, "look at the bucket");
-        match self.answer(asked, client.head_bucket().bucket(bucket).send()).await {
+        let context = self.context(bucket, "look at the bucket");
+        match self.await_response(context, client.head_bucket().bucket(bucket).send()).await {
             Err(StoreError::NotFound { .. } | StoreError::NoStore { .. }) => {}
             // Credentials that cannot check the bucket may still write to it. If not, the write will fail.
             Ok(_) | Err(StoreError::Denied { .. }) => return Ok(()),
@@ -185,7 +192,7 @@ impl S3Store {
             .bucket(bucket)
             .set_object_lock_enabled_for_bucket(locks)
             .set_create_bucket_configuration(location);
-        match self.answer(self.asked(bucket, "make the bucket"), request.send()).await {
+        match self.await_response(self.context(bucket, "make the bucket"), request.send()).await {
             Ok(_) => Ok(()),
             Err(StoreError::Service { code, .. }) if &*code == "BucketAlreadyOwnedByYou" => Ok(()),
             Err(error) => Err(error),
@@ -194,11 +201,11 @@ impl S3Store {
 }
 
 /// The checksum of `body` in header format: big-endian, in base64.
-fn checksum_of(kind: Checksum, body: &[u8]) -> String {
+fn checksum_of(kind: ChecksumAlgorithm, body: &[u8]) -> String {
     let (algorithm, bytes) = match kind {
-        Checksum::Crc32 => (CrcAlgorithm::Crc32IsoHdlc, 4),
-        Checksum::Crc32c => (CrcAlgorithm::Crc32Iscsi, 4),
-        Checksum::Crc64Nvme => (CrcAlgorithm::Crc64Nvme, 8),
+        ChecksumAlgorithm::Crc32 => (CrcAlgorithm::Crc32IsoHdlc, 4),
+        ChecksumAlgorithm::Crc32c => (CrcAlgorithm::Crc32Iscsi, 4),
+        ChecksumAlgorithm::Crc64Nvme => (CrcAlgorithm::Crc64Nvme, 8),
     };
     STANDARD.encode(&crc_fast::checksum(algorithm, body).to_be_bytes()[8 - bytes..])
 }
@@ -208,6 +215,6 @@ mod tests {
     #[test]
     fn the_checksum_is_that_of_the_catalogue() {
         // The check value of CRC-32 over "123456789", in base64.
-        assert_eq!(super::checksum_of(super::Checksum::Crc32, b"123456789"), "y/Q5Jg==");
+        assert_eq!(super::checksum_of(super::ChecksumAlgorithm::Crc32, b"123456789"), "y/Q5Jg==");
     }
 }

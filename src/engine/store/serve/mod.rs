@@ -5,7 +5,7 @@
 //! `authorized_keys`, never from the client, and the server needs no key of the repository.
 
 pub mod access;
-mod line;
+mod connection;
 pub mod quota;
 pub mod server;
 pub mod wire;
@@ -16,15 +16,15 @@ use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 
-use crate::store::action::Action;
 use crate::store::error::StoreError;
-use crate::store::key::{Key, check_prefix};
-use crate::store::serve::line::Line;
-use crate::store::serve::wire::{Entry, LINE_MAX_BYTES, Op, Request};
+use crate::store::key::{ObjectKey, check_prefix};
+use crate::store::operation::StoreOperation;
+use crate::store::serve::connection::ServeConnection;
+use crate::store::serve::wire::{LINE_MAX_BYTES, ListedObject, ServeOp, ServeRequest};
 use crate::store::ssh::address::SshAddress;
-use crate::store::ssh::fault::Fault;
-use crate::store::ssh::pool::Pool;
-use crate::store::ssh::{ServerFacts, SshTuning};
+use crate::store::ssh::error::RemoteError;
+use crate::store::ssh::pool::SshPool;
+use crate::store::ssh::{ServerCapabilities, SshOptions};
 use crate::store::{ObjectMeta, Store, StoreFuture};
 
 /// Enough for ten million packs.
@@ -33,60 +33,65 @@ const LISTING_MAX_BYTES: u64 = 1 << 30;
 /// A directory that `lifeboat serve` keeps on another machine.
 #[derive(Debug)]
 pub struct ServedStore {
-    pool: Arc<Pool<Line>>,
-    facts: OnceLock<ServerFacts>,
-    is_lax: AtomicBool,
+    pool: Arc<SshPool<ServeConnection>>,
+    facts: OnceLock<ServerCapabilities>,
+    lacks_exclusive_create: AtomicBool,
 }
 
 impl ServedStore {
     /// Connects when it is first used. `create` asks for the directory to be made if it is missing.
-    pub fn new(address: SshAddress, tuning: &SshTuning, create: bool) -> Self {
-        let (facts, is_lax) = Default::default();
-        Self { pool: Pool::new(address, tuning.clone(), create), facts, is_lax }
+    pub fn new(address: SshAddress, tuning: &SshOptions, create: bool) -> Self {
+        let (facts, lacks_exclusive_create) = Default::default();
+        Self { pool: SshPool::new(address, tuning.clone(), create), facts, lacks_exclusive_create }
     }
 
     /// Sends one request, and returns the body of its reply. `range.end` is also the bound of a whole object.
-    async fn ask(
+    async fn request(
         &self,
-        action: Action,
+        action: StoreOperation,
         key: &str,
         range: Range<u64>,
         body: Bytes,
     ) -> Result<Bytes, StoreError> {
         let length = range.end.saturating_sub(range.start);
         let (op, max_bytes) = match action {
-            Action::Create => (Op::Create, 0),
-            Action::Put => (Op::Put, 0),
-            Action::Get => (Op::Get, length),
-            Action::GetRange => (Op::Range, length),
-            Action::Stat => (Op::Stat, LINE_MAX_BYTES),
-            Action::List => (Op::List, LISTING_MAX_BYTES),
-            Action::Delete => (Op::Delete, 0),
+            StoreOperation::Create => (ServeOp::Create, 0),
+            StoreOperation::Put => (ServeOp::Put, 0),
+            StoreOperation::Get => (ServeOp::Get, length),
+            StoreOperation::GetRange => (ServeOp::Range, length),
+            StoreOperation::Stat => (ServeOp::Stat, LINE_MAX_BYTES),
+            StoreOperation::List => (ServeOp::List, LISTING_MAX_BYTES),
+            StoreOperation::Delete => (ServeOp::Delete, 0),
         };
         let request =
-            Request { id: 0, op, key: key.to_owned(), bytes: 0, start: range.start, end: range.end };
-        let bytes = if op == Op::Range { length } else { body.len() as u64 };
+            ServeRequest { id: 0, op, key: key.to_owned(), bytes: 0, start: range.start, end: range.end };
+        let bytes = if op == ServeOp::Range { length } else { body.len() as u64 };
         let shown = if key.is_empty() { "its objects" } else { key };
-        let asking = self.pool.run((action, shown), bytes, move |line| async move {
-            self.facts.get_or_init(|| ServerFacts { lacks_sync: false, roles: line.roles.clone() });
-            let (reply, body) = match line.ask(request, body, max_bytes).await {
+        let asking = self.pool.run((action, shown), bytes, move |connection| async move {
+            self.facts
+                .get_or_init(|| ServerCapabilities { lacks_sync: false, roles: connection.roles.clone() });
+            let (reply, body) = match connection.request(request, body, max_bytes).await {
                 // Only reads can be resumed.
-                Err(Fault::Lost { why, .. }) if !matches!(op, Op::Get | Op::Range) => Err(Fault::lost(why)),
+                Err(RemoteError::Lost { why, .. }) if !matches!(op, ServeOp::Get | ServeOp::Range) => {
+                    Err(RemoteError::lost(why))
+                }
                 answer => answer,
             }?;
-            self.is_lax.fetch_or(reply.lax, Ordering::Relaxed);
+            self.lacks_exclusive_create.fetch_or(reply.lax, Ordering::Relaxed);
             reply.fault.map_or(Ok(body), Err)
         });
         asking.await
     }
 
     /// The objects that the server names for `key`. A listing is checked like a local one.
-    async fn objects(&self, action: Action, key: &str) -> Result<Vec<ObjectMeta>, StoreError> {
-        let body = self.ask(action, key, 0..0, Bytes::new()).await?;
-        let entries: Vec<Entry> = serde_json::from_slice(&body).map_err(|_| self.nonsense(action, key))?;
-        let meta = |(name, size, modified): Entry| {
-            let found =
-                Key::new(name).ok().filter(|found| found.as_str().starts_with(key) && !found.is_litter())?;
+    async fn objects(&self, action: StoreOperation, key: &str) -> Result<Vec<ObjectMeta>, StoreError> {
+        let body = self.request(action, key, 0..0, Bytes::new()).await?;
+        let entries: Vec<ListedObject> =
+            serde_json::from_slice(&body).map_err(|_| self.malformed_reply(action, key))?;
+        let meta = |(name, size, modified): ListedObject| {
+            let found = ObjectKey::new(name)
+                .ok()
+                .filter(|found| found.as_str().starts_with(key) && !found.is_junk())?;
             Some(ObjectMeta { key: found, size, modified })
         };
         let mut found: Vec<ObjectMeta> = entries.into_iter().filter_map(meta).collect();
@@ -95,12 +100,12 @@ impl ServedStore {
         Ok(found)
     }
 
-    fn nonsense(&self, action: Action, key: &str) -> StoreError {
-        Fault::failed("its answer makes no sense").into_error(self.location(), key, action.as_str())
+    fn malformed_reply(&self, action: StoreOperation, key: &str) -> StoreError {
+        RemoteError::failed("its answer makes no sense").into_error(self.location(), key, action.as_str())
     }
 
-    fn change<'a>(&'a self, action: Action, key: &'a Key, body: Bytes) -> StoreFuture<'a, ()> {
-        Box::pin(async move { self.ask(action, key.as_str(), 0..0, body).await.map(drop) })
+    fn mutate<'a>(&'a self, action: StoreOperation, key: &'a ObjectKey, body: Bytes) -> StoreFuture<'a, ()> {
+        Box::pin(async move { self.request(action, key.as_str(), 0..0, body).await.map(drop) })
     }
 }
 
@@ -113,45 +118,46 @@ impl Store for ServedStore {
         self.pool.prepare()
     }
 
-    fn is_lax(&self) -> bool {
-        self.is_lax.load(Ordering::Relaxed)
+    fn lacks_exclusive_create(&self) -> bool {
+        self.lacks_exclusive_create.load(Ordering::Relaxed)
     }
 
-    fn server(&self) -> Option<ServerFacts> {
+    fn server(&self) -> Option<ServerCapabilities> {
         self.facts.get().cloned()
     }
 
-    fn create<'a>(&'a self, key: &'a Key, body: Bytes) -> StoreFuture<'a, ()> {
-        self.change(Action::Create, key, body)
+    fn create<'a>(&'a self, key: &'a ObjectKey, body: Bytes) -> StoreFuture<'a, ()> {
+        self.mutate(StoreOperation::Create, key, body)
     }
 
-    fn put<'a>(&'a self, key: &'a Key, body: Bytes) -> StoreFuture<'a, ()> {
-        self.change(Action::Put, key, body)
+    fn put<'a>(&'a self, key: &'a ObjectKey, body: Bytes) -> StoreFuture<'a, ()> {
+        self.mutate(StoreOperation::Put, key, body)
     }
 
-    fn get_bounded<'a>(&'a self, key: &'a Key, max_bytes: u64) -> StoreFuture<'a, Bytes> {
-        Box::pin(self.ask(Action::Get, key.as_str(), 0..max_bytes, Bytes::new()))
+    fn get_bounded<'a>(&'a self, key: &'a ObjectKey, max_bytes: u64) -> StoreFuture<'a, Bytes> {
+        Box::pin(self.request(StoreOperation::Get, key.as_str(), 0..max_bytes, Bytes::new()))
     }
 
-    fn get_range<'a>(&'a self, key: &'a Key, range: Range<u64>) -> StoreFuture<'a, Bytes> {
-        Box::pin(self.ask(Action::GetRange, key.as_str(), range, Bytes::new()))
+    fn get_range<'a>(&'a self, key: &'a ObjectKey, range: Range<u64>) -> StoreFuture<'a, Bytes> {
+        Box::pin(self.request(StoreOperation::GetRange, key.as_str(), range, Bytes::new()))
     }
 
-    fn stat<'a>(&'a self, key: &'a Key) -> StoreFuture<'a, ObjectMeta> {
+    fn stat<'a>(&'a self, key: &'a ObjectKey) -> StoreFuture<'a, ObjectMeta> {
         Box::pin(async move {
-            let found = self.objects(Action::Stat, key.as_str()).await?.pop().filter(|meta| meta.key == *key);
-            found.ok_or_else(|| self.nonsense(Action::Stat, key.as_str()))
+            let found =
+                self.objects(StoreOperation::Stat, key.as_str()).await?.pop().filter(|meta| meta.key == *key);
+            found.ok_or_else(|| self.malformed_reply(StoreOperation::Stat, key.as_str()))
         })
     }
 
     fn list<'a>(&'a self, prefix: &'a str) -> StoreFuture<'a, Vec<ObjectMeta>> {
         Box::pin(async move {
             check_prefix(prefix)?;
-            self.objects(Action::List, prefix).await
+            self.objects(StoreOperation::List, prefix).await
         })
     }
 
-    fn delete<'a>(&'a self, key: &'a Key) -> StoreFuture<'a, ()> {
-        self.change(Action::Delete, key, Bytes::new())
+    fn delete<'a>(&'a self, key: &'a ObjectKey) -> StoreFuture<'a, ()> {
+        self.mutate(StoreOperation::Delete, key, Bytes::new())
     }
 }

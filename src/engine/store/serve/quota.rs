@@ -12,53 +12,53 @@ use std::path::Path;
 use crate::base::size;
 use crate::store::BlockingStore;
 use crate::store::error::StoreError;
-use crate::store::key::{Key, RESERVED_SEGMENT};
+use crate::store::key::{ObjectKey, RESERVED_SEGMENT};
 use crate::store::kind::ObjectKind;
-use crate::store::ssh::fault::Fault;
+use crate::store::ssh::error::RemoteError;
 use crate::sys::lock;
 
 /// Objects are charged in whole blocks, so that empty ones cannot use up the disk's inodes.
 const BLOCK_BYTES: u64 = 4096;
 /// Room beyond the quota for host reports, so that a host can still report that its backups fail.
-const STATEMENTS_BYTES: u64 = 1 << 20;
+const HOST_REPORT_BYTES: u64 = 1 << 20;
 /// The first line has twenty digits.
 const HEAD_BYTES: u64 = 21;
 
 #[derive(Clone, Debug)]
-pub struct Quota {
+pub struct HostQuota {
     /// A name that is valid in a key.
     pub host: String,
     pub bytes: u64,
 }
 
-impl Quota {
+impl HostQuota {
     /// Runs `write`, which adds `bytes` under `key`, if the host has room for them.
-    pub fn within(
+    pub fn charge(
         &self,
         (directory, store): (&Path, &dyn BlockingStore),
-        (key, bytes): (&Key, u64),
-        write: impl FnOnce() -> Result<(), Fault>,
-    ) -> Result<(), Fault> {
+        (key, bytes): (&ObjectKey, u64),
+        write: impl FnOnce() -> Result<(), RemoteError>,
+    ) -> Result<(), RemoteError> {
         let failed = |error: io::Error| match error.kind() {
-            io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => Fault::Full,
-            _ => Fault::failed(format!("cannot keep the ledger of the quota: {error}")),
+            io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => RemoteError::Full,
+            _ => RemoteError::failed(format!("cannot keep the ledger of the quota: {error}")),
         };
         let ledger = self.open(directory).map_err(failed)?;
-        if store.stat_now(key).is_ok() {
+        if store.blocking_stat(key).is_ok() {
             // A repeated create adds nothing, and its client needs to hear that the object is there.
             return write();
         }
         let charge = bytes.max(1).next_multiple_of(BLOCK_BYTES);
         let limit =
-            self.bytes.saturating_add(if key.kind() == ObjectKind::HostNote { STATEMENTS_BYTES } else { 0 });
+            self.bytes.saturating_add(if key.kind() == ObjectKind::HostNote { HOST_REPORT_BYTES } else { 0 });
         let mut used = match total(&ledger) {
             Some(used) if used.saturating_add(charge) <= limit => used,
             _ => recount(&ledger, store).map_err(failed)?,
         };
         if used.saturating_add(charge) > limit {
-            let (host, quota) = (&self.host, size::shown(self.bytes));
-            let lacking = size::shown(used.saturating_add(charge) - self.bytes);
-            return Err(Fault::OverQuota {
+            let (host, quota) = (&self.host, size::format_size(self.bytes));
+            let lacking = size::format_size(used.saturating_add(charge) - self.bytes);
+            return Err(RemoteError::OverQuota {
                 why: format!(
                     "{host} is over its quota of {quota}, and needs at least {lacking} more; forget and prune its \
                      snapshots, or raise --quota in authorized_keys"
@@ -103,9 +103,10 @@ fn recount(mut ledger: &File, store: &dyn BlockingStore) -> io::Result<u64> {
     for line in BufReader::new(ledger).split(b'\n') {
         let mut line = line?;
         let fields = str::from_utf8(&line).ok().and_then(|text| text.split_once(' '));
-        let entry = fields.and_then(|(charge, key)| Some((charge.parse::<u64>().ok()?, Key::new(key).ok()?)));
+        let entry =
+            fields.and_then(|(charge, key)| Some((charge.parse::<u64>().ok()?, ObjectKey::new(key).ok()?)));
         let Some((charge, key)) = entry else { continue };
-        if !matches!(store.stat_now(&key), Err(StoreError::NotFound { .. })) {
+        if !matches!(store.blocking_stat(&key), Err(StoreError::NotFound { .. })) {
             line.push(b'\n');
             ledger.write_all_at(&line, end)?;
             (used, end) = (used.saturating_add(charge), end + line.len() as u64);

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::role::Role;
 use crate::base::time::Timestamp;
-use crate::store::ssh::fault::Fault;
+use crate::store::ssh::error::RemoteError;
 
 pub const VERSION: u32 = 1;
 /// Maximum line length, including the newline.
@@ -18,7 +18,7 @@ pub const LINE_MAX_BYTES: u64 = 8 << 10;
 
 /// The client's first message.
 #[derive(Debug, Serialize, Deserialize)]
-pub struct Hello {
+pub struct ClientHello {
     /// The versions that the client speaks.
     pub lifeboat: Vec<u32>,
     /// The directory that the client means, so that a wrong address is not served from another.
@@ -29,7 +29,7 @@ pub struct Hello {
 
 /// The server's first message.
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub struct Welcome {
+pub struct ServerHello {
     /// The version that is spoken.
     pub lifeboat: u32,
     /// Absent if everything is allowed.
@@ -37,12 +37,12 @@ pub struct Welcome {
     pub roles: Option<Vec<Role>>,
     /// Why the server hangs up.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub fault: Option<Fault>,
+    pub fault: Option<RemoteError>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Op {
+pub enum ServeOp {
     Create,
     Put,
     Get,
@@ -55,10 +55,10 @@ pub enum Op {
 }
 
 #[derive(Debug, Serialize, Deserialize)]
-pub struct Request {
+pub struct ServeRequest {
     /// Repeated in the reply; replies come in any order.
     pub id: u64,
-    pub op: Op,
+    pub op: ServeOp,
     /// A key, or the prefix of a listing.
     pub key: String,
     #[serde(default)]
@@ -72,21 +72,21 @@ pub struct Request {
 }
 
 #[derive(Debug, Serialize, Deserialize)]
-pub struct Reply {
+pub struct ServeReply {
     pub id: u64,
     #[serde(default)]
     pub bytes: u64,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub fault: Option<Fault>,
+    pub fault: Option<RemoteError>,
     /// The server's file system cannot choose one of several racing creates.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub lax: bool,
 }
 
 /// The body of a reply to `stat` or `list` is an array of these: key, size and time.
-pub type Entry = (String, u64, Option<Timestamp>);
+pub type ListedObject = (String, u64, Option<Timestamp>);
 
-pub fn line(message: &impl Serialize) -> Vec<u8> {
+pub fn encode(message: &impl Serialize) -> Vec<u8> {
     // These types can always be serialised.
     let mut line = serde_json::to_vec(message).unwrap_or_default();
     line.push(b'\n');

@@ -12,7 +12,9 @@ use tokio::process::{ChildStdin, ChildStdout};
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinHandle;
 
-use crate::store::sftp::wire::{self, Attributes, FolderEntry, Reply, Request, StatusCode, Verb};
+use crate::store::sftp::wire::{
+    self, PacketType, SftpAttributes, SftpDirEntry, SftpReply, SftpRequest, StatusCode,
+};
 use crate::sys::parallel::lock;
 
 const VERSION: u32 = 3;
@@ -24,40 +26,43 @@ pub enum SftpError {
     Status(StatusCode, String),
     Ended,
     /// A reply cannot be parsed, or does not fit its request.
-    Garbled,
+    Malformed,
 }
 
 /// The waiter for each request id, or the reason why the session ended.
-type Waiting = Result<HashMap<u32, oneshot::Sender<Reply>>, SftpError>;
+type PendingRequests = Result<HashMap<u32, oneshot::Sender<SftpReply>>, SftpError>;
 
-pub struct Channel {
+pub struct SftpChannel {
     outbox: mpsc::UnboundedSender<Vec<u8>>,
-    waiting: Arc<Mutex<Waiting>>,
+    waiting: Arc<Mutex<PendingRequests>>,
     next_id: AtomicU32,
     reader: JoinHandle<()>,
 }
 
-impl Channel {
+impl SftpChannel {
     /// Greets the server, and returns the names of its extensions too.
     pub async fn begin(input: ChildStdout, mut output: ChildStdin) -> Result<(Self, Vec<String>), SftpError> {
-        output.write_all(&Request::new(Verb::Init).finish(VERSION)).await.map_err(|_| SftpError::Ended)?;
+        output
+            .write_all(&SftpRequest::new(PacketType::Init).finish(VERSION))
+            .await
+            .map_err(|_| SftpError::Ended)?;
         let mut input = BufReader::new(input);
-        let (_, Reply::Version(extensions)) = receive(&mut input).await? else {
-            return Err(SftpError::Garbled);
+        let (_, SftpReply::Version(extensions)) = receive(&mut input).await? else {
+            return Err(SftpError::Malformed);
         };
         let (outbox, packets) = mpsc::unbounded_channel();
         let waiting = Arc::new(Mutex::new(Ok(HashMap::new())));
         tokio::spawn(transmit(packets, output));
-        let reader = tokio::spawn(deliver(input, Arc::clone(&waiting)));
+        let reader = tokio::spawn(dispatch_replies(input, Arc::clone(&waiting)));
         Ok((Self { outbox, waiting, next_id: AtomicU32::new(1), reader }, extensions))
     }
 
-    async fn ask(&self, request: Request) -> Result<Reply, SftpError> {
-        let (id, (tell, reply)) = (self.next_id.fetch_add(1, Ordering::Relaxed), oneshot::channel());
-        lock(&self.waiting).as_mut().map_err(|error| error.clone())?.insert(id, tell);
+    async fn request(&self, request: SftpRequest) -> Result<SftpReply, SftpError> {
+        let (id, (sender, reply)) = (self.next_id.fetch_add(1, Ordering::Relaxed), oneshot::channel());
+        lock(&self.waiting).as_mut().map_err(|error| error.clone())?.insert(id, sender);
         self.outbox.send(request.finish(id)).map_err(|_| SftpError::Ended)?;
         match reply.await {
-            Ok(Reply::Status(code, message)) if code != StatusCode::Ok => {
+            Ok(SftpReply::Status(code, message)) if code != StatusCode::Ok => {
                 Err(SftpError::Status(code, message))
             }
             Ok(reply) => Ok(reply),
@@ -66,65 +71,74 @@ impl Channel {
     }
 
     /// Sends a request that has no result but its status.
-    pub async fn order(&self, request: Request) -> Result<(), SftpError> {
-        let Reply::Status(..) = self.ask(request).await? else { return Err(SftpError::Garbled) };
+    pub async fn request_status(&self, request: SftpRequest) -> Result<(), SftpError> {
+        let SftpReply::Status(..) = self.request(request).await? else { return Err(SftpError::Malformed) };
         Ok(())
     }
 
-    pub async fn handle(&self, request: Request) -> Result<Bytes, SftpError> {
-        let Reply::Handle(handle) = self.ask(request).await? else { return Err(SftpError::Garbled) };
+    pub async fn request_handle(&self, request: SftpRequest) -> Result<Bytes, SftpError> {
+        let SftpReply::Handle(handle) = self.request(request).await? else {
+            return Err(SftpError::Malformed);
+        };
         Ok(handle)
     }
 
     /// The first `N` numbers of the reply to an extension.
-    pub async fn numbers<const N: usize>(&self, request: Request) -> Result<[u64; N], SftpError> {
-        let Reply::Numbers(numbers) = self.ask(request).await? else { return Err(SftpError::Garbled) };
-        numbers.first_chunk().copied().ok_or(SftpError::Garbled)
+    pub async fn request_numbers<const N: usize>(&self, request: SftpRequest) -> Result<[u64; N], SftpError> {
+        let SftpReply::Numbers(numbers) = self.request(request).await? else {
+            return Err(SftpError::Malformed);
+        };
+        numbers.first_chunk().copied().ok_or(SftpError::Malformed)
     }
 
-    async fn attributes(&self, request: Request) -> Result<Attributes, SftpError> {
-        let Reply::Attributes(found) = self.ask(request).await? else { return Err(SftpError::Garbled) };
+    async fn attributes(&self, request: SftpRequest) -> Result<SftpAttributes, SftpError> {
+        let SftpReply::Attributes(found) = self.request(request).await? else {
+            return Err(SftpError::Malformed);
+        };
         Ok(found)
     }
 
-    pub async fn stat(&self, path: impl AsRef<[u8]>) -> Result<Attributes, SftpError> {
-        self.attributes(Request::new(Verb::Stat).string(path)).await
+    pub async fn stat(&self, path: impl AsRef<[u8]>) -> Result<SftpAttributes, SftpError> {
+        self.attributes(SftpRequest::new(PacketType::Stat).string(path)).await
     }
 
-    pub async fn lstat(&self, path: impl AsRef<[u8]>) -> Result<Attributes, SftpError> {
-        self.attributes(Request::new(Verb::Lstat).string(path)).await
+    pub async fn lstat(&self, path: impl AsRef<[u8]>) -> Result<SftpAttributes, SftpError> {
+        self.attributes(SftpRequest::new(PacketType::Lstat).string(path)).await
     }
 
-    pub async fn fstat(&self, handle: Bytes) -> Result<Attributes, SftpError> {
-        self.attributes(Request::new(Verb::Fstat).string(handle)).await
+    pub async fn fstat(&self, handle: Bytes) -> Result<SftpAttributes, SftpError> {
+        self.attributes(SftpRequest::new(PacketType::Fstat).string(handle)).await
     }
 
     pub async fn read(&self, handle: Bytes, offset: u64, length: u32) -> Result<Bytes, SftpError> {
-        let request = Request::new(Verb::Read).string(handle).offset(offset).number(length);
-        let Reply::Data(data) = self.ask(request).await? else { return Err(SftpError::Garbled) };
+        let request = SftpRequest::new(PacketType::Read).string(handle).offset(offset).number(length);
+        let SftpReply::Data(data) = self.request(request).await? else { return Err(SftpError::Malformed) };
         Ok(data)
     }
 
     pub async fn write(&self, handle: Bytes, offset: u64, data: &[u8]) -> Result<(), SftpError> {
-        self.order(Request::new(Verb::Write).string(handle).offset(offset).string(data)).await
+        self.request_status(SftpRequest::new(PacketType::Write).string(handle).offset(offset).string(data))
+            .await
     }
 
-    pub async fn readdir(&self, handle: Bytes) -> Result<Vec<FolderEntry>, SftpError> {
-        let request = Request::new(Verb::ReadDir).string(handle);
-        let Reply::Names(entries) = self.ask(request).await? else { return Err(SftpError::Garbled) };
+    pub async fn readdir(&self, handle: Bytes) -> Result<Vec<SftpDirEntry>, SftpError> {
+        let request = SftpRequest::new(PacketType::ReadDir).string(handle);
+        let SftpReply::Names(entries) = self.request(request).await? else {
+            return Err(SftpError::Malformed);
+        };
         Ok(entries)
     }
 
     pub async fn close(&self, handle: Bytes) -> Result<(), SftpError> {
-        self.order(Request::new(Verb::Close).string(handle)).await
+        self.request_status(SftpRequest::new(PacketType::Close).string(handle)).await
     }
 
     pub async fn remove(&self, path: impl AsRef<[u8]>) -> Result<(), SftpError> {
-        self.order(Request::new(Verb::Remove).string(path)).await
+        self.request_status(SftpRequest::new(PacketType::Remove).string(path)).await
     }
 }
 
-impl Drop for Channel {
+impl Drop for SftpChannel {
     fn drop(&mut self) {
         self.reader.abort();
     }
@@ -142,7 +156,7 @@ async fn transmit(mut packets: mpsc::UnboundedReceiver<Vec<u8>>, output: ChildSt
     Ok(())
 }
 
-async fn deliver(mut input: BufReader<ChildStdout>, waiting: Arc<Mutex<Waiting>>) {
+async fn dispatch_replies(mut input: BufReader<ChildStdout>, waiting: Arc<Mutex<PendingRequests>>) {
     let ending = loop {
         let (id, reply) = match receive(&mut input).await {
             Ok(received) => received,
@@ -150,19 +164,19 @@ async fn deliver(mut input: BufReader<ChildStdout>, waiting: Arc<Mutex<Waiting>>
         };
         match lock(&waiting).as_mut().ok().and_then(|all| all.remove(&id)) {
             // Some requests are never awaited.
-            Some(asker) => drop(asker.send(reply)),
-            None => break SftpError::Garbled,
+            Some(waiter) => drop(waiter.send(reply)),
+            None => break SftpError::Malformed,
         }
     };
     *lock(&waiting) = Err(ending);
 }
 
-async fn receive(input: &mut BufReader<ChildStdout>) -> Result<(u32, Reply), SftpError> {
+async fn receive(input: &mut BufReader<ChildStdout>) -> Result<(u32, SftpReply), SftpError> {
     let length = input.read_u32().await.map_err(|_| SftpError::Ended)?;
     if length > PACKET_MAX_BYTES {
-        return Err(SftpError::Garbled);
+        return Err(SftpError::Malformed);
     }
     let mut packet = vec![0; length as usize];
     input.read_exact(&mut packet).await.map_err(|_| SftpError::Ended)?;
-    wire::parse(packet.into()).ok_or(SftpError::Garbled)
+    wire::parse(packet.into()).ok_or(SftpError::Malformed)
 }

@@ -6,9 +6,9 @@
 //! together: a create takes three round trips, a read two.
 
 mod channel;
+mod housekeeping;
 mod read;
 mod session;
-mod upkeep;
 mod wire;
 mod write;
 
@@ -18,38 +18,38 @@ use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 
-use crate::store::action::Action;
-use crate::store::key::{Key, check_prefix};
-use crate::store::sftp::read::Part;
-use crate::store::sftp::session::Sftp;
-use crate::store::sftp::write::Memory;
+use crate::store::key::{ObjectKey, check_prefix};
+use crate::store::operation::StoreOperation;
+use crate::store::sftp::read::ReadExtent;
+use crate::store::sftp::session::SftpSession;
+use crate::store::sftp::write::SftpSharedState;
 use crate::store::ssh::address::SshAddress;
-use crate::store::ssh::pool::Pool;
-use crate::store::ssh::{ServerFacts, SshTuning};
+use crate::store::ssh::pool::SshPool;
+use crate::store::ssh::{ServerCapabilities, SshOptions};
 use crate::store::{ObjectMeta, Store, StoreFuture};
 
 #[derive(Debug)]
 pub struct SftpStore {
-    pool: Arc<Pool<Sftp>>,
-    memory: Memory,
+    pool: Arc<SshPool<SftpSession>>,
+    shared: SftpSharedState,
 }
 
 impl SftpStore {
     /// Connects when it is first used. `create` makes the directory if it is missing.
-    pub fn new(address: SshAddress, tuning: &SshTuning, create: bool) -> Self {
-        Self { pool: Pool::new(address, tuning.clone(), create), memory: Memory::default() }
+    pub fn new(address: SshAddress, tuning: &SshOptions, create: bool) -> Self {
+        Self { pool: SshPool::new(address, tuning.clone(), create), shared: SftpSharedState::default() }
     }
 
     /// The names in the store's directory, whether they are objects or not.
     pub fn top_names(&self) -> StoreFuture<'_, Vec<String>> {
-        Box::pin(self.pool.run((Action::List, "its directory"), 0, |sftp| async move {
+        Box::pin(self.pool.run((StoreOperation::List, "its directory"), 0, |sftp| async move {
             Ok(sftp.entries("").await?.into_iter().map(|entry| entry.name).collect())
         }))
     }
 
-    fn write<'a>(&'a self, action: Action, key: &'a Key, body: Bytes) -> StoreFuture<'a, ()> {
+    fn write<'a>(&'a self, action: StoreOperation, key: &'a ObjectKey, body: Bytes) -> StoreFuture<'a, ()> {
         Box::pin(self.pool.run((action, key.as_str()), body.len() as u64, move |sftp| async move {
-            sftp.write(key, &body, action == Action::Put, &self.memory).await
+            sftp.write(key, &body, action == StoreOperation::Put, &self.shared).await
         }))
     }
 }
@@ -63,58 +63,54 @@ impl Store for SftpStore {
         self.pool.prepare()
     }
 
-    fn is_lax(&self) -> bool {
-        self.memory.overwrites.get() == Some(&true)
+    fn lacks_exclusive_create(&self) -> bool {
+        self.shared.overwrites.get() == Some(&true)
     }
 
-    fn server(&self) -> Option<ServerFacts> {
-        Some(ServerFacts { lacks_sync: self.memory.lacks_sync.load(Ordering::Relaxed), roles: None })
+    fn server(&self) -> Option<ServerCapabilities> {
+        Some(ServerCapabilities { lacks_sync: self.shared.lacks_sync.load(Ordering::Relaxed), roles: None })
     }
 
-    fn create<'a>(&'a self, key: &'a Key, body: Bytes) -> StoreFuture<'a, ()> {
-        self.write(Action::Create, key, body)
+    fn create<'a>(&'a self, key: &'a ObjectKey, body: Bytes) -> StoreFuture<'a, ()> {
+        self.write(StoreOperation::Create, key, body)
     }
 
-    fn put<'a>(&'a self, key: &'a Key, body: Bytes) -> StoreFuture<'a, ()> {
-        self.write(Action::Put, key, body)
+    fn put<'a>(&'a self, key: &'a ObjectKey, body: Bytes) -> StoreFuture<'a, ()> {
+        self.write(StoreOperation::Put, key, body)
     }
 
-    fn get_bounded<'a>(&'a self, key: &'a Key, max_bytes: u64) -> StoreFuture<'a, Bytes> {
-        Box::pin(self.pool.run((Action::Get, key.as_str()), 0, move |sftp| async move {
-            sftp.read(key, Part::Whole { max_bytes }).await
+    fn get_bounded<'a>(&'a self, key: &'a ObjectKey, max_bytes: u64) -> StoreFuture<'a, Bytes> {
+        Box::pin(self.pool.run((StoreOperation::Get, key.as_str()), 0, move |sftp| async move {
+            sftp.read(key, ReadExtent::Whole { max_bytes }).await
         }))
     }
 
-    fn get_range<'a>(&'a self, key: &'a Key, range: Range<u64>) -> StoreFuture<'a, Bytes> {
+    fn get_range<'a>(&'a self, key: &'a ObjectKey, range: Range<u64>) -> StoreFuture<'a, Bytes> {
         let bytes = range.end.saturating_sub(range.start);
-        Box::pin(self.pool.run((Action::GetRange, key.as_str()), bytes, move |sftp| async move {
-            sftp.read(key, Part::Range(range)).await
+        Box::pin(self.pool.run((StoreOperation::GetRange, key.as_str()), bytes, move |sftp| async move {
+            sftp.read(key, ReadExtent::Range(range)).await
         }))
     }
 
-    fn stat<'a>(&'a self, key: &'a Key) -> StoreFuture<'a, ObjectMeta> {
-        Box::pin(self.pool.run(
-            (Action::Stat, key.as_str()),
-            0,
-            move |sftp| async move { sftp.stat(key).await },
-        ))
+    fn stat<'a>(&'a self, key: &'a ObjectKey) -> StoreFuture<'a, ObjectMeta> {
+        Box::pin(
+            self.pool.run((StoreOperation::Stat, key.as_str()), 0, move |sftp| async move {
+                sftp.stat(key).await
+            }),
+        )
     }
 
     fn list<'a>(&'a self, prefix: &'a str) -> StoreFuture<'a, Vec<ObjectMeta>> {
         Box::pin(async move {
             check_prefix(prefix)?;
             let shown = if prefix.is_empty() { "its objects" } else { prefix };
-            self.pool.run((Action::List, shown), 0, |sftp| read::list(sftp, prefix)).await
+            self.pool.run((StoreOperation::List, shown), 0, |sftp| read::list(sftp, prefix)).await
         })
     }
 
-    fn delete<'a>(&'a self, key: &'a Key) -> StoreFuture<'a, ()> {
-        Box::pin(
-            self.pool.run(
-                (Action::Delete, key.as_str()),
-                0,
-                move |sftp| async move { sftp.delete(key).await },
-            ),
-        )
+    fn delete<'a>(&'a self, key: &'a ObjectKey) -> StoreFuture<'a, ()> {
+        Box::pin(self.pool.run((StoreOperation::Delete, key.as_str()), 0, move |sftp| async move {
+            sftp.delete(key).await
+        }))
     }
 }

@@ -9,51 +9,51 @@ use tokio::task::JoinSet;
 
 use crate::base::time::Timestamp;
 use crate::store::ObjectMeta;
-use crate::store::key::{Key, is_litter_folder};
-use crate::store::sftp::session::{Handle, Sftp, WINDOW_BYTES, if_possible, send, status_of};
-use crate::store::sftp::wire::{Attributes, FileType, FolderEntry, Request, StatusCode, Verb};
-use crate::store::ssh::fault::Fault;
+use crate::store::key::{ObjectKey, is_junk_folder};
+use crate::store::sftp::session::{SftpHandle, SftpSession, WINDOW_BYTES, ignore_refusal, send, status_of};
+use crate::store::sftp::wire::{FileType, PacketType, SftpAttributes, SftpDirEntry, SftpRequest, StatusCode};
+use crate::store::ssh::error::RemoteError;
 
 /// Maximum memory preallocated for a size that the server announces.
 const RESERVED_MAX_BYTES: u64 = 64 << 20;
 /// A reply holds about a hundred entries; this many are asked for at once, at first and at most.
 const PAGES: (usize, usize) = (2, 64);
 
-pub enum Part {
+pub enum ReadExtent {
     Whole { max_bytes: u64 },
     Range(Range<u64>),
 }
 
-impl Sftp {
-    pub async fn stat(&self, key: &Key) -> Result<ObjectMeta, Fault> {
+impl SftpSession {
+    pub async fn stat(&self, key: &ObjectKey) -> Result<ObjectMeta, RemoteError> {
         meta(key, &self.raw.lstat(self.path(key.as_str())).await?)
     }
 
-    pub async fn read(&self, key: &Key, part: Part) -> Result<Bytes, Fault> {
+    pub async fn read(&self, key: &ObjectKey, extent: ReadExtent) -> Result<Bytes, RemoteError> {
         let _permit = self.permit(1).await?;
         let opening = send(self.open(self.path(key.as_str())));
         let found = self.stat(key).await;
         let file = opening.await;
         let (size, file) = (found?.size, file?);
-        let range = match part {
-            Part::Whole { max_bytes } if size > max_bytes => {
-                return Err(Fault::TooLarge { size, max: max_bytes });
+        let range = match extent {
+            ReadExtent::Whole { max_bytes } if size > max_bytes => {
+                return Err(RemoteError::TooLarge { size, max: max_bytes });
             }
-            Part::Whole { .. } => 0..size,
-            Part::Range(Range { start, end }) if start > end || end > size => {
-                return Err(Fault::Short { start, end, size });
+            ReadExtent::Whole { .. } => 0..size,
+            ReadExtent::Range(Range { start, end }) if start > end || end > size => {
+                return Err(RemoteError::Short { start, end, size });
             }
-            Part::Range(range) => range,
+            ReadExtent::Range(range) => range,
         };
         let checking = send(self.raw.fstat(file.name()));
         let announced_bytes = range.end - range.start;
         let mut body = Vec::with_capacity(announced_bytes.min(RESERVED_MAX_BYTES) as usize);
-        let filled = self.fill(&file, range, &mut body).await;
-        if let Err(Fault::Lost { why, .. }) = filled {
-            return Err(Fault::Lost { why, received: body.into(), announced_bytes });
+        let filled = self.read_into(&file, range, &mut body).await;
+        if let Err(RemoteError::Lost { why, .. }) = filled {
+            return Err(RemoteError::Lost { why, received: body.into(), announced_bytes });
         }
-        if if_possible(checking.await)?.and_then(|open| open.size).is_some_and(|open| open != size) {
-            return Err(Fault::Failed {
+        if ignore_refusal(checking.await)?.and_then(|open| open.size).is_some_and(|open| open != size) {
+            return Err(RemoteError::Failed {
                 why: "it was replaced while it was opened".into(),
                 is_transient: true,
             });
@@ -62,11 +62,11 @@ impl Sftp {
     }
 
     /// Whether the file at `path` begins with `body`.
-    pub async fn holds(&self, path: &str, body: &[u8]) -> Result<bool, Fault> {
+    pub async fn file_starts_with(&self, path: &str, body: &[u8]) -> Result<bool, RemoteError> {
         let file = self.open(path.to_owned()).await?;
         for (number, written) in body.chunks(WINDOW_BYTES).enumerate() {
             let (start, mut read) = ((number * WINDOW_BYTES) as u64, Vec::new());
-            self.fill(&file, start..start + written.len() as u64, &mut read).await?;
+            self.read_into(&file, start..start + written.len() as u64, &mut read).await?;
             if read != written {
                 return Ok(false);
             }
@@ -75,7 +75,12 @@ impl Sftp {
     }
 
     /// Appends the bytes of `range` to `body`, in order, so that a partial result is a prefix.
-    async fn fill(&self, file: &Handle<'_>, range: Range<u64>, body: &mut Vec<u8>) -> Result<(), Fault> {
+    async fn read_into(
+        &self,
+        file: &SftpHandle<'_>,
+        range: Range<u64>,
+        body: &mut Vec<u8>,
+    ) -> Result<(), RemoteError> {
         // The cast is lossless: no piece is larger than `read_bytes`.
         let ask = |from: u64, to: u64| (to, send(self.raw.read(file.name(), from, (to - from) as u32)));
         let (mut asked, mut pending) = (range.start, VecDeque::new());
@@ -89,17 +94,17 @@ impl Sftp {
             let at = range.start + body.len() as u64;
             let data = match answer.await {
                 Err(error) if status_of(&error) == Some(StatusCode::Eof) => {
-                    return Err(Fault::Short { start: range.start, end: range.end, size: at });
+                    return Err(RemoteError::Short { start: range.start, end: range.end, size: at });
                 }
                 // The protocol has no status for EIO, and little else fails on a file that is open.
                 Err(error) if status_of(&error) == Some(StatusCode::Failure) => {
-                    return Err(Fault::Unreadable);
+                    return Err(RemoteError::Unreadable);
                 }
                 answer => answer?,
             };
             let length = data.len() as u64;
             if length == 0 || length > to - at {
-                return Err(Fault::Garbled);
+                return Err(RemoteError::Garbled);
             }
             body.extend_from_slice(&data);
             if at + length < to {
@@ -109,28 +114,28 @@ impl Sftp {
     }
 
     /// The entries of a folder; none if there is no such folder.
-    pub async fn entries(&self, folder: &str) -> Result<Vec<FolderEntry>, Fault> {
+    pub async fn entries(&self, folder: &str) -> Result<Vec<SftpDirEntry>, RemoteError> {
         match self.read_folder(folder).await {
             // A dangling symlink must not look like an empty directory.
-            Err(Fault::NotFound) if !folder.is_empty() => {
-                match if_possible(self.raw.lstat(self.path(folder)).await)? {
+            Err(RemoteError::NotFound) if !folder.is_empty() => {
+                match ignore_refusal(self.raw.lstat(self.path(folder)).await)? {
                     Some(found) if found.file_type() == FileType::Symlink => Err(link(folder)),
                     _ => Ok(Vec::new()),
                 }
             }
-            Err(Fault::NotFound) => Ok(Vec::new()),
+            Err(RemoteError::NotFound) => Ok(Vec::new()),
             // OpenSSH leaves out the entries that it cannot examine, so a folder without its x bit looks empty.
             Ok(entries) if entries.is_empty() => {
                 match self.raw.lstat(format!("{}/.", self.path(folder))).await {
                     Err(error) if status_of(&error) == Some(StatusCode::PermissionDenied) => {
-                        Err(Fault::Denied { why: format!("the directory {folder} cannot be entered") })
+                        Err(RemoteError::Denied { why: format!("the directory {folder} cannot be entered") })
                     }
                     _ => Ok(entries),
                 }
             }
             // Servers differ in what they answer for a file.
-            Err(fault @ Fault::Failed { .. }) => {
-                let found = if_possible(self.raw.lstat(self.path(folder)).await)?;
+            Err(fault @ RemoteError::Failed { .. }) => {
+                let found = ignore_refusal(self.raw.lstat(self.path(folder)).await)?;
                 if found.is_some_and(|found| found.file_type() == FileType::File) {
                     Ok(Vec::new())
                 } else {
@@ -141,10 +146,11 @@ impl Sftp {
         }
     }
 
-    async fn read_folder(&self, folder: &str) -> Result<Vec<FolderEntry>, Fault> {
+    async fn read_folder(&self, folder: &str) -> Result<Vec<SftpDirEntry>, RemoteError> {
         let _permit = self.permit(1).await?;
         let directory =
-            Handle::open(&self.raw, Request::new(Verb::OpenDir).string(self.path(folder))).await?;
+            SftpHandle::open(&self.raw, SftpRequest::new(PacketType::OpenDir).string(self.path(folder)))
+                .await?;
         let (mut entries, mut pages, mut is_complete) = (Vec::new(), PAGES.0, false);
         while !is_complete {
             let asked: Vec<_> = (0..pages).map(|_| send(self.raw.readdir(directory.name()))).collect();
@@ -156,9 +162,9 @@ impl Sftp {
                     // AsyncSSH opens any path. If the folder exists, "no such file" must not pass for an empty one.
                     Err(error) if status_of(&error) == Some(StatusCode::NoSuchFile) => {
                         if self.raw.stat(self.path(folder)).await?.file_type() == FileType::File {
-                            return Err(Fault::NotFound);
+                            return Err(RemoteError::NotFound);
                         }
-                        return Err(Fault::Failed {
+                        return Err(RemoteError::Failed {
                             why: "its listing broke off".into(),
                             is_transient: true,
                         });
@@ -168,29 +174,31 @@ impl Sftp {
             }
             pages = (pages * 4).min(PAGES.1);
         }
-        entries.retain(|entry: &FolderEntry| !matches!(entry.name.as_str(), "." | ".."));
+        entries.retain(|entry: &SftpDirEntry| !matches!(entry.name.as_str(), "." | ".."));
         Ok(entries)
     }
 }
 
-fn link(key: &str) -> Fault {
-    Fault::link(key.trim_end_matches('/'))
+fn link(key: &str) -> RemoteError {
+    RemoteError::symlink(key.trim_end_matches('/'))
 }
 
 /// Only regular files are objects.
-fn meta(key: &Key, attributes: &Attributes) -> Result<ObjectMeta, Fault> {
+fn meta(key: &ObjectKey, attributes: &SftpAttributes) -> Result<ObjectMeta, RemoteError> {
     let modified = attributes.mtime.map(|seconds| Timestamp { seconds: seconds.into(), nanos: 0 });
     match (attributes.file_type(), attributes.size) {
         (FileType::File, Some(size)) => Ok(ObjectMeta { key: key.clone(), size, modified }),
-        (FileType::Dir, _) => Err(Fault::NotFound),
-        (FileType::Symlink | FileType::Other, _) => Err(Fault::NotAFile),
-        _ => Err(Fault::Invalid { why: "the server does not give the kind and size of its files".into() }),
+        (FileType::Dir, _) => Err(RemoteError::NotFound),
+        (FileType::Symlink | FileType::Other, _) => Err(RemoteError::NotAFile),
+        _ => Err(RemoteError::Invalid {
+            why: "the server does not give the kind and size of its files".into(),
+        }),
     }
 }
 
 /// Lists all folders below `prefix` at the same time.
-pub async fn list(sftp: Arc<Sftp>, prefix: &str) -> Result<Vec<ObjectMeta>, Fault> {
-    let looking = send(sftp.raw.stat(sftp.path("")));
+pub async fn list(sftp: Arc<SftpSession>, prefix: &str) -> Result<Vec<ObjectMeta>, RemoteError> {
+    let root_stat = send(sftp.raw.stat(sftp.path("")));
     let (mut found, mut pending, mut reading) = (Vec::new(), vec![prefix.to_owned()], JoinSet::new());
     loop {
         for folder in std::mem::take(&mut pending) {
@@ -201,20 +209,21 @@ pub async fn list(sftp: Arc<Sftp>, prefix: &str) -> Result<Vec<ObjectMeta>, Faul
             });
         }
         let Some(read) = reading.join_next().await else { break };
-        let (folder, entries) = read.map_err(|_| Fault::lost("the listing was cut short"))??;
-        for FolderEntry { name, attributes: attrs } in entries {
-            let Some(key) = Key::new(format!("{folder}{name}")).ok().filter(|_| !name.contains('/')) else {
+        let (folder, entries) = read.map_err(|_| RemoteError::lost("the listing was cut short"))??;
+        for SftpDirEntry { name, attributes: attrs } in entries {
+            let Some(key) = ObjectKey::new(format!("{folder}{name}")).ok().filter(|_| !name.contains('/'))
+            else {
                 continue;
             };
             match meta(&key, &attrs) {
-                Ok(meta) if !key.is_litter() => found.push(meta),
-                Err(Fault::NotFound) if key.as_str() != "lost+found" && !is_litter_folder(&name) => {
+                Ok(meta) if !key.is_junk() => found.push(meta),
+                Err(RemoteError::NotFound) if key.as_str() != "lost+found" && !is_junk_folder(&name) => {
                     pending.push(format!("{key}/"));
                 }
-                Err(fault @ Fault::Invalid { .. }) => return Err(fault),
+                Err(fault @ RemoteError::Invalid { .. }) => return Err(fault),
                 // As in a local directory.
-                Err(Fault::NotAFile) if key.is_in_repository() && !key.is_litter() => {
-                    let target = if_possible(sftp.raw.stat(sftp.path(key.as_str())).await)?;
+                Err(RemoteError::NotAFile) if key.is_in_repository() && !key.is_junk() => {
+                    let target = ignore_refusal(sftp.raw.stat(sftp.path(key.as_str())).await)?;
                     if attrs.file_type() == FileType::Symlink
                         && !target.is_some_and(|it| it.file_type() == FileType::File)
                     {
@@ -227,8 +236,8 @@ pub async fn list(sftp: Arc<Sftp>, prefix: &str) -> Result<Vec<ObjectMeta>, Faul
         }
     }
     // A store whose disk has gone away is not an empty one.
-    match looking.await.map_err(Fault::from) {
-        Err(Fault::NotFound) => return Err(Fault::NoStore),
+    match root_stat.await.map_err(RemoteError::from) {
+        Err(RemoteError::NotFound) => return Err(RemoteError::NoStore),
         looked => drop(looked?),
     }
     found.sort_unstable_by(|a, b| a.key.cmp(&b.key));

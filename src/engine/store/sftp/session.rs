@@ -7,11 +7,11 @@ use bytes::Bytes;
 use tokio::process::{ChildStdin, ChildStdout};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
-use crate::store::sftp::channel::{Channel, SftpError};
-use crate::store::sftp::wire::{FileType, Request, StatusCode, Verb};
+use crate::store::sftp::channel::{SftpChannel, SftpError};
+use crate::store::sftp::wire::{FileType, PacketType, SftpRequest, StatusCode};
 use crate::store::ssh::address::SshAddress;
-use crate::store::ssh::fault::Fault;
-use crate::store::ssh::pool::Session;
+use crate::store::ssh::error::RemoteError;
+use crate::store::ssh::pool::SshSession;
 
 pub const POSIX_RENAME: &str = "posix-rename@openssh.com";
 pub const STATVFS: &str = "statvfs@openssh.com";
@@ -28,25 +28,25 @@ const PIECE_MAX_BYTES: u64 = 252 << 10;
 /// Servers limit the open files of a session.
 const HANDLES_MAX: usize = 100;
 
-pub struct Sftp {
-    pub raw: Channel,
+pub struct SftpSession {
+    pub raw: SftpChannel,
     root: String,
     pub read_bytes: usize,
     pub write_bytes: usize,
     pub can_sync: bool,
     pub can_replace: bool,
-    pub can_measure: bool,
+    pub has_statvfs: bool,
     /// The root is writable for its group, which then gets access to new entries too.
     is_shared: bool,
     handles: Semaphore,
 }
 
 /// A request that is on its way.
-pub type Sent<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
+pub type SentRequest<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 /// Sends a request now, to be awaited later or never. The server gets requests in the order of these calls.
-pub fn send<'a, T: Send + 'a>(request: impl Future<Output = T> + Send + 'a) -> Sent<'a, T> {
-    let mut request: Sent<'a, T> = Box::pin(request);
+pub fn send<'a, T: Send + 'a>(request: impl Future<Output = T> + Send + 'a) -> SentRequest<'a, T> {
+    let mut request: SentRequest<'a, T> = Box::pin(request);
     match request.as_mut().poll(&mut Context::from_waker(Waker::noop())) {
         Poll::Ready(answer) => Box::pin(std::future::ready(answer)),
         Poll::Pending => request,
@@ -54,14 +54,14 @@ pub fn send<'a, T: Send + 'a>(request: impl Future<Output = T> + Send + 'a) -> S
 }
 
 /// An open file or directory, which is closed when this is dropped.
-pub struct Handle<'a> {
-    raw: &'a Channel,
+pub struct SftpHandle<'a> {
+    raw: &'a SftpChannel,
     name: Option<Bytes>,
 }
 
-impl<'a> Handle<'a> {
-    pub async fn open(raw: &'a Channel, request: Request) -> Result<Self, Fault> {
-        Ok(Self { raw, name: Some(raw.handle(request).await?) })
+impl<'a> SftpHandle<'a> {
+    pub async fn open(raw: &'a SftpChannel, request: SftpRequest) -> Result<Self, RemoteError> {
+        Ok(Self { raw, name: Some(raw.request_handle(request).await?) })
     }
 
     pub fn name(&self) -> Bytes {
@@ -69,14 +69,14 @@ impl<'a> Handle<'a> {
     }
 
     /// Closes the handle and waits for the result: some servers report a failed write only then.
-    pub async fn close(mut self) -> Result<(), Fault> {
+    pub async fn close(mut self) -> Result<(), RemoteError> {
         let name = self.name.take().unwrap_or_default();
         self.raw.close(name).await?;
         Ok(())
     }
 }
 
-impl Drop for Handle<'_> {
+impl Drop for SftpHandle<'_> {
     fn drop(&mut self) {
         if let Some(name) = self.name.take() {
             drop(send(self.raw.close(name)));
@@ -91,45 +91,45 @@ pub fn status_of(error: &SftpError) -> Option<StatusCode> {
     }
 }
 
-impl From<SftpError> for Fault {
+impl From<SftpError> for RemoteError {
     fn from(error: SftpError) -> Self {
         match error {
-            SftpError::Ended => Fault::lost("the SFTP session has ended"),
-            SftpError::Garbled => Fault::Garbled,
-            SftpError::Status(StatusCode::NoSuchFile, _) => Fault::NotFound,
-            SftpError::Status(StatusCode::PermissionDenied, _) => Fault::Denied { why: String::new() },
-            SftpError::Status(StatusCode::ReadOnly, _) => Fault::ReadOnly,
-            SftpError::Status(StatusCode::Full, _) => Fault::Full,
-            SftpError::Status(StatusCode::ConnectionLost, message) => Fault::lost(message),
-            SftpError::Status(_, message) => Fault::failed(message),
+            SftpError::Ended => RemoteError::lost("the SFTP session has ended"),
+            SftpError::Malformed => RemoteError::Garbled,
+            SftpError::Status(StatusCode::NoSuchFile, _) => RemoteError::NotFound,
+            SftpError::Status(StatusCode::PermissionDenied, _) => RemoteError::Denied { why: String::new() },
+            SftpError::Status(StatusCode::ReadOnly, _) => RemoteError::ReadOnly,
+            SftpError::Status(StatusCode::Full, _) => RemoteError::Full,
+            SftpError::Status(StatusCode::ConnectionLost, message) => RemoteError::lost(message),
+            SftpError::Status(_, message) => RemoteError::failed(message),
         }
     }
 }
 
 /// `None` if the server refused the request; only a connection that is lost or garbled is an error.
-pub fn if_possible<T>(answer: Result<T, impl Into<Fault>>) -> Result<Option<T>, Fault> {
-    match answer.map_err(Into::<Fault>::into) {
-        Err(fault) if fault.is_lost() || fault == Fault::Garbled => Err(fault),
+pub fn ignore_refusal<T>(answer: Result<T, impl Into<RemoteError>>) -> Result<Option<T>, RemoteError> {
+    match answer.map_err(Into::<RemoteError>::into) {
+        Err(fault) if fault.is_lost() || fault == RemoteError::Garbled => Err(fault),
         answer => Ok(answer.ok()),
     }
 }
 
-impl Session for Sftp {
+impl SshSession for SftpSession {
     async fn begin(
         input: ChildStdout,
         output: ChildStdin,
         address: &SshAddress,
         create: bool,
-    ) -> Result<Self, Fault> {
-        let (raw, extensions) = Channel::begin(input, output)
+    ) -> Result<Self, RemoteError> {
+        let (raw, extensions) = SftpChannel::begin(input, output)
             .await
-            .map_err(|_| Fault::lost("the server did not answer in SFTP"))?;
+            .map_err(|_| RemoteError::lost("the server did not answer in SFTP"))?;
         let has = |extension: &str| extensions.iter().any(|name| name == extension);
         let (limits, root) = {
-            let looking = send(raw.stat(address.path.clone()));
-            let asking = raw.numbers(Request::new(Verb::Extended).string(LIMITS));
-            let limits = if has(LIMITS) { if_possible(asking.await)? } else { None };
-            (limits, looking.await.map_err(Fault::from))
+            let root_stat = send(raw.stat(address.path.clone()));
+            let asking = raw.request_numbers(SftpRequest::new(PacketType::Extended).string(LIMITS));
+            let limits = if has(LIMITS) { ignore_refusal(asking.await)? } else { None };
+            (limits, root_stat.await.map_err(RemoteError::from))
         };
         let piece = |limit: Option<u64>| {
             limit.filter(|limit| *limit > 0).unwrap_or(PIECE_MIN_BYTES).clamp(1 << 10, PIECE_MAX_BYTES)
@@ -141,23 +141,23 @@ impl Session for Sftp {
             write_bytes: piece(limits.map(|[_, _, write]| write)),
             can_sync: has(FSYNC),
             can_replace: has(POSIX_RENAME),
-            can_measure: has(STATVFS),
+            has_statvfs: has(STATVFS),
             is_shared: false,
             handles: Semaphore::new(HANDLES_MAX),
             raw,
         };
         match root {
-            Ok(root) if root.file_type() == FileType::File => return Err(Fault::NoStore),
+            Ok(root) if root.file_type() == FileType::File => return Err(RemoteError::NoStore),
             Ok(root) => sftp.is_shared = root.mode & 0o020 != 0,
-            Err(Fault::NotFound) if create => sftp.make_root().await?,
-            Err(Fault::NotFound) => return Err(Fault::NoStore),
+            Err(RemoteError::NotFound) if create => sftp.make_root().await?,
+            Err(RemoteError::NotFound) => return Err(RemoteError::NoStore),
             Err(fault) => return Err(fault),
         }
         Ok(sftp)
     }
 }
 
-impl Sftp {
+impl SftpSession {
     /// The server's path for a key or a folder; `""` is the root.
     pub fn path(&self, below: &str) -> String {
         match below.trim_end_matches('/') {
@@ -167,9 +167,9 @@ impl Sftp {
     }
 
     /// Acquires a permit for `count` open files.
-    pub async fn permit(&self, count: usize) -> Result<SemaphorePermit<'_>, Fault> {
+    pub async fn permit(&self, count: usize) -> Result<SemaphorePermit<'_>, RemoteError> {
         let count = count.min(HANDLES_MAX) as u32;
-        self.handles.acquire_many(count).await.map_err(|_| Fault::lost("the SFTP session has ended"))
+        self.handles.acquire_many(count).await.map_err(|_| RemoteError::lost("the SFTP session has ended"))
     }
 
     /// A new entry's mode is given when it is made, because some servers refuse to change it.
@@ -177,33 +177,45 @@ impl Sftp {
         Some(if self.is_shared { mode | (mode >> 3) } else { mode })
     }
 
-    pub async fn open(&self, path: String) -> Result<Handle<'_>, Fault> {
-        Handle::open(&self.raw, Request::new(Verb::Open).string(path).number(FOR_READING).mode(None)).await
+    pub async fn open(&self, path: String) -> Result<SftpHandle<'_>, RemoteError> {
+        SftpHandle::open(
+            &self.raw,
+            SftpRequest::new(PacketType::Open).string(path).number(FOR_READING).mode(None),
+        )
+        .await
     }
 
     /// Opens an empty file for writing.
-    pub async fn open_new(&self, path: String) -> Result<Handle<'_>, Fault> {
-        let request = Request::new(Verb::Open).string(path).number(FOR_WRITING).mode(self.mode(0o600));
-        Handle::open(&self.raw, request).await
+    pub async fn open_new(&self, path: String) -> Result<SftpHandle<'_>, RemoteError> {
+        let request =
+            SftpRequest::new(PacketType::Open).string(path).number(FOR_WRITING).mode(self.mode(0o600));
+        SftpHandle::open(&self.raw, request).await
     }
 
-    pub async fn make_folder(&self, path: String) -> Result<(), Fault> {
-        Ok(self.raw.order(Request::new(Verb::MakeDir).string(path).mode(self.mode(0o700))).await?)
+    pub async fn make_folder(&self, path: String) -> Result<(), RemoteError> {
+        Ok(self
+            .raw
+            .request_status(SftpRequest::new(PacketType::MakeDir).string(path).mode(self.mode(0o700)))
+            .await?)
     }
 
     /// Opens a directory like a file, which is how OpenSSH can sync it; `None` where that is impossible.
-    pub async fn open_to_sync(&self, path: String) -> Result<Option<Handle<'_>>, Fault> {
-        if self.can_sync { if_possible(self.open(path).await) } else { Ok(None) }
+    pub async fn open_to_sync(&self, path: String) -> Result<Option<SftpHandle<'_>>, RemoteError> {
+        if self.can_sync { ignore_refusal(self.open(path).await) } else { Ok(None) }
     }
 
     /// Writes an open file or directory to the server's disk; `false` if the server cannot do that.
-    pub async fn sync(&self, handle: Bytes) -> Result<bool, Fault> {
+    pub async fn sync(&self, handle: Bytes) -> Result<bool, RemoteError> {
         if !self.can_sync {
             return Ok(false);
         }
         // OpenSSH reports EINVAL as a bad message, and a request that its options forbid as denied.
         let unable = [StatusCode::Unsupported, StatusCode::BadMessage, StatusCode::PermissionDenied];
-        match self.raw.order(Request::new(Verb::Extended).string(FSYNC).string(handle)).await {
+        match self
+            .raw
+            .request_status(SftpRequest::new(PacketType::Extended).string(FSYNC).string(handle))
+            .await
+        {
             Ok(()) => Ok(true),
             Err(error) if status_of(&error).is_some_and(|code| unable.contains(&code)) => Ok(false),
             Err(error) => Err(error.into()),
@@ -211,7 +223,7 @@ impl Sftp {
     }
 
     /// Makes the root and its missing parents, durably.
-    async fn make_root(&self) -> Result<(), Fault> {
+    async fn make_root(&self) -> Result<(), RemoteError> {
         let root = self.root.as_str();
         let ends = root.match_indices('/').map(|(at, _)| at).filter(|at| *at > 0).chain([root.len()]);
         let ends: Vec<usize> = ends.collect();
@@ -223,8 +235,8 @@ impl Sftp {
                 if let Some(parent) = self.open_to_sync(parent.to_owned()).await? {
                     self.sync(parent.name()).await?;
                 }
-            } else if if_possible(self.raw.stat(path).await)?.is_none() {
-                return Err(Fault::failed(format!(
+            } else if ignore_refusal(self.raw.stat(path).await)?.is_none() {
+                return Err(RemoteError::failed(format!(
                     "this account cannot make the directory {path}; a path below its home directory is written \
                      sftp://USER@HOST/~/PATH"
                 )));

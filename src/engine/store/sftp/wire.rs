@@ -9,11 +9,11 @@ const HAS_SIZE: u32 = 1;
 const HAS_OWNER: u32 = 2;
 const HAS_MODE: u32 = 4;
 const HAS_TIMES: u32 = 8;
-const HAS_MORE: u32 = 1 << 31;
+const HAS_EXTENDED: u32 = 1 << 31;
 
 /// The types of requests.
 #[derive(Clone, Copy)]
-pub enum Verb {
+pub enum PacketType {
     Init = 1,
     Open = 3,
     Close = 4,
@@ -30,10 +30,10 @@ pub enum Verb {
     Extended = 200,
 }
 
-pub struct Request(Vec<u8>);
+pub struct SftpRequest(Vec<u8>);
 
-impl Request {
-    pub fn new(verb: Verb) -> Self {
+impl SftpRequest {
+    pub fn new(verb: PacketType) -> Self {
         Self(vec![0, 0, 0, 0, verb as u8, 0, 0, 0, 0])
     }
 
@@ -114,14 +114,14 @@ pub enum FileType {
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Attributes {
+pub struct SftpAttributes {
     pub size: Option<u64>,
     /// 0 if the server gives none.
     pub mode: u32,
     pub mtime: Option<u32>,
 }
 
-impl Attributes {
+impl SftpAttributes {
     pub fn file_type(&self) -> FileType {
         match self.mode & 0o170_000 {
             0o100_000 => FileType::File,
@@ -134,41 +134,43 @@ impl Attributes {
 }
 
 #[derive(Debug, PartialEq, Eq)]
-pub struct FolderEntry {
+pub struct SftpDirEntry {
     /// Bytes that are not UTF-8 are replaced; no object has such a name.
     pub name: String,
-    pub attributes: Attributes,
+    pub attributes: SftpAttributes,
 }
 
 #[derive(Debug, PartialEq, Eq)]
-pub enum Reply {
+pub enum SftpReply {
     /// With the names of the server's extensions.
     Version(Vec<String>),
     Status(StatusCode, String),
     Handle(Bytes),
     Data(Bytes),
-    Names(Vec<FolderEntry>),
-    Attributes(Attributes),
+    Names(Vec<SftpDirEntry>),
+    Attributes(SftpAttributes),
     /// The reply to an extension; those in use consist of 64-bit numbers.
     Numbers(Vec<u64>),
 }
 
 /// The id and the contents of `packet`, which comes without its length; `None` if it is malformed.
-pub fn parse(mut packet: Bytes) -> Option<(u32, Reply)> {
+pub fn parse(mut packet: Bytes) -> Option<(u32, SftpReply)> {
     let rest = &mut packet;
     let (kind, id) = (rest.try_get_u8().ok()?, number(rest)?);
     let reply = match kind {
-        2 => Reply::Version(std::iter::from_fn(|| text(rest).filter(|_| string(rest).is_some())).collect()),
+        2 => {
+            SftpReply::Version(std::iter::from_fn(|| text(rest).filter(|_| string(rest).is_some())).collect())
+        }
         101 => {
             let code = number(rest)?;
             let message = text(rest).filter(|message| !message.is_empty());
-            Reply::Status(StatusCode::of(code), message.unwrap_or_else(|| format!("status {code}")))
+            SftpReply::Status(StatusCode::of(code), message.unwrap_or_else(|| format!("status {code}")))
         }
-        102 => Reply::Handle(string(rest)?),
-        103 => Reply::Data(string(rest)?),
-        104 => Reply::Names((0..number(rest)?).map(|_| entry(rest)).collect::<Option<_>>()?),
-        105 => Reply::Attributes(attributes(rest)?),
-        201 => Reply::Numbers(std::iter::from_fn(|| rest.try_get_u64().ok()).collect()),
+        102 => SftpReply::Handle(string(rest)?),
+        103 => SftpReply::Data(string(rest)?),
+        104 => SftpReply::Names((0..number(rest)?).map(|_| entry(rest)).collect::<Option<_>>()?),
+        105 => SftpReply::Attributes(attributes(rest)?),
+        201 => SftpReply::Numbers(std::iter::from_fn(|| rest.try_get_u64().ok()).collect()),
         _ => return None,
     };
     Some((id, reply))
@@ -187,13 +189,13 @@ fn text(rest: &mut Bytes) -> Option<String> {
     Some(String::from_utf8_lossy(&string(rest)?).into_owned())
 }
 
-fn entry(rest: &mut Bytes) -> Option<FolderEntry> {
+fn entry(rest: &mut Bytes) -> Option<SftpDirEntry> {
     let (name, _line_of_ls) = (text(rest)?, string(rest)?);
-    Some(FolderEntry { name, attributes: attributes(rest)? })
+    Some(SftpDirEntry { name, attributes: attributes(rest)? })
 }
 
-fn attributes(rest: &mut Bytes) -> Option<Attributes> {
-    let (flags, mut found) = (number(rest)?, Attributes::default());
+fn attributes(rest: &mut Bytes) -> Option<SftpAttributes> {
+    let (flags, mut found) = (number(rest)?, SftpAttributes::default());
     if flags & HAS_SIZE != 0 {
         found.size = Some(rest.try_get_u64().ok()?);
     }
@@ -207,7 +209,7 @@ fn attributes(rest: &mut Bytes) -> Option<Attributes> {
         let _atime = number(rest)?;
         found.mtime = Some(number(rest)?);
     }
-    if flags & HAS_MORE != 0 {
+    if flags & HAS_EXTENDED != 0 {
         for _ in 0..number(rest)? {
             let (_name, _value) = (string(rest)?, string(rest)?);
         }
@@ -222,20 +224,23 @@ mod tests {
     #[test]
     fn a_bare_status_of_a_later_version_and_a_binary_handle_are_understood() {
         let read = |packet: &'static [u8]| parse(Bytes::from_static(packet)).unwrap();
-        assert_eq!(read(b"e\0\0\0\x07\0\0\0\x0b"), (7, Reply::Status(StatusCode::Other, "status 11".into())));
-        assert_eq!(read(b"f\0\0\0\x07\0\0\0\x02\xff\x80").1, Reply::Handle(vec![0xff, 0x80].into()));
+        assert_eq!(
+            read(b"e\0\0\0\x07\0\0\0\x0b"),
+            (7, SftpReply::Status(StatusCode::Other, "status 11".into()))
+        );
+        assert_eq!(read(b"f\0\0\0\x07\0\0\0\x02\xff\x80").1, SftpReply::Handle(vec![0xff, 0x80].into()));
     }
 
     #[test]
     fn a_listing_that_is_cut_anywhere_is_no_shorter_listing() {
-        let names = Request::new(Verb::Init).number(2).string("a").string("-rw");
-        let names = names.number(HAS_MORE | 15).offset(5).offset(0).number(0o100_600).number(8).number(9);
+        let names = SftpRequest::new(PacketType::Init).number(2).string("a").string("-rw");
+        let names = names.number(HAS_EXTENDED | 15).offset(5).offset(0).number(0o100_600).number(8).number(9);
         let mut packet =
             names.number(1).string("k").string("v").string(b"\xff").string("").mode(None).finish(1);
         packet[4] = 104;
         let packet = Bytes::from(packet);
-        let Some((1, Reply::Names(entries))) = parse(packet.slice(4..)) else { panic!() };
-        let first = Attributes { size: Some(5), mode: 0o100_600, mtime: Some(9) };
+        let Some((1, SftpReply::Names(entries))) = parse(packet.slice(4..)) else { panic!() };
+        let first = SftpAttributes { size: Some(5), mode: 0o100_600, mtime: Some(9) };
         assert_eq!((entries[0].attributes, entries[1].name.as_str()), (first, "\u{fffd}"));
         assert!((4..packet.len()).all(|end| parse(packet.slice(4..end)).is_none()));
     }

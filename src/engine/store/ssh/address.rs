@@ -7,12 +7,12 @@ use std::path::PathBuf;
 use crate::base::hex::percent_decode;
 
 /// Hosted storage allows about ten connections for an account, and a second command may be running.
-const CONNECTIONS: usize = 5;
+const CONNECTIONS_DEFAULT: usize = 5;
 const CONNECTIONS_MAX: usize = 32;
 const NO_PASSWORD: &str = "an address holds no password; log in with a key";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Protocol {
+pub enum SshProtocol {
     Sftp,
     /// That of `lifeboat serve`.
     Serve,
@@ -20,7 +20,7 @@ pub enum Protocol {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SshAddress {
-    pub protocol: Protocol,
+    pub protocol: SshProtocol,
     pub user: Option<String>,
     /// A name, an address without brackets, or a `Host` of ssh's configuration.
     pub host: String,
@@ -40,9 +40,9 @@ impl SshAddress {
     pub fn parse(url: &str) -> Option<Result<Self, String>> {
         let (place, options) = url.split_once('?').unwrap_or((url, ""));
         let (protocol, parts) = match place.split_once(':')? {
-            ("sftp", rest) if !rest.starts_with("//") => (Protocol::Sftp, split_short(rest)),
-            ("sftp", rest) => (Protocol::Sftp, split_url(&rest[2..])),
-            ("ssh", rest) => (Protocol::Serve, split_url(rest.strip_prefix("//")?)),
+            ("sftp", rest) if !rest.starts_with("//") => (SshProtocol::Sftp, split_short(rest)),
+            ("sftp", rest) => (SshProtocol::Sftp, split_url(&rest[2..])),
+            ("ssh", rest) => (SshProtocol::Serve, split_url(rest.strip_prefix("//")?)),
             _ => return None,
         };
         Some(parts.and_then(|(machine, path)| {
@@ -52,7 +52,7 @@ impl SshAddress {
         }))
     }
 
-    fn new(protocol: Protocol, machine: &str, path: &str) -> Result<Self, String> {
+    fn new(protocol: SshProtocol, machine: &str, path: &str) -> Result<Self, String> {
         let (user, server) = machine.rsplit_once('@').map_or((None, machine), |(user, at)| (Some(user), at));
         if user.is_some_and(|user| user.contains(':')) {
             return Err(NO_PASSWORD.into());
@@ -84,7 +84,7 @@ impl SshAddress {
             known_hosts: None,
             ssh_config: None,
             program: None,
-            connections: CONNECTIONS,
+            connections: CONNECTIONS_DEFAULT,
         })
     }
 
@@ -100,7 +100,7 @@ impl SshAddress {
             "identity" => self.identity = file()?,
             "known-hosts" => self.known_hosts = file()?,
             "ssh-config" => self.ssh_config = file()?,
-            "program" if self.protocol == Protocol::Serve && !value.is_empty() => {
+            "program" if self.protocol == SshProtocol::Serve && !value.is_empty() => {
                 self.program = Some(value.clone());
             }
             "connections" => {
@@ -129,8 +129,8 @@ impl SshAddress {
     /// The canonical form of the address, without options.
     pub fn location(&self) -> String {
         let scheme = match self.protocol {
-            Protocol::Sftp => "sftp",
-            Protocol::Serve => "ssh",
+            SshProtocol::Sftp => "sftp",
+            SshProtocol::Serve => "ssh",
         };
         let path = match self.path.as_str() {
             "." => "/~".to_owned(),

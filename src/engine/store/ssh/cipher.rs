@@ -8,22 +8,22 @@ use std::time::Duration;
 
 use tokio::process::Command;
 
-use crate::store::ssh::SshTuning;
+use crate::store::ssh::SshOptions;
 use crate::store::ssh::address::SshAddress;
 use crate::store::ssh::command::{self, PROGRAM};
-use crate::sys::child::SECRETS;
+use crate::sys::child::SECRET_VARIABLES;
 
 /// A `Match exec` in the configuration may run anything.
 const TIME_LIMIT: Duration = Duration::from_secs(5);
 
 /// The options for ssh; none if there is nothing to gain, or if ssh does not say.
-pub async fn options(address: &SshAddress, tuning: &SshTuning) -> Vec<OsString> {
+pub async fn options(address: &SshAddress, tuning: &SshOptions) -> Vec<OsString> {
     if !has_aes() {
         return Vec::new();
     }
     let mut ssh = Command::new(PROGRAM);
     ssh.args(command::login_options(address, tuning)).args(["-G", "--", address.host.as_str()]);
-    for name in SECRETS {
+    for name in SECRET_VARIABLES {
         ssh.env_remove(name);
     }
     let asking = ssh.stdin(Stdio::null()).kill_on_drop(true).output();

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 
 use zeroize::Zeroizing;
 
-use crate::store::ssh::SshTuning;
-use crate::store::ssh::address::{Protocol, SshAddress};
+use crate::store::ssh::SshOptions;
+use crate::store::ssh::address::{SshAddress, SshProtocol};
 use crate::sys::file::read_bounded;
 use crate::sys::quote;
 
@@ -50,14 +50,14 @@ pub fn quoted(path: &Path) -> String {
 }
 
 /// The options that say how to log in at `address`.
-pub fn login_options(address: &SshAddress, tuning: &SshTuning) -> Vec<OsString> {
+pub fn login_options(address: &SshAddress, tuning: &SshOptions) -> Vec<OsString> {
     let saved =
         tuning.logins.as_ref().map(|logins| saved_login(logins, address)).filter(|file| file.exists());
-    let mut words: Vec<OsString> = Vec::new();
+    let mut arguments: Vec<OsString> = Vec::new();
     if let Some(config) = saved.or_else(|| address.ssh_config.clone()) {
-        words.extend(["-F".into(), config.into()]);
+        arguments.extend(["-F".into(), config.into()]);
     }
-    let mut set = |setting: String| words.extend(["-o".into(), setting.into()]);
+    let mut set = |setting: String| arguments.extend(["-o".into(), setting.into()]);
     if let Some(identity) = &address.identity {
         set(format!("IdentityFile={}", quoted(identity)));
         set("IdentitiesOnly=yes".into());
@@ -70,15 +70,15 @@ pub fn login_options(address: &SshAddress, tuning: &SshTuning) -> Vec<OsString> 
             }
         }
     }
-    if tuning.shares_nothing {
+    if tuning.disables_multiplexing {
         set("ControlPath=none".into());
     }
     if let Some(known_hosts) = &address.known_hosts {
         set(format!("UserKnownHostsFile={}", quoted(known_hosts)));
     }
-    words.extend(address.port.into_iter().flat_map(|port| ["-p".into(), port.to_string().into()]));
-    words.extend(address.user.iter().flat_map(|user| ["-l".into(), user.into()]));
-    words
+    arguments.extend(address.port.into_iter().flat_map(|port| ["-p".into(), port.to_string().into()]));
+    arguments.extend(address.user.iter().flat_map(|user| ["-l".into(), user.into()]));
+    arguments
 }
 
 /// Whether `file` is a private key without a passphrase.
@@ -92,26 +92,27 @@ fn needs_no_agent(file: &[u8]) -> bool {
 }
 
 /// The arguments that open a channel to the store.
-pub fn arguments(address: &SshAddress, tuning: &SshTuning, may_prompt: bool) -> Vec<OsString> {
-    let mut words = login_options(address, tuning);
+pub fn arguments(address: &SshAddress, tuning: &SshOptions, may_prompt: bool) -> Vec<OsString> {
+    let mut arguments = login_options(address, tuning);
     let batch = if may_prompt { &[] } else { UNATTENDED };
-    words.extend(SETTINGS.iter().chain(batch).flat_map(|setting| ["-o".into(), (*setting).into()]));
+    arguments.extend(SETTINGS.iter().chain(batch).flat_map(|setting| ["-o".into(), (*setting).into()]));
     let host = address.host.as_str();
     match address.protocol {
-        Protocol::Sftp => words.extend(["-s", "--", host, "sftp"].map(OsString::from)),
-        Protocol::Serve => {
+        SshProtocol::Sftp => arguments.extend(["-s", "--", host, "sftp"].map(OsString::from)),
+        SshProtocol::Serve => {
             // A forced command takes its place. Without one, the account can do everything anyway.
-            let program = quote::script(address.program.as_deref().unwrap_or("lifeboat"));
-            let command = format!("{program} serve --role all -- {}", quote::script(&address.path));
-            words.extend(["--", host, command.as_str()].map(OsString::from));
+            let program = quote::for_script(address.program.as_deref().unwrap_or("lifeboat"));
+            let command = format!("{program} serve --role all -- {}", quote::for_script(&address.path));
+            arguments.extend(["--", host, command.as_str()].map(OsString::from));
         }
     }
-    words
+    arguments
 }
 
 /// The command with which a person can try the same login.
-pub(super) fn by_hand(address: &SshAddress, tuning: &SshTuning) -> String {
-    let options = login_options(address, tuning).into_iter().map(quote::printed);
-    let words = [PROGRAM.to_owned()].into_iter().chain(options).chain([quote::printed(&address.host)]);
-    words.collect::<Vec<_>>().join(" ")
+pub(super) fn manual_command(address: &SshAddress, tuning: &SshOptions) -> String {
+    let options = login_options(address, tuning).into_iter().map(quote::for_display);
+    let arguments =
+        [PROGRAM.to_owned()].into_iter().chain(options).chain([quote::for_display(&address.host)]);
+    arguments.collect::<Vec<_>>().join(" ")
 }

@@ -7,7 +7,7 @@
 pub mod address;
 mod cipher;
 pub mod command;
-pub mod fault;
+pub mod error;
 pub mod pool;
 mod process;
 
@@ -17,18 +17,18 @@ use crate::base::role::Role;
 
 /// How `ssh` is run on this machine.
 #[derive(Clone, Debug, Default)]
-pub struct SshTuning {
+pub struct SshOptions {
     /// Whether somebody is there to confirm a host key or type a password.
     pub may_prompt: bool,
     /// Whether to log in anew even if ssh has a shared connection.
-    pub shares_nothing: bool,
+    pub disables_multiplexing: bool,
     /// The directory of the SSH logins that were restored from kits: see [`command::saved_login`].
     pub logins: Option<PathBuf>,
 }
 
 /// What a server has reported about itself.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ServerFacts {
+pub struct ServerCapabilities {
     /// The server has no fsync, so a power failure may lose acknowledged writes.
     pub lacks_sync: bool,
     /// The roles that this login is restricted to; `None` if it is unrestricted.

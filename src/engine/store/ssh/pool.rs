@@ -18,16 +18,16 @@ use tokio::sync::OnceCell;
 use tokio::time::{sleep, timeout};
 
 use crate::store::StoreFuture;
-use crate::store::action::Action;
 use crate::store::error::StoreError;
-use crate::store::ssh::SshTuning;
+use crate::store::operation::StoreOperation;
+use crate::store::ssh::SshOptions;
 use crate::store::ssh::address::SshAddress;
 use crate::store::ssh::cipher;
-use crate::store::ssh::fault::Fault;
-use crate::store::ssh::process::Process;
+use crate::store::ssh::error::RemoteError;
+use crate::store::ssh::process::SshProcess;
 
 /// The fixed cost of an operation, in bytes of load.
-const OPERATION_BYTES: u64 = 16 << 10;
+const OPERATION_OVERHEAD_BYTES: u64 = 16 << 10;
 /// The load at which another connection is worth opening.
 const OPENING_BYTES: u64 = 4 << 20;
 /// A transfer of this size takes longer than a login, and would hold up whatever came after it.
@@ -39,102 +39,102 @@ const NEAR_STEP_SECONDS: u64 = 3;
 /// Timeout for a non-interactive login.
 const LOGIN_LIMIT: Duration = Duration::from_secs(45);
 /// How long to wait before retrying a connection that failed to open.
-const BARRED_FOR: Duration = Duration::from_secs(60);
+const RECONNECT_DELAY: Duration = Duration::from_secs(60);
 /// An operation that is cancelled after this long counts as timed out, and its connection as stuck.
 const STUCK_AFTER: Duration = Duration::from_secs(5);
 /// Maximum cancelled operations per connection: each may leave a file open on the server until it closes.
 const ABANDONED_MAX: u32 = 16;
 /// How long an operation may process buffered data after ssh has exited.
-const AFTER_THE_END: Duration = Duration::from_secs(2);
+const EXIT_GRACE: Duration = Duration::from_secs(2);
 
 /// A protocol spoken over one connection.
-pub trait Session: Sized + Send + Sync + 'static {
+pub trait SshSession: Sized + Send + Sync + 'static {
     /// Greets the server, and finds the store, or makes it if `create` is set.
     fn begin(
         input: ChildStdout,
         output: ChildStdin,
         address: &SshAddress,
         create: bool,
-    ) -> impl Future<Output = Result<Self, Fault>> + Send;
+    ) -> impl Future<Output = Result<Self, RemoteError>> + Send;
 }
 
-struct Link<S> {
+struct SshConnection<S> {
     session: Arc<S>,
-    process: Process,
+    process: SshProcess,
     /// It gets no more operations, and ends with its last one.
     is_retired: AtomicBool,
     abandoned: AtomicU32,
 }
 
-struct Slot<S> {
-    link: Option<Arc<Link<S>>>,
+struct PoolSlot<S> {
+    connection: Option<Arc<SshConnection<S>>>,
     load_bytes: u64,
     /// When and why the last login failed.
-    failure: Option<(Instant, Fault)>,
+    failure: Option<(Instant, RemoteError)>,
 }
 
-impl<S> Slot<S> {
-    fn is_barred(&self) -> bool {
+impl<S> PoolSlot<S> {
+    fn is_backing_off(&self) -> bool {
         // Repeated wrong logins would get this machine banned.
-        let bars = |(at, fault): &(Instant, Fault)| {
-            matches!(fault, Fault::Login { .. }) || at.elapsed() < BARRED_FOR
+        let bars = |(at, fault): &(Instant, RemoteError)| {
+            matches!(fault, RemoteError::Login { .. }) || at.elapsed() < RECONNECT_DELAY
         };
         self.failure.as_ref().is_some_and(bars)
     }
 }
 
-pub struct Pool<S> {
+pub struct SshPool<S> {
     address: SshAddress,
-    tuning: SshTuning,
+    tuning: SshOptions,
     create: bool,
-    slots: Mutex<Vec<Slot<S>>>,
+    slots: Mutex<Vec<PoolSlot<S>>>,
     /// One for each slot, held during its login.
-    gates: Vec<tokio::sync::Mutex<()>>,
+    login_locks: Vec<tokio::sync::Mutex<()>>,
     cipher_options: OnceCell<Vec<OsString>>,
     /// The shortest time that an operation has taken.
     fastest_micros: AtomicU64,
     busy_since: OnceLock<Instant>,
 }
 
-impl<S> std::fmt::Debug for Pool<S> {
+impl<S> std::fmt::Debug for SshPool<S> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "Pool({})", self.address.location())
     }
 }
 
 /// An operation's share of a slot's load.
-struct Booking<'a, S: Session> {
-    pool: &'a Pool<S>,
+struct SlotReservation<'a, S: SshSession> {
+    pool: &'a SshPool<S>,
     index: usize,
     bytes: u64,
     /// The connection and the start of the operation, until it has ended.
-    running: Option<(Arc<Link<S>>, Instant)>,
+    running: Option<(Arc<SshConnection<S>>, Instant)>,
 }
 
-impl<S: Session> Drop for Booking<'_, S> {
+impl<S: SshSession> Drop for SlotReservation<'_, S> {
     fn drop(&mut self) {
-        if let Some((link, began)) = self.running.take()
-            && (link.abandoned.fetch_add(1, Ordering::Relaxed) >= ABANDONED_MAX
+        if let Some((connection, began)) = self.running.take()
+            && (connection.abandoned.fetch_add(1, Ordering::Relaxed) >= ABANDONED_MAX
                 || began.elapsed() > STUCK_AFTER)
         {
-            link.is_retired.store(true, Ordering::Relaxed);
+            connection.is_retired.store(true, Ordering::Relaxed);
         }
         self.pool.slots()[self.index].load_bytes -= self.bytes;
     }
 }
 
-impl<S: Session> Pool<S> {
+impl<S: SshSession> SshPool<S> {
     /// Connects to nothing yet. `create` makes the store's directory if it is missing.
-    pub fn new(address: SshAddress, tuning: SshTuning, create: bool) -> Arc<Self> {
+    pub fn new(address: SshAddress, tuning: SshOptions, create: bool) -> Arc<Self> {
         let count = address.connections.max(1);
-        let slots = (0..count).map(|_| Slot { link: None, load_bytes: 0, failure: None }).collect();
+        let slots = (0..count).map(|_| PoolSlot { connection: None, load_bytes: 0, failure: None }).collect();
         let gates = (0..count).map(|_| tokio::sync::Mutex::new(())).collect();
         Arc::new(Self {
             address,
             tuning,
             create,
             slots: Mutex::new(slots),
-            gates,
+            login_locks: gates,
             cipher_options: OnceCell::new(),
             fastest_micros: AtomicU64::new(u64::MAX),
             busy_since: OnceLock::new(),
@@ -146,16 +146,18 @@ impl<S: Session> Pool<S> {
     }
 
     /// The slots, without the connections that have died or were retired.
-    fn slots(&self) -> MutexGuard<'_, Vec<Slot<S>>> {
+    fn slots(&self) -> MutexGuard<'_, Vec<PoolSlot<S>>> {
         let mut slots = self.slots.lock().unwrap_or_else(PoisonError::into_inner);
         for slot in slots.iter_mut() {
-            slot.link.take_if(|link| link.is_retired.load(Ordering::Relaxed) || !link.process.is_running());
+            slot.connection.take_if(|connection| {
+                connection.is_retired.load(Ordering::Relaxed) || !connection.process.is_running()
+            });
         }
         slots
     }
 
     fn is_connected(&self) -> bool {
-        self.slots().iter().any(|slot| slot.link.is_some())
+        self.slots().iter().any(|slot| slot.connection.is_some())
     }
 
     /// Logs in if there is no connection. Only this login may ask the user something.
@@ -164,38 +166,40 @@ impl<S: Session> Pool<S> {
             return None;
         }
         Some(Box::pin(async move {
-            let link = self.link(0, self.tuning.may_prompt).await;
-            link.map(drop).map_err(|fault| fault.into_error(self.location(), "the server", "connect to"))
+            let connection = self.connection(0, self.tuning.may_prompt).await;
+            connection
+                .map(drop)
+                .map_err(|fault| fault.into_error(self.location(), "the server", "connect to"))
         }))
     }
 
     /// Runs `operation`, which moves about `bytes`, on the connection that has the least to do.
-    pub async fn run<T, F: Future<Output = Result<T, Fault>>>(
+    pub async fn run<T, F: Future<Output = Result<T, RemoteError>>>(
         self: &Arc<Self>,
-        (action, key): (Action, &str),
+        (action, key): (StoreOperation, &str),
         bytes: u64,
         operation: impl FnOnce(Arc<S>) -> F,
     ) -> Result<T, StoreError> {
-        let failed = |fault: Fault| fault.into_error(self.location(), key, action.as_str());
-        let (mut booking, link) = loop {
-            let booking = self.book(bytes.min(1 << 30) + OPERATION_BYTES);
-            match self.link(booking.index, false).await {
-                Ok(link) => break (booking, link),
+        let failed = |fault: RemoteError| fault.into_error(self.location(), key, action.as_str());
+        let (mut reservation, connection) = loop {
+            let reservation = self.reserve(bytes.min(1 << 30) + OPERATION_OVERHEAD_BYTES);
+            match self.connection(reservation.index, false).await {
+                Ok(connection) => break (reservation, connection),
                 Err(_) if self.is_connected() => {}
                 Err(fault) => return Err(failed(fault)),
             }
         };
         let began = Instant::now();
-        booking.running = Some((Arc::clone(&link), began));
-        let mut result = while_running(&link.process, operation(Arc::clone(&link.session))).await;
-        booking.running = None;
+        reservation.running = Some((Arc::clone(&connection), began));
+        let mut result = while_running(&connection.process, operation(Arc::clone(&connection.session))).await;
+        reservation.running = None;
         if result.is_ok() {
             self.fastest_micros.fetch_min(began.elapsed().as_micros() as u64, Ordering::Relaxed);
         }
-        link.is_retired.fetch_or(matches!(result, Err(Fault::Garbled)), Ordering::Relaxed);
-        if let Err(Fault::Lost { why, .. }) = &mut result {
-            link.is_retired.store(true, Ordering::Relaxed);
-            let explained = link.process.explain_loss(why).await;
+        connection.is_retired.fetch_or(matches!(result, Err(RemoteError::Garbled)), Ordering::Relaxed);
+        if let Err(RemoteError::Lost { why, .. }) = &mut result {
+            connection.is_retired.store(true, Ordering::Relaxed);
+            let explained = connection.process.explain_loss(why).await;
             *why = explained;
         }
         result.map_err(failed)
@@ -213,16 +217,16 @@ impl<S: Session> Pool<S> {
     }
 
     /// Chooses a slot. Bulk transfers avoid the last one, so that small requests need not wait behind it.
-    fn book(self: &Arc<Self>, bytes: u64) -> Booking<'_, S> {
+    fn reserve(self: &Arc<Self>, bytes: u64) -> SlotReservation<'_, S> {
         let mut slots = self.slots();
         let (is_bulk, last) = (bytes >= BULK_BYTES, self.last_worth_opening(bytes));
         let best = |may_open: bool| {
             let cost = |index: &usize| {
                 let slot = &slots[*index];
-                let is_closed = slot.link.is_none();
+                let is_closed = slot.connection.is_none();
                 let load_bytes = slot.load_bytes + if is_closed { OPENING_BYTES } else { 0 };
                 (
-                    is_closed && (!may_open || slot.is_barred() || *index as u64 > last),
+                    is_closed && (!may_open || slot.is_backing_off() || *index as u64 > last),
                     is_bulk && *index + 1 == slots.len(),
                     load_bytes,
                 )
@@ -233,54 +237,54 @@ impl<S: Session> Pool<S> {
         let index = if is_bulk || slots[open].load_bytes >= BULK_BYTES { ideal } else { open };
         slots[index].load_bytes += bytes;
         drop(slots);
-        if index != ideal && self.gates[ideal].try_lock().is_ok() {
+        if index != ideal && self.login_locks[ideal].try_lock().is_ok() {
             let pool = Arc::clone(self);
-            tokio::spawn(async move { drop(pool.link(ideal, false).await) });
+            tokio::spawn(async move { drop(pool.connection(ideal, false).await) });
         }
-        Booking { pool: self.as_ref(), index, bytes, running: None }
+        SlotReservation { pool: self.as_ref(), index, bytes, running: None }
     }
 
     /// The connection of a slot. All who wait for one login share its outcome.
-    async fn link(&self, index: usize, may_prompt: bool) -> Result<Arc<Link<S>>, Fault> {
+    async fn connection(&self, index: usize, may_prompt: bool) -> Result<Arc<SshConnection<S>>, RemoteError> {
         let asked = Instant::now();
-        let _gate = self.gates[index].lock().await;
+        let _gate = self.login_locks[index].lock().await;
         let known = match &self.slots()[index] {
-            Slot { link: Some(link), .. } => Some(Ok(Arc::clone(link))),
-            Slot { failure: Some((at, fault)), .. } if *at > asked => Some(Err(fault.clone())),
+            PoolSlot { connection: Some(connection), .. } => Some(Ok(Arc::clone(connection))),
+            PoolSlot { failure: Some((at, fault)), .. } if *at > asked => Some(Err(fault.clone())),
             _ => None,
         };
         if let Some(known) = known {
             return known;
         }
         let opened = match self.open(false).await {
-            Err(Fault::Login { .. }) if may_prompt => self.open(true).await,
+            Err(RemoteError::Login { .. }) if may_prompt => self.open(true).await,
             opened => opened,
         };
         let slot = &mut self.slots()[index];
-        slot.link = opened.as_ref().ok().cloned();
+        slot.connection = opened.as_ref().ok().cloned();
         slot.failure = opened.as_ref().err().map(|fault| (Instant::now(), fault.clone()));
         opened
     }
 
-    async fn open(&self, may_prompt: bool) -> Result<Arc<Link<S>>, Fault> {
+    async fn open(&self, may_prompt: bool) -> Result<Arc<SshConnection<S>>, RemoteError> {
         let ciphers = self.cipher_options.get_or_init(|| cipher::options(&self.address, &self.tuning)).await;
-        let (process, input, output) = Process::start(&self.address, &self.tuning, ciphers, may_prompt)?;
+        let (process, input, output) = SshProcess::start(&self.address, &self.tuning, ciphers, may_prompt)?;
         let beginning = while_running(&process, S::begin(input, output, &self.address, self.create));
         let limit = if may_prompt { Duration::MAX } else { LOGIN_LIMIT };
         let begun = timeout(limit, beginning).await;
         match begun {
             Ok(Ok(session)) => {
                 let (is_retired, abandoned) = Default::default();
-                Ok(Arc::new(Link { session: Arc::new(session), process, is_retired, abandoned }))
+                Ok(Arc::new(SshConnection { session: Arc::new(session), process, is_retired, abandoned }))
             }
-            Ok(Err(Fault::Lost { why, .. })) => {
+            Ok(Err(RemoteError::Lost { why, .. })) => {
                 Err(process.explain_refusal(&why, &self.address, &self.tuning).await)
             }
             Ok(Err(fault)) => Err(fault),
             Err(_) => {
                 let why =
                     process.explain_loss(&format!("no answer within {} s", LOGIN_LIMIT.as_secs())).await;
-                Err(Fault::Unreachable { cause: io::ErrorKind::TimedOut, why })
+                Err(RemoteError::Unreachable { cause: io::ErrorKind::TimedOut, why })
             }
         }
     }
@@ -289,16 +293,18 @@ impl<S: Session> Pool<S> {
 /// Runs `work`, but gives it up soon after ssh has ended: a request that is sent in that moment is never
 /// answered.
 async fn while_running<T>(
-    process: &Process,
-    work: impl Future<Output = Result<T, Fault>>,
-) -> Result<T, Fault> {
+    process: &SshProcess,
+    work: impl Future<Output = Result<T, RemoteError>>,
+) -> Result<T, RemoteError> {
     let mut work = pin!(work);
     let mut end = pin!(async {
-        process.ended().await;
-        sleep(AFTER_THE_END).await;
+        process.wait().await;
+        sleep(EXIT_GRACE).await;
     });
     std::future::poll_fn(|context| match work.as_mut().poll(context) {
-        Poll::Pending => end.as_mut().poll(context).map(|()| Err(Fault::lost("the connection has ended"))),
+        Poll::Pending => {
+            end.as_mut().poll(context).map(|()| Err(RemoteError::lost("the connection has ended")))
+        }
         done => done,
     })
     .await

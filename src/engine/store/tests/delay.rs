@@ -10,8 +10,8 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 
-use crate::store::archive::Archive;
-use crate::store::key::Key;
+use crate::store::archive::ColdStorage;
+use crate::store::key::ObjectKey;
 use crate::store::vault::Vault;
 use crate::store::{ObjectMeta, Store, StoreFuture};
 
@@ -126,27 +126,27 @@ impl Store for DelayedStore {
         self.inner.vault()
     }
 
-    fn archive(&self) -> Option<&dyn Archive> {
+    fn archive(&self) -> Option<&dyn ColdStorage> {
         self.inner.archive()
     }
 
-    fn create<'a>(&'a self, key: &'a Key, body: Bytes) -> StoreFuture<'a, ()> {
+    fn create<'a>(&'a self, key: &'a ObjectKey, body: Bytes) -> StoreFuture<'a, ()> {
         self.run(body.len() as u64, self.inner.create(key, body), none)
     }
 
-    fn put<'a>(&'a self, key: &'a Key, body: Bytes) -> StoreFuture<'a, ()> {
+    fn put<'a>(&'a self, key: &'a ObjectKey, body: Bytes) -> StoreFuture<'a, ()> {
         self.run(body.len() as u64, self.inner.put(key, body), none)
     }
 
-    fn get_bounded<'a>(&'a self, key: &'a Key, max_bytes: u64) -> StoreFuture<'a, Bytes> {
+    fn get_bounded<'a>(&'a self, key: &'a ObjectKey, max_bytes: u64) -> StoreFuture<'a, Bytes> {
         self.run(0, self.inner.get_bounded(key, max_bytes), |body| body.len() as u64)
     }
 
-    fn get_range<'a>(&'a self, key: &'a Key, range: Range<u64>) -> StoreFuture<'a, Bytes> {
+    fn get_range<'a>(&'a self, key: &'a ObjectKey, range: Range<u64>) -> StoreFuture<'a, Bytes> {
         self.run(0, self.inner.get_range(key, range), |body| body.len() as u64)
     }
 
-    fn stat<'a>(&'a self, key: &'a Key) -> StoreFuture<'a, ObjectMeta> {
+    fn stat<'a>(&'a self, key: &'a ObjectKey) -> StoreFuture<'a, ObjectMeta> {
         self.run(0, self.inner.stat(key), none)
     }
 
@@ -155,7 +155,7 @@ impl Store for DelayedStore {
         self.run(0, self.inner.list(prefix), bytes)
     }
 
-    fn delete<'a>(&'a self, key: &'a Key) -> StoreFuture<'a, ()> {
+    fn delete<'a>(&'a self, key: &'a ObjectKey) -> StoreFuture<'a, ()> {
         self.run(0, self.inner.delete(key), none)
     }
 }
@@ -168,7 +168,7 @@ mod tests {
     use bytes::Bytes;
 
     use super::{DelayedStore, Latency};
-    use crate::store::client::{Client, Pending};
+    use crate::store::client::{Client, PendingCreate};
     use crate::store::contract::{check_contract, key};
     use crate::store::error::StoreError;
     use crate::store::memory::MemoryStore;
@@ -191,7 +191,7 @@ mod tests {
         let body = Bytes::from(vec![0; 25_000]);
         let pending: Vec<_> =
             ["a", "b"].map(|name| client.create_in_background(key(name), body.clone())).into();
-        pending.into_iter().try_for_each(Pending::wait).unwrap();
+        pending.into_iter().try_for_each(PendingCreate::wait).unwrap();
         // Both bodies share the link: 50 ms, and then the round trip of the second.
         assert!(began.elapsed() >= Duration::from_millis(70), "{:?}", began.elapsed());
         let began = Instant::now();

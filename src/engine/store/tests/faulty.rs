@@ -14,10 +14,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use crate::store::action::Action;
-use crate::store::archive::Archive;
+use crate::store::archive::ColdStorage;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
+use crate::store::operation::StoreOperation;
 use crate::store::random::{fraction, mix};
 use crate::store::vault::Vault;
 use crate::store::{ObjectMeta, Store, StoreFuture};
@@ -60,7 +60,7 @@ enum When {
 struct Rule {
     fault: Fault,
     when: When,
-    action: Option<Action>,
+    action: Option<StoreOperation>,
     prefix: String,
     /// Operations so far that the rule is about.
     seen: AtomicU64,
@@ -95,7 +95,7 @@ impl FaultPlan {
     }
 
     /// Narrows the last rule to one sort of operation; its `n` then counts only those.
-    pub fn only(mut self, action: Action) -> Self {
+    pub fn only(mut self, action: StoreOperation) -> Self {
         if let Some(rule) = self.rules.last_mut() {
             rule.action = Some(action);
         }
@@ -117,7 +117,7 @@ impl FaultPlan {
 
     /// The fault of the next operation, and a number that is random but repeatable. Every rule counts
     /// the operation, whether or not an earlier one acts.
-    fn next(&self, action: Action, key: &str) -> Option<(Fault, u64)> {
+    fn next(&self, action: StoreOperation, key: &str) -> Option<(Fault, u64)> {
         let mut chosen = None;
         for (rule, number) in self.rules.iter().zip(0u64..) {
             if rule.action.is_some_and(|only| only != action) || !key.starts_with(&rule.prefix) {
@@ -180,7 +180,7 @@ impl FaultyStore {
         self.state.disarmed.store(true, Ordering::SeqCst);
     }
 
-    fn next(&self, action: Action, key: &str) -> Option<(Fault, u64)> {
+    fn next(&self, action: StoreOperation, key: &str) -> Option<(Fault, u64)> {
         self.state.operations.fetch_add(1, Ordering::SeqCst);
         if self.state.disarmed.load(Ordering::SeqCst) {
             return None;
@@ -192,7 +192,7 @@ impl FaultyStore {
         fault
     }
 
-    fn error(&self, action: Action, key: &str, fault: Fault) -> StoreError {
+    fn error(&self, action: StoreOperation, key: &str, fault: Fault) -> StoreError {
         let (location, key) = (self.location(), key.to_owned());
         let source = match fault {
             Fault::Unavailable => {
@@ -202,14 +202,24 @@ impl FaultyStore {
                 return StoreError::Service { location, key, action, code, message, is_transient: true };
             }
             Fault::Deny => {
-                return StoreError::Denied { location, key, action: action.as_str(), said: "".into() };
+                return StoreError::Denied {
+                    location,
+                    key,
+                    action: action.as_str(),
+                    server_message: "".into(),
+                };
             }
             Fault::Throttle => {
                 let after = Some(Duration::from_millis(500));
-                return StoreError::Throttled { location, key, action: action.as_str(), after };
+                return StoreError::Throttled {
+                    location,
+                    key,
+                    action: action.as_str(),
+                    with_partial_body: after,
+                };
             }
             Fault::Reset => io::Error::new(io::ErrorKind::ConnectionReset, "reset by the plan of faults"),
-            Fault::Full if matches!(action, Action::Create | Action::Put) => {
+            Fault::Full if matches!(action, StoreOperation::Create | StoreOperation::Put) => {
                 return StoreError::Full { location, key };
             }
             Fault::Kill | Fault::Full => io::Error::other("killed by the plan of faults"),
@@ -221,7 +231,7 @@ impl FaultyStore {
     /// Runs an operation without a body of its own, or with one that `damage` may change on its return.
     fn run<'a, T: Send + 'a>(
         &'a self,
-        action: Action,
+        action: StoreOperation,
         key: &str,
         operation: StoreFuture<'a, T>,
         damage: impl FnOnce(T, Fault, u64) -> T + Send + 'a,
@@ -241,7 +251,7 @@ impl FaultyStore {
     /// Lets `operation` happen, or not, and fails.
     async fn fail<T>(
         &self,
-        action: Action,
+        action: StoreOperation,
         key: &str,
         fault: Fault,
         random: u64,
@@ -262,8 +272,8 @@ impl FaultyStore {
     /// Runs a write, whose body a fault may change on its way in.
     fn write<'a, T: Send + 'a>(
         &'a self,
-        action: Action,
-        key: &'a Key,
+        action: StoreOperation,
+        key: &'a ObjectKey,
         body: Bytes,
         operation: impl FnOnce(Bytes) -> StoreFuture<'a, T> + Send + 'a,
     ) -> StoreFuture<'a, T> {
@@ -309,36 +319,36 @@ impl Store for FaultyStore {
         self.inner.vault()
     }
 
-    fn archive(&self) -> Option<&dyn Archive> {
+    fn archive(&self) -> Option<&dyn ColdStorage> {
         self.inner.archive()
     }
 
-    fn create<'a>(&'a self, key: &'a Key, body: Bytes) -> StoreFuture<'a, ()> {
-        self.write(Action::Create, key, body, |body| self.inner.create(key, body))
+    fn create<'a>(&'a self, key: &'a ObjectKey, body: Bytes) -> StoreFuture<'a, ()> {
+        self.write(StoreOperation::Create, key, body, |body| self.inner.create(key, body))
     }
 
-    fn put<'a>(&'a self, key: &'a Key, body: Bytes) -> StoreFuture<'a, ()> {
-        self.write(Action::Put, key, body, |body| self.inner.put(key, body))
+    fn put<'a>(&'a self, key: &'a ObjectKey, body: Bytes) -> StoreFuture<'a, ()> {
+        self.write(StoreOperation::Put, key, body, |body| self.inner.put(key, body))
     }
 
-    fn get_bounded<'a>(&'a self, key: &'a Key, max_bytes: u64) -> StoreFuture<'a, Bytes> {
-        self.run(Action::Get, key.as_str(), self.inner.get_bounded(key, max_bytes), damaged)
+    fn get_bounded<'a>(&'a self, key: &'a ObjectKey, max_bytes: u64) -> StoreFuture<'a, Bytes> {
+        self.run(StoreOperation::Get, key.as_str(), self.inner.get_bounded(key, max_bytes), damaged)
     }
 
-    fn get_range<'a>(&'a self, key: &'a Key, range: Range<u64>) -> StoreFuture<'a, Bytes> {
-        self.run(Action::GetRange, key.as_str(), self.inner.get_range(key, range), damaged)
+    fn get_range<'a>(&'a self, key: &'a ObjectKey, range: Range<u64>) -> StoreFuture<'a, Bytes> {
+        self.run(StoreOperation::GetRange, key.as_str(), self.inner.get_range(key, range), damaged)
     }
 
-    fn stat<'a>(&'a self, key: &'a Key) -> StoreFuture<'a, ObjectMeta> {
-        self.run(Action::Stat, key.as_str(), self.inner.stat(key), |meta, _, _| meta)
+    fn stat<'a>(&'a self, key: &'a ObjectKey) -> StoreFuture<'a, ObjectMeta> {
+        self.run(StoreOperation::Stat, key.as_str(), self.inner.stat(key), |meta, _, _| meta)
     }
 
     fn list<'a>(&'a self, prefix: &'a str) -> StoreFuture<'a, Vec<ObjectMeta>> {
-        self.run(Action::List, prefix, self.inner.list(prefix), |list, _, _| list)
+        self.run(StoreOperation::List, prefix, self.inner.list(prefix), |list, _, _| list)
     }
 
-    fn delete<'a>(&'a self, key: &'a Key) -> StoreFuture<'a, ()> {
-        self.run(Action::Delete, key.as_str(), self.inner.delete(key), |(), _, _| ())
+    fn delete<'a>(&'a self, key: &'a ObjectKey) -> StoreFuture<'a, ()> {
+        self.run(StoreOperation::Delete, key.as_str(), self.inner.delete(key), |(), _, _| ())
     }
 }
 
@@ -350,11 +360,11 @@ mod tests {
 
     use super::{Fault, FaultPlan, FaultyStore};
     use crate::store::Store;
-    use crate::store::action::Action;
     use crate::store::client::Client;
     use crate::store::contract::{check_contract, key};
     use crate::store::error::StoreError;
     use crate::store::memory::MemoryStore;
+    use crate::store::operation::StoreOperation;
 
     fn faulty(plan: FaultPlan) -> (MemoryStore, FaultyStore, Client) {
         let memory = MemoryStore::new();
@@ -370,7 +380,7 @@ mod tests {
 
     #[test]
     fn the_nth_operation_of_a_sort_fails_once_and_changes_nothing() {
-        let plan = FaultPlan::new(1).nth(1, Fault::Fail).only(Action::Create).under("packs/");
+        let plan = FaultPlan::new(1).nth(1, Fault::Fail).only(StoreOperation::Create).under("packs/");
         let (memory, store, client) = faulty(plan);
         client.create(&key("config"), Bytes::new()).unwrap();
         client.create(&key("packs/a"), Bytes::new()).unwrap();
@@ -403,7 +413,7 @@ mod tests {
 
     #[test]
     fn a_full_store_takes_no_writes_but_still_reads() {
-        let (_, _, client) = faulty(FaultPlan::new(1).from(1, Fault::Full).only(Action::Create));
+        let (_, _, client) = faulty(FaultPlan::new(1).from(1, Fault::Full).only(StoreOperation::Create));
         client.create(&key("a"), Bytes::new()).unwrap();
         assert!(matches!(client.create(&key("b"), Bytes::new()), Err(StoreError::Full { .. })));
         client.get(&key("a")).unwrap();
@@ -426,7 +436,7 @@ mod tests {
 
     #[test]
     fn a_short_answer_to_a_ranged_read_is_found_out_by_the_client() {
-        let (_, _, client) = faulty(FaultPlan::new(7).from(0, Fault::Shorten).only(Action::GetRange));
+        let (_, _, client) = faulty(FaultPlan::new(7).from(0, Fault::Shorten).only(StoreOperation::GetRange));
         client.create(&key("a"), Bytes::from_static(b"0123456789")).unwrap();
         assert!(matches!(client.get_range(&key("a"), 2..9), Err(StoreError::ShortRead { .. })));
     }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 use crate::store::{BlockingStore, ObjectMeta, Store, StoreFuture};
 
 /// Wraps a store that blocks by nature.
@@ -22,41 +22,41 @@ impl InlineStore {
 
 impl Store for InlineStore {
     fn location(&self) -> String {
-        self.0.location_now()
+        self.0.blocking_location()
     }
 
-    fn create<'a>(&'a self, key: &'a Key, body: Bytes) -> StoreFuture<'a, ()> {
+    fn create<'a>(&'a self, key: &'a ObjectKey, body: Bytes) -> StoreFuture<'a, ()> {
         let key = key.clone();
-        Box::pin(async move { self.0.create_now(&key, &body) })
+        Box::pin(async move { self.0.blocking_create(&key, &body) })
     }
 
-    fn put<'a>(&'a self, key: &'a Key, body: Bytes) -> StoreFuture<'a, ()> {
+    fn put<'a>(&'a self, key: &'a ObjectKey, body: Bytes) -> StoreFuture<'a, ()> {
         let key = key.clone();
-        Box::pin(async move { self.0.put_now(&key, &body) })
+        Box::pin(async move { self.0.blocking_put(&key, &body) })
     }
 
-    fn get_bounded<'a>(&'a self, key: &'a Key, max_bytes: u64) -> StoreFuture<'a, Bytes> {
+    fn get_bounded<'a>(&'a self, key: &'a ObjectKey, max_bytes: u64) -> StoreFuture<'a, Bytes> {
         let key = key.clone();
-        Box::pin(async move { self.0.get_now(&key, max_bytes) })
+        Box::pin(async move { self.0.blocking_get(&key, max_bytes) })
     }
 
-    fn get_range<'a>(&'a self, key: &'a Key, range: Range<u64>) -> StoreFuture<'a, Bytes> {
+    fn get_range<'a>(&'a self, key: &'a ObjectKey, range: Range<u64>) -> StoreFuture<'a, Bytes> {
         let key = key.clone();
-        Box::pin(async move { self.0.get_range_now(&key, range) })
+        Box::pin(async move { self.0.blocking_get_range(&key, range) })
     }
 
-    fn stat<'a>(&'a self, key: &'a Key) -> StoreFuture<'a, ObjectMeta> {
+    fn stat<'a>(&'a self, key: &'a ObjectKey) -> StoreFuture<'a, ObjectMeta> {
         let key = key.clone();
-        Box::pin(async move { self.0.stat_now(&key) })
+        Box::pin(async move { self.0.blocking_stat(&key) })
     }
 
     fn list<'a>(&'a self, prefix: &'a str) -> StoreFuture<'a, Vec<ObjectMeta>> {
         let prefix = prefix.to_owned();
-        Box::pin(async move { self.0.list_now(&prefix) })
+        Box::pin(async move { self.0.blocking_list(&prefix) })
     }
 
-    fn delete<'a>(&'a self, key: &'a Key) -> StoreFuture<'a, ()> {
+    fn delete<'a>(&'a self, key: &'a ObjectKey) -> StoreFuture<'a, ()> {
         let key = key.clone();
-        Box::pin(async move { self.0.delete_now(&key) })
+        Box::pin(async move { self.0.blocking_delete(&key) })
     }
 }

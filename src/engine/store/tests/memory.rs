@@ -8,15 +8,15 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use bytes::Bytes;
 use engine::base::time::Timestamp;
 use engine::store::error::StoreError;
-use engine::store::key::{Key, check_prefix};
+use engine::store::key::{ObjectKey, check_prefix};
 use engine::store::{BlockingStore, ObjectMeta};
 
 /// Objects in a sorted map. Clones share it.
 #[derive(Clone, Default)]
 pub struct MemoryStore {
-    objects: Arc<Mutex<BTreeMap<Key, Bytes>>>,
+    objects: Arc<Mutex<BTreeMap<ObjectKey, Bytes>>>,
     /// When each object was written, if the store tells.
-    times: Option<Arc<Mutex<BTreeMap<Key, Timestamp>>>>,
+    times: Option<Arc<Mutex<BTreeMap<ObjectKey, Timestamp>>>>,
 }
 
 /// The clock of all stores that tell times, in seconds. It moves on with each write.
@@ -35,19 +35,19 @@ impl MemoryStore {
         Self { times: Some(Arc::default()), ..Self::default() }
     }
 
-    fn touch(&self, key: &Key) {
+    fn touch(&self, key: &ObjectKey) {
         if let Some(times) = &self.times {
             let now = Timestamp { seconds: NOW.fetch_add(1, Ordering::Relaxed), nanos: 0 };
             times.lock().unwrap_or_else(PoisonError::into_inner).insert(key.clone(), now);
         }
     }
 
-    fn modified(&self, key: &Key) -> Option<Timestamp> {
+    fn modified(&self, key: &ObjectKey) -> Option<Timestamp> {
         self.times.as_ref()?.lock().unwrap_or_else(PoisonError::into_inner).get(key).copied()
     }
 
     /// Puts `body` at `key` whatever stands there: how tests do damage.
-    pub fn overwrite(&self, key: &Key, body: impl Into<Bytes>) {
+    pub fn overwrite(&self, key: &ObjectKey, body: impl Into<Bytes>) {
         self.touch(key);
         self.objects().insert(key.clone(), body.into());
     }
@@ -63,11 +63,11 @@ impl MemoryStore {
     }
 
     /// The map stays whole even where a thread died holding it: every change to it is one insertion.
-    fn objects(&self) -> MutexGuard<'_, BTreeMap<Key, Bytes>> {
+    fn objects(&self) -> MutexGuard<'_, BTreeMap<ObjectKey, Bytes>> {
         self.objects.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn body(&self, key: &Key) -> Result<Bytes, StoreError> {
+    fn body(&self, key: &ObjectKey) -> Result<Bytes, StoreError> {
         self.objects()
             .get(key)
             .cloned()
@@ -82,11 +82,11 @@ impl std::fmt::Debug for MemoryStore {
 }
 
 impl BlockingStore for MemoryStore {
-    fn location_now(&self) -> String {
+    fn blocking_location(&self) -> String {
         LOCATION.into()
     }
 
-    fn create_now(&self, key: &Key, body: &Bytes) -> Result<(), StoreError> {
+    fn blocking_create(&self, key: &ObjectKey, body: &Bytes) -> Result<(), StoreError> {
         let mut objects = self.objects();
         if objects.contains_key(key) {
             return Err(StoreError::AlreadyExists { location: LOCATION.into(), key: key.to_string() });
@@ -96,12 +96,12 @@ impl BlockingStore for MemoryStore {
         Ok(())
     }
 
-    fn put_now(&self, key: &Key, body: &Bytes) -> Result<(), StoreError> {
+    fn blocking_put(&self, key: &ObjectKey, body: &Bytes) -> Result<(), StoreError> {
         self.overwrite(key, body.clone());
         Ok(())
     }
 
-    fn get_now(&self, key: &Key, max_bytes: u64) -> Result<Bytes, StoreError> {
+    fn blocking_get(&self, key: &ObjectKey, max_bytes: u64) -> Result<Bytes, StoreError> {
         let body = self.body(key)?;
         let size = body.len() as u64;
         if size > max_bytes {
@@ -115,7 +115,7 @@ impl BlockingStore for MemoryStore {
         Ok(body)
     }
 
-    fn get_range_now(&self, key: &Key, range: Range<u64>) -> Result<Bytes, StoreError> {
+    fn blocking_get_range(&self, key: &ObjectKey, range: Range<u64>) -> Result<Bytes, StoreError> {
         let body = self.body(key)?;
         let size = body.len() as u64;
         if range.start > range.end || range.end > size {
@@ -130,16 +130,16 @@ impl BlockingStore for MemoryStore {
         Ok(body.slice(range.start as usize..range.end as usize))
     }
 
-    fn stat_now(&self, key: &Key) -> Result<ObjectMeta, StoreError> {
+    fn blocking_stat(&self, key: &ObjectKey) -> Result<ObjectMeta, StoreError> {
         let size = self.body(key)?.len() as u64;
         Ok(ObjectMeta { key: key.clone(), size, modified: self.modified(key) })
     }
 
-    fn list_now(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError> {
+    fn blocking_list(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError> {
         check_prefix(prefix)?;
         let objects = self.objects();
         let under = objects.iter().filter(|(key, _)| key.as_str().starts_with(prefix));
-        let meta = |(key, body): (&Key, &Bytes)| ObjectMeta {
+        let meta = |(key, body): (&ObjectKey, &Bytes)| ObjectMeta {
             key: key.clone(),
             size: body.len() as u64,
             modified: self.modified(key),
@@ -147,7 +147,7 @@ impl BlockingStore for MemoryStore {
         Ok(under.map(meta).collect())
     }
 
-    fn delete_now(&self, key: &Key) -> Result<(), StoreError> {
+    fn blocking_delete(&self, key: &ObjectKey) -> Result<(), StoreError> {
         self.objects().remove(key);
         Ok(())
     }

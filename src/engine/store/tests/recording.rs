@@ -6,10 +6,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
 
-use crate::store::action::Action;
-use crate::store::archive::Archive;
+use crate::store::archive::ColdStorage;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
+use crate::store::operation::StoreOperation;
 use crate::store::vault::Vault;
 use crate::store::{ObjectMeta, Store, StoreFuture};
 
@@ -17,7 +17,7 @@ use crate::store::{ObjectMeta, Store, StoreFuture};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Operation {
     /// The sort of operation.
-    pub action: Action,
+    pub action: StoreOperation,
     /// Of which object; of a listing, the prefix.
     pub key: String,
     /// Body bytes that came back.
@@ -43,7 +43,7 @@ impl RecordingStore {
     }
 
     /// How many operations of one sort on keys that begin with `prefix`.
-    pub fn count(&self, action: Action, prefix: &str) -> usize {
+    pub fn count(&self, action: StoreOperation, prefix: &str) -> usize {
         self.log().iter().filter(|one| one.action == action && one.key.starts_with(prefix)).count()
     }
 
@@ -55,7 +55,7 @@ impl RecordingStore {
     /// Runs one operation and writes it down; `read_bytes` counts what a success brought.
     fn record<'a, T: 'a>(
         &'a self,
-        action: Action,
+        action: StoreOperation,
         key: &str,
         run: impl Future<Output = Result<T, StoreError>> + Send + 'a,
         read_bytes: impl FnOnce(&T) -> usize + Send + 'a,
@@ -79,37 +79,37 @@ impl Store for RecordingStore {
         self.inner.vault()
     }
 
-    fn archive(&self) -> Option<&dyn Archive> {
+    fn archive(&self) -> Option<&dyn ColdStorage> {
         self.inner.archive()
     }
 
-    fn create<'a>(&'a self, key: &'a Key, body: Bytes) -> StoreFuture<'a, ()> {
-        self.record(Action::Create, key.as_str(), self.inner.create(key, body), |_| 0)
+    fn create<'a>(&'a self, key: &'a ObjectKey, body: Bytes) -> StoreFuture<'a, ()> {
+        self.record(StoreOperation::Create, key.as_str(), self.inner.create(key, body), |_| 0)
     }
 
-    fn put<'a>(&'a self, key: &'a Key, body: Bytes) -> StoreFuture<'a, ()> {
-        self.record(Action::Put, key.as_str(), self.inner.put(key, body), |_| 0)
+    fn put<'a>(&'a self, key: &'a ObjectKey, body: Bytes) -> StoreFuture<'a, ()> {
+        self.record(StoreOperation::Put, key.as_str(), self.inner.put(key, body), |_| 0)
     }
 
-    fn get_bounded<'a>(&'a self, key: &'a Key, max_bytes: u64) -> StoreFuture<'a, Bytes> {
+    fn get_bounded<'a>(&'a self, key: &'a ObjectKey, max_bytes: u64) -> StoreFuture<'a, Bytes> {
         let run = self.inner.get_bounded(key, max_bytes);
-        self.record(Action::Get, key.as_str(), run, Bytes::len)
+        self.record(StoreOperation::Get, key.as_str(), run, Bytes::len)
     }
 
-    fn get_range<'a>(&'a self, key: &'a Key, range: Range<u64>) -> StoreFuture<'a, Bytes> {
-        self.record(Action::GetRange, key.as_str(), self.inner.get_range(key, range), Bytes::len)
+    fn get_range<'a>(&'a self, key: &'a ObjectKey, range: Range<u64>) -> StoreFuture<'a, Bytes> {
+        self.record(StoreOperation::GetRange, key.as_str(), self.inner.get_range(key, range), Bytes::len)
     }
 
-    fn stat<'a>(&'a self, key: &'a Key) -> StoreFuture<'a, ObjectMeta> {
-        self.record(Action::Stat, key.as_str(), self.inner.stat(key), |_| 0)
+    fn stat<'a>(&'a self, key: &'a ObjectKey) -> StoreFuture<'a, ObjectMeta> {
+        self.record(StoreOperation::Stat, key.as_str(), self.inner.stat(key), |_| 0)
     }
 
     fn list<'a>(&'a self, prefix: &'a str) -> StoreFuture<'a, Vec<ObjectMeta>> {
-        self.record(Action::List, prefix, self.inner.list(prefix), |_| 0)
+        self.record(StoreOperation::List, prefix, self.inner.list(prefix), |_| 0)
     }
 
-    fn delete<'a>(&'a self, key: &'a Key) -> StoreFuture<'a, ()> {
-        self.record(Action::Delete, key.as_str(), self.inner.delete(key), |_| 0)
+    fn delete<'a>(&'a self, key: &'a ObjectKey) -> StoreFuture<'a, ()> {
+        self.record(StoreOperation::Delete, key.as_str(), self.inner.delete(key), |_| 0)
     }
 }
 
@@ -120,11 +120,11 @@ mod tests {
     use bytes::Bytes;
 
     use super::RecordingStore;
-    use crate::store::action::Action;
     use crate::store::client::Client;
     use crate::store::contract::check_contract;
-    use crate::store::key::Key;
+    use crate::store::key::ObjectKey;
     use crate::store::memory::MemoryStore;
+    use crate::store::operation::StoreOperation;
 
     #[test]
     fn a_recorded_store_keeps_the_contract() {
@@ -135,15 +135,15 @@ mod tests {
     fn the_record_tells_what_was_asked_and_how_many_bytes_moved() {
         let store = RecordingStore::new(Arc::new(MemoryStore::new()));
         let client = Client::new(Arc::new(store.clone())).unwrap();
-        let key = Key::new("packs/00/a").unwrap();
+        let key = ObjectKey::new("packs/00/a").unwrap();
         client.create(&key, Bytes::from_static(b"12345")).unwrap();
         assert!(client.create(&key, Bytes::from_static(b"123")).is_err());
         client.get_range(&key, 1..3).unwrap();
         client.get(&key).unwrap();
         client.list("packs/").unwrap();
-        assert_eq!(store.count(Action::Create, "packs/"), 2);
+        assert_eq!(store.count(StoreOperation::Create, "packs/"), 2);
         let log = store.operations();
         assert_eq!(log.iter().map(|one| one.read_bytes).collect::<Vec<_>>(), [0, 0, 2, 5, 0]);
-        assert_eq!((log[2].action, log[2].key.as_str()), (Action::GetRange, "packs/00/a"));
+        assert_eq!((log[2].action, log[2].key.as_str()), (StoreOperation::GetRange, "packs/00/a"));
     }
 }

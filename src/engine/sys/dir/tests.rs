@@ -6,7 +6,7 @@ use std::io::Read as _;
 use std::os::unix::fs::symlink;
 
 use super::*;
-use crate::sys::target::Target;
+use crate::sys::target::TargetRoot;
 
 fn path(bytes: &[u8]) -> &Path {
     Path::new(OsStr::from_bytes(bytes))
@@ -50,13 +50,13 @@ fn a_path_of_three_thousand_names_is_walked_and_opened_again_from_its_root() {
     }
     let deep = reached.stat().unwrap();
     assert_eq!(reached.path().len(), dir.path().as_os_str().len() + 3000 * 21);
-    let place = reached.place().clone();
+    let place = reached.dir_path().clone();
     drop(reached);
     assert!(root.reopen(&place).unwrap().stat().unwrap().is_same_file(&deep));
     let by_path = DirHandle::open_root(path(&place.path())).unwrap();
     assert!(by_path.stat().unwrap().is_same_file(&deep));
     // Removed here with one descriptor; the temporary directory would take one a level.
-    Target::open(dir.path()).unwrap().root().remove_tree(&name).unwrap();
+    TargetRoot::open(dir.path()).unwrap().root().remove_tree(&name).unwrap();
 }
 
 #[test]

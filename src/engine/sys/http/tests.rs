@@ -4,7 +4,7 @@ use std::net::TcpListener;
 use std::time::Duration;
 
 use super::fixture::{Receiver, Reply};
-use super::{HttpAnswer, HttpClient, HttpError, HttpOptions, HttpRequest, place_of};
+use super::{HttpClient, HttpError, HttpOptions, HttpRequest, HttpResponse, origin_of};
 use crate::base::error_kind::ErrorKind;
 
 fn client() -> HttpClient {
@@ -13,8 +13,8 @@ fn client() -> HttpClient {
 
 fn quick() -> HttpClient {
     let limits = HttpOptions {
-        connect_limit: Duration::from_millis(300),
-        total_limit: Duration::from_millis(300),
+        connect_timeout: Duration::from_millis(300),
+        total_timeout: Duration::from_millis(300),
         ..HttpOptions::default()
     };
     HttpClient::new(limits).unwrap()
@@ -28,7 +28,7 @@ fn a_request_arrives_as_it_was_made_and_the_answer_comes_back_whole() {
         .header("authorization", "Bearer x")
         .body("application/json", "{}");
     let answer = client().send(&request).unwrap();
-    assert_eq!((answer.status, answer.text().as_str(), answer.is_cut), (202, "taken", false));
+    assert_eq!((answer.status, answer.text().as_str(), answer.is_truncated), (202, "taken", false));
     assert_eq!(answer.header("x-thing"), Some("one"));
     let asked = server.only();
     assert_eq!((asked.method.as_str(), asked.path.as_str(), asked.text().as_str()), ("POST", "/a?b=c", "{}"));
@@ -75,12 +75,12 @@ fn redirects_are_followed_only_where_that_is_asked_for() {
 #[test]
 fn a_body_beyond_the_bound_or_broken_off_is_cut_and_says_so() {
     let server = Receiver::start([Reply::body(200, &"x".repeat(5000)), Reply::Half]);
-    let small = HttpClient::new(HttpOptions { answer_max_bytes: 100, ..HttpOptions::default() }).unwrap();
+    let small = HttpClient::new(HttpOptions { response_max_bytes: 100, ..HttpOptions::default() }).unwrap();
     let request = HttpRequest::new("GET", server.url("/"));
     let answer = small.send(&request).unwrap();
-    assert_eq!((answer.body.len(), answer.is_cut), (100, true));
+    assert_eq!((answer.body.len(), answer.is_truncated), (100, true));
     let answer = small.send(&request).unwrap();
-    assert_eq!((answer.text().as_str(), answer.is_cut), ("half", true));
+    assert_eq!((answer.text().as_str(), answer.is_truncated), ("half", true));
 }
 
 #[test]
@@ -136,7 +136,7 @@ fn what_cannot_be_asked_is_a_matter_of_usage_and_no_secret_is_told() {
         assert_eq!(error.kind(), ErrorKind::Usage, "{error:?}");
         assert!(!error.to_string().contains("hush") && !format!("{request:?} {error:?}").contains("hush"));
     }
-    assert_eq!(place_of("https://user:hush@host:8443/hush?hush"), "https://host:8443");
+    assert_eq!(origin_of("https://user:hush@host:8443/hush?hush"), "https://host:8443");
 }
 
 #[test]
@@ -165,11 +165,11 @@ fn a_file_without_certificates_is_named() {
 
 #[test]
 fn retry_after_is_read_in_seconds_and_as_a_date() {
-    let answer = |value: &str| HttpAnswer {
+    let answer = |value: &str| HttpResponse {
         status: 429,
         headers: vec![("retry-after".into(), value.into())],
         body: Vec::new(),
-        is_cut: false,
+        is_truncated: false,
     };
     let now = 1_445_412_470;
     for (value, seconds) in [

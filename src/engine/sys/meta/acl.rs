@@ -4,7 +4,7 @@
 //! user or group. That often exceeds what the file's own group may do, so restoring those bits without the
 //! ACL would give the group too much access.
 
-use crate::sys::meta::owners::Owners;
+use crate::sys::meta::owners::OwnerCache;
 
 pub const ACCESS_ACL: &[u8] = b"system.posix_acl_access";
 /// The directory attribute holding the ACL that new entries inherit.
@@ -16,17 +16,17 @@ const MASK: u16 = 0x10;
 /// The mode for a file that had the ACL in `pairs` and the mode `mode12`, and is restored without that ACL.
 pub fn mode_without_acl(mode12: u32, pairs: &[(Vec<u8>, Vec<u8>)]) -> u32 {
     match pairs.iter().find(|(name, _)| name == ACCESS_ACL) {
-        Some((_, acl)) => mode12 & !0o070 | mode12 & groups_bits(acl) << 3,
+        Some((_, acl)) => mode12 & !0o070 | mode12 & owning_group_bits(acl) << 3,
         None => mode12,
     }
 }
 
 /// An ACL in acl(5) text form, one entry per line, with numeric ids; `None` if it is malformed.
-pub fn text(acl: &[u8]) -> Option<String> {
+pub fn to_text(acl: &[u8]) -> Option<String> {
     let mut text = String::new();
     for entry in entries(acl) {
         let id = u32::from_le_bytes([entry[4], entry[5], entry[6], entry[7]]);
-        let whose = match tag(entry) {
+        let qualifier = match tag(entry) {
             0x01 => "user:".to_owned(),
             0x02 => format!("user:{id}"),
             GROUP => "group:".to_owned(),
@@ -36,19 +36,19 @@ pub fn text(acl: &[u8]) -> Option<String> {
             _ => return None,
         };
         let may = |bit: u8, letter: char| if entry[2] & bit == 0 { '-' } else { letter };
-        text.push_str(&format!("{whose}:{}{}{}\n", may(4, 'r'), may(2, 'w'), may(1, 'x')));
+        text.push_str(&format!("{qualifier}:{}{}{}\n", may(4, 'r'), may(2, 'w'), may(1, 'x')));
     }
     (!text.is_empty()).then_some(text)
 }
 
 /// The ACL whose text form is `text`, with entries on lines or between commas. An entry may end with a numeric id, as
 /// star writes it. `None` if it is malformed, or if an entry has no id and `owners` does not know its name.
-pub fn parse(text: &str, owners: &Owners) -> Option<Vec<u8>> {
+pub fn parse(text: &str, owners: &OwnerCache) -> Option<Vec<u8>> {
     let bare = text.lines().flat_map(|line| line.split('#').next().unwrap_or_default().split(','));
     let mut found: Vec<(u16, u32, u16)> = Vec::new();
     for entry in bare.map(str::trim).filter(|entry| !entry.is_empty()) {
         let fields: Vec<&str> = entry.split(':').collect();
-        let [kind, name, rights, ref rest @ ..] = fields[..] else { return None };
+        let [kind, name, permissions, ref rest @ ..] = fields[..] else { return None };
         let number = rest.first().unwrap_or(&name).parse().ok();
         let (tag, id) = match (kind, name) {
             ("user" | "u", "") => (0x01, u32::MAX),
@@ -59,13 +59,13 @@ pub fn parse(text: &str, owners: &Owners) -> Option<Vec<u8>> {
             ("other" | "o", "") => (0x20, u32::MAX),
             _ => return None,
         };
-        let may = |letter: char, bit: u16| if rights.contains(letter) { bit } else { 0 };
+        let may = |letter: char, bit: u16| if permissions.contains(letter) { bit } else { 0 };
         found.push((tag, id, may('r', 4) | may('w', 2) | may('x', 1)));
     }
     found.sort_unstable();
     let mut acl = 2u32.to_le_bytes().to_vec();
-    for (tag, id, rights) in found {
-        acl.extend([&tag.to_le_bytes()[..], &rights.to_le_bytes(), &id.to_le_bytes()].concat());
+    for (tag, id, permissions) in found {
+        acl.extend([&tag.to_le_bytes()[..], &permissions.to_le_bytes(), &id.to_le_bytes()].concat());
     }
     Some(acl)
 }
@@ -85,7 +85,7 @@ fn tag(entry: &[u8; 8]) -> u16 {
 }
 
 /// Permission bits of the file's own group; none if the ACL cannot be read.
-fn groups_bits(acl: &[u8]) -> u32 {
+fn owning_group_bits(acl: &[u8]) -> u32 {
     let of = |wanted: u16| {
         let found = entries(acl).iter().find(|entry| tag(entry) == wanted);
         found.map(|entry| u32::from(entry[2] & 7))

@@ -8,7 +8,7 @@ use std::os::fd::AsFd;
 
 use rustix::fs::IFlags;
 
-use crate::sys::habits::is_unsupported;
+use crate::sys::capabilities::is_unsupported;
 
 const SECURE_DELETION: u32 = 0x0000_0001;
 const UNDELETABLE: u32 = 0x0000_0002;
@@ -46,7 +46,7 @@ const RESTORABLE: u32 = SECURE_DELETION
     | NOCOW
     | PROJECT_INHERIT;
 /// Flags that forbid every later change, and so are set last and cleared first.
-pub const FORBIDDING: u32 = IMMUTABLE | APPEND;
+pub const LOCKING: u32 = IMMUTABLE | APPEND;
 
 /// The restorable flags of an open regular file or directory; 0 if the file system has none. Never call it on
 /// a device, whose driver may interpret the request differently.
@@ -77,7 +77,7 @@ pub fn set(file: impl AsFd, wanted: u32) -> io::Result<()> {
     let changes = present ^ all;
     // Retry one flag at a time. Immutable and append-only go last, because they block further changes.
     let bits = (0..32).map(|shift| 1u32 << shift).filter(|bit| changes & bit != 0);
-    let (last, early): (Vec<u32>, Vec<u32>) = bits.partition(|bit| FORBIDDING & bit != 0);
+    let (last, early): (Vec<u32>, Vec<u32>) = bits.partition(|bit| LOCKING & bit != 0);
     for bit in early.into_iter().chain(last) {
         if rustix::fs::ioctl_setflags(&file, IFlags::from_bits_retain(reached ^ bit)).is_ok() {
             reached ^= bit;

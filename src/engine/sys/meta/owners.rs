@@ -10,29 +10,29 @@ use std::ptr;
 use std::sync::{Arc, PoisonError, RwLock};
 
 /// Initial size of the buffer for an entry.
-const FIRST_TRY_BYTES: usize = 2048;
+const BUFFER_INITIAL_BYTES: usize = 2048;
 /// Maximum entry size, generous enough for huge groups. A longer entry counts as missing.
-const LONGEST_BYTES: usize = 16 << 20;
+const BUFFER_MAX_BYTES: usize = 16 << 20;
 
 /// A thread-safe cache of user and group names and ids.
 #[derive(Debug, Default)]
-pub struct Owners {
-    users: Cache<u32, Arc<str>>,
-    groups: Cache<u32, Arc<str>>,
-    uids: Cache<String, u32>,
-    gids: Cache<String, u32>,
+pub struct OwnerCache {
+    users: NssCache<u32, Arc<str>>,
+    groups: NssCache<u32, Arc<str>>,
+    uids: NssCache<String, u32>,
+    gids: NssCache<String, u32>,
 }
 
 /// An account that programs can run as.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Account {
+pub struct UserAccount {
     pub uid: u32,
     pub gid: u32,
     /// The home directory; empty if it is unset or not valid UTF-8.
     pub home: String,
 }
 
-impl Owners {
+impl OwnerCache {
     pub fn new() -> Self {
         Self::default()
     }
@@ -57,15 +57,15 @@ impl Owners {
 }
 
 #[derive(Debug)]
-struct Cache<K, V>(RwLock<HashMap<K, Option<V>>>);
+struct NssCache<K, V>(RwLock<HashMap<K, Option<V>>>);
 
-impl<K, V> Default for Cache<K, V> {
+impl<K, V> Default for NssCache<K, V> {
     fn default() -> Self {
         Self(RwLock::default())
     }
 }
 
-impl<K: Eq + Hash, V: Clone> Cache<K, V> {
+impl<K: Eq + Hash, V: Clone> NssCache<K, V> {
     fn get(&self, key: K, look_up: impl FnOnce() -> Option<V>) -> Option<V> {
         // The map stays valid even if a thread panicked, because entries are inserted in one step.
         if let Some(known) = self.0.read().unwrap_or_else(PoisonError::into_inner).get(&key) {
@@ -86,14 +86,14 @@ type GetEntry<K, E> = unsafe extern "C" fn(K, *mut E, *mut c_char, usize, *mut *
 /// # Safety
 /// `get` is a `get…_r` function, and `key` is an id or points to a NUL-terminated string.
 unsafe fn look_up<K: Copy, E, T>(get: GetEntry<K, E>, key: K, read: fn(&E) -> Option<T>) -> Option<T> {
-    let mut buffer: Vec<c_char> = vec![0; FIRST_TRY_BYTES];
+    let mut buffer: Vec<c_char> = vec![0; BUFFER_INITIAL_BYTES];
     loop {
         let (mut entry, mut result) = (MaybeUninit::<E>::zeroed(), ptr::null_mut());
         // SAFETY: the caller vouches for `key`, the other pointers are to live locals, and the length fits.
         match unsafe { get(key, entry.as_mut_ptr(), buffer.as_mut_ptr(), buffer.len(), &mut result) } {
             // SAFETY: the call succeeded, so `result` is null or points to `entry`, which it has filled in.
             0 => return unsafe { result.as_ref() }.and_then(read),
-            libc::ERANGE if buffer.len() < LONGEST_BYTES => {
+            libc::ERANGE if buffer.len() < BUFFER_MAX_BYTES => {
                 let longer = buffer.len() * 4;
                 buffer.resize(longer, 0);
             }
@@ -130,13 +130,13 @@ fn lookup_uid(name: &str) -> Option<u32> {
 }
 
 /// The account `name`, if there is one here; never cached.
-pub fn account(name: &str) -> Option<Account> {
+pub fn account(name: &str) -> Option<UserAccount> {
     let name = CString::new(name).ok()?;
     let read = |entry: &libc::passwd| {
         // SAFETY: the directory is a string of the entry.
         let home = unsafe { text_of(entry.pw_dir) };
         let home = home.map(|home| home.to_string()).unwrap_or_default();
-        Some(Account { uid: entry.pw_uid, gid: entry.pw_gid, home })
+        Some(UserAccount { uid: entry.pw_uid, gid: entry.pw_gid, home })
     };
     // SAFETY: `name` is NUL-terminated, and outlives the call.
     unsafe { look_up(libc::getpwnam_r, name.as_ptr(), read) }
@@ -150,11 +150,11 @@ fn lookup_gid(name: &str) -> Option<u32> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Owners, account};
+    use super::{OwnerCache, account};
 
     #[test]
     fn root_has_a_name_both_ways_and_strangers_have_none() {
-        let owners = Owners::new();
+        let owners = OwnerCache::new();
         for _ in 0..2 {
             assert_eq!(owners.user_name(0).as_deref(), Some("root"));
             assert_eq!(owners.uid_of("root"), Some(0));

@@ -13,10 +13,10 @@ use rustix::io::Errno;
 use crate::sys::path::check_name;
 
 /// Initial buffer size; most lists and values are shorter.
-const FIRST_TRY_BYTES: usize = 1024;
+const BUFFER_INITIAL_BYTES: usize = 1024;
 /// Maximum buffer size. Linux limits lists and values to 64 KiB (`XATTR_LIST_MAX`, `XATTR_SIZE_MAX`), but
 /// some file systems return more.
-const LONGEST_BYTES: usize = 16 << 20;
+const BUFFER_MAX_BYTES: usize = 16 << 20;
 
 #[derive(Debug, Default)]
 pub struct Xattrs {
@@ -27,52 +27,56 @@ pub struct Xattrs {
 }
 
 /// How to reach the file whose attributes are read or set.
-enum Subject<'a, F> {
+enum XattrTarget<'a, F> {
     /// By its descriptor.
     Open(&'a F),
     /// By a path whose last component is not followed.
     Path(Vec<u8>),
     /// By the path of our own descriptor in `/proc`, which is a link that must be followed once.
-    Place(Vec<u8>),
+    ProcPath(Vec<u8>),
 }
 
-impl<F: AsFd> Subject<'_, F> {
+impl<F: AsFd> XattrTarget<'_, F> {
     fn list(&self, list: &mut [u8]) -> Result<usize, Errno> {
         match self {
-            Subject::Open(file) => rustix::fs::flistxattr(file, list),
-            Subject::Path(path) => rustix::fs::llistxattr(path.as_slice(), list),
-            Subject::Place(path) => rustix::fs::listxattr(path.as_slice(), list),
+            XattrTarget::Open(file) => rustix::fs::flistxattr(file, list),
+            XattrTarget::Path(path) => rustix::fs::llistxattr(path.as_slice(), list),
+            XattrTarget::ProcPath(path) => rustix::fs::listxattr(path.as_slice(), list),
         }
     }
 
     fn get(&self, name: &[u8], value: &mut [u8]) -> Result<usize, Errno> {
         match self {
-            Subject::Open(file) => rustix::fs::fgetxattr(file, name, value),
-            Subject::Path(path) => rustix::fs::lgetxattr(path.as_slice(), name, value),
-            Subject::Place(path) => rustix::fs::getxattr(path.as_slice(), name, value),
+            XattrTarget::Open(file) => rustix::fs::fgetxattr(file, name, value),
+            XattrTarget::Path(path) => rustix::fs::lgetxattr(path.as_slice(), name, value),
+            XattrTarget::ProcPath(path) => rustix::fs::getxattr(path.as_slice(), name, value),
         }
     }
 
     fn set(&self, name: &[u8], value: &[u8]) -> Result<(), Errno> {
         match self {
-            Subject::Open(file) => rustix::fs::fsetxattr(file, name, value, XattrFlags::empty()),
-            Subject::Path(path) => rustix::fs::lsetxattr(path.as_slice(), name, value, XattrFlags::empty()),
-            Subject::Place(path) => rustix::fs::setxattr(path.as_slice(), name, value, XattrFlags::empty()),
+            XattrTarget::Open(file) => rustix::fs::fsetxattr(file, name, value, XattrFlags::empty()),
+            XattrTarget::Path(path) => {
+                rustix::fs::lsetxattr(path.as_slice(), name, value, XattrFlags::empty())
+            }
+            XattrTarget::ProcPath(path) => {
+                rustix::fs::setxattr(path.as_slice(), name, value, XattrFlags::empty())
+            }
         }
     }
 
     fn remove(&self, name: &[u8]) -> Result<(), Errno> {
         match self {
-            Subject::Open(file) => rustix::fs::fremovexattr(file, name),
-            Subject::Path(path) => rustix::fs::lremovexattr(path.as_slice(), name),
-            Subject::Place(path) => rustix::fs::removexattr(path.as_slice(), name),
+            XattrTarget::Open(file) => rustix::fs::fremovexattr(file, name),
+            XattrTarget::Path(path) => rustix::fs::lremovexattr(path.as_slice(), name),
+            XattrTarget::ProcPath(path) => rustix::fs::removexattr(path.as_slice(), name),
         }
     }
 
     fn read(&self) -> io::Result<Xattrs> {
         let mut found = Xattrs::default();
         for name in self.names()? {
-            match grow(|buffer| self.get(&name, buffer)) {
+            match read_growing(|buffer| self.get(&name, buffer)) {
                 Ok(value) => found.pairs.push((name, value)),
                 // Removed since the list was read, or reported by a file system that does not store it.
                 Err(Errno::NODATA | Errno::OPNOTSUPP) => {}
@@ -83,7 +87,7 @@ impl<F: AsFd> Subject<'_, F> {
     }
 
     fn names(&self) -> io::Result<Vec<Vec<u8>>> {
-        let list = match grow(|buffer| self.list(buffer)) {
+        let list = match read_growing(|buffer| self.list(buffer)) {
             Err(Errno::OPNOTSUPP | Errno::NOSYS) => return Ok(Vec::new()),
             list => list?,
         };
@@ -101,7 +105,7 @@ impl<F: AsFd> Subject<'_, F> {
             Err(error) => return vec![(b"*".to_vec(), error)],
         };
         for (name, _) in &present.pairs {
-            if !is_systems_own(name) && !wanted.iter().any(|(wanted, _)| wanted == name) {
+            if !is_system_managed(name) && !wanted.iter().any(|(wanted, _)| wanted == name) {
                 match self.remove(name) {
                     Ok(()) | Err(Errno::NODATA) => {}
                     Err(error) => failed.push((name.clone(), error.into())),
@@ -125,13 +129,13 @@ pub fn is_privileged(name: &[u8]) -> bool {
 }
 
 /// Attributes that the system creates itself and that a restore does not remove.
-fn is_systems_own(name: &[u8]) -> bool {
+fn is_system_managed(name: &[u8]) -> bool {
     name == b"security.selinux" || (name.starts_with(b"system.") && !name.starts_with(b"system.posix_acl_"))
 }
 
 /// Calls `read` with increasing buffer sizes until the answer fits.
-fn grow(mut read: impl FnMut(&mut [u8]) -> Result<usize, Errno>) -> Result<Vec<u8>, Errno> {
-    let mut first = [0; FIRST_TRY_BYTES];
+fn read_growing(mut read: impl FnMut(&mut [u8]) -> Result<usize, Errno>) -> Result<Vec<u8>, Errno> {
+    let mut first = [0; BUFFER_INITIAL_BYTES];
     match read(&mut first) {
         Ok(length) => return Ok(first[..length].to_vec()),
         Err(Errno::RANGE) => {}
@@ -144,13 +148,13 @@ fn grow(mut read: impl FnMut(&mut [u8]) -> Result<usize, Errno>) -> Result<Vec<u
                 buffer.truncate(length);
                 return Ok(buffer);
             }
-            Err(Errno::RANGE) if buffer.len() < LONGEST_BYTES => buffer.resize(buffer.len() * 4, 0),
+            Err(Errno::RANGE) if buffer.len() < BUFFER_MAX_BYTES => buffer.resize(buffer.len() * 4, 0),
             Err(error) => return Err(error),
         }
     }
 }
 
-fn child(dir: impl AsFd, name: &[u8]) -> io::Result<Vec<u8>> {
+fn child_path(dir: impl AsFd, name: &[u8]) -> io::Result<Vec<u8>> {
     check_name(name)?;
     let mut path = fd_path(dir);
     path.push(b'/');
@@ -165,18 +169,18 @@ pub(in crate::sys) fn fd_path(file: impl AsFd) -> Vec<u8> {
 
 /// The attributes of an open file or directory; none if the file system does not support them.
 pub fn read(file: &impl AsFd) -> io::Result<Xattrs> {
-    Subject::Open(file).read()
+    XattrTarget::Open(file).read()
 }
 
 /// The attributes of `name` in the directory `dir`; for a symbolic link, those of the link itself.
 pub fn read_child(dir: &impl AsFd, name: &[u8]) -> io::Result<Xattrs> {
-    Subject::<'_, std::fs::File>::Path(child(dir, name)?).read()
+    XattrTarget::<'_, std::fs::File>::Path(child_path(dir, name)?).read()
 }
 
 /// The value of `attribute` on the entry `name` in `dir`, if it is set.
 pub fn get_child(dir: &impl AsFd, name: &[u8], attribute: &[u8]) -> io::Result<Option<Vec<u8>>> {
-    let subject = Subject::<'_, std::fs::File>::Path(child(dir, name)?);
-    match grow(|buffer| subject.get(attribute, buffer)) {
+    let subject = XattrTarget::<'_, std::fs::File>::Path(child_path(dir, name)?);
+    match read_growing(|buffer| subject.get(attribute, buffer)) {
         Ok(value) => Ok(Some(value)),
         Err(Errno::NODATA | Errno::OPNOTSUPP) => Ok(None),
         Err(error) => Err(error.into()),
@@ -185,13 +189,13 @@ pub fn get_child(dir: &impl AsFd, name: &[u8], attribute: &[u8]) -> io::Result<O
 
 /// Sets the attributes of an open file or directory to exactly `wanted`; returns failures with reasons.
 pub fn set_exactly(file: &impl AsFd, wanted: &[(Vec<u8>, Vec<u8>)]) -> Vec<(Vec<u8>, io::Error)> {
-    Subject::Open(file).set_exactly(wanted)
+    XattrTarget::Open(file).set_exactly(wanted)
 }
 
 /// Like [`set_exactly`], for an `O_PATH` descriptor, which may refer to a symbolic link.
-pub(in crate::sys) fn set_place_exactly(
-    place: &impl AsFd,
+pub(in crate::sys) fn set_exactly_by_path_fd(
+    path_fd: &impl AsFd,
     wanted: &[(Vec<u8>, Vec<u8>)],
 ) -> Vec<(Vec<u8>, io::Error)> {
-    Subject::<'_, std::fs::File>::Place(fd_path(place)).set_exactly(wanted)
+    XattrTarget::<'_, std::fs::File>::ProcPath(fd_path(path_fd)).set_exactly(wanted)
 }

@@ -18,9 +18,9 @@ use rustix::fs::{AtFlags, CWD, Gid, Mode, OFlags, Timespec, Timestamps, UTIME_OM
 use rustix::io::Errno;
 
 use crate::base::time::Timestamp;
+use crate::sys::capabilities::FsCapabilities;
+use crate::sys::capabilities::times::KernelTime;
 use crate::sys::error::{SysError, SysResult};
-use crate::sys::habits::Habits;
-use crate::sys::habits::times::Moment;
 use crate::sys::meta::acl::{ACCESS_ACL, mode_without_acl};
 use crate::sys::meta::{flags, xattrs};
 use crate::sys::path::check_name;
@@ -30,7 +30,7 @@ use crate::sys::target::{TargetDir, access};
 
 /// The attributes to set; `None` leaves one unchanged.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Attributes<'a> {
+pub struct FileAttributes<'a> {
     pub uid: Option<u32>,
     pub gid: Option<u32>,
     /// Permission bits, `0..=0o7777`; not for links, which have none.
@@ -45,9 +45,9 @@ pub struct Attributes<'a> {
     pub flags: Option<u32>,
 }
 
-impl Attributes<'_> {
+impl FileAttributes<'_> {
     /// Whether a file with this metadata has the wanted owner, mode and modification time.
-    pub fn are_of(&self, stat: &Stat) -> bool {
+    pub fn matches(&self, stat: &Stat) -> bool {
         self.uid.is_none_or(|uid| uid == stat.uid)
             && self.gid.is_none_or(|gid| gid == stat.gid)
             && self.mode12.is_none_or(|mode| mode == stat.mode12)
@@ -56,30 +56,35 @@ impl Attributes<'_> {
 }
 
 /// A handle to the file whose attributes are set.
-enum Handle<'a> {
+enum AttributeHandle<'a> {
     /// Open for reading or writing.
     Open(&'a dyn AsFd),
     /// Opened with `O_PATH`, for entries that must not be opened otherwise.
-    Place(&'a OwnedFd),
+    PathFd(&'a OwnedFd),
 }
 
 impl TargetDir {
     /// Sets the metadata of this directory. Call it after all work in it.
-    pub fn set_attributes(&self, wanted: &Attributes<'_>) -> Vec<SysError> {
+    pub fn set_attributes(&self, wanted: &FileAttributes<'_>) -> Vec<SysError> {
         let path = || self.handle().path();
-        apply(&Handle::Open(self), (FileKind::Dir, None), &self.adapted(wanted), &path)
+        apply(&AttributeHandle::Open(self), (FileKind::Dir, None), &self.adapted(wanted), &path)
     }
 
     /// Sets the metadata of the open file `name`. Call it after writing its contents.
-    pub fn set_file_attributes(&self, name: &[u8], file: &File, wanted: &Attributes<'_>) -> Vec<SysError> {
-        let path = || self.place().path_of(name);
-        apply(&Handle::Open(file), (FileKind::File, None), &self.adapted(wanted), &path)
+    pub fn set_file_attributes(
+        &self,
+        name: &[u8],
+        file: &File,
+        wanted: &FileAttributes<'_>,
+    ) -> Vec<SysError> {
+        let path = || self.dir_path().path_of(name);
+        apply(&AttributeHandle::Open(file), (FileKind::File, None), &self.adapted(wanted), &path)
     }
 
     /// Sets the metadata of `name`, whatever its kind, without following or opening it: for links, pipes,
     /// sockets and devices, and for files and directories that only need new metadata.
-    pub fn set_child_attributes(&self, name: &[u8], wanted: &Attributes<'_>) -> Vec<SysError> {
-        let path = || self.place().path_of(name);
+    pub fn set_child_attributes(&self, name: &[u8], wanted: &FileAttributes<'_>) -> Vec<SysError> {
+        let path = || self.dir_path().path_of(name);
         let open = OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC;
         let opened = check_name(name).and_then(|()| {
             let fd = rustix::fs::openat(self, name, open, Mode::empty())?;
@@ -90,26 +95,29 @@ impl TargetDir {
             Ok((fd, stat))
         });
         match opened {
-            Ok((fd, stat)) => {
-                apply(&Handle::Place(&fd), (stat.kind, Some(stat.mode12)), &self.adapted(wanted), &path)
-            }
+            Ok((fd, stat)) => apply(
+                &AttributeHandle::PathFd(&fd),
+                (stat.kind, Some(stat.mode12)),
+                &self.adapted(wanted),
+                &path,
+            ),
             Err(error) => vec![SysError::new("set the metadata of", path(), error)],
         }
     }
 
     /// Adapts `wanted` to this file system. Programs built on libfuse 2 silently ignore a modification time that comes
     /// without an access time.
-    fn adapted<'a>(&self, wanted: &Attributes<'a>) -> Attributes<'a> {
-        let needs_both = wanted.mtime.is_some() && !self.handle().habits().keeps_metadata();
-        Attributes { atime: wanted.atime.or_else(|| needs_both.then(|| Moment::now().0)), ..*wanted }
+    fn adapted<'a>(&self, wanted: &FileAttributes<'a>) -> FileAttributes<'a> {
+        let needs_both = wanted.mtime.is_some() && !self.handle().capabilities().keeps_metadata();
+        FileAttributes { atime: wanted.atime.or_else(|| needs_both.then(|| KernelTime::now().0)), ..*wanted }
     }
 
     /// Clears the immutable and append-only flags of `name`, if permitted; true if any were cleared.
-    pub fn clear_forbidding_flags(&self, name: &[u8]) -> bool {
+    pub fn clear_locking_flags(&self, name: &[u8]) -> bool {
         check_name(name).is_ok() && access::unlock(self, name)
     }
 
-    /// Sets the flags of the file `name`, including `meta::flags::FORBIDDING`. Call it last, because the file
+    /// Sets the flags of the file `name`, including `meta::flags::LOCKING`. Call it last, because the file
     /// may then not be changed, renamed or linked any more.
     pub fn set_file_flags(&self, name: &[u8], wanted: u32) -> SysResult<()> {
         let (file, _) = self.handle().open_regular_child(name)?;
@@ -119,13 +127,13 @@ impl TargetDir {
 
 /// `present` is the mode of an entry that others may already access; `None` for one just created.
 fn apply(
-    handle: &Handle<'_>,
+    handle: &AttributeHandle<'_>,
     (kind, present): (FileKind, Option<u32>),
-    wanted: &Attributes<'_>,
+    wanted: &FileAttributes<'_>,
     path: &dyn Fn() -> Vec<u8>,
 ) -> Vec<SysError> {
     let mut failed = Vec::new();
-    let mut note = |op, result: io::Result<()>| match result {
+    let mut record = |op, result: io::Result<()>| match result {
         Ok(()) => true,
         Err(error) => {
             failed.push(SysError::new(op, path(), error));
@@ -136,11 +144,11 @@ fn apply(
     if let (Some(present), Some(wanted)) = (present, mode12)
         && present & 0o777 & !wanted != 0
     {
-        note("set the mode of", handle.set_mode(present & (wanted | 0o7000)));
+        record("set the mode of", handle.set_mode(present & (wanted | 0o7000)));
     }
     let (uid, gid) = (wanted.uid, wanted.gid);
-    let owner = Attributes { uid, gid, ..Attributes::default() };
-    let owned = note("set the owner of", handle.ignore_if_already_set(handle.set_owner(uid, gid), &owner));
+    let owner = FileAttributes { uid, gid, ..FileAttributes::default() };
+    let owned = record("set the owner of", handle.ignore_if_already_set(handle.set_owner(uid, gid), &owner));
     if let Some(pairs) = wanted.xattrs {
         for (name, error) in handle.set_xattrs(pairs) {
             if is_denied_to_user(&error) && xattrs::is_privileged(&name) {
@@ -153,7 +161,7 @@ fn apply(
                 mode12 = mode12.map(plain);
             }
             let text = format!("extended attribute {}: {error}", crate::sys::error::show_path(&name));
-            note("set metadata of", Err(io::Error::new(error.kind(), text)));
+            record("set metadata of", Err(io::Error::new(error.kind(), text)));
         }
     }
     if let Some(mode) = mode12 {
@@ -161,22 +169,22 @@ fn apply(
         let keep = kind == FileKind::Dir || (wanted.keep_setid && owned);
         if setid != 0 && !keep && wanted.keep_setid {
             let error = io::Error::other("its owner could not be set");
-            note("set the setuid or setgid bit of", Err(error));
+            record("set the setuid or setgid bit of", Err(error));
         }
         let mode = if keep { mode } else { mode & !0o6000 };
-        let only = Attributes { mode12: Some(mode), ..Attributes::default() };
-        note("set the mode of", handle.ignore_if_already_set(handle.set_mode(mode), &only));
+        let only = FileAttributes { mode12: Some(mode), ..FileAttributes::default() };
+        record("set the mode of", handle.ignore_if_already_set(handle.set_mode(mode), &only));
     }
     if wanted.mtime.is_some() || wanted.atime.is_some() {
-        let only = Attributes { mtime: wanted.mtime, ..Attributes::default() };
-        note(
+        let only = FileAttributes { mtime: wanted.mtime, ..FileAttributes::default() };
+        record(
             "set the times of",
             handle.ignore_if_already_set(handle.set_times(wanted.atime, wanted.mtime), &only),
         );
     }
     if let Some(bits) = wanted.flags.filter(|_| matches!(kind, FileKind::File | FileKind::Dir)) {
         let set = handle.set_flags(bits);
-        note(
+        record(
             "set the flags of",
             set.or_else(|error| if is_denied_to_user(&error) { Ok(()) } else { Err(error) }),
         );
@@ -189,18 +197,18 @@ fn is_denied_to_user(error: &io::Error) -> bool {
     error.raw_os_error() == Some(libc::EPERM) && !process::is_root()
 }
 
-impl Handle<'_> {
+impl AttributeHandle<'_> {
     fn fd(&self) -> &dyn AsFd {
         match self {
-            Handle::Open(file) => *file,
-            Handle::Place(fd) => *fd,
+            AttributeHandle::Open(file) => *file,
+            AttributeHandle::PathFd(fd) => *fd,
         }
     }
 
     /// Ignores an error if the value is already `wanted`, as on a read-only file system.
-    fn ignore_if_already_set(&self, result: io::Result<()>, wanted: &Attributes<'_>) -> io::Result<()> {
+    fn ignore_if_already_set(&self, result: io::Result<()>, wanted: &FileAttributes<'_>) -> io::Result<()> {
         match result {
-            Err(_) if Stat::of_fd(self.fd()).is_ok_and(|stat| wanted.are_of(&stat)) => Ok(()),
+            Err(_) if Stat::of_fd(self.fd()).is_ok_and(|stat| wanted.matches(&stat)) => Ok(()),
             result => result,
         }
     }
@@ -219,38 +227,42 @@ impl Handle<'_> {
 
     fn set_xattrs(&self, wanted: &[(Vec<u8>, Vec<u8>)]) -> Vec<(Vec<u8>, io::Error)> {
         match self {
-            Handle::Open(file) => xattrs::set_exactly(file, wanted),
-            Handle::Place(fd) => xattrs::set_place_exactly(fd, wanted),
+            AttributeHandle::Open(file) => xattrs::set_exactly(file, wanted),
+            AttributeHandle::PathFd(fd) => xattrs::set_exactly_by_path_fd(fd, wanted),
         }
     }
 
     fn set_mode(&self, mode: u32) -> io::Result<()> {
         let mode = Mode::from_raw_mode(mode & 0o7777);
         match self {
-            Handle::Open(file) => Ok(rustix::fs::fchmod(file, mode)?),
-            Handle::Place(fd) => Ok(rustix::fs::chmodat(CWD, xattrs::fd_path(fd), mode, AtFlags::empty())?),
+            AttributeHandle::Open(file) => Ok(rustix::fs::fchmod(file, mode)?),
+            AttributeHandle::PathFd(fd) => {
+                Ok(rustix::fs::chmodat(CWD, xattrs::fd_path(fd), mode, AtFlags::empty())?)
+            }
         }
     }
 
     fn set_times(&self, atime: Option<Timestamp>, mtime: Option<Timestamp>) -> io::Result<()> {
         let times = Timestamps { last_access: timespec(atime), last_modification: timespec(mtime) };
         match self {
-            Handle::Open(file) => Ok(rustix::fs::futimens(file, &times)?),
-            Handle::Place(fd) => match rustix::fs::utimensat(fd, c"", &times, AtFlags::EMPTY_PATH) {
-                // Kernels before 5.8 do not accept an empty path here.
-                Err(Errno::INVAL | Errno::NOENT) => {
-                    Ok(rustix::fs::utimensat(CWD, xattrs::fd_path(fd), &times, AtFlags::empty())?)
+            AttributeHandle::Open(file) => Ok(rustix::fs::futimens(file, &times)?),
+            AttributeHandle::PathFd(fd) => {
+                match rustix::fs::utimensat(fd, c"", &times, AtFlags::EMPTY_PATH) {
+                    // Kernels before 5.8 do not accept an empty path here.
+                    Err(Errno::INVAL | Errno::NOENT) => {
+                        Ok(rustix::fs::utimensat(CWD, xattrs::fd_path(fd), &times, AtFlags::empty())?)
+                    }
+                    result => Ok(result?),
                 }
-                result => Ok(result?),
-            },
+            }
         }
     }
 
     fn set_flags(&self, wanted: u32) -> io::Result<()> {
         match self {
-            Handle::Open(file) => flags::set(file, wanted),
+            AttributeHandle::Open(file) => flags::set(file, wanted),
             // Only reached for regular files and directories, which are safe to open.
-            Handle::Place(fd) => {
+            AttributeHandle::PathFd(fd) => {
                 let open = OFlags::RDONLY | OFlags::NONBLOCK | OFlags::CLOEXEC;
                 let file = match rustix::fs::openat(CWD, xattrs::fd_path(fd), open, Mode::empty()) {
                     Err(Errno::ACCESS) if wanted == 0 => return Ok(()),
@@ -271,7 +283,7 @@ fn timespec(time: Option<Timestamp>) -> Timespec {
 
 impl TargetDir {
     /// Makes `name` private before it is rewritten, if its current owner, mode or ACL could expose the data.
-    pub fn close_to_others(&self, name: &[u8], file: &File, wanted: &Attributes<'_>) -> SysResult<()> {
+    pub fn make_private(&self, name: &[u8], file: &File, wanted: &FileAttributes<'_>) -> SysResult<()> {
         let close = || -> io::Result<()> {
             let stat = Stat::of_fd(file)?;
             let has_acl = rustix::fs::fgetxattr(file, ACCESS_ACL, &mut [0u8; 0]).is_ok_and(|len| len > 0);
@@ -284,7 +296,7 @@ impl TargetDir {
             let is_ours = process::is_root() || stat.uid == uid;
             // On a file system without permissions, the restored file would be just as accessible.
             let where_possible = |result: Result<(), Errno>| match result.map_err(io::Error::from) {
-                Err(error) if is_ours && Habits::of(file).lacks_permissions(&error) => Ok(()),
+                Err(error) if is_ours && FsCapabilities::of(file).lacks_permissions(&error) => Ok(()),
                 result => result,
             };
             if process::is_root() {

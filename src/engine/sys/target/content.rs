@@ -7,7 +7,7 @@ use std::os::unix::fs::FileExt as _;
 use rustix::fs::{FallocateFlags, StatVfs};
 use rustix::io::Errno;
 
-use crate::sys::habits::{is_in_memory, is_on_btrfs, is_unsupported};
+use crate::sys::capabilities::{is_in_memory, is_on_btrfs, is_unsupported};
 
 /// Reserves space for the range without changing the length, so that a full disk is detected early and the
 /// file is contiguous. Does nothing if the file system does not support it.
@@ -24,7 +24,7 @@ pub fn preallocate(file: &File, offset: u64, length_bytes: u64) -> io::Result<()
 /// Like [`preallocate`], for a new file. On tmpfs, allocating is as slow as writing and contiguity is meaningless, so
 /// it is enough that the space is free now. Skipped on btrfs, which does not compress preallocated extents, so files
 /// that fitted before might no longer fit.
-pub fn expect_room(file: &File, size_bytes: u64) -> io::Result<()> {
+pub fn preallocate_new(file: &File, size_bytes: u64) -> io::Result<()> {
     let is_free = |found: StatVfs| found.f_bavail.saturating_mul(found.f_frsize) >= size_bytes;
     if is_on_btrfs(file) || is_in_memory(file) && rustix::fs::fstatvfs(file).is_ok_and(is_free) {
         return Ok(());

@@ -21,19 +21,19 @@ use std::path::Path;
 use rustix::fs::{Access, AtFlags, CWD, FileType, Mode, OFlags};
 use rustix::io::Errno;
 
+use crate::sys::capabilities;
 use crate::sys::dir::DirHandle;
 use crate::sys::error::{SysError, SysResult};
-use crate::sys::habits;
 use crate::sys::meta::xattrs::fd_path;
 use crate::sys::open;
-use crate::sys::path::{Place, check_name};
+use crate::sys::path::{SharedPath, check_name};
 use crate::sys::stat::{FileKind, Stat};
-pub use crate::sys::target::access::OpenedUp;
-use crate::sys::way;
+use crate::sys::symlinks;
+pub use crate::sys::target::access::UnlockedEntry;
 
 /// The directory beneath which a restore writes.
 #[derive(Clone, Debug)]
-pub struct Target(TargetDir);
+pub struct TargetRoot(TargetDir);
 
 /// An open directory at or beneath the target. Cloning shares the handle.
 #[derive(Clone, Debug)]
@@ -41,7 +41,7 @@ pub struct TargetDir(DirHandle);
 
 /// The kind of a special file, with its device numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Special {
+pub enum SpecialFile {
     Fifo,
     Socket,
     /// A character device, by major and minor number.
@@ -50,7 +50,7 @@ pub enum Special {
     BlockDev(u32, u32),
 }
 
-impl Target {
+impl TargetRoot {
     /// Opens the existing directory `path`. The user chose the path, so links in it are followed.
     pub fn open(path: &Path) -> SysResult<Self> {
         Ok(Self(TargetDir(DirHandle::open_root(path)?)))
@@ -60,7 +60,7 @@ impl Target {
     pub fn create(path: &Path) -> SysResult<Self> {
         let bytes = path.as_os_str().as_bytes();
         let fd = create_long(bytes).map_err(|error| SysError::new("create the directory", bytes, error))?;
-        Ok(Self(TargetDir(DirHandle::from_fd(fd, Place::root(bytes)))))
+        Ok(Self(TargetDir(DirHandle::from_fd(fd, SharedPath::root(bytes)))))
     }
 
     /// The target itself as a directory to write in.
@@ -73,10 +73,10 @@ impl Target {
         Ok(TargetDir(self.0.0.open_below(names)?))
     }
 
-    /// The directory at the path `names` beneath the target, following links according to [`way::follow`]:
+    /// The directory at the path `names` beneath the target, following links according to [`symlinks::follow`]:
     /// only for parents of the requested entries.
-    pub fn on_the_way(&self, names: &[&[u8]]) -> SysResult<TargetDir> {
-        Ok(TargetDir(way::follow(&self.0.0, names)?))
+    pub fn ancestor_dir(&self, names: &[&[u8]]) -> SysResult<TargetDir> {
+        Ok(TargetDir(symlinks::follow(&self.0.0, names)?))
     }
 
     /// The directory at the path `names` beneath the target; missing ones are created (mode 0700).
@@ -98,12 +98,12 @@ impl TargetDir {
         &self.0
     }
 
-    pub fn place(&self) -> &Place {
-        self.0.place()
+    pub fn dir_path(&self) -> &SharedPath {
+        self.0.dir_path()
     }
 
     /// Metadata of `name`, or `None` if there is no such entry.
-    pub fn look(&self, name: &[u8]) -> SysResult<Option<Stat>> {
+    pub fn stat_if_exists(&self, name: &[u8]) -> SysResult<Option<Stat>> {
         match self.0.stat_child(name) {
             Ok(stat) => Ok(Some(stat)),
             Err(error) if error.is_not_found() => Ok(None),
@@ -151,14 +151,14 @@ impl TargetDir {
 
     /// Creates a private unnamed file (`O_TMPFILE`), which is deleted with its last handle unless it is linked. `None`
     /// if the file system is not known to support such files fully.
-    pub fn create_nameless(&self) -> Option<File> {
+    pub fn create_unnamed(&self) -> Option<File> {
         let flags = OFlags::RDWR | OFlags::TMPFILE | OFlags::CLOEXEC;
         let create = || rustix::fs::openat(self, c".", flags, Mode::from_raw_mode(0o600)).ok();
-        self.0.habits().has_nameless_files().then(create)?.map(File::from)
+        self.0.capabilities().supports_tmpfile().then(create)?.map(File::from)
     }
 
-    /// Gives a file from [`Self::create_nameless`] the name `name`, which must not exist.
-    pub fn name_file(&self, file: &File, name: &[u8]) -> SysResult<()> {
+    /// Gives a file from [`Self::create_unnamed`] the name `name`, which must not exist.
+    pub fn link_unnamed(&self, file: &File, name: &[u8]) -> SysResult<()> {
         self.with_name("create", name, |dir| {
             Ok(rustix::fs::linkat(CWD, fd_path(file), dir, name, AtFlags::SYMLINK_FOLLOW)?)
         })
@@ -197,12 +197,14 @@ impl TargetDir {
     }
 
     /// Creates a pipe, socket or device, accessible only to us until its metadata is set.
-    pub fn make_special(&self, name: &[u8], special: Special) -> SysResult<()> {
+    pub fn make_special(&self, name: &[u8], special: SpecialFile) -> SysResult<()> {
         let (file_type, device) = match special {
-            Special::Fifo => (FileType::Fifo, 0),
-            Special::Socket => (FileType::Socket, 0),
-            Special::CharDev(major, minor) => (FileType::CharacterDevice, rustix::fs::makedev(major, minor)),
-            Special::BlockDev(major, minor) => (FileType::BlockDevice, rustix::fs::makedev(major, minor)),
+            SpecialFile::Fifo => (FileType::Fifo, 0),
+            SpecialFile::Socket => (FileType::Socket, 0),
+            SpecialFile::CharDev(major, minor) => {
+                (FileType::CharacterDevice, rustix::fs::makedev(major, minor))
+            }
+            SpecialFile::BlockDev(major, minor) => (FileType::BlockDevice, rustix::fs::makedev(major, minor)),
         };
         self.with_name("create the special file", name, |dir| {
             Ok(rustix::fs::mknodat(dir, name, file_type, Mode::from_raw_mode(0o600), device)?)
@@ -210,8 +212,8 @@ impl TargetDir {
     }
 
     /// False if no device nodes can be created here: containers and user namespaces forbid it even to root.
-    pub fn takes_devices(&self) -> bool {
-        const NULL: Special = Special::CharDev(1, 3);
+    pub fn supports_devices(&self) -> bool {
+        const NULL: SpecialFile = SpecialFile::CharDev(1, 3);
         let name = format!(".lifeboat-device-{}", std::process::id());
         let made = self.make_special(name.as_bytes(), NULL);
         // If removal fails, only a harmless null device is left behind.
@@ -221,15 +223,15 @@ impl TargetDir {
 
     /// Removes the file, link or special file `name`. A missing entry is not an error.
     pub fn unlink(&self, name: &[u8]) -> SysResult<()> {
-        self.removing(name, AtFlags::empty())
+        self.unlink_with_flags(name, AtFlags::empty())
     }
 
     /// Removes the empty directory `name`. A missing entry is not an error.
     pub fn remove_dir(&self, name: &[u8]) -> SysResult<()> {
-        self.removing(name, AtFlags::REMOVEDIR)
+        self.unlink_with_flags(name, AtFlags::REMOVEDIR)
     }
 
-    fn removing(&self, name: &[u8], flags: AtFlags) -> SysResult<()> {
+    fn unlink_with_flags(&self, name: &[u8], flags: AtFlags) -> SysResult<()> {
         self.with_name("remove", name, |dir| match rustix::fs::unlinkat(dir, name, flags) {
             Ok(()) | Err(Errno::NOENT) => Ok(()),
             Err(error) => Err(error.into()),
@@ -243,7 +245,7 @@ impl TargetDir {
 
     /// Makes all changes in this directory durable. Succeeds if the file system cannot sync directories.
     pub fn sync(&self) -> SysResult<()> {
-        habits::sync_directory(self)
+        capabilities::sync_directory(self)
             .map_err(|error| SysError::new("sync the directory", self.0.path(), error))
     }
 
@@ -273,7 +275,7 @@ impl AsFd for TargetDir {
 /// Creates and opens a directory by a path of any length; links in it are followed.
 fn create_long(path: &[u8]) -> io::Result<OwnedFd> {
     let start: &[u8] = if path.starts_with(b"/") { b"/" } else { b"." };
-    let mut reached = open::on_the_way(start)?;
+    let mut reached = open::for_lookup(start)?;
     for name in path.split(|byte| *byte == b'/').filter(|name| !name.is_empty()) {
         reached = match open::step_into(&reached, name) {
             Err(Errno::NOENT) => {

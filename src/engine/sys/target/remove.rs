@@ -13,16 +13,16 @@ use rustix::io::Errno;
 use crate::sys::dir::DirHandle;
 use crate::sys::error::{SysError, SysResult};
 use crate::sys::open;
-use crate::sys::path::{Place, check_name};
+use crate::sys::path::{SharedPath, check_name};
 use crate::sys::stat::{FileKind, Stat};
 use crate::sys::target::{TargetDir, access};
 
-struct Level {
+struct RemovalFrame {
     /// The directory's metadata when it was entered.
     stat: Stat,
-    place: Place,
+    path: SharedPath,
     /// Subdirectories still to be removed.
-    left: Vec<Vec<u8>>,
+    pending: Vec<Vec<u8>>,
 }
 
 impl TargetDir {
@@ -31,19 +31,20 @@ impl TargetDir {
     /// is not an error.
     pub fn remove_tree(&self, name: &[u8]) -> SysResult<()> {
         check_name(name).map_err(|error| self.handle().error("remove", name, error))?;
-        match self.look(name)? {
+        match self.stat_if_exists(name)? {
             None => return Ok(()),
             Some(stat) if stat.kind != FileKind::Dir => return self.unlink(name),
             Some(_) => {}
         }
         let own = self.handle().stat()?;
-        let mut removal = Removal { first_error: None };
-        let mut levels = vec![Level { stat: own, place: self.place().clone(), left: vec![name.to_vec()] }];
+        let mut removal = TreeRemover { first_error: None };
+        let mut levels =
+            vec![RemovalFrame { stat: own, path: self.dir_path().clone(), pending: vec![name.to_vec()] }];
         // The new handle has its own reading position, and may be replaced later.
         let mut here = open::below(self.as_fd(), &[])
             .map_err(|error| self.handle().error("open the directory", name, error))?;
         while let Some(level) = levels.last_mut() {
-            match level.left.pop() {
+            match level.pending.pop() {
                 Some(name) => {
                     if let Some((fd, next)) = removal.enter(&here, level, &name) {
                         here = fd;
@@ -54,8 +55,8 @@ impl TargetDir {
                     let Some(done) = levels.pop() else { break };
                     let Some(above) = levels.last() else { break };
                     here = go_up(&here, &above.stat)
-                        .map_err(|error| SysError::new("return from", done.place.path(), error))?;
-                    removal.remove(&here, above, done.place.name(), AtFlags::REMOVEDIR);
+                        .map_err(|error| SysError::new("return from", done.path.path(), error))?;
+                    removal.remove(&here, above, done.path.name(), AtFlags::REMOVEDIR);
                 }
             }
         }
@@ -63,36 +64,41 @@ impl TargetDir {
     }
 }
 
-struct Removal {
+struct TreeRemover {
     first_error: Option<SysError>,
 }
 
-impl Removal {
-    fn note(&mut self, op: &'static str, level: &Level, name: &[u8], error: io::Error) {
+impl TreeRemover {
+    fn record_error(&mut self, op: &'static str, level: &RemovalFrame, name: &[u8], error: io::Error) {
         if self.first_error.is_none() {
-            self.first_error = Some(SysError::new(op, level.place.path_of(name), error));
+            self.first_error = Some(SysError::new(op, level.path.path_of(name), error));
         }
     }
 
-    fn remove(&mut self, here: &OwnedFd, level: &Level, name: &[u8], flags: AtFlags) {
+    fn remove(&mut self, here: &OwnedFd, level: &RemovalFrame, name: &[u8], flags: AtFlags) {
         match rustix::fs::unlinkat(here, name, flags) {
             Ok(()) | Err(Errno::NOENT) => {}
             Err(Errno::PERM) if access::unlock(here, name) => {
                 if let Err(error) = rustix::fs::unlinkat(here, name, flags) {
-                    self.note("remove", level, name, error.into());
+                    self.record_error("remove", level, name, error.into());
                 }
             }
-            Err(error) => self.note("remove", level, name, error.into()),
+            Err(error) => self.record_error("remove", level, name, error.into()),
         }
     }
 
     /// Opens the directory `name`, removes its non-directory entries, and lists its subdirectories.
-    fn enter(&mut self, here: &OwnedFd, level: &Level, name: &[u8]) -> Option<(OwnedFd, Level)> {
-        let refuses =
-            |stat: Stat| stat.kind == FileKind::Dir && is_inside(&stat, level) && stat.refuses_work();
-        if Stat::of_child(here, name).is_ok_and(refuses) {
+    fn enter(
+        &mut self,
+        here: &OwnedFd,
+        level: &RemovalFrame,
+        name: &[u8],
+    ) -> Option<(OwnedFd, RemovalFrame)> {
+        let needs_unlocking =
+            |stat: Stat| stat.kind == FileKind::Dir && is_inside(&stat, level) && stat.needs_unlocking();
+        if Stat::of_child(here, name).is_ok_and(needs_unlocking) {
             // If this fails, the next call fails too, and reports why.
-            let _ = access::open_up_child(here, name, None);
+            let _ = access::make_child_writable(here, name, None);
         }
         let opened = open::child(here.as_fd(), name).and_then(|fd| Ok((Stat::of_fd(&fd)?, fd)));
         let (stat, fd) = match opened {
@@ -102,27 +108,27 @@ impl Removal {
                     Some(libc::ENOENT) => {}
                     // The directory has been replaced by a link or file since it was listed, so unlink that.
                     Some(libc::ENOTDIR | libc::ELOOP) => self.remove(here, level, name, AtFlags::empty()),
-                    _ => self.note("open the directory", level, name, error),
+                    _ => self.record_error("open the directory", level, name, error),
                 }
                 return None;
             }
         };
         if !is_inside(&stat, level) {
             let why = "another file system is mounted there";
-            self.note("remove", level, name, io::Error::new(io::ErrorKind::ResourceBusy, why));
+            self.record_error("remove", level, name, io::Error::new(io::ErrorKind::ResourceBusy, why));
             return None;
         }
-        let place = level.place.child(name);
-        let handle = DirHandle::from_fd(fd, place.clone());
-        let mut next = Level { stat, place, left: Vec::new() };
+        let dir_path = level.path.child(name);
+        let handle = DirHandle::from_fd(fd, dir_path.clone());
+        let mut next = RemovalFrame { stat, path: dir_path, pending: Vec::new() };
         match handle.read_names() {
-            Err(error) => self.note("read the directory", level, name, error.source),
+            Err(error) => self.record_error("read the directory", level, name, error.source),
             Ok(names) => {
                 let fd = handle.try_into_fd()?;
                 for found in names {
                     let kind = found.kind.or_else(|| Stat::of_child(&fd, &found.name).ok().map(|s| s.kind));
                     match kind {
-                        Some(FileKind::Dir) => next.left.push(found.name),
+                        Some(FileKind::Dir) => next.pending.push(found.name),
                         _ => self.remove(&fd, &next, &found.name, AtFlags::empty()),
                     }
                 }
@@ -134,7 +140,7 @@ impl Removal {
 }
 
 /// Whether a directory in `level` is on the same mount, and in the same volume.
-fn is_inside(stat: &Stat, level: &Level) -> bool {
+fn is_inside(stat: &Stat, level: &RemovalFrame) -> bool {
     stat.is_same_mount(&level.stat) && stat.dev == level.stat.dev
 }
 

@@ -13,8 +13,8 @@ use rustix::fs::{AtFlags, Mode, RenameFlags};
 use rustix::io::Errno;
 
 use crate::base::hex;
+use crate::sys::capabilities::{FsCapabilities, is_unsupported};
 use crate::sys::error::SysResult;
-use crate::sys::habits::{Habits, is_unsupported};
 use crate::sys::path::check_name;
 use crate::sys::stat::Stat;
 use crate::sys::target::TargetDir;
@@ -27,7 +27,7 @@ const ATTEMPTS: u32 = 1500;
 
 /// The mechanism that kept a rename from replacing an existing entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Exclusion {
+pub enum RenameGuarantee {
     ByFileSystem,
     /// A lock, which other machines may see too late on a network mount.
     ByLock,
@@ -47,24 +47,24 @@ impl TargetDir {
     }
 
     /// Renames without replacing, and returns the mechanism that ensured it.
-    pub fn rename_new(&self, name: &[u8], to_dir: &TargetDir, to_name: &[u8]) -> SysResult<Exclusion> {
+    pub fn rename_new(&self, name: &[u8], to_dir: &TargetDir, to_name: &[u8]) -> SysResult<RenameGuarantee> {
         self.with_name("rename", name, |dir| {
             check_name(to_name)?;
             match rustix::fs::renameat_with(dir, name, to_dir, to_name, RenameFlags::NOREPLACE) {
                 Err(error) if is_unsupported(error) => rename_by_link(dir, name, to_dir.as_fd(), to_name),
-                result => Ok(result.map(|()| Exclusion::ByFileSystem)?),
+                result => Ok(result.map(|()| RenameGuarantee::ByFileSystem)?),
             }
         })
     }
 
     /// Renames `name` to `alias`, which the file system treats as the same name.
-    pub fn respell(&self, name: &[u8], alias: &[u8]) -> SysResult<()> {
+    pub fn rename_to_alias(&self, name: &[u8], alias: &[u8]) -> SysResult<()> {
         // A direct rename would be a no-op.
-        let between = format!(".lifeboat-renamed-{}", short_hash(name)).into_bytes();
-        self.rename(name, self, &between, false)?;
-        self.rename(&between, self, alias, true).inspect_err(|_| {
+        let temp_name = format!(".lifeboat-renamed-{}", short_hash(name)).into_bytes();
+        self.rename(name, self, &temp_name, false)?;
+        self.rename(&temp_name, self, alias, true).inspect_err(|_| {
             // Best effort; the first error is reported.
-            let _ = self.rename(&between, self, name, true);
+            let _ = self.rename(&temp_name, self, name, true);
         })
     }
 }
@@ -78,18 +78,18 @@ pub(super) fn rename_by_link(
     name: &[u8],
     to_dir: BorrowedFd<'_>,
     to_name: &[u8],
-) -> io::Result<Exclusion> {
+) -> io::Result<RenameGuarantee> {
     match rustix::fs::linkat(dir, name, to_dir, to_name, AtFlags::empty()) {
         // On a network file system, the answer may have been lost and the call repeated.
         Err(Errno::EXIST) if Stat::of_child(dir, name)?.is_same_file(&Stat::of_child(to_dir, to_name)?) => {}
-        Err(error) if Habits::of(dir).lacks_links(error) => {
-            return rename_under_lock(dir, name, to_dir, to_name, ATTEMPTS).map(|()| Exclusion::ByLock);
+        Err(error) if FsCapabilities::of(dir).lacks_links(error) => {
+            return rename_under_lock(dir, name, to_dir, to_name, ATTEMPTS).map(|()| RenameGuarantee::ByLock);
         }
         result => result?,
     }
     // The file has its new name, so failing to remove the old one is harmless.
     let _ = rustix::fs::unlinkat(dir, name, AtFlags::empty());
-    Ok(Exclusion::ByFileSystem)
+    Ok(RenameGuarantee::ByFileSystem)
 }
 
 fn rename_under_lock(

@@ -10,11 +10,11 @@ use std::os::fd::AsFd as _;
 
 use rustix::fs::{Gid, Mode, Uid};
 
+use crate::sys::capabilities;
 use crate::sys::error::SysResult;
-use crate::sys::habits;
 use crate::sys::stat::FileKind;
 use crate::sys::target::TargetDir;
-use crate::sys::target::attributes::Attributes;
+use crate::sys::target::attributes::FileAttributes;
 use crate::sys::target::content;
 
 /// Maximum file size for `change_file`.
@@ -30,22 +30,23 @@ impl TargetDir {
         mode: u32,
         owner: Option<(u32, u32)>,
     ) -> SysResult<()> {
-        let draft = format!(".lifeboat-{}.tmp", std::process::id());
-        self.unlink(draft.as_bytes())?;
-        let mut file = self.create_file(draft.as_bytes())?;
+        let temp_name = format!(".lifeboat-{}.tmp", std::process::id());
+        self.unlink(temp_name.as_bytes())?;
+        let mut file = self.create_file(temp_name.as_bytes())?;
         let filled = fill(&mut file, bytes, mode, owner);
         let (uid, gid) = owner.unzip();
-        let wanted = Attributes { uid, gid, mode12: Some(mode), keep_setid: true, ..Attributes::default() };
+        let wanted =
+            FileAttributes { uid, gid, mode12: Some(mode), keep_setid: true, ..FileAttributes::default() };
         let result = filled
             .map_err(|error| self.handle().error("write", name, error))
-            .and_then(|()| self.put_in_place(draft.as_bytes(), &file, name, &wanted))
+            .and_then(|()| self.put_in_place(temp_name.as_bytes(), &file, name, &wanted))
             .and_then(|mounted| {
                 let failed = mounted.map(|mounted| self.set_file_attributes(name, &mounted, &wanted));
                 failed.into_iter().flatten().next().map_or(Ok(()), Err)
             });
         if result.is_err() {
             // Best-effort clean-up; the original error is reported.
-            let _ = self.unlink(draft.as_bytes());
+            let _ = self.unlink(temp_name.as_bytes());
         }
         result.and_then(|()| self.sync())
     }
@@ -54,12 +55,12 @@ impl TargetDir {
     /// returns the overwritten file, which has yet to get the `wanted` metadata.
     pub fn put_in_place(
         &self,
-        draft: &[u8],
+        temp_name: &[u8],
         mut contents: &File,
         name: &[u8],
-        wanted: &Attributes<'_>,
+        wanted: &FileAttributes<'_>,
     ) -> SysResult<Option<File>> {
-        match self.rename(draft, self, name, true) {
+        match self.rename(temp_name, self, name, true) {
             Ok(()) => return Ok(None),
             Err(error) if error.io_kind() == io::ErrorKind::ResourceBusy => {}
             Err(error) => return Err(self.handle().error("replace", name, error.source)),
@@ -67,24 +68,24 @@ impl TargetDir {
         let (file, _) = self.open_existing_for_update(name)?;
         let reserved = contents.metadata().and_then(|new| content::reserve(&file, new.len()));
         reserved.map_err(|error| self.handle().error("reserve space for", name, error))?;
-        self.close_to_others(name, &file, wanted)?;
+        self.make_private(name, &file, wanted)?;
         let mut copy = || {
             contents.rewind()?;
             file.set_len(io::copy(&mut contents, &mut &file)?)?;
-            habits::sync_file(&file)
+            capabilities::sync_file(&file)
         };
         copy().map_err(|error: io::Error| {
             let error = io::Error::new(error.kind(), format!("{error}; its old contents are gone"));
             self.handle().error("overwrite the mounted file", name, error)
         })?;
-        self.unlink(draft)?;
+        self.unlink(temp_name)?;
         Ok(Some(file))
     }
 
     /// Changes the contents of the regular file `name` with `change`; owner and permissions stay. Returns
     /// false if there is no such file. If the contents do not change, nothing is written.
     pub fn change_file(&self, name: &[u8], change: impl FnOnce(&[u8]) -> Vec<u8>) -> SysResult<bool> {
-        match self.look(name)? {
+        match self.stat_if_exists(name)? {
             None => return Ok(false),
             Some(stat) if stat.kind != FileKind::File => {
                 let error = io::Error::new(io::ErrorKind::InvalidInput, "it is not a regular file");
@@ -114,21 +115,21 @@ fn fill(file: &mut File, bytes: &[u8], mode: u32, owner: Option<(u32, u32)>) -> 
     }
     // Set after the owner, because changing the owner removes setuid bits.
     rustix::fs::fchmod(file.as_fd(), Mode::from_raw_mode(mode & 0o7777))?;
-    habits::sync_file(file)
+    capabilities::sync_file(file)
 }
 
 #[cfg(test)]
 mod tests {
     use std::os::unix::fs::{MetadataExt as _, symlink};
 
-    use crate::sys::target::Target;
+    use crate::sys::target::TargetRoot;
 
     #[test]
     fn a_file_is_replaced_whole_and_no_link_is_followed() {
         let dir = tempfile::tempdir().unwrap();
         std::fs::write(dir.path().join("victim"), "victim").unwrap();
         symlink("victim", dir.path().join("f")).unwrap();
-        let target = Target::open(dir.path()).unwrap();
+        let target = TargetRoot::open(dir.path()).unwrap();
         target.root().replace_file(b"f", b"new", 0o640, None).unwrap();
         assert_eq!(std::fs::read(dir.path().join("victim")).unwrap(), b"victim");
         assert_eq!(std::fs::read(dir.path().join("f")).unwrap(), b"new");

@@ -10,7 +10,7 @@ use std::thread;
 
 use rustix::fs::{Gid, Mode, Uid};
 
-use crate::base::setbacks;
+use crate::base::warnings;
 use crate::sys::error::SysResult;
 use crate::sys::process::own_ids;
 use crate::sys::stat::{FileKind, Stat};
@@ -24,79 +24,80 @@ const LOCKED_OUT: &str = "other users of this repository may be locked out (if a
     its unit with `lifeboat schedule install`)";
 
 /// Whether a directory with this mode is set up for its group. Write access alone may come from a umask.
-pub fn is_for_group(mode: u32) -> bool {
+pub fn is_group_shared(mode: u32) -> bool {
     mode & (SETGID | GROUP_WRITES) == SETGID | GROUP_WRITES
 }
 
 /// Who gets access to new entries in a directory.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Sharing {
+pub struct SharingPolicy {
     /// The owner and group that new files get if root creates them, so that the owner can still use them.
     owner: Option<(u32, u32)>,
     root_mode: u32,
 }
 
-impl Sharing {
+impl SharingPolicy {
     /// The rules for a target with the metadata `root`.
     pub fn of(root: &Stat) -> Self {
-        let is_anothers = own_ids().0 == 0 && root.uid != 0;
-        Self { owner: is_anothers.then_some((root.uid, root.gid)), root_mode: root.mode12 }
+        let has_other_owner = own_ids().0 == 0 && root.uid != 0;
+        Self { owner: has_other_owner.then_some((root.uid, root.gid)), root_mode: root.mode12 }
     }
 
-    pub fn is_for_group(&self) -> bool {
-        is_for_group(self.root_mode)
+    pub fn is_group_shared(&self) -> bool {
+        is_group_shared(self.root_mode)
     }
 
     /// Opens the directory `name`, or creates and shares it if it is missing.
     pub fn ensure_dir(&self, parent: &TargetDir, name: &[u8]) -> SysResult<TargetDir> {
-        let is_made = self.is_for_group() && parent.look(name)?.is_none() && make_unmasked(parent, name);
+        let is_made =
+            self.is_group_shared() && parent.stat_if_exists(name)?.is_none() && make_unmasked(parent, name);
         let (dir, is_new) = parent.ensure_dir(name)?;
         if is_made || is_new {
-            self.adopt(&dir, parent);
+            self.apply(&dir, parent);
         }
         Ok(dir)
     }
 
     /// Shares a new file or directory in `parent`. A failure is only a warning, because we can still use the entry.
-    pub fn adopt(&self, made: impl AsFd, parent: &TargetDir) {
+    pub fn apply(&self, made: impl AsFd, parent: &TargetDir) {
         if self.owner.is_some() || self.root_mode & GROUP_WRITES != 0 {
             let failed = |error| parent.handle().error("share an entry of", b"", error);
-            setbacks::note(self.share(made.as_fd()).map_err(failed), LOCKED_OUT);
+            warnings::record(self.share(made.as_fd()).map_err(failed), LOCKED_OUT);
         }
     }
 
     /// Shares our own directories that the group cannot access: `name`, and those up to `depth` levels below it. Files
     /// are left alone, because another user could have moved one of ours here.
-    pub fn mend(&self, parent: &TargetDir, name: &[u8], depth: u32) {
+    pub fn repair(&self, parent: &TargetDir, name: &[u8], depth: u32) {
         // An unreadable directory is reported by the operation that needs it.
         let Ok((stat, dir)) = parent.open_dir(name).and_then(|dir| Ok((dir.handle().stat()?, dir))) else {
             return;
         };
         if stat.uid == own_ids().0 && stat.mode12 & 0o070 == 0 && dir.is_writable() {
-            self.adopt(&dir, parent);
+            self.apply(&dir, parent);
         }
         // A directory with two links has no directories in it.
         if depth > 0 && stat.nlink != 2 {
             let names = dir.handle().read_names().unwrap_or_default();
             for below in names.iter().filter(|one| one.kind.is_none_or(|kind| kind == FileKind::Dir)) {
-                self.mend(&dir, &below.name, depth - 1);
+                self.repair(&dir, &below.name, depth - 1);
             }
         }
     }
 
     fn share(&self, made: BorrowedFd<'_>) -> io::Result<()> {
         let stat = Stat::of_fd(made)?;
-        let opened = self.open_to_group(made, &stat);
+        let opened = self.grant_group_access(made, &stat);
         // A file system that assigns an owner other than root, as network shares and USB drives do, does not allow
         // changing it.
         if let Some((user, group)) = self.owner.filter(|_| stat.uid == 0) {
             rustix::fs::fchown(made, Some(Uid::from_raw(user)), Some(Gid::from_raw(group)))?;
         }
         // Such file systems also show every directory as group-writable.
-        if self.is_for_group() { opened } else { Ok(()) }
+        if self.is_group_shared() { opened } else { Ok(()) }
     }
 
-    fn open_to_group(&self, made: BorrowedFd<'_>, stat: &Stat) -> io::Result<()> {
+    fn grant_group_access(&self, made: BorrowedFd<'_>, stat: &Stat) -> io::Result<()> {
         let mode = if stat.kind == FileKind::Dir { DIRECTORY_MODE | SETGID } else { FILE_MODE };
         if self.root_mode & GROUP_WRITES == 0 || stat.mode12 & mode == mode {
             return Ok(());

@@ -4,10 +4,10 @@ use std::fs;
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _, PermissionsExt as _, symlink};
 
-use super::attributes::Attributes;
+use super::attributes::FileAttributes;
 use super::*;
 use crate::base::time::Timestamp;
-use crate::sys::meta::owners::Owners;
+use crate::sys::meta::owners::OwnerCache;
 use crate::sys::meta::{acl, flags, xattrs};
 use crate::sys::process::is_root;
 
@@ -17,11 +17,11 @@ fn is_unsupported(error: &SysError) -> bool {
 }
 
 /// A target and, beside it, an outside that must stay as it is.
-fn set_up() -> (tempfile::TempDir, Target) {
+fn set_up() -> (tempfile::TempDir, TargetRoot) {
     let dir = tempfile::tempdir().unwrap();
     fs::create_dir(dir.path().join("outside")).unwrap();
     fs::write(dir.path().join("outside/precious"), "precious").unwrap();
-    let target = Target::create(&dir.path().join("new/target")).unwrap();
+    let target = TargetRoot::create(&dir.path().join("new/target")).unwrap();
     (dir, target)
 }
 
@@ -40,15 +40,15 @@ fn names_that_lead_out_are_refused_by_every_operation() {
         assert!(root.create_file(name).is_err());
         assert!(root.open_existing_for_update(name).is_err());
         assert!(root.make_symlink(name, b"x").is_err());
-        assert!(root.make_special(name, Special::Fifo).is_err());
+        assert!(root.make_special(name, SpecialFile::Fifo).is_err());
         assert!(root.make_link(name, root, b"x").is_err());
         assert!(root.make_link(b"x", root, name).is_err());
         assert!(root.unlink(name).is_err() && root.remove_dir(name).is_err());
-        assert!(root.remove_tree(name).is_err() && root.look(name).is_err());
+        assert!(root.remove_tree(name).is_err() && root.stat_if_exists(name).is_err());
         assert!(root.rename(name, root, b"x", true).is_err());
         assert!(root.rename(b"x", root, name, true).is_err());
         assert!(target.dir(&[name]).is_err() && target.make_dirs(&[b"ok", name]).is_err());
-        assert_eq!(root.set_child_attributes(name, &Attributes::default()).len(), 1);
+        assert_eq!(root.set_child_attributes(name, &FileAttributes::default()).len(), 1);
     }
     assert_untouched(&dir);
 }
@@ -62,20 +62,20 @@ fn links_planted_in_the_target_lead_nowhere() {
     assert!(target.dir(&[b"d"]).is_err() && target.make_dirs(&[b"d", b"x"]).is_err());
     assert!(target.make_dirs(&[b"d"]).is_err() && root.ensure_dir(b"d").is_err());
     assert!(root.create_file(b"f").is_err() && root.open_existing_for_update(b"f").is_err());
-    let wanted = Attributes {
+    let wanted = FileAttributes {
         mode12: Some(0o777),
         mtime: Some(Timestamp { seconds: 5, nanos: 0 }),
         xattrs: Some(&[]),
         flags: Some(0),
-        ..Attributes::default()
+        ..FileAttributes::default()
     };
     let before = fs::metadata(dir.path().join("outside/precious")).unwrap();
     assert!(root.set_child_attributes(b"f", &wanted).is_empty());
     let after = fs::metadata(dir.path().join("outside/precious")).unwrap();
     assert_eq!((before.mode(), before.mtime_nsec()), (after.mode(), after.mtime_nsec()));
-    assert_eq!(root.look(b"f").unwrap().unwrap().mtime, Timestamp { seconds: 5, nanos: 0 });
+    assert_eq!(root.stat_if_exists(b"f").unwrap().unwrap().mtime, Timestamp { seconds: 5, nanos: 0 });
     root.remove_tree(b"d").unwrap();
-    assert!(root.look(b"d").unwrap().is_none());
+    assert!(root.stat_if_exists(b"d").unwrap().is_none());
     assert_untouched(&dir);
 }
 
@@ -89,7 +89,7 @@ fn a_directory_swapped_for_a_link_while_open_takes_the_writes_along_and_nothing_
     open.create_file(b"inside").unwrap();
     assert!(own.join("moved/b/inside").exists());
     assert!(target.dir(&[b"a", b"b"]).is_err() && target.make_dirs(&[b"a", b"new"]).is_err());
-    assert!(target.root().handle().reopen(open.place()).is_err());
+    assert!(target.root().handle().reopen(open.dir_path()).is_err());
     assert_untouched(&dir);
 }
 
@@ -107,7 +107,7 @@ fn removing_a_tree_follows_no_link_and_takes_any_depth() {
     }
     drop(reached);
     target.root().remove_tree(b"tree").unwrap();
-    assert!(target.root().look(b"tree").unwrap().is_none());
+    assert!(target.root().stat_if_exists(b"tree").unwrap().is_none());
     target.root().remove_tree(b"tree").unwrap();
     assert_untouched(&dir);
 }
@@ -124,9 +124,11 @@ fn removing_a_tree_takes_along_what_is_immutable_or_closed() {
     }
     flags::set(&tree, flags::APPEND).unwrap();
     let closed = target.dir(&[b"tree", b"goes"]).unwrap();
-    assert!(closed.set_attributes(&Attributes { mode12: Some(0), ..Attributes::default() }).is_empty());
+    assert!(
+        closed.set_attributes(&FileAttributes { mode12: Some(0), ..FileAttributes::default() }).is_empty()
+    );
     target.root().remove_tree(b"tree").unwrap();
-    assert!(target.root().look(b"tree").unwrap().is_none());
+    assert!(target.root().stat_if_exists(b"tree").unwrap().is_none());
 }
 
 #[test]
@@ -139,11 +141,11 @@ fn where_rename_always_replaces_a_link_takes_its_place_and_replaces_nothing() {
     let rename = |name: &[u8]| super::rename::rename_by_link(root.as_fd(), name, root.as_fd(), b"new");
     rename(b"1").unwrap();
     assert_eq!(rename(b"2").unwrap_err().kind(), io::ErrorKind::AlreadyExists);
-    assert!(root.look(b"1").unwrap().is_none() && root.look(b"2").unwrap().is_some());
+    assert!(root.stat_if_exists(b"1").unwrap().is_none() && root.stat_if_exists(b"2").unwrap().is_some());
     // A call repeated because its answer was lost finds its own link.
     root.make_link(b"1", root, b"new").unwrap();
     rename(b"1").unwrap();
-    assert_eq!(root.look(b"new").unwrap().unwrap().nlink, 1);
+    assert_eq!(root.stat_if_exists(b"new").unwrap().unwrap().nlink, 1);
 }
 
 #[test]
@@ -154,8 +156,8 @@ fn every_kind_of_file_is_made_once_and_only_once() {
     root.make_link(b"hard", root, b"f").unwrap();
     root.make_symlink(b"s", b"no/such\xff").unwrap();
     root.make_link(b"s2", root, b"s").unwrap();
-    root.make_special(b"p", Special::Fifo).unwrap();
-    root.make_special(b"sock", Special::Socket).unwrap();
+    root.make_special(b"p", SpecialFile::Fifo).unwrap();
+    root.make_special(b"sock", SpecialFile::Socket).unwrap();
     assert_eq!(fs::metadata(own.join("f")).unwrap().nlink(), 2);
     assert_eq!(fs::metadata(own.join("f")).unwrap().mode() & 0o777, 0o600);
     assert_eq!(root.handle().read_link_child(b"s2").unwrap(), b"no/such\xff");
@@ -163,7 +165,7 @@ fn every_kind_of_file_is_made_once_and_only_once() {
     for name in [b"f", b"s", b"p"] {
         assert!(root.create_file(name).is_err() && root.make_dir(name).is_err());
         assert!(root.make_symlink(name, b"x").is_err());
-        assert!(root.make_special(name, Special::Fifo).is_err());
+        assert!(root.make_special(name, SpecialFile::Fifo).is_err());
     }
     assert!(root.open_existing_for_update(b"p").is_err());
     assert_eq!(root.open_existing_for_update(b"f").unwrap().1.nlink, 2);
@@ -171,20 +173,20 @@ fn every_kind_of_file_is_made_once_and_only_once() {
     root.rename(b"f", root, b"p", true).unwrap();
     root.rename(b"p", root, b"fresh", false).unwrap();
     if is_root() {
-        root.make_special(b"null", Special::CharDev(1, 3)).unwrap();
-        root.make_special(b"disk", Special::BlockDev(7, 300)).unwrap();
-        assert_eq!(root.look(b"null").unwrap().unwrap().rdev, (1, 3));
-        let disk = root.look(b"disk").unwrap().unwrap();
+        root.make_special(b"null", SpecialFile::CharDev(1, 3)).unwrap();
+        root.make_special(b"disk", SpecialFile::BlockDev(7, 300)).unwrap();
+        assert_eq!(root.stat_if_exists(b"null").unwrap().unwrap().rdev, (1, 3));
+        let disk = root.stat_if_exists(b"disk").unwrap().unwrap();
         assert_eq!((disk.kind, disk.rdev), (FileKind::BlockDev, (7, 300)));
         assert!(root.open_existing_for_update(b"null").is_err());
     } else {
-        assert!(root.make_special(b"null", Special::CharDev(1, 3)).unwrap_err().is_denied());
+        assert!(root.make_special(b"null", SpecialFile::CharDev(1, 3)).unwrap_err().is_denied());
     }
 }
 
 /// An ACL that lets user 1 read.
 fn acl() -> Vec<u8> {
-    acl::parse("user::rw-,user:1:r--,group::r--,mask::r--,other::---", &Owners::new()).unwrap()
+    acl::parse("user::rw-,user:1:r--,group::r--,mask::r--,other::---", &OwnerCache::new()).unwrap()
 }
 
 #[test]
@@ -195,7 +197,7 @@ fn files_get_exactly_the_metadata_that_is_wanted() {
     let mut pairs = vec![(b"user.a".to_vec(), vec![0, 255]), (b"user.empty".to_vec(), vec![])];
     pairs.insert(0, (b"system.posix_acl_access".to_vec(), acl()));
     let (uid, gid) = if is_root() { (Some(12345), Some(54321)) } else { (None, None) };
-    let wanted = Attributes {
+    let wanted = FileAttributes {
         uid,
         gid,
         mode12: Some(0o640),
@@ -203,7 +205,7 @@ fn files_get_exactly_the_metadata_that_is_wanted() {
         atime: Some(atime),
         xattrs: Some(&pairs),
         flags: Some(flags::NODUMP),
-        ..Attributes::default()
+        ..FileAttributes::default()
     };
     let file = root.create_file(b"f").unwrap();
     let old = [(b"user.old".to_vec(), b"x".to_vec())];
@@ -216,7 +218,7 @@ fn files_get_exactly_the_metadata_that_is_wanted() {
     let failed = root.set_child_attributes(b"d", &wanted);
     assert!(failed.is_empty(), "{failed:?}");
     for name in [b"f", b"d"] {
-        let stat = root.look(name).unwrap().unwrap();
+        let stat = root.stat_if_exists(name).unwrap().unwrap();
         assert_eq!((stat.mode12, stat.mtime, stat.atime), (0o640, mtime, atime));
         assert!(uid.is_none_or(|uid| (stat.uid, Some(stat.gid)) == (uid, gid)));
         assert_eq!(xattrs::read_child(root, name).unwrap().pairs, pairs);
@@ -233,21 +235,21 @@ fn links_and_pipes_get_metadata_of_their_own() {
     let root = target.root();
     let mtime = Timestamp { seconds: -2_000_000_000, nanos: 5 };
     root.make_symlink(b"s", b"nowhere").unwrap();
-    root.make_special(b"p", Special::Fifo).unwrap();
-    root.make_special(b"sock", Special::Socket).unwrap();
+    root.make_special(b"p", SpecialFile::Fifo).unwrap();
+    root.make_special(b"sock", SpecialFile::Socket).unwrap();
     let pairs = [(b"trusted.x".to_vec(), b"of the link".to_vec())];
-    let wanted = Attributes {
+    let wanted = FileAttributes {
         uid: is_root().then_some(4242),
         mode12: Some(0o612),
         mtime: Some(mtime),
         xattrs: Some(if is_root() { &pairs } else { &[] }),
         flags: Some(flags::NODUMP),
-        ..Attributes::default()
+        ..FileAttributes::default()
     };
     for name in [&b"s"[..], b"p", b"sock"] {
         let failed = root.set_child_attributes(name, &wanted);
         assert!(failed.is_empty() || is_unsupported(&failed[0]), "{failed:?}");
-        let stat = root.look(name).unwrap().unwrap();
+        let stat = root.stat_if_exists(name).unwrap().unwrap();
         assert_eq!(stat.mtime, mtime);
         assert!(!is_root() || stat.uid == 4242);
         assert_eq!(stat.mode12, if name == b"s" { 0o777 } else { 0o612 });
@@ -262,18 +264,18 @@ fn setuid_needs_consent_and_the_right_owner() {
     let (_dir, target) = set_up();
     let root = target.root();
     let file = root.create_file(b"f").unwrap();
-    let mode = |wanted: Attributes<'_>| {
+    let mode = |wanted: FileAttributes<'_>| {
         let failed = root.set_file_attributes(b"f", &file, &wanted);
         (failed.len(), file.metadata().unwrap().permissions().mode() & 0o7777)
     };
-    let wanted = Attributes { mode12: Some(0o4755), ..Attributes::default() };
+    let wanted = FileAttributes { mode12: Some(0o4755), ..FileAttributes::default() };
     assert_eq!(mode(wanted), (0, 0o755));
-    assert_eq!(mode(Attributes { keep_setid: true, ..wanted }), (0, 0o4755));
+    assert_eq!(mode(FileAttributes { keep_setid: true, ..wanted }), (0, 0o4755));
     // An owner that nobody may be stands for one that could not be set.
-    assert_eq!(mode(Attributes { keep_setid: true, uid: Some(u32::MAX), ..wanted }), (2, 0o755));
+    assert_eq!(mode(FileAttributes { keep_setid: true, uid: Some(u32::MAX), ..wanted }), (2, 0o755));
     let dir = root.make_dir(b"d").unwrap();
-    assert!(dir.set_attributes(&Attributes { mode12: Some(0o2750), ..wanted }).is_empty());
-    assert_eq!(root.look(b"d").unwrap().unwrap().mode12, 0o2750);
+    assert!(dir.set_attributes(&FileAttributes { mode12: Some(0o2750), ..wanted }).is_empty());
+    assert_eq!(root.stat_if_exists(b"d").unwrap().unwrap().mode12, 0o2750);
 }
 
 #[test]
@@ -283,11 +285,11 @@ fn an_immutable_file_takes_its_other_metadata_first() {
     let root = target.root();
     let file = root.create_file(b"f").unwrap();
     let mtime = Timestamp { seconds: 1, nanos: 2 };
-    let wanted = Attributes {
+    let wanted = FileAttributes {
         mode12: Some(0o444),
         mtime: Some(mtime),
         flags: Some(flags::IMMUTABLE | flags::NODUMP),
-        ..Attributes::default()
+        ..FileAttributes::default()
     };
     let failed = root.set_file_attributes(b"f", &file, &wanted);
     if !failed.is_empty() || !is_root() {
@@ -296,9 +298,9 @@ fn an_immutable_file_takes_its_other_metadata_first() {
         assert!(flags::get(&file).is_ok_and(|bits| bits == flags::NODUMP || bits == 0));
         return testutils::skip::skip("no immutable files here");
     }
-    assert_eq!(root.look(b"f").unwrap().unwrap().mtime, mtime);
+    assert_eq!(root.stat_if_exists(b"f").unwrap().unwrap().mtime, mtime);
     assert!(root.unlink(b"f").unwrap_err().is_denied());
-    assert!(root.clear_forbidding_flags(b"f"));
+    assert!(root.clear_locking_flags(b"f"));
     assert_eq!(flags::get(&file).unwrap(), flags::NODUMP);
     root.unlink(b"f").unwrap();
 }

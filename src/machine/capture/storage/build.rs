@@ -1,32 +1,35 @@
-//! Builds the storage model from `Facts`: the devices and all references to them. Runs no programs.
+//! Builds the storage model from `StorageFacts`: the devices and all references to them. Runs no programs.
 
 use std::collections::BTreeMap;
 
-use crate::capture::storage::facts::{Facts, is_raid};
+use crate::capture::storage::facts::{StorageFacts, is_raid};
 use crate::capture::storage::keys;
-use crate::model::storage::content::{Content, FileSystem, Luks, SwapArea};
-use crate::model::storage::mounts::Mount;
-use crate::model::storage::settle::settled;
-use crate::model::storage::{Device, DeviceKind, Disk, LogicalVolume, Loop, Opened, Partition, Storage};
-use crate::parse::lsblk::Block;
+use crate::model::storage::content::{DeviceContent, FileSystem, Luks, SwapArea};
+use crate::model::storage::mounts::CapturedMount;
+use crate::model::storage::settle::normalized;
+use crate::model::storage::{
+    CryptMapping, DeviceKind, LogicalVolume, LoopDevice, Partition, PhysicalDisk, StorageDevice,
+    StorageLayout,
+};
+use crate::parse::lsblk::LsblkDevice;
 use crate::parse::{lvm, md};
 
 /// Keys by kernel name.
-type Keys = BTreeMap<String, String>;
+type DeviceKeys = BTreeMap<String, String>;
 
-pub fn build(facts: Facts) -> Storage {
+pub fn build(facts: StorageFacts) -> StorageLayout {
     let keys = keys::assign(&facts);
-    let is_kept = |block: &&Block| {
+    let is_kept = |block: &&LsblkDevice| {
         let is_snap = block.kind == "loop" && facts.content_type(block).as_deref() == Some("squashfs");
         let is_unused =
             block.size_bytes == 0 || block.kind == "loop" && !facts.loops.contains_key(&block.kname);
         let is_ram = block.kname.starts_with("ram") || block.kind == "rom";
         !is_snap && !is_unused && !is_ram
     };
-    let mut devices: Vec<Device> =
+    let mut devices: Vec<StorageDevice> =
         facts.blocks.iter().filter(is_kept).map(|block| device(&facts, &keys, block)).collect();
     add_inactive_volumes(&facts, &keys, &mut devices);
-    let mut storage = Storage {
+    let mut storage = StorageLayout {
         volume_groups: facts.groups.clone(),
         mounts: facts.mounts.clone(),
         fstab: facts.fstab.clone(),
@@ -37,18 +40,18 @@ pub fn build(facts: Facts) -> Storage {
     for group in &mut storage.volume_groups {
         group.devices = physical_keys(&facts, &keys, &group.name);
     }
-    refer(&facts, &keys, &mut storage);
-    settled(storage)
+    link_devices(&facts, &keys, &mut storage);
+    normalized(storage)
 }
 
-fn device(facts: &Facts, keys: &Keys, block: &Block) -> Device {
+fn device(facts: &StorageFacts, keys: &DeviceKeys, block: &LsblkDevice) -> StorageDevice {
     let parents = match block.kind.as_str() {
         // The kernel reports only this volume's devices; the model lists all devices in its group.
         "lvm" => volume(facts, block).map(|one| physical_keys(facts, keys, &one.group)),
         _ => None,
     };
     let named = || block.parents.iter().filter_map(|parent| keys.get(parent).cloned()).collect();
-    Device {
+    StorageDevice {
         key: keys[&block.kname].clone(),
         name: block.path.clone(),
         size_bytes: block.size_bytes,
@@ -59,13 +62,13 @@ fn device(facts: &Facts, keys: &Keys, block: &Block) -> Device {
     }
 }
 
-fn kind(facts: &Facts, keys: &Keys, block: &Block) -> DeviceKind {
+fn kind(facts: &StorageFacts, keys: &DeviceKeys, block: &LsblkDevice) -> DeviceKind {
     match block.kind.as_str() {
         // Swap in memory, created at each boot.
         "disk" if block.kname.starts_with("zram") => DeviceKind::Other { name: "zram".to_owned() },
         "disk" => DeviceKind::Disk(disk(facts, block)),
         "part" => DeviceKind::Partition(partition(facts, block)),
-        "crypt" => DeviceKind::Opened(Opened {
+        "crypt" => DeviceKind::Opened(CryptMapping {
             name: block.name.clone(),
             uuid: block
                 .parents
@@ -78,7 +81,9 @@ fn kind(facts: &Facts, keys: &Keys, block: &Block) -> DeviceKind {
             |volume| DeviceKind::Volume(volume.clone()),
         ),
         "loop" => match facts.loops.get(&block.kname) {
-            Some((file, offset)) => DeviceKind::Loop(Loop { file: file.clone(), offset_bytes: *offset }),
+            Some((file, offset)) => {
+                DeviceKind::Loop(LoopDevice { file: file.clone(), offset_bytes: *offset })
+            }
             None => DeviceKind::Unknown,
         },
         "mpath" => DeviceKind::Multipath { name: block.name.clone() },
@@ -99,10 +104,10 @@ fn kind(facts: &Facts, keys: &Keys, block: &Block) -> DeviceKind {
     }
 }
 
-fn disk(facts: &Facts, block: &Block) -> Disk {
+fn disk(facts: &StorageFacts, block: &LsblkDevice) -> PhysicalDisk {
     let kname = &block.kname;
     let sector = |name: &str| block.number(name).and_then(|bytes| bytes.try_into().ok()).unwrap_or(512);
-    Disk {
+    PhysicalDisk {
         wwn: block.column("wwn").or_else(|| facts.wwns.get(kname).cloned()),
         serial: block.column("serial").or_else(|| facts.serials.get(kname).cloned()),
         vendor: block.column("vendor"),
@@ -118,7 +123,7 @@ fn disk(facts: &Facts, block: &Block) -> Disk {
     }
 }
 
-fn partition(facts: &Facts, block: &Block) -> Partition {
+fn partition(facts: &StorageFacts, block: &LsblkDevice) -> Partition {
     let dumped = facts.tables.values().flat_map(|(_, dumped)| dumped).find(|one| one.node == block.path);
     if let Some(dumped) = dumped {
         return dumped.partition.clone();
@@ -134,19 +139,19 @@ fn partition(facts: &Facts, block: &Block) -> Partition {
     }
 }
 
-fn volume<'a>(facts: &'a Facts, block: &Block) -> Option<&'a LogicalVolume> {
+fn volume<'a>(facts: &'a StorageFacts, block: &LsblkDevice) -> Option<&'a LogicalVolume> {
     let is_selected =
-        |one: &&lvm::Listed| lvm::mapper_name(&one.volume.group, &one.volume.name) == block.name;
+        |one: &&lvm::LvsEntry| lvm::mapper_name(&one.volume.group, &one.volume.name) == block.name;
     facts.volumes.iter().find(is_selected).map(|one| &one.volume)
 }
 
-fn physical_keys(facts: &Facts, keys: &Keys, group: &str) -> Vec<String> {
+fn physical_keys(facts: &StorageFacts, keys: &DeviceKeys, group: &str) -> Vec<String> {
     let of_group = facts.physical.iter().filter(|(_, one)| one.group.as_deref() == Some(group));
     of_group.filter_map(|(node, _)| Some(keys[&facts.block_of(node)?.kname].clone())).collect()
 }
 
 /// Adds inactive volumes, which have no kernel device but must also be rebuilt.
-fn add_inactive_volumes(facts: &Facts, keys: &Keys, devices: &mut Vec<Device>) {
+fn add_inactive_volumes(facts: &StorageFacts, keys: &DeviceKeys, devices: &mut Vec<StorageDevice>) {
     for one in &facts.volumes {
         let key = format!("lv:{}/{}", one.volume.group, one.volume.name);
         if devices.iter().any(|device| device.key == key) {
@@ -156,20 +161,20 @@ fn add_inactive_volumes(facts: &Facts, keys: &Keys, devices: &mut Vec<Device>) {
             "" => format!("/dev/{}/{}", one.volume.group, one.volume.name),
             node => node.to_owned(),
         };
-        devices.push(Device {
+        devices.push(StorageDevice {
             key,
             name,
             size_bytes: one.size_bytes,
             kind: DeviceKind::Volume(one.volume.clone()),
             parents: physical_keys(facts, keys, &one.volume.group),
-            ..Device::default()
+            ..StorageDevice::default()
         });
     }
 }
 
-fn content(facts: &Facts, block: &Block) -> Option<Content> {
+fn content(facts: &StorageFacts, block: &LsblkDevice) -> Option<DeviceContent> {
     if let Some((table, _)) = facts.tables.get(&block.kname) {
-        return Some(Content::PartitionTable(table.clone()));
+        return Some(DeviceContent::PartitionTable(table.clone()));
     }
     // If the device cannot be read, the type of the mounted file system is used.
     let name = facts.content_type(block).or_else(|| facts.mounted_type(block))?;
@@ -177,11 +182,11 @@ fn content(facts: &Facts, block: &Block) -> Option<Content> {
     Some(match name.as_str() {
         "linux_raid_member" | "isw_raid_member" | "ddf_raid_member" => {
             let array = uuid.clone().unwrap_or_default();
-            Content::RaidMember { array: md::uuid(&array).unwrap_or(array) }
+            DeviceContent::RaidMember { array: md::uuid(&array).unwrap_or(array) }
         }
         "crypto_LUKS" => {
             let bare = Luks { uuid: uuid.unwrap_or_default(), label, ..Luks::default() };
-            Content::Luks(facts.luks.get(&block.kname).cloned().unwrap_or(bare))
+            DeviceContent::Luks(facts.luks.get(&block.kname).cloned().unwrap_or(bare))
         }
         "LVM2_member" => {
             let known = facts
@@ -192,11 +197,11 @@ fn content(facts: &Facts, block: &Block) -> Option<Content> {
             if volume.uuid.is_empty() {
                 volume.uuid = uuid.unwrap_or_default();
             }
-            Content::PhysicalVolume(volume)
+            DeviceContent::PhysicalVolume(volume)
         }
-        "swap" => Content::Swap(SwapArea { uuid, label }),
-        _ if is_file_system(&name) => Content::FileSystem(file_system(facts, block, name, uuid, label)),
-        _ => Content::Other { name, uuid, label },
+        "swap" => DeviceContent::Swap(SwapArea { uuid, label }),
+        _ if is_file_system(&name) => DeviceContent::FileSystem(file_system(facts, block, name, uuid, label)),
+        _ => DeviceContent::Other { name, uuid, label },
     })
 }
 
@@ -207,8 +212,8 @@ fn is_file_system(name: &str) -> bool {
 }
 
 fn file_system(
-    facts: &Facts,
-    block: &Block,
+    facts: &StorageFacts,
+    block: &LsblkDevice,
     fs_type: String,
     uuid: Option<String>,
     label: Option<String>,
@@ -226,7 +231,7 @@ fn file_system(
 }
 
 /// Links mounts, swaps, fstab and crypttab to the devices that they refer to.
-fn refer(facts: &Facts, keys: &Keys, storage: &mut Storage) {
+fn link_devices(facts: &StorageFacts, keys: &DeviceKeys, storage: &mut StorageLayout) {
     let by_node = |node: &str| facts.block_of(node).map(|block| keys[&block.kname].clone());
     for mount in &mut storage.mounts {
         mount.device = by_node(&mount.source);
@@ -236,18 +241,18 @@ fn refer(facts: &Facts, keys: &Keys, storage: &mut Storage) {
     }
     let devices = std::mem::take(&mut storage.devices);
     for entry in &mut storage.fstab {
-        entry.device = named(&devices, &entry.source).or_else(|| by_node(&entry.source));
+        entry.device = device_by_tag(&devices, &entry.source).or_else(|| by_node(&entry.source));
     }
     for entry in &mut storage.crypttab {
-        entry.device = named(&devices, &entry.source).or_else(|| by_node(&entry.source));
+        entry.device = device_by_tag(&devices, &entry.source).or_else(|| by_node(&entry.source));
     }
     storage.devices = devices;
-    add_foreign_mounts(storage);
+    resolve_dev_root(storage);
 }
 
 /// Uses fstab to find the device behind `/dev/root`, which very small systems mount at `/`.
-fn add_foreign_mounts(storage: &mut Storage) {
-    let is_nameless = |mount: &&mut Mount| mount.device.is_none() && mount.source == "/dev/root";
+fn resolve_dev_root(storage: &mut StorageLayout) {
+    let is_nameless = |mount: &&mut CapturedMount| mount.device.is_none() && mount.source == "/dev/root";
     for mount in storage.mounts.iter_mut().filter(is_nameless) {
         let entry = storage.fstab.iter().find(|entry| entry.target == mount.target);
         mount.device = entry.and_then(|entry| entry.device.clone());
@@ -255,7 +260,7 @@ fn add_foreign_mounts(storage: &mut Storage) {
 }
 
 /// The device for `UUID=…` and similar names.
-fn named(devices: &[Device], source: &str) -> Option<String> {
+fn device_by_tag(devices: &[StorageDevice], source: &str) -> Option<String> {
     let by_path = |directory: &str| source.strip_prefix("/dev/disk/")?.strip_prefix(directory);
     let (tag, value) = match source.split_once('=') {
         Some((tag, value)) => (tag, value.trim_matches('"')),
@@ -268,12 +273,12 @@ fn named(devices: &[Device], source: &str) -> Option<String> {
         .into_iter()
         .find_map(|(directory, tag)| Some((tag, by_path(directory)?)))?,
     };
-    let is_selected = |device: &&Device| {
+    let is_selected = |device: &&StorageDevice| {
         let (uuid, label) = match &device.content {
-            Some(Content::FileSystem(system)) => (system.uuid.as_deref(), system.label.as_deref()),
-            Some(Content::Swap(area)) => (area.uuid.as_deref(), area.label.as_deref()),
-            Some(Content::Luks(luks)) => (Some(luks.uuid.as_str()), luks.label.as_deref()),
-            Some(Content::Other { uuid, label, .. }) => (uuid.as_deref(), label.as_deref()),
+            Some(DeviceContent::FileSystem(system)) => (system.uuid.as_deref(), system.label.as_deref()),
+            Some(DeviceContent::Swap(area)) => (area.uuid.as_deref(), area.label.as_deref()),
+            Some(DeviceContent::Luks(luks)) => (Some(luks.uuid.as_str()), luks.label.as_deref()),
+            Some(DeviceContent::Other { uuid, label, .. }) => (uuid.as_deref(), label.as_deref()),
             _ => (None, None),
         };
         let partition = match &device.kind {
@@ -301,7 +306,7 @@ mod tests {
     use super::*;
     use crate::parse::{mounts, sfdisk};
 
-    fn raided() -> Facts {
+    fn raided() -> StorageFacts {
         let lsblk = r#"{"blockdevices":[
             {"name":"sda","type":"disk","size":1000000,"wwn":"0x5","pttype":"gpt","rota":"1","children":[
               {"name":"sda1","type":"part","size":500000,"fstype":"linux_raid_member",
@@ -327,7 +332,7 @@ mod tests {
         let lvs = r#"{"report":[{"lv":[{"vg_name":"vg-a","lv_name":"root","lv_uuid":"LV"},
             {"vg_name":"vg-a","lv_name":"idle","lv_uuid":"LV2","lv_size":"7"}]}]}"#;
         let vgs = r#"{"report":[{"vg":[{"vg_name":"vg-a","vg_uuid":"VG"}]}]}"#;
-        let mut facts = Facts {
+        let mut facts = StorageFacts {
             blocks,
             physical: lvm::parse_pvs(pvs).unwrap(),
             groups: lvm::parse_vgs(vgs).unwrap(),
@@ -337,7 +342,7 @@ mod tests {
                     nas:/x /n nfs\n",
             ),
             crypttab: mounts::parse_crypttab("secret UUID=L-1 none luks\n"),
-            ..Facts::default()
+            ..StorageFacts::default()
         };
         facts.tables.insert("sda".into(), sfdisk::parse(dump, 512).unwrap());
         facts.raids.insert("md0".into(), md::parse(export, "").unwrap());
@@ -377,11 +382,11 @@ mod tests {
     fn contents_and_references_are_found() {
         let storage = build(raided());
         let content = |key: &str| storage.device(key).unwrap().content.clone().unwrap();
-        assert!(matches!(content("disk:wwn-0x5"), Content::PartitionTable(_)));
+        assert!(matches!(content("disk:wwn-0x5"), DeviceContent::PartitionTable(_)));
         assert!(
-            matches!(content("part:p-1"), Content::RaidMember { array } if array.starts_with("3aaa0122:"))
+            matches!(content("part:p-1"), DeviceContent::RaidMember { array } if array.starts_with("3aaa0122:"))
         );
-        assert!(matches!(content("luks:L-1"), Content::PhysicalVolume(one) if one.uuid == "PV"));
+        assert!(matches!(content("luks:L-1"), DeviceContent::PhysicalVolume(one) if one.uuid == "PV"));
         let devices: Vec<Option<&str>> = storage.fstab.iter().map(|entry| entry.device.as_deref()).collect();
         let root = Some("lv:vg-a/root");
         assert_eq!(devices, [root, root, root, None]);
@@ -393,7 +398,7 @@ mod tests {
         let mut facts = raided();
         facts.physical[0].0 = "/dev/gpt-auto-root".into();
         facts.fstab[0].source = "/dev/vg-a/root".into();
-        facts.follow(|node| match node {
+        facts.resolve_links(|node| match node {
             "/dev/gpt-auto-root" => Some("dm-0".into()),
             "/dev/vg-a/root" => Some("/dev/mapper/vg--a-root".into()),
             _ => None,
@@ -405,6 +410,6 @@ mod tests {
 
     #[test]
     fn nothing_makes_nothing() {
-        assert_eq!(build(Facts::default()), Storage::default());
+        assert_eq!(build(StorageFacts::default()), StorageLayout::default());
     }
 }

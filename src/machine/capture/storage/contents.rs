@@ -2,13 +2,13 @@
 
 use engine::base::limits;
 
-use crate::capture::probe::{Probe, safe_name};
-use crate::capture::storage::facts::Facts;
+use crate::capture::probe::{SystemProbe, safe_name};
+use crate::capture::storage::facts::StorageFacts;
 use crate::model::storage::content::FileSystem;
-use crate::parse::lsblk::Block;
+use crate::parse::lsblk::LsblkDevice;
 use crate::parse::{btrfs, ext, fat, luks, xfs};
 
-pub fn read(probe: &mut Probe, facts: &mut Facts) {
+pub fn read(probe: &mut SystemProbe, facts: &mut StorageFacts) {
     for block in facts.blocks.clone() {
         let Some(kind) = facts.content_type(&block) else { continue };
         if kind == "crypto_LUKS" {
@@ -24,7 +24,13 @@ pub fn read(probe: &mut Probe, facts: &mut Facts) {
     }
 }
 
-fn read_system(probe: &mut Probe, block: &Block, kind: &str, mount: Option<&str>, system: &mut FileSystem) {
+fn read_system(
+    probe: &mut SystemProbe,
+    block: &LsblkDevice,
+    kind: &str,
+    mount: Option<&str>,
+    system: &mut FileSystem,
+) {
     let (name, path) = (safe_name(&block.kname), block.path.as_str());
     match kind {
         "ext2" | "ext3" | "ext4" => {
@@ -38,14 +44,14 @@ fn read_system(probe: &mut Probe, block: &Block, kind: &str, mount: Option<&str>
         }
         "btrfs" => read_btrfs(probe, &name, path, mount, system),
         "vfat" | "msdos" => {
-            let sector = probe.beginning(path, 512);
+            let sector = probe.read_prefix(path, 512);
             sector.iter().for_each(|sector| fat::read(sector, system));
         }
         _ => {}
     }
 }
 
-fn read_btrfs(probe: &mut Probe, name: &str, path: &str, mount: Option<&str>, system: &mut FileSystem) {
+fn read_btrfs(probe: &mut SystemProbe, name: &str, path: &str, mount: Option<&str>, system: &mut FileSystem) {
     let dump =
         probe.run(&format!("btrfs-super-{name}.txt"), "btrfs", &["inspect-internal", "dump-super", path]);
     dump.iter().for_each(|dump| btrfs::read_super(dump, system));
@@ -64,7 +70,7 @@ fn read_btrfs(probe: &mut Probe, name: &str, path: &str, mount: Option<&str>, sy
     btrfs::read_profiles(&profiles, system);
 }
 
-fn read_luks(probe: &mut Probe, facts: &mut Facts, block: &Block) {
+fn read_luks(probe: &mut SystemProbe, facts: &mut StorageFacts, block: &LsblkDevice) {
     let name = safe_name(&block.kname);
     let Some(dump) = probe.run(&format!("luksDump-{name}.txt"), "cryptsetup", &["luksDump", &block.path])
     else {
@@ -81,13 +87,13 @@ fn read_luks(probe: &mut Probe, facts: &mut Facts, block: &Block) {
 }
 
 /// Reads the data that `cryptsetup luksHeaderBackup` would write, without a temporary file.
-fn keep_header(probe: &mut Probe, path: &str, dump: &str, uuid: &str) -> Option<String> {
+fn keep_header(probe: &mut SystemProbe, path: &str, dump: &str, uuid: &str) -> Option<String> {
     let length = luks::header_bytes(dump).and_then(|bytes| usize::try_from(bytes).ok());
     let Some(length) = length.filter(|bytes| (1..=limits::LUKS_HEADER_MAX_BYTES).contains(bytes)) else {
         probe.warn(format!("the LUKS header of {path} is not kept: its length is implausible"));
         return None;
     };
-    let bytes = probe.beginning(path, length)?;
+    let bytes = probe.read_prefix(path, length)?;
     if bytes.len() < length || !bytes.starts_with(b"LUKS\xba\xbe") {
         probe.warn(format!("the LUKS header of {path} is not kept: it could not be read completely"));
         return None;

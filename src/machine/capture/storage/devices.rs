@@ -1,7 +1,7 @@
 //! Reads device metadata: identities, partition tables, arrays, volume groups.
 
-use crate::capture::probe::{Probe, safe_name};
-use crate::capture::storage::facts::{Facts, is_raid};
+use crate::capture::probe::{SystemProbe, safe_name};
+use crate::capture::storage::facts::{StorageFacts, is_raid};
 use crate::parse::{lvm, md, sfdisk};
 use crate::script;
 
@@ -9,7 +9,7 @@ use crate::script;
 /// directory.
 const PRINT_GROUP: &str = script!("devices/print_group.sh").trim_ascii();
 
-pub fn read(probe: &mut Probe, facts: &mut Facts) {
+pub fn read(probe: &mut SystemProbe, facts: &mut StorageFacts) {
     read_links(probe, facts);
     for block in facts.blocks.clone() {
         let kname = block.kname.as_str();
@@ -30,7 +30,7 @@ pub fn read(probe: &mut Probe, facts: &mut Facts) {
         let has_parts =
             facts.blocks.iter().any(|one| one.kind == "part" && one.parents.contains(&block.kname));
         let is_known = table.is_none_or(|table| matches!(table.as_str(), "gpt" | "dos" | "PMBR"));
-        if Facts::may_hold_table(&block)
+        if StorageFacts::may_hold_table(&block)
             && is_known
             && (facts.column(&block, "pttype").is_some() || has_parts)
         {
@@ -48,7 +48,7 @@ pub fn read(probe: &mut Probe, facts: &mut Facts) {
 }
 
 /// Reads `/dev/disk/by-id` and similar directories; the result is grouped by the links' targets.
-fn read_links(probe: &mut Probe, facts: &mut Facts) {
+fn read_links(probe: &mut SystemProbe, facts: &mut StorageFacts) {
     for directory in ["by-id", "by-path"] {
         for name in probe.list(&format!("/dev/disk/{directory}")) {
             let target = probe.link(&format!("/dev/disk/{directory}/{name}"));
@@ -62,14 +62,14 @@ fn read_links(probe: &mut Probe, facts: &mut Facts) {
 }
 
 /// Reads the identifiers that lsblk lacks without udev, and checks the first sector for GRUB.
-fn read_identity(probe: &mut Probe, facts: &mut Facts, kname: &str, path: &str) {
+fn read_identity(probe: &mut SystemProbe, facts: &mut StorageFacts, kname: &str, path: &str) {
     let peek =
         |names: &[&str]| names.iter().find_map(|name| probe.peek(&format!("/sys/block/{kname}/{name}")));
     let serial = peek(&["serial", "device/serial"]);
     let wwn = peek(&["wwid", "device/wwid"]).and_then(|wwid| normal_wwn(&wwid));
     facts.serials.extend(serial.map(|serial| (kname.to_owned(), serial)));
     facts.wwns.extend(wwn.map(|wwn| (kname.to_owned(), wwn)));
-    let sector = probe.beginning(path, 512);
+    let sector = probe.read_prefix(path, 512);
     if sector.is_some_and(|sector| sector.windows(4).any(|word| word == b"GRUB")) {
         facts.grub.insert(kname.to_owned());
     }
@@ -84,7 +84,7 @@ fn normal_wwn(wwid: &str) -> Option<String> {
     }
 }
 
-fn read_raid(probe: &mut Probe, facts: &mut Facts, kname: &str, path: &str) {
+fn read_raid(probe: &mut SystemProbe, facts: &mut StorageFacts, kname: &str, path: &str) {
     let name = safe_name(kname);
     let export = probe.run(&format!("mdadm-{name}.export"), "mdadm", &["--detail", "--export", path]);
     let detail = probe.run(&format!("mdadm-{name}.txt"), "mdadm", &["--detail", path]).unwrap_or_default();
@@ -94,7 +94,7 @@ fn read_raid(probe: &mut Probe, facts: &mut Facts, kname: &str, path: &str) {
     }
 }
 
-fn read_lvm(probe: &mut Probe, facts: &mut Facts) {
+fn read_lvm(probe: &mut SystemProbe, facts: &mut StorageFacts) {
     let mut report = |name: &str, columns: &str| {
         let arguments = ["--reportformat", "json", "--units", "b", "--nosuffix", "-o", columns];
         probe.run(&format!("{name}.json"), name, &arguments)

@@ -4,15 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::model::storage::Raid;
 use crate::model::storage::content::{FileSystem, Luks, PartitionTable, PhysicalVolume, VolumeGroup};
-use crate::model::storage::mounts::{CrypttabEntry, FstabEntry, Mount, Swap};
-use crate::parse::lsblk::Block;
-use crate::parse::lvm::Listed;
-use crate::parse::mounts::Usage;
-use crate::parse::sfdisk::Dumped;
+use crate::model::storage::mounts::{CapturedMount, CrypttabEntry, FstabEntry, Swap};
+use crate::parse::lsblk::LsblkDevice;
+use crate::parse::lvm::LvsEntry;
+use crate::parse::mounts::FsUsage;
+use crate::parse::sfdisk::SfdiskPartition;
 
 #[derive(Clone, Debug, Default)]
-pub struct Facts {
-    pub blocks: Vec<Block>,
+pub struct StorageFacts {
+    pub blocks: Vec<LsblkDevice>,
     pub blkid: BTreeMap<String, BTreeMap<String, String>>,
     pub by_id: BTreeMap<String, Vec<String>>,
     pub by_path: BTreeMap<String, Vec<String>>,
@@ -24,25 +24,25 @@ pub struct Facts {
     pub loops: BTreeMap<String, (String, u64)>,
     /// Disks whose first sector contains GRUB.
     pub grub: BTreeSet<String>,
-    pub tables: BTreeMap<String, (PartitionTable, Vec<Dumped>)>,
+    pub tables: BTreeMap<String, (PartitionTable, Vec<SfdiskPartition>)>,
     pub raids: BTreeMap<String, Raid>,
     pub luks: BTreeMap<String, Luks>,
     pub file_systems: BTreeMap<String, FileSystem>,
     /// Physical volumes, by node.
     pub physical: Vec<(String, PhysicalVolume)>,
     pub groups: Vec<VolumeGroup>,
-    pub volumes: Vec<Listed>,
-    pub mounts: Vec<Mount>,
+    pub volumes: Vec<LvsEntry>,
+    pub mounts: Vec<CapturedMount>,
     pub fstab: Vec<FstabEntry>,
     pub crypttab: Vec<CrypttabEntry>,
     pub swaps: Vec<Swap>,
     /// Usage of file systems, by mount point.
-    pub usage: BTreeMap<String, Usage>,
+    pub usage: BTreeMap<String, FsUsage>,
 }
 
-impl Facts {
+impl StorageFacts {
     /// A value from lsblk, falling back to blkid: `fstype`, `uuid`, `label`, `pttype`…
-    pub fn column(&self, block: &Block, name: &str) -> Option<String> {
+    pub fn column(&self, block: &LsblkDevice, name: &str) -> Option<String> {
         let other = match name {
             "fstype" => "TYPE".to_owned(),
             name => name.to_ascii_uppercase(),
@@ -51,7 +51,7 @@ impl Facts {
     }
 
     /// Replaces what is known of the contents of the `probed` devices.
-    pub fn overrule(&mut self, probed: BTreeMap<String, BTreeMap<String, String>>) {
+    pub fn apply_probed(&mut self, probed: BTreeMap<String, BTreeMap<String, String>>) {
         for block in self.blocks.iter_mut().filter(|block| probed.contains_key(&block.path)) {
             block.columns.retain(|name, _| !["fstype", "uuid", "label"].contains(&name.as_str()));
         }
@@ -59,17 +59,17 @@ impl Facts {
     }
 
     /// The type of a device's content, as blkid names it.
-    pub fn content_type(&self, block: &Block) -> Option<String> {
+    pub fn content_type(&self, block: &LsblkDevice) -> Option<String> {
         self.column(block, "fstype")
     }
 
     /// True if a device can have a partition table.
-    pub fn may_hold_table(block: &Block) -> bool {
+    pub fn may_hold_table(block: &LsblkDevice) -> bool {
         matches!(block.kind.as_str(), "disk" | "loop" | "mpath" | "dmraid") || is_raid(block)
     }
 
     /// Resolves every name that is used for a device: LVM, mdadm and fstab may use any of udev's symlinks.
-    pub fn follow(&mut self, read_link: impl Fn(&str) -> Option<String>) {
+    pub fn resolve_links(&mut self, read_link: impl Fn(&str) -> Option<String>) {
         let members = self.raids.values().flat_map(|raid| &raid.members).map(|one| &one.device);
         let nodes = members
             .chain(self.physical.iter().map(|(node, _)| node))
@@ -81,8 +81,8 @@ impl Facts {
     }
 
     /// Finds a device by any of its paths under `/dev`.
-    pub fn block_of(&self, node: &str) -> Option<&Block> {
-        let is_selected = |block: &&Block| {
+    pub fn block_of(&self, node: &str) -> Option<&LsblkDevice> {
+        let is_selected = |block: &&LsblkDevice| {
             node == block.path
                 || node.strip_prefix("/dev/").is_some_and(|name| name == block.kname)
                 || node.strip_prefix("/dev/mapper/").is_some_and(|name| name == block.name)
@@ -93,16 +93,17 @@ impl Facts {
     }
 
     /// The type of the file system that is mounted from a device.
-    pub fn mounted_type(&self, block: &Block) -> Option<String> {
-        let here = |mount: &&Mount| self.block_of(&mount.source).is_some_and(|one| one.kname == block.kname);
+    pub fn mounted_type(&self, block: &LsblkDevice) -> Option<String> {
+        let here =
+            |mount: &&CapturedMount| self.block_of(&mount.source).is_some_and(|one| one.kname == block.kname);
         self.mounts.iter().find(here).map(|mount| mount.fs_type.clone())
     }
 
     /// The mount point of a device, preferring a mount of the whole file system.
-    pub fn mount_point(&self, block: &Block) -> Option<&str> {
+    pub fn mount_point(&self, block: &LsblkDevice) -> Option<&str> {
         let uuid = self.column(block, "uuid");
         // The mount of a btrfs names only one of its devices.
-        let here = |mount: &&Mount| {
+        let here = |mount: &&CapturedMount| {
             let is_member =
                 |one| mount.fs_type == "btrfs" && uuid.is_some() && self.column(one, "uuid") == uuid;
             self.block_of(&mount.source).is_some_and(|one| one.kname == block.kname || is_member(one))
@@ -112,7 +113,7 @@ impl Facts {
     }
 }
 
-pub fn is_raid(block: &Block) -> bool {
+pub fn is_raid(block: &LsblkDevice) -> bool {
     let is_md =
         block.kname.strip_prefix("md").is_some_and(|rest| rest.starts_with(|c: char| c.is_ascii_digit()));
     block.kind != "part" && (is_md || block.kind.starts_with("raid") || block.kind == "linear")

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use crate::capture::storage::facts::{Facts, is_raid};
-use crate::parse::lsblk::Block;
+use crate::capture::storage::facts::{StorageFacts, is_raid};
+use crate::parse::lsblk::LsblkDevice;
 use crate::parse::md;
 
 /// The unique key of each device, by kernel name.
-pub fn assign(facts: &Facts) -> BTreeMap<String, String> {
+pub fn assign(facts: &StorageFacts) -> BTreeMap<String, String> {
     let mut keys: BTreeMap<String, String> = BTreeMap::new();
     let mut taken: Vec<String> = Vec::new();
     for block in &facts.blocks {
@@ -23,7 +23,7 @@ pub fn assign(facts: &Facts) -> BTreeMap<String, String> {
     keys
 }
 
-fn key(facts: &Facts, block: &Block, parent: Option<&str>) -> String {
+fn key(facts: &StorageFacts, block: &LsblkDevice, parent: Option<&str>) -> String {
     let column = |name: &str| facts.column(block, name);
     let kname = &block.kname;
     match block.kind.as_str() {
@@ -71,7 +71,7 @@ fn key(facts: &Facts, block: &Block, parent: Option<&str>) -> String {
     }
 }
 
-fn disk(facts: &Facts, block: &Block) -> String {
+fn disk(facts: &StorageFacts, block: &LsblkDevice) -> String {
     let wwn = block.column("wwn").or_else(|| facts.wwns.get(&block.kname).cloned());
     let serial = block.column("serial").or_else(|| facts.serials.get(&block.kname).cloned());
     let by_id = facts.by_id.get(&block.kname).and_then(|names| names.first());
@@ -84,7 +84,7 @@ fn disk(facts: &Facts, block: &Block) -> String {
 }
 
 /// A partition's number: from its table, from lsblk, or from the end of its name.
-pub fn number(facts: &Facts, block: &Block) -> u32 {
+pub fn number(facts: &StorageFacts, block: &LsblkDevice) -> u32 {
     let dumped = facts.tables.values().flat_map(|(_, dumped)| dumped).find(|one| one.node == block.path);
     let reported = dumped.map(|one| one.partition.number);
     let reported = reported.or_else(|| block.number("partn").and_then(|number| number.try_into().ok()));

@@ -9,19 +9,19 @@ mod devices;
 mod facts;
 mod keys;
 
-use facts::Facts;
+use facts::StorageFacts;
 
-use crate::capture::probe::Probe;
-use crate::model::storage::Storage;
+use crate::capture::probe::SystemProbe;
+use crate::model::storage::StorageLayout;
 use crate::parse::{lsblk, mounts};
 
-pub fn collect(probe: &mut Probe) -> Storage {
-    collect_knowing(probe, "")
+pub fn collect(probe: &mut SystemProbe) -> StorageLayout {
+    collect_with_probed(probe, "")
 }
 
 /// `probed` is output of blkid that overrules what is cached.
-pub fn collect_knowing(probe: &mut Probe, probed: &str) -> Storage {
-    let mut facts = Facts::default();
+pub fn collect_with_probed(probe: &mut SystemProbe, probed: &str) -> StorageLayout {
+    let mut facts = StorageFacts::default();
     if let Some(file) = probe.file("/etc/fstab") {
         facts.fstab = mounts::parse_fstab(&file);
     }
@@ -33,24 +33,24 @@ pub fn collect_knowing(probe: &mut Probe, probed: &str) -> Storage {
     }
     if probe.is_live() {
         read_kernel(probe, &mut facts);
-        facts.overrule(lsblk::parse_blkid(probed));
+        facts.apply_probed(lsblk::parse_blkid(probed));
         devices::read(probe, &mut facts);
-        facts.follow(|node| probe.link(node));
+        facts.resolve_links(|node| probe.link(node));
         contents::read(probe, &mut facts);
     }
     build::build(facts)
 }
 
 /// Devices and mounts without the details of their contents, which take many programs to read.
-pub fn collect_in_brief(probe: &mut Probe) -> Storage {
+pub fn collect_summary(probe: &mut SystemProbe) -> StorageLayout {
     let fstab = probe.file("/etc/fstab").map(|file| mounts::parse_fstab(&file)).unwrap_or_default();
-    let mut facts = Facts { fstab, ..Facts::default() };
+    let mut facts = StorageFacts { fstab, ..StorageFacts::default() };
     read_kernel(probe, &mut facts);
-    facts.follow(|node| probe.link(node));
+    facts.resolve_links(|node| probe.link(node));
     build::build(facts)
 }
 
-fn read_kernel(probe: &mut Probe, facts: &mut Facts) {
+fn read_kernel(probe: &mut SystemProbe, facts: &mut StorageFacts) {
     // lsblk only shows recent changes after udev has processed them.
     probe.run("udevadm.txt", "udevadm", &["settle", "--timeout=10"]);
     // Request all columns: their names differ between versions, and an unknown name is an error.

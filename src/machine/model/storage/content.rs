@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "type", rename_all = "kebab-case")]
-pub enum Content {
+pub enum DeviceContent {
     /// A partition table. Each partition is a child of this device.
     PartitionTable(PartitionTable),
     /// A RAID member. The array is a child of this device.

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Mount {
+pub struct CapturedMount {
     pub target: String,
     /// The source, as the kernel reports it: `/dev/sda1`, `server:/export`, `tmpfs`.
     pub source: String,
@@ -59,29 +59,29 @@ const VIEWS: [&str; 7] =
 
 /// Where the files of a mount are stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Keeping {
+pub enum MountClass {
     /// In this file system, on this machine. The default for unknown types.
-    Own,
+    Local,
     View,
     Remote,
     Volatile,
 }
 
-impl Mount {
-    pub fn keeping(&self) -> Keeping {
+impl CapturedMount {
+    pub fn class(&self) -> MountClass {
         match self.fs_type.as_str() {
-            kind if self.target == "/" && !VOLATILE.contains(&kind) => Keeping::Own,
-            kind if VOLATILE.contains(&kind) || self.source == OWN_SOURCE => Keeping::Volatile,
+            kind if self.target == "/" && !VOLATILE.contains(&kind) => MountClass::Local,
+            kind if VOLATILE.contains(&kind) || self.source == OWN_SOURCE => MountClass::Volatile,
             kind if REMOTE.iter().any(|remote| kind.starts_with(remote)) || self.source.contains("://") => {
-                Keeping::Remote
+                MountClass::Remote
             }
-            kind if VIEWS.contains(&kind) => Keeping::View,
-            _ => Keeping::Own,
+            kind if VIEWS.contains(&kind) => MountClass::View,
+            _ => MountClass::Local,
         }
     }
 
     /// Whether this mount has all the files of `other`, as when that is a bind mount or a subvolume.
-    pub fn shows(&self, other: &Self) -> bool {
+    pub fn contains(&self, other: &Self) -> bool {
         let is_same = match (&self.device, &other.device) {
             // A ZFS dataset's source is unique, but other types may use the same source for all their mounts.
             (None, None) => {

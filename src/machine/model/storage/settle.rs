@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize as _, Deserializer};
 
-use crate::model::storage::{Device, Storage};
+use crate::model::storage::{StorageDevice, StorageLayout};
 
 /// Sorts devices topologically, parents first; `links` returns the names of a device and its parents. Those in a cycle,
 /// which no kernel reports, come last.
@@ -22,7 +22,7 @@ pub fn parents_first<T>(mut left: Vec<T>, links: fn(&T) -> (&String, &Vec<String
     }
 }
 
-pub fn settled(mut storage: Storage) -> Storage {
+pub fn normalized(mut storage: StorageLayout) -> StorageLayout {
     // The kernel may list a volume before physical volumes of its group that it does not use.
     let (mut later, mut backwards) = (BTreeSet::new(), storage.devices.iter().rev());
     if !backwards.all(|one| later.insert(&one.key) && !one.parents.iter().any(|key| later.contains(key))) {
@@ -30,23 +30,23 @@ pub fn settled(mut storage: Storage) -> Storage {
     }
     let fstab = storage.fstab.iter_mut().map(|entry| &mut entry.device);
     for key in fstab.chain(storage.crypttab.iter_mut().map(|entry| &mut entry.device)).flatten() {
-        if let Some(volume) = shown_by(&storage.devices, key) {
+        if let Some(volume) = volume_with_same_uuid(&storage.devices, key) {
             key.clone_from(&volume.key);
         }
     }
     storage
 }
 
-pub fn read<'de, D: Deserializer<'de>>(from: D) -> Result<Storage, D::Error> {
-    Storage::deserialize(from).map(settled)
+pub fn read<'de, D: Deserializer<'de>>(from: D) -> Result<StorageLayout, D::Error> {
+    StorageLayout::deserialize(from).map(normalized)
 }
 
 /// The volume that has the same UUID as the internal LVM device `key`.
-fn shown_by<'a>(devices: &'a [Device], key: &str) -> Option<&'a Device> {
-    let uuid = devices.iter().find(|one| one.key == key && one.is_inside_lvm())?.uuid()?;
+fn volume_with_same_uuid<'a>(devices: &'a [StorageDevice], key: &str) -> Option<&'a StorageDevice> {
+    let uuid = devices.iter().find(|one| one.key == key && one.is_lvm_internal())?.uuid()?;
     devices
         .iter()
-        .filter(|one| one.uuid() == Some(uuid) && !one.is_inside_lvm())
+        .filter(|one| one.uuid() == Some(uuid) && !one.is_lvm_internal())
         .min_by_key(|one| one.is_snapshot())
 }
 
@@ -55,16 +55,16 @@ mod tests {
     use super::*;
     use crate::model::SystemState;
     use crate::model::storage::DeviceKind;
-    use crate::model::storage::content::{Content, FileSystem};
+    use crate::model::storage::content::{DeviceContent, FileSystem};
     use crate::model::storage::mounts::FstabEntry;
 
     #[test]
     fn a_stored_volume_follows_its_group_and_fstab_names_it_rather_than_its_half() {
-        let disk = |key: &str| Device { key: key.into(), ..Device::default() };
-        let above = |key, kind, parents: &[&str]| Device {
+        let disk = |key: &str| StorageDevice { key: key.into(), ..StorageDevice::default() };
+        let above = |key, kind, parents: &[&str]| StorageDevice {
             kind,
             parents: parents.iter().map(|key| (*key).into()).collect(),
-            content: Some(Content::FileSystem(FileSystem {
+            content: Some(DeviceContent::FileSystem(FileSystem {
                 uuid: Some("F".into()),
                 ..FileSystem::default()
             })),

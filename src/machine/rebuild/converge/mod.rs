@@ -12,19 +12,19 @@ mod packages;
 
 use std::collections::BTreeMap;
 
-use crate::action::{Action, CommandLine, Operation, Stage};
+use crate::action::{ActionOperation, CommandLine, PlanAction, RestoreStage};
 use crate::model::SystemState;
 use crate::rebuild::error::RebuildError;
-use crate::rebuild::request::Rebuild;
+use crate::rebuild::request::RebuildPlan;
 use crate::script;
 
 /// Runs systemctl `$0` for each unit, and lists those for which it failed.
 const UNITS: &str = script!("units.sh").trim_ascii();
 
 /// The captured state, and the system to adapt.
-pub struct Converge<'a> {
+pub struct ConvergeRequest<'a> {
     pub captured: &'a SystemState,
-    pub here: &'a SystemState,
+    pub current: &'a SystemState,
     pub root: &'a str,
     /// Install packages too, not only accounts.
     pub has_packages: bool,
@@ -32,31 +32,31 @@ pub struct Converge<'a> {
     pub has_files: bool,
 }
 
-pub fn plan(asked: &Converge<'_>) -> Result<Rebuild, RebuildError> {
-    let mut rebuild = Rebuild::default();
-    asked.check_names()?;
-    accounts::plan(asked, &mut rebuild);
-    packages::plan(asked, &mut rebuild);
-    let settled = if asked.has_packages { Stage::Packages } else { Stage::Users };
-    accounts::settle(asked, settled, &mut rebuild);
-    asked.units(&mut rebuild);
+pub fn plan(request: &ConvergeRequest<'_>) -> Result<RebuildPlan, RebuildError> {
+    let mut rebuild = RebuildPlan::default();
+    request.check_names()?;
+    accounts::plan(request, &mut rebuild);
+    packages::plan(request, &mut rebuild);
+    let settled = if request.has_packages { RestoreStage::Packages } else { RestoreStage::Users };
+    accounts::update_users(request, settled, &mut rebuild);
+    request.units(&mut rebuild);
     Ok(rebuild)
 }
 
-impl Converge<'_> {
-    fn inside(&self, words: impl IntoIterator<Item = impl Into<String>>) -> CommandLine {
+impl ConvergeRequest<'_> {
+    fn in_root(&self, words: impl IntoIterator<Item = impl Into<String>>) -> CommandLine {
         let command = CommandLine::new(words);
-        if self.root == "/" { command } else { command.within(self.root) }
+        if self.root == "/" { command } else { command.with_chroot(self.root) }
     }
 
     fn script(&self, script: &str, arguments: impl IntoIterator<Item = String>) -> CommandLine {
         let fixed = ["sh", "-c", script].map(str::to_owned);
-        self.inside(fixed.into_iter().chain(arguments))
+        self.in_root(fixed.into_iter().chain(arguments))
     }
 
     /// Validates names used in command lines. A genuine capture has no name that looks like an option.
     fn check_names(&self) -> Result<(), RebuildError> {
-        let hostile = |what, name: &str| Err(RebuildError::Hostile { what, name: name.to_owned() });
+        let hostile = |what, name: &str| Err(RebuildError::InvalidName { what, name: name.to_owned() });
         let is_plain = |name: &str| {
             let known = |c: char| c.is_ascii_alphanumeric() || "+_.-:~@\\$".contains(c);
             !name.is_empty() && !name.starts_with(['-', '.']) && name.chars().all(known)
@@ -78,9 +78,14 @@ impl Converge<'_> {
         }
     }
 
-    fn units(&self, rebuild: &mut Rebuild) {
-        let here: BTreeMap<&str, &str> =
-            self.here.services.units.iter().map(|unit| (unit.name.as_str(), unit.state.as_str())).collect();
+    fn units(&self, rebuild: &mut RebuildPlan) {
+        let here: BTreeMap<&str, &str> = self
+            .current
+            .services
+            .units
+            .iter()
+            .map(|unit| (unit.name.as_str(), unit.state.as_str()))
+            .collect();
         let with = |wanted: &str, differs: fn(Option<&str>) -> bool| -> Vec<String> {
             let units = self.captured.services.units.iter().filter(|unit| unit.state == wanted);
             // Without their files, our own timers are left to `setup`.
@@ -102,7 +107,7 @@ impl Converge<'_> {
             ("disable", with("disabled", |state| state != Some("disabled"))),
             ("mask", with("masked", |state| state != Some("masked"))),
         ];
-        let mut add = chain(rebuild, Stage::Services);
+        let mut add = chain(rebuild, RestoreStage::Services);
         for (verb, units) in changes {
             if !units.is_empty() {
                 let title = format!("{verb} {} units", units.len());
@@ -117,12 +122,13 @@ impl Converge<'_> {
 }
 
 /// Returns a closure that appends repeatable actions to `stage`, each depending on its predecessor.
-fn chain(rebuild: &mut Rebuild, stage: Stage) -> impl FnMut(&str, &str, Operation) + '_ {
+fn chain(rebuild: &mut RebuildPlan, stage: RestoreStage) -> impl FnMut(&str, &str, ActionOperation) + '_ {
     let last = rebuild.actions.iter().rfind(|action| action.stage == stage);
     let mut before: Option<String> = last.map(|action| action.id.clone());
     move |id, title, operation| {
         let needs = before.take().into_iter().collect();
-        let action = Action { needs, ..Action::new(format!("converge:{id}"), title, stage, operation) };
+        let action =
+            PlanAction { needs, ..PlanAction::new(format!("converge:{id}"), title, stage, operation) };
         before = Some(action.id.clone());
         rebuild.actions.push(action);
     }
@@ -131,11 +137,11 @@ fn chain(rebuild: &mut Rebuild, stage: Stage) -> impl FnMut(&str, &str, Operatio
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::action::Stdin;
-    use crate::model::Sensitive;
-    use crate::model::accounts::{Group, Password, User};
+    use crate::action::StdinSource;
+    use crate::model::SensitiveString;
+    use crate::model::accounts::{PasswordState, UnixGroup, UnixUser};
     use crate::model::packages::{Package, PackageManager};
-    use crate::model::services::Unit;
+    use crate::model::services::ServiceUnit;
     use crate::rebuild::fixture::shown;
 
     fn package(name: &str, version: &str, is_manual: bool) -> Package {
@@ -152,21 +158,22 @@ mod tests {
         let mut state = SystemState::default();
         state.packages.manager = PackageManager::Dpkg;
         state.packages.installed = packages.to_vec();
-        let group = |(name, gid): &(&str, u32)| Group { name: (*name).into(), gid: *gid, ..Group::default() };
+        let group =
+            |(name, gid): &(&str, u32)| UnixGroup { name: (*name).into(), gid: *gid, ..UnixGroup::default() };
         state.accounts.groups = users.iter().map(group).collect();
-        let user = |(name, uid): &(&str, u32)| User {
+        let user = |(name, uid): &(&str, u32)| UnixUser {
             name: (*name).into(),
             uid: *uid,
             gid: *uid,
             home: format!("/home/{name}"),
             shell: "/bin/sh".into(),
-            ..User::default()
+            ..UnixUser::default()
         };
         state.accounts.users = users.iter().map(user).collect();
-        let unit = |(name, state): &(&str, &str)| Unit {
+        let unit = |(name, state): &(&str, &str)| ServiceUnit {
             name: (*name).into(),
             state: (*state).into(),
-            ..Unit::default()
+            ..ServiceUnit::default()
         };
         state.services.units = units.iter().map(unit).collect();
         state
@@ -184,12 +191,20 @@ mod tests {
             &[("carol", 2001)],
             &[("cron.service", "enabled")],
         );
-        let rebuild =
-            plan(&Converge { captured: &old, here: &here, root: "/", has_packages: true, has_files: true })
-                .unwrap();
+        let rebuild = plan(&ConvergeRequest {
+            captured: &old,
+            current: &here,
+            root: "/",
+            has_packages: true,
+            has_files: true,
+        })
+        .unwrap();
         let install = rebuild.actions.iter().find(|action| action.id == "converge:install").unwrap();
-        let Operation::Run { commands } = &install.operation else { panic!() };
-        assert_eq!(commands[1].stdin, Stdin::Text("bash:amd64 5\nnginx:amd64 1.2-3\nlibz:amd64 1\n".into()));
+        let ActionOperation::Run { commands } = &install.operation else { panic!() };
+        assert_eq!(
+            commands[1].stdin,
+            StdinSource::Text("bash:amd64 5\nnginx:amd64 1.2-3\nlibz:amd64 1\n".into())
+        );
         let lines = shown(&rebuild.actions);
         for expected in [
             "apt-mark manual nginx:amd64",
@@ -217,22 +232,27 @@ mod tests {
         let mut old = state(&[], &[("root", 0), ("bus", 104), ("app", 105), ("own", 106)], &[]);
         let mut here = state(&[], &[("root", 0), ("bus", 100), ("own", 106)], &[]);
         for user in &mut old.accounts.users {
-            user.password = if user.name == "app" { Password::None } else { Password::Set };
-            user.password_hash = Some(Sensitive::new(if user.name == "app" { "*" } else { "$6$x" }));
+            user.password = if user.name == "app" { PasswordState::None } else { PasswordState::Set };
+            user.password_hash = Some(SensitiveString::new(if user.name == "app" { "*" } else { "$6$x" }));
         }
         old.accounts.users[0].shell = "/bin/zsh".into();
         old.accounts.users[1].ageing.maximum_days = Some(90);
-        here.accounts.users[2].password = Password::Set;
-        let rebuild =
-            plan(&Converge { captured: &old, here: &here, root: "/", has_packages: true, has_files: true })
-                .unwrap();
+        here.accounts.users[2].password = PasswordState::Set;
+        let rebuild = plan(&ConvergeRequest {
+            captured: &old,
+            current: &here,
+            root: "/",
+            has_packages: true,
+            has_files: true,
+        })
+        .unwrap();
         let lines = shown(&rebuild.actions);
         assert!(lines.iter().any(|line| line.ends_with(" root -s /bin/zsh")), "{lines:?}");
         assert!(
             lines.iter().any(|line| line.contains("useradd") && line.contains(" app -u 105 -p '*' -r -M"))
         );
         let passwords = rebuild.actions.iter().find(|action| action.id == "converge:passwords").unwrap();
-        let Operation::Run { commands } = &passwords.operation else { panic!() };
+        let ActionOperation::Run { commands } = &passwords.operation else { panic!() };
         assert_eq!(commands[0].argv.last().unwrap(), "root bus");
         assert_eq!(rebuild.warnings.len(), 2, "{:?}", rebuild.warnings);
         assert!(rebuild.warnings[1].contains("the user bus had the number 104 and has 100 here"));
@@ -244,13 +264,18 @@ mod tests {
         held.is_held = true;
         let old = state(&[held, package("tool", "2", true)], &[], &[]);
         let here = state(&[package("db", "1.5", true), package("tool", "1", true)], &[], &[]);
-        let rebuild =
-            plan(&Converge { captured: &old, here: &here, root: "/", has_packages: true, has_files: true })
-                .unwrap();
+        let rebuild = plan(&ConvergeRequest {
+            captured: &old,
+            current: &here,
+            root: "/",
+            has_packages: true,
+            has_files: true,
+        })
+        .unwrap();
         let install = rebuild.actions.iter().find(|action| action.id == "converge:install").unwrap();
         assert_eq!(install.title, "bring 2 packages to their captured versions");
-        let Operation::Run { commands } = &install.operation else { panic!() };
-        assert_eq!(commands[1].stdin, Stdin::Text("db:amd64 1.4 held\ntool:amd64 2\n".into()));
+        let ActionOperation::Run { commands } = &install.operation else { panic!() };
+        assert_eq!(commands[1].stdin, StdinSource::Text("db:amd64 1.4 held\ntool:amd64 2\n".into()));
         assert!(shown(&rebuild.actions).iter().any(|line| line == "apt-mark hold db:amd64"));
     }
 
@@ -260,10 +285,15 @@ mod tests {
         let here = state(&[], &[("root", 0)], &[]);
         old.accounts.users[0].shell = "/bin/zsh".into();
         let order = |has_packages| {
-            let rebuild =
-                plan(&Converge { captured: &old, here: &here, root: "/", has_packages, has_files: true })
-                    .unwrap();
-            let told = |action: &Action| (action.id.clone(), action.stage, action.needs.clone());
+            let rebuild = plan(&ConvergeRequest {
+                captured: &old,
+                current: &here,
+                root: "/",
+                has_packages,
+                has_files: true,
+            })
+            .unwrap();
+            let told = |action: &PlanAction| (action.id.clone(), action.stage, action.needs.clone());
             rebuild.actions.iter().map(told).collect::<Vec<_>>()
         };
         let both = order(true);
@@ -271,27 +301,38 @@ mod tests {
         assert!(place("converge:accounts") < place("converge:install"), "{both:?}");
         assert!(place("converge:install") < place("converge:settle"), "no shell that is not there: {both:?}");
         let settle = &both[place("converge:settle")];
-        assert_eq!((settle.1, settle.2.as_slice()), (Stage::Packages, &["converge:mark-manual".into()][..]));
+        assert_eq!(
+            (settle.1, settle.2.as_slice()),
+            (RestoreStage::Packages, &["converge:mark-manual".into()][..])
+        );
         // A plan without packages has only accounts.
         let alone = order(false);
         let settle = alone.iter().find(|(id, ..)| id == "converge:settle").unwrap();
-        assert_eq!((settle.1, settle.2.as_slice()), (Stage::Users, &["converge:passwords".into()][..]));
+        assert_eq!(
+            (settle.1, settle.2.as_slice()),
+            (RestoreStage::Users, &["converge:passwords".into()][..])
+        );
     }
 
     #[test]
     fn members_that_only_this_machine_has_stay_in_their_groups() {
-        let group = |members: &[&str]| Group {
+        let group = |members: &[&str]| UnixGroup {
             name: "sudo".into(),
             members: members.iter().map(|name| (*name).into()).collect(),
-            ..Group::default()
+            ..UnixGroup::default()
         };
         let made = |captured: &[&str], present: &[&str]| {
             let [mut old, mut here] = [(); 2].map(|()| state(&[], &[], &[]));
             old.accounts.groups = vec![group(captured)];
             here.accounts.groups = vec![group(present)];
-            let asked =
-                Converge { captured: &old, here: &here, root: "/", has_packages: true, has_files: true };
-            let rebuild = plan(&asked).unwrap();
+            let request = ConvergeRequest {
+                captured: &old,
+                current: &here,
+                root: "/",
+                has_packages: true,
+                has_files: true,
+            };
+            let rebuild = plan(&request).unwrap();
             (shown(&rebuild.actions), rebuild.warnings)
         };
         let (lines, warnings) = made(&["alice", "bob"], &["installer", "bob"]);
@@ -313,9 +354,14 @@ mod tests {
             old.packages.architecture = Some("amd64".into());
             old.packages.foreign_architectures = vec!["i386".into()];
             here.packages.architecture = Some(native_here.into());
-            let asked =
-                Converge { captured: &old, here: &here, root: "/", has_packages: true, has_files: true };
-            let lines = shown(&plan(&asked).unwrap().actions);
+            let request = ConvergeRequest {
+                captured: &old,
+                current: &here,
+                root: "/",
+                has_packages: true,
+                has_files: true,
+            };
+            let lines = shown(&plan(&request).unwrap().actions);
             lines
                 .into_iter()
                 .find_map(|line| Some(line.strip_prefix("apt-mark manual ")?.to_owned()))
@@ -330,9 +376,14 @@ mod tests {
     #[test]
     fn a_machine_that_is_the_same_needs_nothing() {
         let same = state(&[package("bash", "5", true)], &[("alice", 2000)], &[("a.service", "enabled")]);
-        let rebuild =
-            plan(&Converge { captured: &same, here: &same, root: "/", has_packages: true, has_files: true })
-                .unwrap();
+        let rebuild = plan(&ConvergeRequest {
+            captured: &same,
+            current: &same,
+            root: "/",
+            has_packages: true,
+            has_files: true,
+        })
+        .unwrap();
         assert_eq!(shown(&rebuild.actions), Vec::<String>::new());
         assert!(rebuild.warnings.is_empty());
     }
@@ -340,15 +391,15 @@ mod tests {
     #[test]
     fn a_name_that_could_be_an_option_is_refused() {
         let old = state(&[package("--purge", "5", true)], &[], &[]);
-        let error = plan(&Converge {
+        let error = plan(&ConvergeRequest {
             captured: &old,
-            here: &SystemState::default(),
+            current: &SystemState::default(),
             root: "/",
             has_packages: true,
             has_files: true,
         })
         .unwrap_err();
-        assert!(matches!(error, RebuildError::Hostile { what: "package", .. }));
+        assert!(matches!(error, RebuildError::InvalidName { what: "package", .. }));
     }
 
     #[test]
@@ -356,9 +407,14 @@ mod tests {
         let mut old = state(&[], &[("admin", 1000), ("former", 1001)], &[]);
         let here = state(&[], &[("admin", 1000)], &[]);
         old.accounts.users.iter_mut().for_each(|user| user.ageing.expires_day = Some(1));
-        let rebuild =
-            plan(&Converge { captured: &old, here: &here, root: "/", has_packages: true, has_files: true })
-                .unwrap();
+        let rebuild = plan(&ConvergeRequest {
+            captured: &old,
+            current: &here,
+            root: "/",
+            has_packages: true,
+            has_files: true,
+        })
+        .unwrap();
         let mut lines = shown(&rebuild.actions);
         lines.retain(|line| line.starts_with("chage"));
         assert_eq!(lines, ["chage -E 1 -I -1 former"]);

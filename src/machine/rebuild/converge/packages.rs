@@ -5,15 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use engine::text::escape::glob;
 
-use crate::action::{CommandLine, Operation, Stage, Stdin};
+use crate::action::{ActionOperation, CommandLine, RestoreStage, StdinSource};
 use crate::model::packages::{Package, PackageManager, PackageStatus};
 use crate::model::{DIRECTORY, RawFile};
-use crate::rebuild::converge::{Converge, chain};
-use crate::rebuild::request::Rebuild;
+use crate::rebuild::converge::{ConvergeRequest, chain};
+use crate::rebuild::request::RebuildPlan;
 use crate::script;
 
 /// Maximum number of packages named in a warning.
-const NAMED_MAX: usize = 10;
+const LISTED_MAX: usize = 10;
 
 /// Installs the packages on standard input, one name and version per line, with `held` if exactly that
 /// version is required. If a version is not available, it installs the newest and reports that. Packages
@@ -28,16 +28,16 @@ const DNF_INSTALL: &str = script!("packages/dnf_install.sh");
 const WRITE: &str = r#"umask 022 && mkdir -p -- "${0%/*}" && cat > "$0" && chmod "$1" "$0""#;
 
 /// An `apt-mark` state, with a predicate for the packages that have it.
-type Mark = (&'static str, fn(&Package) -> bool);
+type AptMark = (&'static str, fn(&Package) -> bool);
 /// Name and architecture: a program may be installed for several architectures.
-type Key<'a> = (&'a str, &'a str);
+type PackageKey<'a> = (&'a str, &'a str);
 
-fn key(package: &Package) -> Key<'_> {
+fn key(package: &Package) -> PackageKey<'_> {
     (&package.name, &package.architecture)
 }
 
-pub(super) fn plan(asked: &Converge<'_>, rebuild: &mut Rebuild) {
-    let (old, new) = (&asked.captured.packages, &asked.here.packages);
+pub(super) fn plan(request: &ConvergeRequest<'_>, rebuild: &mut RebuildPlan) {
+    let (old, new) = (&request.captured.packages, &request.current.packages);
     if old.manager != new.manager || !matches!(old.manager, PackageManager::Dpkg | PackageManager::Rpm) {
         rebuild.warnings.push(format!(
             "packages cannot be compared: {:?} in the snapshot, {:?} here",
@@ -46,16 +46,17 @@ pub(super) fn plan(asked: &Converge<'_>, rebuild: &mut Rebuild) {
         return;
     }
     let whole = |package: &&Package| package.status == PackageStatus::Installed;
-    let here: BTreeMap<Key<'_>, &Package> =
+    let here: BTreeMap<PackageKey<'_>, &Package> =
         new.installed.iter().filter(whole).map(|one| (key(one), one)).collect();
     let wanted: Vec<&Package> = old.installed.iter().filter(whole).collect();
-    let mut add = chain(rebuild, Stage::Packages);
-    let sources = sources(asked);
-    if !asked.has_files {
-        let kept = asked.captured.files.iter().filter(|kept| sources.contains(&&kept.source) && !kept.is_cut);
+    let mut add = chain(rebuild, RestoreStage::Packages);
+    let sources = sources(request);
+    if !request.has_files {
+        let kept =
+            request.captured.files.iter().filter(|kept| sources.contains(&&kept.source) && !kept.is_cut);
         let write = |kept: &RawFile| {
-            let script = asked.script(WRITE, [kept.source.clone(), format!("{:o}", kept.mode & 0o666)]);
-            CommandLine { stdin: Stdin::Entry(format!("{DIRECTORY}/{}", kept.path)), ..script }
+            let script = request.script(WRITE, [kept.source.clone(), format!("{:o}", kept.mode & 0o666)]);
+            CommandLine { stdin: StdinSource::Entry(format!("{DIRECTORY}/{}", kept.path)), ..script }
         };
         let commands: Vec<CommandLine> = kept.map(write).collect();
         if !commands.is_empty() {
@@ -63,31 +64,31 @@ pub(super) fn plan(asked: &Converge<'_>, rebuild: &mut Rebuild) {
         }
     } else if !sources.is_empty() {
         let include = sources.into_iter().map(|path| glob(path)).collect();
-        let files = Operation::RestoreFiles { target: asked.root.to_owned(), include };
+        let files = ActionOperation::RestoreFiles { target: request.root.to_owned(), include };
         add("repositories", "restore repositories and their keys", files);
     }
-    if let Some((title, commands)) = install(asked, &here, &wanted) {
+    if let Some((title, commands)) = install(request, &here, &wanted) {
         add("install", &title, commands.into());
     }
-    let marks: [Mark; 3] = [
+    let marks: [AptMark; 3] = [
         ("manual", |one| one.is_manual == Some(true)),
         ("auto", |one| one.is_manual == Some(false)),
         ("hold", |one| one.is_held),
     ];
     for (mark, what) in marks.into_iter().filter(|_| old.manager == PackageManager::Dpkg) {
-        let names = marked(asked, &here, &wanted, what);
+        let names = marked(request, &here, &wanted, what);
         if !names.is_empty() {
-            let command = asked.inside(["apt-mark".to_owned(), mark.to_owned()].into_iter().chain(names));
+            let command = request.in_root(["apt-mark".to_owned(), mark.to_owned()].into_iter().chain(names));
             add(&format!("mark-{mark}"), &format!("mark packages {mark}"), vec![command].into());
         }
     }
     drop(add);
-    let known: BTreeSet<Key<'_>> = wanted.iter().map(|one| key(one)).collect();
+    let known: BTreeSet<PackageKey<'_>> = wanted.iter().map(|one| key(one)).collect();
     let extra: Vec<&str> = here.keys().filter(|key| !known.contains(*key)).map(|(name, _)| *name).collect();
     if !extra.is_empty() {
         rebuild
             .warnings
-            .push(format!("packages that are not in the snapshot stay installed: {}", folded(&extra)));
+            .push(format!("packages that are not in the snapshot stay installed: {}", summarize(&extra)));
     }
     let changed: Vec<String> = wanted
         .iter()
@@ -101,14 +102,14 @@ pub(super) fn plan(asked: &Converge<'_>, rebuild: &mut Rebuild) {
             }
             _ => "left at the installed version",
         };
-        rebuild.warnings.push(format!("packages of another version are {how}: {}", folded(&changed)));
+        rebuild.warnings.push(format!("packages of another version are {how}: {}", summarize(&changed)));
     }
 }
 
 /// Lists the packages by name, or just counts them if there are many.
-fn folded(packages: &[impl Borrow<str>]) -> String {
+fn summarize(packages: &[impl Borrow<str>]) -> String {
     match packages.len() {
-        ..=NAMED_MAX => packages.join(", "),
+        ..=LISTED_MAX => packages.join(", "),
         count => format!("{count} packages, which `lifeboat system diff` lists"),
     }
 }
@@ -116,8 +117,8 @@ fn folded(packages: &[impl Borrow<str>]) -> String {
 /// The package name to pass to apt or dnf. For dpkg it includes the architecture, because a bare name matches
 /// every architecture. The suffix is omitted for `all` packages, and for native packages if this machine's
 /// architecture differs.
-fn name(asked: &Converge<'_>, package: &Package) -> String {
-    let (old, new) = (&asked.captured.packages, &asked.here.packages);
+fn name(request: &ConvergeRequest<'_>, package: &Package) -> String {
+    let (old, new) = (&request.captured.packages, &request.current.packages);
     let known = &package.architecture;
     let is_native = old.architecture == new.architecture && !["", "all"].contains(&known.as_str());
     let is_qualified = is_native || old.foreign_architectures.contains(known);
@@ -130,11 +131,11 @@ fn name(asked: &Converge<'_>, package: &Package) -> String {
 
 /// The title and commands for installing missing packages and, with apt, correcting versions.
 fn install(
-    asked: &Converge<'_>,
-    here: &BTreeMap<Key<'_>, &Package>,
+    request: &ConvergeRequest<'_>,
+    here: &BTreeMap<PackageKey<'_>, &Package>,
     wanted: &[&Package],
 ) -> Option<(String, Vec<CommandLine>)> {
-    let is_apt = asked.captured.packages.manager == PackageManager::Dpkg;
+    let is_apt = request.captured.packages.manager == PackageManager::Dpkg;
     let (mut list, mut missing, mut changed) = (String::new(), 0, 0);
     for package in wanted {
         match here.get(&key(package)) {
@@ -143,7 +144,7 @@ fn install(
             Some(_) => continue,
         }
         let held = if is_apt && package.is_held { " held" } else { "" };
-        list.push_str(&format!("{} {}{held}\n", name(asked, package), package.version));
+        list.push_str(&format!("{} {}{held}\n", name(request, package), package.version));
     }
     if list.is_empty() {
         return None;
@@ -155,35 +156,35 @@ fn install(
             format!("install {missing} packages, and bring {changed} to their captured versions")
         }
     };
-    let mut commands = lists_renewed(asked);
+    let mut commands = update_list_commands(request);
     let script = if is_apt { APT_INSTALL } else { DNF_INSTALL };
-    commands.push(CommandLine { stdin: Stdin::Text(list), ..asked.script(script, []) });
+    commands.push(CommandLine { stdin: StdinSource::Text(list), ..request.script(script, []) });
     Some((title, commands))
 }
 
 /// Commands that add missing foreign architectures and update apt's package lists.
-fn lists_renewed(asked: &Converge<'_>) -> Vec<CommandLine> {
-    let (old, new) = (&asked.captured.packages, &asked.here.packages);
+fn update_list_commands(request: &ConvergeRequest<'_>) -> Vec<CommandLine> {
+    let (old, new) = (&request.captured.packages, &request.current.packages);
     let lacking = old.foreign_architectures.iter().filter(|one| !new.foreign_architectures.contains(one));
-    let added = lacking.map(|architecture| asked.inside(["dpkg", "--add-architecture", architecture]));
-    let update = (old.manager == PackageManager::Dpkg).then(|| asked.inside(["apt-get", "update", "-q"]));
+    let added = lacking.map(|architecture| request.in_root(["dpkg", "--add-architecture", architecture]));
+    let update = (old.manager == PackageManager::Dpkg).then(|| request.in_root(["apt-get", "update", "-q"]));
     added.chain(update).collect()
 }
 
 /// The packages that have the mark in the capture, but not here.
 fn marked(
-    asked: &Converge<'_>,
-    here: &BTreeMap<Key<'_>, &Package>,
+    request: &ConvergeRequest<'_>,
+    here: &BTreeMap<PackageKey<'_>, &Package>,
     wanted: &[&Package],
     what: fn(&Package) -> bool,
 ) -> Vec<String> {
     let has_it = |one: &Package| here.get(&key(one)).is_some_and(|here| what(here));
-    wanted.iter().filter(|one| what(one) && !has_it(one)).map(|one| name(asked, one)).collect()
+    wanted.iter().filter(|one| what(one) && !has_it(one)).map(|one| name(request, one)).collect()
 }
 
 /// The repository configuration files and their signing keys.
-fn sources<'a>(asked: &Converge<'a>) -> Vec<&'a String> {
-    let old = &asked.captured.packages;
+fn sources<'a>(request: &ConvergeRequest<'a>) -> Vec<&'a String> {
+    let old = &request.captured.packages;
     let mut sources: Vec<&String> = old.repositories.iter().map(|repository| &repository.file).collect();
     sources.extend(old.keys.iter().map(|key| &key.path));
     sources.retain(|path| path.starts_with('/'));
@@ -198,7 +199,7 @@ mod tests {
 
     #[test]
     fn many_packages_are_a_number() {
-        assert_eq!(folded(&["a", "b"]), "a, b");
-        assert!(folded(&["a"; 700]).starts_with("700 packages, "));
+        assert_eq!(summarize(&["a", "b"]), "a, b");
+        assert!(summarize(&["a"; 700]).starts_with("700 packages, "));
     }
 }

@@ -1,15 +1,15 @@
 //! Machines that are rebuilt on other disks and cards than they had.
 
 use super::*;
-use crate::model::network::{Address, Interface, Route};
-use crate::model::storage::content::Content;
+use crate::model::network::{InterfaceAddress, NetworkInterface, NetworkRoute};
+use crate::model::storage::content::DeviceContent;
+use crate::rebuild::expectations::RebuildExpectations;
 use crate::rebuild::fixture::MIB;
-use crate::rebuild::hardware::Card;
-use crate::rebuild::likeness::Likeness;
-use crate::rebuild::survivors::Signature;
+use crate::rebuild::hardware::TargetInterface;
+use crate::rebuild::survivors::DeviceSignature;
 
-fn fitting() -> Options {
-    Options { room: Room::Fit, ..Options::default() }
+fn fitting() -> RebuildOptions {
+    RebuildOptions { resize: ResizePolicy::Fit, ..RebuildOptions::default() }
 }
 
 fn number_after(text: &str, mark: &str) -> u64 {
@@ -46,7 +46,7 @@ fn an_array_of_data_disks_survives_only_with_enough_members() {
         let mut machine = small();
         let members = ["sdb", "sdc", "sdd"].map(|name| {
             let disk = machine.disk(name, 1000, "gpt");
-            machine.part(&disk, 1, 1, 900, Some(Content::RaidMember { array: "aa:bb".into() }))
+            machine.part(&disk, 1, 1, 900, Some(DeviceContent::RaidMember { array: "aa:bb".into() }))
         });
         let array = machine.raid1(&members.each_ref().map(String::as_str), 890, fs("ext4", "da7a", 10));
         let Some(DeviceKind::Raid(raid)) = machine.state.storage.devices.last_mut().map(|one| &mut one.kind)
@@ -56,56 +56,64 @@ fn an_array_of_data_disks_survives_only_with_enough_members() {
         raid.level = level.into();
         machine.fstab("UUID=da7a", "/srv", &array);
         let mut options = fitting();
-        options.present.contents =
-            vec![
-                Signature { disk: "/dev/sdx".into(), serial: Some("S-sdc".into()), uuid: "AAB-B".into() };
-                left
-            ];
+        options.machine.signatures = vec![
+            DeviceSignature {
+                disk: "/dev/sdx".into(),
+                serial: Some("S-sdc".into()),
+                uuid: "AAB-B".into()
+            };
+            left
+        ];
         let rebuild = planned(&machine, &[to_device(SDA, "disk0", "N", 10_000)], &options);
-        assert_eq!(rebuild.hardware.keeps("/srv/orders"), is_kept, "{level} {left}");
+        assert_eq!(rebuild.hardware.is_on_surviving_fs("/srv/orders"), is_kept, "{level} {left}");
         assert_eq!(rebuild.actions.iter().any(|action| action.id == "fstab:left-out"), !is_kept);
-        assert!(!rebuild.hardware.keeps("/srv2") && rebuild.hardware.lacks.is_empty());
-        options.present.contents.iter_mut().for_each(|one| one.serial = Some("another".into()));
+        assert!(!rebuild.hardware.is_on_surviving_fs("/srv2") && rebuild.hardware.lacks.is_empty());
+        options.machine.signatures.iter_mut().for_each(|one| one.serial = Some("another".into()));
         let rebuild = planned(&machine, &[to_device(SDA, "disk0", "N", 10_000)], &options);
         assert_eq!(rebuild.hardware.lacks.concat().contains("half filled"), left > 0);
     }
 }
 
 /// eno1 is on a private network, eno2 leads to the gateway through a bridge, and eno3 is unused.
-fn with_cards(here: &[(&str, &str, bool)]) -> (Vec<String>, Rebuild) {
+fn with_cards(here: &[(&str, &str, bool)]) -> (Vec<String>, RebuildPlan) {
     let mut machine = small();
     let at = |address: &str| {
-        vec![Address { scope: "global".into(), address: address.into(), prefix: 25, ..Address::default() }]
+        vec![InterfaceAddress {
+            scope: "global".into(),
+            address: address.into(),
+            prefix: 25,
+            ..InterfaceAddress::default()
+        }]
     };
-    let card = |name: &str| Interface {
+    let card = |name: &str| NetworkInterface {
         name: name.into(),
         link_type: "ether".into(),
         mac: Some(format!("of-{name}")),
-        ..Interface::default()
+        ..NetworkInterface::default()
     };
     machine.state.network.interfaces = vec![
-        Interface { addresses: at("192.0.2.7"), ..card("eno1") },
-        Interface { master: Some("br0".into()), ..card("eno2") },
+        NetworkInterface { addresses: at("192.0.2.7"), ..card("eno1") },
+        NetworkInterface { master: Some("br0".into()), ..card("eno2") },
         card("eno3"),
-        Interface { kind: Some("bridge".into()), addresses: at("192.0.2.130"), ..card("br0") },
+        NetworkInterface { kind: Some("bridge".into()), addresses: at("192.0.2.130"), ..card("br0") },
     ];
     let (gateway, interface) = (Some("g".into()), Some("br0".into()));
-    machine.state.network.routes = vec![Route {
+    machine.state.network.routes = vec![NetworkRoute {
         destination: "default".into(),
         table: "main".into(),
         gateway,
         interface,
-        ..Route::default()
+        ..NetworkRoute::default()
     }];
     let mut options = fitting();
-    let new = |(name, mac, has_link): &(&str, &str, bool)| Card {
+    let new = |(name, mac, has_link): &(&str, &str, bool)| TargetInterface {
         name: (*name).into(),
         mac: (*mac).into(),
         has_link: Some(*has_link),
         driver: None,
         subnets: Vec::from_iter((*mac == "near-gateway").then(|| "192.0.2.128/25".into())),
     };
-    options.present.cards = here.iter().map(new).collect();
+    options.machine.interfaces = here.iter().map(new).collect();
     let rebuild = planned(&machine, &[to_device(SDA, "disk0", "N", 10_000)], &options);
     let names = rebuild.actions.iter().filter_map(|action| action.title.strip_prefix("keep the name "));
     (names.map(str::to_owned).collect(), rebuild)
@@ -129,21 +137,21 @@ fn cards_are_paired_by_address_then_by_network_then_by_cable_and_the_gateway_com
 #[test]
 fn a_name_that_the_kernel_gives_to_another_card_is_not_promised() {
     let (mut machine, mut options) = (small(), fitting());
-    machine.state.network.interfaces = vec![Interface {
+    machine.state.network.interfaces = vec![NetworkInterface {
         name: "eth0".into(),
         link_type: "ether".into(),
         mac: Some("old".into()),
-        addresses: vec![Address { scope: "global".into(), ..Address::default() }],
-        ..Interface::default()
+        addresses: vec![InterfaceAddress { scope: "global".into(), ..InterfaceAddress::default() }],
+        ..NetworkInterface::default()
     }];
     for cabled in ["eth0", "eth1"] {
-        let card = |name: &str| Card {
+        let card = |name: &str| TargetInterface {
             name: name.into(),
             mac: name.into(),
             has_link: Some(name == cabled),
-            ..Card::default()
+            ..TargetInterface::default()
         };
-        options.present.cards = ["eth0", "eth1"].map(card).into();
+        options.machine.interfaces = ["eth0", "eth1"].map(card).into();
         let lacks = planned(&machine, &[to_device(SDA, "disk0", "N", 10_000)], &options).hardware.lacks;
         assert_eq!(lacks.concat().contains("move the cable"), cabled == "eth1");
     }
@@ -154,18 +162,18 @@ fn a_newer_mkfs_is_told_to_leave_out_its_new_features_and_is_caught_if_it_does_n
     let (mut machine, mut options) = (layered(), fitting());
     let set = |machine: &mut Machine, features: &[&str]| {
         let home = machine.state.storage.devices.last_mut().unwrap();
-        let Some(Content::FileSystem(fs)) = &mut home.content else { panic!() };
+        let Some(DeviceContent::FileSystem(fs)) = &mut home.content else { panic!() };
         fs.features = features.iter().map(|name| (*name).to_owned()).collect();
         home.clone()
     };
     let same = set(&mut machine, &["crc"]);
-    options.present.mkfs_help.insert("xfs".into(), "[-i sparse=0|1,nrext64=0|1]".into());
+    options.machine.mkfs_help.insert("xfs".into(), "[-i sparse=0|1,nrext64=0|1]".into());
     let rebuild =
         planned(&machine, &[to_image(SDA, "disk0", 10_000), to_image(SDB, "disk1", 10_000)], &options);
     let command = shown(&rebuild.actions).into_iter().find(|line| line.starts_with("mkfs.xfs")).unwrap();
     assert!(command.contains("nrext64=0") && !command.contains("parent"), "{command}");
-    let Operation::Inspect(inspection) = &rebuild.actions.last().unwrap().operation else { panic!() };
-    let Likeness { devices, .. } = &inspection.likeness;
+    let ActionOperation::Inspect(inspection) = &rebuild.actions.last().unwrap().operation else { panic!() };
+    let RebuildExpectations { devices, .. } = &inspection.likeness;
     let differences = |made| devices.last().unwrap().differences(Some(&made)).concat();
     assert_eq!(differences(same), "");
     assert!(
@@ -179,12 +187,12 @@ fn files_that_were_compressed_are_compressed_again() {
     let disk = machine.disk("sda", 1000, "gpt");
     let device = Some(machine.part(&disk, 1, 1, 900, fs("btrfs", "b7", 500)));
     let options = vec!["ro".into(), "compress=zstd:1".into()];
-    machine.state.storage.mounts.push(Mount {
+    machine.state.storage.mounts.push(CapturedMount {
         target: "/".into(),
         fs_root: "/".into(),
         device,
         options,
-        ..Mount::default()
+        ..CapturedMount::default()
     });
     let commands = shown(&planned(&machine, &[to_image(SDA, "disk0", 1000)], &fitting()).actions);
     assert!(

@@ -1,12 +1,12 @@
 //! The result of a comparison: how many files of a folder were lost, and in which way.
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Amount {
+pub struct FileTally {
     pub files: u64,
     pub bytes: u64,
 }
 
-impl Amount {
+impl FileTally {
     fn plus(self, other: Self) -> Self {
         Self { files: self.files + other.files, bytes: self.bytes.saturating_add(other.bytes) }
     }
@@ -19,28 +19,28 @@ impl Amount {
 /// The changes in one area: a source, or a directory that is evaluated separately. Replaceable files are counted only
 /// in `encrypted`.
 #[derive(Clone, Debug, Default)]
-pub struct Area {
+pub struct AreaChanges {
     pub path: Vec<u8>,
     /// True if a symlink has replaced the directory, so that backups no longer reach its files.
     pub is_link: bool,
     /// Zero until `Comparison::count_before`.
-    pub before: Amount,
-    pub encrypted: Amount,
+    pub before: FileTally,
+    pub encrypted: FileTally,
     /// Emptied, zeroed or made unreadable in another way.
-    pub overwritten: Amount,
-    pub deleted: Amount,
+    pub overwritten: FileTally,
+    pub deleted: FileTally,
     /// How many of the deleted files had high-entropy contents.
-    pub deleted_noise: u64,
-    pub added: Amount,
+    pub deleted_high_entropy: u64,
+    pub added: FileTally,
 }
 
-impl Area {
+impl AreaChanges {
     pub fn include(&mut self, inner: &Self) {
         self.before = self.before.plus(inner.before);
         self.encrypted = self.encrypted.plus(inner.encrypted);
         self.overwritten = self.overwritten.plus(inner.overwritten);
         self.deleted = self.deleted.plus(inner.deleted);
-        self.deleted_noise += inner.deleted_noise;
+        self.deleted_high_entropy += inner.deleted_high_entropy;
         self.added = self.added.plus(inner.added);
     }
 }

@@ -8,55 +8,55 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::path::PathBuf;
 
-use engine::backup::prepare::Catalogues;
+use engine::backup::prepare::FilesCachePair;
 use engine::base::time::Timestamp;
 use engine::repo::snapshot::Snapshot;
 use engine::repo::tree::{decode_directory, decode_entry};
-use engine::sources::catalogue::{Catalogue, DirRecord, EntryRecord};
+use engine::sources::content_class::ContentClass;
+use engine::sources::files_cache::{DirRecord, EntryRecord, FilesCache};
 use engine::sources::list::join;
-use engine::sources::texture::Texture;
 use engine::sys::exact_path::{bytes_of, path_of};
 use engine::sys::stat::FileKind;
 
-use crate::health::change::area::{Amount, Area};
+use crate::health::change::area::{AreaChanges, FileTally};
+use crate::health::change::classify::{FileChange, is_normally_encrypted};
 use crate::health::change::dumps;
-use crate::health::change::fate::{Fate, is_noise_by_nature};
-use crate::health::change::names::{Worth, is_archive, is_area, is_document};
+use crate::health::change::names::{Importance, is_archive, is_area, is_document};
 
 /// If this many different files get identical contents, they count as overwritten rather than edited.
-const ALIKE_MIN: usize = 10;
+const IDENTICAL_MIN: usize = 10;
 
 /// A file whose contents are no longer at its path.
-struct Departed {
+struct RemovedFile {
     contents: u64,
     bytes: u64,
-    fate: Fate,
-    texture: Texture,
+    change: FileChange,
+    texture: ContentClass,
     /// True if its owner kept it encrypted.
-    was_noise: bool,
-    place: Place,
+    was_encrypted: bool,
+    location: FileContext,
 }
 
 /// A file at a new path.
-struct Arrived {
+struct AddedFile {
     contents: u64,
     bytes: u64,
-    is_noise: bool,
-    place: Place,
+    is_high_entropy: bool,
+    location: FileContext,
 }
 
 #[derive(Clone, Copy)]
-struct Place {
-    /// Its index in `Comparison::areas`.
+struct FileContext {
+    /// Its index in `BackupDiff::areas`.
     area: u32,
     /// The number of the nearest ancestor directory that exists in both backups, since an attacker may rename files and
     /// directories.
-    neighbourhood: u32,
-    worth: Worth,
+    common_ancestor: u32,
+    importance: Importance,
 }
 
-pub struct Comparison<'a> {
-    catalogues: Catalogues<'a>,
+pub struct BackupDiff<'a> {
+    caches: FilesCachePair<'a>,
     sources: BTreeSet<Vec<u8>>,
     /// Disks and sources that the backup itself reports.
     missing: BTreeSet<Vec<u8>>,
@@ -64,76 +64,84 @@ pub struct Comparison<'a> {
     areas: HashMap<Vec<u8>, u32>,
     /// Directories that have become symlinks.
     links: HashSet<Vec<u8>>,
-    departed: Vec<Departed>,
-    arrived: Vec<Arrived>,
+    removed: Vec<RemovedFile>,
+    added: Vec<AddedFile>,
     /// Contents that the new backup is known to have.
     present: HashSet<u64>,
     /// The files in the previous backup, by area.
-    before: HashMap<u32, Amount>,
+    before: HashMap<u32, FileTally>,
     /// The folder of one file that was encrypted or overwritten.
     pub example: Option<Vec<u8>>,
     /// The size of the files that are new, or whose change can be classified from their first and last bytes.
-    pub understood_bytes: u64,
+    pub classified_bytes: u64,
     /// Says which dump or database file has lost most of its contents.
     pub shrunk: Option<String>,
 }
 
-impl<'a> Comparison<'a> {
-    pub fn of(snapshot: &Snapshot, catalogues: Catalogues<'a>) -> Self {
+impl<'a> BackupDiff<'a> {
+    pub fn of(snapshot: &Snapshot, caches: FilesCachePair<'a>) -> Self {
         let set = |paths: Vec<PathBuf>| paths.iter().map(|path| bytes_of(path).to_vec()).collect();
         let (sources, missing) = (set(snapshot.source_paths()), set(snapshot.missing_paths()));
         let (links, departed, arrived, present, before) = Default::default();
         let areas = HashMap::from([(b"/".to_vec(), 0)]);
         let mut own = Self {
-            catalogues,
+            caches,
             sources,
             missing,
             areas,
             links,
-            departed,
-            arrived,
+            removed: departed,
+            added: arrived,
             present,
             before,
             example: None,
-            understood_bytes: 0,
+            classified_bytes: 0,
             shrunk: None,
         };
-        let (mut folders, mut count) = (vec![Self::top()], 0);
-        while let Some((path, place)) = folders.pop() {
+        let (mut folders, mut count) = (vec![Self::root()], 0);
+        while let Some((path, location)) = folders.pop() {
             count += 1;
-            own.compare_folder(&path, place, count, &mut folders);
+            own.compare_folder(&path, location, count, &mut folders);
         }
         own
     }
 
-    fn top() -> (Vec<u8>, Place) {
-        (b"/".to_vec(), Place { area: 0, neighbourhood: 0, worth: Worth::Own })
+    fn root() -> (Vec<u8>, FileContext) {
+        (b"/".to_vec(), FileContext { area: 0, common_ancestor: 0, importance: Importance::UserData })
     }
 
     /// The path and context of the directory `name` in `parent`. A source does not inherit its importance from its
     /// ancestors.
-    fn enter(&mut self, parent: &[u8], name: &[u8], above: Place) -> (Vec<u8>, Place) {
+    fn enter(&mut self, parent: &[u8], name: &[u8], above: FileContext) -> (Vec<u8>, FileContext) {
         let path = join(parent, name);
-        let worth = above.worth.of_folder(name);
-        let matters = worth == Worth::Own && (is_area(parent, name) || self.links.contains(&path));
+        let importance = above.importance.of_folder(name);
+        let matters =
+            importance == Importance::UserData && (is_area(parent, name) || self.links.contains(&path));
         if !matters && !self.sources.contains(&path) {
-            return (path, Place { worth, ..above });
+            return (path, FileContext { importance, ..above });
         }
         let next = self.areas.len() as u32;
         let area = *self.areas.entry(path.clone()).or_insert(next);
         let is_of_system = ["/boot", "/usr", "/var/log"].iter().any(|known| known.as_bytes() == path);
-        (path, Place { area, worth: if is_of_system { Worth::Replaceable } else { Worth::Own }, ..above })
+        (
+            path,
+            FileContext {
+                area,
+                importance: if is_of_system { Importance::Replaceable } else { Importance::UserData },
+                ..above
+            },
+        )
     }
 
     fn compare_folder(
         &mut self,
         path: &[u8],
-        mut place: Place,
+        mut location: FileContext,
         number: u32,
-        folders: &mut Vec<(Vec<u8>, Place)>,
+        folders: &mut Vec<(Vec<u8>, FileContext)>,
     ) {
-        let catalogue: &Catalogue = self.catalogues.0;
-        let (old, stored) = (catalogue.directory(path), self.catalogues.1.read(path));
+        let cache: &FilesCache = self.caches.0;
+        let (old, stored) = (cache.directory(path), self.caches.1.read(path));
         let new = stored.as_deref().and_then(DirRecord::decode);
         // A missing root means that the new files cache could not be written.
         if self.missing.contains(path) || path == b"/" && new.is_none() {
@@ -143,17 +151,19 @@ impl<'a> Comparison<'a> {
             if old.chunks == new.chunks {
                 return;
             }
-            place.neighbourhood = number;
+            location.common_ancestor = number;
         }
         let left_out = new.as_ref().and_then(|new| decode_directory(new.left_out).ok()).unwrap_or_default().1;
         let [olds, news] =
             [&old, &new].map(|record| record.as_ref().map(DirRecord::entries).unwrap_or_default());
-        if place.worth == Worth::Own && self.shrunk.is_none() {
+        if location.importance == Importance::UserData && self.shrunk.is_none() {
             self.shrunk = dumps::shrunk_in(path, olds, news);
         }
-        let mut unmet = olds;
-        let added = news.filter(move |is| unmet.seek(is.name).is_none());
-        let archives = added.clone().filter(|is| is_archive(is.name) && is.key.texture != Texture::Noise);
+        let mut unmatched = olds;
+        let added = news.filter(move |is| unmatched.seek(is.name).is_none());
+        let archives = added
+            .clone()
+            .filter(|is| is_archive(is.name) && is.key.content_class != ContentClass::HighEntropy);
         let archives: Vec<&[u8]> = archives.map(|is| is.name).collect();
         let (mut rest, mut deleted) = (news, HashMap::new());
         for was in olds {
@@ -166,10 +176,14 @@ impl<'a> Comparison<'a> {
                     let has_it =
                         |archive: &&[u8]| archive.windows(was.name.len()).any(|part| part == was.name);
                     let is_packed = is.is_none() && archives.iter().any(has_it);
-                    let worth = if is_packed { place.worth.min(Worth::Replaceable) } else { place.worth };
-                    folders.push(self.enter(path, was.name, Place { worth, ..place }));
+                    let importance = if is_packed {
+                        location.importance.min(Importance::Replaceable)
+                    } else {
+                        location.importance
+                    };
+                    folders.push(self.enter(path, was.name, FileContext { importance, ..location }));
                 }
-                Some(is) => self.depart(path, &was, Some(&is), place),
+                Some(is) => self.record_removed(path, &was, Some(&is), location),
                 None => drop(deleted.insert(was.name, was)),
             }
         }
@@ -177,62 +191,80 @@ impl<'a> Comparison<'a> {
             let mut stems =
                 (1..is.name.len()).rev().filter(|at| is.name[*at] == b'.').map(|at| &is.name[..at]);
             if is.key.is(FileKind::Dir) {
-                folders.push(self.enter(path, is.name, place));
+                folders.push(self.enter(path, is.name, location));
             } else if let Some(was) = stems.find_map(|stem| deleted.remove(stem)) {
-                self.depart(path, &was, Some(&is), place);
+                self.record_removed(path, &was, Some(&is), location);
             } else if let Some((contents, _)) =
                 contents_of(&is).filter(|(contents, _)| self.present.insert(*contents))
             {
-                let is_noise = is.key.texture == Texture::Noise && !is_document(is.name);
-                self.understood_bytes += is.key.size();
-                self.arrived.push(Arrived { contents, bytes: is.key.size(), is_noise, place });
+                let is_high_entropy =
+                    is.key.content_class == ContentClass::HighEntropy && !is_document(is.name);
+                self.classified_bytes += is.key.size();
+                self.added.push(AddedFile { contents, bytes: is.key.size(), is_high_entropy, location });
             }
         }
-        deleted.values().for_each(|was| self.depart(path, was, None, place));
+        deleted.values().for_each(|was| self.record_removed(path, was, None, location));
     }
 
     /// Records that the file `was` has been deleted, or replaced by `is` under the same name or with a suffix.
-    fn depart(&mut self, folder: &[u8], was: &EntryRecord<'_>, is: Option<&EntryRecord<'_>>, place: Place) {
+    fn record_removed(
+        &mut self,
+        folder: &[u8],
+        was: &EntryRecord<'_>,
+        is: Option<&EntryRecord<'_>>,
+        location: FileContext,
+    ) {
         let successor = is.and_then(|is| Some((is, contents_of(is)?)));
         let Some((contents, time)) = contents_of(was) else { return };
         let fate = match successor {
-            None => Fate::Deleted,
+            None => FileChange::Deleted,
             Some((_, (new, _))) if new == contents => return,
             Some((is, (new, new_time))) => {
                 self.present.insert(new);
-                let is_opaque = matches!(is.key.texture, Texture::Unknown | Texture::Blank | Texture::Binary);
-                if !is_opaque || is_document(is.name) || place.worth < Worth::Own {
-                    self.understood_bytes += is.key.size();
+                let is_opaque = matches!(
+                    is.key.content_class,
+                    ContentClass::Unknown | ContentClass::Blank | ContentClass::Binary
+                );
+                if !is_opaque || is_document(is.name) || location.importance < Importance::UserData {
+                    self.classified_bytes += is.key.size();
                 }
                 let is_hidden = (was.key.size(), time) == (is.key.size(), new_time);
-                Fate::of_replaced(was, is, is_hidden).unwrap_or(Fate::Edited(new))
+                FileChange::of_replaced(was, is, is_hidden).unwrap_or(FileChange::Edited(new))
             }
         };
-        let (bytes, place) = (was.key.size(), Place { worth: place.worth.of_file(was.name), ..place });
-        if place.worth > Worth::Cache && bytes > 0 && was.key.texture != Texture::Blank {
-            if fate == Fate::Encrypted || fate == Fate::Overwritten && place.worth == Worth::Own {
+        let (bytes, location) =
+            (was.key.size(), FileContext { importance: location.importance.of_file(was.name), ..location });
+        if location.importance > Importance::Cache
+            && bytes > 0
+            && was.key.content_class != ContentClass::Blank
+        {
+            if fate == FileChange::Encrypted
+                || fate == FileChange::Overwritten && location.importance == Importance::UserData
+            {
                 self.example.get_or_insert_with(|| folder.to_vec());
             }
-            self.departed.push(Departed {
+            self.removed.push(RemovedFile {
                 contents,
                 bytes,
-                fate,
-                texture: was.key.texture,
-                was_noise: is_noise_by_nature(was),
-                place,
+                change: fate,
+                texture: was.key.content_class,
+                was_encrypted: is_normally_encrypted(was),
+                location,
             });
         }
     }
 
     /// Counts the files of the previous backup. This takes a full pass over its files cache.
     pub fn count_before(&mut self) {
-        let (catalogue, mut folders): (&Catalogue, _) = (self.catalogues.0, vec![Self::top()]);
-        while let Some((path, place)) = folders.pop() {
-            for entry in catalogue.directory(&path).iter().flat_map(DirRecord::entries) {
+        let (cache, mut folders): (&FilesCache, _) = (self.caches.0, vec![Self::root()]);
+        while let Some((path, location)) = folders.pop() {
+            for entry in cache.directory(&path).iter().flat_map(DirRecord::entries) {
                 if entry.key.is(FileKind::Dir) {
-                    folders.push(self.enter(&path, entry.name, place));
-                } else if entry.key.is(FileKind::File) && place.worth.of_file(entry.name) == Worth::Own {
-                    self.before.entry(place.area).or_default().add(entry.key.size());
+                    folders.push(self.enter(&path, entry.name, location));
+                } else if entry.key.is(FileKind::File)
+                    && location.importance.of_file(entry.name) == Importance::UserData
+                {
+                    self.before.entry(location.area).or_default().add(entry.key.size());
                 }
             }
         }
@@ -240,11 +272,11 @@ impl<'a> Comparison<'a> {
 
     /// Looks for the deleted contents among the files that have not changed. This decodes the whole files cache.
     pub fn find_duplicates(&mut self) {
-        let deleted = self.departed.iter().filter(|one| one.fate == Fate::Deleted);
+        let deleted = self.removed.iter().filter(|one| one.change == FileChange::Deleted);
         let (sought, mut folders): (HashSet<u64>, _) =
             (deleted.map(|one| one.contents).collect(), vec![b"/".to_vec()]);
         while let Some(path) = folders.pop() {
-            let stored = self.catalogues.1.read(&path);
+            let stored = self.caches.1.read(&path);
             for entry in stored.as_deref().and_then(DirRecord::decode).iter().flat_map(DirRecord::entries) {
                 folders.extend(entry.key.is(FileKind::Dir).then(|| join(&path, entry.name)));
                 self.present.extend(
@@ -255,8 +287,8 @@ impl<'a> Comparison<'a> {
     }
 
     /// All areas. Each includes the counts of the areas nested in it, and precedes them. The first is the whole backup.
-    pub fn areas(&self) -> Vec<Area> {
-        let apart = self.areas_apart();
+    pub fn areas(&self) -> Vec<AreaChanges> {
+        let apart = self.areas_without_children();
         let mut areas = apart.clone();
         for inner in &apart {
             for number in
@@ -268,52 +300,64 @@ impl<'a> Comparison<'a> {
         areas
     }
 
-    fn areas_apart(&self) -> Vec<Area> {
-        let mut areas = vec![Area::default(); self.areas.len()];
+    fn areas_without_children(&self) -> Vec<AreaChanges> {
+        let mut areas = vec![AreaChanges::default(); self.areas.len()];
         for (path, number) in &self.areas {
             let before = self.before.get(number).copied().unwrap_or_default();
-            areas[*number as usize] =
-                Area { path: path.clone(), is_link: self.links.contains(path), before, ..Area::default() };
+            areas[*number as usize] = AreaChanges {
+                path: path.clone(),
+                is_link: self.links.contains(path),
+                before,
+                ..AreaChanges::default()
+            };
         }
-        let known: HashSet<u64> = self.departed.iter().map(|one| one.contents).collect();
-        let gone = || self.departed.iter().filter(|one| !self.present.contains(&one.contents));
+        let known: HashSet<u64> = self.removed.iter().map(|one| one.contents).collect();
+        let gone = || self.removed.iter().filter(|one| !self.present.contains(&one.contents));
         // By common ancestor: how many more files have high entropy than before, and how many other files are new.
         let mut news: HashMap<u32, (i64, i64)> = HashMap::new();
-        for one in
-            self.arrived.iter().filter(|one| !known.contains(&one.contents) && one.place.worth > Worth::Cache)
+        for one in self
+            .added
+            .iter()
+            .filter(|one| !known.contains(&one.contents) && one.location.importance > Importance::Cache)
         {
-            let (noise, others) = news.entry(one.place.neighbourhood).or_default();
-            *(if one.is_noise { noise } else { others }) += 1;
-            if one.place.worth == Worth::Own {
-                areas[one.place.area as usize].added.add(one.bytes);
+            let (high_entropy, others) = news.entry(one.location.common_ancestor).or_default();
+            *(if one.is_high_entropy { high_entropy } else { others }) += 1;
+            if one.location.importance == Importance::UserData {
+                areas[one.location.area as usize].added.add(one.bytes);
             }
         }
-        let (mut edits, mut alike) = (HashSet::new(), HashMap::<u64, usize>::new());
+        let (mut edits, mut identical) = (HashSet::new(), HashMap::<u64, usize>::new());
         for one in gone() {
-            match one.fate {
-                Fate::Deleted if one.was_noise => news.entry(one.place.neighbourhood).or_default().0 -= 1,
-                Fate::Edited(new) if edits.insert(one.contents) => *alike.entry(new).or_default() += 1,
+            match one.change {
+                FileChange::Deleted if one.was_encrypted => {
+                    news.entry(one.location.common_ancestor).or_default().0 -= 1
+                }
+                FileChange::Edited(new) if edits.insert(one.contents) => {
+                    *identical.entry(new).or_default() += 1
+                }
                 _ => {}
             }
         }
-        news.retain(|_, (noise, others)| noise > others);
+        news.retain(|_, (high_entropy, others)| high_entropy > others);
         for one in gone() {
-            let area = &mut areas[one.place.area as usize];
-            let noise =
-                news.get_mut(&one.place.neighbourhood).filter(|(noise, _)| *noise > 0 && !one.was_noise);
-            match (one.fate, noise) {
-                (Fate::Encrypted, _) => area.encrypted.add(one.bytes),
-                (Fate::Deleted, Some((noise, _))) => {
-                    *noise -= 1;
+            let area = &mut areas[one.location.area as usize];
+            let high_entropy = news
+                .get_mut(&one.location.common_ancestor)
+                .filter(|(high_entropy, _)| *high_entropy > 0 && !one.was_encrypted);
+            match (one.change, high_entropy) {
+                (FileChange::Encrypted, _) => area.encrypted.add(one.bytes),
+                (FileChange::Deleted, Some((high_entropy, _))) => {
+                    *high_entropy -= 1;
                     area.encrypted.add(one.bytes);
                 }
-                _ if one.place.worth < Worth::Own => {}
-                (Fate::Deleted, None) => {
+                _ if one.location.importance < Importance::UserData => {}
+                (FileChange::Deleted, None) => {
                     area.deleted.add(one.bytes);
-                    area.deleted_noise += u64::from(one.texture == Texture::Noise);
+                    area.deleted_high_entropy += u64::from(one.texture == ContentClass::HighEntropy);
                 }
-                (Fate::Edited(new), _) if alike.get(&new).is_none_or(|count| *count < ALIKE_MIN) => {}
-                (Fate::Edited(_) | Fate::Overwritten, _) => area.overwritten.add(one.bytes),
+                (FileChange::Edited(new), _)
+                    if identical.get(&new).is_none_or(|count| *count < IDENTICAL_MIN) => {}
+                (FileChange::Edited(_) | FileChange::Overwritten, _) => area.overwritten.add(one.bytes),
             }
         }
         areas

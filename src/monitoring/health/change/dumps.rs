@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, HashMap};
 
 use engine::repo::snapshot::attachment::{Attachment, KIND_DATABASE};
-use engine::sources::catalogue::EntryRecord;
+use engine::sources::files_cache::EntryRecord;
 use engine::sources::list::join;
 use engine::sys::error::show_path;
 use engine::sys::stat::FileKind;
@@ -13,9 +13,9 @@ use engine::text::format;
 use crate::health::change::names::{is_database, is_dump};
 
 /// The minimum previous size in bytes, and the minimum shrink factor. A smaller dump holds little more than its schema.
-const DUMP: (u64, u64) = (64 << 10, 4);
+const DUMP_THRESHOLDS: (u64, u64) = (64 << 10, 4);
 /// Higher than for dumps, because a database file also shrinks when it is vacuumed.
-const DATABASE: (u64, u64) = (1 << 20, 20);
+const DATABASE_THRESHOLDS: (u64, u64) = (1 << 20, 20);
 /// With fewer digits, a name has no date.
 const DATE_MIN_DIGITS: usize = 6;
 
@@ -34,7 +34,10 @@ pub fn sizes(attachments: &[Attachment]) -> BTreeMap<String, u64> {
 /// Describes a loss between the [`sizes`] of two backups.
 pub fn shrunk(before: &BTreeMap<String, u64>, now: &BTreeMap<String, u64>) -> Option<String> {
     now.iter().find_map(|(name, bytes)| {
-        Some(format!("the dump of {name} {}", fall(*before.get(name)?, *bytes, DUMP)?))
+        Some(format!(
+            "the dump of {name} {}",
+            describe_shrinkage(*before.get(name)?, *bytes, DUMP_THRESHOLDS)?
+        ))
     })
 }
 
@@ -48,22 +51,22 @@ pub fn shrunk_in<'a>(
         |one: &EntryRecord<'_>| one.key.is(FileKind::File) && (is_dump(one.name) || is_database(one.name));
     let mut smallest: HashMap<Vec<u8>, u64> = HashMap::new();
     for was in olds.filter(is_watched) {
-        let bytes = smallest.entry(series(was.name)).or_insert(u64::MAX);
+        let bytes = smallest.entry(series_name(was.name)).or_insert(u64::MAX);
         *bytes = was.key.size().min(*bytes);
     }
     news.filter(is_watched).find_map(|is| {
-        let limits = if is_dump(is.name) { DUMP } else { DATABASE };
-        let fall = fall(*smallest.get(&series(is.name))?, is.key.size(), limits)?;
+        let limits = if is_dump(is.name) { DUMP_THRESHOLDS } else { DATABASE_THRESHOLDS };
+        let fall = describe_shrinkage(*smallest.get(&series_name(is.name))?, is.key.size(), limits)?;
         Some(format!("{} {fall}", show_path(&join(folder, is.name))))
     })
 }
 
-fn series(name: &[u8]) -> Vec<u8> {
+fn series_name(name: &[u8]) -> Vec<u8> {
     let (digits, rest): (Vec<u8>, Vec<u8>) = name.iter().partition(|byte| byte.is_ascii_digit());
     if is_dump(name) && digits.len() >= DATE_MIN_DIGITS { rest } else { name.to_vec() }
 }
 
-fn fall(was: u64, bytes: u64, (min_bytes, factor): (u64, u64)) -> Option<String> {
+fn describe_shrinkage(was: u64, bytes: u64, (min_bytes, factor): (u64, u64)) -> Option<String> {
     (was >= min_bytes && bytes < was / factor)
         .then(|| format!("shrank from {} to {}", format::size(was), format::size(bytes)))
 }

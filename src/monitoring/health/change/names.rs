@@ -11,28 +11,32 @@ const CIPHERTEXTS: &str = "gpg pgp asc age enc aes kdbx c9r pem crt key br 7z";
 const CIPHER_NAME_MIN_BYTES: usize = 22;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Worth {
+pub enum Importance {
     /// All changes are ignored.
     Cache,
     /// Only its encryption matters, as a sign of an attack.
     Replaceable,
-    Own,
+    UserData,
 }
 
-impl Worth {
+impl Importance {
     /// The importance of the subdirectory `name` of a directory with this importance.
     pub fn of_folder(self, name: &[u8]) -> Self {
         if name.windows(5).any(|part| part.eq_ignore_ascii_case(b"cache")) {
-            Worth::Cache
+            Importance::Cache
         } else if name.starts_with(b".") || is_among(name, REPLACEABLE) {
-            self.min(Worth::Replaceable)
+            self.min(Importance::Replaceable)
         } else {
             self
         }
     }
 
     pub fn of_file(self, name: &[u8]) -> Self {
-        if is_among(extension(name), "log tmp o pyc class iso") { self.min(Worth::Replaceable) } else { self }
+        if is_among(extension(name), "log tmp o pyc class iso") {
+            self.min(Importance::Replaceable)
+        } else {
+            self
+        }
     }
 }
 

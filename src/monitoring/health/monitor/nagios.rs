@@ -6,22 +6,22 @@ use std::time::Duration;
 
 use engine::text::{escape, format};
 
-use crate::health::overview::{Subjects, hosts};
-use crate::health::picture::{Health, JobHealth, Problem, ago};
+use crate::health::overview::{ProblemSubjects, hosts};
+use crate::health::report::{HealthProblem, HealthReport, JobHealth, ago};
 
 /// With more remote jobs than this, their performance data is omitted, because agents truncate long lines.
-const REMOTE_FIGURES_MAX: usize = 10;
+const REMOTE_PERFDATA_MAX: usize = 10;
 
 /// The state of a service; its number is the exit status.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum State {
+pub enum NagiosState {
     Ok,
     Warning,
     Critical,
     Unknown,
 }
 
-impl State {
+impl NagiosState {
     fn as_str(self) -> &'static str {
         ["OK", "WARNING", "CRITICAL", "UNKNOWN"][self as usize]
     }
@@ -29,17 +29,17 @@ impl State {
 
 /// Age limits for the newest backup, set independently of the objectives.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Limits {
+pub struct AgeThresholds {
     pub warning: Option<Duration>,
     pub critical: Option<Duration>,
 }
 
 /// The overall state and the output line covering all jobs.
-pub fn check(health: &Health, limits: Limits) -> (State, String) {
-    let (hosts, subjects) = (hosts(health), Subjects::of(health));
+pub fn check(health: &HealthReport, limits: AgeThresholds) -> (NagiosState, String) {
+    let (hosts, subjects) = (hosts(health), ProblemSubjects::of(health));
     let is_fleet = hosts.iter().any(|host| host.name != health.host);
-    let finding = |problem: &Problem| Finding {
-        state: if problem.is_critical { State::Critical } else { State::Warning },
+    let finding = |problem: &HealthProblem| NagiosFinding {
+        state: if problem.is_critical { NagiosState::Critical } else { NagiosState::Warning },
         host: subjects.host(problem).to_owned(),
         text: format!(
             "{}: {}",
@@ -47,12 +47,12 @@ pub fn check(health: &Health, limits: Limits) -> (State, String) {
             problem.text
         ),
     };
-    let mut found: Vec<Finding> = health.problems.iter().map(finding).collect();
+    let mut found: Vec<NagiosFinding> = health.problems.iter().map(finding).collect();
     found.extend(health.jobs.iter().filter_map(|job| over_limit(job, limits, health)));
     found.sort_by_key(|one| Reverse(one.state));
-    let state = found.first().map_or(State::Ok, |worst| worst.state);
+    let state = found.first().map_or(NagiosState::Ok, |worst| worst.state);
     if health.jobs.is_empty() && found.is_empty() {
-        return (State::Unknown, line(State::Unknown, "there is no job to check"));
+        return (NagiosState::Unknown, line(NagiosState::Unknown, "there is no job to check"));
     }
     let mut sentences: Vec<String> = found.iter().map(|one| one.text.clone()).collect();
     if hosts.len() > 1 {
@@ -73,11 +73,11 @@ pub fn check(health: &Health, limits: Limits) -> (State, String) {
         };
         sentences = health.jobs.iter().map(each).collect();
     }
-    (state, format!("{} | {}", line(state, &sentences.join("; ")), figures(health, limits)))
+    (state, format!("{} | {}", line(state, &sentences.join("; ")), perfdata(health, limits)))
 }
 
-struct Finding {
-    state: State,
+struct NagiosFinding {
+    state: NagiosState,
     host: String,
     text: String,
 }
@@ -87,24 +87,24 @@ fn age(job: &JobHealth) -> Option<u64> {
     Some((job.known_at.seconds - job.backed_up?.seconds).max(0).unsigned_abs())
 }
 
-fn over_limit(job: &JobHealth, limits: Limits, health: &Health) -> Option<Finding> {
+fn over_limit(job: &JobHealth, limits: AgeThresholds, health: &HealthReport) -> Option<NagiosFinding> {
     let is_over =
         |limit: Option<Duration>| limit.is_some_and(|limit| age(job).is_none_or(|age| age > limit.as_secs()));
     let state = match (is_over(limits.critical), is_over(limits.warning)) {
-        (true, _) => State::Critical,
-        (_, true) => State::Warning,
+        (true, _) => NagiosState::Critical,
+        (_, true) => NagiosState::Warning,
         _ => return None,
     };
     let text = match job.backed_up {
         Some(time) => format!("{}: the last backup is {} old", job.title(), ago(time, health.time)),
         None => format!("{}: there is no backup yet", job.title()),
     };
-    Some(Finding { state, host: job.host.clone(), text })
+    Some(NagiosFinding { state, host: job.host.clone(), text })
 }
 
 /// The performance data.
-fn figures(health: &Health, limits: Limits) -> String {
-    let has_room = health.jobs.iter().filter(|job| job.is_remote).count() <= REMOTE_FIGURES_MAX;
+fn perfdata(health: &HealthReport, limits: AgeThresholds) -> String {
+    let has_room = health.jobs.iter().filter(|job| job.is_remote).count() <= REMOTE_PERFDATA_MAX;
     let data = health.jobs.iter().filter(|job| has_room || !job.is_remote).flat_map(|job| {
         let limit =
             |limit: Option<Duration>| limit.map(|limit| limit.as_secs().to_string()).unwrap_or_default();
@@ -116,8 +116,8 @@ fn figures(health: &Health, limits: Limits) -> String {
         let size = job.figures.source_bytes.map(|bytes| format!("'{name} size'={bytes}B;;;0"));
         age.into_iter().chain(size)
     });
-    let mended: u64 = health.repositories.iter().map(|one| one.mended_objects).sum();
-    data.chain([format!("mended={mended};;;0"), format!("problems={};;;0", health.problems.len())])
+    let repaired_count: u64 = health.repositories.iter().map(|one| one.mended_objects).sum();
+    data.chain([format!("mended={repaired_count};;;0"), format!("problems={};;;0", health.problems.len())])
         .collect::<Vec<_>>()
         .join(" ")
 }
@@ -128,6 +128,6 @@ fn label(name: &str) -> String {
 }
 
 /// One line without `|`, which would start the performance data.
-pub fn line(state: State, text: &str) -> String {
+pub fn line(state: NagiosState, text: &str) -> String {
     format!("LIFEBOAT {} - {}", state.as_str(), escape::text(text).replace('|', "/"))
 }

@@ -8,9 +8,9 @@ use std::fmt::Write as _;
 
 use engine::base::time::Timestamp;
 
-use crate::health::kind::Kind;
-use crate::health::overview::Subjects;
-use crate::health::picture::{Health, JobHealth, LogHealth, RepositoryHealth};
+use crate::health::kind::ProblemKind;
+use crate::health::overview::ProblemSubjects;
+use crate::health::report::{HealthReport, JobHealth, RepositoryHealth, WalHealth};
 
 pub const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 
@@ -105,7 +105,7 @@ const REPOSITORY: &[Metric<RepositoryHealth>] = &[
     }),
 ];
 
-const LOG: &[Metric<LogHealth>] = &[
+const LOG: &[Metric<WalHealth>] = &[
     ("wal_window_start_timestamp_seconds", "The earliest moment that can be recovered.", |log| {
         seconds(log.from)
     }),
@@ -117,12 +117,12 @@ const LOG: &[Metric<LogHealth>] = &[
     ("wal_lag_seconds", "How long the oldest of them has waited.", |log| number(log.lag_seconds)),
 ];
 
-pub fn metrics(health: &Health) -> String {
-    let mut text = Text::default();
+pub fn metrics(health: &HealthReport) -> String {
+    let mut text = MetricsWriter::default();
     for (name, help, value) in JOB {
         text.family(name, help, health.jobs.iter().map(|job| (labels(job), value(job))));
     }
-    let of_log = |log: &LogHealth| {
+    let of_log = |log: &WalHealth| {
         let values = [&log.job, &log.host, &log.repository, &log.name].map(String::clone);
         ["job_name", "host", "repository", "database"].into_iter().zip(values).collect::<Labels>()
     };
@@ -153,7 +153,7 @@ pub fn metrics(health: &Health) -> String {
         vec![],
         health.undelivered as f64,
     );
-    let is_inactive = health.problems.iter().any(|problem| problem.kind == Kind::ScheduleInactive);
+    let is_inactive = health.problems.iter().any(|problem| problem.kind == ProblemKind::ScheduleInactive);
     one("schedule_inactive", "1 if an installed task will not start.", vec![], u8::from(is_inactive).into());
     one("state_timestamp_seconds", "When these metrics were made.", vec![], health.time.seconds as f64);
     let version = vec![("version", env!("CARGO_PKG_VERSION").to_owned())];
@@ -168,8 +168,8 @@ fn labels(job: &JobHealth) -> Labels {
 }
 
 /// How many problems there are with each set of labels. Their texts are left out: those change every minute.
-fn problems(health: &Health) -> BTreeMap<Labels, f64> {
-    let subjects = Subjects::of(health);
+fn problems(health: &HealthReport) -> BTreeMap<Labels, f64> {
+    let subjects = ProblemSubjects::of(health);
     let mut counts = BTreeMap::new();
     for problem in &health.problems {
         let mut all =
@@ -179,7 +179,7 @@ fn problems(health: &Health) -> BTreeMap<Labels, f64> {
         }
         let severity = if problem.is_critical { "critical" } else { "warning" };
         let more = [
-            ("kind", problem.kind.word()),
+            ("kind", problem.kind.as_str()),
             ("severity", severity),
             ("about", &problem.about),
             ("command", &problem.command),
@@ -191,9 +191,9 @@ fn problems(health: &Health) -> BTreeMap<Labels, f64> {
 }
 
 #[derive(Default)]
-struct Text(String);
+struct MetricsWriter(String);
 
-impl Text {
+impl MetricsWriter {
     /// One metric with all its values; nothing if there are none. Writing to a string cannot fail.
     fn family(&mut self, name: &str, help: &str, samples: impl Iterator<Item = (Labels, Option<f64>)>) {
         let mut is_first = true;

@@ -11,11 +11,11 @@ use engine::base::monitor::Interrupt;
 use hyper::body::Incoming;
 use hyper::header::{CONTENT_TYPE, HeaderValue};
 use hyper::{Method, Request, StatusCode};
-use support::web::{self, Answer};
+use support::web::{self, WebResponse};
 use tokio::sync::oneshot;
 
 /// The channel on which a request receives the metrics or an error.
-type Waiting = oneshot::Sender<Result<String, String>>;
+type MetricsReply = oneshot::Sender<Result<String, String>>;
 
 /// Serves the output of `make` at /metrics until it is interrupted; `ready` gets the address.
 pub fn serve(
@@ -27,14 +27,14 @@ pub fn serve(
 ) -> io::Result<()> {
     let listener = TcpListener::bind(address)?;
     ready(listener.local_addr()?);
-    let (ask, asked) = unbounded::<Waiting>();
+    let (ask, asked) = unbounded::<MetricsReply>();
     let interrupt = interrupt.clone();
     let server = thread::spawn(move || {
-        web::serve(listener, &interrupt, move |request| answer(request, content_type, ask.clone()))
+        web::serve(listener, &interrupt, move |request| handle_request(request, content_type, ask.clone()))
     });
     while let Ok(first) = asked.recv() {
         // All waiting requests get the same response, so many requests cost no more than one.
-        let waiting: Vec<Waiting> = asked.try_iter().chain([first]).collect();
+        let waiting: Vec<MetricsReply> = asked.try_iter().chain([first]).collect();
         let made = make();
         // The client may have disconnected.
         waiting.into_iter().for_each(|one| drop(one.send(made.clone())));
@@ -42,7 +42,11 @@ pub fn serve(
     server.join().unwrap_or_else(|_| Err(io::Error::other("the server has failed")))
 }
 
-async fn answer(request: Request<Incoming>, content_type: &'static str, ask: Sender<Waiting>) -> Answer {
+async fn handle_request(
+    request: Request<Incoming>,
+    content_type: &'static str,
+    ask: Sender<MetricsReply>,
+) -> WebResponse {
     let (status, body) = if request.method() == Method::GET && request.uri().path() == "/metrics" {
         let (waiting, made) = oneshot::channel();
         // If this fails, so does the wait.
@@ -54,7 +58,7 @@ async fn answer(request: Request<Incoming>, content_type: &'static str, ask: Sen
     } else {
         (StatusCode::NOT_FOUND, "the metrics are at /metrics\n".to_owned())
     };
-    let mut response = Answer::new(body.into());
+    let mut response = WebResponse::new(body.into());
     *response.status_mut() = status;
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
     response

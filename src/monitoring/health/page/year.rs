@@ -7,8 +7,8 @@ use engine::base::time::Timestamp;
 use engine::text::html::escape;
 use engine::text::{figure, format};
 
-use crate::health::picture::JobHealth;
-use crate::health::record::Day;
+use crate::health::record::DailySummary;
+use crate::health::report::JobHealth;
 
 const DAY_SECONDS: i64 = 86_400;
 /// Weeks shown: a full year plus the current week.
@@ -16,8 +16,8 @@ const WEEKS: i64 = 53;
 /// Width and height of a day in the drawing.
 const CELL: i64 = 10;
 /// Height of the days, and of the curve below them.
-const DAYS_HIGH: i64 = 7 * CELL;
-const CURVE_HIGH: i64 = 30;
+const GRID_HEIGHT: i64 = 7 * CELL;
+const CURVE_HEIGHT: i64 = 30;
 /// Fewer days than this make a line that is too short to be seen.
 const CURVE_MIN_DAYS: i64 = 14;
 
@@ -26,9 +26,9 @@ pub fn year(job: &JobHealth, now: Timestamp) -> String {
     let today = now.seconds.div_euclid(DAY_SECONDS);
     // Day 0 was a Thursday; each column begins on a Monday.
     let first = today - (today + 3).rem_euclid(7) - (WEEKS - 1) * 7;
-    let shown = |day: &&Day| (first..=today).contains(&day.day);
-    let days: Vec<&Day> = job.days.iter().filter(shown).collect();
-    let drills: Vec<&Day> = job.drill_days.iter().filter(shown).collect();
+    let shown = |day: &&DailySummary| (first..=today).contains(&day.day);
+    let days: Vec<&DailySummary> = job.days.iter().filter(shown).collect();
+    let drills: Vec<&DailySummary> = job.drill_days.iter().filter(shown).collect();
     let mut drawing: String = (first..=today).map(|number| square(&days, number, first)).collect();
     drawing.extend(drills.iter().map(|day| ring(day, first)));
     let good = days.iter().filter(|day| day.ok > 0).count() as u64;
@@ -40,11 +40,11 @@ pub fn year(job: &JobHealth, now: Timestamp) -> String {
     if !drills.is_empty() {
         legend.push_str(&format!(" Ringed: {}.", format::counted(drills.len() as u64, "drill", "drills")));
     }
-    let mut high = DAYS_HIGH;
+    let mut height = GRID_HEIGHT;
     if let Some((line, most)) = curve(&days, first) {
         drawing.push_str(&line);
         legend.push_str(&format!(" The line is the size of the source, at most {}.", format::size(most)));
-        high += CURVE_HIGH + 8;
+        height += CURVE_HEIGHT + 8;
     }
     format!(
         "<div class=\"panel\">{}<svg class=\"year\" role=\"img\" aria-label=\"{}\" viewBox=\"-2 -2 {} {}\">\
@@ -52,17 +52,17 @@ pub fn year(job: &JobHealth, now: Timestamp) -> String {
         months(first, today),
         escape(&legend),
         WEEKS * CELL + 2,
-        high + 2,
+        height + 2,
         figure::note(&legend)
     )
 }
 
-fn place(day: i64, first: i64) -> (i64, i64) {
+fn cell_position(day: i64, first: i64) -> (i64, i64) {
     ((day - first) / 7 * CELL, (day - first) % 7 * CELL)
 }
 
-fn square(days: &[&Day], number: i64, first: i64) -> String {
-    let (class, said) = match days.binary_search_by_key(&number, |day| day.day).map(|at| days[at]) {
+fn square(days: &[&DailySummary], number: i64, first: i64) -> String {
+    let (class, tooltip) = match days.binary_search_by_key(&number, |day| day.day).map(|at| days[at]) {
         Err(_) => ("none", "no backup".to_owned()),
         Ok(day) => {
             let class = match (day.ok, day.bad) {
@@ -76,16 +76,16 @@ fn square(days: &[&Day], number: i64, first: i64) -> String {
             )
         }
     };
-    let ((x, y), edge) = (place(number, first), CELL - 2);
+    let ((x, y), edge) = (cell_position(number, first), CELL - 2);
     format!(
         "<rect class=\"{class}\" x=\"{x}\" y=\"{y}\" width=\"{edge}\" height=\"{edge}\">\
-         <title>{}: {said}</title></rect>",
+         <title>{}: {tooltip}</title></rect>",
         date(number).format("%Y-%m-%d")
     )
 }
 
-fn ring(day: &Day, first: i64) -> String {
-    let (x, y) = place(day.day, first);
+fn ring(day: &DailySummary, first: i64) -> String {
+    let (x, y) = cell_position(day.day, first);
     let (class, how) = if day.ok > 0 { ("good", "passed") } else { ("bad", "failed") };
     format!(
         "<circle class=\"{class}\" cx=\"{}\" cy=\"{}\" r=\"5\"><title>{}: drill {how}</title></circle>",
@@ -96,7 +96,7 @@ fn ring(day: &Day, first: i64) -> String {
 }
 
 /// The size of the source as a line, and its highest value; `None` if there would be nothing to see.
-fn curve(days: &[&Day], first: i64) -> Option<(String, u64)> {
+fn curve(days: &[&DailySummary], first: i64) -> Option<(String, u64)> {
     let days = &days[days.iter().position(|day| day.source_bytes > 0)?..];
     if days.last()?.day - days.first()?.day < CURVE_MIN_DAYS {
         return None;
@@ -105,7 +105,8 @@ fn curve(days: &[&Day], first: i64) -> Option<(String, u64)> {
     let mut points = String::new();
     for day in days {
         let x = (day.day - first) as f64 / 7.0 * CELL as f64;
-        let y = (DAYS_HIGH + 4) as f64 + CURVE_HIGH as f64 * (1.0 - day.source_bytes as f64 / most as f64);
+        let y =
+            (GRID_HEIGHT + 4) as f64 + CURVE_HEIGHT as f64 * (1.0 - day.source_bytes as f64 / most as f64);
         // Writing to a string cannot fail.
         let _ = write!(points, "{x:.1},{y:.1} ");
     }

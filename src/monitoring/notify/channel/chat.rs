@@ -3,15 +3,16 @@
 //! None of these services deduplicates messages. For all but Telegram, the URL is the secret. Each length
 //! limit is in the units that the service uses.
 
-use engine::sys::http::{HttpAnswer, HttpRequest};
+use engine::sys::http::{HttpRequest, HttpResponse};
 use engine::text::escape;
 use serde_json::{Value, json};
 
-use crate::notify::channel::url::has_full_host;
+use crate::notify::channel::url::has_qualified_host;
 use crate::notify::channel::{
-    Attempt, Message, Verdict, cut_bytes, cut_chars, cut_utf16, json as json_body, judge, response_text,
+    ChannelMessage, SendAttempt, SendResult, classify_response, json as json_body, response_text,
+    truncate_bytes, truncate_chars, truncate_utf16,
 };
-use crate::notify::event::{Action, Severity};
+use crate::notify::event::{AlertAction, EventSeverity};
 use crate::notify::model::{ChannelKind, SecretSource};
 
 /// Slack truncates `text` at 40,000 characters, and limits a block's text to 3,000.
@@ -26,7 +27,7 @@ const DISCORD_MAX_CHARS: usize = 2000;
 /// <https://core.telegram.org/bots/api#sendmessage>.
 const TELEGRAM_MAX_UTF16: usize = 4096;
 /// Slack's permanent error codes. They come with a 4xx status (410 for `channel_is_archived`).
-const SLACK_FINAL: [&str; 6] = [
+const SLACK_PERMANENT_ERRORS: [&str; 6] = [
     "no_service",
     "channel_is_archived",
     "action_prohibited",
@@ -35,12 +36,16 @@ const SLACK_FINAL: [&str; 6] = [
     "channel_not_found",
 ];
 
-pub fn slack(attempt: &Attempt<'_>, url: &SecretSource, message: &Message<'_>) -> Result<Verdict, Verdict> {
+pub fn slack(
+    attempt: &SendAttempt<'_>,
+    url: &SecretSource,
+    message: &ChannelMessage<'_>,
+) -> Result<SendResult, SendResult> {
     let url = attempt.secret(url)?;
     let escaped = |text: &str| text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
-    let title = escaped(&message.words.title);
-    let text = cut_chars(&escaped(&message.words.text), SLACK_MAX_CHARS);
-    let (mark, short) = (mark(message), cut_chars(&title, 2900));
+    let title = escaped(&message.content.title);
+    let text = truncate_chars(&escaped(&message.content.text), SLACK_MAX_CHARS);
+    let (mark, short) = (severity_emoji(message), truncate_chars(&title, 2900));
     // Slack's markup has no escapes, so a title that looks like markup is not bold.
     let heading = if title.contains(['*', '_', '~', '`', '@', '#', '\n']) {
         json!({ "type": "plain_text", "text": format!("{mark} {short}"), "emoji": false })
@@ -65,30 +70,35 @@ pub fn slack(attempt: &Attempt<'_>, url: &SecretSource, message: &Message<'_>) -
     if !links.is_empty() {
         blocks.push(json!({ "type": "section", "text": { "type": "mrkdwn", "text": links.join(" · ") } }));
     }
-    let body = json!({ "text": cut_chars(&title, SLACK_MAX_CHARS), "mrkdwn": false, "blocks": blocks });
-    let answer = attempt.ask(&json_body(HttpRequest::new("POST", url.expose()), &body))?;
-    let text = answer.text();
-    if !answer.is_success() && SLACK_FINAL.iter().any(|word| text.contains(word)) {
-        return Ok(Verdict::Refused(response_text(&answer)));
+    let body = json!({ "text": truncate_chars(&title, SLACK_MAX_CHARS), "mrkdwn": false, "blocks": blocks });
+    let response = attempt.request(&json_body(HttpRequest::new("POST", url.expose()), &body))?;
+    let text = response.text();
+    if !response.is_success() && SLACK_PERMANENT_ERRORS.iter().any(|word| text.contains(word)) {
+        return Ok(SendResult::Refused(response_text(&response)));
     }
-    Ok(judge(&answer, message.now))
+    Ok(classify_response(&response, message.now))
 }
 
 /// Posts to a Teams workflow ("When a Teams webhook request is received").
-pub fn teams(attempt: &Attempt<'_>, url: &SecretSource, message: &Message<'_>) -> Result<Verdict, Verdict> {
+pub fn teams(
+    attempt: &SendAttempt<'_>,
+    url: &SecretSource,
+    message: &ChannelMessage<'_>,
+) -> Result<SendResult, SendResult> {
     let url = attempt.secret(url)?;
     let color = match (message.action, message.event.severity) {
-        (Action::Resolve, _) => "good",
-        (_, Severity::Info) => "default",
-        (_, Severity::Warning) => "warning",
+        (AlertAction::Resolve, _) => "good",
+        (_, EventSeverity::Info) => "default",
+        (_, EventSeverity::Warning) => "warning",
         _ => "attention",
     };
     let mut card = vec![json!({
-        "type": "TextBlock", "text": cut_bytes(&escape::chat(&message.words.title), 1000), "weight": "bolder",
+        "type": "TextBlock", "text": truncate_bytes(&escape::chat(&message.content.title), 1000), "weight": "bolder",
         "size": "medium", "color": color, "wrap": true,
     })];
-    if !message.words.text.is_empty() {
-        let text = cut_bytes(&escape::chat(&message.words.text), TEAMS_MAX_BYTES).replace('\n', "\n\n");
+    if !message.content.text.is_empty() {
+        let text =
+            truncate_bytes(&escape::chat(&message.content.text), TEAMS_MAX_BYTES).replace('\n', "\n\n");
         card.push(json!({ "type": "TextBlock", "text": text, "wrap": true }));
     }
     let mut content = json!({
@@ -106,78 +116,82 @@ pub fn teams(attempt: &Attempt<'_>, url: &SecretSource, message: &Message<'_>) -
     let body = json!({ "type": "message", "attachments": [{
         "contentType": "application/vnd.microsoft.card.adaptive", "contentUrl": null, "content": content,
     }] });
-    let answer = attempt.ask(&json_body(HttpRequest::new("POST", url.expose()), &body))?;
-    Ok(judge(&answer, message.now))
+    let response = attempt.request(&json_body(HttpRequest::new("POST", url.expose()), &body))?;
+    Ok(classify_response(&response, message.now))
 }
 
 /// Posts to a Discord webhook. `wait=true` makes Discord return the created message.
-pub fn discord(attempt: &Attempt<'_>, url: &SecretSource, message: &Message<'_>) -> Result<Verdict, Verdict> {
+pub fn discord(
+    attempt: &SendAttempt<'_>,
+    url: &SecretSource,
+    message: &ChannelMessage<'_>,
+) -> Result<SendResult, SendResult> {
     let url = attempt.secret(url)?;
     let link = message.ack_url.as_ref().map(|link| format!("\nAcknowledge: <{link}>")).unwrap_or_default();
     let room = DISCORD_MAX_CHARS.saturating_sub(link.chars().count());
-    let (title, text) = (escape::chat(&message.words.title), escape::chat(&message.words.text));
-    let text = format!("{} **{title}**\n{text}", mark(message));
+    let (title, text) = (escape::chat(&message.content.title), escape::chat(&message.content.text));
+    let text = format!("{} **{title}**\n{text}", severity_emoji(message));
     let body = json!({
-        "content": format!("{}{link}", cut_chars(text.trim_end(), room)),
+        "content": format!("{}{link}", truncate_chars(text.trim_end(), room)),
         "allowed_mentions": { "parse": [] },
     });
     let separator = if url.expose().contains('?') { '&' } else { '?' };
     let request = HttpRequest::new("POST", format!("{}{separator}wait=true", url.expose()));
-    let answer = attempt.ask(&json_body(request, &body))?;
-    let verdict = judge(&answer, message.now);
+    let response = attempt.request(&json_body(request, &body))?;
+    let verdict = classify_response(&response, message.now);
     Ok(match verdict {
-        Verdict::Delivered(_) => Verdict::Delivered(text_at(&answer, &["id"])),
-        Verdict::Later(None, why) => {
-            let after = number_at(&answer, &["retry_after"]);
-            Verdict::Later(after.map(std::time::Duration::from_secs_f64), why)
+        SendResult::Delivered(_) => SendResult::Delivered(text_at(&response, &["id"])),
+        SendResult::Retry(None, why) => {
+            let after = number_at(&response, &["retry_after"]);
+            SendResult::Retry(after.map(std::time::Duration::from_secs_f64), why)
         }
         other => other,
     })
 }
 
 /// Posts to a Telegram chat. Bold text is marked with entities, so nothing is mistaken for markup.
-pub fn telegram(attempt: &Attempt<'_>, message: &Message<'_>) -> Result<Verdict, Verdict> {
+pub fn telegram(attempt: &SendAttempt<'_>, message: &ChannelMessage<'_>) -> Result<SendResult, SendResult> {
     let ChannelKind::Telegram { url, token, chat } = &attempt.channel.kind else {
-        return Ok(Verdict::Refused("not a telegram channel".into()));
+        return Ok(SendResult::Refused("not a telegram channel".into()));
     };
-    let (base, token) = (attempt.base(url)?, attempt.secret(token)?);
+    let (base, token) = (attempt.base_url(url)?, attempt.secret(token)?);
     let own = message.contact.and_then(|contact| contact.telegram.as_ref());
     let Some(chat) = own.or(chat.as_ref()) else {
-        return Ok(Verdict::Refused("this recipient has no telegram chat".into()));
+        return Ok(SendResult::Refused("this recipient has no telegram chat".into()));
     };
     let post = |button: Option<&str>| {
         let request = HttpRequest::new("POST", format!("{base}/bot{}/sendMessage", token.expose()));
-        attempt.ask(&json_body(request, &telegram_body(chat, message, button)))
+        attempt.request(&json_body(request, &telegram_body(chat, message, button)))
     };
-    let button = message.ack_url.as_deref().filter(|link| has_full_host(link));
-    let mut answer = post(button)?;
+    let button = message.ack_url.as_deref().filter(|link| has_qualified_host(link));
+    let mut response = post(button)?;
     // Telegram rejects the whole message if it considers the button's URL invalid.
-    if button.is_some() && answer.status == 400 {
-        answer = post(None)?;
+    if button.is_some() && response.status == 400 {
+        response = post(None)?;
     }
-    Ok(match judge(&answer, message.now) {
-        Verdict::Delivered(_) => Verdict::Delivered(text_at(&answer, &["result", "message_id"])),
-        Verdict::Later(_, why) => {
-            let after = number_at(&answer, &["parameters", "retry_after"]);
-            Verdict::Later(after.map(std::time::Duration::from_secs_f64), why)
+    Ok(match classify_response(&response, message.now) {
+        SendResult::Delivered(_) => SendResult::Delivered(text_at(&response, &["result", "message_id"])),
+        SendResult::Retry(_, why) => {
+            let after = number_at(&response, &["parameters", "retry_after"]);
+            SendResult::Retry(after.map(std::time::Duration::from_secs_f64), why)
         }
         other => other,
     })
 }
 
 /// A message for Telegram. Without a `button`, the acknowledgement link is appended to the text.
-fn telegram_body(chat: &str, message: &Message<'_>, button: Option<&str>) -> Value {
-    let title = cut_utf16(&message.words.title, 1000);
-    let whole = format!("{title}\n\n{}", message.words.text);
+fn telegram_body(chat: &str, message: &ChannelMessage<'_>, button: Option<&str>) -> Value {
+    let title = truncate_utf16(&message.content.title, 1000);
+    let whole = format!("{title}\n\n{}", message.content.text);
     let link = message.ack_url.as_ref().filter(|_| button.is_none());
-    let link = link.map(|link| cut_utf16(&format!("\nAcknowledge: {link}"), 2000)).unwrap_or_default();
-    let text = cut_utf16(whole.trim_end(), TELEGRAM_MAX_UTF16 - link.encode_utf16().count());
+    let link = link.map(|link| truncate_utf16(&format!("\nAcknowledge: {link}"), 2000)).unwrap_or_default();
+    let text = truncate_utf16(whole.trim_end(), TELEGRAM_MAX_UTF16 - link.encode_utf16().count());
     let mut body = json!({
         "chat_id": chat,
         "text": format!("{text}{link}"),
         "entities": [{ "type": "bold", "offset": 0, "length": title.trim_end().encode_utf16().count() }],
         "link_preview_options": { "is_disabled": true },
-        "disable_notification": message.event.severity == Severity::Info,
+        "disable_notification": message.event.severity == EventSeverity::Info,
     });
     if let Some(link) = button {
         body["reply_markup"] = json!({ "inline_keyboard": [[{ "text": "Acknowledge", "url": link }]] });
@@ -186,36 +200,36 @@ fn telegram_body(chat: &str, message: &Message<'_>, button: Option<&str>) -> Val
 }
 
 /// The message's links, for acknowledging an event or answering a run's question.
-fn links<'m>(message: &'m Message<'_>) -> Vec<(&'m str, &'m str)> {
+fn links<'m>(message: &'m ChannelMessage<'_>) -> Vec<(&'m str, &'m str)> {
     let ack = message.ack_url.as_deref().map(|url| ("Acknowledge", url));
     let own = message.event.links.iter().map(|link| (link.label.as_str(), link.url.as_str()));
     ack.into_iter().chain(own).collect()
 }
 
 /// An emoji for the severity.
-fn mark(message: &Message<'_>) -> &'static str {
+fn severity_emoji(message: &ChannelMessage<'_>) -> &'static str {
     match (message.action, message.event.severity) {
-        (Action::Resolve, _) => "✅",
-        (_, Severity::Info) => "ℹ️",
-        (_, Severity::Warning) => "⚠️",
+        (AlertAction::Resolve, _) => "✅",
+        (_, EventSeverity::Info) => "ℹ️",
+        (_, EventSeverity::Warning) => "⚠️",
         _ => "🔴",
     }
 }
 
 /// A field of the JSON response.
-fn at(answer: &HttpAnswer, path: &[&str]) -> Option<Value> {
-    let whole: Value = serde_json::from_slice(&answer.body).ok()?;
+fn json_field(response: &HttpResponse, path: &[&str]) -> Option<Value> {
+    let whole: Value = serde_json::from_slice(&response.body).ok()?;
     path.iter().try_fold(&whole, |value, name| value.get(name)).cloned()
 }
 
-pub fn text_at(answer: &HttpAnswer, path: &[&str]) -> Option<String> {
-    match at(answer, path)? {
-        Value::String(text) => Some(cut_chars(&text, 100)),
+pub fn text_at(response: &HttpResponse, path: &[&str]) -> Option<String> {
+    match json_field(response, path)? {
+        Value::String(text) => Some(truncate_chars(&text, 100)),
         Value::Number(number) => Some(number.to_string()),
         _ => None,
     }
 }
 
-fn number_at(answer: &HttpAnswer, path: &[&str]) -> Option<f64> {
-    at(answer, path)?.as_f64().filter(|seconds| (0.0..1e6).contains(seconds))
+fn number_at(response: &HttpResponse, path: &[&str]) -> Option<f64> {
+    json_field(response, path)?.as_f64().filter(|seconds| (0.0..1e6).contains(seconds))
 }

@@ -20,38 +20,38 @@ use lettre::transport::smtp::client::{Certificate, Tls, TlsParameters};
 use lettre::transport::smtp::extension::ClientId;
 use lettre::{SmtpTransport, Transport as _};
 
-use crate::notify::channel::{Attempt, Message, Verdict, cut_chars};
-use crate::notify::event::{Action, Severity};
+use crate::notify::channel::{ChannelMessage, SendAttempt, SendResult, truncate_chars};
+use crate::notify::event::{AlertAction, EventSeverity};
 use crate::notify::model::{ChannelKind, SmtpTls};
 
 /// How long each step of the exchange may take.
-const STEP_LIMIT: Duration = Duration::from_secs(20);
+const STEP_TIMEOUT: Duration = Duration::from_secs(20);
 /// RFC 5322 allows lines of 998 characters; this lower limit is for readability.
 const SUBJECT_MAX_CHARS: usize = 200;
 
 /// Sends one email, either to the contact or to the channel's own recipients.
-pub fn send(attempt: &Attempt<'_>, message: &Message<'_>) -> Result<Verdict, Verdict> {
+pub fn send(attempt: &SendAttempt<'_>, message: &ChannelMessage<'_>) -> Result<SendResult, SendResult> {
     let ChannelKind::Email { server, tls, login, from, to } = &attempt.channel.kind else {
-        return Ok(Verdict::Refused("not a mail channel".into()));
+        return Ok(SendResult::Refused("not a mail channel".into()));
     };
     let own = message.contact.and_then(|contact| contact.email.clone());
     let to = own.map_or_else(|| to.clone(), |address| vec![address]);
     let valid: Vec<Mailbox> = to.iter().filter_map(|one| mailbox(one).ok()).collect();
     if valid.is_empty() {
         let why = to.first().and_then(|first| mailbox(first).err());
-        return Ok(Verdict::Refused(why.unwrap_or_else(|| "this recipient has no mail address".into())));
+        return Ok(SendResult::Refused(why.unwrap_or_else(|| "this recipient has no mail address".into())));
     }
-    let mail = compose(from, valid, message).map_err(Verdict::Refused)?;
+    let mail = compose(from, valid, message).map_err(SendResult::Refused)?;
     let (host, port) = host_and_port(server, *tls);
-    let limit = attempt.limit.min(STEP_LIMIT);
+    let limit = attempt.timeout.min(STEP_TIMEOUT);
     let address =
-        address_of(host, port, limit).map_err(|why| Verdict::Later(None, format!("{server}: {why}")))?;
+        resolve_host(host, port, limit).map_err(|why| SendResult::Retry(None, format!("{server}: {why}")))?;
     let mut builder = SmtpTransport::builder_dangerous(address.to_string())
         .port(port)
         .timeout(Some(limit))
-        .hello_name(ClientId::Domain(hello(&message.event.host)));
+        .hello_name(ClientId::Domain(ehlo_name(&message.event.host)));
     if *tls != SmtpTls::None {
-        let parameters = parameters(attempt, host)?;
+        let parameters = tls_parameters(attempt, host)?;
         builder = builder.tls(match tls {
             SmtpTls::Tls => Tls::Wrapper(parameters),
             _ => Tls::Required(parameters),
@@ -62,29 +62,32 @@ pub fn send(attempt: &Attempt<'_>, message: &Message<'_>) -> Result<Verdict, Ver
         builder = builder.credentials(Credentials::new(user.clone(), password.expose().to_owned()));
     }
     let failed = |error: &SmtpError| {
-        let why = if is_late(error) {
+        let why = if is_timeout(error) {
             format!("{server} did not answer within {} s", limit.as_secs_f64())
         } else {
             format!("{server}: {}", chain(error))
         };
-        if error.is_permanent() { Verdict::Refused(why) } else { Verdict::Later(None, why) }
+        if error.is_permanent() { SendResult::Refused(why) } else { SendResult::Retry(None, why) }
     };
     let transport = builder.build();
     if message.reached.is_empty() && to.iter().all(|one| mailbox(one).is_ok()) {
         match transport.send(&mail) {
-            Ok(reply) => return Ok(Verdict::Delivered(reply.first_line().map(|line| cut_chars(line, 200)))),
+            Ok(reply) => {
+                return Ok(SendResult::Delivered(reply.first_line().map(|line| truncate_chars(line, 200))));
+            }
             Err(error) if to.len() == 1 || !may_concern_an_address(&error) => return Ok(failed(&error)),
             Err(_) => {}
         }
     }
     let (sender, text) = (mail.envelope().from().cloned(), mail.formatted());
     let begun = Instant::now();
-    Ok(one_by_one(&to, message.reached, |address| {
-        if begun.elapsed() > attempt.limit {
-            return Err(Verdict::Later(None, "there was no time left".into()));
+    Ok(send_individually(&to, message.reached, |address| {
+        if begun.elapsed() > attempt.timeout {
+            return Err(SendResult::Retry(None, "there was no time left".into()));
         }
-        let envelope = Envelope::new(sender.clone(), vec![mailbox(address).map_err(Verdict::Refused)?.email]);
-        let envelope = envelope.map_err(|error| Verdict::Refused(error.to_string()))?;
+        let envelope =
+            Envelope::new(sender.clone(), vec![mailbox(address).map_err(SendResult::Refused)?.email]);
+        let envelope = envelope.map_err(|error| SendResult::Refused(error.to_string()))?;
         transport.send_raw(&envelope, &text).map(drop).map_err(|error| failed(&error))
     }))
 }
@@ -96,30 +99,34 @@ fn may_concern_an_address(error: &SmtpError) -> bool {
 }
 
 /// Sends a separate copy to each address that was not reached `before`.
-fn one_by_one(to: &[String], before: &[String], send: impl Fn(&str) -> Result<(), Verdict>) -> Verdict {
-    let (mut reached, mut troubles, mut is_final) = (before.to_vec(), Vec::new(), true);
+fn send_individually(
+    to: &[String],
+    before: &[String],
+    send: impl Fn(&str) -> Result<(), SendResult>,
+) -> SendResult {
+    let (mut reached, mut errors, mut is_final) = (before.to_vec(), Vec::new(), true);
     for address in to.iter().filter(|address| !before.contains(address)) {
         match send(address) {
             Ok(()) => reached.push(address.clone()),
             Err(verdict) => {
-                is_final &= matches!(verdict, Verdict::Refused(_));
-                troubles.extend(verdict.trouble().map(|why| format!("{address}: {why}")));
+                is_final &= matches!(verdict, SendResult::Refused(_));
+                errors.extend(verdict.error().map(|why| format!("{address}: {why}")));
             }
         }
     }
-    let why = troubles.join("; ");
-    match (troubles.is_empty(), reached.is_empty()) {
-        (true, _) => Verdict::Delivered(None),
-        (false, false) => Verdict::Partly { reached, why, is_final },
-        (false, true) if is_final => Verdict::Refused(why),
-        (false, true) => Verdict::Later(None, why),
+    let why = errors.join("; ");
+    match (errors.is_empty(), reached.is_empty()) {
+        (true, _) => SendResult::Delivered(None),
+        (false, false) => SendResult::Partial { reached, why, is_final },
+        (false, true) if is_final => SendResult::Refused(why),
+        (false, true) => SendResult::Retry(None, why),
     }
 }
 
 /// Resolves the server's address within `limit`. The system resolver has no timeout, so it runs on a thread
 /// that is abandoned if it takes too long. If there are several addresses, returns the first that accepts a
 /// connection.
-fn address_of(host: &str, port: u16, limit: Duration) -> Result<IpAddr, String> {
+fn resolve_host(host: &str, port: u16, limit: Duration) -> Result<IpAddr, String> {
     let (sender, receiver) = mpsc::channel();
     let name = host.to_owned();
     thread::spawn(move || {
@@ -145,7 +152,7 @@ fn address_of(host: &str, port: u16, limit: Duration) -> Result<IpAddr, String> 
 }
 
 /// Whether the error is a socket timeout.
-fn is_late(error: &SmtpError) -> bool {
+fn is_timeout(error: &SmtpError) -> bool {
     let source = std::error::Error::source(error).and_then(|source| source.downcast_ref::<io::Error>());
     let would_wait = source.is_some_and(|error| error.kind() == io::ErrorKind::WouldBlock);
     error.is_timeout() || would_wait
@@ -164,21 +171,21 @@ pub fn host_and_port(server: &str, tls: SmtpTls) -> (&str, u16) {
     }
 }
 
-fn parameters(attempt: &Attempt<'_>, host: &str) -> Result<TlsParameters, Verdict> {
+fn tls_parameters(attempt: &SendAttempt<'_>, host: &str) -> Result<TlsParameters, SendResult> {
     let mut builder = TlsParameters::builder(host.to_owned());
     if let Some(path) = &attempt.channel.ca_file {
         let failed = |why: String| {
-            Verdict::Later(None, format!("cannot read certificates from {}: {why}", path.display()))
+            SendResult::Retry(None, format!("cannot read certificates from {}: {why}", path.display()))
         };
         let bytes = read_pem(path, 8 << 20).map_err(|error| failed(error.source.to_string()))?;
         let certificate = Certificate::from_pem(&bytes).map_err(|error| failed(error.to_string()))?;
         builder = builder.add_root_certificate(certificate);
     }
-    builder.build().map_err(|error| Verdict::Later(None, format!("no TLS: {error}")))
+    builder.build().map_err(|error| SendResult::Retry(None, format!("no TLS: {error}")))
 }
 
 /// A valid host name for EHLO.
-fn hello(host: &str) -> String {
+fn ehlo_name(host: &str) -> String {
     let fits =
         !host.is_empty() && host.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-".contains(&byte));
     if fits { host.to_owned() } else { "lifeboat.invalid".into() }
@@ -188,34 +195,34 @@ fn mailbox(text: &str) -> Result<Mailbox, String> {
     text.parse().map_err(|_| format!("`{text}` is not a mail address"))
 }
 
-fn compose(from: &str, to: Vec<Mailbox>, message: &Message<'_>) -> Result<lettre::Message, String> {
+fn compose(from: &str, to: Vec<Mailbox>, message: &ChannelMessage<'_>) -> Result<lettre::Message, String> {
     let event = message.event;
-    let domain = hello(&event.host);
+    let domain = ehlo_name(&event.host);
     let id = |key: &str| format!("<{key}@{domain}>");
     let time = UNIX_EPOCH + Duration::from_secs(u64::try_from(event.time.seconds).unwrap_or(0));
     let mut builder = lettre::Message::builder()
         .from(mailbox(from)?)
         .date(time)
         .message_id(Some(id(&message.key)))
-        .subject(cut_chars(&message.words.title, SUBJECT_MAX_CHARS));
+        .subject(truncate_chars(&message.content.title, SUBJECT_MAX_CHARS));
     for one in to {
         builder = builder.to(one);
     }
-    if let Some(first) = message.answers.map(id) {
+    if let Some(first) = message.in_reply_to.map(id) {
         builder = builder.in_reply_to(first.clone()).references(first);
     }
-    builder = raw(builder, "Auto-Submitted", "auto-generated");
-    builder = raw(builder, "X-Lifeboat-Event", event.id.as_str());
-    if event.severity >= Severity::Error && message.action == Action::Trigger {
-        builder = raw(builder, "Importance", "high");
+    builder = with_raw_header(builder, "Auto-Submitted", "auto-generated");
+    builder = with_raw_header(builder, "X-Lifeboat-Event", event.id.as_str());
+    if event.severity >= EventSeverity::Error && message.action == AlertAction::Trigger {
+        builder = with_raw_header(builder, "Importance", "high");
     }
-    let mut body = message.words.text.clone();
+    let mut body = message.content.text.clone();
     body.extend(message.acknowledgement().map(|how| format!("\n\n{how}")));
     body.push('\n');
     builder.header(ContentType::TEXT_PLAIN).body(body).map_err(|error| error.to_string())
 }
 
-fn raw(builder: MessageBuilder, name: &'static str, value: &str) -> MessageBuilder {
+fn with_raw_header(builder: MessageBuilder, name: &'static str, value: &str) -> MessageBuilder {
     builder.raw_header(HeaderValue::new(HeaderName::new_from_ascii_str(name), value.to_owned()))
 }
 
@@ -223,15 +230,15 @@ fn raw(builder: MessageBuilder, name: &'static str, value: &str) -> MessageBuild
 mod tests {
     use std::time::{Duration, Instant};
 
-    use super::address_of;
+    use super::resolve_host;
 
     #[test]
     fn a_name_is_resolved_in_time_or_not_at_all() {
         let second = Duration::from_secs(1);
-        assert_eq!(address_of("127.0.0.1", 25, second), Ok("127.0.0.1".parse().unwrap()));
-        assert_eq!(address_of("::1", 25, second), Ok("::1".parse().unwrap()));
+        assert_eq!(resolve_host("127.0.0.1", 25, second), Ok("127.0.0.1".parse().unwrap()));
+        assert_eq!(resolve_host("::1", 25, second), Ok("::1".parse().unwrap()));
         let begun = Instant::now();
-        let error = address_of("mail.invalid", 25, Duration::from_millis(200)).unwrap_err();
+        let error = resolve_host("mail.invalid", 25, Duration::from_millis(200)).unwrap_err();
         assert!(error.contains("resolved"), "{error}");
         assert!(begun.elapsed() < 60 * second, "{:?}", begun.elapsed());
     }

@@ -4,54 +4,60 @@ use std::io;
 use std::os::unix::net::UnixDatagram;
 use std::path::Path;
 
-use engine::sys::command::{Cut, Input, Invocation};
+use engine::sys::command::{ChildInput, Invocation, KillReason};
 use engine::sys::error::show_path;
 use engine::sys::process;
 
-use crate::notify::channel::{Attempt, Message, Verdict, cut_bytes};
-use crate::notify::event::Severity;
+use crate::notify::channel::{ChannelMessage, SendAttempt, SendResult, truncate_bytes};
+use crate::notify::event::EventSeverity;
 
 /// A size that every datagram socket accepts.
 const DATAGRAM_MAX_BYTES: usize = 48 << 10;
 const SYSLOG_MAX_BYTES: usize = 8 << 10;
 /// The exit status with which a program requests a retry; see sysexits.h.
-const TEMPORARY: i32 = 75;
+const EX_TEMPFAIL: i32 = 75;
 
 /// Runs a program with the event as JSON on stdin. Exit status 0 means success, 75 "retry later".
-pub fn command(attempt: &Attempt<'_>, program: &[String], message: &Message<'_>) -> Result<Verdict, Verdict> {
+pub fn command(
+    attempt: &SendAttempt<'_>,
+    program: &[String],
+    message: &ChannelMessage<'_>,
+) -> Result<SendResult, SendResult> {
     let Some((name, arguments)) = program.split_first() else {
-        return Ok(Verdict::Refused("no program is given".into()));
+        return Ok(SendResult::Refused("no program is given".into()));
     };
     let mut document =
-        serde_json::to_vec(&message.document()).map_err(|error| Verdict::Refused(error.to_string()))?;
+        serde_json::to_vec(&message.document()).map_err(|error| SendResult::Refused(error.to_string()))?;
     document.push(b'\n');
     let contact = message.contact;
     let address = |value: Option<&String>| value.cloned().unwrap_or_default();
     let invocation = Invocation::new(name, arguments)
-        .within(attempt.limit)
+        .with_timeout(attempt.timeout)
         .without_secrets()
         .variable("LIFEBOAT_EVENT", message.event.id.as_str())
         .variable("LIFEBOAT_EMAIL", address(contact.and_then(|contact| contact.email.as_ref())))
         .variable("LIFEBOAT_PHONE", address(contact.and_then(|contact| contact.phone.as_ref())));
-    let finished = match invocation.run(Input::Bytes(&document), None) {
+    let finished = match invocation.run(ChildInput::Bytes(&document), None) {
         Ok(finished) => finished,
         Err(error) => {
             let why = error.to_string();
             let source = std::error::Error::source(&error).map(ToString::to_string).unwrap_or_default();
-            return Ok(Verdict::Later(None, format!("{why}: {source}")));
+            return Ok(SendResult::Retry(None, format!("{why}: {source}")));
         }
     };
     let why = format!("{} {}", show_path(name.as_bytes()), finished.describe());
-    Ok(match finished.cut {
-        Some(Cut::TimedOut | Cut::Interrupted) => Verdict::InDoubt(why),
-        None if finished.is_success() => Verdict::Delivered(None),
-        None if finished.ending == engine::sys::child::Ending::Exited(TEMPORARY) => Verdict::Later(None, why),
-        None => Verdict::Refused(why),
+    Ok(match finished.kill_reason {
+        Some(KillReason::TimedOut | KillReason::Interrupted) => SendResult::InDoubt(why),
+        None if finished.is_success() => SendResult::Delivered(None),
+        None if finished.exit == engine::sys::child::ExitReason::Exited(EX_TEMPFAIL) => {
+            SendResult::Retry(None, why)
+        }
+        None => SendResult::Refused(why),
     })
 }
 
 /// Writes the event to systemd's journal as structured fields, in the native format.
-pub fn journald(socket: &Path, message: &Message<'_>) -> Verdict {
+pub fn journald(socket: &Path, message: &ChannelMessage<'_>) -> SendResult {
     let event = message.event;
     let mut entry = Vec::new();
     let mut field = |name: &str, value: &str| {
@@ -62,45 +68,48 @@ pub fn journald(socket: &Path, message: &Message<'_>) -> Verdict {
         entry.extend(value.as_bytes());
         entry.push(b'\n');
     };
-    field("MESSAGE", &cut_bytes(&message.whole(), DATAGRAM_MAX_BYTES / 2));
+    field("MESSAGE", &truncate_bytes(&message.full_text(), DATAGRAM_MAX_BYTES / 2));
     field("PRIORITY", &priority(message).to_string());
     field("SYSLOG_IDENTIFIER", "lifeboat");
     field("LIFEBOAT_EVENT", event.id.as_str());
     field("LIFEBOAT_KIND", &event.kind);
     field("LIFEBOAT_OUTCOME", event.outcome.as_str());
     field("LIFEBOAT_ACTION", message.action.as_str());
-    field("LIFEBOAT_KEY", &cut_bytes(&event.key, 4096));
+    field("LIFEBOAT_KEY", &truncate_bytes(&event.key, 4096));
     if let Some(job) = &event.job {
         field("LIFEBOAT_JOB", job);
     }
     let facts: String = event.details.iter().map(|(name, value)| format!("{name}={value}\n")).collect();
-    field("LIFEBOAT_DETAILS", &cut_bytes(&facts, DATAGRAM_MAX_BYTES / 4));
-    sent(socket, &entry)
+    field("LIFEBOAT_DETAILS", &truncate_bytes(&facts, DATAGRAM_MAX_BYTES / 4));
+    send_datagram(socket, &entry)
 }
 
 /// Writes one line to syslog, in the format of its local socket.
-pub fn syslog(socket: &Path, facility: u8, message: &Message<'_>) -> Verdict {
+pub fn syslog(socket: &Path, facility: u8, message: &ChannelMessage<'_>) -> SendResult {
     let priority = u32::from(facility) * 8 + u32::from(priority(message));
-    let whole: Vec<&str> = message.words.text.lines().filter(|line| !line.is_empty()).collect();
-    let line = format!("{}; {}", message.words.title, whole.join("; "));
+    let whole: Vec<&str> = message.content.text.lines().filter(|line| !line.is_empty()).collect();
+    let line = format!("{}; {}", message.content.title, whole.join("; "));
     let line: String = line.chars().map(|c| if c.is_control() { ' ' } else { c }).collect();
     let time = chrono::Local::now().format("%b %e %H:%M:%S");
-    let text =
-        format!("<{priority}>{time} lifeboat[{}]: {}", process::id(), cut_bytes(&line, SYSLOG_MAX_BYTES));
-    sent(socket, text.as_bytes())
+    let text = format!(
+        "<{priority}>{time} lifeboat[{}]: {}",
+        process::id(),
+        truncate_bytes(&line, SYSLOG_MAX_BYTES)
+    );
+    send_datagram(socket, text.as_bytes())
 }
 
 /// The syslog level for the event's severity.
-fn priority(message: &Message<'_>) -> u8 {
+fn priority(message: &ChannelMessage<'_>) -> u8 {
     match message.event.severity {
-        Severity::Critical => 2,
-        Severity::Error => 3,
-        Severity::Warning => 4,
-        Severity::Info => 6,
+        EventSeverity::Critical => 2,
+        EventSeverity::Error => 3,
+        EventSeverity::Warning => 4,
+        EventSeverity::Info => 6,
     }
 }
 
-fn sent(socket: &Path, datagram: &[u8]) -> Verdict {
+fn send_datagram(socket: &Path, datagram: &[u8]) -> SendResult {
     let send = || -> io::Result<()> {
         let from = UnixDatagram::unbound()?;
         // Do not block if the log daemon has stopped reading.
@@ -108,8 +117,8 @@ fn sent(socket: &Path, datagram: &[u8]) -> Verdict {
         from.send_to(datagram, socket).map(drop)
     };
     match send() {
-        Ok(()) => Verdict::Delivered(None),
-        Err(error) => Verdict::Later(
+        Ok(()) => SendResult::Delivered(None),
+        Err(error) => SendResult::Retry(
             None,
             format!("cannot write to {}: {error}", show_path(socket.as_os_str().as_encoded_bytes())),
         ),

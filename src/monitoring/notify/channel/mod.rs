@@ -1,6 +1,6 @@
 //! Code shared by all channels. The channels themselves are in the submodules.
 //!
-//! A channel converts a `Message` to its service's format, sends it once, and returns a `Verdict`. The caller decides
+//! A channel converts a `ChannelMessage` to its service's format, sends it once, and returns a `SendResult`. The caller decides
 //! whether to retry, based on that result and on whether the service deduplicates messages.
 
 pub mod chat;
@@ -22,23 +22,23 @@ use std::time::Duration;
 
 use engine::base::secret::SecretText;
 use engine::base::time::Timestamp;
-use engine::sys::http::{HttpAnswer, HttpClient, HttpError, HttpOptions, HttpRequest};
+use engine::sys::http::{HttpClient, HttpError, HttpOptions, HttpRequest, HttpResponse};
 use serde::Serialize;
 
-use crate::notify::event::{Action, Event};
-use crate::notify::model::{Channel, ChannelKind, Contact, SecretSource};
-use crate::notify::template::Words;
+use crate::notify::event::{AlertAction, NotifyEvent};
+use crate::notify::model::{ChannelKind, Contact, NotifyChannel, SecretSource};
+use crate::notify::template::MessageContent;
 
 /// Maximum characters quoted from a response.
 const QUOTE_MAX_CHARS: usize = 200;
 
 /// The result of one attempt.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Verdict {
+pub enum SendResult {
     /// The message was accepted; the service may have returned an id.
     Delivered(Option<String>),
     /// The message can be retried, after the given delay if the receiver specified one.
-    Later(Option<Duration>, String),
+    Retry(Option<Duration>, String),
     /// The message will never be accepted.
     Refused(String),
     /// The receiver accepts no more messages from this channel as currently configured.
@@ -46,41 +46,41 @@ pub enum Verdict {
     /// The message may or may not have been accepted.
     InDoubt(String),
     /// Only the addresses in `reached` have the message. The others may be tried again unless `is_final`.
-    Partly { reached: Vec<String>, why: String, is_final: bool },
+    Partial { reached: Vec<String>, why: String, is_final: bool },
 }
 
-impl Verdict {
+impl SendResult {
     /// What went wrong; `None` if the message was accepted.
-    pub fn trouble(&self) -> Option<&str> {
+    pub fn error(&self) -> Option<&str> {
         match self {
-            Verdict::Delivered(_) => None,
-            Verdict::Later(_, why)
-            | Verdict::Refused(why)
-            | Verdict::Gone(why)
-            | Verdict::InDoubt(why)
-            | Verdict::Partly { why, .. } => Some(why),
+            SendResult::Delivered(_) => None,
+            SendResult::Retry(_, why)
+            | SendResult::Refused(why)
+            | SendResult::Gone(why)
+            | SendResult::InDoubt(why)
+            | SendResult::Partial { why, .. } => Some(why),
         }
     }
 }
 
-pub trait Secrets: Sync {
+pub trait SecretResolver: Sync {
     /// Reads a secret; errors never contain it.
     fn read(&self, source: &SecretSource) -> Result<SecretText, String>;
 }
 
 /// A message for a channel.
 #[derive(Clone, Debug)]
-pub struct Message<'a> {
-    pub event: &'a Event,
+pub struct ChannelMessage<'a> {
+    pub event: &'a NotifyEvent,
     /// The earlier event that first reported the problem, if any.
-    pub trigger: Option<&'a Event>,
+    pub trigger: Option<&'a NotifyEvent>,
     /// Whether the message reports a problem, resolves one, or neither.
-    pub action: Action,
-    pub words: Words,
+    pub action: AlertAction,
+    pub content: MessageContent,
     /// An idempotency key: unique to this message, and unchanged across retries.
     pub key: String,
     /// The key of the message that reported the problem to the same recipient.
-    pub answers: Option<&'a str>,
+    pub in_reply_to: Option<&'a str>,
     /// The URL for acknowledging the event, if any.
     pub ack_url: Option<String>,
     /// The secret that authenticates an acknowledgement.
@@ -89,7 +89,7 @@ pub struct Message<'a> {
     pub contact: Option<&'a Contact>,
     /// The channel's addresses that an earlier attempt has reached.
     pub reached: &'a [String],
-    pub check_down: Option<ping::CheckDown>,
+    pub check_down: Option<ping::CheckDownReason>,
     pub now: Timestamp,
 }
 
@@ -98,7 +98,7 @@ pub struct Message<'a> {
 pub struct EventDocument<'a> {
     schema: &'static str,
     #[serde(flatten)]
-    event: &'a Event,
+    event: &'a NotifyEvent,
     action: &'static str,
     message_id: &'a str,
     subject: &'a str,
@@ -109,7 +109,7 @@ pub struct EventDocument<'a> {
     ack_url: Option<&'a str>,
 }
 
-impl Message<'_> {
+impl ChannelMessage<'_> {
     /// The problem's key, limited to `max_bytes`. A longer key is truncated and suffixed with its hash.
     pub fn problem_key(&self, max_bytes: usize) -> String {
         let key = &self.event.key;
@@ -126,16 +126,16 @@ impl Message<'_> {
     pub fn acknowledgement(&self) -> Option<String> {
         let command = || format!("lifeboat notify ack {}", self.event.id);
         // A question's links already include one for acknowledging.
-        let is_awaited = self.action == Action::Trigger && self.event.links.is_empty();
+        let is_awaited = self.action == AlertAction::Trigger && self.event.links.is_empty();
         self.ack_url.clone().or_else(|| is_awaited.then(command)).map(|how| format!("Acknowledge: {how}"))
     }
 
     /// The title followed by the body text.
-    pub fn whole(&self) -> String {
-        if self.words.text.is_empty() {
-            self.words.title.clone()
+    pub fn full_text(&self) -> String {
+        if self.content.text.is_empty() {
+            self.content.title.clone()
         } else {
-            format!("{}\n\n{}", self.words.title, self.words.text)
+            format!("{}\n\n{}", self.content.title, self.content.text)
         }
     }
 
@@ -146,15 +146,15 @@ impl Message<'_> {
             event: self.event,
             action: self.action.as_str(),
             message_id: &self.key,
-            subject: &self.words.title,
-            body: &self.words.text,
+            subject: &self.content.title,
+            body: &self.content.text,
             triggered_by: self.trigger.map(|event| event.id.as_str()),
             ack_url: self.ack_url.as_deref(),
         }
     }
 
     /// The event's details by name, plus its host, id and job.
-    pub fn facts(&self) -> BTreeMap<String, String> {
+    pub fn metadata(&self) -> BTreeMap<String, String> {
         let mut facts = self.event.details.clone();
         facts.insert("host".into(), self.event.host.clone());
         facts.insert("event".into(), self.event.id.to_string());
@@ -164,7 +164,7 @@ impl Message<'_> {
 }
 
 /// Truncates text to at most `max` units, measured by `width`; a truncated text ends in an ellipsis.
-pub fn cut(text: &str, max: usize, width: impl Fn(char) -> usize) -> String {
+pub fn truncate(text: &str, max: usize, width: impl Fn(char) -> usize) -> String {
     if text.chars().map(&width).sum::<usize>() <= max {
         return text.to_owned();
     }
@@ -178,31 +178,31 @@ pub fn cut(text: &str, max: usize, width: impl Fn(char) -> usize) -> String {
 }
 
 /// Truncates `text` to `max` characters.
-pub fn cut_chars(text: &str, max: usize) -> String {
-    cut(text, max, |_| 1)
+pub fn truncate_chars(text: &str, max: usize) -> String {
+    truncate(text, max, |_| 1)
 }
 
 /// Truncates `text` to `max` UTF-16 units.
-pub fn cut_utf16(text: &str, max: usize) -> String {
-    cut(text, max, char::len_utf16)
+pub fn truncate_utf16(text: &str, max: usize) -> String {
+    truncate(text, max, char::len_utf16)
 }
 
 /// Truncates `text` to `max` bytes of UTF-8.
-pub fn cut_bytes(text: &str, max: usize) -> String {
-    cut(text, max, char::len_utf8)
+pub fn truncate_bytes(text: &str, max: usize) -> String {
+    truncate(text, max, char::len_utf8)
 }
 
 /// The context of an attempt.
-pub struct Attempt<'a> {
-    pub channel: &'a Channel,
-    pub secrets: &'a dyn Secrets,
+pub struct SendAttempt<'a> {
+    pub channel: &'a NotifyChannel,
+    pub secrets: &'a dyn SecretResolver,
     /// The timeout for this attempt.
-    pub limit: Duration,
+    pub timeout: Duration,
 }
 
-impl Attempt<'_> {
+impl SendAttempt<'_> {
     /// Sends the message once.
-    pub fn send(&self, message: &Message<'_>) -> Verdict {
+    pub fn send(&self, message: &ChannelMessage<'_>) -> SendResult {
         let sent = match &self.channel.kind {
             ChannelKind::Email { .. } => email::send(self, message),
             ChannelKind::Twilio { .. } => sms::send(self, message),
@@ -225,36 +225,36 @@ impl Attempt<'_> {
 
     /// Reads a secret. Failures are treated as temporary: a credential may be mid-rotation, or a password
     /// manager locked.
-    pub fn secret(&self, source: &SecretSource) -> Result<SecretText, Verdict> {
+    pub fn secret(&self, source: &SecretSource) -> Result<SecretText, SendResult> {
         // Spaces around an address or a token can only come from pasting.
         self.password(source).map(|secret| secret.trimmed().unwrap_or(secret))
     }
 
     /// Reads a secret that may begin or end with a space.
-    pub fn password(&self, source: &SecretSource) -> Result<SecretText, Verdict> {
-        self.secrets.read(source).map_err(|why| Verdict::Later(None, why))
+    pub fn password(&self, source: &SecretSource) -> Result<SecretText, SendResult> {
+        self.secrets.read(source).map_err(|why| SendResult::Retry(None, why))
     }
 
     /// Reads a base URL and strips trailing slashes.
-    pub fn base(&self, source: &SecretSource) -> Result<String, Verdict> {
+    pub fn base_url(&self, source: &SecretSource) -> Result<String, SendResult> {
         Ok(self.secret(source)?.expose().trim_end_matches('/').to_owned())
     }
 
     /// Sends a request; the caller interprets the response.
-    pub fn ask(&self, request: &HttpRequest) -> Result<HttpAnswer, Verdict> {
+    pub fn request(&self, request: &HttpRequest) -> Result<HttpResponse, SendResult> {
         let proxy = self.channel.proxy.as_ref().map(|source| self.secret(source)).transpose()?;
         let options = HttpOptions {
-            connect_limit: self.limit.min(Duration::from_secs(10)),
-            total_limit: self.limit,
-            answer_max_bytes: 64 << 10,
+            connect_timeout: self.timeout.min(Duration::from_secs(10)),
+            total_timeout: self.timeout,
+            response_max_bytes: 64 << 10,
             ca_file: self.channel.ca_file.clone(),
             proxy: proxy.map(|proxy| proxy.expose().to_owned()),
             redirects: 0,
         };
         let failed = |error: HttpError| match &error {
-            HttpError::Request { .. } => Verdict::Refused(error.to_string()),
-            _ if error.is_in_doubt() => Verdict::InDoubt(error.to_string()),
-            _ => Verdict::Later(None, error.to_string()),
+            HttpError::Request { .. } => SendResult::Refused(error.to_string()),
+            _ if error.is_in_doubt() => SendResult::InDoubt(error.to_string()),
+            _ => SendResult::Retry(None, error.to_string()),
         };
         HttpClient::new(options).and_then(|client| client.send(request)).map_err(failed)
     }
@@ -262,24 +262,24 @@ impl Attempt<'_> {
 
 /// The default handling of HTTP statuses: 2xx is success; 408, 425, 429 and 5xx are retried; 3xx and other
 /// 4xx are permanent failures.
-pub fn judge(answer: &HttpAnswer, now: Timestamp) -> Verdict {
-    let why = response_text(answer);
-    match answer.status {
-        200..=299 => Verdict::Delivered(None),
-        408 | 425 | 429 | 500..=599 => Verdict::Later(answer.retry_after(now.seconds), why),
-        _ => Verdict::Refused(why),
+pub fn classify_response(response: &HttpResponse, now: Timestamp) -> SendResult {
+    let why = response_text(response);
+    match response.status {
+        200..=299 => SendResult::Delivered(None),
+        408 | 425 | 429 | 500..=599 => SendResult::Retry(response.retry_after(now.seconds), why),
+        _ => SendResult::Refused(why),
     }
 }
 
 /// The response's status and the start of its body, on one line.
-pub fn response_text(answer: &HttpAnswer) -> String {
-    let text = answer.text();
+pub fn response_text(response: &HttpResponse) -> String {
+    let text = response.text();
     let line: String = text.split_whitespace().collect::<Vec<_>>().join(" ");
     let line: String = line.chars().filter(|c| !c.is_control()).collect();
     if line.is_empty() {
-        format!("answered {}", answer.status)
+        format!("answered {}", response.status)
     } else {
-        format!("answered {}: {}", answer.status, cut_chars(&line, QUOTE_MAX_CHARS))
+        format!("answered {}: {}", response.status, truncate_chars(&line, QUOTE_MAX_CHARS))
     }
 }
 
@@ -288,7 +288,7 @@ pub fn json(request: HttpRequest, body: &serde_json::Value) -> HttpRequest {
 }
 
 /// The `authorization` header value for HTTP Basic authentication.
-pub fn basic(user: &str, password: &str) -> String {
+pub fn basic_auth(user: &str, password: &str) -> String {
     use base64::Engine as _;
     format!("Basic {}", base64::engine::general_purpose::STANDARD.encode(format!("{user}:{password}")))
 }

@@ -8,9 +8,10 @@ use serde_json::{Value, json};
 
 use crate::notify::channel::chat::text_at;
 use crate::notify::channel::{
-    Attempt, Message, Verdict, basic, cut_bytes, cut_chars, json as json_body, judge,
+    ChannelMessage, SendAttempt, SendResult, basic_auth, classify_response, json as json_body,
+    truncate_bytes, truncate_chars,
 };
-use crate::notify::event::{Action, Link, Severity};
+use crate::notify::event::{AlertAction, AnswerLink, EventSeverity};
 use crate::notify::model::ChannelKind;
 
 /// Longer messages become attachments: <https://docs.ntfy.sh/publish/#limitations>.
@@ -20,39 +21,39 @@ const ACKS_MAX: usize = 1000;
 
 /// An acknowledgement from the topic.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Ack {
+pub struct NtfyAck {
     pub id: String,
     pub token: String,
     /// The person whose button was pressed.
     pub by: Option<String>,
 }
 
-pub fn send(attempt: &Attempt<'_>, message: &Message<'_>) -> Result<Verdict, Verdict> {
+pub fn send(attempt: &SendAttempt<'_>, message: &ChannelMessage<'_>) -> Result<SendResult, SendResult> {
     let ChannelKind::Ntfy { url, topic, ack_topic, ack_token, .. } = &attempt.channel.kind else {
-        return Ok(Verdict::Refused("not an ntfy channel".into()));
+        return Ok(SendResult::Refused("not an ntfy channel".into()));
     };
-    let (base, topic) = (attempt.base(url)?, attempt.secret(topic)?);
+    let (base, topic) = (attempt.base_url(url)?, attempt.secret(topic)?);
     let (priority, tag) = match (message.action, message.event.severity) {
-        (Action::Resolve | Action::Acknowledge, _) => (3, "white_check_mark"),
-        (_, Severity::Info) => (2, "information_source"),
-        (_, Severity::Warning) => (3, "warning"),
-        (_, Severity::Error) => (4, "rotating_light"),
-        (_, Severity::Critical) => (5, "rotating_light"),
+        (AlertAction::Resolve | AlertAction::Acknowledge, _) => (3, "white_check_mark"),
+        (_, EventSeverity::Info) => (2, "information_source"),
+        (_, EventSeverity::Warning) => (3, "warning"),
+        (_, EventSeverity::Error) => (4, "rotating_light"),
+        (_, EventSeverity::Critical) => (5, "rotating_light"),
     };
-    let text = if message.words.text.is_empty() { &message.words.title } else { &message.words.text };
+    let text = if message.content.text.is_empty() { &message.content.title } else { &message.content.text };
     let mut body = json!({
         "topic": topic.expose(),
-        "title": cut_chars(&message.words.title, 250),
-        "message": cut_bytes(text, MESSAGE_MAX_BYTES),
+        "title": truncate_chars(&message.content.title, 250),
+        "message": truncate_bytes(text, MESSAGE_MAX_BYTES),
         "priority": priority,
         "tags": [tag, "lifeboat"],
         // Servers that support `sequence_id` replace the earlier message, so duplicates appear only once.
         "sequence_id": message.key.replace(['.', '/'], "-"),
     });
-    let is_open = message.action == Action::Trigger;
+    let is_open = message.action == AlertAction::Trigger;
     if !message.event.links.is_empty() {
         // Answer links require POST, which buttons can send. ntfy shows at most three buttons.
-        let button = |link: &Link| {
+        let button = |link: &AnswerLink| {
             let (label, url) = (&link.label, &link.url);
             if link.opens {
                 json!({ "action": "view", "label": label, "url": url, "clear": true })
@@ -78,38 +79,38 @@ pub fn send(attempt: &Attempt<'_>, message: &Message<'_>) -> Result<Verdict, Ver
         body["actions"] = json!([action]);
     }
     let request = authorize(attempt, HttpRequest::new("POST", format!("{base}/")))?;
-    let answer = attempt.ask(&json_body(request, &body))?;
-    Ok(match judge(&answer, message.now) {
-        Verdict::Delivered(_) => Verdict::Delivered(text_at(&answer, &["id"])),
+    let response = attempt.request(&json_body(request, &body))?;
+    Ok(match classify_response(&response, message.now) {
+        SendResult::Delivered(_) => SendResult::Delivered(text_at(&response, &["id"])),
         other => other,
     })
 }
 
 /// Fetches button acknowledgements since the Unix time `since`. Empty if there is no `ack_topic`.
-pub fn acks(attempt: &Attempt<'_>, since: i64) -> Result<Vec<Ack>, Verdict> {
+pub fn fetch_acks(attempt: &SendAttempt<'_>, since: i64) -> Result<Vec<NtfyAck>, SendResult> {
     let ChannelKind::Ntfy { url, ack_topic: Some(ack_topic), .. } = &attempt.channel.kind else {
         return Ok(Vec::new());
     };
-    let (base, topic) = (attempt.base(url)?, attempt.secret(ack_topic)?);
+    let (base, topic) = (attempt.base_url(url)?, attempt.secret(ack_topic)?);
     let url = format!("{base}/{}/json?poll=1&since={since}", topic.expose());
-    let answer = attempt.ask(&authorize(attempt, HttpRequest::new("GET", url))?)?;
-    if !answer.is_success() {
-        return Err(Verdict::Later(None, super::response_text(&answer)));
+    let response = attempt.request(&authorize(attempt, HttpRequest::new("GET", url))?)?;
+    if !response.is_success() {
+        return Err(SendResult::Retry(None, super::response_text(&response)));
     }
-    let text = answer.text();
+    let text = response.text();
     let messages = text.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
     let ack_text = messages.filter_map(|message| Some(message.get("message")?.as_str()?.to_owned()));
     Ok(ack_text.filter_map(|ack_text| parse_ack(&ack_text)).take(ACKS_MAX).collect())
 }
 
-fn parse_ack(ack_text: &str) -> Option<Ack> {
+fn parse_ack(ack_text: &str) -> Option<NtfyAck> {
     let mut words = ack_text.strip_prefix("lifeboat-ack ")?.splitn(3, ' ');
     let (id, token) = (words.next()?.to_owned(), words.next()?.to_owned());
-    let by = words.next().map(|name| cut_chars(name.trim(), 100)).filter(|name| !name.is_empty());
-    Some(Ack { id, token, by })
+    let by = words.next().map(|name| truncate_chars(name.trim(), 100)).filter(|name| !name.is_empty());
+    Some(NtfyAck { id, token, by })
 }
 
-fn authorize(attempt: &Attempt<'_>, request: HttpRequest) -> Result<HttpRequest, Verdict> {
+fn authorize(attempt: &SendAttempt<'_>, request: HttpRequest) -> Result<HttpRequest, SendResult> {
     let ChannelKind::Ntfy { token, login, .. } = &attempt.channel.kind else { return Ok(request) };
     if let Some(token) = token {
         let token = attempt.secret(token)?;
@@ -117,7 +118,7 @@ fn authorize(attempt: &Attempt<'_>, request: HttpRequest) -> Result<HttpRequest,
     }
     Ok(match login {
         Some((user, password)) => {
-            request.header("authorization", basic(user, attempt.password(password)?.expose()))
+            request.header("authorization", basic_auth(user, attempt.password(password)?.expose()))
         }
         None => request,
     })

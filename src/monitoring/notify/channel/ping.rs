@@ -2,62 +2,72 @@
 
 use engine::sys::http::HttpRequest;
 
-use crate::notify::channel::url::extended;
-use crate::notify::channel::{Attempt, Message, Verdict, cut_bytes, judge, response_text};
-use crate::notify::event::Outcome;
+use crate::notify::channel::url::extend_url;
+use crate::notify::channel::{
+    ChannelMessage, SendAttempt, SendResult, classify_response, response_text, truncate_bytes,
+};
+use crate::notify::event::EventOutcome;
 use crate::notify::model::SecretSource;
 
 /// Maximum body size that servers keep, unless their `ping-body-limit` header says otherwise.
 const BODY_MAX_BYTES: usize = 100_000;
 
-const FLIP: &str =
+const RESET_PING_BODY: &str =
     "Nothing is mended. The check goes up for a moment, so that it can alert you of another problem.";
 
 /// Why a Healthchecks check must stay down: other problems are still open.
 #[derive(Clone, Debug)]
-pub struct CheckDown {
+pub struct CheckDownReason {
     /// The title and text of the newest open problem.
-    pub words: String,
+    pub text: String,
     /// True if the current problem needs its own alert, which a check that is already down would not send.
-    pub hides_news: bool,
+    pub masks_new_problem: bool,
 }
 
 /// Sends one ping. `rid` ties the start of a run to its end: both carry the run's id in `details.run`.
-pub fn send(attempt: &Attempt<'_>, url: &SecretSource, message: &Message<'_>) -> Result<Verdict, Verdict> {
+pub fn send(
+    attempt: &SendAttempt<'_>,
+    url: &SecretSource,
+    message: &ChannelMessage<'_>,
+) -> Result<SendResult, SendResult> {
     let url = attempt.secret(url)?;
     let event = message.event;
     let lasting = message
         .check_down
         .as_ref()
-        .map(|down| &down.words)
-        .filter(|_| matches!(event.outcome, Outcome::Ok | Outcome::Degraded));
+        .map(|down| &down.text)
+        .filter(|_| matches!(event.outcome, EventOutcome::Ok | EventOutcome::Degraded));
     let reason = lasting.map(|words| format!("{words}\n\nThat keeps this check down, although:\n"));
-    let body = reason.unwrap_or_default() + &message.whole();
+    let body = reason.unwrap_or_default() + &message.full_text();
     let what = match event.outcome {
         _ if lasting.is_some() || event.is_lasting => "/fail",
-        Outcome::Started => "/start",
-        Outcome::Ok => "",
+        EventOutcome::Started => "/start",
+        EventOutcome::Ok => "",
         // A notice is only logged, and counts as neither success nor failure.
-        Outcome::Notice => "/log",
-        Outcome::Degraded => "",
-        Outcome::Partial | Outcome::Failed | Outcome::Missed | Outcome::Damage => "/fail",
+        EventOutcome::Notice => "/log",
+        EventOutcome::Degraded => "",
+        EventOutcome::Partial | EventOutcome::Failed | EventOutcome::Missed | EventOutcome::Damage => "/fail",
     };
-    if what == "/fail" && lasting.is_none() && message.check_down.as_ref().is_some_and(|down| down.hides_news)
+    if what == "/fail"
+        && lasting.is_none()
+        && message.check_down.as_ref().is_some_and(|down| down.masks_new_problem)
     {
-        let up = HttpRequest::new("POST", extended(url.expose(), "", None));
-        attempt.ask(&up.body("text/plain; charset=utf-8", FLIP))?;
+        let up = HttpRequest::new("POST", extend_url(url.expose(), "", None));
+        attempt.request(&up.body("text/plain; charset=utf-8", RESET_PING_BODY))?;
     }
     let rid = event.details.get("run").filter(|run| is_uuid(run));
     let rid = rid.map(|rid| format!("rid={rid}"));
-    let request = HttpRequest::new("POST", extended(url.expose(), what, rid.as_deref()))
-        .body("text/plain; charset=utf-8", cut_bytes(&body, BODY_MAX_BYTES));
-    let answer = attempt.ask(&request)?;
-    Ok(match answer.status {
-        409 => Verdict::Refused(format!("{}: several checks have this slug", response_text(&answer))),
+    let request = HttpRequest::new("POST", extend_url(url.expose(), what, rid.as_deref()))
+        .body("text/plain; charset=utf-8", truncate_bytes(&body, BODY_MAX_BYTES));
+    let response = attempt.request(&request)?;
+    Ok(match response.status {
+        409 => SendResult::Refused(format!("{}: several checks have this slug", response_text(&response))),
         // For an unknown check, servers return 200 with this text.
-        200 if answer.text().contains("(not found)") => Verdict::Refused("there is no such check".into()),
-        200 if answer.text().contains("(rate limited)") => Verdict::Later(None, "rate limited".into()),
-        _ => judge(&answer, message.now),
+        200 if response.text().contains("(not found)") => {
+            SendResult::Refused("there is no such check".into())
+        }
+        200 if response.text().contains("(rate limited)") => SendResult::Retry(None, "rate limited".into()),
+        _ => classify_response(&response, message.now),
     })
 }
 

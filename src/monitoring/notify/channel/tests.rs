@@ -10,25 +10,25 @@ use std::time::Duration;
 use base64::Engine as _;
 use serde_json::json;
 
-use super::{Attempt, Message, Verdict, cut_utf16};
-use crate::notify::event::{Action, Event, Link, Outcome, Severity};
+use super::{ChannelMessage, SendAttempt, SendResult, truncate_utf16};
+use crate::notify::event::{AlertAction, AnswerLink, EventOutcome, EventSeverity, NotifyEvent};
 use crate::notify::fixture::{Open, Stopped, channel, event, plain};
 use crate::notify::http_fixture::{Asked, Receiver, Reply};
-use crate::notify::model::{Channel, ChannelKind, Contact, SecretSource};
-use crate::notify::template::Words;
+use crate::notify::model::{ChannelKind, Contact, NotifyChannel, SecretSource};
+use crate::notify::template::MessageContent;
 
 /// A message about a failed backup.
 struct Sample {
-    event: Event,
+    event: NotifyEvent,
     contact: Contact,
-    action: Action,
+    action: AlertAction,
     ack_url: Option<String>,
     text: String,
 }
 
 impl Sample {
     fn new() -> Self {
-        let event = event(&Stopped::new(), Outcome::Failed).with_detail("read", "3 MiB");
+        let event = event(&Stopped::new(), EventOutcome::Failed).with_detail("read", "3 MiB");
         let contact = Contact {
             full_name: Some("Anna".into()),
             email: Some("anna@example.com".into()),
@@ -36,20 +36,26 @@ impl Sample {
             telegram: Some("4711".into()),
             ..Contact::default()
         };
-        Self { event, contact, action: Action::Trigger, ack_url: None, text: "the disk <is> gone".into() }
+        Self {
+            event,
+            contact,
+            action: AlertAction::Trigger,
+            ack_url: None,
+            text: "the disk <is> gone".into(),
+        }
     }
 
-    fn message(&self) -> Message<'_> {
-        let words = Words { title: self.event.title.clone(), text: self.text.clone() };
-        Message {
+    fn message(&self) -> ChannelMessage<'_> {
+        let words = MessageContent { title: self.event.title.clone(), text: self.text.clone() };
+        ChannelMessage {
             reached: &[],
             check_down: None,
             event: &self.event,
             trigger: None,
             action: self.action,
-            words,
+            content: words,
             key: format!("{}.0", self.event.id),
-            answers: None,
+            in_reply_to: None,
             ack_url: self.ack_url.clone(),
             token: "token",
             contact: Some(&self.contact),
@@ -57,13 +63,13 @@ impl Sample {
         }
     }
 
-    fn send(&self, kind: ChannelKind) -> Verdict {
+    fn send(&self, kind: ChannelKind) -> SendResult {
         send(&channel(kind), &self.message())
     }
 }
 
-fn send(channel: &Channel, message: &Message<'_>) -> Verdict {
-    Attempt { channel, secrets: &Open, limit: Duration::from_secs(5) }.send(message)
+fn send(channel: &NotifyChannel, message: &ChannelMessage<'_>) -> SendResult {
+    SendAttempt { channel, secrets: &Open, timeout: Duration::from_secs(5) }.send(message)
 }
 
 fn secret(name: &str) -> SecretSource {
@@ -71,7 +77,7 @@ fn secret(name: &str) -> SecretSource {
 }
 
 /// Sends the sample to a server that answers so.
-fn asked(reply: Reply, sample: &Sample, kind: impl Fn(&str) -> ChannelKind) -> (Asked, Verdict) {
+fn asked(reply: Reply, sample: &Sample, kind: impl Fn(&str) -> ChannelKind) -> (Asked, SendResult) {
     let server = Receiver::start([reply]);
     let verdict = sample.send(kind(&server.url("")));
     (server.only(), verdict)
@@ -84,7 +90,7 @@ fn slack_gets_text_and_blocks_that_nothing_can_escape_from() {
     sample.ack_url = Some("https://ack/1".into());
     let slack = |url: &str| ChannelKind::Slack { url: plain(&format!("{url}/services/T/B/x")) };
     let (asked, verdict) = asked(Reply::body(200, "ok"), &sample, slack);
-    assert_eq!((asked.path.as_str(), verdict), ("/services/T/B/x", Verdict::Delivered(None)));
+    assert_eq!((asked.path.as_str(), verdict), ("/services/T/B/x", SendResult::Delivered(None)));
     assert_eq!(asked.headers["content-type"], "application/json");
     let body = asked.json();
     assert_eq!(body["text"], "a &lt;!channel&gt; &amp; b");
@@ -95,7 +101,8 @@ fn slack_gets_text_and_blocks_that_nothing_can_escape_from() {
 #[test]
 fn links_by_which_a_run_is_answered_can_be_clicked_in_chats() {
     let mut sample = Sample::new();
-    let link = |label: &str| Link { label: label.into(), url: format!("https://a/{label}"), opens: false };
+    let link =
+        |label: &str| AnswerLink { label: label.into(), url: format!("https://a/{label}"), opens: false };
     sample.event.links = vec![link("Approve"), link("Refuse")];
     let (slack, _) = asked(Reply::body(200, "ok"), &sample, |url| ChannelKind::Slack { url: plain(url) });
     let clicked = &slack.json()["blocks"][2]["text"];
@@ -117,7 +124,7 @@ fn slacks_final_words_are_final() {
         (500, "rollup_error", false),
     ] {
         let (_, verdict) = asked(Reply::body(status, body), &Sample::new(), slack);
-        assert_eq!(matches!(verdict, Verdict::Refused(_)), is_final, "{status} {verdict:?}");
+        assert_eq!(matches!(verdict, SendResult::Refused(_)), is_final, "{status} {verdict:?}");
     }
 }
 
@@ -127,7 +134,7 @@ fn teams_gets_an_adaptive_card_within_its_limit() {
     sample.text = "ü".repeat(40_000);
     let teams = |url: &str| ChannelKind::Teams { url: plain(url) };
     let (asked, verdict) = asked(Reply::status(202), &sample, teams);
-    assert_eq!(verdict, Verdict::Delivered(None));
+    assert_eq!(verdict, SendResult::Delivered(None));
     let body = asked.json();
     assert_eq!(body["type"], "message");
     let attachment = &body["attachments"][0];
@@ -143,7 +150,7 @@ fn discord_gets_two_thousand_characters_and_mentions_nobody() {
     sample.text = "@everyone ü".repeat(500);
     let discord = |url: &str| ChannelKind::Discord { url: plain(&format!("{url}/api/webhooks/1/x")) };
     let (asked, verdict) = asked(Reply::body(200, r#"{"id":"99"}"#), &sample, discord);
-    assert_eq!(verdict, Verdict::Delivered(Some("99".into())));
+    assert_eq!(verdict, SendResult::Delivered(Some("99".into())));
     assert_eq!(asked.path, "/api/webhooks/1/x?wait=true");
     let body = asked.json();
     assert_eq!(body["allowed_mentions"], json!({ "parse": [] }));
@@ -152,7 +159,7 @@ fn discord_gets_two_thousand_characters_and_mentions_nobody() {
     let server = Receiver::start([limited]);
     let verdict = sample.send(discord(&server.url("")));
     assert!(
-        matches!(verdict, Verdict::Later(Some(wait), _) if wait == Duration::from_millis(1500)),
+        matches!(verdict, SendResult::Retry(Some(wait), _) if wait == Duration::from_millis(1500)),
         "{verdict:?}"
     );
 }
@@ -166,7 +173,7 @@ fn telegram_counts_in_utf16_and_marks_by_entities() {
         |url: &str| ChannelKind::Telegram { url: plain(url), token: secret("BOT"), chat: Some("1".into()) };
     let answer = Reply::body(200, r#"{"ok":true,"result":{"message_id":7}}"#);
     let (asked, verdict) = asked(answer, &sample, telegram);
-    assert_eq!(verdict, Verdict::Delivered(Some("7".into())));
+    assert_eq!(verdict, SendResult::Delivered(Some("7".into())));
     assert_eq!(asked.path, "/botsecret-BOT/sendMessage");
     let body = asked.json();
     assert_eq!(body["chat_id"], "4711");
@@ -175,8 +182,8 @@ fn telegram_counts_in_utf16_and_marks_by_entities() {
     assert!(body.get("parse_mode").is_none());
     let server = Receiver::start([Reply::body(429, r#"{"ok":false,"parameters":{"retry_after":9}}"#)]);
     let verdict = sample.send(telegram(&server.url("")));
-    assert!(matches!(verdict, Verdict::Later(Some(wait), _) if wait.as_secs() == 9), "{verdict:?}");
-    assert_eq!(cut_utf16("😀😀", 3), "😀…");
+    assert!(matches!(verdict, SendResult::Retry(Some(wait), _) if wait.as_secs() == 9), "{verdict:?}");
+    assert_eq!(truncate_utf16("😀😀", 3), "😀…");
 }
 
 #[test]
@@ -186,7 +193,7 @@ fn pagerduty_gets_trigger_acknowledge_and_resolve_of_one_key() {
     sample.event.title = "x".repeat(2000);
     let answer = || Reply::body(202, r#"{"status":"success","dedup_key":"k"}"#);
     let (first, verdict) = asked(answer(), &sample, pagerduty);
-    assert_eq!(verdict, Verdict::Delivered(Some("k".into())));
+    assert_eq!(verdict, SendResult::Delivered(Some("k".into())));
     assert_eq!((first.method.as_str(), first.path.as_str()), ("POST", "/v2/enqueue"));
     let body = first.json();
     assert_eq!((&body["routing_key"], &body["event_action"]), (&json!("secret-KEY"), &json!("trigger")));
@@ -196,7 +203,7 @@ fn pagerduty_gets_trigger_acknowledge_and_resolve_of_one_key() {
     assert_eq!((&payload["severity"], &payload["source"]), (&json!("error"), &json!("web1")));
     assert_eq!(payload["timestamp"], "2026-01-02T00:00:00Z");
     assert_eq!(payload["custom_details"]["facts"]["read"], "3 MiB");
-    for (action, word) in [(Action::Acknowledge, "acknowledge"), (Action::Resolve, "resolve")] {
+    for (action, word) in [(AlertAction::Acknowledge, "acknowledge"), (AlertAction::Resolve, "resolve")] {
         sample.action = action;
         let (later, _) = asked(answer(), &sample, pagerduty);
         let later = later.json();
@@ -215,7 +222,7 @@ fn opsgenie_deduplicates_by_alias_and_closes_by_it() {
     let mut sample = Sample::new();
     let answer = || Reply::body(202, r#"{"result":"Request will be processed","requestId":"r-1"}"#);
     let (first, verdict) = asked(answer(), &sample, opsgenie);
-    assert_eq!(verdict, Verdict::Delivered(Some("r-1".into())));
+    assert_eq!(verdict, SendResult::Delivered(Some("r-1".into())));
     assert_eq!(
         (first.path.as_str(), first.headers["authorization"].as_str()),
         ("/v2/alerts", "GenieKey secret-KEY")
@@ -223,13 +230,13 @@ fn opsgenie_deduplicates_by_alias_and_closes_by_it() {
     let body = first.json();
     assert_eq!((&body["alias"], &body["priority"]), (&json!("backup/web1/home"), &json!("P2")));
     assert!(body["message"].as_str().unwrap().chars().count() <= 130);
-    sample.action = Action::Resolve;
+    sample.action = AlertAction::Resolve;
     let (last, _) = asked(answer(), &sample, opsgenie);
     assert_eq!(last.path, "/v2/alerts/backup%2Fweb1%2Fhome/close?identifierType=alias");
     let (_, gone) = asked(Reply::status(404), &sample, opsgenie);
-    assert!(matches!(gone, Verdict::Delivered(_)));
-    sample.action = Action::Notice;
-    assert!(matches!(asked(Reply::status(404), &sample, opsgenie).1, Verdict::Refused(_)));
+    assert!(matches!(gone, SendResult::Delivered(_)));
+    sample.action = AlertAction::Notice;
+    assert!(matches!(asked(Reply::status(404), &sample, opsgenie).1, SendResult::Refused(_)));
 }
 
 #[test]
@@ -261,7 +268,7 @@ fn twilio_gets_a_form_and_what_may_have_been_sent_is_in_doubt() {
     };
     let mut sample = Sample::new();
     let (first, verdict) = asked(Reply::body(201, r#"{"sid":"SM1"}"#), &sample, twilio);
-    assert_eq!(verdict, Verdict::Delivered(Some("SM1".into())));
+    assert_eq!(verdict, SendResult::Delivered(Some("SM1".into())));
     assert_eq!(first.path, "/2010-04-01/Accounts/AC1/Messages.json");
     let login = base64::engine::general_purpose::STANDARD.encode("AC1:secret-TOKEN");
     assert_eq!(first.headers["authorization"], format!("Basic {login}"));
@@ -277,13 +284,13 @@ fn twilio_gets_a_form_and_what_may_have_been_sent_is_in_doubt() {
         (Reply::status(400), false),
     ] {
         let (_, verdict) = asked(reply.clone(), &sample, twilio);
-        assert_eq!(matches!(verdict, Verdict::InDoubt(_)), doubt, "{reply:?} {verdict:?}");
+        assert_eq!(matches!(verdict, SendResult::InDoubt(_)), doubt, "{reply:?} {verdict:?}");
     }
     sample.text = "x".repeat(5000);
     let (long, _) = asked(Reply::status(201), &sample, twilio);
     assert!(long.body.len() < 1700);
     sample.contact.phone = None;
-    assert!(matches!(sample.send(twilio("http://127.0.0.1:1")), Verdict::Refused(_)));
+    assert!(matches!(sample.send(twilio("http://127.0.0.1:1")), SendResult::Refused(_)));
 }
 
 #[test]
@@ -295,7 +302,7 @@ fn webhooks_are_signed_as_the_specification_says() {
     };
     let sample = Sample::new();
     let (first, verdict) = asked(Reply::status(204), &sample, webhook);
-    assert_eq!(verdict, Verdict::Delivered(None));
+    assert_eq!(verdict, SendResult::Delivered(None));
     assert_eq!(first.headers["webhook-id"], format!("{}.0", sample.event.id));
     assert_eq!(first.headers["webhook-timestamp"], "1767312000");
     assert_eq!(first.headers["authorization"], "Bearer secret-BEARER");
@@ -317,10 +324,10 @@ fn webhooks_are_signed_as_the_specification_says() {
     );
     assert_eq!(example.unwrap(), "v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE=");
     let (_, gone) = asked(Reply::status(410), &sample, webhook);
-    assert!(matches!(gone, Verdict::Gone(_)), "{gone:?}");
+    assert!(matches!(gone, SendResult::Gone(_)), "{gone:?}");
     for (status, is_final) in [(400, true), (301, false), (429, false), (502, false)] {
         let (_, verdict) = asked(Reply::status(status), &sample, webhook);
-        assert_eq!(matches!(verdict, Verdict::Refused(_)), is_final, "{status}");
+        assert_eq!(matches!(verdict, SendResult::Refused(_)), is_final, "{status}");
     }
 }
 
@@ -335,10 +342,10 @@ fn ntfy_gets_json_with_a_button_that_acknowledges_and_the_button_is_understood()
         ack_token: None,
     };
     let mut sample = Sample::new();
-    sample.event.severity = Severity::Critical;
+    sample.event.severity = EventSeverity::Critical;
     let server = Receiver::start([Reply::body(200, r#"{"id":"n1"}"#)]);
     let verdict = sample.send(ntfy(&server.url("")));
-    assert_eq!(verdict, Verdict::Delivered(Some("n1".into())));
+    assert_eq!(verdict, SendResult::Delivered(Some("n1".into())));
     let first = server.only();
     assert_eq!(first.headers["authorization"], "Bearer secret-TK");
     let body = first.json();
@@ -353,10 +360,10 @@ fn ntfy_gets_json_with_a_button_that_acknowledges_and_the_button_is_understood()
     let stream: String = lines.iter().map(|line| format!("{line}\n")).collect();
     server.reply([Reply::body(200, &stream)]);
     let channel = channel(ntfy(&server.url("")));
-    let attempt = Attempt { channel: &channel, secrets: &Open, limit: Duration::from_secs(5) };
-    let acks = super::ntfy::acks(&attempt, 5).unwrap();
+    let attempt = SendAttempt { channel: &channel, secrets: &Open, timeout: Duration::from_secs(5) };
+    let acks = super::ntfy::fetch_acks(&attempt, 5).unwrap();
     let id = sample.event.id.to_string();
-    assert_eq!(acks, [super::ntfy::Ack { id, token: "token".into(), by: Some("Anna".into()) }]);
+    assert_eq!(acks, [super::ntfy::NtfyAck { id, token: "token".into(), by: Some("Anna".into()) }]);
     assert_eq!(server.asked()[1].path, "/acks/json?poll=1&since=5");
 }
 
@@ -372,20 +379,20 @@ fn a_program_gets_the_event_and_says_by_its_status_what_to_do() {
         file.display(),
         file.display()
     )));
-    assert_eq!(verdict, Verdict::Delivered(None));
+    assert_eq!(verdict, SendResult::Delivered(None));
     let said = std::fs::read_to_string(&file).unwrap();
     let (document, phone) = said.trim_end().split_once('\n').unwrap();
     let document: serde_json::Value = serde_json::from_str(document).unwrap();
     assert_eq!((&document["schema"], phone), (&json!("lifeboat.event/1"), "+491701234567"));
     assert!(
-        matches!(sample.send(program("echo no >&2; exit 3")), Verdict::Refused(why) if why.contains("no"))
+        matches!(sample.send(program("echo no >&2; exit 3")), SendResult::Refused(why) if why.contains("no"))
     );
-    assert!(matches!(sample.send(program("exit 75")), Verdict::Later(None, _)));
+    assert!(matches!(sample.send(program("exit 75")), SendResult::Retry(None, _)));
     let none = ChannelKind::Command { program: vec!["/no/such/program".into()] };
-    assert!(matches!(sample.send(none), Verdict::Later(None, _)));
+    assert!(matches!(sample.send(none), SendResult::Retry(None, _)));
     let slow = channel(program("sleep 100"));
-    let attempt = Attempt { channel: &slow, secrets: &Open, limit: Duration::from_millis(100) };
-    assert!(matches!(attempt.send(&sample.message()), Verdict::InDoubt(_)));
+    let attempt = SendAttempt { channel: &slow, secrets: &Open, timeout: Duration::from_millis(100) };
+    assert!(matches!(attempt.send(&sample.message()), SendResult::InDoubt(_)));
 }
 
 #[test]
@@ -397,7 +404,7 @@ fn the_journal_gets_fields_and_syslog_a_line() {
     let (journal, syslog) =
         (UnixDatagram::bind(path("journal")).unwrap(), UnixDatagram::bind(path("syslog")).unwrap());
     let mut buffer = vec![0; 64 << 10];
-    assert_eq!(sample.send(ChannelKind::Journald { socket: path("journal") }), Verdict::Delivered(None));
+    assert_eq!(sample.send(ChannelKind::Journald { socket: path("journal") }), SendResult::Delivered(None));
     let length = journal.recv(&mut buffer).unwrap();
     let mut fields = std::collections::BTreeMap::new();
     let mut rest = &buffer[..length];
@@ -411,12 +418,12 @@ fn the_journal_gets_fields_and_syslog_a_line() {
     assert_eq!((fields["PRIORITY"].as_str(), fields["LIFEBOAT_OUTCOME"].as_str()), ("3", "failed"));
     assert!(fields["MESSAGE"].ends_with("two\nlines"));
     let kind = ChannelKind::Syslog { socket: path("syslog"), facility: 16 };
-    assert_eq!(sample.send(kind), Verdict::Delivered(None));
+    assert_eq!(sample.send(kind), SendResult::Delivered(None));
     let length = syslog.recv(&mut buffer).unwrap();
     let line = String::from_utf8(buffer[..length].to_vec()).unwrap();
     assert!(line.starts_with("<131>") && line.ends_with("failed; two; lines"), "{line}");
     let gone = sample.send(ChannelKind::Journald { socket: path("none") });
-    assert!(matches!(gone, Verdict::Later(None, _)));
+    assert!(matches!(gone, SendResult::Retry(None, _)));
 }
 
 /// Every channel over HTTP, by the URL of a server.
@@ -465,19 +472,23 @@ fn every_channel_tells_refusal_limits_outages_lost_answers_and_silence_apart_and
         for kind in all(&server.url("/hush")) {
             let word = word(&kind);
             let channel = channel(kind);
-            let attempt = Attempt { channel: &channel, secrets: &Open, limit: Duration::from_millis(400) };
+            let attempt =
+                SendAttempt { channel: &channel, secrets: &Open, timeout: Duration::from_millis(400) };
             let verdict = attempt.send(&sample.message());
             let found = match &verdict {
-                Verdict::Refused(_) => "refused",
-                Verdict::Gone(_) => "gone",
-                Verdict::Later(..) => "later",
-                Verdict::InDoubt(_) => "doubt",
-                Verdict::Delivered(_) => "delivered",
-                Verdict::Partly { .. } => "partly",
+                SendResult::Refused(_) => "refused",
+                SendResult::Gone(_) => "gone",
+                SendResult::Retry(..) => "later",
+                SendResult::InDoubt(_) => "doubt",
+                SendResult::Delivered(_) => "delivered",
+                SendResult::Partial { .. } => "partly",
             };
             assert_eq!(found, expected, "{word} {reply:?} {verdict:?}");
             if matches!(reply, Reply::Answer(429, ..)) && word != "Discord" && word != "Telegram" {
-                assert!(matches!(verdict, Verdict::Later(Some(wait), _) if wait.as_secs() == 17), "{word}");
+                assert!(
+                    matches!(verdict, SendResult::Retry(Some(wait), _) if wait.as_secs() == 17),
+                    "{word}"
+                );
             }
             let shown = format!("{verdict:?}");
             assert!(!shown.contains("HUSH") && !shown.contains("hush"), "{word}: {shown}");
@@ -486,10 +497,10 @@ fn every_channel_tells_refusal_limits_outages_lost_answers_and_silence_apart_and
     for kind in all("http://127.0.0.1:1/hush") {
         let word = word(&kind);
         let verdict = sample.send(kind);
-        assert!(matches!(verdict, Verdict::Later(None, _)), "{word}: {verdict:?}");
+        assert!(matches!(verdict, SendResult::Retry(None, _)), "{word}: {verdict:?}");
     }
     let missing = ChannelKind::Slack { url: secret("MISSING") };
-    assert_eq!(sample.send(missing), Verdict::Later(None, "$MISSING is not set".into()));
+    assert_eq!(sample.send(missing), SendResult::Retry(None, "$MISSING is not set".into()));
 }
 
 /// The name of its variant; the rest may hold secrets.

@@ -5,53 +5,53 @@ use engine::base::time::Timestamp;
 use engine::sys::http::HttpRequest;
 use serde_json::{Value, json};
 
-use crate::notify::channel::{Attempt, Message, Verdict, json as with_json, response_text};
-use crate::notify::event::{Event, Outcome};
+use crate::notify::channel::{ChannelMessage, SendAttempt, SendResult, json as with_json, response_text};
+use crate::notify::event::{EventOutcome, NotifyEvent};
 use crate::notify::model::SecretSource;
 
 /// Sends the span of a finished run. Start events send nothing, because spans are sent whole.
 pub fn send(
-    attempt: &Attempt<'_>,
+    attempt: &SendAttempt<'_>,
     url: &SecretSource,
     token: Option<&SecretSource>,
-    message: &Message<'_>,
-) -> Result<Verdict, Verdict> {
-    if message.event.outcome == Outcome::Started {
-        return Ok(Verdict::Delivered(None));
+    message: &ChannelMessage<'_>,
+) -> Result<SendResult, SendResult> {
+    if message.event.outcome == EventOutcome::Started {
+        return Ok(SendResult::Delivered(None));
     }
-    let base = attempt.base(url)?;
+    let base = attempt.base_url(url)?;
     let url = if base.ends_with("/v1/traces") { base } else { format!("{base}/v1/traces") };
     let mut request = with_json(HttpRequest::new("POST", url), &document(message));
     if let Some(token) = token {
         request = request.header("authorization", format!("Bearer {}", attempt.secret(token)?.expose()));
     }
-    let answer = attempt.ask(&request)?;
-    Ok(match answer.status {
-        200..=299 => match rejected(&answer.text()) {
-            Some(why) => Verdict::Refused(why),
-            None => Verdict::Delivered(None),
+    let response = attempt.request(&request)?;
+    Ok(match response.status {
+        200..=299 => match rejected(&response.text()) {
+            Some(why) => SendResult::Refused(why),
+            None => SendResult::Delivered(None),
         },
         // The specification lists these statuses as retryable; all others are permanent failures.
         429 | 502 | 503 | 504 => {
-            Verdict::Later(answer.retry_after(message.now.seconds), response_text(&answer))
+            SendResult::Retry(response.retry_after(message.now.seconds), response_text(&response))
         }
-        _ => Verdict::Refused(response_text(&answer)),
+        _ => SendResult::Refused(response_text(&response)),
     })
 }
 
 /// The error message, if the server accepted the request but rejected the span (`partialSuccess`).
-fn rejected(answer: &str) -> Option<String> {
-    let answer: Value = serde_json::from_str(answer).ok()?;
-    let partial = &answer["partialSuccess"];
+fn rejected(response: &str) -> Option<String> {
+    let response: Value = serde_json::from_str(response).ok()?;
+    let partial = &response["partialSuccess"];
     // OTLP's JSON encodes 64-bit numbers as strings, but not every server complies.
     let count = partial["rejectedSpans"].as_i64().or_else(|| partial["rejectedSpans"].as_str()?.parse().ok());
     let why = partial["errorMessage"].as_str().unwrap_or("no reason is given");
     count.filter(|count| *count > 0).map(|_| format!("the span was rejected: {why}"))
 }
 
-fn document(message: &Message<'_>) -> Value {
+fn document(message: &ChannelMessage<'_>) -> Value {
     let event = message.event;
-    let (trace, parent) = place_of(event);
+    let (trace, parent) = trace_context(event);
     let name = event.job.as_ref().map_or(event.kind.clone(), |job| format!("{} {job}", event.kind));
     let status = if event.outcome.is_bad() {
         json!({ "code": 2, "message": event.title })
@@ -83,8 +83,8 @@ fn document(message: &Message<'_>) -> Value {
 }
 
 /// The trace id and parent span id from the run's `traceparent`. Without one, the run gets its own trace.
-fn place_of(event: &Event) -> (String, Option<String>) {
-    let given = event.details.get("traceparent").and_then(|text| parse_parent(text));
+fn trace_context(event: &NotifyEvent) -> (String, Option<String>) {
+    let given = event.details.get("traceparent").and_then(|text| parse_traceparent(text));
     if let Some((trace, parent)) = given {
         return (trace, Some(parent));
     }
@@ -94,7 +94,7 @@ fn place_of(event: &Event) -> (String, Option<String>) {
 
 /// Parses the trace and parent ids of a `traceparent`
 /// (<https://www.w3.org/TR/trace-context/#traceparent-header>).
-pub fn parse_parent(text: &str) -> Option<(String, String)> {
+pub fn parse_traceparent(text: &str) -> Option<(String, String)> {
     let parts: Vec<&str> = text.trim().split('-').collect();
     let [version, trace, parent, _, ..] = parts[..] else { return None };
     let fits = is_id(version, 2) && version != "ff" && is_id(trace, 32) && is_id(parent, 16);
@@ -106,9 +106,9 @@ fn is_id(text: &str, digits: usize) -> bool {
     text.len() == digits && text.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'))
 }
 
-fn attributes(message: &Message<'_>) -> Vec<Value> {
+fn attributes(message: &ChannelMessage<'_>) -> Vec<Value> {
     let event = message.event;
-    let facts = message.facts().into_iter().filter(|(name, _)| name != "traceparent" && name != "host");
+    let facts = message.metadata().into_iter().filter(|(name, _)| name != "traceparent" && name != "host");
     let facts = facts.map(|(name, value)| attribute(&format!("lifeboat.{name}"), &value));
     let outcome = attribute("lifeboat.outcome", event.outcome.as_str());
     let text = (!event.text.is_empty()).then(|| attribute("lifeboat.text", &event.text));

@@ -31,17 +31,17 @@ fn host(url: &str) -> Option<String> {
 }
 
 /// Whether the host of `url` is `domain`, or below it.
-pub fn is_at(url: &str, domain: &str) -> bool {
+pub fn is_in_domain(url: &str, domain: &str) -> bool {
     host(url).is_some_and(|host| host == domain || host.ends_with(&format!(".{domain}")))
 }
 
 /// The type of channel that `url` needs, if it belongs to a known service.
 pub fn channel_type(url: &str) -> Option<&'static str> {
-    SERVICES.iter().find(|(domain, _)| is_at(url, domain)).map(|(_, kind)| *kind)
+    SERVICES.iter().find(|(domain, _)| is_in_domain(url, domain)).map(|(_, kind)| *kind)
 }
 
 /// Whether `url` looks like that of a self-hosted Healthchecks: `/ping/UUID`, `/ping/KEY/SLUG`, or only a UUID.
-pub fn is_like_ping(url: &str) -> bool {
+pub fn is_ping_url(url: &str) -> bool {
     let path = url.split(['?', '#']).next().unwrap_or_default().trim_end_matches('/');
     let is_uuid = |name: &str| name.split('-').map(str::len).eq([8, 4, 4, 4, 12]);
     match Vec::from_iter(path.split('/').skip(3))[..] {
@@ -52,12 +52,12 @@ pub fn is_like_ping(url: &str) -> bool {
 }
 
 /// Whether the host is an address or has a dot. Telegram accepts only such URLs for buttons.
-pub fn has_full_host(url: &str) -> bool {
+pub fn has_qualified_host(url: &str) -> bool {
     host(url).is_some_and(|host| host.trim_matches('.').contains('.') || host.parse::<Ipv6Addr>().is_ok())
 }
 
 /// `url` with `path` added to its path and `parameter` to its query. A fragment is left out.
-pub fn extended(url: &str, path: &str, parameter: Option<&str>) -> String {
+pub fn extend_url(url: &str, path: &str, parameter: Option<&str>) -> String {
     let url = url.split_once('#').map_or(url, |(url, _)| url);
     let (base, query) = url.split_once('?').unwrap_or((url, ""));
     let query: Vec<&str> = [query].into_iter().chain(parameter).filter(|part| !part.is_empty()).collect();

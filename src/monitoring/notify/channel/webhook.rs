@@ -8,38 +8,38 @@ use base64::engine::general_purpose::STANDARD;
 use engine::sys::http::HttpRequest;
 use ring::hmac;
 
-use crate::notify::channel::{Attempt, Message, Verdict, judge, response_text};
+use crate::notify::channel::{ChannelMessage, SendAttempt, SendResult, classify_response, response_text};
 use crate::notify::model::ChannelKind;
 
 /// Sends the event as JSON.
-pub fn send(attempt: &Attempt<'_>, message: &Message<'_>) -> Result<Verdict, Verdict> {
+pub fn send(attempt: &SendAttempt<'_>, message: &ChannelMessage<'_>) -> Result<SendResult, SendResult> {
     let ChannelKind::Webhook { url, key, token } = &attempt.channel.kind else {
-        return Ok(Verdict::Refused("not a webhook".into()));
+        return Ok(SendResult::Refused("not a webhook".into()));
     };
     let url = attempt.secret(url)?;
     let body =
-        serde_json::to_vec(&message.document()).map_err(|error| Verdict::Refused(error.to_string()))?;
+        serde_json::to_vec(&message.document()).map_err(|error| SendResult::Refused(error.to_string()))?;
     let time = message.now.seconds.to_string();
     let mut request = HttpRequest::new("POST", url.expose())
         .header("webhook-id", &message.key)
         .header("webhook-timestamp", &time);
     if let Some(key) = key {
         let key = attempt.password(key)?;
-        let signature = sign(key.expose(), &message.key, &time, &body).map_err(Verdict::Refused)?;
+        let signature = sign(key.expose(), &message.key, &time, &body).map_err(SendResult::Refused)?;
         request = request.header("webhook-signature", signature);
     }
     if let Some(token) = token {
         let token = attempt.secret(token)?;
         request = request.header("authorization", format!("Bearer {}", token.expose()));
     }
-    let answer = attempt.ask(&request.body("application/json", body))?;
-    Ok(match answer.status {
-        410 => Verdict::Gone(format!("{}: the receiver wants no more messages", response_text(&answer))),
+    let response = attempt.request(&request.body("application/json", body))?;
+    Ok(match response.status {
+        410 => SendResult::Gone(format!("{}: the receiver wants no more messages", response_text(&response))),
         // Only these statuses refuse the message itself. Others may come from a proxy or during a deployment.
-        400 | 401 | 403 | 404 | 405 | 413 | 415 | 422 => Verdict::Refused(response_text(&answer)),
-        200..=299 => Verdict::Delivered(None),
-        _ => match judge(&answer, message.now) {
-            Verdict::Refused(why) => Verdict::Later(None, why),
+        400 | 401 | 403 | 404 | 405 | 413 | 415 | 422 => SendResult::Refused(response_text(&response)),
+        200..=299 => SendResult::Delivered(None),
+        _ => match classify_response(&response, message.now) {
+            SendResult::Refused(why) => SendResult::Retry(None, why),
             other => other,
         },
     })

@@ -12,10 +12,10 @@ use engine::filter::read_exclude_file;
 use engine::text::escape;
 
 /// Translates restic's exclude options to Lifeboat's. The lines of exclude files become patterns.
-pub fn options(given: &ExcludeArgs, context: &Context) -> Result<ExcludeArgs, Failure> {
+pub fn translate_options(given: &ExcludeArgs, context: &Context) -> Result<ExcludeArgs, Failure> {
     let mut patterns = given.exclude.clone();
     for file in &given.exclude_file {
-        let (file, text) = read_exclude_file(&context.environment.home().typed(file))
+        let (file, text) = read_exclude_file(&context.environment.home().resolve_argument(file))
             .map_err(|error| Failure::of(ErrorKind::Usage, &error))?;
         for line in text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#')) {
             match expand(line, |name| environment::named(name)?.into_string().ok()) {
@@ -39,10 +39,10 @@ pub fn options(given: &ExcludeArgs, context: &Context) -> Result<ExcludeArgs, Fa
 }
 
 pub fn translate(patterns: &[String]) -> Vec<String> {
-    patterns.iter().flat_map(|pattern| one(pattern)).collect()
+    patterns.iter().flat_map(|pattern| translate_one(pattern)).collect()
 }
 
-fn one(pattern: &str) -> Vec<String> {
+fn translate_one(pattern: &str) -> Vec<String> {
     let path = pattern.strip_prefix('!').unwrap_or(pattern);
     let mut names: Vec<&str> = Vec::new();
     for name in path.split('/').filter(|name| !["", "."].contains(name)) {

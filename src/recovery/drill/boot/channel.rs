@@ -12,32 +12,35 @@ use engine::base::error_kind::chain;
 use engine::store::ObjectMeta;
 use engine::store::client::Client;
 use engine::store::error::StoreError;
-use engine::store::key::{Key, check_prefix};
-use engine::store::serve::wire::{self, Entry, Hello, Op, Reply, Request, VERSION, Welcome};
-use engine::store::ssh::fault::Fault;
+use engine::store::key::{ObjectKey, check_prefix};
+use engine::store::serve::wire::{
+    self, ClientHello, ListedObject, ServeOp, ServeReply, ServeRequest, ServerHello, VERSION,
+};
+use engine::store::ssh::error::RemoteError;
 use engine::sys::parallel::lock;
 
 /// How many requests are worked on at once, and the most that one may ask for.
 const WORKERS: usize = 8;
-const ANSWER_MAX_BYTES: u64 = 1 << 30;
+const RESPONSE_MAX_BYTES: u64 = 1 << 30;
 
-pub struct Channel<'a> {
+pub struct GuestChannel<'a> {
     pub client: &'a Client,
     /// The last error in reaching the store. It does not count against the backup.
     pub outage: Mutex<Option<String>>,
 }
 
-impl Channel<'_> {
+impl GuestChannel<'_> {
     /// Serves `port` until it is closed.
     pub fn serve(&self, port: &UnixStream) -> io::Result<()> {
         let (mut input, output) = (BufReader::new(port), Mutex::new(port));
-        let Some(Hello { .. }) = wire::read(&mut input)? else { return Ok(()) };
-        lock(&output).write_all(&wire::line(&Welcome { lifeboat: VERSION, ..Welcome::default() }))?;
-        let reply = |request: Request| {
+        let Some(ClientHello { .. }) = wire::read(&mut input)? else { return Ok(()) };
+        lock(&output)
+            .write_all(&wire::encode(&ServerHello { lifeboat: VERSION, ..ServerHello::default() }))?;
+        let reply = |request: ServeRequest| {
             let answer = self.answer(&request);
             let (fault, body) = (answer.as_ref().err().cloned(), answer.unwrap_or_default());
             let mut output = lock(&output);
-            output.write_all(&wire::line(&Reply {
+            output.write_all(&wire::encode(&ServeReply {
                 id: request.id,
                 bytes: body.len() as u64,
                 fault,
@@ -50,7 +53,7 @@ impl Channel<'_> {
             for queue in std::iter::repeat_n(queue, WORKERS) {
                 scope.spawn(move || queue.into_iter().try_for_each(reply));
             }
-            while let Some(request) = wire::read::<Request>(&mut input)? {
+            while let Some(request) = wire::read::<ServeRequest>(&mut input)? {
                 io::copy(&mut input.by_ref().take(request.bytes), &mut io::sink())?;
                 requests.send(request).map_err(io::Error::other)?;
             }
@@ -58,22 +61,25 @@ impl Channel<'_> {
         })
     }
 
-    fn answer(&self, request: &Request) -> Result<Bytes, Fault> {
-        let (client, key) = (self.client, || Key::new(request.key.as_str()));
+    fn answer(&self, request: &ServeRequest) -> Result<Bytes, RemoteError> {
+        let (client, key) = (self.client, || ObjectKey::new(request.key.as_str()));
         let entries = |objects: Vec<ObjectMeta>| {
             let all = objects.into_iter().map(|meta| (meta.key.to_string(), meta.size, meta.modified));
-            Bytes::from(wire::line(&all.collect::<Vec<Entry>>()))
+            Bytes::from(wire::encode(&all.collect::<Vec<ListedObject>>()))
         };
         let answer = match request.op {
-            Op::Get => client.get_bounded(&key()?, request.end.min(ANSWER_MAX_BYTES)),
-            Op::Range
-                if request.end.checked_sub(request.start).is_some_and(|bytes| bytes <= ANSWER_MAX_BYTES) =>
+            ServeOp::Get => client.get_bounded(&key()?, request.end.min(RESPONSE_MAX_BYTES)),
+            ServeOp::Range
+                if request
+                    .end
+                    .checked_sub(request.start)
+                    .is_some_and(|bytes| bytes <= RESPONSE_MAX_BYTES) =>
             {
                 client.get_range(&key()?, request.start..request.end)
             }
-            Op::Stat => client.stat(&key()?).map(|meta| entries(vec![meta])),
-            Op::List => check_prefix(&request.key).and_then(|()| client.list(&request.key)).map(entries),
-            _ => return Err(Fault::Denied { why: "a drill's guest only reads".into() }),
+            ServeOp::Stat => client.stat(&key()?).map(|meta| entries(vec![meta])),
+            ServeOp::List => check_prefix(&request.key).and_then(|()| client.list(&request.key)).map(entries),
+            _ => return Err(RemoteError::Denied { why: "a drill's guest only reads".into() }),
         };
         answer.map_err(|error| {
             let is_answer = matches!(
@@ -100,31 +106,31 @@ mod tests {
     fn a_guest_reads_and_changes_nothing() {
         let dir = tempfile::tempdir().unwrap();
         let client = Client::new(Arc::new(DirectoryStore::create(dir.path()).unwrap())).unwrap();
-        client.create(&Key::new("index/a").unwrap(), "precious".into()).unwrap();
+        client.create(&ObjectKey::new("index/a").unwrap(), "precious".into()).unwrap();
         let (channel, (guest, port)) =
-            (Channel { client: &client, outage: Mutex::default() }, UnixStream::pair().unwrap());
+            (GuestChannel { client: &client, outage: Mutex::default() }, UnixStream::pair().unwrap());
         thread::scope(|scope| {
             scope.spawn(|| channel.serve(&port).unwrap());
             let mut guest = BufReader::new(guest);
             guest.get_mut().write_all(b"{\"lifeboat\":[1],\"path\":\"/\"}\n").unwrap();
-            wire::read::<Welcome>(&mut guest).unwrap().unwrap();
+            wire::read::<ServerHello>(&mut guest).unwrap().unwrap();
             let mut ask = |op, key: &str| {
-                let request = Request { id: 1, op, key: key.into(), bytes: 3, start: 3, end: 8 };
-                guest.get_mut().write_all(&[&wire::line(&request)[..], b"new"].concat()).unwrap();
-                let reply: Reply = wire::read(&mut guest).unwrap().unwrap();
+                let request = ServeRequest { id: 1, op, key: key.into(), bytes: 3, start: 3, end: 8 };
+                guest.get_mut().write_all(&[&wire::encode(&request)[..], b"new"].concat()).unwrap();
+                let reply: ServeReply = wire::read(&mut guest).unwrap().unwrap();
                 reply.fault.is_none().then(|| io::read_to_string(guest.by_ref().take(reply.bytes)).unwrap())
             };
             for (op, key) in [
-                (Op::Put, "index/a"),
-                (Op::Delete, "index/a"),
-                (Op::Create, "index/b"),
-                (Op::Get, "../x"),
-                (Op::Get, "index/b"),
+                (ServeOp::Put, "index/a"),
+                (ServeOp::Delete, "index/a"),
+                (ServeOp::Create, "index/b"),
+                (ServeOp::Get, "../x"),
+                (ServeOp::Get, "index/b"),
             ] {
                 assert_eq!(ask(op, key), None, "{op:?} {key}");
             }
-            assert_eq!(ask(Op::Get, "index/a").unwrap(), "precious");
-            assert_eq!(ask(Op::Range, "index/a").unwrap(), "cious");
+            assert_eq!(ask(ServeOp::Get, "index/a").unwrap(), "precious");
+            assert_eq!(ask(ServeOp::Range, "index/a").unwrap(), "cious");
         });
         assert_eq!(*lock(&channel.outage), None);
     }

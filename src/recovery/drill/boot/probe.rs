@@ -4,26 +4,26 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use engine::sys::quote;
-use machine::capture::contribute::BootWishes;
+use machine::capture::contribute::BootTestSpec;
 use machine::model::SystemState;
-use machine::model::network::Network;
-use machine::rebuild::cards;
+use machine::model::network::NetworkState;
+use machine::rebuild::interfaces;
 
-use crate::rescue::record::{Rehearsal, Verdict};
+use crate::rescue::record::{JobRecovery, RecoveryVerdict};
 
 const INSTALL: &str = include_str!("install.sh");
 const PROBE: &str = include_str!("probe.sh");
 /// The start of each line of the report. The firmware may write to that port too.
-const MARK: &str = "lifeboat: ";
+const LINE_PREFIX: &str = "lifeboat: ";
 const UNITS: &str = "units";
 const NETWORK: &str = "network";
 
 /// The script that installs the probe in the rebuilt system.
-pub fn script(checks: &[String], network: &Network) -> String {
-    let cards = cards::used(network).into_iter().map(|card| format!("{}\n", card.name));
+pub fn script(checks: &[String], network: &NetworkState) -> String {
+    let cards = interfaces::used_interfaces(network).into_iter().map(|card| format!("{}\n", card.name));
     let wired = network.connected().into_iter().filter(|one| !one.name.starts_with("wl"));
     let addresses = wired.filter_map(|one| {
-        Some(format!("{}\n", one.addresses.iter().find(|address| address.is_fixed())?.address))
+        Some(format!("{}\n", one.addresses.iter().find(|address| address.is_static())?.address))
     });
     let fixed = [
         ("PROBE".to_owned(), PROBE.to_owned()),
@@ -34,14 +34,14 @@ pub fn script(checks: &[String], network: &Network) -> String {
     fixed
         .into_iter()
         .chain(checks)
-        .map(|(name, value)| format!("export {name}={}\n", quote::script(&value)))
+        .map(|(name, value)| format!("export {name}={}\n", quote::for_script(&value)))
         .collect::<String>()
         + INSTALL
 }
 
 /// The probe's report.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Told {
+pub struct ProbeReport {
     /// Units that have failed or keep restarting, each with the end of its log.
     failed: BTreeMap<String, String>,
     /// Units that need a network, and so were masked or have failed.
@@ -51,58 +51,66 @@ pub struct Told {
     network: BTreeMap<String, bool>,
     /// The exit status and the last output of each check, by its number.
     checks: BTreeMap<usize, (String, String)>,
-    pub is_whole: bool,
+    pub is_complete: bool,
 }
 
-impl Told {
+impl ProbeReport {
     /// `None` until the machine is up.
     pub fn parse(text: &str) -> Option<Self> {
-        let mut told: Option<Self> = None;
-        for line in text.lines().filter_map(|line| Some(line.split_once(MARK)?.1)) {
+        let mut report: Option<Self> = None;
+        for line in text.lines().filter_map(|line| Some(line.split_once(LINE_PREFIX)?.1)) {
             let mut words = line.splitn(3, ' ');
             let [what, name, rest] = [(); 3].map(|()| words.next().unwrap_or_default().to_owned());
-            match (what.as_str(), &mut told) {
-                ("up", _) => told = Some(Self::default()),
-                ("failed", Some(told)) => drop(told.failed.insert(name, rest)),
-                ("offline", Some(told)) => drop(told.offline.insert(name)),
-                ("active", Some(told)) => drop(told.active.insert(name)),
-                ("has" | "lacks", Some(told)) => drop(told.network.insert(name, what == "has")),
-                ("check", Some(told)) => {
-                    let (status, said) = rest.split_once(' ').unwrap_or((&rest, ""));
-                    told.checks.extend(name.parse().map(|number| (number, (status.into(), said.into()))));
+            match (what.as_str(), &mut report) {
+                ("up", _) => report = Some(Self::default()),
+                ("failed", Some(report)) => drop(report.failed.insert(name, rest)),
+                ("offline", Some(report)) => drop(report.offline.insert(name)),
+                ("active", Some(report)) => drop(report.active.insert(name)),
+                ("has" | "lacks", Some(report)) => drop(report.network.insert(name, what == "has")),
+                ("check", Some(report)) => {
+                    let (status, output) = rest.split_once(' ').unwrap_or((&rest, ""));
+                    report.checks.extend(name.parse().map(|number| (number, (status.into(), output.into()))));
                 }
-                ("end", Some(told)) => told.is_whole = true,
+                ("end", Some(report)) => report.is_complete = true,
                 _ => {}
             }
         }
-        told
+        report
     }
 }
 
 /// Compares the report with the state of the `original` at backup time. A machine without systemd sends no report.
-pub fn judge(told: Option<&Told>, original: &SystemState, wishes: &BootWishes, rehearsal: &mut Rehearsal) {
-    for (number, check) in wishes.checks.iter().enumerate() {
+pub fn evaluate_report(
+    report: Option<&ProbeReport>,
+    original: &SystemState,
+    boot_checks: &BootTestSpec,
+    recovery: &mut JobRecovery,
+) {
+    for (number, check) in boot_checks.checks.iter().enumerate() {
         let name = format!("check {check}");
-        match told.and_then(|told| told.checks.get(&number)) {
-            Some((status, _)) if status == "0" => rehearsal.check(&name),
-            Some((status, said)) => {
-                rehearsal.find(Verdict::Damage, &name, check, format!("it ends with {status}: {said}"))
-            }
-            None => rehearsal.find(Verdict::Partial, &name, check, "it was not run to its end"),
+        match report.and_then(|report| report.checks.get(&number)) {
+            Some((status, _)) if status == "0" => recovery.register_check(&name),
+            Some((status, output)) => recovery.report(
+                RecoveryVerdict::Damage,
+                &name,
+                check,
+                format!("it ends with {status}: {output}"),
+            ),
+            None => recovery.report(RecoveryVerdict::Partial, &name, check, "it was not run to its end"),
         }
     }
-    let Some(told) = told else { return rehearsal.not_compared.push("the machine's units".into()) };
+    let Some(report) = report else { return recovery.not_compared.push("the machine's units".into()) };
     let (before, failed) =
-        (&original.services.failed, told.failed.iter().filter(|(unit, _)| !told.offline.contains(*unit)));
-    rehearsal.check(UNITS);
-    if !told.is_whole {
-        rehearsal.find(Verdict::Partial, UNITS, "the machine's report", "it breaks off");
+        (&original.services.failed, report.failed.iter().filter(|(unit, _)| !report.offline.contains(*unit)));
+    recovery.register_check(UNITS);
+    if !report.is_complete {
+        recovery.report(RecoveryVerdict::Partial, UNITS, "the machine's report", "it breaks off");
     }
-    for (name, is_there) in &told.network {
-        rehearsal.check(NETWORK);
+    for (name, is_there) in &report.network {
+        recovery.register_check(NETWORK);
         if !is_there {
-            rehearsal.find(
-                Verdict::Partial,
+            recovery.report(
+                RecoveryVerdict::Partial,
                 NETWORK,
                 name,
                 "the machine does not have it with other network cards",
@@ -110,43 +118,43 @@ pub fn judge(told: Option<&Told>, original: &SystemState, wishes: &BootWishes, r
         }
     }
     let is_excused = |unit: &String| {
-        wishes.may_fail.iter().any(|one| one == unit || unit.strip_suffix(".service") == Some(one))
+        boot_checks.may_fail.iter().any(|one| one == unit || unit.strip_suffix(".service") == Some(one))
     };
     for (unit, log) in failed.clone().filter(|(unit, _)| !before.contains(unit) && !is_excused(unit)) {
         let why = format!(
             "it has failed, and had not on the original: {log}; if it needs hardware or a network, name it in `boot_may_fail`"
         );
-        rehearsal.find(Verdict::Partial, UNITS, unit, why);
+        recovery.report(RecoveryVerdict::Partial, UNITS, unit, why);
     }
     let was_running =
         original.services.units.iter().filter(|unit| unit.is_active == Some(true) && unit.state == "enabled");
     let is_idle = |name: &&String| {
-        name.ends_with(".service") && !told.active.contains(*name) && !told.failed.contains_key(*name)
+        name.ends_with(".service") && !report.active.contains(*name) && !report.failed.contains_key(*name)
     };
     let idle: BTreeSet<&String> =
-        was_running.map(|unit| &unit.name).filter(is_idle).chain(&told.offline).collect();
+        was_running.map(|unit| &unit.name).filter(is_idle).chain(&report.offline).collect();
     if !idle.is_empty() {
         let names: Vec<&str> = idle.into_iter().map(String::as_str).collect();
-        rehearsal.not_compared.push(format!("units that did not run in the copy: {}", names.join(", ")));
+        recovery.not_compared.push(format!("units that did not run in the copy: {}", names.join(", ")));
     }
-    if let Some(boot) = &mut rehearsal.boot {
+    if let Some(boot) = &mut recovery.boot {
         (boot.failed_units, boot.failed_before) =
             (failed.map(|(unit, _)| unit.clone()).collect(), before.clone());
     }
 }
 
-pub fn is_its_check(name: &str) -> bool {
+pub fn is_probe_check(name: &str) -> bool {
     [UNITS, NETWORK].contains(&name) || name.starts_with("check ")
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::rescue::record::Boot;
+    use crate::rescue::record::BootResult;
 
     #[test]
     fn only_units_that_have_newly_failed_and_checks_that_have_not_passed_are_findings() {
-        assert_eq!(Told::parse("BdsDxe: starting\n"), None);
+        assert_eq!(ProbeReport::parse("BdsDxe: starting\n"), None);
         let lines = [
             "up degraded",
             "failed old.service x",
@@ -159,18 +167,18 @@ mod tests {
             "check 0 0",
             "check 1 7 refused",
         ];
-        let told = Told::parse(&lines.map(|line| format!("{MARK}{line}\n")).concat());
+        let report = ProbeReport::parse(&lines.map(|line| format!("{LINE_PREFIX}{line}\n")).concat());
         let mut original = SystemState::default();
         original.services.failed = vec!["old.service".into()];
-        let wishes =
-            BootWishes { checks: ["a", "b", "c"].map(Into::into).into(), may_fail: vec!["smartd".into()] };
-        let mut rehearsal = Rehearsal { boot: Some(Boot::default()), ..Rehearsal::default() };
-        judge(told.as_ref(), &original, &wishes, &mut rehearsal);
-        let found: Vec<_> = rehearsal.findings.iter().map(|one| (one.what.as_str(), one.verdict)).collect();
-        let partial =
-            ["c", "the machine's report", "192.0.2.1", "new.service"].map(|what| (what, Verdict::Partial));
-        assert_eq!(found, [&[("b", Verdict::Damage)][..], &partial].concat());
-        assert!(rehearsal.findings.iter().all(|one| is_its_check(&one.check)));
-        assert_eq!(rehearsal.boot.unwrap().failed_units, ["new.service", "old.service", "smartd.service"]);
+        let boot_checks =
+            BootTestSpec { checks: ["a", "b", "c"].map(Into::into).into(), may_fail: vec!["smartd".into()] };
+        let mut recovery = JobRecovery { boot: Some(BootResult::default()), ..JobRecovery::default() };
+        evaluate_report(report.as_ref(), &original, &boot_checks, &mut recovery);
+        let found: Vec<_> = recovery.findings.iter().map(|one| (one.what.as_str(), one.verdict)).collect();
+        let partial = ["c", "the machine's report", "192.0.2.1", "new.service"]
+            .map(|what| (what, RecoveryVerdict::Partial));
+        assert_eq!(found, [&[("b", RecoveryVerdict::Damage)][..], &partial].concat());
+        assert!(recovery.findings.iter().all(|one| is_probe_check(&one.check)));
+        assert_eq!(recovery.boot.unwrap().failed_units, ["new.service", "old.service", "smartd.service"]);
     }
 }

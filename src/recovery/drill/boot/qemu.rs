@@ -11,9 +11,9 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use engine::base::monitor::Interrupt;
-use engine::sys::child::Ending;
-use engine::sys::command::{Input, Invocation};
-use engine::sys::dialogue::Dialogue;
+use engine::sys::child::ExitReason;
+use engine::sys::child_session::ChildSession;
+use engine::sys::command::{ChildInput, Invocation};
 use engine::sys::error::SysError;
 use engine::sys::file::{atomic_write, read_bounded};
 use engine::sys::process;
@@ -25,14 +25,14 @@ use crate::drill::error::DrillError;
 use crate::plan::packages::UEFI_FIRMWARE;
 
 const PROGRAM: &str = "qemu-system-x86_64";
-const OTHER_PROGRAM: &str = "/usr/libexec/qemu-kvm";
+const RED_HAT_PROGRAM: &str = "/usr/libexec/qemu-kvm";
 /// The number of connections that a rescue system can open to the repository.
 pub const PORTS: usize = 12;
 /// Files in the machine's directory.
 pub const CONSOLE: &str = "console.txt";
-pub const KEYBOARD: &str = "console.socket";
+pub const CONSOLE_SOCKET: &str = "console.socket";
 pub const REPORT: &str = "report.txt";
-pub const WHOLE_INITRD: &str = "initrd.whole";
+pub const COMBINED_INITRD: &str = "initrd.whole";
 const SCREEN: &str = "screen.png";
 
 const SCREEN_MAX_BYTES: u64 = 2 << 20;
@@ -48,16 +48,16 @@ const OVMF: [&str; 5] = [
 ];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Bus {
+pub enum DiskBus {
     Virtio,
     Sata,
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct Hardware {
+pub struct VmHardware {
     /// Raw images, in the order in which the firmware tries them. The machine writes to them.
-    pub disks: Vec<(PathBuf, Bus)>,
-    pub cards: Vec<String>,
+    pub disks: Vec<(PathBuf, DiskBus)>,
+    pub mac_addresses: Vec<String>,
     /// Whether it starts the rescue system in its directory, and has the ports to the repository.
     pub is_rescue: bool,
     pub is_uefi: bool,
@@ -74,7 +74,7 @@ pub fn memory_for(original_bytes: u64) -> u64 {
 }
 
 pub fn program() -> Option<PathBuf> {
-    find_program(PROGRAM).or_else(|| find_program(OTHER_PROGRAM))
+    find_program(PROGRAM).or_else(|| find_program(RED_HAT_PROGRAM))
 }
 
 /// The socket of a port to the repository.
@@ -93,9 +93,9 @@ fn firmware() -> Option<&'static str> {
     OVMF.into_iter().find(|code| Path::new(code).exists())
 }
 
-impl Hardware {
+impl VmHardware {
     /// The programs and firmware that must be installed to run this VM.
-    pub fn uninstalled(&self) -> Vec<String> {
+    pub fn missing_programs(&self) -> Vec<String> {
         let programs = [(PROGRAM, program()), ("setpriv", find_program("setpriv"))]
             .into_iter()
             .filter_map(|(name, found)| found.is_none().then_some(name));
@@ -105,13 +105,13 @@ impl Hardware {
             .collect()
     }
 
-    fn words(&self, has_kvm: bool) -> Vec<String> {
+    fn qemu_args(&self, has_kvm: bool) -> Vec<String> {
         // Without graphics, the BIOS and the boot loader write to the serial console as well.
         let mut line = format!(
             "{} -machine q35,graphics=off -m {}M -smp {} -device VGA -device virtio-rng-pci -qmp stdio -no-shutdown \
-             -chardev socket,id=console,path={KEYBOARD},server=on,wait=off,logfile={CONSOLE} -serial chardev:console \
+             -chardev socket,id=console,path={CONSOLE_SOCKET},server=on,wait=off,logfile={CONSOLE} -serial chardev:console \
              -serial file:{REPORT}",
-            bare(has_kvm),
+            base_args(has_kvm),
             self.memory_bytes >> 20,
             // Emulated processors spin while one of them waits for a core.
             (process::cpus() / if has_kvm { 1 } else { 2 }).clamp(1, PROCESSORS_MAX),
@@ -121,12 +121,12 @@ impl Hardware {
             line +=
                 &format!(" -drive if=pflash,format=raw,snapshot=on,file={}", code.replace("CODE", "VARS"));
         }
-        for mac in &self.cards {
+        for mac in &self.mac_addresses {
             line += &format!(" -device virtio-net-pci,mac={mac},romfile=");
         }
         if self.is_rescue {
             line += &format!(
-                " -no-reboot -kernel {KERNEL} -initrd {WHOLE_INITRD} -device virtio-serial-pci,addr=0x1e"
+                " -no-reboot -kernel {KERNEL} -initrd {COMBINED_INITRD} -device virtio-serial-pci,addr=0x1e"
             );
             for name in (0..PORTS).map(port) {
                 line += &format!(
@@ -151,8 +151,8 @@ impl Hardware {
             let file = image.to_string_lossy().replace(',', ",,");
             words.extend(["-drive".into(), format!("if=none,id=d{number},format=raw,cache=unsafe,discard=unmap,detect-zeroes=unmap,file={file}")]);
             let device = match bus {
-                Bus::Virtio => "virtio-blk-pci".to_owned(),
-                Bus::Sata => {
+                DiskBus::Virtio => "virtio-blk-pci".to_owned(),
+                DiskBus::Sata => {
                     words.extend(["-device".into(), format!("ahci,id=sata{number}")]);
                     format!("ide-hd,bus=sata{number}.0")
                 }
@@ -167,7 +167,7 @@ impl Hardware {
 }
 
 /// The options of a machine that has nothing but a processor.
-fn bare(has_kvm: bool) -> String {
+fn base_args(has_kvm: bool) -> String {
     // Those three features are slow to emulate.
     let processor =
         if has_kvm { "-accel kvm -cpu host" } else { "-accel tcg -cpu max,la57=off,erms=off,smap=off" };
@@ -189,14 +189,14 @@ fn has_kvm(place: &Path) -> bool {
     let mut sector = [0; 512];
     sector[..7].copy_from_slice(b"\xb0\x10\xba\x01\x05\xee\xf4");
     sector[510..].copy_from_slice(b"\x55\xaa");
-    let line = bare(true)
+    let line = base_args(true)
         + " -m 64 -device isa-debug-exit,iobase=0x501,iosize=1 -drive file=sector,format=raw,if=virtio";
     let trial =
-        invocation(line.split(' ').map(str::to_owned).collect(), place).within(Duration::from_secs(10));
+        invocation(line.split(' ').map(str::to_owned).collect(), place).with_timeout(Duration::from_secs(10));
     Path::new("/dev/kvm").exists()
         && std::fs::read_to_string("/proc/cpuinfo").is_ok_and(|text| can_virtualize(&text))
         && atomic_write(&place.join("sector"), &sector).is_ok()
-        && trial.run(Input::Nothing, None).is_ok_and(|finished| finished.ending == Ending::Exited(33))
+        && trial.run(ChildInput::Nothing, None).is_ok_and(|finished| finished.exit == ExitReason::Exited(33))
 }
 
 /// Without hardware virtualisation, KVM (as PVM) may run a boot sector, but no ordinary kernel.
@@ -206,30 +206,30 @@ fn can_virtualize(cpuinfo: &str) -> bool {
 
 /// A running machine. Dropping it switches it off.
 pub struct Guest {
-    monitor: Dialogue,
+    monitor: ChildSession,
     place: PathBuf,
     pub has_kvm: bool,
 }
 
 impl Guest {
-    pub fn start(hardware: &Hardware, place: &Path, interrupt: &Interrupt) -> Result<Self, DrillError> {
+    pub fn start(hardware: &VmHardware, place: &Path, interrupt: &Interrupt) -> Result<Self, DrillError> {
         let has_kvm = has_kvm(place);
-        let monitor = Dialogue::start(&invocation(hardware.words(has_kvm), place), interrupt)?;
+        let monitor = ChildSession::start(&invocation(hardware.qemu_args(has_kvm), place), interrupt)?;
         let mut guest = Self { monitor, place: place.to_owned(), has_kvm };
         // If QEMU fails to start, this read returns its error.
-        guest.monitor.line().map_err(failed)?;
-        guest.ask("qmp_capabilities", json!({}))?;
+        guest.monitor.next_line().map_err(failed)?;
+        guest.execute("qmp_capabilities", json!({}))?;
         Ok(guest)
     }
 
     /// Runs a QMP command and returns its result; null if QEMU rejects it.
-    fn ask(&mut self, command: &str, arguments: Value) -> Result<Value, DrillError> {
+    fn execute(&mut self, command: &str, arguments: Value) -> Result<Value, DrillError> {
         self.monitor
-            .say(&format!("{}\n", json!({"execute": command, "arguments": arguments})))
+            .send(&format!("{}\n", json!({"execute": command, "arguments": arguments})))
             .map_err(failed)?;
         loop {
             let mut answer: Value =
-                serde_json::from_str(&self.monitor.line().map_err(failed)?).unwrap_or_default();
+                serde_json::from_str(&self.monitor.next_line().map_err(failed)?).unwrap_or_default();
             if answer.get("return").or(answer.get("error")).is_some() {
                 return Ok(answer["return"].take());
             }
@@ -238,8 +238,8 @@ impl Guest {
 
     /// Fails if the machine was stopped because there is no room for what it writes.
     pub fn is_off(&mut self) -> Result<bool, DrillError> {
-        match self.ask("query-status", json!({}))?["status"].as_str() {
-            Some("io-error") => Err(DrillError::Unfit(
+        match self.execute("query-status", json!({}))?["status"].as_str() {
+            Some("io-error") => Err(DrillError::Infeasible(
                 "there is no room for what the started machine writes; name another --dir".into(),
             )),
             state => Ok(state == Some("shutdown")),
@@ -248,18 +248,18 @@ impl Guest {
 
     /// What the machine has read from its disks and written to them.
     pub fn disk_traffic_bytes(&mut self) -> Result<u64, DrillError> {
-        let disks = self.ask("query-blockstats", json!({}))?;
+        let disks = self.execute("query-blockstats", json!({}))?;
         let both = |disk: &Value| ["rd_bytes", "wr_bytes"].map(|name| disk["stats"][name].as_u64());
         Ok(disks.as_array().into_iter().flatten().flat_map(both).flatten().sum())
     }
 
     pub fn press_power_button(&mut self) -> Result<(), DrillError> {
-        self.ask("system_powerdown", json!({})).map(drop)
+        self.execute("system_powerdown", json!({})).map(drop)
     }
 
     /// The screen as a PNG; `None` from a QEMU before 7.1.
     pub fn screen(&mut self) -> Result<Option<Vec<u8>>, DrillError> {
-        self.ask("screendump", json!({"filename": SCREEN, "format": "png"}))?;
+        self.execute("screendump", json!({"filename": SCREEN, "format": "png"}))?;
         Ok(read_bounded(&self.place.join(SCREEN), SCREEN_MAX_BYTES).ok())
     }
 }
@@ -274,14 +274,14 @@ mod tests {
 
     #[test]
     fn the_machine_has_its_images_and_nothing_else_of_this_one() {
-        let disks = vec![("/a,b/0".into(), Bus::Sata), ("/c d/1".into(), Bus::Virtio)];
-        let words = Hardware {
+        let disks = vec![("/a,b/0".into(), DiskBus::Sata), ("/c d/1".into(), DiskBus::Virtio)];
+        let words = VmHardware {
             disks,
-            cards: vec!["52:54:00:00:00:01".into()],
+            mac_addresses: vec!["52:54:00:00:00:01".into()],
             is_rescue: true,
-            ..Hardware::default()
+            ..VmHardware::default()
         }
-        .words(false);
+        .qemu_args(false);
         assert!(
             words.join(" ").contains("-nodefaults -nic none")
                 && !words.iter().any(|word| word.contains("netdev") || word == "-net")

@@ -16,22 +16,22 @@ use engine::base::monitor::Interrupt;
 use engine::base::secret::SecretText;
 use engine::text::format;
 
-use crate::drill::boot::Limits;
-use crate::drill::boot::probe::Told;
-use crate::drill::boot::qemu::{CONSOLE, Guest, Hardware, KEYBOARD, REPORT, connect};
+use crate::drill::boot::VmOptions;
+use crate::drill::boot::probe::ProbeReport;
+use crate::drill::boot::qemu::{CONSOLE, CONSOLE_SOCKET, Guest, REPORT, VmHardware, connect};
 use crate::drill::error::DrillError;
 use crate::plan::error::PlanError;
-use crate::rescue::record::Boot;
+use crate::rescue::record::BootResult;
 
-pub const PACE: Duration = Duration::from_secs(1);
+pub const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The time to come up, with KVM and without.
-const LIMITS: (Duration, Duration) = (Duration::from_secs(600), Duration::from_secs(1800));
+const BOOT_TIMEOUTS: (Duration, Duration) = (Duration::from_secs(600), Duration::from_secs(1800));
 /// How long the screen must show nothing new before the power button is pressed.
-const STILL: Duration = Duration::from_secs(20);
+const SCREEN_IDLE_TIME: Duration = Duration::from_secs(20);
 /// How much of the end of the console, and of the probe's report, is read.
 const TAIL_BYTES: u64 = 64 << 10;
 /// Console messages that mean the boot is stuck.
-const DEAD_ENDS: [&str; 9] = [
+const FATAL_MESSAGES: [&str; 9] = [
     "Kernel panic - not syncing",
     "(initramfs)",
     "Entering emergency mode",
@@ -45,18 +45,18 @@ const DEAD_ENDS: [&str; 9] = [
 
 fn asks_for_login(console: &str) -> bool {
     console.lines().any(|line| line.contains(" login:") && !line.contains("Last login:"))
-        && !DEAD_ENDS.iter().any(|end| console.contains(end))
+        && !FATAL_MESSAGES.iter().any(|end| console.contains(end))
 }
 
-pub struct Seen {
-    pub boot: Boot,
+pub struct BootObservation {
+    pub boot: BootResult,
     /// Why the machine is not up.
     pub failure: Option<String>,
     /// What the probe has reported, if the machine is up.
-    pub told: Option<Told>,
+    pub probe_report: Option<ProbeReport>,
 }
 
-struct Watch<'a> {
+struct BootWatcher<'a> {
     guest: Guest,
     place: &'a Path,
     begun: Instant,
@@ -72,25 +72,34 @@ struct Watch<'a> {
 
 /// Starts the machine with its files in `place`. It is given the `passphrases` in turn when it asks for one.
 pub fn boot(
-    hardware: &Hardware,
+    hardware: &VmHardware,
     place: &Path,
     (has_probe, passphrases): (bool, &[&SecretText]),
-    limits: &Limits,
+    limits: &VmOptions,
     interrupt: &Interrupt,
-) -> Result<Seen, DrillError> {
+) -> Result<BootObservation, DrillError> {
     let (guest, begun) = (Guest::start(hardware, place, interrupt)?, Instant::now());
-    let limit = limits.time.unwrap_or(if guest.has_kvm { LIMITS.0 } else { LIMITS.1 });
+    let limit = limits.boot_timeout.unwrap_or(if guest.has_kvm { BOOT_TIMEOUTS.0 } else { BOOT_TIMEOUTS.1 });
     let frames = BTreeSet::new();
-    let mut watch =
-        Watch { guest, place, begun, frames, changed: begun, screen: None, pressed: None, typed: (0, 0) };
+    let mut watch = BootWatcher {
+        guest,
+        place,
+        begun,
+        frames,
+        changed: begun,
+        screen: None,
+        pressed: None,
+        typed: (0, 0),
+    };
     let mut up = None;
     let result = loop {
-        sleep(PACE);
+        sleep(POLL_INTERVAL);
         if interrupt.is_set() {
             return Err(PlanError::Interrupted.into());
         }
-        let (console, told) = (tail(&place.join(CONSOLE)), Told::parse(&tail(&place.join(REPORT))));
-        up = up.or(told.as_ref().map(|_| Instant::now()));
+        let (console, probe_report) =
+            (tail(&place.join(CONSOLE)), ProbeReport::parse(&tail(&place.join(REPORT))));
+        up = up.or(probe_report.as_ref().map(|_| Instant::now()));
         if watch.guest.is_off()? {
             let Some((at, screen)) = watch.pressed.take() else {
                 break Err("it has switched itself off".to_owned());
@@ -98,16 +107,16 @@ pub fn boot(
             (up, watch.screen) = (Some(at), screen);
             break Ok("it has shut down at the power button");
         }
-        watch.look(!has_probe)?;
-        match (told, up) {
-            (Some(told), Some(up)) if told.is_whole || up.elapsed() > limit => {
+        watch.poll_screen(!has_probe)?;
+        match (probe_report, up) {
+            (Some(probe_report), Some(up)) if probe_report.is_complete || up.elapsed() > limit => {
                 break Ok("systemd has finished its start");
             }
             (Some(_), _) => continue,
             _ if !has_probe && asks_for_login(&console) => break Ok("it asks for a login"),
-            _ => watch.answer(&console, passphrases),
+            _ => watch.answer_prompt(&console, passphrases),
         }
-        if let Some(line) = console.lines().find(|line| DEAD_ENDS.iter().any(|end| line.contains(end))) {
+        if let Some(line) = console.lines().find(|line| FATAL_MESSAGES.iter().any(|end| line.contains(end))) {
             break Err(format!("its console says: {}", line.trim()));
         }
         if begun.elapsed() > limit {
@@ -115,7 +124,7 @@ pub fn boot(
             break Err(format!("it was given {}; its console last said: {last}", format::duration(limit)));
         }
     };
-    let boot = Boot {
+    let boot = BootResult {
         firmware: if hardware.is_uefi { "UEFI" } else { "BIOS" }.into(),
         has_kvm: watch.guest.has_kvm,
         sign: result.as_ref().ok().map(|sign| (*sign).to_owned()),
@@ -124,14 +133,18 @@ pub fn boot(
             .iter()
             .fold(tail(&place.join(CONSOLE)), |text, one| text.replace(one.expose(), "(a secret)")),
         screen: watch.screen.as_ref().map(|png| BASE64.encode(png)),
-        ..Boot::default()
+        ..BootResult::default()
     };
-    Ok(Seen { boot, told: Told::parse(&tail(&place.join(REPORT))), failure: result.err() })
+    Ok(BootObservation {
+        boot,
+        probe_report: ProbeReport::parse(&tail(&place.join(REPORT))),
+        failure: result.err(),
+    })
 }
 
-impl Watch<'_> {
+impl BootWatcher<'_> {
     /// Takes a screenshot, and presses the power button if `may_press` is set and the screen is idle.
-    fn look(&mut self, may_press: bool) -> Result<(), DrillError> {
+    fn poll_screen(&mut self, may_press: bool) -> Result<(), DrillError> {
         self.screen = self.guest.screen()?;
         let console = self.place.join(CONSOLE).metadata().map_or(0, |file| file.len()).to_le_bytes();
         let frame = blake3::Hasher::new()
@@ -140,7 +153,7 @@ impl Watch<'_> {
             .finalize();
         if self.frames.insert(frame.into()) {
             self.changed = Instant::now();
-        } else if may_press && self.changed.elapsed() > STILL {
+        } else if may_press && self.changed.elapsed() > SCREEN_IDLE_TIME {
             self.pressed = Some((self.changed, self.screen.clone()));
             self.changed = Instant::now();
             self.guest.press_power_button()?;
@@ -148,16 +161,16 @@ impl Watch<'_> {
         Ok(())
     }
 
-    fn answer(&mut self, console: &str, passphrases: &[&SecretText]) {
+    fn answer_prompt(&mut self, console: &str, passphrases: &[&SecretText]) {
         let last = console.lines().last().unwrap_or_default().to_lowercase();
         let asks = ["unlock disk", "enter passphrase"].iter().any(|prompt| last.contains(prompt));
         if !asks || passphrases.is_empty() || console.len() == self.typed.0 {
             return;
         }
         let line = format!("{}\n", passphrases[self.typed.1 % passphrases.len()].expose());
-        if connect(self.place, KEYBOARD)
-            .is_ok_and(|mut keyboard| keyboard.write_all(line.as_bytes()).map(|()| sleep(PACE)).is_ok())
-        {
+        if connect(self.place, CONSOLE_SOCKET).is_ok_and(|mut keyboard| {
+            keyboard.write_all(line.as_bytes()).map(|()| sleep(POLL_INTERVAL)).is_ok()
+        }) {
             self.typed = (tail(&self.place.join(CONSOLE)).len(), self.typed.1 + 1);
         }
     }
@@ -171,11 +184,11 @@ pub fn tail(file: &Path) -> String {
         file.seek(SeekFrom::Start(file.metadata()?.len().saturating_sub(TAIL_BYTES)))?;
         file.take(TAIL_BYTES).read_to_end(&mut bytes)
     });
-    plain(&String::from_utf8_lossy(&bytes))
+    strip_control_sequences(&String::from_utf8_lossy(&bytes))
 }
 
 /// `text` without a terminal's control sequences, and without empty lines.
-fn plain(text: &str) -> String {
+fn strip_control_sequences(text: &str) -> String {
     let (mut plain, mut letters) = (String::new(), text.chars());
     while let Some(letter) = letters.next() {
         match letter {
@@ -203,6 +216,6 @@ mod tests {
     fn a_console_is_read_without_its_colours_and_moves() {
         let text =
             "\x1bc\x1b[2JGRUB\x1b[3;1HBooting\r\n\r\n[\x1b[0;32m  OK  \x1b[0m] Started\x07\r\nweb1 login: ";
-        assert_eq!(super::plain(text), "GRUB\nBooting\n[  OK  ] Started\nweb1 login:\n");
+        assert_eq!(super::strip_control_sequences(text), "GRUB\nBooting\n[  OK  ] Started\nweb1 login:\n");
     }
 }

@@ -13,16 +13,16 @@ use engine::base::check::{CheckRecord, CheckResult};
 use engine::base::monitor::Interrupt;
 use engine::repo::snapshot::Snapshot;
 use engine::repo::snapshot::attachment::{Attachment, dumps_in_instant};
-use engine::repo::tree::live_servers::Family;
+use engine::repo::tree::live_servers::ServerFamily;
 use engine::sys::exact_path::bytes_of;
 use engine::text::escape;
-use machine::action::task::Cause;
-use machine::container::record::{Record, outermost};
+use machine::action::task::FailureCause;
+use machine::container::record::{ProjectRecord, outermost};
 use machine::model::containers::Container;
 
-use crate::plan::apply::record::{RunRecord, StepState};
+use crate::plan::apply::record::{PlanStepState, RunRecord};
 use crate::plan::files::below;
-use crate::rescue::record::Rehearsal;
+use crate::rescue::record::JobRecovery;
 
 /// The name of the component in which the server of `container` reads its files.
 pub fn component_of(container: &Container) -> String {
@@ -31,7 +31,7 @@ pub fn component_of(container: &Container) -> String {
 
 /// What a service keeps in its directories, as far as that is known. Later variants take precedence.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Contents {
+enum ServiceDataKind {
     Unknown,
     /// SQLite files, which have results of their own.
     SqliteFiles,
@@ -44,27 +44,27 @@ enum Contents {
 }
 
 /// A service that writes to files of the snapshot. Paths are those of the original.
-struct Service {
+struct StatefulService {
     subject: String,
     component: String,
     directories: Vec<PathBuf>,
-    contents: Contents,
+    contents: ServiceDataKind,
     /// False if it did not run at the backup, so that a recovery does not start it.
     is_wanted: bool,
 }
 
-pub struct Databases {
+pub struct ProjectDatabases {
     /// The sandbox.
     root: String,
     directories: Vec<PathBuf>,
     /// The files that a rescue replaces by their dumps.
     replaced: BTreeSet<PathBuf>,
-    services: Vec<Service>,
+    services: Vec<StatefulService>,
 }
 
-impl Databases {
+impl ProjectDatabases {
     /// `record` has one container for each service.
-    pub fn of(record: &Record, snapshot: &Snapshot, root: &str) -> Self {
+    pub fn of(record: &ProjectRecord, snapshot: &Snapshot, root: &str) -> Self {
         let instant = dumps_in_instant(&snapshot.attachments).unwrap_or_default();
         let loaded = || snapshot.attachments.iter().filter(|dump| !instant.contains(&dump.name.as_str()));
         let file_of = |dump: &Attachment| {
@@ -73,22 +73,22 @@ impl Databases {
         let service = |container: &Container| {
             let dumps = loaded().filter(|dump| dump.details.get("container") == Some(&container.name));
             let contents = dumps.filter_map(Attachment::engine).map(|engine| match () {
-                () if engine.is_base_backup() => Contents::SqlServer,
-                () if engine.is_file() => Contents::SqliteFiles,
-                () => Contents::Dumped,
+                () if engine.is_base_backup() => ServiceDataKind::SqlServer,
+                () if engine.is_file() => ServiceDataKind::SqliteFiles,
+                () => ServiceDataKind::Dumped,
             });
-            Service {
+            StatefulService {
                 subject: format!("the data of {} ({})", container.service(), container.image),
                 component: component_of(container),
-                directories: record.written_by(container).collect(),
-                contents: contents.max().unwrap_or(Contents::Unknown),
-                is_wanted: record.wanted().any(|one| one.name == container.name),
+                directories: record.writable_by(container).collect(),
+                contents: contents.max().unwrap_or(ServiceDataKind::Unknown),
+                is_wanted: record.containers_to_start().any(|one| one.name == container.name),
             }
         };
         Self {
             root: root.to_owned(),
             directories: outermost(
-                record.mounted().filter(|path| record.saves(path) && !record.is_common(path)),
+                record.mounted_paths().filter(|path| record.saves(path) && !record.is_shared_directory(path)),
             ),
             replaced: loaded().filter_map(file_of).collect(),
             services: record
@@ -101,7 +101,7 @@ impl Databases {
     }
 
     /// Checks every SQLite file among the restored data, and finds the files of servers.
-    pub fn check_files(&mut self, interrupt: &Interrupt, rehearsal: &mut Rehearsal) {
+    pub fn check_files(&mut self, interrupt: &Interrupt, recovery: &mut JobRecovery) {
         let Ok(root) = Path::new(&self.root).canonicalize() else { return };
         let mut open = self.directories.clone();
         // A link in the snapshot could lead to this machine's own files.
@@ -118,7 +118,7 @@ impl Databases {
                 }
                 Ok(Some(result)) => result,
             };
-            note(escape::path(&path), result, rehearsal);
+            record_result(escape::path(&path), result, recovery);
         }
     }
 
@@ -135,9 +135,11 @@ impl Databases {
             let names: BTreeSet<PathBuf> = fs::read_dir(&restored)?
                 .map(|entry| Ok(entry?.file_name().into()))
                 .collect::<io::Result<_>>()?;
-            match Family::stored_in(|mark| names.iter().any(|name| bytes_of(name) == mark)) {
-                Some(Family::Postgres | Family::Mysql) => self.attribute(path, Contents::SqlServer),
-                Some(_) => self.attribute(path, Contents::OtherServer),
+            match ServerFamily::stored_in(|mark| names.iter().any(|name| bytes_of(name) == mark)) {
+                Some(ServerFamily::Postgres | ServerFamily::Mysql) => {
+                    self.attribute(path, ServiceDataKind::SqlServer)
+                }
+                Some(_) => self.attribute(path, ServiceDataKind::OtherServer),
                 None => {}
             }
             open.extend(names.iter().rev().map(|name| path.join(name)));
@@ -145,14 +147,14 @@ impl Databases {
         let is_used = found.is_file() && !self.replaced.contains(path);
         let result = is_used.then(|| integrity::check(&restored, found.len(), interrupt)).flatten();
         if result.is_some() {
-            self.attribute(path, Contents::SqliteFiles);
+            self.attribute(path, ServiceDataKind::SqliteFiles);
         }
         Ok(result)
     }
 
     /// Notes `contents` at `path` for the services that mount the nearest directory above it.
-    fn attribute(&mut self, path: &Path, contents: Contents) {
-        let nearness = |service: &Service| {
+    fn attribute(&mut self, path: &Path, contents: ServiceDataKind) {
+        let nearness = |service: &StatefulService| {
             service.directories.iter().filter(|own| path.starts_with(own)).map(|own| own.iter().count()).max()
         };
         let nearest = self.services.iter().filter_map(nearness).max();
@@ -163,35 +165,40 @@ impl Databases {
 
     /// The components of the services that have turned out to have no server's files.
     pub fn needless_components(&self) -> impl Iterator<Item = &String> {
-        self.services.iter().filter(|one| one.contents != Contents::SqlServer).map(|one| &one.component)
+        self.services
+            .iter()
+            .filter(|one| one.contents != ServiceDataKind::SqlServer)
+            .map(|one| &one.component)
     }
 
     /// Adds the result of each service, after the plan's `run`.
-    pub fn judge(&self, run: Option<&RunRecord>, rehearsal: &mut Rehearsal) {
+    pub fn evaluate(&self, run: Option<&RunRecord>, recovery: &mut JobRecovery) {
         for service in &self.services {
             let step = run.and_then(|run| run.steps.iter().find(|step| step.component == service.component));
             let why = step.and_then(|step| step.why.clone()).unwrap_or_default();
             let result = match (service.contents, step.map(|step| (step.state, step.cause))) {
-                (Contents::SqliteFiles | Contents::Dumped, _) => continue,
-                (Contents::Unknown | Contents::OtherServer, Some(_)) => {
+                (ServiceDataKind::SqliteFiles | ServiceDataKind::Dumped, _) => continue,
+                (ServiceDataKind::Unknown | ServiceDataKind::OtherServer, Some(_)) => {
                     CheckResult::not_checked(if service.is_wanted {
                         "it only had to start"
                     } else {
                         "it was not started"
                     })
                 }
-                (_, Some((StepState::Done, _))) => CheckResult::Passed,
-                (_, Some((StepState::Failed, Some(Cause::NotChecked)))) => CheckResult::not_checked(why),
-                (_, Some((StepState::Failed, _))) => CheckResult::failed(why),
+                (_, Some((PlanStepState::Done, _))) => CheckResult::Passed,
+                (_, Some((PlanStepState::Failed, Some(FailureCause::NotChecked)))) => {
+                    CheckResult::not_checked(why)
+                }
+                (_, Some((PlanStepState::Failed, _))) => CheckResult::failed(why),
                 _ => CheckResult::not_checked("it was not started"),
             };
-            note(service.subject.clone(), result, rehearsal);
+            record_result(service.subject.clone(), result, recovery);
         }
     }
 }
 
 /// Records an optional check: a failure to start the copy is already a separate finding.
-fn note(subject: String, result: CheckResult, rehearsal: &mut Rehearsal) {
-    rehearsal.intact.extend((result == CheckResult::Passed).then(|| subject.clone()));
-    rehearsal.record(CheckRecord::optional(subject, result));
+fn record_result(subject: String, result: CheckResult, recovery: &mut JobRecovery) {
+    recovery.intact.extend((result == CheckResult::Passed).then(|| subject.clone()));
+    recovery.record_check(CheckRecord::optional(subject, result));
 }

@@ -7,14 +7,14 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use machine::container::compose::{SANDBOX, holds_data};
-use machine::container::record::Record;
+use machine::container::compose::{SANDBOX_LABEL, holds_data};
+use machine::container::record::ProjectRecord;
 use machine::model::containers::Container;
 use serde_json::{Map, Value, json};
 use yaml_rust2::Yaml;
 
 use crate::plan::files::below;
-use crate::rescue::project::steps::Steps;
+use crate::rescue::project::steps::ComposeCommands;
 
 /// The keys of a service that reach nothing outside its container.
 const ALLOWED: [&str; 19] = [
@@ -39,9 +39,9 @@ const ALLOWED: [&str; 19] = [
     "working_dir",
 ];
 /// Host files that reveal only the time zone.
-const CLOCK: [&str; 2] = ["/etc/localtime", "/etc/timezone"];
+const TIME_ZONE_FILES: [&str; 2] = ["/etc/localtime", "/etc/timezone"];
 /// The capabilities that every container has unless they are dropped.
-const USUAL: [&str; 14] = [
+const DEFAULT_CAPABILITIES: [&str; 14] = [
     "AUDIT_WRITE",
     "CHOWN",
     "DAC_OVERRIDE",
@@ -58,7 +58,7 @@ const USUAL: [&str; 14] = [
     "SYS_CHROOT",
 ];
 
-pub struct Sandbox<'a> {
+pub struct ComposeSandbox<'a> {
     pub root: &'a str,
     /// Marks the copy's containers and networks.
     pub label: &'a str,
@@ -68,7 +68,7 @@ pub struct Sandbox<'a> {
 }
 
 #[derive(Default)]
-pub struct Isolated {
+pub struct IsolatedCompose {
     pub text: String,
     /// The paths in the sandbox that it mounts.
     pub mounted: BTreeSet<String>,
@@ -77,10 +77,15 @@ pub struct Isolated {
 }
 
 /// `record` has one container for each service.
-pub fn compose(record: &Record, resolved: &Yaml, steps: &Steps<'_>, sandbox: &Sandbox<'_>) -> Isolated {
-    let (resolved, mut isolated) = (value_of(resolved), Isolated::default());
+pub fn compose(
+    record: &ProjectRecord,
+    resolved: &Yaml,
+    steps: &ComposeCommands<'_>,
+    sandbox: &ComposeSandbox<'_>,
+) -> IsolatedCompose {
+    let (resolved, mut isolated) = (value_of(resolved), IsolatedCompose::default());
     let (mut services, mut networks, labels) =
-        (Map::new(), Map::new(), json!({ SANDBOX: literal(sandbox.label) }));
+        (Map::new(), Map::new(), json!({ SANDBOX_LABEL: literal(sandbox.label) }));
     for container in &record.containers {
         let given = &resolved["services"][container.service()];
         let mut service = if given.is_object() { allowed(given) } else { recorded(container) };
@@ -135,7 +140,7 @@ pub fn compose(record: &Record, resolved: &Yaml, steps: &Steps<'_>, sandbox: &Sa
             file[kind] = inline.into();
         }
     }
-    Isolated { text: file.to_string(), ..isolated }
+    IsolatedCompose { text: file.to_string(), ..isolated }
 }
 
 /// Whether a config or secret has its contents in the compose file or in a variable. One from a file is a bind mount.
@@ -167,7 +172,7 @@ fn recorded(container: &Container) -> Map<String, Value> {
 }
 
 /// What the service waits for, among those that the project had containers of.
-fn needs(given: &Value, record: &Record) -> Value {
+fn needs(given: &Value, record: &ProjectRecord) -> Value {
     let all = given["depends_on"].as_object().into_iter().flatten();
     let known = all.filter(|(name, _)| record.containers.iter().any(|one| one.service() == *name));
     let condition =
@@ -178,9 +183,9 @@ fn needs(given: &Value, record: &Record) -> Value {
 fn add_mounts(
     service: &mut Map<String, Value>,
     container: &Container,
-    record: &Record,
-    sandbox: &Sandbox<'_>,
-    isolated: &mut Isolated,
+    record: &ProjectRecord,
+    sandbox: &ComposeSandbox<'_>,
+    isolated: &mut IsolatedCompose,
 ) {
     let (mut volumes, mut without) = (Vec::new(), Vec::new());
     let mut in_memory = match service.remove("tmpfs") {
@@ -190,7 +195,7 @@ fn add_mounts(
     for mount in &container.mounts {
         let (target, mode) = (literal(&mount.target), if mount.is_writable { "z" } else { "ro,z" });
         match record.path_of(mount) {
-            _ if CLOCK.contains(&mount.source.as_str()) => {
+            _ if TIME_ZONE_FILES.contains(&mount.source.as_str()) => {
                 volumes.extend(
                     PathBuf::from(&mount.source).exists().then(|| format!("{}:{target}:ro", mount.source)),
                 );
@@ -209,7 +214,8 @@ fn add_mounts(
     }
     service.extend([("volumes".into(), json!(volumes)), ("tmpfs".into(), json!(in_memory))]);
     let added = container.capabilities_added.iter().map(|name| name.trim_start_matches("CAP_"));
-    without.extend(added.filter(|name| !USUAL.contains(name)).map(|name| format!("CAP_{name}")));
+    without
+        .extend(added.filter(|name| !DEFAULT_CAPABILITIES.contains(name)).map(|name| format!("CAP_{name}")));
     without.extend(
         container.devices.iter().cloned().chain(container.is_privileged.then(|| "its privileges".into())),
     );
@@ -226,7 +232,7 @@ fn add_mounts(
 
 /// The `network_mode` of a service that has no network of its own. Services that used host networking share the network
 /// of the first such service.
-fn shared_network(container: &Container, record: &Record) -> Option<String> {
+fn shared_network(container: &Container, record: &ProjectRecord) -> Option<String> {
     let first = |is_it: &dyn Fn(&Container) -> bool| record.containers.iter().find(|one| is_it(one));
     let owner = match (container.network_mode.as_str(), container.network_mode.strip_prefix("container:")) {
         ("none", _) => None,
@@ -242,7 +248,7 @@ fn shared_network(container: &Container, record: &Record) -> Option<String> {
 
 /// The service's networks, in each of which it also has the name of the original's container, and those by which other
 /// `services` link to it.
-fn own_networks(services: &Value, container: &Container, record: &Record) -> Map<String, Value> {
+fn own_networks(services: &Value, container: &Container, record: &ProjectRecord) -> Map<String, Value> {
     let links = services.as_object().into_iter().flatten().filter_map(|(_, other)| other["links"].as_array());
     let linked = links
         .flatten()
@@ -265,7 +271,7 @@ fn own_networks(services: &Value, container: &Container, record: &Record) -> Map
     own
 }
 
-fn network(labels: &Value, sandbox: &Sandbox<'_>) -> Value {
+fn network(labels: &Value, sandbox: &ComposeSandbox<'_>) -> Value {
     let mut network = json!({ "internal": true, "labels": labels });
     if !sandbox.is_podman {
         // Otherwise this machine has an address there, at which the copy could reach the original's ports.

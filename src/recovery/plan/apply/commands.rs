@@ -8,19 +8,19 @@ use engine::base::secret::SecretText;
 use engine::browse::path::SnapPath;
 use engine::browse::pipe::with_contents;
 use engine::repo::snapshot::{Snapshot, listing};
-use engine::sys::child::Ending;
-use engine::sys::command::{Cut, Finished, Input, Invocation};
-use engine::sys::process::with_variables;
-use machine::action::task::Cause;
-use machine::action::{CommandLine, Stdin};
+use engine::sys::child::ExitReason;
+use engine::sys::command::{ChildInput, CommandOutput, Invocation, KillReason};
+use engine::sys::process::find_by_environment;
+use machine::action::task::FailureCause;
+use machine::action::{CommandLine, StdinSource};
 use machine::programs::PATH;
 
-use crate::plan::apply::shared::Shared;
-use crate::plan::artefact::Step;
+use crate::plan::apply::shared::StepContext;
+use crate::plan::artefact::PlanStep;
+use crate::plan::command_env::{CommandEnvironment, InheritedEnvironment};
 use crate::plan::error::StepError;
 use crate::plan::files::reading;
-use crate::plan::sandbox::Confinement;
-use crate::plan::surroundings::{Inherited, Surroundings};
+use crate::plan::sandbox::SandboxNamespaces;
 
 /// Holds the plan id in the environment of each command and its child processes.
 pub const PLAN_VARIABLE: &str = "LIFEBOAT_PLAN";
@@ -30,62 +30,65 @@ pub const RUN_VARIABLE: &str = "LIFEBOAT_RUN";
 pub const STEP_VARIABLE: &str = "LIFEBOAT_STEP";
 
 /// The PIDs of processes started by `step` that have outlived their run.
-pub fn survivors(plan: &str, step: &str) -> Vec<u32> {
-    with_variables(&[format!("{PLAN_VARIABLE}={plan}"), format!("{STEP_VARIABLE}={step}")])
+pub fn orphaned_processes(plan: &str, step: &str) -> Vec<u32> {
+    find_by_environment(&[format!("{PLAN_VARIABLE}={plan}"), format!("{STEP_VARIABLE}={step}")])
 }
 
 /// Runs commands in the right environment.
-pub struct Runner<'a> {
-    pub shared: &'a Shared<'a>,
+pub struct StepRunner<'a> {
+    pub shared: &'a StepContext<'a>,
     /// The step that the commands belong to; `None` at the end of a run.
-    pub step: Option<&'a Step>,
+    pub step: Option<&'a PlanStep>,
     /// The namespaces that isolate the commands, if any.
-    pub confinement: Option<Arc<Confinement>>,
+    pub confinement: Option<Arc<SandboxNamespaces>>,
     /// Whether an interrupt stops the commands. False when releasing resources at the end of a run.
     pub is_interruptible: bool,
 }
 
-impl Runner<'_> {
+impl StepRunner<'_> {
     /// Runs `command` and returns its result, whatever its exit status.
-    pub fn run(&self, command: &CommandLine) -> Result<Finished, StepError> {
+    pub fn run(&self, command: &CommandLine) -> Result<CommandOutput, StepError> {
         let context = self.shared.context;
-        let invocation = self.prepare(&self.shared.bound(command)?).map_err(StepError::from_load)?;
+        let invocation = self.prepare(&self.shared.bind_devices(command)?).map_err(StepError::from_load)?;
         let interrupt = self.is_interruptible.then_some(context.interrupt);
-        let run = |input: Input<'_>| invocation.run(input, interrupt);
+        let run = |input: ChildInput<'_>| invocation.run(input, interrupt);
         let finished = match &command.stdin {
-            Stdin::Nothing => run(Input::Nothing)?,
-            Stdin::Text(text) => run(Input::Bytes(text.as_bytes()))?,
-            Stdin::Secret(name) => {
+            StdinSource::Nothing => run(ChildInput::Nothing)?,
+            StdinSource::Text(text) => run(ChildInput::Bytes(text.as_bytes()))?,
+            StdinSource::Secret(name) => {
                 let secret = context.operator.secret(name).ok_or_else(|| {
                     StepError::waiting(format!(
                         "the secret {name:?} is needed: give it with --secret {name}=FILE, or apply it on a \
                          terminal"
                     ))
                 })?;
-                without(run(Input::Bytes(secret.expose().as_bytes()))?, &secret)
+                redact(run(ChildInput::Bytes(secret.expose().as_bytes()))?, &secret)
             }
-            Stdin::Log(_) => {
+            StdinSource::Log(_) => {
                 return Err(StepError::failed("only the load of a database reads its WAL".into()));
             }
-            Stdin::Entry(path) => {
+            StdinSource::Entry(path) => {
                 let path = SnapPath::parse(path.as_bytes())?;
                 let reading = reading(context.indexed, context.interrupt);
-                with_contents(&reading, &self.snapshot()?, &path, |contents| run(Input::Stream(contents)))?
+                with_contents(&reading, &self.snapshot()?, &path, |contents| {
+                    run(ChildInput::Stream(contents))
+                })?
             }
         };
-        match finished.cut {
-            Some(Cut::Interrupted) => Err(StepError::Interrupted),
+        match finished.kill_reason {
+            Some(KillReason::Interrupted) => Err(StepError::Interrupted),
             _ => Ok(finished),
         }
     }
 
-    pub fn succeed(&self, command: &CommandLine) -> Result<Finished, StepError> {
+    pub fn run_checked(&self, command: &CommandLine) -> Result<CommandOutput, StepError> {
         let finished = self.run(command)?;
         if command.is_accepted(&finished) {
             return Ok(finished);
         }
-        let cause = Some(Cause::NotChecked).filter(|cause| finished.ending == Ending::Exited(cause.status()));
-        let why = self.shared.bound(command)?.failure(&finished);
+        let cause = Some(FailureCause::NotChecked)
+            .filter(|cause| finished.exit == ExitReason::Exited(cause.status()));
+        let why = self.shared.bind_devices(command)?.failure_message(&finished);
         Err(StepError::Failed { why, needs_person: false, cause: cause.filter(|_| command.is_script()) })
     }
 
@@ -104,7 +107,7 @@ impl Runner<'_> {
         let plan = self.shared.context.plan;
         let mut words: Vec<String> = Vec::new();
         if let Some(confinement) = &self.confinement {
-            words.extend(confinement.enter(command.chroot.as_deref()));
+            words.extend(confinement.command_prefix(command.chroot.as_deref()));
         }
         match (&command.chroot, &command.user) {
             (Some(root), user) => {
@@ -142,18 +145,18 @@ impl Runner<'_> {
     }
 }
 
-impl Surroundings for Runner<'_> {
+impl CommandEnvironment for StepRunner<'_> {
     fn prepare(&self, command: &CommandLine) -> Result<Invocation, LoadError> {
         // A container runtime needs its socket and the user's settings, and a container is already isolated.
         if command.unconfined || command.container.is_some() {
-            return Inherited::default().prepare(command);
+            return InheritedEnvironment::default().prepare(command);
         }
         Ok(self.invocation(command))
     }
 }
 
 /// Redacts `secret` from a program's output, because error messages are recorded.
-fn without(mut finished: Finished, secret: &SecretText) -> Finished {
+fn redact(mut finished: CommandOutput, secret: &SecretText) -> CommandOutput {
     let secret = secret.expose();
     if !secret.is_empty() {
         finished.stderr_tail = finished.stderr_tail.replace(secret, "(a secret)");

@@ -7,14 +7,14 @@ use engine::base::secret::SecretText;
 use engine::base::time::Clock;
 use engine::repo::read::IndexedRepository;
 
-use crate::plan::apply::ending::Ending;
-use crate::plan::artefact::{Plan, Step};
+use crate::plan::apply::outcome::PlanStepOutcome;
+use crate::plan::artefact::{BuiltPlan, PlanStep};
 use crate::plan::disks;
 use crate::plan::safeguards::Safeguards;
 
 /// The user's options for applying a plan.
 #[derive(Clone, Debug, Default)]
-pub struct Options {
+pub struct ApplyOptions {
     /// Only these steps, components or groups; all if empty.
     pub only: Vec<String>,
     /// Start at this step, component or group.
@@ -39,20 +39,20 @@ pub struct Options {
 
 /// The user interface: shows progress, asks for confirmations and secrets. Called from several threads.
 pub trait Operator: Send + Sync {
-    fn begun(&self, step: &Step, attempt: u32);
-    fn ended(&self, step: &Step, ending: &Ending, seconds: f64);
+    fn step_started(&self, step: &PlanStep, attempt: u32);
+    fn step_finished(&self, step: &PlanStep, ending: &PlanStepOutcome, seconds: f64);
     fn note(&self, text: &str);
     /// Asks the user to confirm overwriting `disk` by typing its name.
-    fn confirm(&self, disk: &disks::Candidate) -> bool;
+    fn confirm_disk(&self, disk: &disks::DiskToOverwrite) -> bool;
     /// Asks the user to confirm changes to the running system by typing the name of `machine`.
     fn confirm_system(&self, machine: &str, changes: &[String]) -> bool;
     /// The secret called `name`, if available.
     fn secret(&self, name: &str) -> Option<SecretText>;
 }
 
-pub struct Context<'a> {
-    pub plan: &'a Plan,
-    pub options: &'a Options,
+pub struct ApplyContext<'a> {
+    pub plan: &'a BuiltPlan,
+    pub options: &'a ApplyOptions,
     pub indexed: &'a IndexedRepository,
     /// Where plans, journals and records are kept.
     pub state_dir: &'a Path,

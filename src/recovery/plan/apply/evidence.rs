@@ -12,25 +12,27 @@ use engine::base::error_kind::chain;
 use engine::base::hex;
 use engine::base::role::Role;
 use engine::base::time::Timestamp;
-use engine::repo::objects::evidence::{self, Audience, EVIDENCE_PREFIX, EvidenceError, New, Verified};
+use engine::repo::objects::evidence::{
+    self, EVIDENCE_PREFIX, EvidenceAudience, EvidenceError, NewEvidence, VerifiedEvidence,
+};
 use engine::repo::open::Repository;
-use engine::store::key::Key;
-use engine::sys::journal::{self, Contents};
+use engine::store::key::ObjectKey;
+use engine::sys::journal::{self, JournalContents};
 use serde::{Deserialize, Serialize};
 
-use crate::plan::apply::context::Context;
-use crate::plan::apply::keep;
-use crate::plan::apply::log::Past;
+use crate::plan::apply::context::ApplyContext;
+use crate::plan::apply::housekeeping;
+use crate::plan::apply::log::RunHistory;
 use crate::plan::apply::record::{self, RunRecord};
 use crate::plan::error::PlanError;
 
 /// The evidence kind under which plan runs are stored.
 const KIND: &str = "plans";
 /// Maximum object names to try when names are already taken.
-const TRIES: u32 = 100;
+const NAME_ATTEMPTS_MAX: u32 = 100;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Proof {
+pub struct RunEvidence {
     /// The record of the run up to the end of this session.
     pub record: RunRecord,
     /// The lines of the run's journal, without line feeds.
@@ -38,7 +40,7 @@ pub struct Proof {
 }
 
 #[derive(Clone, Debug, Default, Serialize)]
-pub struct Finding {
+pub struct RunVerification {
     pub run: String,
     /// Discrepancies, one per line; empty if the record matches its signed copy.
     pub faults: Vec<String>,
@@ -54,76 +56,79 @@ pub struct Finding {
 
 /// The last signed copy of a run.
 #[derive(Debug, Default)]
-pub struct Last {
-    pub found: Option<Verified<Proof>>,
+pub struct LatestEvidence {
+    pub found: Option<VerifiedEvidence<RunEvidence>>,
     /// One message for each later object without a valid signature, starting with the object's key.
     pub ignored: Vec<String>,
 }
 
 /// The name of the object for session `session` of a run, counted from 1.
-fn key_of(run: &str, session: u32) -> Result<Key, EvidenceError> {
+fn key_of(run: &str, session: u32) -> Result<ObjectKey, EvidenceError> {
     evidence::key(EVIDENCE_PREFIX, &[KIND, run, &format!("{session:08}")])
 }
 
 /// The directory of a run's signed copies.
-fn place_of(run: &str) -> String {
+fn run_prefix(run: &str) -> String {
     format!("{EVIDENCE_PREFIX}{KIND}/{run}/")
 }
 
 /// Signs and stores a record and its journal. Sets `record.evidence` to the location, even on failure.
 ///
 /// Anybody who can write to the store may have taken the session's number. If so, the next is used.
-pub fn put(context: &Context<'_>, record: &mut RunRecord, lines: &[u8]) -> Result<(), EvidenceError> {
+pub fn put(context: &ApplyContext<'_>, record: &mut RunRecord, lines: &[u8]) -> Result<(), EvidenceError> {
     let repository = context.indexed.repository();
     let keyring = repository.keyring();
     let host = keyring.host_or(context.host);
     // A journal is JSON, so it is UTF-8.
     let journal = String::from_utf8_lossy(lines).lines().map(str::to_owned).collect();
-    let mut proof = Proof { record: record.clone(), journal };
+    let mut proof = RunEvidence { record: record.clone(), journal };
     let time = context.clock.now();
-    for number in (record.sessions..).take(TRIES as usize) {
+    for number in (record.sessions..).take(NAME_ATTEMPTS_MAX as usize) {
         let key = key_of(&record.run, number)?;
         record.evidence = Some(key.to_string());
         proof.record.evidence.clone_from(&record.evidence);
-        let new = New { key: &key, audience: Audience::Keepers, host: &host, time };
+        let new = NewEvidence { key: &key, audience: EvidenceAudience::Maintainers, host: &host, time };
         match evidence::put(repository.client(), keyring, &new, &proof) {
-            Err(EvidenceError::Taken { .. }) if may_pass(repository, &key, record.sessions) => {}
+            Err(EvidenceError::Taken { .. }) if can_skip(repository, &key, record.sessions) => {}
             result => return result,
         }
     }
     let what = "cannot find an unused name for its signed copy".to_owned();
-    Err(EvidenceError::Encode { key: place_of(&record.run), what })
+    Err(EvidenceError::Encode { key: run_prefix(&record.run), what })
 }
 
 /// Whether the object at `key` can be skipped: it is untrusted, or from a displaced earlier session.
-fn may_pass(repository: &Repository, key: &Key, sessions: u32) -> bool {
-    match trusted(repository, key) {
+fn can_skip(repository: &Repository, key: &ObjectKey, sessions: u32) -> bool {
+    match read_trusted(repository, key) {
         Ok(found) => found.record.body.record.sessions < sessions,
-        Err(error) => error.proves_nothing(),
+        Err(error) => error.is_invalid_object(),
     }
 }
 
 /// Reads a signed copy. The signer must be allowed to restore, as applying a plan requires.
-fn trusted(repository: &Repository, key: &Key) -> Result<Verified<Proof>, EvidenceError> {
+fn read_trusted(
+    repository: &Repository,
+    key: &ObjectKey,
+) -> Result<VerifiedEvidence<RunEvidence>, EvidenceError> {
     evidence::get_trusted(repository.client(), repository.keyring(), key, Role::Restorer)
 }
 
 /// The signed copy of a run's last session, if any.
-pub fn last(repository: &Repository, run: &str) -> Result<Last, EvidenceError> {
-    let keys = evidence::list(repository.client(), &place_of(run))?;
-    let is_ours = |key: &&Key| {
+pub fn latest_evidence(repository: &Repository, run: &str) -> Result<LatestEvidence, EvidenceError> {
+    let keys = evidence::list(repository.client(), &run_prefix(run))?;
+    let is_ours = |key: &&ObjectKey| {
         let name = key.split().1;
         name.len() == 8 && name.bytes().all(|byte| byte.is_ascii_digit())
     };
-    let mut last = Last::default();
+    let mut last = LatestEvidence::default();
     for key in keys.iter().rev().filter(is_ours) {
-        match trusted(repository, key) {
+        match read_trusted(repository, key) {
             Ok(found) => {
                 last.found = Some(found);
                 break;
             }
             // An untrusted object must not hide what was signed.
-            Err(error) if error.proves_nothing() => last.ignored.push(error.to_string()),
+            Err(error) if error.is_invalid_object() => last.ignored.push(error.to_string()),
             Err(error) => return Err(error),
         }
     }
@@ -136,21 +141,21 @@ pub fn runs(repository: &Repository) -> Result<Vec<String>, EvidenceError> {
 }
 
 /// Verifies that the files of `run` are unchanged, both locally and in the repository.
-pub fn verify(state_dir: &Path, repository: &Repository, run: &str) -> Result<Finding, PlanError> {
-    let mut finding = Finding { run: run.to_owned(), ..Finding::default() };
+pub fn verify(state_dir: &Path, repository: &Repository, run: &str) -> Result<RunVerification, PlanError> {
+    let mut finding = RunVerification { run: run.to_owned(), ..RunVerification::default() };
     let path = record::path_of(state_dir, run);
     let here = path.exists().then(|| record::read_one(&path));
     if let Some(None) = here {
         finding.faults.push(format!("{} is no longer the record of a run", path.display()));
     }
     let here = here.flatten();
-    let lines = here.as_ref().and_then(|own| local(state_dir, own, &mut finding));
-    let Last { found, ignored } = last(repository, run).map_err(PlanError::Evidence)?;
+    let lines = here.as_ref().and_then(|own| verify_local(state_dir, own, &mut finding));
+    let LatestEvidence { found, ignored } = latest_evidence(repository, run).map_err(PlanError::Evidence)?;
     match found {
         Some(found) => {
-            let signed = remote(&found, &mut finding);
+            let signed = verify_signed(&found, &mut finding);
             if let Some(own) = here.filter(|own| *own != found.record.body.record) {
-                let fault = differs(&own, &found, &ignored, lines.as_deref(), &signed);
+                let fault = describe_mismatch(&own, &found, &ignored, lines.as_deref(), &signed);
                 finding.faults.push(fault);
             }
         }
@@ -160,16 +165,16 @@ pub fn verify(state_dir: &Path, repository: &Repository, run: &str) -> Result<Fi
             });
         }
         None => finding.faults.push(match here.and_then(|own| own.evidence) {
-            Some(key) => lost(&key, &ignored),
+            Some(key) => describe_missing(&key, &ignored),
             None => "it was never signed, so this record cannot be verified".to_owned(),
         }),
     }
-    finding.remarks = evidence::summarise_ignored(ignored, &place_of(run));
+    finding.remarks = evidence::summarise_ignored(ignored, &run_prefix(run));
     Ok(finding)
 }
 
 /// Reports that a signed copy is missing, or what is wrong with it.
-fn lost(key: &str, ignored: &[String]) -> String {
+fn describe_missing(key: &str, ignored: &[String]) -> String {
     match ignored.iter().find(|what| what.starts_with(key)) {
         Some(what) => format!("its signed copy is not valid: {what}"),
         None => format!("its signed copy {key} is no longer in the repository"),
@@ -178,9 +183,9 @@ fn lost(key: &str, ignored: &[String]) -> String {
 
 /// Explains why the local record differs from the last signed copy, whose journal is `signed`. A session that
 /// went unsigned because the repository was unreachable is not described as tampering.
-fn differs(
+fn describe_mismatch(
     own: &RunRecord,
-    found: &Verified<Proof>,
+    found: &VerifiedEvidence<RunEvidence>,
     ignored: &[String],
     lines: Option<&[u8]>,
     signed: &[u8],
@@ -188,7 +193,7 @@ fn differs(
     let (session, signed_session) = (own.sessions, found.record.body.record.sessions);
     let count = found.record.body.journal.len();
     match &own.evidence {
-        Some(key) if session > signed_session => lost(key, ignored),
+        Some(key) if session > signed_session => describe_missing(key, ignored),
         None if session > signed_session && lines.is_some_and(|lines| lines.starts_with(signed)) => format!(
             "session {session} was never signed, so its actions cannot be verified; the copy signed after \
              session {signed_session} agrees with the journal here up to line {count}"
@@ -202,9 +207,9 @@ fn differs(
 }
 
 /// Checks the local journal against the record `own`. Returns the lines that the record covers.
-fn local(state_dir: &Path, own: &RunRecord, finding: &mut Finding) -> Option<Vec<u8>> {
+fn verify_local(state_dir: &Path, own: &RunRecord, finding: &mut RunVerification) -> Option<Vec<u8>> {
     let away = record::path_of(state_dir, &own.run).with_extension("journal");
-    let open = keep::open_journal(state_dir, &own.plan);
+    let open = housekeeping::active_journal_path(state_dir, &own.plan);
     let (path, is_open) = if away.exists() { (away, false) } else { (open, true) };
     let bytes = match std::fs::read(&path) {
         Ok(bytes) => bytes,
@@ -227,8 +232,8 @@ fn up_to<'b>(bytes: &'b [u8], head: &str) -> &'b [u8] {
 }
 
 /// Checks that the signed copy is consistent; returns the lines of its journal.
-fn remote(found: &Verified<Proof>, finding: &mut Finding) -> Vec<u8> {
-    let Proof { record, journal } = &found.record.body;
+fn verify_signed(found: &VerifiedEvidence<RunEvidence>, finding: &mut RunVerification) -> Vec<u8> {
+    let RunEvidence { record, journal } = &found.record.body;
     finding.evidence = Some(found.record.key.clone());
     finding.signer = Some(found.signer.label.clone());
     finding.host = Some(found.record.host.clone());
@@ -239,7 +244,12 @@ fn remote(found: &Verified<Proof>, finding: &mut Finding) -> Vec<u8> {
 }
 
 /// Verifies the journal `name` and compares it with the record stored alongside it.
-fn compare_journal(lines: &[u8], name: &str, (record, place): (&RunRecord, &str), finding: &mut Finding) {
+fn compare_journal(
+    lines: &[u8],
+    name: &str,
+    (record, place): (&RunRecord, &str),
+    finding: &mut RunVerification,
+) {
     match journal::verify(lines, name) {
         Ok(contents) => {
             finding.lines = contents.records.len() as u64;
@@ -250,12 +260,12 @@ fn compare_journal(lines: &[u8], name: &str, (record, place): (&RunRecord, &str)
 }
 
 /// Lists the discrepancies between `record` and the journal's `contents`.
-fn compare(contents: &Contents, record: &RunRecord, place: &str) -> Vec<String> {
+fn compare(contents: &JournalContents, record: &RunRecord, place: &str) -> Vec<String> {
     let mut faults = Vec::new();
     if hex::encode(&contents.head) != record.journal {
         faults.push(format!("the journal {place} does not end where its record says"));
     }
-    let past = match Past::read(&contents.records, &record.plan, Path::new(place)) {
+    let past = match RunHistory::read(&contents.records, &record.plan, Path::new(place)) {
         Ok(past) => past,
         Err(error) => return [faults, vec![chain(&error)]].concat(),
     };

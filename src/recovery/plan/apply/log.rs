@@ -7,16 +7,16 @@ use std::sync::{Mutex, PoisonError};
 use engine::base::time::{Clock, Timestamp};
 use engine::sys::error::SysError;
 use engine::sys::file::sync_dir;
-use engine::sys::journal::{Journal, JournalError, Record};
+use engine::sys::journal::{Journal, JournalError, JournalRecord};
 use serde::{Deserialize, Serialize};
 
-use crate::plan::disks::BegunDisk;
+use crate::plan::disks::ClaimedDisk;
 use crate::plan::error::PlanError;
-use crate::plan::predict::Observation;
+use crate::plan::predict::StepTiming;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "line", rename_all = "kebab-case")]
-pub enum Line {
+pub enum RunEvent {
     Begin {
         plan: String,
         run: String,
@@ -35,7 +35,7 @@ pub enum Line {
         /// The name by which actions refer to the disk.
         disk: String,
         #[serde(flatten)]
-        begun: BegunDisk,
+        begun: ClaimedDisk,
     },
     /// Packs were requested from cold storage, with the user's consent.
     WarmUp {
@@ -65,7 +65,7 @@ pub enum Line {
         /// Execution time in seconds.
         seconds: f64,
         #[serde(default, skip_serializing_if = "Option::is_none")]
-        observation: Option<Observation>,
+        observation: Option<StepTiming>,
     },
     /// A step restored everything that it could, but some entries differ from the snapshot.
     Incomplete {
@@ -98,20 +98,20 @@ pub enum Completion {
 }
 
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Known {
+pub struct StepHistory {
     /// How the step was completed, and its duration in seconds.
     pub done: Option<(Completion, f64)>,
     /// Whether the step was started but has no recorded result.
     pub in_doubt: bool,
     pub attempts: u32,
-    pub why: Option<String>,
+    pub last_error: Option<String>,
     pub begun: Option<Timestamp>,
     /// Seconds spent on failed attempts.
-    pub lost_seconds: f64,
+    pub failed_seconds: f64,
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct Past {
+pub struct RunHistory {
     pub run: String,
     pub began: Timestamp,
     pub sessions: u32,
@@ -120,41 +120,41 @@ pub struct Past {
     pub waited_seconds: f64,
     /// The seconds spent waiting for cold storage.
     pub warm_up_seconds: f64,
-    pub steps: BTreeMap<String, Known>,
+    pub steps: BTreeMap<String, StepHistory>,
     /// The target disks that the run has started to overwrite, keyed by name.
-    pub disks: BTreeMap<String, BegunDisk>,
+    pub disks: BTreeMap<String, ClaimedDisk>,
     /// For each step that replaces live data, the generation of that data before the last attempt.
     pub generations: BTreeMap<String, String>,
-    pub observations: Vec<Observation>,
+    pub observations: Vec<StepTiming>,
     /// The steps that could not restore every entry exactly.
     pub incomplete: BTreeMap<String, Option<String>>,
-    pub is_over: bool,
+    pub has_ended: bool,
     /// The last name given with `--once`.
     pub once: Option<String>,
 }
 
-impl Past {
+impl RunHistory {
     /// Replays the `records` of the journal at `path`, which must belong to `plan`.
-    pub fn read(records: &[Record], plan: &str, path: &Path) -> Result<Self, PlanError> {
+    pub fn read(records: &[JournalRecord], plan: &str, path: &Path) -> Result<Self, PlanError> {
         let broken = |why: String| PlanError::PastRun { path: path.to_owned(), why };
-        let mut past = Past::default();
+        let mut past = RunHistory::default();
         let mut session: Option<(Timestamp, Timestamp)> = None;
         for record in records {
-            let line: Line = record.parse().map_err(|error| broken(error.to_string()))?;
-            if matches!(line, Line::Begin { .. }) {
+            let line: RunEvent = record.parse().map_err(|error| broken(error.to_string()))?;
+            if matches!(line, RunEvent::Begin { .. }) {
                 past.seconds += session.take().map_or(0.0, |(begin, end)| seconds_between(begin, end));
             }
             let begin = session.map_or(record.time, |(begin, _)| begin);
             session = Some((begin, record.time));
-            past.take(line, record.time, plan).map_err(broken)?;
+            past.apply_event(line, record.time, plan).map_err(broken)?;
         }
         past.seconds += session.map_or(0.0, |(begin, end)| seconds_between(begin, end));
         Ok(past)
     }
 
-    fn take(&mut self, line: Line, time: Timestamp, own: &str) -> Result<(), String> {
+    fn apply_event(&mut self, line: RunEvent, time: Timestamp, own: &str) -> Result<(), String> {
         match line {
-            Line::Begin { plan, run, once, .. } => {
+            RunEvent::Begin { plan, run, once, .. } => {
                 self.once = once.or(self.once.take());
                 if plan != own {
                     return Err(format!("it belongs to the plan {plan}"));
@@ -164,30 +164,33 @@ impl Past {
                 }
                 self.sessions += 1;
             }
-            Line::Confirmed { waited_seconds, .. } => self.waited_seconds += waited_seconds,
-            Line::WarmUp { .. } => {}
-            Line::Warm { waited_seconds } => self.warm_up_seconds += waited_seconds,
-            Line::Overwriting { disk, begun } => drop(self.disks.insert(disk, begun)),
-            Line::Intent { step, generation: Some(generation), .. } => {
+            RunEvent::Confirmed { waited_seconds, .. } => self.waited_seconds += waited_seconds,
+            RunEvent::WarmUp { .. } => {}
+            RunEvent::Warm { waited_seconds } => self.warm_up_seconds += waited_seconds,
+            RunEvent::Overwriting { disk, begun } => drop(self.disks.insert(disk, begun)),
+            RunEvent::Intent { step, generation: Some(generation), .. } => {
                 _ = self.generations.insert(step, generation)
             }
-            Line::Intent { step, attempt, generation: None } => {
-                let known = self.steps.entry(step).or_default();
-                (known.in_doubt, known.attempts, known.begun) = (true, attempt, Some(time));
-                known.done = None;
+            RunEvent::Intent { step, attempt, generation: None } => {
+                let step_history = self.steps.entry(step).or_default();
+                (step_history.in_doubt, step_history.attempts, step_history.begun) =
+                    (true, attempt, Some(time));
+                step_history.done = None;
             }
-            Line::Done { step, how, seconds, observation } => {
-                let known = self.steps.entry(step).or_default();
-                (known.in_doubt, known.done, known.why) = (false, Some((how, seconds)), None);
+            RunEvent::Done { step, how, seconds, observation } => {
+                let step_history = self.steps.entry(step).or_default();
+                (step_history.in_doubt, step_history.done, step_history.last_error) =
+                    (false, Some((how, seconds)), None);
                 self.observations.extend(observation);
             }
-            Line::Failed { step, attempt, seconds, why } => {
-                let known = self.steps.entry(step).or_default();
-                (known.in_doubt, known.attempts, known.why) = (false, attempt, Some(why));
-                known.lost_seconds += seconds;
+            RunEvent::Failed { step, attempt, seconds, why } => {
+                let step_history = self.steps.entry(step).or_default();
+                (step_history.in_doubt, step_history.attempts, step_history.last_error) =
+                    (false, attempt, Some(why));
+                step_history.failed_seconds += seconds;
             }
-            Line::Incomplete { step, why, .. } => _ = self.incomplete.insert(step, why),
-            Line::End { .. } => self.is_over = true,
+            RunEvent::Incomplete { step, why, .. } => _ = self.incomplete.insert(step, why),
+            RunEvent::End { .. } => self.has_ended = true,
         }
         Ok(())
     }
@@ -199,24 +202,24 @@ fn seconds_between(begin: Timestamp, end: Timestamp) -> f64 {
 }
 
 /// Opens or creates the journal at `path`, and returns the earlier sessions of `plan` in it.
-pub fn open(path: &Path, plan: &str) -> Result<(Journal, Option<Past>), PlanError> {
+pub fn open(path: &Path, plan: &str) -> Result<(Journal, Option<RunHistory>), PlanError> {
     if !path.exists() {
-        return Ok((Journal::create(path).map_err(failed)?, None));
+        return Ok((Journal::create(path).map_err(journal_error)?, None));
     }
-    let (journal, contents) = Journal::open(path).map_err(failed)?;
+    let (journal, contents) = Journal::open(path).map_err(journal_error)?;
     // A run interrupted before its first line was durable is treated as never started.
     if contents.records.is_empty() {
         return Ok((journal, None));
     }
-    let past = Past::read(&contents.records, plan, path)?;
+    let past = RunHistory::read(&contents.records, plan, path)?;
     Ok((journal, Some(past)))
 }
 
 /// Appends `line`; it is durable when this returns.
-pub fn note(journal: &Mutex<Journal>, clock: &dyn Clock, line: &Line) -> Result<(), PlanError> {
+pub fn append_event(journal: &Mutex<Journal>, clock: &dyn Clock, line: &RunEvent) -> Result<(), PlanError> {
     // The journal stays valid even if a thread panicked, because it removes incomplete lines itself.
     let mut journal = journal.lock().unwrap_or_else(PoisonError::into_inner);
-    journal.append(clock.now(), line).map(drop).map_err(failed)
+    journal.append(clock.now(), line).map(drop).map_err(journal_error)
 }
 
 /// Archives the journal at `from` alongside the journals of past runs.
@@ -228,7 +231,7 @@ pub fn archive_journal(from: &Path, run: &str) -> Result<PathBuf, PlanError> {
     Ok(to)
 }
 
-pub fn failed(error: JournalError) -> PlanError {
+pub fn journal_error(error: JournalError) -> PlanError {
     match error {
         JournalError::Sys(error) => PlanError::Journal(error),
         other => PlanError::Log(other),
@@ -246,13 +249,13 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("journal");
         let identity = DiskIdentity { path: Some("/dev/sdb".into()), ..DiskIdentity::default() };
-        let begun = BegunDisk { identity, boot: Some("b1".into()) };
+        let begun = ClaimedDisk { identity, boot: Some("b1".into()) };
         let step = || "partition:disk0".to_owned();
         let lines = [
-            Line::Begin { plan: "p".into(), run: "r".into(), tool: "0".into(), once: None },
-            Line::Intent { step: step(), attempt: 1, generation: None },
-            Line::Failed { step: step(), attempt: 1, seconds: 0.0, why: "mounted at /x".into() },
-            Line::Done { step: step(), how: Completion::Assumed, seconds: 0.0, observation: None },
+            RunEvent::Begin { plan: "p".into(), run: "r".into(), tool: "0".into(), once: None },
+            RunEvent::Intent { step: step(), attempt: 1, generation: None },
+            RunEvent::Failed { step: step(), attempt: 1, seconds: 0.0, why: "mounted at /x".into() },
+            RunEvent::Done { step: step(), how: Completion::Assumed, seconds: 0.0, observation: None },
         ];
         let (mut journal, _) = open(&path, "p").unwrap();
         for line in &lines {
@@ -261,7 +264,7 @@ mod tests {
         drop(journal);
         let (mut journal, past) = open(&path, "p").unwrap();
         assert_eq!(past.unwrap().disks, BTreeMap::new(), "it was refused, or said to be done");
-        let line = Line::Overwriting { disk: "disk0".into(), begun: begun.clone() };
+        let line = RunEvent::Overwriting { disk: "disk0".into(), begun: begun.clone() };
         journal.append(Timestamp::default(), &line).unwrap();
         drop(journal);
         let past = open(&path, "p").unwrap().1.unwrap();

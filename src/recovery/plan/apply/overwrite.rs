@@ -7,30 +7,30 @@
 //! `predecessors` does the same for the journals of other plans.
 
 use engine::sys::parallel::lock;
-use machine::action::Action;
+use machine::action::PlanAction;
 
-use crate::plan::apply::log::Line;
-use crate::plan::apply::shared::Shared;
-use crate::plan::artefact::Step;
+use crate::plan::apply::log::RunEvent;
+use crate::plan::apply::shared::StepContext;
+use crate::plan::artefact::PlanStep;
 use crate::plan::error::StepError;
 use crate::plan::file::model::TargetKind;
 
 /// The first version whose plans say which actions replace live data.
 const OVERWRITES_SINCE: &str = "0.4.0";
 
-impl Shared<'_> {
+impl StepContext<'_> {
     /// Whether `action` may replace data that somebody has written since an earlier attempt.
-    pub(super) fn may_overwrite(&self, action: &Action) -> bool {
+    pub(super) fn may_overwrite(&self, action: &PlanAction) -> bool {
         let content = &self.context.plan.content;
-        let is_unmarked = content.compare_tool(OVERWRITES_SINCE).is_lt() && action.places_database();
+        let is_unmarked = content.compare_version(OVERWRITES_SINCE).is_lt() && action.finalizes_database();
         content.target.kind == TargetKind::RunningSystem && (action.overwrites.is_some() || is_unmarked)
     }
 
     /// Checks that this `attempt` of `step` may replace the live data, and journals its current `generation` (see
     /// `action::Overwrite`).
-    pub(super) fn admit_overwrite(
+    pub(super) fn check_overwrite(
         &self,
-        step: &Step,
+        step: &PlanStep,
         attempt: u32,
         in_doubt: bool,
         generation: Option<String>,
@@ -49,7 +49,11 @@ impl Shared<'_> {
             )));
         }
         let Some(generation) = generation.filter(|text| !text.is_empty()) else { return Ok(()) };
-        self.note(&Line::Intent { step: step.id.clone(), attempt, generation: Some(generation.clone()) })?;
+        self.append_event(&RunEvent::Intent {
+            step: step.id.clone(),
+            attempt,
+            generation: Some(generation.clone()),
+        })?;
         lock(&self.generations).insert(step.id.clone(), generation);
         Ok(())
     }

@@ -7,14 +7,14 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use engine::base::time::Timestamp;
-use machine::action::Action;
+use machine::action::PlanAction;
 
-use crate::plan::apply::choose::{all_selected, choose};
-use crate::plan::apply::context::Options;
-use crate::plan::apply::cut_off::{InterruptedRun, cut_off, give_up};
-use crate::plan::apply::keep::open_journal;
-use crate::plan::apply::record::{directory, done_once};
-use crate::plan::artefact::{Plan, Step, Work};
+use crate::plan::apply::context::ApplyOptions;
+use crate::plan::apply::housekeeping::active_journal_path;
+use crate::plan::apply::interrupted::{InterruptedRun, abandon_run, interrupted_runs};
+use crate::plan::apply::record::{directory, find_once_run};
+use crate::plan::apply::select::{select_steps, steps_matching_any};
+use crate::plan::artefact::{BuiltPlan, PlanStep, StepWork};
 use crate::plan::error::PlanError;
 use crate::plan::file::model::TargetKind;
 
@@ -31,48 +31,50 @@ pub struct RepeatedLoads {
 }
 
 /// An unfinished run of another plan.
-struct Predecessor {
+struct EarlierRun {
     run: InterruptedRun,
-    plan: Plan,
+    plan: BuiltPlan,
 }
 
-impl Predecessor {
-    fn all(runs: Vec<InterruptedRun>, state_dir: &Path, plan: &Plan) -> impl Iterator<Item = Self> {
+impl EarlierRun {
+    fn all(runs: Vec<InterruptedRun>, state_dir: &Path, plan: &BuiltPlan) -> impl Iterator<Item = Self> {
         runs.into_iter().rev().filter(|run| run.plan != plan.id).filter_map(move |run| {
-            let plan = Plan::read(&directory(state_dir).join(format!("{}.json", run.plan))).ok()?;
+            let plan = BuiltPlan::read(&directory(state_dir).join(format!("{}.json", run.plan))).ok()?;
             Some(Self { run, plan })
         })
     }
 
     /// Its actions that have put a database in place, or may have.
-    fn loads(&self) -> impl Iterator<Item = &Action> {
+    fn loads(&self) -> impl Iterator<Item = &PlanAction> {
         live_loads(&self.plan).filter(|(step, _)| self.run.acted.contains(&step.id)).map(|(_, action)| action)
     }
 
     /// Whether `later`, an action of `plan`, loads the same database as `own`, an action of this run. An edit may have
     /// changed how a server is addressed, so within versions of one plan the same dump counts too.
-    fn is_repeated(&self, own: &Action, plan: &Plan, later: &Action) -> bool {
+    fn is_repeated(&self, own: &PlanAction, plan: &BuiltPlan, later: &PlanAction) -> bool {
         own.replaces.is_some() && own.replaces == later.replaces
             || self.plan.content.name == plan.content.name && own.id == later.id
     }
 
     /// The steps of `plan` that this run has done for the databases of `loads`.
-    fn done_in(&self, plan: &Plan, loads: &[(&Step, &Action)]) -> BTreeSet<String> {
+    fn done_in(&self, plan: &BuiltPlan, loads: &[(&PlanStep, &PlanAction)]) -> BTreeSet<String> {
         let acted = actions(&self.plan).filter(|(step, _)| self.run.acted.contains(&step.id));
         let acted: BTreeSet<&str> = acted.map(|(_, action)| action.id.as_str()).collect();
         let mut done = BTreeSet::new();
-        for (load, its) in loads {
-            let is_done =
-                |step: &Step, action: &Action| step.id == load.id || acted.contains(action.id.as_str());
+        for (load, load_action) in loads {
+            let is_done = |step: &PlanStep, action: &PlanAction| {
+                step.id == load.id || acted.contains(action.id.as_str())
+            };
             let component = || actions(plan).filter(|(step, _)| step.component == load.component);
-            let is_repeated = |step: &Step| loads.iter().any(|(load, _)| load.id == step.id);
+            let is_repeated = |step: &PlanStep| loads.iter().any(|(load, _)| load.id == step.id);
             if component().all(|(step, action)| is_done(step, action))
                 && live_loads(plan).all(|(step, _)| step.component != load.component || is_repeated(step))
             {
                 done.insert(load.component.clone());
             } else {
-                let steps = component()
-                    .filter(|(step, action)| subject(action) == subject(its) && is_done(step, action));
+                let steps = component().filter(|(step, action)| {
+                    dump_and_database(action) == dump_and_database(load_action) && is_done(step, action)
+                });
                 done.extend(steps.map(|(step, _)| step.id.clone()));
             }
         }
@@ -81,41 +83,43 @@ impl Predecessor {
 }
 
 /// The dump and the database that `action` works on.
-fn subject(action: &Action) -> Option<(&str, Option<&str>)> {
+fn dump_and_database(action: &PlanAction) -> Option<(&str, Option<&str>)> {
     action.dump.as_ref().map(|dump| (dump.name.as_str(), dump.task.database()))
 }
 
-fn actions(plan: &Plan) -> impl Iterator<Item = (&Step, &Action)> {
+fn actions(plan: &BuiltPlan) -> impl Iterator<Item = (&PlanStep, &PlanAction)> {
     plan.content.steps.iter().filter_map(|step| match &step.work {
-        Work::Action(action) => Some((step, &**action)),
+        StepWork::Action(action) => Some((step, &**action)),
         _ => None,
     })
 }
 
 /// The steps of `plan` that put a database in place on the running system.
-fn live_loads(plan: &Plan) -> impl Iterator<Item = (&Step, &Action)> {
+fn live_loads(plan: &BuiltPlan) -> impl Iterator<Item = (&PlanStep, &PlanAction)> {
     let is_live = plan.content.target.kind == TargetKind::RunningSystem;
     actions(plan)
-        .filter(move |(_, action)| is_live && (action.overwrites.is_some() || action.places_database()))
+        .filter(move |(_, action)| is_live && (action.overwrites.is_some() || action.finalizes_database()))
 }
 
 /// The loads that `plan` would repeat, unless `options` or its own journal say what to do about them.
 pub fn repeated_loads(
     state_dir: &Path,
-    plan: &Plan,
-    options: &Options,
+    plan: &BuiltPlan,
+    options: &ApplyOptions,
 ) -> Result<Option<RepeatedLoads>, PlanError> {
-    let done_before = options.once.as_ref().map(|once| done_once(state_dir, &plan.id, once)).transpose()?;
+    let done_before =
+        options.once.as_ref().map(|once| find_once_run(state_dir, &plan.id, once)).transpose()?;
     if options.restart || done_before.flatten().is_some() {
         return Ok(None);
     }
-    let runs = cut_off(state_dir);
-    let mut decided = all_selected(plan, &[&options.assume_done[..], &options.repeat].concat())?;
+    let runs = interrupted_runs(state_dir);
+    let mut decided = steps_matching_any(plan, &[&options.assume_done[..], &options.repeat].concat())?;
     decided.extend(runs.iter().filter(|run| run.plan == plan.id).flat_map(|run| run.acted.clone()));
-    let open = &choose(plan, options)? - &decided;
-    Ok(Predecessor::all(runs, state_dir, plan).find_map(|earlier| {
-        let is_repeated = |later: &Action| earlier.loads().any(|own| earlier.is_repeated(own, plan, later));
-        let loads: Vec<(&Step, &Action)> = live_loads(plan)
+    let open = &select_steps(plan, options)? - &decided;
+    Ok(EarlierRun::all(runs, state_dir, plan).find_map(|earlier| {
+        let is_repeated =
+            |later: &PlanAction| earlier.loads().any(|own| earlier.is_repeated(own, plan, later));
+        let loads: Vec<(&PlanStep, &PlanAction)> = live_loads(plan)
             .filter(|(step, action)| open.contains(&step.id) && is_repeated(action))
             .collect();
         (!loads.is_empty()).then(|| RepeatedLoads {
@@ -128,16 +132,16 @@ pub fn repeated_loads(
 }
 
 /// Once the run of `plan` has ended, abandons the runs of its other versions, unless they have loaded further databases.
-pub fn supersede(state_dir: &Path, plan: &Plan) -> Result<(), PlanError> {
-    if open_journal(state_dir, &plan.id).exists() {
+pub fn supersede(state_dir: &Path, plan: &BuiltPlan) -> Result<(), PlanError> {
+    if active_journal_path(state_dir, &plan.id).exists() {
         return Ok(());
     }
-    let is_superseded = |earlier: &Predecessor| {
+    let is_superseded = |earlier: &EarlierRun| {
         let is_covered = |own| live_loads(plan).any(|(_, later)| earlier.is_repeated(own, plan, later));
         earlier.run.name == plan.content.name
             && earlier.loads().next().is_some()
             && earlier.loads().all(is_covered)
     };
-    let earlier = Predecessor::all(cut_off(state_dir), state_dir, plan);
-    earlier.filter(is_superseded).try_for_each(|earlier| give_up(state_dir, &earlier.run.plan))
+    let earlier = EarlierRun::all(interrupted_runs(state_dir), state_dir, plan);
+    earlier.filter(is_superseded).try_for_each(|earlier| abandon_run(state_dir, &earlier.run.plan))
 }

@@ -7,94 +7,101 @@ use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use engine::browse::diff::{Change, ChangeKind, DiffOptions};
-use engine::browse::diff_live::{Live, diff_live};
+use engine::browse::browse_context::root_of;
+use engine::browse::diff::{DiffEntry, DiffKind, DiffOptions};
+use engine::browse::diff_live::{LiveScope, diff_live};
 use engine::browse::path::SnapPath;
 use engine::browse::pipe::with_contents;
-use engine::browse::reading::root_of;
 use engine::browse::walk::look_up;
-use engine::filter::Patterns;
+use engine::filter::EntryPatterns;
 use engine::repo::snapshot::Snapshot;
 use engine::repo::tree::EntryKind;
 use engine::sys::exact_path::bytes_of;
 use engine::sys::http::{HttpClient, HttpOptions, HttpRequest};
 use engine::sys::namespace;
 
-use crate::plan::apply::commands::Runner;
-use crate::plan::apply::context::Context;
+use crate::plan::apply::commands::StepRunner;
+use crate::plan::apply::context::ApplyContext;
 use crate::plan::error::StepError;
 use crate::plan::files::{below, reading};
-use crate::plan::probe::{Compared, Probe, Verify};
-use crate::plan::sandbox::Confinement;
+use crate::plan::probe::{PathPair, VerifyProbe, VerifyStep};
+use crate::plan::sandbox::SandboxNamespaces;
 
 /// The delay between attempts.
-const PAUSE: Duration = Duration::from_millis(500);
-const CONNECT_LIMIT: Duration = Duration::from_secs(5);
+const RETRY_DELAY: Duration = Duration::from_millis(500);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum bytes of a file that are searched for the expected text.
 const FILE_MAX_BYTES: u64 = 64 << 20;
-const ANSWER_SHOWN_CHARS: usize = 200;
+const OUTPUT_SHOWN_CHARS: usize = 200;
 /// Buffer size for comparing files.
-const COMPARED_BYTES: usize = 64 << 10;
+const COMPARE_BUFFER_BYTES: usize = 64 << 10;
 /// Maximum differences listed.
 const LISTED_MAX: usize = 5;
 
 /// Repeats a check until it succeeds or times out.
-pub fn verify(runner: &Runner<'_>, verify: &Verify) -> Result<(), StepError> {
+pub fn verify(runner: &StepRunner<'_>, verify: &VerifyStep) -> Result<(), StepError> {
     let context = runner.shared.context;
     let until = Instant::now() + Duration::from_secs(verify.within_seconds);
     loop {
-        match once(runner, &verify.probe) {
+        match run_probe(runner, &verify.probe) {
             Err(StepError::Failed { why, .. }) if Instant::now() < until => {
                 if context.interrupt.is_set() {
                     return Err(StepError::Interrupted);
                 }
-                context.monitor.event(engine::base::monitor::Event::Detail(&why));
-                thread::sleep(PAUSE);
+                context.monitor.event(engine::base::monitor::MonitorEvent::Detail(&why));
+                thread::sleep(RETRY_DELAY);
             }
             result => return result,
         }
     }
 }
 
-fn once(runner: &Runner<'_>, probe: &Probe) -> Result<(), StepError> {
+fn run_probe(runner: &StepRunner<'_>, probe: &VerifyProbe) -> Result<(), StepError> {
     let (context, confinement) = (runner.shared.context, runner.confinement.as_deref());
     let root = &context.plan.content.target.root;
     match probe {
-        Probe::Command { command, expect, contains } => {
-            let finished = runner.succeed(command)?;
-            answers(&command.display(), &finished.text(), expect.as_deref(), contains.as_deref())
+        VerifyProbe::Command { command, expect, contains } => {
+            let finished = runner.run_checked(command)?;
+            check_output(&command.display(), &finished.text(), expect.as_deref(), contains.as_deref())
         }
-        Probe::Http { url, status, contains } => {
-            inside(confinement, || http(url, *status, contains.as_deref()))
+        VerifyProbe::Http { url, status, contains } => {
+            in_sandbox_network(confinement, || probe_http(url, *status, contains.as_deref()))
         }
-        Probe::Port { host, port } => inside(confinement, || connect(host, *port)),
-        Probe::File { path, contains, min_bytes } => file(root, path, contains.as_deref(), *min_bytes),
-        Probe::Checksum { paths, exclude } => compare_all(runner, paths, exclude),
+        VerifyProbe::Port { host, port } => in_sandbox_network(confinement, || probe_port(host, *port)),
+        VerifyProbe::File { path, contains, min_bytes } => {
+            probe_file(root, path, contains.as_deref(), *min_bytes)
+        }
+        VerifyProbe::Checksum { paths, exclude } => compare_all(runner, paths, exclude),
     }
 }
 
 /// Checks that `text`, the output of `who`, equals `expect` and includes `contains`.
-fn answers(who: &str, text: &str, expect: Option<&str>, contains: Option<&str>) -> Result<(), StepError> {
+fn check_output(
+    who: &str,
+    text: &str,
+    expect: Option<&str>,
+    contains: Option<&str>,
+) -> Result<(), StepError> {
     let fault = match (expect, contains) {
         (Some(expect), _) if expect.trim() != text.trim() => format!("not {expect:?}"),
         (_, Some(contains)) if !text.contains(contains) => format!("without {contains:?}"),
         _ => return Ok(()),
     };
-    Err(StepError::failed(format!("{who} answered {:?}, {fault}", short(text))))
+    Err(StepError::failed(format!("{who} answered {:?}, {fault}", truncate_output(text))))
 }
 
 /// Truncates output for use in an error message.
-fn short(text: &str) -> String {
-    text.trim().chars().take(ANSWER_SHOWN_CHARS).collect()
+fn truncate_output(text: &str) -> String {
+    text.trim().chars().take(OUTPUT_SHOWN_CHARS).collect()
 }
 
 /// Runs `act` on a thread that uses the sandbox's network, if there is one.
-fn inside<T: Send>(
-    confinement: Option<&Confinement>,
+fn in_sandbox_network<T: Send>(
+    confinement: Option<&SandboxNamespaces>,
     act: impl FnOnce() -> Result<T, StepError> + Send,
 ) -> Result<T, StepError> {
     let Some(confinement) = confinement else { return act() };
-    let pid = confinement.network();
+    let pid = confinement.network_pid();
     let joined = thread::scope(|scope| {
         let entered = scope.spawn(move || {
             namespace::enter_network(pid)?;
@@ -105,24 +112,24 @@ fn inside<T: Send>(
     joined.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
 }
 
-fn http(url: &str, status: Option<u16>, contains: Option<&str>) -> Result<(), StepError> {
+fn probe_http(url: &str, status: Option<u16>, contains: Option<&str>) -> Result<(), StepError> {
     let client = HttpClient::new(HttpOptions::default())?;
     let answer = client.send(&HttpRequest::new("GET", url))?;
     if status.map_or(answer.is_success(), |status| answer.status == status) {
-        return answers(url, &answer.text(), None, contains);
+        return check_output(url, &answer.text(), None, contains);
     }
     let wanted = status.map_or("200 to 299".to_owned(), |status| status.to_string());
-    let short = short(&answer.text());
+    let short = truncate_output(&answer.text());
     Err(StepError::failed(format!("{url} answered with status {}, not {wanted}: {short:?}", answer.status)))
 }
 
-fn connect(host: &str, port: u16) -> Result<(), StepError> {
+fn probe_port(host: &str, port: u16) -> Result<(), StepError> {
     let failed =
         |error: io::Error| StepError::failed(format!("nothing answers at {host} port {port}: {error}"));
     let addresses = (host, port).to_socket_addrs().map_err(failed)?;
     let mut last = io::Error::other("the name has no address");
     for address in addresses {
-        match TcpStream::connect_timeout(&address, CONNECT_LIMIT) {
+        match TcpStream::connect_timeout(&address, CONNECT_TIMEOUT) {
             Ok(_) => return Ok(()),
             Err(error) => last = error,
         }
@@ -130,7 +137,12 @@ fn connect(host: &str, port: u16) -> Result<(), StepError> {
     Err(failed(last))
 }
 
-fn file(root: &str, path: &str, contains: Option<&str>, min_bytes: Option<u64>) -> Result<(), StepError> {
+fn probe_file(
+    root: &str,
+    path: &str,
+    contains: Option<&str>,
+    min_bytes: Option<u64>,
+) -> Result<(), StepError> {
     let at = below(root, path);
     let failed = |why: String| StepError::failed(format!("{}: {why}", at.display()));
     let stat = std::fs::symlink_metadata(&at).map_err(|error| failed(error.to_string()))?;
@@ -151,7 +163,7 @@ fn file(root: &str, path: &str, contains: Option<&str>, min_bytes: Option<u64>) 
     }
 }
 
-fn compare_all(runner: &Runner<'_>, paths: &[Compared], exclude: &[String]) -> Result<(), StepError> {
+fn compare_all(runner: &StepRunner<'_>, paths: &[PathPair], exclude: &[String]) -> Result<(), StepError> {
     let snapshot = runner.snapshot()?;
     let mut differences: Vec<String> = Vec::new();
     for compared in paths {
@@ -170,9 +182,9 @@ fn compare_all(runner: &Runner<'_>, paths: &[Compared], exclude: &[String]) -> R
 
 /// Compares one path byte for byte, ignoring extra files in the target.
 fn compare(
-    context: &Context<'_>,
+    context: &ApplyContext<'_>,
     snapshot: &Snapshot,
-    compared: &Compared,
+    compared: &PathPair,
     exclude: &[String],
     differences: &mut Vec<String>,
 ) -> Result<(), StepError> {
@@ -181,7 +193,7 @@ fn compare(
     let at = below(&context.plan.content.target.root, &*compared.to);
     let is_same = match look_up(&reading, &root_of(snapshot)?, &path)? {
         Some(entry) if entry.kind == EntryKind::File => {
-            with_contents(&reading, snapshot, &path, |contents| holds(&at, contents))?
+            with_contents(&reading, snapshot, &path, |contents| has_contents(&at, contents))?
         }
         Some(entry) if entry.kind == EntryKind::Symlink => {
             std::fs::read_link(&at).ok().map(|to| to.into_os_string().into_encoded_bytes()) == entry.target
@@ -191,17 +203,17 @@ fn compare(
             // Attachments are never restored as files.
             let exclude = [exclude, &["/.lifeboat".to_owned()]].concat();
             // Invalid patterns were rejected when the plan was built.
-            let excluded = Patterns::new(&exclude).unwrap_or_default();
+            let excluded = EntryPatterns::new(&exclude).unwrap_or_default();
             let options = DiffOptions { contents_only: true, is_brief: false };
-            let mut see = |change: Change| {
+            let mut see = |change: DiffEntry| {
                 let is_dir = change.old_type == Some(EntryKind::Dir);
                 let is_excluded = excluded.covers(change.path.as_bytes(), 0, is_dir);
-                if change.change != ChangeKind::Added && !is_excluded {
+                if change.change != DiffKind::Added && !is_excluded {
                     differences.push(change.path);
                 }
                 Ok(())
             };
-            diff_live(&reading, snapshot, (&path, &at), Live::Whole, options, &mut see)?;
+            diff_live(&reading, snapshot, (&path, &at), LiveScope::Whole, options, &mut see)?;
             true
         }
     };
@@ -210,10 +222,10 @@ fn compare(
 }
 
 /// Whether the file at `path` has exactly these `contents`.
-fn holds(path: &Path, contents: &mut dyn Read) -> io::Result<bool> {
+fn has_contents(path: &Path, contents: &mut dyn Read) -> io::Result<bool> {
     let is_file = std::fs::symlink_metadata(path).is_ok_and(|stat| stat.is_file());
     let Some(mut file) = is_file.then(|| File::open(path).ok()).flatten() else { return Ok(false) };
-    let (mut wanted, mut found) = (vec![0; COMPARED_BYTES], vec![0; COMPARED_BYTES]);
+    let (mut wanted, mut found) = (vec![0; COMPARE_BUFFER_BYTES], vec![0; COMPARE_BUFFER_BYTES]);
     loop {
         let len = contents.read(&mut wanted)?;
         if len == 0 {

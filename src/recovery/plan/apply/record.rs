@@ -7,18 +7,18 @@ use engine::base::error_kind::ErrorKind;
 use engine::base::time::Timestamp;
 use engine::sys::error::SysError;
 use engine::sys::file::{atomic_write, read_json};
-use machine::action::task::Cause;
+use machine::action::task::FailureCause;
 use serde::{Deserialize, Serialize};
 
 use crate::plan::error::PlanError;
-use crate::plan::forecast::{Estimate, Verdict};
-use crate::plan::predict::Observation;
-use crate::plan::sandbox::Removal;
+use crate::plan::forecast::{Estimate, ObjectiveVerdict};
+use crate::plan::predict::StepTiming;
+use crate::plan::sandbox::SandboxRemoval;
 
 pub const SCHEMA: &str = "lifeboat.plan-run/1";
 const RECORD_MAX_BYTES: u64 = 64 << 20;
 /// How many of the newest records are used for predictions.
-const LEARNT_FROM: usize = 200;
+const PREDICTION_RECORDS_MAX: usize = 200;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RunRecord {
@@ -29,7 +29,7 @@ pub struct RunRecord {
     pub started: Timestamp,
     pub finished: Timestamp,
     /// `done`, `partial`, `failed`, `waiting` or `unfinished`.
-    pub outcome: Outcome,
+    pub outcome: PlanOutcome,
     /// The number of sessions; more than one if the run was interrupted.
     pub sessions: u32,
     pub machine_seconds: f64,
@@ -40,16 +40,16 @@ pub struct RunRecord {
     /// The expected time for the whole run.
     pub predicted: Estimate,
     pub steps: Vec<StepRecord>,
-    pub verdicts: Vec<Verdict>,
+    pub verdicts: Vec<ObjectiveVerdict>,
     /// Errors at the end of the run, such as in cleanup, releasing devices or removing the sandbox.
     pub warnings: Vec<String>,
-    pub sandbox: Option<Removal>,
+    pub sandbox: Option<SandboxRemoval>,
     /// The hash of the journal's last line.
     pub journal: String,
     /// The location of this record's signed copy in the repository; `None` if signing failed.
     #[serde(default)]
     pub evidence: Option<String>,
-    pub observations: Vec<Observation>,
+    pub observations: Vec<StepTiming>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub once: Option<String>,
     /// True if nothing ran because a run with the same `--once` name had succeeded. Never stored.
@@ -59,7 +59,7 @@ pub struct RunRecord {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Outcome {
+pub enum PlanOutcome {
     Done,
     /// Only steps that are allowed to fail have failed, or some entries differ from the snapshot.
     Partial,
@@ -71,24 +71,24 @@ pub enum Outcome {
     Unfinished,
 }
 
-impl Outcome {
+impl PlanOutcome {
     /// The kind of failure; `None` on success.
     pub fn kind(self) -> Option<ErrorKind> {
         match self {
-            Outcome::Done | Outcome::Unfinished => None,
-            Outcome::Partial => Some(ErrorKind::Partial),
-            Outcome::Failed => Some(ErrorKind::Failed),
-            Outcome::Waiting => Some(ErrorKind::Waiting),
+            PlanOutcome::Done | PlanOutcome::Unfinished => None,
+            PlanOutcome::Partial => Some(ErrorKind::Partial),
+            PlanOutcome::Failed => Some(ErrorKind::Failed),
+            PlanOutcome::Waiting => Some(ErrorKind::Waiting),
         }
     }
 
-    pub fn word(self) -> &'static str {
+    pub fn as_str(self) -> &'static str {
         match self {
-            Outcome::Done => "done",
-            Outcome::Partial => "partial",
-            Outcome::Failed => "failed",
-            Outcome::Waiting => "waiting",
-            Outcome::Unfinished => "unfinished",
+            PlanOutcome::Done => "done",
+            PlanOutcome::Partial => "partial",
+            PlanOutcome::Failed => "failed",
+            PlanOutcome::Waiting => "waiting",
+            PlanOutcome::Unfinished => "unfinished",
         }
     }
 }
@@ -98,7 +98,7 @@ pub struct StepRecord {
     pub id: String,
     pub component: String,
     pub title: String,
-    pub state: StepState,
+    pub state: PlanStepState,
     pub attempts: u32,
     /// Total execution time of all attempts, in seconds.
     pub seconds: f64,
@@ -108,12 +108,12 @@ pub struct StepRecord {
     pub why: Option<String>,
     /// The reason for a failure, if it is one that callers act on; only known right after the run.
     #[serde(skip)]
-    pub cause: Option<Cause>,
+    pub cause: Option<FailureCause>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum StepState {
+pub enum PlanStepState {
     Done,
     /// The step's check showed that it was already done.
     Already,
@@ -128,23 +128,23 @@ pub enum StepState {
     Left,
 }
 
-impl fmt::Display for StepState {
+impl fmt::Display for PlanStepState {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(match self {
-            StepState::Done => "done",
-            StepState::Already => "already",
-            StepState::Assumed => "assumed",
-            StepState::Failed => "failed",
-            StepState::Waiting => "waiting",
-            StepState::Skipped => "skipped",
-            StepState::Left => "left",
+            PlanStepState::Done => "done",
+            PlanStepState::Already => "already",
+            PlanStepState::Assumed => "assumed",
+            PlanStepState::Failed => "failed",
+            PlanStepState::Waiting => "waiting",
+            PlanStepState::Skipped => "skipped",
+            PlanStepState::Left => "left",
         })
     }
 }
 
 impl StepRecord {
     pub fn is_done(&self) -> bool {
-        matches!(self.state, StepState::Done | StepState::Already | StepState::Assumed)
+        matches!(self.state, PlanStepState::Done | PlanStepState::Already | PlanStepState::Assumed)
     }
 }
 
@@ -166,7 +166,7 @@ pub fn directory(state_dir: &Path) -> PathBuf {
 /// The newest records of runs, oldest first. Unreadable ones are skipped: this is only for predictions.
 pub fn read_all(state_dir: &Path) -> Result<Vec<RunRecord>, PlanError> {
     let mut paths = runs(state_dir)?;
-    let newest = paths.split_off(paths.len().saturating_sub(LEARNT_FROM));
+    let newest = paths.split_off(paths.len().saturating_sub(PREDICTION_RECORDS_MAX));
     Ok(newest.iter().filter_map(|path| read_one(path)).collect())
 }
 
@@ -182,17 +182,17 @@ pub fn path_of(state_dir: &Path, run: &str) -> PathBuf {
 
 /// The newest successful run of `plan` with this `--once` name. The requesting command may have been killed
 /// while the run carried on to completion; without this lookup, everything would be done twice.
-pub fn done_once(state_dir: &Path, plan: &str, once: &str) -> Result<Option<RunRecord>, PlanError> {
+pub fn find_once_run(state_dir: &Path, plan: &str, once: &str) -> Result<Option<RunRecord>, PlanError> {
     let is_it = |record: &RunRecord| {
         // A partly successful run does not count, so that it is repeated.
-        let is_well = matches!(record.outcome, Outcome::Done | Outcome::Unfinished);
-        is_well && record.plan == plan && record.once.as_deref() == Some(once)
+        let succeeded = matches!(record.outcome, PlanOutcome::Done | PlanOutcome::Unfinished);
+        succeeded && record.plan == plan && record.once.as_deref() == Some(once)
     };
     Ok(read_all(state_dir)?.into_iter().rev().find(is_it))
 }
 
 /// Step timings from past runs, oldest first.
-pub fn history(state_dir: &Path) -> Result<Vec<Observation>, PlanError> {
+pub fn history(state_dir: &Path) -> Result<Vec<StepTiming>, PlanError> {
     Ok(read_all(state_dir)?.into_iter().flat_map(|record| record.observations).collect())
 }
 
@@ -203,13 +203,13 @@ pub fn runs(state_dir: &Path) -> Result<Vec<PathBuf>, PlanError> {
         name.starts_with("run-") && name.ends_with(".json")
     };
     // Run ids start with a timestamp, so name order is chronological.
-    Ok(listed(state_dir)?.into_iter().filter(is_run).collect())
+    Ok(list_plan_files(state_dir)?.into_iter().filter(is_run).collect())
 }
 
 /// The sorted contents of the plans directory; empty if it does not exist.
-pub fn listed(state_dir: &Path) -> Result<Vec<PathBuf>, PlanError> {
+pub fn list_plan_files(state_dir: &Path) -> Result<Vec<PathBuf>, PlanError> {
     let root = directory(state_dir);
-    let failed = |error| PlanError::Look(SysError::at("list", &root, error));
+    let failed = |error| PlanError::Inspect(SysError::at("list", &root, error));
     let entries = match fs::read_dir(&root) {
         Ok(entries) => entries,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),

@@ -8,27 +8,27 @@ use engine::sys::disk;
 use engine::sys::parallel::lock;
 use machine::action::CommandLine;
 
-use crate::plan::apply::commands::Runner;
-use crate::plan::apply::schedule::{Progress, is_volatile};
-use crate::plan::apply::shared::Shared;
-use crate::plan::artefact::Work;
+use crate::plan::apply::commands::StepRunner;
+use crate::plan::apply::scheduler::{RunProgress, is_volatile};
+use crate::plan::apply::shared::StepContext;
+use crate::plan::artefact::StepWork;
 use crate::plan::error::StepError;
 
 /// How long to wait for a detach to take effect, as another program may still be reading the image.
-const WAIT_MAX: Duration = Duration::from_secs(10);
+const DETACH_TIMEOUT: Duration = Duration::from_secs(10);
 /// The interval for polling a loop device.
-const PACE: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Releases the run's volatile steps in reverse order, and detaches images. Returns failures.
-pub fn release(shared: &Shared<'_>, progress: &Progress) -> Vec<String> {
+pub fn release(shared: &StepContext<'_>, progress: &RunProgress) -> Vec<String> {
     let mut warnings = Vec::new();
-    let runner = shared.at_the_end();
+    let runner = shared.teardown_runner();
     let steps = &shared.context.plan.content.steps;
     for step in steps.iter().rev().filter(|step| is_volatile(step)) {
         let touched = progress.times.contains_key(&step.id);
-        let Work::Action(action) = &step.work else { continue };
+        let StepWork::Action(action) = &step.work else { continue };
         for command in action.release.iter().filter(|_| touched) {
-            warnings.extend(describe_failure(runner.succeed(command), &format!("releasing {}", step.id)));
+            warnings.extend(describe_failure(runner.run_checked(command), &format!("releasing {}", step.id)));
         }
     }
     let attached = std::mem::take(&mut *lock(&shared.attached));
@@ -40,22 +40,22 @@ pub fn release(shared: &Shared<'_>, progress: &Progress) -> Vec<String> {
 
 /// Detaches a loop device, and returns the reason if that fails. The kernel delays the detachment while a
 /// file system on the device is mounted in any namespace; until then, a copy of the image may be incomplete.
-fn detach(runner: &Runner<'_>, device: &str) -> Option<String> {
+fn detach(runner: &StepRunner<'_>, device: &str) -> Option<String> {
     let image = image_of(device);
-    let result = runner.succeed(&CommandLine::new(["losetup", "--detach", device]));
+    let result = runner.run_checked(&CommandLine::new(["losetup", "--detach", device]));
     if result.is_err() {
         return describe_failure(result, &format!("detaching {device}"));
     }
     let (image, begun) = (image?, Instant::now());
     while image_of(device).as_ref() == Some(&image) {
-        if begun.elapsed() > WAIT_MAX {
+        if begun.elapsed() > DETACH_TIMEOUT {
             return Some(format!(
                 "{device} still holds the image {} because something else uses it, perhaps a mount in \
                  another namespace; do not copy or start the image until `losetup` no longer lists it",
                 image.display()
             ));
         }
-        sleep(PACE);
+        sleep(POLL_INTERVAL);
     }
     None
 }

@@ -4,14 +4,14 @@ use engine::base::ids::SnapshotId;
 use machine::action::CommandLine;
 
 use crate::plan::error::PlanError;
-use crate::plan::file::model::{Component, PlanFile, Words};
+use crate::plan::file::model::{ComponentSpec, PlanCommand, PlanFile};
 
 /// Values that all steps of one component share.
 pub struct ComponentContext<'a> {
     pub file: &'a PlanFile,
     pub root: &'a str,
     pub name: &'a str,
-    pub component: &'a Component,
+    pub component: &'a ComponentSpec,
     pub snapshot: SnapshotId,
     /// The steps that must finish before this component starts.
     pub after: Vec<String>,
@@ -19,7 +19,7 @@ pub struct ComponentContext<'a> {
 
 impl ComponentContext<'_> {
     /// Converts a command from the plan file into a runnable command line.
-    pub fn line(&self, words: &Words, inside: bool) -> CommandLine {
+    pub fn command_line(&self, words: &PlanCommand, inside: bool) -> CommandLine {
         CommandLine {
             argv: words.0.clone(),
             chroot: (inside && self.root != "/").then(|| self.root.to_owned()),
@@ -29,7 +29,7 @@ impl ComponentContext<'_> {
     }
 
     /// An error about this component.
-    pub fn fault(&self, why: impl Into<String>) -> PlanError {
+    pub fn error(&self, why: impl Into<String>) -> PlanError {
         PlanError::Component { component: self.name.to_owned(), why: why.into() }
     }
 }

@@ -7,85 +7,90 @@
 
 use std::path::Path;
 
-use database::driver::Usual;
+use database::driver::ServerDefaults;
 use database::engines;
 use database::load::actions;
-use database::manifest::{self, Manifest};
-use database::resident::Resident;
-use database::restore::Target;
-use database::throwaway::Throwaway;
-use database::throwaway::image::Image;
+use database::manifest::{self, DumpManifest};
+use database::resident::ResidentServer;
+use database::restore::LoadTarget;
+use database::throwaway::ThrowawayServer;
+use database::throwaway::image::ServerImage;
 use engine::base::error_kind::{ErrorKind, chain};
-use engine::base::monitor::Event;
+use engine::base::monitor::MonitorEvent;
+use engine::browse::browse_context::BrowseContext;
 use engine::browse::cat::cat;
 use engine::browse::path::SnapPath;
-use engine::browse::reading::Reading;
 use engine::repo::snapshot::Snapshot;
 use engine::repo::snapshot::attachment::{Attachment, KIND_DATABASE};
-use engine::repo::snapshot::engine::Engine;
-use engine::sys::meta::owners::Owners;
+use engine::repo::snapshot::engine::DatabaseEngine;
+use engine::sys::meta::owners::OwnerCache;
 
-use crate::plan::artefact::Step;
+use crate::plan::artefact::PlanStep;
 use crate::plan::build::component::ComponentContext;
-use crate::plan::build::{Context, cluster};
+use crate::plan::build::{BuildContext, cluster};
+use crate::plan::environment;
 use crate::plan::error::PlanError;
-use crate::plan::file::model::{OnFailure, TargetKind};
+use crate::plan::file::model::{PlanFailurePolicy, TargetKind};
 use crate::plan::files::reading;
-use crate::plan::load::Loader;
-use crate::plan::look;
+use crate::plan::load::DumpLoader;
 
 const REPLACE: &str = "replace";
 
 /// The steps of a `databases` component, one for each selected dump. Servers to start go into `servers`.
 pub fn steps(
-    context: &Context<'_>,
+    context: &BuildContext<'_>,
     component_context: &ComponentContext<'_>,
     snapshot: &Snapshot,
-    servers: &mut Vec<Throwaway>,
-) -> Result<Vec<Step>, PlanError> {
+    servers: &mut Vec<ThrowawayServer>,
+) -> Result<Vec<PlanStep>, PlanError> {
     let component = component_context.component;
     let (replace, resumes) = (component.method.as_deref() == Some(REPLACE), component.resumes);
     let dumps: Vec<&Attachment> =
         snapshot.attachments.iter().filter(|one| one.kind == KIND_DATABASE).collect();
     if let Some(missing) = component.only.iter().find(|name| dumps.iter().all(|dump| dump.name != **name)) {
         let there = dumps.iter().map(|dump| dump.name.as_str()).collect::<Vec<_>>().join(", ");
-        return Err(component_context.fault(format!("the snapshot has no dump {missing:?}; it has {there}")));
+        return Err(component_context.error(format!("the snapshot has no dump {missing:?}; it has {there}")));
     }
     let is_selected = |dump: &&&Attachment| component.selects(|name| name == dump.name);
-    cluster::expect_one(component_context, dumps.iter().filter(is_selected).copied())?;
+    cluster::check_base_backup_keys(component_context, dumps.iter().filter(is_selected).copied())?;
     let mut steps = Vec::new();
     for dump in dumps.iter().filter(is_selected) {
-        let server = server(component_context, dump, servers)?;
+        let server = sandbox_server(component_context, dump, servers)?;
         let is_rebuilt = component_context.file.target.kind == TargetKind::BareMetal;
-        let resident = Resident::of(dump, component_context.root).filter(|_| is_rebuilt);
+        let resident = ResidentServer::of(dump, component_context.root).filter(|_| is_rebuilt);
         let target = match (&server, &resident) {
             (Some(server), _) => server.target(),
             (_, Some(resident)) => resident.target(),
             _ => target(component_context, dump, replace)?,
         };
-        let target =
-            Target { snapshot: snapshot.id.short(), resumes, without: component.restored.clone(), ..target };
-        let target = Target {
+        let target = LoadTarget {
+            snapshot: snapshot.id.short(),
+            resumes,
+            without: component.restored.clone(),
+            ..target
+        };
+        let target = LoadTarget {
             databases: component.databases.clone(),
             rename: component.r#as.clone(),
             tables: component.tables.clone(),
             accept: component.accept,
             ..target
         };
-        let target = cluster::aim(context, component_context, (snapshot, dump), server.as_ref(), target)?;
+        let target =
+            cluster::configure_target(context, component_context, (snapshot, dump), server.as_ref(), target)?;
         let manifest = manifest_of(context, component_context, snapshot, dump)?;
         let mut made = actions(dump, manifest.as_ref(), &target)
-            .map_err(|error| component_context.fault(error.to_string()))?;
+            .map_err(|error| component_context.error(error.to_string()))?;
         let reading = reading(context.indexed, context.interrupt);
-        let loader = Loader::new(reading, snapshot, context.safeguards);
+        let loader = DumpLoader::new(reading, snapshot, context.safeguards);
         made.iter()
-            .try_for_each(|action| loader.admit(action))
-            .map_err(|error| component_context.fault(error.why))?;
+            .try_for_each(|action| loader.authorize(action))
+            .map_err(|error| component_context.error(error.why))?;
         if let Some(server) = server {
-            made = server.around(made);
+            made = server.with_server_start(made);
             servers.push(server);
         } else if let Some(resident) = resident {
-            made = resident.around(made);
+            made = resident.with_server_start(made);
         }
         let optional: Vec<String> =
             made.iter().flat_map(|one| &one.fallback).map(|one| one.without.clone()).collect();
@@ -96,42 +101,47 @@ pub fn steps(
             let needs = component_context.after.iter().cloned().chain(own(&action.needs)).collect();
             let after = own(&action.after);
             let title = format!("{}: {}", dump.name, action.title);
-            let goes_on = optional.contains(&action.id).then_some(OnFailure::Continue);
+            let on_failure_override = optional.contains(&action.id).then_some(PlanFailurePolicy::Continue);
             let step = component_context.action(action, needs);
-            steps.push(Step { title, after, on_failure: goes_on.unwrap_or(step.on_failure), ..step });
+            steps.push(PlanStep {
+                title,
+                after,
+                on_failure: on_failure_override.unwrap_or(step.on_failure),
+                ..step
+            });
         }
     }
     if steps.is_empty() {
-        Err(component_context.fault("the snapshot has no dump of the selected databases"))
+        Err(component_context.error("the snapshot has no dump of the selected databases"))
     } else {
         Ok(steps)
     }
 }
 
 /// The server to start for `dump`, if it needs one in a sandbox.
-fn server(
+fn sandbox_server(
     component_context: &ComponentContext<'_>,
     dump: &Attachment,
-    others: &[Throwaway],
-) -> Result<Option<Throwaway>, PlanError> {
+    others: &[ThrowawayServer],
+) -> Result<Option<ThrowawayServer>, PlanError> {
     let is_sandbox = component_context.file.target.kind == TargetKind::Sandbox
         && component_context.component.container.is_none();
-    let daemon_of = |engine| engines::driver(engine).daemon().filter(|_| is_sandbox);
-    let engine = dump.engine().and_then(daemon_of).map(|daemon| daemon.maker(dump));
+    let daemon_of = |engine| engines::driver(engine).server_control().filter(|_| is_sandbox);
+    let engine = dump.engine().and_then(daemon_of).map(|daemon| daemon.source_engine(dump));
     let Some((engine, daemon)) = engine.zip(engine.and_then(daemon_of)) else { return Ok(None) };
-    let Usual { account, port, programs, .. } = daemon.usual();
+    let ServerDefaults { account, port, programs, .. } = daemon.defaults();
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
     if !dump.name.bytes().all(is_plain) || dump.name.starts_with('.') {
         return Err(
-            component_context.fault(format!("the name of the dump {:?} cannot name a directory", dump.name))
+            component_context.error(format!("the name of the dump {:?} cannot name a directory", dump.name))
         );
     }
     let (name, root) = (dump.name.clone(), component_context.root.to_owned());
     let wants_image = component_context.component.bin_dir.is_none();
-    if let Some(image) = wants_image.then(|| Image::of(dump)).flatten() {
+    if let Some(image) = wants_image.then(|| ServerImage::of(dump)).flatten() {
         let account = component_context.component.run_as.clone().unwrap_or_else(|| account.to_owned());
         let bin_dir = dump.details.get("bin_dir").cloned();
-        return Ok(Some(Throwaway {
+        return Ok(Some(ThrowawayServer {
             name,
             engine,
             daemon,
@@ -143,24 +153,29 @@ fn server(
             settings: daemon.settings(dump),
         }));
     }
-    let major = dump.version.as_deref().and_then(look::major);
+    let major = dump.version.as_deref().and_then(environment::major_version);
     let recorded = || {
-        let dir = dump.details.get("bin_dir").filter(|dir| daemon.is_in(Path::new(dir)));
+        let dir = dump.details.get("bin_dir").filter(|dir| daemon.is_installed_in(Path::new(dir)));
         dir.cloned().map(Some)
     };
     let bin_dir = match &component_context.component.bin_dir {
-        Some(dir) => daemon.is_in(Path::new(dir)).then(|| Some(dir.clone())),
+        Some(dir) => daemon.is_installed_in(Path::new(dir)).then(|| Some(dir.clone())),
         // A base backup needs its own major version, whichever client version took it.
         None if engine.is_base_backup() => daemon.find(major).or_else(recorded),
         None => recorded().or_else(|| daemon.find(major)),
     };
     let Some(bin_dir) = bin_dir else {
-        return Err(component_context.fault(no_server(component_context, dump, engine, programs)));
+        return Err(component_context.error(missing_server_message(
+            component_context,
+            dump,
+            engine,
+            programs,
+        )));
     };
-    let owners = Owners::new();
+    let owners = OwnerCache::new();
     let account = match &component_context.component.run_as {
         Some(name) if owners.uid_of(name).is_none_or(|uid| uid == 0) => {
-            return Err(component_context.fault(format!(
+            return Err(component_context.error(format!(
                 "`run_as` must be an account of this machine other than \
                  root, not {name:?}"
             )));
@@ -174,7 +189,7 @@ fn server(
     while others.iter().any(|other| other.port == port) {
         port = port.checked_add(1).unwrap_or(1024);
     }
-    Ok(Some(Throwaway {
+    Ok(Some(ThrowawayServer {
         name,
         engine,
         daemon,
@@ -188,18 +203,18 @@ fn server(
 }
 
 /// Why there is no server for `dump`, and what to do about it.
-fn no_server(
+fn missing_server_message(
     component_context: &ComponentContext<'_>,
     dump: &Attachment,
-    engine: Engine,
+    engine: DatabaseEngine,
     programs: &str,
 ) -> String {
     let version = dump.version.as_deref().unwrap_or("an unknown version");
 
     let pull = dump.details.get("image").map(|image| format!("pull the image {image}, ")).unwrap_or_default();
-    let looked = component_context.component.bin_dir.as_deref().unwrap_or("the usual places");
+    let searched = component_context.component.bin_dir.as_deref().unwrap_or("the usual places");
     format!(
-        "the dump {} ({} {version}) needs {programs}, and there is none in {looked}; {pull}install the \
+        "the dump {} ({} {version}) needs {programs}, and there is none in {searched}; {pull}install the \
          server (it need not run), set `bin_dir`, or leave the dump out",
         dump.name,
         engine.name()
@@ -211,20 +226,21 @@ fn target(
     component_context: &ComponentContext<'_>,
     dump: &Attachment,
     replace: bool,
-) -> Result<Target, PlanError> {
-    let target = Target { replace, path: component_context.component.file.clone(), ..Target::default() };
+) -> Result<LoadTarget, PlanError> {
+    let target =
+        LoadTarget { replace, path: component_context.component.file.clone(), ..LoadTarget::default() };
     let kind = component_context.file.target.kind;
     if let Some(inside) = &component_context.component.container {
-        let container = dump.engine().is_some_and(Engine::loads_by_client).then(|| inside.clone());
-        return Ok(Target { container, ..target });
+        let container = dump.engine().is_some_and(DatabaseEngine::loads_by_client).then(|| inside.clone());
+        return Ok(LoadTarget { container, ..target });
     }
-    let path = dump.details.get("path").filter(|_| dump.engine().is_some_and(Engine::is_file));
+    let path = dump.details.get("path").filter(|_| dump.engine().is_some_and(DatabaseEngine::is_file));
     // Server dumps always go to this machine's own server, wherever files are restored.
     if kind == TargetKind::RunningSystem && (component_context.root == "/" || path.is_none()) {
         return Ok(target);
     }
     let Some(path) = path else {
-        return Err(component_context.fault(format!(
+        return Err(component_context.error(format!(
             "the dump {} needs a running server, and the target has none yet; leave it out, then load \
              it with `lifeboat database restore` or a plan with the target `running-system`",
             dump.name
@@ -232,40 +248,40 @@ fn target(
     };
     Ok(match kind {
         // Use the tools of the machine being rebuilt, not those of the rescue system.
-        TargetKind::BareMetal => Target { chroot: Some(component_context.root.to_owned()), ..target },
+        TargetKind::BareMetal => LoadTarget { chroot: Some(component_context.root.to_owned()), ..target },
         _ => {
             let path = target.path.as_ref().unwrap_or(path);
             let path = format!("{}{path}", component_context.root.trim_end_matches('/'));
-            Target { path: Some(path), replace: replace || kind == TargetKind::Sandbox, ..target }
+            LoadTarget { path: Some(path), replace: replace || kind == TargetKind::Sandbox, ..target }
         }
     })
 }
 
 /// The manifest used to verify a loaded dump; `None` if it is absent or damaged.
 fn manifest_of(
-    context: &Context<'_>,
+    context: &BuildContext<'_>,
     component_context: &ComponentContext<'_>,
     snapshot: &Snapshot,
     dump: &Attachment,
-) -> Result<Option<Manifest>, PlanError> {
+) -> Result<Option<DumpManifest>, PlanError> {
     match read_manifest(&reading(context.indexed, context.interrupt), snapshot, dump) {
         Err(PlanError::Browse(error)) if error.kind() == ErrorKind::Damage => {
             // The databases can still be loaded without the manifest.
             let text = format!("{} cannot be compared with its dump: {}", dump.name, chain(&error));
-            context.monitor.event(Event::Warning(&text));
+            context.monitor.event(MonitorEvent::Warning(&text));
             Ok(None)
         }
-        Err(PlanError::Component { why, .. }) => Err(component_context.fault(why)),
+        Err(PlanError::Component { why, .. }) => Err(component_context.error(why)),
         read => read,
     }
 }
 
 /// The results that were recorded with `dump`; `None` if there are none.
 pub fn read_manifest(
-    reading: &Reading<'_>,
+    reading: &BrowseContext<'_>,
     snapshot: &Snapshot,
     dump: &Attachment,
-) -> Result<Option<Manifest>, PlanError> {
+) -> Result<Option<DumpManifest>, PlanError> {
     let Some(file) = dump.files.iter().find(|file| file.role == manifest::ROLE) else { return Ok(None) };
     let path = format!("{}/{}", dump.path, file.path);
     let mut bytes = Vec::new();

@@ -7,61 +7,61 @@ use std::time::Instant;
 use engine::base::ids::PackName;
 use engine::restore::repository::RepositorySource;
 use engine::restore::source::SourceError;
-use engine::restore::source::{PackRef, Source as _};
+use engine::restore::source::{PackRef, RestoreSource as _};
 use engine::store::archive::{ArchiveClass, WarmUpSpeed};
 use engine::text::format::counted;
 
-use crate::plan::artefact::{Amount, Content, Files, Part, Step, Work};
-use crate::plan::build::{Context, pinned_of};
+use crate::plan::artefact::{FilesStep, PlanComponent, PlanContent, PlanStep, StepWork, WorkSize};
+use crate::plan::build::{BuildContext, pinned_of};
+use crate::plan::environment;
 use crate::plan::error::PlanError;
 use crate::plan::file::model::TargetKind;
-use crate::plan::forecast::{Estimate, Forecast, Objective, WarmUp};
-use crate::plan::look;
+use crate::plan::forecast::{Estimate, Forecast, ObjectiveKind, PackWarmUp};
 use crate::plan::packages::install_command;
-use crate::plan::predict::{Load, estimate, method_of, nominal, play, total};
+use crate::plan::predict::{Workload, estimate, reference_seconds, simulate, timing_category, total};
 
 /// Bytes read to measure the repository's speed.
 const MEASURED_BYTES: u64 = 8 << 20;
 /// Minimum bytes for a valid measurement. A smaller read would time a cache, not the repository.
-const MEASURED_LEAST_BYTES: u64 = 512 << 10;
+const MEASURED_MIN_BYTES: u64 = 512 << 10;
 /// The packs are read one after another, and a long history has thousands of small ones.
 const MEASURED_PACKS_MAX: usize = 8;
 
 /// The forecast for `content`; `missing` are programs that are not installed.
 pub fn forecast(
-    context: &Context<'_>,
-    content: &Content,
+    context: &BuildContext<'_>,
+    content: &PlanContent,
     missing: Vec<String>,
 ) -> Result<Forecast, PlanError> {
-    let place = place_of(content);
-    let measured = measured(context, content, &place);
+    let place = timing_key(content);
+    let measured = measure_if_needed(context, content, &place);
     let mut estimates: BTreeMap<String, Estimate> = BTreeMap::new();
     for step in &content.steps {
-        let method = method_of(step);
-        let measured = measured.filter(|_| matches!(step.work, Work::Files(_)));
-        let load = load_of(step, content);
+        let method = timing_category(step);
+        let measured = measured.filter(|_| matches!(step.work, StepWork::Files(_)));
+        let load = workload_of(step, content);
         estimates.insert(step.id.clone(), estimate(context.history, &method, &place, load, measured));
     }
     let expected: Vec<f64> = content.steps.iter().map(|step| estimates[&step.id].expected_seconds).collect();
-    let times = play(&content.steps, &expected, content.parallel);
+    let times = simulate(&content.steps, &expected, content.parallel);
     let timeline = content.steps.iter().map(|step| step.id.clone()).zip(times).collect();
     let whole = total(&content.steps, &estimates, content.parallel, &|_| true);
-    let (warm_up, warm_up_seconds) = cold(context, content)?;
+    let (warm_up, warm_up_seconds) = cold_packs(context, content)?;
     let warming = warm_up_seconds.unwrap_or(0) as f64;
-    let mut verdicts = content.verdicts(Objective::Rto, |part| {
-        let counts = |step: &Step| part.is_none_or(|part| step.component == part.name);
+    let mut verdicts = content.verdicts(ObjectiveKind::Rto, |part| {
+        let counts = |step: &PlanStep| part.is_none_or(|part| step.component == part.name);
         let time = total(&content.steps, &estimates, content.parallel, &counts);
         (time.expected_seconds + warming, time.high_seconds + warming)
     });
-    verdicts.extend(content.verdicts(Objective::Rpo, |part| {
-        let age = |part: &Part| {
+    verdicts.extend(content.verdicts(ObjectiveKind::Rpo, |part| {
+        let age = |part: &PlanComponent| {
             let pinned = pinned_of(content, part.snapshot);
             pinned.map_or(0, |pinned| context.now.seconds.saturating_sub(pinned.time.seconds).max(0)) as f64
         };
         let age = part.map_or_else(|| content.components.iter().map(age).fold(0.0, f64::max), age);
         (age, age)
     }));
-    let space = look::space(content)?;
+    let space = environment::space_requirements(content)?;
     Ok(Forecast {
         time: context.now,
         steps: estimates,
@@ -78,9 +78,12 @@ pub fn forecast(
 }
 
 /// The packs in cold storage, if the store has any, and the time needed to warm them up, in seconds.
-fn cold(context: &Context<'_>, content: &Content) -> Result<(Vec<WarmUp>, Option<u64>), PlanError> {
+fn cold_packs(
+    context: &BuildContext<'_>,
+    content: &PlanContent,
+) -> Result<(Vec<PackWarmUp>, Option<u64>), PlanError> {
     let packs: BTreeSet<PackName> =
-        content.steps.iter().flat_map(Step::packs).map(|used| used.pack).collect();
+        content.steps.iter().flat_map(PlanStep::packs).map(|used| used.pack).collect();
     if packs.is_empty() || !context.indexed.reports_warmth() {
         return Ok((Vec::new(), None));
     }
@@ -92,7 +95,7 @@ fn cold(context: &Context<'_>, content: &Content) -> Result<(Vec<WarmUp>, Option
         packs.iter().zip(warmth).filter_map(|(pack, warmth)| Some((pack, warmth.class()?))).collect();
     let waits = cold.iter().filter_map(|(_, class)| class.expected_wait(WarmUpSpeed::Standard));
     let longest = waits.map(|wait| wait.as_secs()).max();
-    let cold = cold.into_iter().map(|(pack, class)| WarmUp {
+    let cold = cold.into_iter().map(|(pack, class)| PackWarmUp {
         pack: *pack,
         class: class.as_str().to_owned(),
         bytes: bytes(pack),
@@ -101,7 +104,7 @@ fn cold(context: &Context<'_>, content: &Content) -> Result<(Vec<WarmUp>, Option
 }
 
 /// A key made of the repository and target kind, which together determine restore speed.
-pub fn place_of(content: &Content) -> String {
+pub fn timing_key(content: &PlanContent) -> String {
     let kind = match content.target.kind {
         TargetKind::BareMetal => "bare-metal",
         TargetKind::RunningSystem => "running-system",
@@ -112,36 +115,36 @@ pub fn place_of(content: &Content) -> String {
 }
 
 /// The amount of work in a step.
-pub fn load_of(step: &Step, content: &Content) -> Load {
-    let of = |files: &Files| Load {
+pub fn workload_of(step: &PlanStep, content: &PlanContent) -> Workload {
+    let of = |files: &FilesStep| Workload {
         bytes: files.amount.bytes,
         entries: files.amount.entries,
         requests: files.amount.requests,
     };
     match &step.work {
-        Work::Files(files) => of(files),
+        StepWork::Files(files) => of(files),
         // A checksum step reads everything that its component restored.
-        Work::Verify(_) if method_of(step) == "verify-checksum" => {
+        StepWork::Verify(_) if timing_category(step) == "verify-checksum" => {
             let own = content.steps.iter().filter(|other| other.component == step.component);
-            own.fold(Load::default(), |sum, other| match &other.work {
-                Work::Files(files) => Load { requests: 0, ..of(files) },
+            own.fold(Workload::default(), |sum, other| match &other.work {
+                StepWork::Files(files) => Workload { requests: 0, ..of(files) },
                 _ => sum,
             })
         }
         _ => {
-            let Amount { bytes, requests, .. } = step.amount();
-            Load { bytes, entries: 0, requests }
+            let WorkSize { bytes, requests, .. } = step.amount();
+            Workload { bytes, entries: 0, requests }
         }
     }
 }
 
 /// Measures this machine's read slowdown against a reference machine, unless past runs give timings.
-fn measured(context: &Context<'_>, content: &Content, place: &str) -> Option<f64> {
+fn measure_if_needed(context: &BuildContext<'_>, content: &PlanContent, place: &str) -> Option<f64> {
     if context.history.iter().any(|one| one.method == "files" && one.place == place) {
         return None;
     }
     let largest = content.steps.iter().filter_map(|step| match &step.work {
-        Work::Files(files) => Some(files),
+        StepWork::Files(files) => Some(files),
         _ => None,
     });
     let files = largest.max_by_key(|files| files.amount.bytes)?;
@@ -150,7 +153,7 @@ fn measured(context: &Context<'_>, content: &Content, place: &str) -> Option<f64
 }
 
 /// Fetches and decrypts a part of `files`, and returns the slowdown against a reference machine.
-fn measure(context: &Context<'_>, files: &Files) -> Option<f64> {
+fn measure(context: &BuildContext<'_>, files: &FilesStep) -> Option<f64> {
     let source = RepositorySource::new(context.indexed).ok()?;
     let mut packs = Vec::from_iter(&files.packs);
     packs.sort_by_key(|used| Reverse(used.bytes));
@@ -168,11 +171,16 @@ fn measure(context: &Context<'_>, files: &Files) -> Option<f64> {
             break;
         }
     }
-    let load = Load { bytes, entries: 0, requests };
-    (bytes >= MEASURED_LEAST_BYTES).then(|| begun.elapsed().as_secs_f64() / nominal("files", load))
+    let load = Workload { bytes, entries: 0, requests };
+    (bytes >= MEASURED_MIN_BYTES).then(|| begun.elapsed().as_secs_f64() / reference_seconds("files", load))
 }
 
-fn warnings(content: &Content, missing: &[String], cold: &[WarmUp], is_compared: bool) -> Vec<String> {
+fn warnings(
+    content: &PlanContent,
+    missing: &[String],
+    cold: &[PackWarmUp],
+    is_compared: bool,
+) -> Vec<String> {
     let mut warnings: Vec<String> = missing
         .iter()
         .map(|name| format!("a step needs the program {name}, which is not installed"))
@@ -185,9 +193,9 @@ fn warnings(content: &Content, missing: &[String], cold: &[WarmUp], is_compared:
             counted(cold.len() as u64, "pack", "packs")
         ));
     }
-    let verifies = |step: &Step| match &step.work {
-        Work::Files(files) => files.read_back,
-        work => matches!(work, Work::Verify(_)),
+    let verifies = |step: &PlanStep| match &step.work {
+        StepWork::Files(files) => files.read_back,
+        work => matches!(work, StepWork::Verify(_)),
     };
     let is_verified = |name: &str| content.steps.iter().any(|step| step.component == name && verifies(step));
     let without: Vec<&str> = content

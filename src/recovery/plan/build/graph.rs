@@ -2,19 +2,22 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
-use engine::base::order::by_need;
+use engine::base::order::topological_sort;
 
-use crate::plan::artefact::Step;
+use crate::plan::artefact::PlanStep;
 use crate::plan::error::PlanError;
-use crate::plan::file::model::Component;
+use crate::plan::file::model::ComponentSpec;
 
 /// The dependencies of each component: its own `needs`, members of its group with a lower `order`, and, for a
 /// bare-metal restore (`is_bare`), the underlying disks and file systems.
-pub fn needs(components: &BTreeMap<String, Component>, is_bare: bool) -> BTreeMap<String, BTreeSet<String>> {
+pub fn needs(
+    components: &BTreeMap<String, ComponentSpec>,
+    is_bare: bool,
+) -> BTreeMap<String, BTreeSet<String>> {
     let of_kind = |kind: &'static str| {
         components.iter().filter(move |(_, other)| other.kind == kind).map(|(name, _)| name.clone())
     };
-    let place = |component: &Component| component.order.unwrap_or(0);
+    let place = |component: &ComponentSpec| component.order.unwrap_or(0);
     components
         .iter()
         .map(|(name, component)| {
@@ -38,34 +41,39 @@ pub fn needs(components: &BTreeMap<String, Component>, is_bare: bool) -> BTreeMa
 /// The components in dependency order, with ties broken by name.
 pub fn order(needs: &BTreeMap<String, BTreeSet<String>>) -> Result<Vec<String>, PlanError> {
     let all: Vec<_> = needs.iter().collect();
-    let ordered = by_need(&all, |(name, _)| name.as_str(), |(_, needs)| needs.iter().map(String::as_str));
-    let ordered = ordered.map_err(|circle| PlanError::Component {
-        component: circle.join(", "),
+    let ordered =
+        topological_sort(&all, |(name, _)| name.as_str(), |(_, needs)| needs.iter().map(String::as_str));
+    let ordered = ordered.map_err(|cycle| PlanError::Component {
+        component: cycle.join(", "),
         why: "these components wait for each other, by `needs` or by `order` in a group".into(),
     })?;
     Ok(ordered.into_iter().map(|at| all[at].0.clone()).collect())
 }
 
 /// A component's final steps, which none of its other steps needs. Dependent components wait for them.
-pub fn ends_of(steps: &[Step], component: &str) -> Vec<String> {
-    ends(&steps.iter().filter(|step| step.component == component).collect::<Vec<_>>())
+pub fn final_steps_of(steps: &[PlanStep], component: &str) -> Vec<String> {
+    final_steps(&steps.iter().filter(|step| step.component == component).collect::<Vec<_>>())
 }
 
-fn ends(own: &[&Step]) -> Vec<String> {
+fn final_steps(own: &[&PlanStep]) -> Vec<String> {
     let is_waited_for = |id: &String| own.iter().any(|step| step.id != *id && step.needs.contains(id));
     own.iter().filter(|step| !is_waited_for(&step.id)).map(|step| step.id.clone()).collect()
 }
 
 /// The steps that `component` waits for. A dependency without steps passes on its own dependencies.
-pub fn awaited(steps: &[Step], needs: &BTreeMap<String, BTreeSet<String>>, component: &str) -> Vec<String> {
-    let mut by_component: HashMap<&str, Vec<&Step>> = HashMap::new();
+pub fn prerequisite_steps(
+    steps: &[PlanStep],
+    needs: &BTreeMap<String, BTreeSet<String>>,
+    component: &str,
+) -> Vec<String> {
+    let mut by_component: HashMap<&str, Vec<&PlanStep>> = HashMap::new();
     steps.iter().for_each(|step| by_component.entry(&step.component).or_default().push(step));
     let (mut all, mut seen) = (Vec::new(), HashSet::new());
     let mut open: Vec<&String> = needs[component].iter().rev().collect();
     while let Some(need) = open.pop() {
         match by_component.get(need.as_str()) {
             _ if !seen.insert(need) => {}
-            Some(own) => all.extend(ends(own)),
+            Some(own) => all.extend(final_steps(own)),
             None => open.extend(needs[need].iter().rev()),
         }
     }
@@ -73,15 +81,16 @@ pub fn awaited(steps: &[Step], needs: &BTreeMap<String, BTreeSet<String>>, compo
 }
 
 /// Sorts `steps` into dependency order, otherwise preserving their order.
-pub fn sort(steps: Vec<Step>) -> Result<Vec<Step>, PlanError> {
+pub fn sort(steps: Vec<PlanStep>) -> Result<Vec<PlanStep>, PlanError> {
     let ids: BTreeSet<&str> = steps.iter().map(|step| step.id.as_str()).collect();
     let lacking = steps.iter().find(|step| step.needs.iter().any(|need| !ids.contains(need.as_str())));
     let fault = |component: String, why: &str| PlanError::Component { component, why: why.into() };
     if let Some(step) = lacking {
         return Err(fault(step.id.clone(), "this step waits for one that does not exist"));
     }
-    let ordered = by_need(&steps, |step| step.id.as_str(), |step| step.needs.iter().map(String::as_str));
-    let ordered = ordered.map_err(|circle| fault(circle.join(", "), "these steps wait for each other"))?;
+    let ordered =
+        topological_sort(&steps, |step| step.id.as_str(), |step| step.needs.iter().map(String::as_str));
+    let ordered = ordered.map_err(|cycle| fault(cycle.join(", "), "these steps wait for each other"))?;
     Ok(ordered.into_iter().map(|at| steps[at].clone()).collect())
 }
 
@@ -92,7 +101,7 @@ mod tests {
     /// Name, needs, and group with order.
     type Given<'a> = (&'a str, &'a [&'a str], Option<(&'a str, i64)>);
 
-    fn components(list: &[Given<'_>]) -> BTreeMap<String, Component> {
+    fn components(list: &[Given<'_>]) -> BTreeMap<String, ComponentSpec> {
         let one = |needs: &[&str], group: Option<(&str, i64)>| {
             let needs: Vec<String> = needs.iter().map(|need| format!("'{need}'")).collect();
             let group = group.map(|(group, order)| format!("group = '{group}'\norder = {order}\n"));

@@ -13,60 +13,65 @@ use engine::repo::snapshot::Snapshot;
 use engine::repo::tree::EntryKind;
 use engine::sys::disk;
 use engine::sys::mounts::can_mount;
-use machine::action::{Action, CommandLine, DiskIdentity, Operation, Place, Stage, TargetDisk};
+use machine::action::{
+    ActionOperation, CommandLine, DiskIdentity, DiskLocation, PlanAction, RestoreStage, TargetDisk,
+};
 use machine::capture;
 use machine::model::accounts::Accounts;
 use machine::model::boot::Firmware;
-use machine::model::containers::Engine;
+use machine::model::containers::ContainerEngine;
 use machine::model::{DIRECTORY, FILE_NAME, SystemState};
 use machine::rebuild::bare_metal::{self, captured_disk};
-use machine::rebuild::converge::{self, Converge};
-use machine::rebuild::hardware::Comparison;
+use machine::rebuild::converge::{self, ConvergeRequest};
+use machine::rebuild::hardware::HardwareComparison;
 use machine::rebuild::mounts;
-use machine::rebuild::request::{BareMetal, Bind, Identity, InterfaceHere, Mapped, Options, Room, Unmounted};
+use machine::rebuild::request::{
+    BareMetalRequest, BindMount, DiskMapping, IdentityChanges, InterfaceMapping, RebuildOptions,
+    ResizePolicy, UnmountedDevice,
+};
 
-use crate::plan::artefact::{Disk, DiskFound, Step, Target, Work};
-use crate::plan::build::Context;
+use crate::plan::artefact::{ExpectedDisk, PlanDisk, PlanStep, PlanTarget, StepWork};
+use crate::plan::build::BuildContext;
 use crate::plan::build::component::ComponentContext;
 use crate::plan::disks;
 use crate::plan::error::PlanError;
-use crate::plan::file::model::{Component, DiskFile, DiskName, PlanFile, TargetKind};
+use crate::plan::file::model::{ComponentSpec, DiskName, DiskSpec, PlanFile, TargetKind};
 use crate::plan::files::entry_at;
 use crate::plan::files::reading;
-use crate::plan::present;
+use crate::plan::hardware;
 
 /// The message for a snapshot without system state.
 const NO_STATE: &str = "the snapshot has no system state; back up with `lifeboat backup --system`";
 const IMAGE_SECTOR_BYTES: u32 = 512;
 
 #[derive(Debug, Default)]
-pub struct Machine {
+pub struct MachinePlan {
     /// The captured state, if the snapshot has one.
     pub state: Option<SystemState>,
     /// All actions of a rebuild, in order.
-    pub actions: Vec<Action>,
+    pub actions: Vec<PlanAction>,
     /// The mount points of the file systems that a rebuild makes.
-    pub points: Vec<String>,
+    pub mount_points: Vec<String>,
     /// The ids of the actions that mount /dev, /proc and the like for commands run in the chroot.
-    binds: Vec<String>,
-    pub disks: Vec<Disk>,
-    pub found: BTreeMap<String, DiskFound>,
+    bind_action_ids: Vec<String>,
+    pub disks: Vec<PlanDisk>,
+    pub expected_disks: BTreeMap<String, ExpectedDisk>,
     pub warnings: Vec<String>,
-    pub hardware: Comparison,
+    pub hardware: HardwareComparison,
     /// The bind mounts of the captured machine.
-    pub doubles: Vec<Bind>,
-    pub unmounted: Vec<Unmounted>,
+    pub bind_mounts: Vec<BindMount>,
+    pub unmounted: Vec<UnmountedDevice>,
 }
 
 /// The stage for a component kind, if that kind consists of actions.
-pub fn stage_of(kind: &str) -> Option<Stage> {
+pub fn stage_of(kind: &str) -> Option<RestoreStage> {
     Some(match kind {
-        "disks" => Stage::Disks,
-        "file-systems" => Stage::FileSystems,
-        "boot" => Stage::Boot,
-        "packages" => Stage::Packages,
-        "users" => Stage::Users,
-        "services" => Stage::Services,
+        "disks" => RestoreStage::Disks,
+        "file-systems" => RestoreStage::FileSystems,
+        "boot" => RestoreStage::Boot,
+        "packages" => RestoreStage::Packages,
+        "users" => RestoreStage::Users,
+        "services" => RestoreStage::Services,
         _ => return None,
     })
 }
@@ -86,30 +91,37 @@ pub fn state_of(
         Err(error) => return Err(error.into()),
     }
     let origin = format!("{path} of snapshot {}", snapshot.id.short());
-    let state = SystemState::from_json(&bytes, &origin).map_err(|error| fault("system", chain(&error)))?;
+    let state =
+        SystemState::from_json(&bytes, &origin).map_err(|error| component_error("system", chain(&error)))?;
     Ok(Some(state))
 }
 
-fn fault(component: &str, why: impl Into<String>) -> PlanError {
+fn component_error(component: &str, why: impl Into<String>) -> PlanError {
     PlanError::Component { component: component.to_owned(), why: why.into() }
 }
 
-impl Machine {
+impl MachinePlan {
     /// Loads the machine captured in `snapshot`, and plans the actions that recreate it at `target`.
-    pub fn plan(context: &Context<'_>, snapshot: &Snapshot, target: &Target) -> Result<Self, PlanError> {
-        let mut machine =
-            Machine { state: state_of(context.indexed, context.interrupt, snapshot)?, ..Machine::default() };
+    pub fn plan(
+        context: &BuildContext<'_>,
+        snapshot: &Snapshot,
+        target: &PlanTarget,
+    ) -> Result<Self, PlanError> {
+        let mut machine = MachinePlan {
+            state: state_of(context.indexed, context.interrupt, snapshot)?,
+            ..MachinePlan::default()
+        };
         let file = context.file;
         if file.target.kind == TargetKind::RunningSystem && file.component.values().any(is_converged) {
             let has_files =
                 snapshot.source_paths().iter().any(|source| Path::new("/etc/apt").starts_with(source));
             return machine.converge(context, target, has_files);
         }
-        if file.target.kind != TargetKind::BareMetal || !file.component.values().any(is_bare) {
+        if file.target.kind != TargetKind::BareMetal || !file.component.values().any(is_bare_metal) {
             return Ok(machine);
         }
         let Some(state) = machine.state.clone() else {
-            return Err(fault(
+            return Err(component_error(
                 "disks",
                 format!(
                     "snapshot {} has no system state; back up with `lifeboat backup --system`",
@@ -119,27 +131,32 @@ impl Machine {
         };
         let mut mapped = Vec::new();
         for (number, wanted) in file.disk.iter().enumerate() {
-            mapped.push(machine.map(&state, number, wanted)?);
+            mapped.push(machine.map_disk(&state, number, wanted)?);
         }
         for disk in &machine.disks {
-            disks::expect_unused(&disk.disk.place, &target.root, &context.safeguards.protected.in_use())?;
+            disks::ensure_unused(&disk.disk.place, &target.root, &context.safeguards.protected.in_use())?;
         }
         let reading = reading(context.indexed, context.interrupt);
         let is_directory = |path: &str| {
             entry_at(&reading, snapshot, path.as_ref()).is_some_and(|entry| entry.kind == EntryKind::Dir)
         };
-        machine.doubles = mounts::binds(&state.storage);
-        machine.doubles.retain(|bind| is_directory(&bind.source) || is_directory(&bind.target));
+        machine.bind_mounts = mounts::binds(&state.storage);
+        machine.bind_mounts.retain(|bind| is_directory(&bind.source) || is_directory(&bind.target));
         let nodes = machine
-            .found
+            .expected_disks
             .iter()
             .filter_map(|(name, found)| Some((name.clone(), found.identity.path.clone()?)));
-        let present = present::look(nodes.collect(), context.interrupt);
-        let options = Options { present, binds: machine.doubles.clone(), ..options(file, &target.protect) };
-        let asked = BareMetal { state: &state, disks: &mapped, root: &target.root, options: &options };
-        let rebuild = bare_metal::plan(&asked).map_err(|error| fault("disks", chain(&error)))?;
-        expect_drivers(&rebuild.actions)?;
-        (machine.actions, machine.points, machine.binds) = (rebuild.actions, rebuild.points, rebuild.binds);
+        let present = hardware::detect_hardware(nodes.collect(), context.interrupt);
+        let options = RebuildOptions {
+            machine: present,
+            binds: machine.bind_mounts.clone(),
+            ..options(file, &target.protect)
+        };
+        let asked = BareMetalRequest { state: &state, disks: &mapped, root: &target.root, options: &options };
+        let rebuild = bare_metal::plan(&asked).map_err(|error| component_error("disks", chain(&error)))?;
+        ensure_mountable(&rebuild.actions)?;
+        (machine.actions, machine.mount_points, machine.bind_action_ids) =
+            (rebuild.actions, rebuild.mount_points, rebuild.binds);
         (machine.hardware, machine.unmounted) = (rebuild.hardware, rebuild.unmounted);
         machine.warnings.extend(rebuild.warnings);
         Ok(machine)
@@ -148,39 +165,51 @@ impl Machine {
     /// Actions for everything that the running system below `target` lacks.
     fn converge(
         mut self,
-        context: &Context<'_>,
-        target: &Target,
+        context: &BuildContext<'_>,
+        target: &PlanTarget,
         has_files: bool,
     ) -> Result<Self, PlanError> {
-        let Some(mut state) = self.state.clone() else { return Err(fault("packages", NO_STATE)) };
-        let options =
-            capture::Options { root: target.root.clone().into(), ..capture::Options::new(context.now) };
+        let Some(mut state) = self.state.clone() else { return Err(component_error("packages", NO_STATE)) };
+        let options = capture::CaptureOptions {
+            root: target.root.clone().into(),
+            ..capture::CaptureOptions::new(context.now)
+        };
         let mut here =
-            capture::capture(&options, context.interrupt, context.monitor).map_err(PlanError::Look)?;
+            capture::capture(&options, context.interrupt, context.monitor).map_err(PlanError::Inspect)?;
         select(context.file, &mut state, &mut here.state)?;
         // Accounts are finalised in the packages stage if the plan has both components, else under users.
         let kinds: BTreeSet<&str> = context.file.component.values().map(|one| one.kind.as_str()).collect();
         let has_packages = kinds.contains("packages") && kinds.contains("users");
-        let asked =
-            Converge { captured: &state, here: &here.state, root: &target.root, has_packages, has_files };
-        let rebuild = converge::plan(&asked).map_err(|error| fault("packages", chain(&error)))?;
+        let asked = ConvergeRequest {
+            captured: &state,
+            current: &here.state,
+            root: &target.root,
+            has_packages,
+            has_files,
+        };
+        let rebuild = converge::plan(&asked).map_err(|error| component_error("packages", chain(&error)))?;
         self.actions = rebuild.actions;
         self.warnings = rebuild.warnings;
         Ok(self)
     }
 
     /// Maps the captured disk named by `wanted` to its replacement on this machine.
-    fn map(&mut self, state: &SystemState, number: usize, wanted: &DiskFile) -> Result<Mapped, PlanError> {
+    fn map_disk(
+        &mut self,
+        state: &SystemState,
+        number: usize,
+        wanted: &DiskSpec,
+    ) -> Result<DiskMapping, PlanError> {
         let name = format!("disk{number}");
         let DiskName::Device(from) = &wanted.from else {
-            return Err(fault("disk", "`from` must name a disk of the snapshot, not an image"));
+            return Err(component_error("disk", "`from` must name a disk of the snapshot, not an image"));
         };
         let captured = captured_disk(&state.storage, from);
-        let captured = captured.map_err(|error| fault("disk", chain(&error)))?;
+        let captured = captured.map_err(|error| component_error("disk", chain(&error)))?;
         let (place, size_bytes, sector_bytes) = match &wanted.to {
             DiskName::Image(path) => {
                 let size = wanted.size.unwrap_or(captured.size_bytes);
-                (Place::Image { path: path.clone() }, size, IMAGE_SECTOR_BYTES)
+                (DiskLocation::Image { path: path.clone() }, size, IMAGE_SECTOR_BYTES)
             }
             DiskName::Device(identity) => {
                 let disk = disks::find(identity)?;
@@ -196,26 +225,26 @@ impl Machine {
                 } else {
                     DiskIdentity { path: None, ..found.clone() }
                 };
-                self.found.insert(name.clone(), DiskFound { identity: found, size_bytes });
-                (Place::Device(identity), size_bytes, disk.sector_bytes)
+                self.expected_disks.insert(name.clone(), ExpectedDisk { identity: found, size_bytes });
+                (DiskLocation::Device(identity), size_bytes, disk.sector_bytes)
             }
         };
         let to = TargetDisk { name, place, size_bytes };
         let takes_place_of = from.clone();
-        self.disks.push(Disk { disk: to.clone(), takes_place_of, wipe: wanted.wipe });
-        Ok(Mapped { from: captured.key.clone(), to, sector_bytes })
+        self.disks.push(PlanDisk { disk: to.clone(), takes_place_of, wipe: wanted.wipe });
+        Ok(DiskMapping { from: captured.key.clone(), to, sector_bytes })
     }
 
     /// The steps of a component that consists of actions.
     pub fn steps(
         &self,
         component_context: &ComponentContext<'_>,
-        stage: Stage,
-        others: &[Step],
-    ) -> Result<Vec<Step>, PlanError> {
-        let own: Vec<&Action> = self.actions.iter().filter(|action| action.stage == stage).collect();
+        stage: RestoreStage,
+        others: &[PlanStep],
+    ) -> Result<Vec<PlanStep>, PlanError> {
+        let own: Vec<&PlanAction> = self.actions.iter().filter(|action| action.stage == stage).collect();
         let of_component = |id: &str| {
-            others.iter().find(|step| matches!(&step.work, Work::Action(action) if action.id == id))
+            others.iter().find(|step| matches!(&step.work, StepWork::Action(action) if action.id == id))
         };
         let mut steps = Vec::new();
         for action in &own {
@@ -227,8 +256,8 @@ impl Machine {
                     needs.insert(step.id.clone());
                 } else {
                     let lacking = self.actions.iter().find(|other| other.id == *id);
-                    let kind = lacking.map_or("another", |action| word_of(action.stage));
-                    return Err(component_context.fault(format!(
+                    let kind = lacking.map_or("another", |action| component_kind(action.stage));
+                    return Err(component_context.error(format!(
                         "{:?} needs {id:?}; add a component of kind {kind}, and name it in `needs`",
                         action.title
                     )));
@@ -238,7 +267,7 @@ impl Machine {
         }
         // A running machine may already have everything.
         if steps.is_empty() && component_context.file.target.kind != TargetKind::RunningSystem {
-            return Err(component_context.fault(match &self.state {
+            return Err(component_context.error(match &self.state {
                 None => NO_STATE.to_owned(),
                 Some(_) => {
                     format!("this target needs nothing of kind {}", component_context.component.kind)
@@ -249,9 +278,8 @@ impl Machine {
     }
 
     /// Makes each chroot step depend on the mounts of /dev and /proc, unless those mounts depend on the step.
-    pub fn bind_first(&self, steps: &mut [Step]) {
-        let is_bind =
-            |step: &&Step| matches!(&step.work, Work::Action(action) if self.binds.contains(&action.id));
+    pub fn add_bind_dependencies(&self, steps: &mut [PlanStep]) {
+        let is_bind = |step: &&PlanStep| matches!(&step.work, StepWork::Action(action) if self.bind_action_ids.contains(&action.id));
         let binds: Vec<String> = steps.iter().filter(is_bind).map(|step| step.id.clone()).collect();
         let (mut earlier, mut open) = (BTreeSet::new(), binds.clone());
         while let Some(id) = open.pop() {
@@ -260,7 +288,7 @@ impl Machine {
             earlier.insert(id);
         }
         for step in steps.iter_mut().filter(|step| !earlier.contains(&step.id)) {
-            if let Work::Action(action) = &mut step.work
+            if let StepWork::Action(action) = &mut step.work
                 && action.commands_mut().any(|command| command.chroot.is_some())
             {
                 let new: Vec<String> = binds.iter().filter(|id| !step.needs.contains(id)).cloned().collect();
@@ -270,22 +298,22 @@ impl Machine {
     }
 
     /// The steps that pull the images of captured containers, each by its digest.
-    pub fn containers(&self, component_context: &ComponentContext<'_>) -> Result<Vec<Step>, PlanError> {
+    pub fn containers(&self, component_context: &ComponentContext<'_>) -> Result<Vec<PlanStep>, PlanError> {
         let Some(state) = &self.state else {
             return Err(
-                component_context.fault("the snapshot has no system state, so its containers are unknown")
+                component_context.error("the snapshot has no system state, so its containers are unknown")
             );
         };
         let all = state.containers.engines.iter().flat_map(|engine| &engine.containers);
-        expect_known(component_context.name, component_context.component, |name| {
+        ensure_captured(component_context.name, component_context.component, |name| {
             all.clone().any(|one| one.name == name)
         })?;
         let mut steps = Vec::new();
         for engine in &state.containers.engines {
-            steps.extend(images(component_context, engine));
+            steps.extend(image_pull_steps(component_context, engine));
         }
         if steps.is_empty() {
-            Err(component_context.fault("no captured container is selected"))
+            Err(component_context.error("no captured container is selected"))
         } else {
             Ok(steps)
         }
@@ -295,7 +323,7 @@ impl Machine {
 /// Applies `only` and `exclude` to the packages, accounts and units that are about to be compared.
 fn select(file: &PlanFile, captured: &mut SystemState, here: &mut SystemState) -> Result<(), PlanError> {
     for (title, component) in file.component.iter().filter(|(_, one)| is_converged(one)) {
-        let Component { kind, only, exclude, .. } = component;
+        let ComponentSpec { kind, only, exclude, .. } = component;
         // All components of a kind share one list of actions.
         if file
             .component
@@ -303,12 +331,12 @@ fn select(file: &PlanFile, captured: &mut SystemState, here: &mut SystemState) -
             .any(|one| one.kind == *kind && (one.only != *only || one.exclude != *exclude))
         {
             let why = format!("components of kind {kind} differ in `only` or `exclude`; merge them into one");
-            return Err(fault(title, why));
+            return Err(component_error(title, why));
         }
         match kind.as_str() {
             "packages" => {
                 let packages = &mut captured.packages.installed;
-                expect_known(title, component, |name| packages.iter().any(|one| one.name == name))?;
+                ensure_captured(title, component, |name| packages.iter().any(|one| one.name == name))?;
                 for list in [packages, &mut here.packages.installed] {
                     list.retain(|one| component.selects(|name| name == one.name));
                 }
@@ -317,7 +345,7 @@ fn select(file: &PlanFile, captured: &mut SystemState, here: &mut SystemState) -
                 let units = &mut captured.services.units;
                 let means =
                     |name: &str, unit: &str| name == unit || unit.strip_suffix(".service") == Some(name);
-                expect_known(title, component, |name| units.iter().any(|one| means(name, &one.name)))?;
+                ensure_captured(title, component, |name| units.iter().any(|one| means(name, &one.name)))?;
                 units.retain(|one| component.selects(|name| means(name, &one.name)));
             }
             _ => select_accounts(title, component, &mut captured.accounts, &here.accounts)?,
@@ -329,12 +357,12 @@ fn select(file: &PlanFile, captured: &mut SystemState, here: &mut SystemState) -
 /// Keeps the selected users and groups, and the groups of those users. A primary group cannot be excluded.
 fn select_accounts(
     title: &str,
-    component: &Component,
+    component: &ComponentSpec,
     captured: &mut Accounts,
     here: &Accounts,
 ) -> Result<(), PlanError> {
     let Accounts { users, groups, .. } = captured;
-    expect_known(title, component, |name| {
+    ensure_captured(title, component, |name| {
         users.iter().any(|one| one.name == name) || groups.iter().any(|one| one.name == name)
     })?;
     let is_selected = |account: &String| component.selects(|name| name == account);
@@ -354,57 +382,59 @@ fn select_accounts(
 }
 
 /// Fails if `only` has a name that was not captured: a typo would otherwise restore nothing and succeed.
-fn expect_known(
+fn ensure_captured(
     title: &str,
-    component: &Component,
+    component: &ComponentSpec,
     is_known: impl Fn(&str) -> bool,
 ) -> Result<(), PlanError> {
     match component.only.iter().find(|name| !is_known(name)) {
-        Some(name) => Err(fault(title, format!("`only` names {name:?}, which is not in the snapshot"))),
+        Some(name) => {
+            Err(component_error(title, format!("`only` names {name:?}, which is not in the snapshot")))
+        }
         None => Ok(()),
     }
 }
 
-fn is_converged(component: &Component) -> bool {
+fn is_converged(component: &ComponentSpec) -> bool {
     matches!(component.kind.as_str(), "packages" | "users" | "services")
 }
 
-fn is_bare(component: &Component) -> bool {
+fn is_bare_metal(component: &ComponentSpec) -> bool {
     matches!(component.kind.as_str(), "disks" | "file-systems" | "boot")
 }
 
 /// Fails if this kernel cannot mount a planned file system: better now than after the disk is overwritten.
-fn expect_drivers(actions: &[Action]) -> Result<(), PlanError> {
+fn ensure_mountable(actions: &[PlanAction]) -> Result<(), PlanError> {
     for action in actions {
-        let Operation::Run { commands } = &action.operation else { continue };
+        let ActionOperation::Run { commands } = &action.operation else { continue };
         let made = commands.iter().filter_map(|command| command.argv.first()?.strip_prefix("mkfs."));
         if let Some(kind) = made.into_iter().find(|kind| !can_mount(kind)) {
             let why = format!(
                 "{}: the kernel that is running cannot mount {kind}; boot a rescue system that can",
                 action.title
             );
-            return Err(fault("file-systems", why));
+            return Err(component_error("file-systems", why));
         }
     }
     Ok(())
 }
 
 /// The kind of component for the actions of a stage.
-fn word_of(stage: Stage) -> &'static str {
+fn component_kind(stage: RestoreStage) -> &'static str {
     match stage {
-        Stage::Disks => "disks",
-        Stage::FileSystems => "file-systems",
-        Stage::Packages => "packages",
-        Stage::Users => "users",
-        Stage::Files => "files",
-        Stage::Boot => "boot",
-        Stage::Services => "services",
-        Stage::Databases => "databases",
-        Stage::Custom => "command",
+        RestoreStage::Disks => "disks",
+        RestoreStage::FileSystems => "file-systems",
+        RestoreStage::Packages => "packages",
+        RestoreStage::Users => "users",
+        RestoreStage::Files => "files",
+        RestoreStage::Boot => "boot",
+        RestoreStage::Services => "services",
+        RestoreStage::Databases => "databases",
+        RestoreStage::Custom => "command",
     }
 }
 
-fn images(component_context: &ComponentContext<'_>, engine: &Engine) -> Vec<Step> {
+fn image_pull_steps(component_context: &ComponentContext<'_>, engine: &ContainerEngine) -> Vec<PlanStep> {
     let component = component_context.component;
     let program = component.method.clone().unwrap_or_else(|| engine.name.clone());
     let mut seen = BTreeSet::new();
@@ -420,24 +450,24 @@ fn images(component_context: &ComponentContext<'_>, engine: &Engine) -> Vec<Step
         }
         let pull = vec![CommandLine::new([program.as_str(), "pull", &reference])];
         let title = format!("fetch the image of {}", container.name);
-        let action = Action::new(format!("image:{reference}"), title, Stage::Custom, pull);
+        let action = PlanAction::new(format!("image:{reference}"), title, RestoreStage::Custom, pull);
         steps.push(component_context.action(action, component_context.after.clone()));
     }
     steps
 }
 
-fn options(file: &PlanFile, protected: &[DiskIdentity]) -> Options {
+fn options(file: &PlanFile, protected: &[DiskIdentity]) -> RebuildOptions {
     let target = &file.target;
     let is_uefi = Path::new("/sys/firmware/efi").exists();
-    Options {
-        room: match target.room.as_deref() {
-            Some("keep") => Room::Keep,
-            Some("fit") => Room::Fit,
-            _ => Room::Grow,
+    RebuildOptions {
+        resize: match target.room.as_deref() {
+            Some("keep") => ResizePolicy::Keep,
+            Some("fit") => ResizePolicy::Fit,
+            _ => ResizePolicy::Grow,
         },
         firmware: if is_uefi { Firmware::Uefi } else { Firmware::Bios },
         is_same_hardware: target.same_hardware,
-        identity: Identity {
+        identity: IdentityChanges {
             new_machine_id: target.new_machine_id,
             new_ssh_host_keys: target.new_ssh_host_keys,
             host_name: target.host_name.clone(),
@@ -445,21 +475,25 @@ fn options(file: &PlanFile, protected: &[DiskIdentity]) -> Options {
         interfaces: file
             .interface
             .iter()
-            .map(|one| InterfaceHere { name: one.name.clone(), mac: one.mac.clone() })
+            .map(|one| InterfaceMapping { name: one.name.clone(), mac: one.mac.clone() })
             .collect(),
         protected: protected.to_vec(),
-        ..Options::default()
+        ..RebuildOptions::default()
     }
 }
 
 /// The disks that the plan protects. Connected disks are resolved to their full identity.
-pub fn protect(file: &PlanFile) -> Result<Vec<DiskIdentity>, PlanError> {
+pub fn protected_disks(file: &PlanFile) -> Result<Vec<DiskIdentity>, PlanError> {
     // Most plans need no disks, and must work where /sys is not mounted, as in a chroot.
-    let here = if file.protect.is_empty() { Vec::new() } else { disk::disks().map_err(PlanError::Look)? };
+    let here =
+        if file.protect.is_empty() { Vec::new() } else { disk::disks().map_err(PlanError::Inspect)? };
     let mut protected = Vec::new();
     for name in &file.protect {
         let DiskName::Device(identity) = name else {
-            return Err(fault("protect", "an image cannot be protected; name the disk that it is on"));
+            return Err(component_error(
+                "protect",
+                "an image cannot be protected; name the disk that it is on",
+            ));
         };
         let same = here.iter().find(|disk| disks::is_same(identity, disk)).map(disks::identity_of);
         // A serial number identifies the disk wherever it is connected, so drop the path.
@@ -473,7 +507,7 @@ pub fn protect(file: &PlanFile) -> Result<Vec<DiskIdentity>, PlanError> {
 pub fn snapshot_of_machine<'s>(
     file: &PlanFile,
     snapshots: &'s BTreeMap<String, Snapshot>,
-    spec_of: impl Fn(&Component) -> String,
+    spec_of: impl Fn(&ComponentSpec) -> String,
 ) -> Option<&'s Snapshot> {
     let needing = file
         .component

@@ -3,34 +3,34 @@
 mod cluster;
 mod component;
 pub mod databases;
-pub mod filling;
 pub mod forecast;
 pub mod graph;
 pub mod machine_plan;
-pub mod placing;
+pub mod placement;
 pub mod sql;
 pub mod steps;
+pub mod unfilled;
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::path::Path;
 use std::str::FromStr as _;
 
-use database::throwaway::Throwaway;
+use database::throwaway::ThrowawayServer;
 use engine::base::hex;
 use engine::base::ids::SnapshotId;
-use engine::base::monitor::{Event, Interrupt, Monitor};
+use engine::base::monitor::{Interrupt, Monitor, MonitorEvent};
 use engine::base::time::Timestamp;
-use engine::browse::choosing;
+use engine::browse::select;
 use engine::repo::read::IndexedRepository;
-use engine::repo::snapshot::choose::name::{Filter, SnapshotName};
+use engine::repo::snapshot::choose::name::{SnapshotFilter, SnapshotName};
 use engine::repo::snapshot::{Snapshot, SnapshotError};
 use engine::restore::databases::in_use;
-use engine::restore::error::InUse;
-use engine::restore::guard::Guards;
+use engine::restore::error::DatabaseInUse;
+use engine::restore::guard::RestoreGuards;
 use engine::restore::guard::trust::REMOVED_KEY;
-use engine::restore::options::{RestoreOptions, Selection, literal_pattern};
-use engine::restore::plan::items::Action as RestoreAction;
+use engine::restore::options::{RestoreOptions, RestoreSelection, literal_pattern};
+use engine::restore::plan::items::EntryAction;
 use engine::restore::plan::{RestorePlan, plan as plan_restore};
 use engine::restore::repository::{RepositorySource, origin_of};
 use engine::sys::exact_path::{ExactPath, path_of};
@@ -38,27 +38,28 @@ use engine::text::format::counted;
 use machine::action::CommandLine;
 
 use crate::plan::artefact::{
-    Content, Expectations, Files, Image, Part, Pinned, Plan, Reads, Step, Target, Work,
+    BuiltPlan, FilesStep, PinnedSnapshot, PlanComponent, PlanContent, PlanStep, PlanTarget, Preconditions,
+    SandboxImage, StepInputs, StepWork,
 };
 use crate::plan::build::component::ComponentContext;
-use crate::plan::build::machine_plan::Machine;
+use crate::plan::build::machine_plan::MachinePlan;
+use crate::plan::environment;
 use crate::plan::error::PlanError;
-use crate::plan::file::model::{Component, OnFailure, PlanFile, TargetKind, Words};
+use crate::plan::file::model::{ComponentSpec, PlanCommand, PlanFailurePolicy, PlanFile, TargetKind};
 use crate::plan::files;
-use crate::plan::forecast::{Forecast, Lost};
-use crate::plan::look;
-use crate::plan::predict::Observation;
-use crate::plan::safeguards::{Safeguards, power_of};
+use crate::plan::forecast::{DamagedPath, Forecast};
+use crate::plan::predict::StepTiming;
+use crate::plan::safeguards::{Safeguards, privilege_of};
 use crate::plan::sandbox;
 
 /// The default number of concurrent steps.
-const PARALLEL: usize = 2;
+const DEFAULT_PARALLEL: usize = 2;
 /// The mount point for a machine that is being rebuilt.
 pub const BARE_METAL_ROOT: &str = "/mnt/lifeboat";
 /// A non-existent path. Files that commands read are sized by planning a restore to it.
-const NOWHERE: &str = "/.lifeboat-nowhere";
+const NONEXISTENT_PATH: &str = "/.lifeboat-nowhere";
 
-pub struct Context<'a> {
+pub struct BuildContext<'a> {
     pub file: &'a PlanFile,
     pub source: &'a str,
     pub indexed: &'a IndexedRepository,
@@ -67,54 +68,60 @@ pub struct Context<'a> {
     pub safeguards: &'a Safeguards,
     /// The directory for restore journals.
     pub state_dir: &'a Path,
-    pub history: &'a [Observation],
+    pub history: &'a [StepTiming],
     pub now: Timestamp,
     pub monitor: &'a dyn Monitor,
     pub interrupt: &'a Interrupt,
 }
 
-pub fn build(context: &Context<'_>) -> Result<Plan, PlanError> {
+pub fn build(context: &BuildContext<'_>) -> Result<BuiltPlan, PlanError> {
     let file = context.file;
-    let snapshots = pin(context)?;
+    let snapshots = resolve_snapshots(context)?;
     let mut target = target(file)?;
     let own = machine_plan::snapshot_of_machine(file, &snapshots, |component| spec_of(file, component));
     let machine = match own {
-        Some(snapshot) => Machine::plan(context, snapshot, &target)?,
-        None => Machine::default(),
+        Some(snapshot) => MachinePlan::plan(context, snapshot, &target)?,
+        None => MachinePlan::default(),
     };
     target.disks = machine.disks.clone();
     let needs = graph::needs(&file.component, file.target.kind == TargetKind::BareMetal);
     let order = graph::order(&needs)?;
-    let mut steps: Vec<Step> = Vec::new();
+    let mut steps: Vec<PlanStep> = Vec::new();
     let mut parts = Vec::new();
-    let mut servers: Vec<Throwaway> = Vec::new();
+    let mut servers: Vec<ThrowawayServer> = Vec::new();
     let mut shortfalls = Vec::new();
-    place(&snapshots, &target, &mut steps, &mut parts);
+    add_sandbox_steps(&snapshots, &target, &mut steps, &mut parts);
     for name in &order {
         let component = &file.component[name];
         // Actions that need trust refer to the snapshot that they were generated from, whose author is checked when
         // they run.
-        let needs_trust = machine_plan::stage_of(&component.kind).and_then(power_of).is_some();
+        let needs_trust = machine_plan::stage_of(&component.kind).and_then(privilege_of).is_some();
         let snapshot = own.filter(|_| needs_trust).unwrap_or(&snapshots[&spec_of(file, component)]);
-        let mut after: Vec<String> = graph::ends_of(&steps, sandbox::COMPONENT);
-        after.extend(graph::awaited(&steps, &needs, name));
+        let mut after: Vec<String> = graph::final_steps_of(&steps, sandbox::COMPONENT);
+        after.extend(graph::prerequisite_steps(&steps, &needs, name));
         let component_context =
             ComponentContext { file, root: &target.root, name, component, snapshot: snapshot.id, after };
-        let mut made = placing::volumes(context, &machine, snapshot, &component_context);
-        let narrowed = placing::narrow(context, &machine, snapshot, component);
+        let mut made = placement::volume_steps(context, &machine, snapshot, &component_context);
+        let narrowed = placement::without_surviving(context, &machine, snapshot, component);
         let component_context =
             ComponentContext { component: narrowed.as_ref().unwrap_or(component), ..component_context };
         if narrowed.is_some() {
-            made.extend(make(context, &component_context, snapshot, (&machine, &mut servers), &steps)?);
+            made.extend(component_steps(
+                context,
+                &component_context,
+                snapshot,
+                (&machine, &mut servers),
+                &steps,
+            )?);
         }
         for step in &mut made {
-            shortfalls.extend(measured(context, step, &component_context, snapshot, &steps)?);
+            shortfalls.extend(measure_step(context, step, &component_context, snapshot, &steps)?);
         }
         steps.extend(made);
         if narrowed.is_some() {
             steps.extend(component_context.verifications(&steps, &servers)?);
         }
-        parts.push(Part {
+        parts.push(PlanComponent {
             name: name.clone(),
             kind: component.kind.clone(),
             group: component.group.clone(),
@@ -124,24 +131,24 @@ pub fn build(context: &Context<'_>) -> Result<Plan, PlanError> {
             snapshot: snapshot.id,
         });
     }
-    machine.bind_first(&mut steps);
-    let empty = filling::mark(context, &machine, &snapshots, &mut steps)?;
+    machine.add_bind_dependencies(&mut steps);
+    let empty = unfilled::mark_empty(context, &machine, &snapshots, &mut steps)?;
     let steps = graph::sort(steps)?;
-    let tools = look::tools(&steps);
-    let content = Content {
+    let tools = environment::tool_hashes(&steps);
+    let content = PlanContent {
         name: file.name.clone(),
         file: hash(context.source),
         tool: env!("CARGO_PKG_VERSION").to_owned(),
         repository: context.indexed.repository().id().to_string(),
         snapshots: pinned(&snapshots),
         cleanup: cleanup(file),
-        expects: Expectations {
+        expects: Preconditions {
             tools: tools.iter().filter_map(|(name, hash)| Some((name.clone(), hash.clone()?))).collect(),
-            disks: machine.found.clone(),
-            root: look::root(&target.root)?,
+            disks: machine.expected_disks.clone(),
+            root: environment::root_state(&target.root)?,
         },
         target,
-        parallel: file.parallel.unwrap_or(PARALLEL),
+        parallel: file.parallel.unwrap_or(DEFAULT_PARALLEL),
         rto_seconds: file.rto.map(|rto| rto.as_secs()),
         rpo_seconds: file.rpo.map(|rpo| rpo.as_secs()),
         components: parts,
@@ -149,7 +156,7 @@ pub fn build(context: &Context<'_>) -> Result<Plan, PlanError> {
     };
     let missing = tools.into_iter().filter(|(_, hash)| hash.is_none()).map(|(name, _)| name).collect();
     let mut forecast = forecast::forecast(context, &content, missing)?;
-    forecast.warnings.extend(placing::unfilled(&machine, &content.steps));
+    forecast.warnings.extend(placement::empty_device_warnings(&machine, &content.steps));
     let kept = machine
         .hardware
         .kept
@@ -160,8 +167,8 @@ pub fn build(context: &Context<'_>) -> Result<Plan, PlanError> {
     );
     forecast.hardware = machine.hardware;
     forecast.missing += empty.missing;
-    shortfalls.into_iter().for_each(|shortfall| shortfall.note(&mut forecast));
-    Plan::new(content, forecast)
+    shortfalls.into_iter().for_each(|shortfall| shortfall.add_to(&mut forecast));
+    BuiltPlan::new(content, forecast)
 }
 
 /// The hash that identifies a plan file's text.
@@ -170,30 +177,30 @@ pub fn hash(source: &str) -> String {
 }
 
 /// The steps that create the image of a sandbox, if it has one; all other steps come after them.
-fn place(
+fn add_sandbox_steps(
     snapshots: &BTreeMap<String, Snapshot>,
-    target: &Target,
-    steps: &mut Vec<Step>,
-    parts: &mut Vec<Part>,
+    target: &PlanTarget,
+    steps: &mut Vec<PlanStep>,
+    parts: &mut Vec<PlanComponent>,
 ) {
     let (Some(image), Some(snapshot)) = (&target.image, snapshots.values().next()) else { return };
     let name = sandbox::COMPONENT;
     for action in sandbox::image_actions(image, &target.root) {
-        steps.push(Step {
+        steps.push(PlanStep {
             id: format!("{name}/{}", action.id),
             component: name.to_owned(),
             title: action.title.clone(),
             snapshot: snapshot.id,
             needs: action.needs.iter().map(|id| format!("{name}/{id}")).collect(),
             after: Vec::new(),
-            work: Work::Action(Box::new(action)),
+            work: StepWork::Action(Box::new(action)),
             reads: None,
-            on_failure: OnFailure::Halt,
+            on_failure: PlanFailurePolicy::Halt,
             retries: 0,
             retry_delay_seconds: 0,
         });
     }
-    parts.push(Part {
+    parts.push(PlanComponent {
         name: name.to_owned(),
         kind: "sandbox".to_owned(),
         group: None,
@@ -205,12 +212,12 @@ fn place(
 }
 
 /// The snapshot name that the plan file gives for `component`.
-fn spec_of(file: &PlanFile, component: &Component) -> String {
+fn spec_of(file: &PlanFile, component: &ComponentSpec) -> String {
     component.snapshot.clone().or_else(|| file.snapshot.clone()).unwrap_or_else(|| "latest".into())
 }
 
 /// Resolves every snapshot name in the plan file. The result is keyed by those names.
-fn pin(context: &Context<'_>) -> Result<BTreeMap<String, Snapshot>, PlanError> {
+fn resolve_snapshots(context: &BuildContext<'_>) -> Result<BTreeMap<String, Snapshot>, PlanError> {
     let reading = files::reading(context.indexed, context.interrupt);
     let mut found = BTreeMap::new();
     for component in context.file.component.values() {
@@ -219,13 +226,19 @@ fn pin(context: &Context<'_>) -> Result<BTreeMap<String, Snapshot>, PlanError> {
             let name = SnapshotName::from_str(free.key())
                 .map_err(|why| SnapshotError::Time { spec: free.key().clone(), why })?;
             let chosen = if context.file.target.kind == TargetKind::RunningSystem {
-                choosing::choose_own(&reading, &name, &Filter::default(), context.own_hosts, context.now)?
+                select::choose_own(
+                    &reading,
+                    &name,
+                    &SnapshotFilter::default(),
+                    context.own_hosts,
+                    context.now,
+                )?
             } else {
-                choosing::choose(&reading, &name, &Filter::default(), context.now)?
+                select::choose(&reading, &name, &SnapshotFilter::default(), context.now)?
             };
             let skipped = chosen.damage.as_ref().map(|skipped| skipped.text.clone());
-            for said in [&skipped, &chosen.warning, &chosen.note].into_iter().flatten() {
-                context.monitor.event(Event::Warning(said));
+            for message in [&skipped, &chosen.warning, &chosen.note].into_iter().flatten() {
+                context.monitor.event(MonitorEvent::Warning(message));
             }
             free.insert(chosen.snapshot);
         }
@@ -233,8 +246,8 @@ fn pin(context: &Context<'_>) -> Result<BTreeMap<String, Snapshot>, PlanError> {
     Ok(found)
 }
 
-fn pinned(snapshots: &BTreeMap<String, Snapshot>) -> Vec<Pinned> {
-    let pinned = |(named, snapshot): (&String, &Snapshot)| Pinned {
+fn pinned(snapshots: &BTreeMap<String, Snapshot>) -> Vec<PinnedSnapshot> {
+    let pinned = |(named, snapshot): (&String, &Snapshot)| PinnedSnapshot {
         id: snapshot.id,
         named: named.clone(),
         host: snapshot.host.clone(),
@@ -243,7 +256,7 @@ fn pinned(snapshots: &BTreeMap<String, Snapshot>) -> Vec<Pinned> {
     snapshots.iter().map(pinned).collect()
 }
 
-fn target(file: &PlanFile) -> Result<Target, PlanError> {
+fn target(file: &PlanFile) -> Result<PlanTarget, PlanError> {
     let target = &file.target;
     let root = match (&target.root, target.kind) {
         (Some(root), _) => root.clone(),
@@ -251,18 +264,18 @@ fn target(file: &PlanFile) -> Result<Target, PlanError> {
         (None, _) => BARE_METAL_ROOT.to_owned(),
     };
     let image = target.image.as_ref().zip(target.size);
-    Ok(Target {
+    Ok(PlanTarget {
         kind: target.kind,
         root: files::below("/", &root).display().to_string(),
-        image: image.map(|(path, size_bytes)| Image { path: path.clone(), size_bytes }),
+        image: image.map(|(path, size_bytes)| SandboxImage { path: path.clone(), size_bytes }),
         keep: target.keep,
         disks: Vec::new(),
-        protect: machine_plan::protect(file)?,
+        protect: machine_plan::protected_disks(file)?,
     })
 }
 
 fn cleanup(file: &PlanFile) -> Vec<(Option<String>, CommandLine)> {
-    let line = |words: &Words| CommandLine::new(words.0.clone());
+    let line = |words: &PlanCommand| CommandLine::new(words.0.clone());
     let own = file.component.iter().flat_map(|(name, component)| {
         component.cleanup.iter().map(move |words| (Some(name.clone()), line(words)))
     });
@@ -270,16 +283,16 @@ fn cleanup(file: &PlanFile) -> Vec<(Option<String>, CommandLine)> {
 }
 
 /// The steps that restore one component. Servers that the run starts are added to `servers`.
-fn make(
-    context: &Context<'_>,
+fn component_steps(
+    context: &BuildContext<'_>,
     component_context: &ComponentContext<'_>,
     snapshot: &Snapshot,
-    (machine, servers): (&Machine, &mut Vec<Throwaway>),
-    others: &[Step],
-) -> Result<Vec<Step>, PlanError> {
+    (machine, servers): (&MachinePlan, &mut Vec<ThrowawayServer>),
+    others: &[PlanStep],
+) -> Result<Vec<PlanStep>, PlanError> {
     if let Some(action) = &component_context.component.action {
         let step = component_context.action(action.clone(), component_context.after.clone());
-        return Ok(vec![Step { after: action.after.clone(), ..step }]);
+        return Ok(vec![PlanStep { after: action.after.clone(), ..step }]);
     }
     match component_context.component.kind.as_str() {
         "files" => Ok(vec![component_context.files()]),
@@ -288,67 +301,68 @@ fn make(
         "databases" => databases::steps(context, component_context, snapshot, servers),
         kind => match machine_plan::stage_of(kind) {
             Some(stage) => machine.steps(component_context, stage, others),
-            None => Err(component_context.fault(format!("there is no way to restore {kind}"))),
+            None => Err(component_context.error(format!("there is no way to restore {kind}"))),
         },
     }
 }
 
 /// Entries that will not be restored exactly.
-struct Shortfall {
+struct StepShortfall {
     count: u64,
     warning: String,
     /// The affected files that are lost to damage.
-    lost: Vec<Lost>,
-    in_use: Vec<(SnapshotId, InUse)>,
+    lost: Vec<DamagedPath>,
+    in_use: Vec<(SnapshotId, DatabaseInUse)>,
 }
 
-impl Shortfall {
-    fn note(self, forecast: &mut Forecast) {
+impl StepShortfall {
+    fn add_to(self, forecast: &mut Forecast) {
         forecast.missing += self.count;
         forecast.lost.extend(self.lost);
         forecast.warnings.extend((self.count > 0).then_some(self.warning));
-        let warnings = self.in_use.iter().map(|(_, used)| format!("{}: {}", used.what, used.next));
+        let warnings = self.in_use.iter().map(|(_, used)| format!("{}: {}", used.what, used.hint));
         forecast.warnings.extend(warnings);
         forecast.in_use.extend(self.in_use);
     }
 }
 
 /// Fills in how much `step` reads and writes, and returns any shortfall.
-fn measured(
-    context: &Context<'_>,
-    step: &mut Step,
+fn measure_step(
+    context: &BuildContext<'_>,
+    step: &mut PlanStep,
     component_context: &ComponentContext<'_>,
     snapshot: &Snapshot,
-    earlier: &[Step],
-) -> Result<Option<Shortfall>, PlanError> {
+    earlier: &[PlanStep],
+) -> Result<Option<StepShortfall>, PlanError> {
     let options = match &step.work {
-        Work::Files(files) => {
+        StepWork::Files(files) => {
             files::options(component_context.root, files, context.state_dir, context.indexed)
         }
-        Work::Action(_) if !step.entries().is_empty() => {
-            let root = files::below(component_context.root, NOWHERE);
-            let selection = Selection {
+        StepWork::Action(_) if !step.entries().is_empty() => {
+            let root = files::below(component_context.root, NONEXISTENT_PATH);
+            let selection = RestoreSelection {
                 include: step.entries().into_iter().map(literal_pattern).collect(),
-                ..Selection::default()
+                ..RestoreSelection::default()
             };
             RestoreOptions { selection, ..RestoreOptions::new(root, context.state_dir) }
         }
         _ => return Ok(None),
     };
-    context.monitor.event(Event::Current(&step.id));
+    context.monitor.event(MonitorEvent::Current(&step.id));
     let source = RepositorySource::new(context.indexed)?;
     let origin = origin_of(snapshot)?;
-    let files = if let Work::Files(files) = &step.work { files.as_ref().clone() } else { Files::default() };
-    let typed = files::typed_excludes(&files);
-    let guards = Guards {
+    let files =
+        if let StepWork::Files(files) = &step.work { files.as_ref().clone() } else { FilesStep::default() };
+    let typed = files::user_excludes(&files);
+    let guards = RestoreGuards {
         protected: &context.safeguards.protected,
-        trust: context.safeguards.trust_files(context.indexed, snapshot, &files),
+        trust: context.safeguards.trust_for_files(context.indexed, snapshot, &files),
         typed_excludes: &typed,
     };
     let planned = plan_restore(&source, &origin, &options, guards, context.monitor, context.interrupt)
         .map_err(|source| PlanError::Restore { component: component_context.name.to_owned(), source })?;
     let (mut amount, packs) = files::amount(&planned);
-    if let Work::Files(files) = &mut step.work {
+    if let StepWork::Files(files) = &mut step.work {
         (files.amount, files.packs) = (amount, packs);
         files.overwritten = files::overwritten(&planned, &options.target);
         files.deleted = files::deleted(&planned);
@@ -358,28 +372,28 @@ fn measured(
                 earlier.iter().any(|other| other.overwritten().contains(&ExactPath(path.into())));
             Path::new(path).exists() && !is_counted
         };
-        if let Work::Action(action) = &step.work {
+        if let StepWork::Action(action) = &step.work {
             amount.replaced = action.writes.iter().filter(|path| is_lost(path)).count() as u64;
         }
         let paths = step.entries().into_iter().map(str::to_owned).collect();
-        step.reads = Some(Box::new(Reads { paths, amount, packs }));
+        step.reads = Some(Box::new(StepInputs { paths, amount, packs }));
     }
     let mut paths = Vec::new();
-    if matches!(&step.work, Work::Files(files) if files.from.is_none()) {
-        planned.each(|path, action, _| {
-            paths.extend((action == RestoreAction::Lost).then(|| (snapshot.id, path_of(path))));
+    if matches!(&step.work, StepWork::Files(files) if files.from.is_none()) {
+        planned.for_each_change(|path, action, _| {
+            paths.extend((action == EntryAction::Lost).then(|| (snapshot.id, path_of(path))));
         });
     }
-    let (count, warning) = inexact(&step.id, &planned);
+    let (count, warning) = inexact_entries(&step.id, &planned);
     let in_use: Vec<_> = in_use::databases(&planned).into_iter().map(|used| (snapshot.id, used)).collect();
     let is_short = count > 0 || !in_use.is_empty();
-    Ok(is_short.then_some(Shortfall { count, warning, lost: paths, in_use }))
+    Ok(is_short.then_some(StepShortfall { count, warning, lost: paths, in_use }))
 }
 
 /// The number of entries that the step `id` will not restore exactly, and the warning about them.
-fn inexact(id: &str, planned: &RestorePlan) -> (u64, String) {
+fn inexact_entries(id: &str, planned: &RestorePlan) -> (u64, String) {
     let (lost, incomplete) = (planned.counts().lost, planned.incomplete().count);
-    if planned.withheld().is_of_key() {
+    if planned.withheld().is_due_to_key() {
         let count = lost + incomplete + planned.counts().refuse;
         let entries = counted(count, "entry", "entries");
         return (count, format!("{id}: {entries} will not be restored exactly; {REMOVED_KEY}"));
@@ -392,6 +406,6 @@ fn inexact(id: &str, planned: &RestorePlan) -> (u64, String) {
     (lost + incomplete, warning)
 }
 
-pub fn pinned_of(content: &Content, id: SnapshotId) -> Option<&Pinned> {
+pub fn pinned_of(content: &PlanContent, id: SnapshotId) -> Option<&PinnedSnapshot> {
     content.snapshots.iter().find(|pinned| pinned.id == id)
 }

@@ -1,25 +1,25 @@
 //! Turns a verification query into a database client command.
 
-use database::driver::Query;
+use database::driver::SqlQuery;
 use database::engines;
-use database::throwaway::Throwaway;
-use engine::repo::snapshot::engine::Engine;
+use database::throwaway::ThrowawayServer;
+use engine::repo::snapshot::engine::DatabaseEngine;
 use machine::action::CommandLine;
 
 use crate::plan::build::component::ComponentContext;
 use crate::plan::error::PlanError;
-use crate::plan::file::model::{TargetKind, VerifyFile, Words};
+use crate::plan::file::model::{PlanCommand, TargetKind, VerifySpec};
 use crate::plan::files::below;
-use crate::plan::probe::Probe;
+use crate::plan::probe::VerifyProbe;
 
 /// The probe for `verify`. `servers` lists the temporary servers that the run starts.
 pub fn probe(
     context: &ComponentContext<'_>,
-    verify: &VerifyFile,
-    servers: &[Throwaway],
-) -> Result<Probe, PlanError> {
-    let lacks = |key: &str| context.fault(format!("a verification lacks the key `{key}`"));
-    let engine = verify.engine.as_deref().and_then(Engine::parse).ok_or_else(|| lacks("engine"))?;
+    verify: &VerifySpec,
+    servers: &[ThrowawayServer],
+) -> Result<VerifyProbe, PlanError> {
+    let lacks = |key: &str| context.error(format!("a verification lacks the key `{key}`"));
+    let engine = verify.engine.as_deref().and_then(DatabaseEngine::parse).ok_or_else(|| lacks("engine"))?;
     let sql = verify.query.as_deref().ok_or_else(|| lacks("query"))?;
     let (server, database) = if engine.is_embedded() {
         (None, Some(file(context, verify)?))
@@ -27,65 +27,65 @@ pub fn probe(
         (server(context, verify, engine, servers)?, verify.database.clone())
     };
     // Without a temporary server, the query goes to `host` or the machine's own.
-    let socket = server.map(Throwaway::socket);
-    let query = Query {
+    let socket = server.map(ThrowawayServer::socket);
+    let query = SqlQuery {
         sql,
         host: socket.as_deref().or(verify.host.as_deref()),
         port: server.map(|server| server.port).or(verify.port),
-        user: verify.user.as_deref().or(server.map(Throwaway::user)),
+        user: verify.user.as_deref().or(server.map(ThrowawayServer::user)),
         database: database.as_deref(),
-        is_ours: server.is_some(),
+        is_temporary_server: server.is_some(),
     };
     let driver = engines::driver(server.map_or(engine, |server| server.engine));
-    let CommandLine { mut argv, user, .. } = driver.ask(&query).ok_or_else(|| lacks("engine"))?;
+    let CommandLine { mut argv, user, .. } = driver.query_command(&query).ok_or_else(|| lacks("engine"))?;
     if let Some(server) = server {
         argv[0] = server.program(&argv[0]);
     }
-    let line = context.line(&Words(argv), server.is_none() && verify.inside);
+    let line = context.command_line(&PlanCommand(argv), server.is_none() && verify.inside);
     let command = if engine.is_embedded() {
         line
     } else {
-        CommandLine { user, container: server.and_then(Throwaway::container), ..line }
+        CommandLine { user, container: server.and_then(ThrowawayServer::container), ..line }
     };
-    Ok(Probe::Command { command, expect: verify.expect.clone(), contains: verify.contains.clone() })
+    Ok(VerifyProbe::Command { command, expect: verify.expect.clone(), contains: verify.contains.clone() })
 }
 
-fn is_engine(server: &Throwaway, engine: Engine) -> bool {
-    engines::facts(server.engine).dialect == engines::facts(engine).dialect
+fn is_engine(server: &ThrowawayServer, engine: DatabaseEngine) -> bool {
+    engines::properties(server.engine).dialect == engines::properties(engine).dialect
 }
 
 /// The temporary server that a query should go to, if any.
 fn server<'s>(
     context: &ComponentContext<'_>,
-    verify: &VerifyFile,
-    engine: Engine,
-    servers: &'s [Throwaway],
-) -> Result<Option<&'s Throwaway>, PlanError> {
+    verify: &VerifySpec,
+    engine: DatabaseEngine,
+    servers: &'s [ThrowawayServer],
+) -> Result<Option<&'s ThrowawayServer>, PlanError> {
     let is_elsewhere = verify.host.is_some() || verify.port.is_some() || verify.inside;
     if context.file.target.kind != TargetKind::Sandbox || is_elsewhere && verify.dump.is_none() {
         return match &verify.dump {
             Some(_) => {
-                Err(context.fault("a verification can use `dump` only in a sandbox; use `host` or `port`"))
+                Err(context.error("a verification can use `dump` only in a sandbox; use `host` or `port`"))
             }
             None => Ok(None),
         };
     }
-    let is_selected = |server: &&Throwaway| match &verify.dump {
+    let is_selected = |server: &&ThrowawayServer| match &verify.dump {
         Some(name) => server.name == *name,
         None => true,
     };
-    let found: Vec<&Throwaway> =
+    let found: Vec<&ThrowawayServer> =
         servers.iter().filter(|server| is_engine(server, engine)).filter(is_selected).collect();
     match (found.as_slice(), &verify.dump) {
         (&[one], _) => Ok(Some(one)),
         ([], None) => Ok(None),
-        ([], Some(name)) => Err(context.fault(format!(
+        ([], Some(name)) => Err(context.error(format!(
             "no component before this one loads a dump {name:?} of {engine} into a server of the sandbox"
         ))),
         (several, _) => {
             let names: Vec<&str> = several.iter().map(|server| server.name.as_str()).collect();
             let names = names.join(", ");
-            Err(context.fault(format!(
+            Err(context.error(format!(
                 "the sandbox has several servers of {engine}; set `dump` to one of \
                      {names}"
             )))
@@ -94,9 +94,9 @@ fn server<'s>(
 }
 
 /// The path of an embedded database, as its client sees it.
-fn file(context: &ComponentContext<'_>, verify: &VerifyFile) -> Result<String, PlanError> {
+fn file(context: &ComponentContext<'_>, verify: &VerifySpec) -> Result<String, PlanError> {
     let file = verify.database.as_deref().ok_or_else(|| {
-        context.fault("a SQLite verification lacks the key `database` (the file's path under the root)")
+        context.error("a SQLite verification lacks the key `database` (the file's path under the root)")
     })?;
     Ok(if verify.inside { file.to_owned() } else { below(context.root, file).display().to_string() })
 }

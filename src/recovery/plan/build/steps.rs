@@ -2,32 +2,32 @@
 
 use std::time::Duration;
 
-use database::throwaway::Throwaway;
+use database::throwaway::ThrowawayServer;
 use engine::restore::options::literal_pattern;
 use engine::sys::exact_path::{ExactPath, bytes_of, path_of};
-use machine::action::{Action, Check, CommandLine, Stage, Stdin};
+use machine::action::{CommandLine, DoneCheck, PlanAction, RestoreStage, StdinSource};
 use machine::rebuild::bare_metal::NEVER_RESTORED;
 
-use crate::plan::artefact::{Files, Step, Work};
+use crate::plan::artefact::{FilesStep, PlanStep, StepWork};
 use crate::plan::build::component::ComponentContext;
 use crate::plan::build::{graph, sql};
 use crate::plan::error::PlanError;
-use crate::plan::file::model::{OnFailure, TargetKind, VerifyFile, Words};
-use crate::plan::files::shortened;
-use crate::plan::probe::{Compared, Probe, Verify};
+use crate::plan::file::model::{PlanCommand, PlanFailurePolicy, TargetKind, VerifySpec};
+use crate::plan::files::abbreviate_paths;
+use crate::plan::probe::{PathPair, VerifyProbe, VerifyStep};
 
-const RETRIES: u32 = 3;
-const RETRY_DELAY: Duration = Duration::from_secs(5);
+const DEFAULT_RETRIES: u32 = 3;
+const DEFAULT_RETRY_DELAY: Duration = Duration::from_secs(5);
 /// The snapshot directory for attachments, which are not part of the machine's file system.
 const ATTACHMENTS: &str = "/.lifeboat";
 
 impl ComponentContext<'_> {
-    pub fn step(&self, what: &str, title: String, work: Work, needs: Vec<String>) -> Step {
+    pub fn step(&self, what: &str, title: String, work: StepWork, needs: Vec<String>) -> PlanStep {
         let (file, component) = (self.file, self.component);
         let on_failure = component.on_failure.or(file.on_failure).unwrap_or_default();
-        let retries = component.retries.or(file.retries).unwrap_or(RETRIES);
-        let delay = component.retry_delay.or(file.retry_delay).unwrap_or(RETRY_DELAY);
-        Step {
+        let retries = component.retries.or(file.retries).unwrap_or(DEFAULT_RETRIES);
+        let delay = component.retry_delay.or(file.retry_delay).unwrap_or(DEFAULT_RETRY_DELAY);
+        PlanStep {
             id: format!("{}/{what}", self.name),
             component: self.name.to_owned(),
             title,
@@ -37,18 +37,18 @@ impl ComponentContext<'_> {
             needs,
             after: Vec::new(),
             on_failure,
-            retries: if on_failure == OnFailure::Retry { retries } else { 0 },
+            retries: if on_failure == PlanFailurePolicy::Retry { retries } else { 0 },
             retry_delay_seconds: delay.as_secs(),
         }
     }
 
-    pub fn action(&self, action: Action, needs: Vec<String>) -> Step {
+    pub fn action(&self, action: PlanAction, needs: Vec<String>) -> PlanStep {
         let (id, title) = (action.id.clone(), action.title.clone());
-        self.step(&id, title, Work::Action(Box::new(action)), needs)
+        self.step(&id, title, StepWork::Action(Box::new(action)), needs)
     }
 
     /// The step that restores files; its size is added later.
-    pub fn files(&self) -> Step {
+    pub fn files(&self) -> PlanStep {
         let component = self.component;
         let whole = component.paths.iter().any(|path| bytes_of(path).iter().all(|byte| *byte == b'/'));
         let paths = if whole { Vec::new() } else { component.paths.clone() };
@@ -63,9 +63,9 @@ impl ComponentContext<'_> {
         let from = component.from.clone();
         let title = match &from {
             Some(from) => format!("restore {from}"),
-            None => format!("restore {}", shortened(&component.paths)),
+            None => format!("restore {}", abbreviate_paths(&component.paths)),
         };
-        let files = Files {
+        let files = FilesStep {
             from,
             to: component.to.clone().unwrap_or_else(|| "/".into()),
             paths,
@@ -78,45 +78,51 @@ impl ComponentContext<'_> {
             allow_setuid: component.allow_setuid,
             read_back: component.read_back,
             sample: component.sample,
-            ..Files::default()
+            ..FilesStep::default()
         };
-        self.step("restore", title, Work::Files(Box::new(files)), self.after.clone())
+        self.step("restore", title, StepWork::Files(Box::new(files)), self.after.clone())
     }
 
-    pub fn command(&self) -> Result<Step, PlanError> {
+    pub fn command(&self) -> Result<PlanStep, PlanError> {
         let component = self.component;
-        let words = component.run.as_ref().ok_or_else(|| self.fault("it has no `run`"))?;
-        let mut command = self.line(words, component.inside);
+        let words = component.run.as_ref().ok_or_else(|| self.error("it has no `run`"))?;
+        let mut command = self.command_line(words, component.inside);
         command.env = component.environment.clone();
         command.user = component.user.clone();
         if let Some(path) = &component.input {
-            command.stdin = Stdin::Entry(path.clone());
+            command.stdin = StdinSource::Entry(path.clone());
         }
         if let Some(name) = &component.secret {
-            command.stdin = Stdin::Secret(name.clone());
+            command.stdin = StdinSource::Secret(name.clone());
         }
         let check = component.check.as_ref().map(|words| {
-            let line =
-                CommandLine { env: component.environment.clone(), ..self.line(words, component.inside) };
-            Check::Succeeds(CommandLine { user: component.user.clone(), ..line })
+            let line = CommandLine {
+                env: component.environment.clone(),
+                ..self.command_line(words, component.inside)
+            };
+            DoneCheck::Succeeds(CommandLine { user: component.user.clone(), ..line })
         });
         let title = format!("run {}", words.0.join(" "));
-        let action = Action {
+        let action = PlanAction {
             check,
             // With a check, the command can be repeated safely.
             repeatable: component.repeat || component.check.is_some() || component.volatile,
             volatile: component.volatile,
-            ..Action::new(self.name, &title, Stage::Custom, vec![command])
+            ..PlanAction::new(self.name, &title, RestoreStage::Custom, vec![command])
         };
-        Ok(self.step("run", title, Work::Action(Box::new(action)), self.after.clone()))
+        Ok(self.step("run", title, StepWork::Action(Box::new(action)), self.after.clone()))
     }
 
     /// The verification steps, which run after this component's `steps`. `servers` lists the temporary
     /// servers that the run starts.
-    pub fn verifications(&self, steps: &[Step], servers: &[Throwaway]) -> Result<Vec<Step>, PlanError> {
-        let ends = graph::ends_of(steps, self.name);
+    pub fn verifications(
+        &self,
+        steps: &[PlanStep],
+        servers: &[ThrowawayServer],
+    ) -> Result<Vec<PlanStep>, PlanError> {
+        let ends = graph::final_steps_of(steps, self.name);
         let after = if ends.is_empty() { self.after.clone() } else { ends };
-        let mut made: Vec<Step> = Vec::new();
+        let mut made: Vec<PlanStep> = Vec::new();
         for (number, verify) in self.component.verify.iter().enumerate() {
             let probe = self.probe(verify, servers)?;
             let within_seconds = verify.within.unwrap_or_default().as_secs();
@@ -126,39 +132,39 @@ impl ComponentContext<'_> {
                 count => format!("verify-{}-{}", verify.kind, count + 1),
             };
             let title = format!("verify {}", describe(&probe));
-            let work = Work::Verify(Box::new(Verify { probe, within_seconds }));
+            let work = StepWork::Verify(Box::new(VerifyStep { probe, within_seconds }));
             made.push(self.step(&what, title, work, after.clone()));
         }
         Ok(made)
     }
 
-    fn probe(&self, verify: &VerifyFile, servers: &[Throwaway]) -> Result<Probe, PlanError> {
+    fn probe(&self, verify: &VerifySpec, servers: &[ThrowawayServer]) -> Result<VerifyProbe, PlanError> {
         let need = |value: &Option<String>, key: &str| {
-            value.clone().ok_or_else(|| self.fault(format!("a verification lacks the key `{key}`")))
+            value.clone().ok_or_else(|| self.error(format!("a verification lacks the key `{key}`")))
         };
         Ok(match verify.kind.as_str() {
             "sql" => sql::probe(self, verify, servers)?,
-            "http" => Probe::Http {
+            "http" => VerifyProbe::Http {
                 url: need(&verify.url, "url")?,
                 status: verify.status,
                 contains: verify.contains.clone(),
             },
-            "file" => Probe::File {
+            "file" => VerifyProbe::File {
                 path: need(&verify.path, "path")?,
                 contains: verify.contains.clone(),
                 min_bytes: verify.min_size,
             },
             "checksum" => self.checksum(verify)?,
-            "port" => Probe::Port {
+            "port" => VerifyProbe::Port {
                 host: verify.host.clone().unwrap_or_else(|| "127.0.0.1".into()),
-                port: verify.port.ok_or_else(|| self.fault("a verification lacks the key `port`"))?,
+                port: verify.port.ok_or_else(|| self.error("a verification lacks the key `port`"))?,
             },
             "unit" => self.unit(&need(&verify.unit, "unit")?),
             _ => {
                 let words =
-                    verify.run.as_ref().ok_or_else(|| self.fault("a verification lacks the key `run`"))?;
-                Probe::Command {
-                    command: self.line(words, verify.inside),
+                    verify.run.as_ref().ok_or_else(|| self.error("a verification lacks the key `run`"))?;
+                VerifyProbe::Command {
+                    command: self.command_line(words, verify.inside),
                     expect: verify.expect.clone(),
                     contains: verify.contains.clone(),
                 }
@@ -167,44 +173,44 @@ impl ComponentContext<'_> {
     }
 
     /// Checks that `unit` is active or, if the restored system is not running, that it is enabled.
-    fn unit(&self, unit: &str) -> Probe {
+    fn unit(&self, unit: &str) -> VerifyProbe {
         let words = match self.file.target.kind {
             TargetKind::RunningSystem if self.root == "/" => {
                 vec!["systemctl", "is-active", "--quiet", "--", unit]
             }
             _ => vec!["systemctl", "--root", self.root, "is-enabled", "--quiet", "--", unit],
         };
-        let words = Words(words.into_iter().map(str::to_owned).collect());
-        Probe::Command { command: self.line(&words, false), expect: None, contains: None }
+        let words = PlanCommand(words.into_iter().map(str::to_owned).collect());
+        VerifyProbe::Command { command: self.command_line(&words, false), expect: None, contains: None }
     }
 
-    fn checksum(&self, verify: &VerifyFile) -> Result<Probe, PlanError> {
+    fn checksum(&self, verify: &VerifySpec) -> Result<VerifyProbe, PlanError> {
         let component = self.component;
         let to = ExactPath(component.to.as_deref().unwrap_or("/").into());
-        let all: Vec<Compared> = match &component.from {
-            Some(from) => vec![Compared { from: from.clone(), to }],
+        let all: Vec<PathPair> = match &component.from {
+            Some(from) => vec![PathPair { from: from.clone(), to }],
             None => component
                 .paths
                 .iter()
-                .map(|path| Compared { from: path.clone(), to: join(&to, bytes_of(path)) })
+                .map(|path| PathPair { from: path.clone(), to: join(&to, bytes_of(path)) })
                 .collect(),
         };
         let paths = match (&verify.path, component.kind.as_str()) {
             (None, "files") => all,
             (None, _) => {
-                return Err(self.fault("a checksum here needs the key `path`"));
+                return Err(self.error("a checksum here needs the key `path`"));
             }
             // `path` is relative to the target root, so map it back to its location in the snapshot.
             (Some(path), _) => {
                 let path = ExactPath(path.into());
                 let within = all.iter().find_map(|one| {
                     let rest = path.strip_prefix(&*one.to).ok()?;
-                    Some(Compared { from: join(&one.from, bytes_of(rest)), to: path.clone() })
+                    Some(PathPair { from: join(&one.from, bytes_of(rest)), to: path.clone() })
                 });
-                vec![within.unwrap_or_else(|| Compared { from: path.clone(), to: path.clone() })]
+                vec![within.unwrap_or_else(|| PathPair { from: path.clone(), to: path.clone() })]
             }
         };
-        Ok(Probe::Checksum { paths, exclude: component.exclude.clone() })
+        Ok(VerifyProbe::Checksum { paths, exclude: component.exclude.clone() })
     }
 }
 
@@ -216,15 +222,15 @@ fn join(base: &ExactPath, rest: &[u8]) -> ExactPath {
     ExactPath(path_of([&base[..end], b"/", &rest[start..]].concat()))
 }
 
-fn describe(probe: &Probe) -> String {
+fn describe(probe: &VerifyProbe) -> String {
     match probe {
-        Probe::Command { command, .. } => command.display(),
-        Probe::Http { url, .. } => url.clone(),
-        Probe::File { path, .. } => format!("the file {path}"),
-        Probe::Checksum { paths, .. } => {
+        VerifyProbe::Command { command, .. } => command.display(),
+        VerifyProbe::Http { url, .. } => url.clone(),
+        VerifyProbe::File { path, .. } => format!("the file {path}"),
+        VerifyProbe::Checksum { paths, .. } => {
             let paths: Vec<ExactPath> = paths.iter().map(|path| path.to.clone()).collect();
-            format!("the contents of {}", shortened(&paths))
+            format!("the contents of {}", abbreviate_paths(&paths))
         }
-        Probe::Port { host, port } => format!("port {port} of {host}"),
+        VerifyProbe::Port { host, port } => format!("port {port} of {host}"),
     }
 }

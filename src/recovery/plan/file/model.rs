@@ -5,10 +5,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use engine::restore::options::Sample;
+use engine::restore::options::FileSample;
 use engine::sys::exact_path::ExactPath;
-use machine::action::{Action, DiskIdentity};
-use machine::container::inside::Inside;
+use machine::action::{DiskIdentity, PlanAction};
+use machine::container::exec::ContainerExec;
 use serde::{Deserialize, Deserializer, de::Error as _};
 use support::schema::values::{duration, list, size};
 
@@ -26,21 +26,21 @@ pub struct PlanFile {
     #[serde(default, deserialize_with = "duration")]
     pub rpo: Option<Duration>,
     pub parallel: Option<usize>,
-    pub on_failure: Option<OnFailure>,
+    pub on_failure: Option<PlanFailurePolicy>,
     pub retries: Option<u32>,
     #[serde(default, deserialize_with = "duration")]
     pub retry_delay: Option<Duration>,
     #[serde(default, deserialize_with = "list")]
     pub protect: Vec<DiskName>,
     #[serde(default)]
-    pub cleanup: Vec<Words>,
-    pub target: TargetFile,
+    pub cleanup: Vec<PlanCommand>,
+    pub target: TargetSpec,
     #[serde(default)]
-    pub disk: Vec<DiskFile>,
+    pub disk: Vec<DiskSpec>,
     #[serde(default)]
-    pub interface: Vec<InterfaceFile>,
+    pub interface: Vec<InterfaceSpec>,
     #[serde(default)]
-    pub component: BTreeMap<String, Component>,
+    pub component: BTreeMap<String, ComponentSpec>,
     /// Whether the caller verifies the restored data itself. Set by recoveries; not available in plan files.
     #[serde(skip)]
     pub is_compared: bool,
@@ -49,7 +49,7 @@ pub struct PlanFile {
 impl PlanFile {
     /// A plan without components, in which every optional key is missing.
     pub fn new(name: impl Into<String>, kind: TargetKind, root: Option<String>) -> Self {
-        let target = TargetFile { kind, root, ..TargetFile::default() };
+        let target = TargetSpec { kind, root, ..TargetSpec::default() };
         Self { schema: SCHEMA.into(), name: name.into(), target, ..Self::default() }
     }
 }
@@ -57,7 +57,7 @@ impl PlanFile {
 /// How a failed step affects the other steps.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, serde::Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum OnFailure {
+pub enum PlanFailurePolicy {
     #[default]
     Halt,
     Continue,
@@ -66,7 +66,7 @@ pub enum OnFailure {
 
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct TargetFile {
+pub struct TargetSpec {
     pub kind: TargetKind,
     pub root: Option<String>,
     pub image: Option<String>,
@@ -87,7 +87,7 @@ pub struct TargetFile {
 /// A network interface that keeps its captured name on other hardware.
 #[derive(Clone, Debug, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct InterfaceFile {
+pub struct InterfaceSpec {
     pub name: String,
     pub mac: String,
 }
@@ -105,7 +105,7 @@ pub enum TargetKind {
 /// Maps a disk in the snapshot to its replacement.
 #[derive(Clone, Debug, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct DiskFile {
+pub struct DiskSpec {
     pub from: DiskName,
     pub to: DiskName,
     #[serde(default, deserialize_with = "size")]
@@ -138,7 +138,7 @@ impl DiskName {
     }
 
     /// The text that `parse` reads, with the most reliable part of a device's identity.
-    pub fn written(&self) -> String {
+    pub fn to_spec(&self) -> String {
         match self {
             DiskName::Image(path) => format!("image:{path}"),
             DiskName::Device(DiskIdentity { wwn: Some(wwn), .. }) => format!("wwn:{}", wwn.trim()),
@@ -157,9 +157,9 @@ impl<'de> Deserialize<'de> for DiskName {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Words(pub Vec<String>);
+pub struct PlanCommand(pub Vec<String>);
 
-impl<'de> Deserialize<'de> for Words {
+impl<'de> Deserialize<'de> for PlanCommand {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         #[derive(Deserialize)]
         #[serde(untagged)]
@@ -177,7 +177,7 @@ impl<'de> Deserialize<'de> for Words {
 /// One component. Its keys have already been validated against its kind.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-pub struct Component {
+pub struct ComponentSpec {
     pub kind: String,
     #[serde(deserialize_with = "list")]
     pub needs: Vec<String>,
@@ -188,14 +188,14 @@ pub struct Component {
     pub rto: Option<Duration>,
     #[serde(deserialize_with = "duration")]
     pub rpo: Option<Duration>,
-    pub on_failure: Option<OnFailure>,
+    pub on_failure: Option<PlanFailurePolicy>,
     pub retries: Option<u32>,
     #[serde(deserialize_with = "duration")]
     pub retry_delay: Option<Duration>,
     #[serde(deserialize_with = "duration")]
     pub time_limit: Option<Duration>,
-    pub verify: Vec<VerifyFile>,
-    pub cleanup: Vec<Words>,
+    pub verify: Vec<VerifySpec>,
+    pub cleanup: Vec<PlanCommand>,
     #[serde(deserialize_with = "list")]
     pub paths: Vec<ExactPath>,
     pub from: Option<ExactPath>,
@@ -211,7 +211,7 @@ pub struct Component {
     pub read_back: bool,
     /// For `files`: restore only this sample. Set by drills; not available in plan files.
     #[serde(skip)]
-    pub sample: Option<Sample>,
+    pub sample: Option<FileSample>,
     #[serde(deserialize_with = "list")]
     pub only: Vec<String>,
     pub method: Option<String>,
@@ -232,16 +232,16 @@ pub struct Component {
     pub file: Option<String>,
     /// For `databases` in a sandbox: the container that already runs their server. Not available in plan files.
     #[serde(skip)]
-    pub container: Option<Inside>,
+    pub container: Option<ContainerExec>,
     /// The only step of a component generated by a rescue or drill. Not available in plan files.
     #[serde(skip)]
-    pub action: Option<Action>,
+    pub action: Option<PlanAction>,
     pub at: Option<String>,
     pub timeline: Option<u32>,
     pub map: BTreeMap<String, String>,
     pub settings: BTreeMap<String, String>,
-    pub run: Option<Words>,
-    pub check: Option<Words>,
+    pub run: Option<PlanCommand>,
+    pub check: Option<PlanCommand>,
     pub repeat: bool,
     pub volatile: bool,
     pub bin_dir: Option<String>,
@@ -253,7 +253,7 @@ pub struct Component {
     pub user: Option<String>,
 }
 
-impl Component {
+impl ComponentSpec {
     /// A component of this `kind` that waits for the components `needs`.
     pub fn new<N: Into<String>>(kind: &str, needs: impl IntoIterator<Item = N>) -> Self {
         Self { kind: kind.into(), needs: needs.into_iter().map(Into::into).collect(), ..Self::default() }
@@ -269,7 +269,7 @@ impl Component {
 /// One verification. Its keys have already been validated against its kind.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-pub struct VerifyFile {
+pub struct VerifySpec {
     pub kind: String,
     #[serde(deserialize_with = "duration")]
     pub within: Option<Duration>,
@@ -282,7 +282,7 @@ pub struct VerifyFile {
     pub url: Option<String>,
     pub status: Option<u16>,
     pub contains: Option<String>,
-    pub run: Option<Words>,
+    pub run: Option<PlanCommand>,
     pub inside: bool,
     pub path: Option<String>,
     #[serde(deserialize_with = "size")]

@@ -6,18 +6,18 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use engine::base::duration::spell;
+use engine::base::duration::format_duration;
 use engine::sys::exact_path::ExactPath;
 use engine::text::escape;
 
 use crate::plan::file::model::{
-    Component, DiskFile, DiskName, InterfaceFile, OnFailure, PlanFile, TargetFile, TargetKind, VerifyFile,
-    Words,
+    ComponentSpec, DiskName, DiskSpec, InterfaceSpec, PlanCommand, PlanFailurePolicy, PlanFile, TargetKind,
+    TargetSpec, VerifySpec,
 };
 
 /// A table of a plan file.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Table {
+pub enum PlanTable {
     Top,
     Target,
     Disk(usize),
@@ -29,18 +29,18 @@ pub enum Table {
 
 /// The comments and component order of a plan file. Comments are given without `#`, and may contain anything.
 #[derive(Clone, Debug, Default)]
-pub struct Layout {
-    pub head: String,
+pub struct PlanLayout {
+    pub header: String,
     /// The components that come first, in this order; the others follow by name.
     pub order: Vec<String>,
     /// Comments on the line of a key.
-    pub beside: BTreeMap<(Table, &'static str), String>,
+    pub inline_comments: BTreeMap<(PlanTable, &'static str), String>,
     /// Comments after the keys of a table.
-    pub below: BTreeMap<Table, String>,
-    pub tail: String,
+    pub table_comments: BTreeMap<PlanTable, String>,
+    pub footer: String,
 }
 
-type Keys = Vec<(&'static str, Option<String>)>;
+type TomlEntries = Vec<(&'static str, Option<String>)>;
 
 /// The printed fields of a struct, in this order; those after the semicolon are not printed.
 macro_rules! keys {
@@ -50,48 +50,52 @@ macro_rules! keys {
     }};
 }
 
-pub fn render(file: &PlanFile, layout: &Layout) -> String {
-    let mut text = comment(&layout.head);
-    let mut table = |table: Table, header: &str, keys: Keys| {
+pub fn render(file: &PlanFile, layout: &PlanLayout) -> String {
+    let mut text = comment(&layout.header);
+    let mut table = |table: PlanTable, header: &str, keys: TomlEntries| {
         text.push_str(if text.is_empty() { "" } else { "\n" });
         text.push_str(header);
         for (key, value) in keys.into_iter().filter_map(|(key, value)| Some((key, value?))) {
-            let beside = layout.beside.get(&(table.clone(), key));
+            let beside = layout.inline_comments.get(&(table.clone(), key));
             let beside = beside.map(|text| format!("   # {}", escape::text(text))).unwrap_or_default();
             text.push_str(&format!("{key} = {value}{beside}\n"));
         }
-        text.extend(layout.below.get(&table).map(|below| comment(below)));
+        text.extend(layout.table_comments.get(&table).map(|below| comment(below)));
     };
     let top = keys!(file => PlanFile {
         schema, name, snapshot, rto, rpo, parallel, on_failure, retries, retry_delay, protect, cleanup;
         target, disk, interface, component, is_compared
     });
-    table(Table::Top, "", top);
-    let target = keys!(&file.target => TargetFile {
+    table(PlanTable::Top, "", top);
+    let target = keys!(&file.target => TargetSpec {
         kind, root, image, size, keep, room, same_hardware, host_name, new_machine_id, new_ssh_host_keys
     });
-    table(Table::Target, "[target]\n", target);
+    table(PlanTable::Target, "[target]\n", target);
     for (number, disk) in file.disk.iter().enumerate() {
-        table(Table::Disk(number), "[[disk]]\n", keys!(disk => DiskFile { from, to, size, wipe }));
+        table(PlanTable::Disk(number), "[[disk]]\n", keys!(disk => DiskSpec { from, to, size, wipe }));
     }
     for (number, one) in file.interface.iter().enumerate() {
-        table(Table::Interface(number), "[[interface]]\n", keys!(one => InterfaceFile { name, mac }));
+        table(PlanTable::Interface(number), "[[interface]]\n", keys!(one => InterfaceSpec { name, mac }));
     }
-    let mut components: Vec<(&String, &Component)> = file.component.iter().collect();
+    let mut components: Vec<(&String, &ComponentSpec)> = file.component.iter().collect();
     components
         .sort_by_key(|(name, _)| layout.order.iter().position(|own| own == *name).unwrap_or(usize::MAX));
     for (name, component) in components {
         let path = format!("component.{}", key(name));
-        table(Table::Component(name.clone()), &format!("[{path}]\n"), component_keys(component));
+        table(PlanTable::Component(name.clone()), &format!("[{path}]\n"), component_keys(component));
         for (number, verify) in component.verify.iter().enumerate() {
-            table(Table::Verify(name.clone(), number), &format!("[[{path}.verify]]\n"), verify_keys(verify));
+            table(
+                PlanTable::Verify(name.clone(), number),
+                &format!("[[{path}.verify]]\n"),
+                verify_keys(verify),
+            );
         }
     }
-    if layout.tail.is_empty() { text } else { text + "\n" + &comment(&layout.tail) }
+    if layout.footer.is_empty() { text } else { text + "\n" + &comment(&layout.footer) }
 }
 
-fn component_keys(component: &Component) -> Keys {
-    keys!(component => Component {
+fn component_keys(component: &ComponentSpec) -> TomlEntries {
+    keys!(component => ComponentSpec {
         kind, needs, group, order, snapshot, rto, rpo, on_failure, retries, retry_delay, time_limit, cleanup,
         paths, from, to, only, exclude, overwrite, delete, owners, untrusted, allow_devices, allow_setuid,
         read_back, method, databases, r#as, tables, accept, bin_dir, run_as, inside, user, environment, input,
@@ -100,8 +104,8 @@ fn component_keys(component: &Component) -> Keys {
     })
 }
 
-fn verify_keys(verify: &VerifyFile) -> Keys {
-    keys!(verify => VerifyFile {
+fn verify_keys(verify: &VerifySpec) -> TomlEntries {
+    keys!(verify => VerifySpec {
         kind, within, engine, database, dump, user, host, port, query, url, status, run, inside, path,
         min_size, unit, expect, contains
     })
@@ -128,7 +132,7 @@ pub fn quoted(text: &str) -> String {
 }
 
 /// A value that can be written as TOML.
-trait Value {
+trait ToToml {
     /// The text for an empty value that must be written explicitly.
     const EMPTY: &str = "[]";
 
@@ -138,7 +142,7 @@ trait Value {
 
 macro_rules! values {
     ($($($kind:ty),+: |$value:ident| $text:expr;)*) => {
-        $($(impl Value for $kind {
+        $($(impl ToToml for $kind {
             fn toml(&self) -> Option<String> {
                 let $value = self;
                 $text
@@ -149,13 +153,13 @@ macro_rules! values {
 
 values! {
     u16, u32, u64, usize, i64: |number| Some(number.to_string());
-    Duration: |duration| Some(quoted(&spell(*duration)));
-    ExactPath: |path| Some(quoted(&path.written()));
-    Words: |words| words.0.toml();
-    OnFailure, TargetKind: |word| serde_json::to_value(word).ok()?.as_str().map(quoted);
+    Duration: |duration| Some(quoted(&format_duration(*duration)));
+    ExactPath: |path| Some(quoted(&path.encode()));
+    PlanCommand: |words| words.0.toml();
+    PlanFailurePolicy, TargetKind: |word| serde_json::to_value(word).ok()?.as_str().map(quoted);
 }
 
-impl Value for bool {
+impl ToToml for bool {
     const EMPTY: &str = "false";
 
     fn toml(&self) -> Option<String> {
@@ -163,7 +167,7 @@ impl Value for bool {
     }
 }
 
-impl Value for String {
+impl ToToml for String {
     fn toml(&self) -> Option<String> {
         // A script stays readable, line by line.
         let is_script = self.ends_with('\n') && !self.contains("'''") && escape::lines(self) == **self;
@@ -171,27 +175,27 @@ impl Value for String {
     }
 }
 
-impl Value for DiskName {
+impl ToToml for DiskName {
     fn toml(&self) -> Option<String> {
-        Some(quoted(&self.written()))
+        Some(quoted(&self.to_spec()))
     }
 }
 
-impl<T: Value> Value for Option<T> {
+impl<T: ToToml> ToToml for Option<T> {
     fn toml(&self) -> Option<String> {
         // A key that is set to `false` is not the same as a missing one.
         self.as_ref().map(|value| value.toml().unwrap_or_else(|| T::EMPTY.to_owned()))
     }
 }
 
-impl<T: Value> Value for Vec<T> {
+impl<T: ToToml> ToToml for Vec<T> {
     fn toml(&self) -> Option<String> {
-        let items: Vec<String> = self.iter().filter_map(Value::toml).collect();
+        let items: Vec<String> = self.iter().filter_map(ToToml::toml).collect();
         (!items.is_empty()).then(|| format!("[{}]", items.join(", ")))
     }
 }
 
-impl Value for BTreeMap<String, String> {
+impl ToToml for BTreeMap<String, String> {
     fn toml(&self) -> Option<String> {
         let pair = |(name, text): (&String, &String)| format!("{} = {}", key(name), quoted(text));
         let pairs: Vec<String> = self.iter().map(pair).collect();

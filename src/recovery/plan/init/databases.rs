@@ -6,16 +6,16 @@
 use std::path::Path;
 
 use database::engines;
-use database::resident::{self, Resident};
+use database::resident::{self, ResidentServer};
 use engine::repo::snapshot::Snapshot;
 use engine::repo::snapshot::attachment::{Attachment, KIND_DATABASE};
-use engine::repo::snapshot::engine::Engine;
+use engine::repo::snapshot::engine::DatabaseEngine;
 use engine::repo::wal::base::has_window;
 use engine::text::escape;
 
-use crate::plan::file::model::{Component, OnFailure, TargetKind};
-use crate::plan::file::render::{Table, quoted};
-use crate::plan::init::{Context, Draft};
+use crate::plan::file::model::{ComponentSpec, PlanFailurePolicy, TargetKind};
+use crate::plan::file::render::{PlanTable, quoted};
+use crate::plan::init::{InitContext, PlanFileDraft};
 
 fn dumps(snapshot: &Snapshot) -> Vec<&Attachment> {
     let is_dump = |one: &&Attachment| one.kind == KIND_DATABASE && one.fault.is_none();
@@ -23,7 +23,7 @@ fn dumps(snapshot: &Snapshot) -> Vec<&Attachment> {
 }
 
 /// True if the plan has nothing to restore but databases. Their dumps are streamed, not written as files.
-pub fn are_all(context: &Context<'_>) -> bool {
+pub fn is_databases_only(context: &InitContext<'_>) -> bool {
     context.kind == TargetKind::RunningSystem
         && context.state.is_none()
         && context.snapshot.sources.iter().all(|path| path.starts_with("/.lifeboat/"))
@@ -32,12 +32,13 @@ pub fn are_all(context: &Context<'_>) -> bool {
 
 /// The data directory of the server that `dump` came from, if a file copy of it is unusable.
 fn directory(dump: &Attachment) -> Option<&str> {
-    let is_server = dump.engine().is_some_and(Engine::has_server) && !dump.details.contains_key("container");
+    let is_server =
+        dump.engine().is_some_and(DatabaseEngine::has_server) && !dump.details.contains_key("container");
     dump.details.get("data_directory").map(String::as_str).filter(|_| is_server)
 }
 
 /// Patterns that exclude the files of database servers that have dumps, but not their settings.
-pub fn torn(snapshot: &Snapshot) -> Vec<String> {
+pub fn data_dir_excludes(snapshot: &Snapshot) -> Vec<String> {
     let directories = dumps(snapshot).into_iter().filter_map(directory).map(escape::glob);
     directories.flat_map(|dir| [format!("{dir}/*"), format!("!{dir}/*.conf")]).collect()
 }
@@ -48,19 +49,19 @@ pub fn is_dumped(snapshot: &Snapshot, dir: &Path) -> bool {
 }
 
 /// Like `torn`, for a machine that is rebuilt.
-pub fn torn_in_rebuild(snapshot: &Snapshot) -> Vec<String> {
-    dumps(snapshot).into_iter().flat_map(resident::torn).collect()
+pub fn rebuild_excludes(snapshot: &Snapshot) -> Vec<String> {
+    dumps(snapshot).into_iter().flat_map(resident::inconsistent_files).collect()
 }
 
 /// Whether a rebuild loads `dump`. The others need programs that only run once the machine has started.
 pub fn is_loaded_in_rebuild(dump: &Attachment) -> bool {
-    let is_file = dump.engine().is_some_and(Engine::is_file) && dump.details.contains_key("path");
-    is_file || Resident::of(dump, "/").is_some()
+    let is_file = dump.engine().is_some_and(DatabaseEngine::is_file) && dump.details.contains_key("path");
+    is_file || ResidentServer::of(dump, "/").is_some()
 }
 
 /// The options with which `database restore` loads `dump` after the rebuilt machine has booted.
 pub fn options_after_rebuild(dump: &Attachment) -> String {
-    match resident::directory(dump).filter(|_| dump.engine().is_some_and(Engine::is_base_backup)) {
+    match resident::directory(dump).filter(|_| dump.engine().is_some_and(DatabaseEngine::is_base_backup)) {
         _ if has_window(dump) => "--at latest --replace".into(),
         Some(directory) => format!("--to {}", escape::shell(directory)),
         None => "--replace".into(),
@@ -68,69 +69,72 @@ pub fn options_after_rebuild(dump: &Attachment) -> String {
 }
 
 /// Adds the database section of a bare-metal plan.
-fn rebuilt(context: &Context<'_>, dumps: &[&Attachment], draft: &mut Draft) {
+fn add_bare_metal(context: &InitContext<'_>, dumps: &[&Attachment], draft: &mut PlanFileDraft) {
     let (now, later): (Vec<&Attachment>, Vec<&Attachment>) =
         dumps.iter().partition(|dump| is_loaded_in_rebuild(dump));
-    let table = Table::Component("files".into());
+    let table = PlanTable::Component("files".into());
     if !later.is_empty() {
-        draft.below(&table, "\nThese databases are restored when the machine has started:");
+        draft.comment_table(&table, "\nThese databases are restored when the machine has started:");
     }
     for dump in later {
         let (name, options) = (escape::shell(&dump.name), options_after_rebuild(dump));
-        draft.below(&table, &format!("  lifeboat database restore {} {name} {options}", context.named));
+        draft.comment_table(
+            &table,
+            &format!("  lifeboat database restore {} {name} {options}", context.snapshot_spec),
+        );
     }
     if !now.is_empty() {
-        let loading = Component {
+        let loading = ComponentSpec {
             only: now.iter().map(|dump| dump.name.clone()).collect(),
             method: Some("replace".into()),
-            on_failure: Some(OnFailure::Continue),
-            ..Component::new("databases", ["files"])
+            on_failure: Some(PlanFailurePolicy::Continue),
+            ..ComponentSpec::new("databases", ["files"])
         };
         let table = draft.add("databases", loading);
-        draft.beside(&table, "kind", "from their dumps, by the machine's own programs");
+        draft.comment_key(&table, "kind", "from their dumps, by the machine's own programs");
     }
 }
 
 /// Adds the components that load the snapshot's dumps, where a server is running or can be started.
-pub(super) fn add(context: &Context<'_>, draft: &mut Draft) {
+pub(super) fn add(context: &InitContext<'_>, draft: &mut PlanFileDraft) {
     let dumps = dumps(context.snapshot);
     if dumps.is_empty() {
         return;
     }
     if context.kind == TargetKind::BareMetal {
-        return rebuilt(context, &dumps, draft);
+        return add_bare_metal(context, &dumps, draft);
     }
     let in_sandbox = context.kind == TargetKind::Sandbox;
-    let table = Table::Component("databases".into());
-    let mut component = Component::new("databases", (!are_all(context)).then_some("files"));
+    let table = PlanTable::Component("databases".into());
+    let mut component = ComponentSpec::new("databases", (!is_databases_only(context)).then_some("files"));
     for dump in &dumps {
         let engine = dump.engine.as_deref().unwrap_or_default();
         let version = dump.version.as_deref().unwrap_or_default();
-        draft.below(&table, &format!("{}: {engine} {version}", dump.name));
-        let is_program = dump.engine() == Some(Engine::Command)
-            || dump.engine().is_some_and(Engine::is_file) && !dump.details.contains_key("path");
+        draft.comment_table(&table, &format!("{}: {engine} {version}", dump.name));
+        let is_program = dump.engine() == Some(DatabaseEngine::Command)
+            || dump.engine().is_some_and(DatabaseEngine::is_file) && !dump.details.contains_key("path");
         component.exclude.extend((in_sandbox && is_program).then(|| dump.name.clone()));
     }
-    draft.beside(&table, "exclude", "loaded by a separate program: write a `command` for it");
+    draft.comment_key(&table, "exclude", "loaded by a separate program: write a `command` for it");
     let more = if in_sandbox {
         "Each gets its own server, removed with the sandbox; its socket is in\n\
          /run/lifeboat/NAME there, its port on the sandbox's loopback."
     } else {
         "method = \"replace\"   # replace an existing database; engine `command` always needs it"
     };
-    draft.below(&table, more);
+    draft.comment_table(&table, more);
     let loaded = dumps.iter().filter(|dump| !component.exclude.contains(&dump.name));
-    loaded.filter_map(|dump| query(dump)).for_each(|example| draft.below(&table, &example));
+    loaded.filter_map(|dump| example_query(dump)).for_each(|example| draft.comment_table(&table, &example));
     draft.add("databases", component);
 }
 
 /// A commented-out example verification, since only the user knows what a dump should contain.
-fn query(dump: &Attachment) -> Option<String> {
-    let facts = engines::facts(dump.engine()?);
+fn example_query(dump: &Attachment) -> Option<String> {
+    let facts = engines::properties(dump.engine()?);
     let (engine, expect) = facts.dialect?;
     let database = dump.details.get("path").filter(|_| engine.is_embedded());
     let mut subject = dump.files.iter().filter(|file| file.role == "dump").map(|file| &file.subject);
-    let database = database.or(subject.rfind(|name| !facts.common.contains(&name.as_str())));
+    let database = database.or(subject.rfind(|name| !facts.default_databases.contains(&name.as_str())));
     Some(format!(
         r#"[[component.databases.verify]]
 kind = "sql"
@@ -175,7 +179,8 @@ mod tests {
         }))
         .unwrap();
         let kind = TargetKind::BareMetal;
-        let context = Context { name: "m", named: "latest", snapshot: &snapshot, kind, state: None };
+        let context =
+            InitContext { name: "m", snapshot_spec: "latest", snapshot: &snapshot, kind, state: None };
         let text = init::write(&context);
         let file = check(&text).unwrap_or_else(|mistakes| panic!("{mistakes:?}\n{text}"));
         assert!(file.component["files"].read_back);

@@ -6,25 +6,25 @@ use engine::sys::file::absolute;
 use engine::text::format::size;
 use machine::action::DiskIdentity;
 use machine::model::SystemState;
-use machine::model::storage::{Device, DeviceKind, Disk};
+use machine::model::storage::{DeviceKind, PhysicalDisk, StorageDevice};
 use machine::rebuild::bare_metal::identity_of;
-use machine::rebuild::hardware::Card;
+use machine::rebuild::hardware::TargetInterface;
 
-use crate::plan::file::model::{DiskFile, DiskName, InterfaceFile};
-use crate::plan::init::is_own;
+use crate::plan::file::model::{DiskName, DiskSpec, InterfaceSpec};
+use crate::plan::init::is_permanent_disk;
 use crate::rescue::error::RescueError;
 
 /// The value that lets the user pick the disks from a list.
 pub const ASK: &str = "ask";
 
 /// The disks that belong to the machine; those with `/` come first.
-pub fn own(state: &SystemState) -> Vec<(&Device, &Disk)> {
+pub fn system_disks(state: &SystemState) -> Vec<(&StorageDevice, &PhysicalDisk)> {
     let storage = &state.storage;
     let root =
         storage.mounts.iter().rfind(|mount| mount.target == "/").and_then(|mount| mount.device.as_ref());
     let below_root = root.map(|key| storage.disks_below(key)).unwrap_or_default();
     let mut disks = Vec::new();
-    for device in storage.devices.iter().filter(|device| is_own(state, &device.key)) {
+    for device in storage.devices.iter().filter(|device| is_permanent_disk(state, &device.key)) {
         if let DeviceKind::Disk(disk) = &device.kind {
             disks.push((device, disk));
         }
@@ -34,7 +34,7 @@ pub fn own(state: &SystemState) -> Vec<(&Device, &Disk)> {
 }
 
 /// Parses `[OLD=]NEW` and normalises it, so that it does not depend on the working directory.
-pub fn spell(typed: &str) -> Result<String, String> {
+pub fn normalize(typed: &str) -> Result<String, String> {
     if typed == ASK {
         return Ok(ASK.into());
     }
@@ -59,38 +59,44 @@ fn split(typed: &str) -> (Option<&str>, &str) {
 }
 
 /// The mapping for `named` disks, in normalised form. Those without `OLD=` replace the remaining old disks in order.
-pub fn of(
+pub fn map_disks(
     state: &SystemState,
     named: &[String],
     size_bytes: Option<u64>,
     wipe: bool,
-) -> Result<Vec<DiskFile>, RescueError> {
-    let mut free = own(state);
+) -> Result<Vec<DiskSpec>, RescueError> {
+    let mut free = system_disks(state);
     let known = describe(&free);
     let mut named: Vec<(Option<&str>, &str)> = named.iter().map(|one| split(one)).collect();
     named.sort_by_key(|(old, _)| old.is_none());
     let mut mapped = Vec::new();
     for (old, new) in named {
-        let is_meant = |(device, disk): &(&Device, &Disk)| {
+        let is_meant = |(device, disk): &(&StorageDevice, &PhysicalDisk)| {
             let serial = DiskIdentity { serial: old.map(str::to_owned), ..DiskIdentity::default() };
             let name = old.and_then(|old| DiskName::parse(old).ok()).unwrap_or(DiskName::Device(serial));
             old.is_none_or(|old| device.name.strip_prefix("/dev/") == Some(old))
-                || matches!(name, DiskName::Device(name) if name.names(&identity_of(device, disk)))
+                || matches!(name, DiskName::Device(name) if name.identifies(&identity_of(device, disk)))
         };
         let Some((device, disk)) = free.iter().position(is_meant).map(|at| free.remove(at)) else {
-            return Err(RescueError::Unfit(format!("{new} has no disk to replace; the machine had {known}")));
+            return Err(RescueError::Infeasible(format!(
+                "{new} has no disk to replace; the machine had {known}"
+            )));
         };
-        let to = DiskName::parse(new).map_err(RescueError::Unfit)?;
+        let to = DiskName::parse(new).map_err(RescueError::Infeasible)?;
         let size = size_bytes.filter(|_| matches!(to, DiskName::Image(_)));
-        mapped.push(DiskFile { from: DiskName::Device(identity_of(device, disk)), to, size, wipe });
+        mapped.push(DiskSpec { from: DiskName::Device(identity_of(device, disk)), to, size, wipe });
     }
     Ok(mapped)
 }
 
 /// Parses `OLD=NEW`, where `NEW` is a MAC address or the name of an interface in `here`.
-pub fn card(state: &SystemState, typed: &str, here: &[Card]) -> Result<InterfaceFile, RescueError> {
+pub fn parse_interface(
+    state: &SystemState,
+    typed: &str,
+    here: &[TargetInterface],
+) -> Result<InterfaceSpec, RescueError> {
     let (old, new) = typed.split_once('=').unwrap_or((typed, ""));
-    let had = state.network.interfaces.iter().filter(|one| one.card_address().is_some());
+    let had = state.network.interfaces.iter().filter(|one| one.hardware_mac().is_some());
     let had: Vec<&str> = had.map(|one| one.name.as_str()).collect();
     let is_address = new.len() == 17
         && new.split(':').all(|pair| pair.len() == 2 && pair.chars().all(|c| c.is_ascii_hexdigit()));
@@ -99,17 +105,17 @@ pub fn card(state: &SystemState, typed: &str, here: &[Card]) -> Result<Interface
         .find(|one| one.name == new)
         .map(|one| one.mac.clone())
         .or(is_address.then(|| new.to_lowercase()));
-    mac.filter(|_| had.contains(&old)).map(|mac| InterfaceFile { name: old.into(), mac }).ok_or_else(|| {
+    mac.filter(|_| had.contains(&old)).map(|mac| InterfaceSpec { name: old.into(), mac }).ok_or_else(|| {
         let has: String = here.iter().map(|one| format!(", or {}", one.name)).collect();
-        RescueError::Unfit(format!(
+        RescueError::Infeasible(format!(
             "--card {typed} is not OLD=NEW: the old cards are [{}]; a new one is a hardware address{has}",
             had.join(", ")
         ))
     })
 }
 
-fn describe(disks: &[(&Device, &Disk)]) -> String {
-    let one = |(device, disk): &(&Device, &Disk)| {
+fn describe(disks: &[(&StorageDevice, &PhysicalDisk)]) -> String {
+    let one = |(device, disk): &(&StorageDevice, &PhysicalDisk)| {
         format!("{} ({})", identity_of(device, disk), size(device.size_bytes))
     };
     if disks.is_empty() {
@@ -121,29 +127,32 @@ fn describe(disks: &[(&Device, &Disk)]) -> String {
 
 #[cfg(test)]
 mod tests {
-    use machine::model::storage::mounts::Mount;
+    use machine::model::storage::mounts::CapturedMount;
 
     use super::*;
 
     fn mapped(typed: &[&str]) -> Result<Vec<String>, String> {
         let mut state = SystemState::default();
         for (name, point) in [("sda", "/srv"), ("sdb", "/"), ("sdc", "/mnt/backup")] {
-            let kind = DeviceKind::Disk(Disk { serial: Some(name.to_uppercase()), ..Disk::default() });
-            state.storage.devices.push(Device {
+            let kind = DeviceKind::Disk(PhysicalDisk {
+                serial: Some(name.to_uppercase()),
+                ..PhysicalDisk::default()
+            });
+            state.storage.devices.push(StorageDevice {
                 key: name.into(),
                 name: format!("/dev/{name}"),
                 kind,
-                ..Device::default()
+                ..StorageDevice::default()
             });
-            state.storage.mounts.push(Mount {
+            state.storage.mounts.push(CapturedMount {
                 target: point.into(),
                 device: Some(name.into()),
-                ..Mount::default()
+                ..CapturedMount::default()
             });
         }
-        let named: Vec<String> = typed.iter().map(|one| spell(one)).collect::<Result<_, _>>()?;
-        let disks = of(&state, &named, None, false).map_err(|error| error.to_string())?;
-        Ok(disks.iter().map(|disk| format!("{} {}", disk.from.written(), disk.to.written())).collect())
+        let named: Vec<String> = typed.iter().map(|one| normalize(one)).collect::<Result<_, _>>()?;
+        let disks = map_disks(&state, &named, None, false).map_err(|error| error.to_string())?;
+        Ok(disks.iter().map(|disk| format!("{} {}", disk.from.to_spec(), disk.to.to_spec())).collect())
     }
 
     #[test]

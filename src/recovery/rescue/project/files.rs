@@ -7,27 +7,27 @@ use std::path::{Path, PathBuf};
 
 use engine::repo::snapshot::Snapshot;
 use engine::repo::snapshot::attachment::dumps_in_instant;
-use engine::repo::tree::{Entry, EntryKind};
+use engine::repo::tree::{EntryKind, TreeEntry};
 use engine::restore::options::literal_pattern;
 use engine::sys::exact_path::ExactPath;
 use engine::text::escape::{glob, shell};
-use machine::container::record::{Backing, Record, SavedVolume, Top, outermost};
+use machine::container::record::{ProjectRecord, RootDirectory, SavedVolume, VolumeBacking, outermost};
 use machine::model::containers::Container;
 
-use crate::plan::file::model::{Component, PlanFile};
-use crate::rescue::context::Context;
-use crate::rescue::project::sharing::Sharing;
-use crate::rescue::project::steps::words;
+use crate::plan::file::model::{ComponentSpec, PlanFile};
+use crate::rescue::context::RescueContext;
+use crate::rescue::project::sharing::ReplaceScope;
+use crate::rescue::project::steps::to_argv;
 use crate::rescue::project::{entry_in, kind_in};
 
 #[derive(Default)]
-pub struct Places {
+pub struct ProjectLayout {
     /// Where the files of each volume go, in the order of the record.
-    volumes: Vec<VolumePlace>,
+    volumes: Vec<VolumeDestination>,
     /// The paths of the project that are restored from its snapshot.
     saved: Vec<PathBuf>,
     /// Empty without `--replace`.
-    sharing: Sharing,
+    sharing: ReplaceScope,
     /// The directories with the project's own data.
     pub own: Vec<PathBuf>,
     /// The data directories of dumped servers that the snapshot has as files, and whether those are a point-in-time
@@ -35,100 +35,104 @@ pub struct Places {
     servers: (Vec<PathBuf>, bool),
     has_data: bool,
     /// The project's directory, and its entry in the snapshot.
-    directory: Option<(PathBuf, Entry)>,
+    directory: Option<(PathBuf, TreeEntry)>,
 }
 
-struct VolumePlace {
+struct VolumeDestination {
     path: PathBuf,
     /// False if the files are not restored.
-    is_filled: bool,
+    is_restored: bool,
     /// True if the files are staged there until their container exists.
     is_staged: bool,
 }
 
-impl Places {
+impl ProjectLayout {
     /// `store` is the runtime's volume directory, if the runtime responds; `kept` are the existing containers that are
     /// reused.
     pub fn find(
-        context: &Context<'_>,
-        record: &Record,
+        context: &RescueContext<'_>,
+        record: &ProjectRecord,
         part: &Snapshot,
         store: Option<&Path>,
         kept: &[Container],
     ) -> Self {
         let place = |SavedVolume { volume, .. }: &SavedVolume| {
-            let user = record.user_of(volume).filter(|_| volume.is_anonymous());
+            let user = record.mounted_by(volume).filter(|_| volume.is_anonymous());
             let in_use = user.and_then(|(container, target)| {
-                kept.iter().find(|one| one.name == container.name)?.path_outside(target.as_ref())
+                kept.iter().find(|one| one.name == container.name)?.host_path(target.as_ref())
             });
             let usual = store
                 .map_or_else(|| volume.path.clone().into(), |store| store.join(&volume.name).join("_data"));
             let is_staged = user.is_some() && in_use.is_none();
             let (path, is_filled) = match volume.backing() {
-                Backing::Runtime => (in_use.unwrap_or(usual), true),
-                Backing::Directory(directory) => (directory.into(), true),
-                Backing::Memory | Backing::Elsewhere => (usual, false),
+                VolumeBacking::Runtime => (in_use.unwrap_or(usual), true),
+                VolumeBacking::Directory(directory) => (directory.into(), true),
+                VolumeBacking::Memory | VolumeBacking::External => (usual, false),
             };
-            VolumePlace { path, is_filled, is_staged }
+            VolumeDestination { path, is_restored: is_filled, is_staged }
         };
         let kind = |path: &PathBuf| kind_in(context, part, path);
         let tops = record.volumes.iter().filter_map(|saved| Some(&saved.top.as_ref()?.path));
         let saved =
             BTreeSet::from_iter(record.paths.iter().chain(tops).filter(|path| kind(path).is_some()).cloned());
         let dumped: Vec<PathBuf> = record.dumped.iter().map(|(_, top)| top.path.clone()).collect();
-        let mut own = record.own_data();
+        let mut own = record.data_paths();
         own.retain(|path| kind(path) == Some(EntryKind::Dir) || dumped.contains(path));
         let servers = dumped.iter().filter(|path| kind(path).is_some()).cloned().collect();
-        let directory = record.directory.as_ref().map(|path| record.real(path));
+        let directory = record.directory.as_ref().map(|path| record.real_path(path));
         let mut places = Self {
             volumes: record.volumes.iter().map(place).collect(),
             saved: Vec::from_iter(saved),
-            sharing: Sharing::default(),
+            sharing: ReplaceScope::default(),
             own,
             servers: (servers, dumps_in_instant(&part.attachments).is_some()),
             has_data: false,
             directory: directory.and_then(|path| Some((path.clone(), entry_in(context, part, &path)??))),
         };
         places.has_data =
-            places.own.iter().chain(&dumped).any(|path| !is_empty(&places.place_of(record, path)));
+            places.own.iter().chain(&dumped).any(|path| !is_empty(&places.destination_of(record, path)));
         places
     }
 
     /// Prepares `--replace` on a machine with the containers `all`. Returns the folders that stay as they are, or why
     /// the project cannot be replaced.
-    pub fn share(
+    pub fn resolve_sharing(
         &mut self,
-        context: &Context<'_>,
-        record: &Record,
+        context: &RescueContext<'_>,
+        record: &ProjectRecord,
         part: &Snapshot,
         all: &[Container],
     ) -> Result<&BTreeSet<PathBuf>, String> {
         let has_files = |path: &Path| {
-            let place = self.place_of(record, path);
+            let place = self.destination_of(record, path);
             place.is_dir() && !is_empty(&place)
         };
-        self.sharing = Sharing::find(record, &self.own, all, &has_files)?;
-        self.saved.retain(|path| !self.sharing.spares(path));
+        self.sharing = ReplaceScope::find(record, &self.own, all, &has_files)?;
+        self.saved.retain(|path| !self.sharing.preserves(path));
         let is_lacking = |path: &&PathBuf| {
-            self.sharing.spared.iter().any(|spared| path.starts_with(spared))
+            self.sharing.preserved.iter().any(|spared| path.starts_with(spared))
                 && !self.saved.iter().any(|saved| path.starts_with(saved))
                 && kind_in(context, part, path).is_some()
         };
         let within = outermost(self.sharing.needed.iter().filter(is_lacking).cloned());
         self.saved.extend(within);
-        Ok(&self.sharing.spared)
+        Ok(&self.sharing.preserved)
     }
 
     /// The patterns for the preserved folders that lie below any of `tops`.
-    fn spared_below(&self, tops: &[PathBuf]) -> Vec<String> {
+    fn preserved_below(&self, tops: &[PathBuf]) -> Vec<String> {
         let is_below = |path: &&PathBuf| tops.iter().any(|top| path.starts_with(top));
-        outermost(self.sharing.spared.iter().filter(is_below).cloned()).iter().map(literal_pattern).collect()
+        outermost(self.sharing.preserved.iter().filter(is_below).cloned())
+            .iter()
+            .map(literal_pattern)
+            .collect()
     }
 
     /// Whether the file `path` of this machine lies in one of the project's folders `tops`, and is not preserved.
-    pub fn has_file(&self, record: &Record, tops: &[PathBuf], path: &Path) -> bool {
-        let in_snapshot = |top: &PathBuf| Some(top.join(path.strip_prefix(self.place_of(record, top)).ok()?));
-        tops.iter().filter_map(in_snapshot).any(|path| !self.sharing.spares(&path))
+    pub fn has_file(&self, record: &ProjectRecord, tops: &[PathBuf], path: &Path) -> bool {
+        let in_snapshot =
+            |top: &PathBuf| Some(top.join(path.strip_prefix(self.destination_of(record, top)).ok()?));
+        tops.iter().filter_map(in_snapshot).any(|path| !self.sharing.preserves(&path))
     }
 
     pub fn has_data(&self) -> bool {
@@ -143,8 +147,8 @@ impl Places {
     /// Each volume that has files, with its old and new location.
     fn moves<'p>(
         &'p self,
-        record: &'p Record,
-    ) -> impl Iterator<Item = (&'p SavedVolume, &'p Top, &'p VolumePlace)> {
+        record: &'p ProjectRecord,
+    ) -> impl Iterator<Item = (&'p SavedVolume, &'p RootDirectory, &'p VolumeDestination)> {
         record
             .volumes
             .iter()
@@ -153,34 +157,34 @@ impl Places {
     }
 
     /// Maps `path` on the old machine to its destination on this one.
-    pub fn place_of(&self, record: &Record, path: &Path) -> PathBuf {
-        let moved = |(_, top, place): (_, &Top, &VolumePlace)| {
+    pub fn destination_of(&self, record: &ProjectRecord, path: &Path) -> PathBuf {
+        let moved = |(_, top, place): (_, &RootDirectory, &VolumeDestination)| {
             Some(place.path.join(path.strip_prefix(&top.path).ok()?))
         };
         self.moves(record).find_map(moved).unwrap_or_else(|| path.to_owned()).components().collect()
     }
 
     /// The title of each volume that has its own storage, and what the user may do about it in the job `job`.
-    pub fn elsewhere(&self, record: &Record, job: &str) -> Vec<(String, String)> {
-        let tell = |(saved, top, place): (&SavedVolume, &Top, &VolumePlace)| {
+    pub fn external_volume_hints(&self, record: &ProjectRecord, job: &str) -> Vec<(String, String)> {
+        let tell = |(saved, top, place): (&SavedVolume, &RootDirectory, &VolumeDestination)| {
             let [path, now] = [&top.path, &place.path].map(|path| shell(&path.to_string_lossy()));
             let why = format!(
                 "its files are not restored, because its storage may have newer ones; if they are lost, start \
                  the project, and run: lifeboat restore latest@{job}:{path} --target {now}"
             );
-            (record.title(&saved.volume), why)
+            (record.volume_title(&saved.volume), why)
         };
         self.moves(record)
-            .filter(|(_, top, place)| !place.is_filled && record.saves(&top.path))
+            .filter(|(_, top, place)| !place.is_restored && record.saves(&top.path))
             .map(tell)
             .collect()
     }
 
     /// Excludes the project's paths from its snapshot's files component, and returns that component's name.
-    pub fn spare(&self, file: &mut PlanFile, suffix: &str) -> Vec<String> {
+    pub fn exclude_project(&self, file: &mut PlanFile, suffix: &str) -> Vec<String> {
         let name = format!("files{suffix}");
         let Some(files) = file.component.get_mut(&name) else { return Vec::new() };
-        self.saved.iter().for_each(|path| leave_out(files, path));
+        self.saved.iter().for_each(|path| exclude_path(files, path));
         vec![name]
     }
 
@@ -188,10 +192,10 @@ impl Places {
     /// and each volume to its new location. Returns the components after which all files are there.
     pub fn add(
         &self,
-        record: &Record,
+        record: &ProjectRecord,
         file: &mut PlanFile,
         (suffix, first): (&str, &str),
-        added: &mut Vec<(String, Component)>,
+        added: &mut Vec<(String, ComponentSpec)>,
     ) -> Vec<String> {
         let mut last = vec![format!("files{suffix}")];
         let Some(files) = file.component.get_mut(&last[0]) else { return vec![first.to_owned()] };
@@ -199,13 +203,13 @@ impl Places {
         // These were read while their servers wrote to them.
         let torn: Vec<&PathBuf> = self.servers.0.iter().filter(|_| !self.servers.1).collect();
         let paths = self.saved.iter().cloned().map(ExactPath).collect();
-        let mut own = Component { owners: Some("numeric".into()), paths, ..files.clone() };
-        own.exclude.extend(torn.iter().map(literal_pattern).chain(self.spared_below(&self.saved)));
+        let mut own = ComponentSpec { owners: Some("numeric".into()), paths, ..files.clone() };
+        own.exclude.extend(torn.iter().map(literal_pattern).chain(self.preserved_below(&self.saved)));
         let mut apart: Vec<(&PathBuf, PathBuf)> = Vec::new();
         for (_, top, place) in self.moves(record).filter(|(_, top, _)| self.saved.contains(&top.path)) {
-            if place.path != top.path || !place.is_filled {
-                leave_out(&mut own, &top.path);
-                apart.extend(place.is_filled.then(|| (&top.path, place.path.clone())));
+            if place.path != top.path || !place.is_restored {
+                exclude_path(&mut own, &top.path);
+                apart.extend(place.is_restored.then(|| (&top.path, place.path.clone())));
             }
         }
         let is_dumped =
@@ -216,9 +220,9 @@ impl Places {
                 apart.push((path, path.clone()));
             }
         }
-        let all = || self.saved.iter().chain(&self.sharing.spared);
+        let all = || self.saved.iter().chain(&self.sharing.preserved);
         let is_all = files.paths.iter().all(|path| all().any(|own| *own == path.0));
-        all().for_each(|path| leave_out(files, path));
+        all().for_each(|path| exclude_path(files, path));
         let before = if is_all && !self.saved.is_empty() {
             *files = own;
             last[0].clone()
@@ -231,15 +235,15 @@ impl Places {
         };
         for (number, (path, place)) in apart.into_iter().filter(|(path, _)| !torn.contains(path)).enumerate()
         {
-            let mut exclude = self.spared_below(std::slice::from_ref(path));
+            let mut exclude = self.preserved_below(std::slice::from_ref(path));
             exclude.extend(torn.iter().filter(|data| data.starts_with(path)).map(literal_pattern));
-            let volume = Component {
+            let volume = ComponentSpec {
                 from: Some(ExactPath(path.clone())),
                 to: Some(place.display().to_string()),
                 owners: Some("numeric".into()),
                 delete: self.sharing.cleared.contains(path),
                 exclude,
-                ..Component::new("files", [&before])
+                ..ComponentSpec::new("files", [&before])
             };
             last.push(format!("volume-{number}{suffix}"));
             added.push((format!("volume-{number}{suffix}"), volume));
@@ -248,14 +252,14 @@ impl Places {
     }
 
     /// The calls that make the volumes which are missing.
-    pub fn creating(&self, record: &Record) -> Vec<Vec<String>> {
+    pub fn create_volume_calls(&self, record: &ProjectRecord) -> Vec<Vec<String>> {
         let mut calls = Vec::new();
         for (SavedVolume { volume, .. }, place) in record.volumes.iter().zip(&self.volumes) {
-            if volume.is_anonymous() && !(place.is_staged && place.is_filled) {
+            if volume.is_anonymous() && !(place.is_staged && place.is_restored) {
                 continue;
             }
-            let place = if place.is_filled { place.path.display().to_string() } else { String::new() };
-            let mut call = words(["volume", &volume.name, &place, &format!("--driver={}", volume.driver)]);
+            let place = if place.is_restored { place.path.display().to_string() } else { String::new() };
+            let mut call = to_argv(["volume", &volume.name, &place, &format!("--driver={}", volume.driver)]);
             // podman lists what it has read out of `o` under names in capitals.
             let options = volume.options.iter().filter(|(name, _)| name.chars().any(char::is_lowercase));
             call.extend(options.map(|(name, value)| format!("--opt={name}={value}")));
@@ -266,21 +270,24 @@ impl Places {
     }
 
     /// The calls that follow the creation of the containers.
-    pub fn settling(&self, record: &Record) -> Vec<Vec<String>> {
-        let owning = |top: &Top| top.call("own", &self.place_of(record, &top.path));
+    pub fn post_create_calls(&self, record: &ProjectRecord) -> Vec<Vec<String>> {
+        let owning = |top: &RootDirectory| top.script_call("own", &self.destination_of(record, &top.path));
         let dumped = record.dumped.iter().map(|(_, top)| top);
         let mut calls: Vec<Vec<String>> = dumped.clone().map(owning).collect();
         calls.extend(
-            record.left_out.iter().map(|top| top.call("own_if_empty", &self.place_of(record, &top.path))),
+            record
+                .left_out
+                .iter()
+                .map(|top| top.script_call("own_if_empty", &self.destination_of(record, &top.path))),
         );
-        calls.push(words(
+        calls.push(to_argv(
             ["first_mount"].into_iter().chain(record.containers.iter().map(|one| one.name.as_str())),
         ));
-        let filled = || self.moves(record).filter(|(.., place)| place.is_filled);
+        let filled = || self.moves(record).filter(|(.., place)| place.is_restored);
         calls.extend(filled().map(|(_, top, _)| top).chain(dumped).map(owning));
         for (SavedVolume { volume, .. }, _, place) in filled().filter(|(.., place)| place.is_staged) {
-            calls.extend(record.user_of(volume).map(|(container, target)| {
-                words(["hand_over", &volume.name, &place.path.to_string_lossy(), &container.name, target])
+            calls.extend(record.mounted_by(volume).map(|(container, target)| {
+                to_argv(["hand_over", &volume.name, &place.path.to_string_lossy(), &container.name, target])
             }));
         }
         calls
@@ -288,14 +295,14 @@ impl Places {
 
     /// The call that restores the owner of the project's directory, whose uid may differ here. Container mounts and
     /// other projects' data (`inner`) keep their numeric owners.
-    pub fn giving_back(&self, record: &Record, inner: &[PathBuf]) -> Option<Vec<String>> {
+    pub fn restore_owner_call(&self, record: &ProjectRecord, inner: &[PathBuf]) -> Option<Vec<String>> {
         let (path, entry) = self.directory.as_ref().filter(|(_, entry)| entry.uid != 0)?;
-        let kept = record.mounted().chain(inner.iter().chain(&self.sharing.spared).cloned());
+        let kept = record.mounted_paths().chain(inner.iter().chain(&self.sharing.preserved).cloned());
         let kept = kept.filter(|kept| kept.starts_with(path)).map(|kept| glob(&kept.to_string_lossy()));
         let [uid, gid] = [entry.uid, entry.gid].map(|number| number.to_string());
         let (user, group) = (entry.user.as_deref()?, entry.group.as_deref().unwrap_or(&gid));
         Some(
-            words(["give_back", &path.to_string_lossy(), &uid, user, &gid, group])
+            to_argv(["give_back", &path.to_string_lossy(), &uid, user, &gid, group])
                 .into_iter()
                 .chain(kept)
                 .collect(),
@@ -303,14 +310,14 @@ impl Places {
     }
 
     /// Whether the server in `container` will start without any data of this machine, so that none can be lost.
-    pub fn is_new(&self, record: &Record, container: &Container) -> bool {
+    pub fn is_new(&self, record: &ProjectRecord, container: &Container) -> bool {
         let volumes = container.mounts.iter().filter(|mount| mount.kind == "volume");
         let dumped = record.dumped.iter().filter(|(name, _)| *name == container.name);
         let paths: Vec<PathBuf> = volumes
             .filter_map(|mount| record.path_of(mount))
             .chain(dumped.map(|(_, top)| top.path.clone()))
             .collect();
-        !paths.is_empty() && paths.iter().all(|path| is_empty(&self.place_of(record, path)))
+        !paths.is_empty() && paths.iter().all(|path| is_empty(&self.destination_of(record, path)))
     }
 }
 
@@ -322,7 +329,7 @@ fn is_empty(path: &Path) -> bool {
     path.read_dir().map_or(!path.exists(), |mut entries| entries.all(is_bare))
 }
 
-fn leave_out(files: &mut Component, path: &Path) {
+fn exclude_path(files: &mut ComponentSpec, path: &Path) {
     files.exclude.push(literal_pattern(path));
     // An empty list would select everything.
     if files.paths.iter().any(|own| !own.0.starts_with(path)) {

@@ -6,31 +6,31 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use machine::container::compose::{PROJECT, directory, holds_data};
-use machine::container::record::{Backing, Record};
+use machine::container::compose::{PROJECT_LABEL, directory, holds_data};
+use machine::container::record::{ProjectRecord, VolumeBacking};
 use machine::model::containers::Container;
 
 /// What `--replace` does with the paths of a project, as its snapshot names them.
 #[derive(Default)]
-pub struct Sharing {
+pub struct ReplaceScope {
     /// These become equal to the snapshot.
     pub cleared: Vec<PathBuf>,
     /// These stay as they are.
-    pub spared: BTreeSet<PathBuf>,
+    pub preserved: BTreeSet<PathBuf>,
     /// These are restored, even inside a preserved folder.
     pub needed: BTreeSet<PathBuf>,
 }
 
 /// What the containers outside a project use on this machine.
-struct Neighbours<'c> {
+struct OtherContainers<'c> {
     written: Vec<(PathBuf, &'c Container)>,
     directories: Vec<PathBuf>,
 }
 
-impl<'c> Neighbours<'c> {
-    fn among(all: &'c [Container], record: &Record) -> Self {
+impl<'c> OtherContainers<'c> {
+    fn among(all: &'c [Container], record: &ProjectRecord) -> Self {
         // Ignore containers that were run manually, for example to inspect a volume, and have exited.
-        let counts = |one: &&Container| match one.labels.get(PROJECT) {
+        let counts = |one: &&Container| match one.labels.get(PROJECT_LABEL) {
             Some(name) => *name != record.name,
             None => one.is_running || !["", "no"].contains(&one.restart.as_str()),
         };
@@ -46,20 +46,20 @@ impl<'c> Neighbours<'c> {
     }
 }
 
-impl Sharing {
+impl ReplaceScope {
     /// `own` are the folders that may hold the project's own data, and `all` are this machine's containers. A folder
     /// for which `has_files` is false has nothing to preserve. Fails if a database cannot be rolled back without
     /// affecting others.
     pub fn find(
-        record: &Record,
+        record: &ProjectRecord,
         own: &[PathBuf],
         all: &[Container],
         has_files: &dyn Fn(&Path) -> bool,
     ) -> Result<Self, String> {
-        let (neighbours, databases) = (Neighbours::among(all, record), databases(record));
-        databases.iter().try_for_each(|path| expect_unshared(path, record, &neighbours))?;
-        let directory = record.directory.as_ref().map(|path| record.real(path));
-        let private = directory.as_ref().filter(|path| !record.is_common(path));
+        let (neighbours, databases) = (OtherContainers::among(all, record), databases(record));
+        databases.iter().try_for_each(|path| ensure_unshared(path, record, &neighbours))?;
+        let directory = record.directory.as_ref().map(|path| record.real_path(path));
+        let private = directory.as_ref().filter(|path| !record.is_shared_directory(path));
         let volumes =
             record.volumes.iter().filter_map(|saved| Some((&saved.top.as_ref()?.path, &saved.volume)));
         let volume_at =
@@ -67,18 +67,18 @@ impl Sharing {
         let is_certain = |path: &&PathBuf| {
             private.is_some()
                 || databases.iter().any(|database| database.starts_with(path))
-                || volume_at(path).is_some_and(|volume| volume.backing() == Backing::Runtime)
+                || volume_at(path).is_some_and(|volume| volume.backing() == VolumeBacking::Runtime)
         };
         let mut cleared: Vec<PathBuf> = own.iter().filter(is_certain).cloned().collect();
 
-        let (written, theirs) = (record.written(), || neighbours.written.iter().map(|(path, _)| path));
+        let (written, theirs) = (record.writable_paths(), || neighbours.written.iter().map(|(path, _)| path));
         let is_shared = |path: &PathBuf| {
-            let owner = volume_at(path).and_then(|volume| volume.labels.get(PROJECT));
+            let owner = volume_at(path).and_then(|volume| volume.labels.get(PROJECT_LABEL));
             if databases.contains(path) {
                 false
             } else if private == Some(path) {
                 neighbours.directories.contains(path)
-            } else if record.is_common(path) || owner.is_some_and(|owner| *owner != record.name) {
+            } else if record.is_shared_directory(path) || owner.is_some_and(|owner| *owner != record.name) {
                 true
             } else if cleared.iter().chain(private).any(|own| path.starts_with(own)) {
                 // A container that mounts a parent folder, such as a file manager, does not make this one shared.
@@ -89,43 +89,50 @@ impl Sharing {
                     || cleared.iter().chain(private).any(|own| own.starts_with(path))
             }
         };
-        let used =
-            record.mounted().chain(volumes.clone().map(|(top, _)| top.clone())).chain(directory.clone());
+        let used = record
+            .mounted_paths()
+            .chain(volumes.clone().map(|(top, _)| top.clone()))
+            .chain(directory.clone());
         let used: BTreeSet<PathBuf> = used.filter(|path| record.saves(path)).collect();
-        let inside = theirs().chain(&neighbours.directories).filter(|path| record.surrounds(path));
-        let spared = used.iter().filter(|path| is_shared(path)).chain(inside);
-        let spared: BTreeSet<PathBuf> = spared.filter(|path| has_files(path)).cloned().collect();
-        cleared.retain(|path| !spared.contains(path));
+        let inside = theirs().chain(&neighbours.directories).filter(|path| record.saves_incidentally(path));
+        let preserved = used.iter().filter(|path| is_shared(path)).chain(inside);
+        let preserved: BTreeSet<PathBuf> = preserved.filter(|path| has_files(path)).cloned().collect();
+        cleared.retain(|path| !preserved.contains(path));
         // A database may have a mount of its own in a preserved folder.
-        let is_left = |path: &&PathBuf| own.iter().any(|own| spared.contains(own) && path.starts_with(own));
+        let is_left =
+            |path: &&PathBuf| own.iter().any(|own| preserved.contains(own) && path.starts_with(own));
         cleared.extend(databases.iter().filter(is_left).filter(|path| has_files(path)).cloned());
-        let needed = used.difference(&spared).cloned().chain(record.files()).collect();
-        Ok(Self { cleared, spared, needed })
+        let needed = used.difference(&preserved).cloned().chain(record.files()).collect();
+        Ok(Self { cleared, preserved, needed })
     }
 
     /// Whether `path` stays as it is.
-    pub fn spares(&self, path: &Path) -> bool {
+    pub fn preserves(&self, path: &Path) -> bool {
         let nearest = |all: &BTreeSet<PathBuf>| all.iter().rfind(|top| path.starts_with(top)).cloned();
-        nearest(&self.spared) > nearest(&self.needed)
+        nearest(&self.preserved) > nearest(&self.needed)
     }
 }
 
 /// The saved mounts in which the project has a database.
-fn databases(record: &Record) -> BTreeSet<PathBuf> {
-    let mount_of = |data: &Path| record.mounted().filter(|mount| data.starts_with(mount)).max();
+fn databases(record: &ProjectRecord) -> BTreeSet<PathBuf> {
+    let mount_of = |data: &Path| record.mounted_paths().filter(|mount| data.starts_with(mount)).max();
     let dumped = record.dumped.iter().filter_map(|(_, top)| mount_of(&top.path));
     record
         .in_use
         .iter()
-        .map(|path| record.real(path))
+        .map(|path| record.real_path(path))
         .chain(dumped)
         .filter(|path| record.saves(path))
         .collect()
 }
 
-fn expect_unshared(database: &Path, record: &Record, neighbours: &Neighbours<'_>) -> Result<(), String> {
+fn ensure_unshared(
+    database: &Path,
+    record: &ProjectRecord,
+    neighbours: &OtherContainers<'_>,
+) -> Result<(), String> {
     let place = database.display();
-    if record.is_common(database) {
+    if record.is_shared_directory(database) {
         return Err(format!(
             "it has a database in {place}, among files that are not its own; stop it, and bring its files back with \
              `lifeboat restore`"

@@ -4,12 +4,12 @@
 
 use std::collections::BTreeSet;
 
-use machine::action::{Action, CommandLine, Stage, Stdin};
-use machine::container::Runtime;
-use machine::container::record::{DIRECTORY, KIND, Record, SavedImage};
+use machine::action::{CommandLine, PlanAction, RestoreStage, StdinSource};
+use machine::container::ContainerRuntime;
+use machine::container::record::{DIRECTORY, KIND, ProjectRecord, SavedImage};
 use machine::model::containers::Container;
 
-use crate::plan::file::model::Component;
+use crate::plan::file::model::ComponentSpec;
 
 const SCRIPT: &str = include_str!("steps.sh");
 /// The id of the action in which a database server reads all its data files, to check them.
@@ -17,8 +17,8 @@ pub const EXAMINE: &str = "examine";
 
 /// How this machine gets an image.
 #[derive(PartialEq, Eq)]
-enum Supply {
-    Here,
+enum ImageSource {
+    Local,
     /// From this file of the snapshot.
     Load(String),
     Pull,
@@ -27,54 +27,54 @@ enum Supply {
 }
 
 /// An image of the record, by the name that it has here once it is fetched.
-struct Image<'r> {
+struct RequiredImage<'r> {
     id: &'r str,
     name: String,
-    supply: Supply,
+    source: ImageSource,
 }
 
-pub struct Steps<'r> {
-    record: &'r Record,
-    runtime: Runtime,
+pub struct ComposeCommands<'r> {
+    record: &'r ProjectRecord,
+    runtime: ContainerRuntime,
     /// The compose command; without one, the existing containers are started.
     compose: Option<Vec<String>>,
     /// What precedes the name of each container.
-    stem: &'r str,
-    images: Vec<Image<'r>>,
+    name_prefix: &'r str,
+    images: Vec<RequiredImage<'r>>,
 }
 
-impl<'r> Steps<'r> {
+impl<'r> ComposeCommands<'r> {
     /// The last argument is true if the runtime is not installed yet.
     pub fn new(
-        record: &'r Record,
-        runtime: Runtime,
+        record: &'r ProjectRecord,
+        runtime: ContainerRuntime,
         compose: Option<Vec<String>>,
-        stem: &'r str,
-        is_awaited: bool,
+        name_prefix: &'r str,
+        is_runtime_pending: bool,
     ) -> Self {
-        let has = |name: &str| !is_awaited && runtime.image_id(name).is_some();
+        let has = |name: &str| !is_runtime_pending && runtime.image_id(name).is_some();
         let image = |id: &'r str| {
             let (saved, own) = (record.images.iter().find(|saved| saved.id == id), id.to_owned());
             let (name, supply) = match saved {
-                _ if has(id) => (own, Supply::Here),
+                _ if has(id) => (own, ImageSource::Local),
                 Some(SavedImage { file: Some(file), .. }) => {
-                    (own, Supply::Load(format!("{DIRECTORY}/{file}")))
+                    (own, ImageSource::Load(format!("{DIRECTORY}/{file}")))
                 }
                 Some(saved) if !saved.digests.is_empty() => {
                     let digest = digest_for(saved);
-                    (digest.to_owned(), if has(digest) { Supply::Here } else { Supply::Pull })
+                    (digest.to_owned(), if has(digest) { ImageSource::Local } else { ImageSource::Pull })
                 }
-                _ => (own, Supply::Unknown),
+                _ => (own, ImageSource::Unknown),
             };
-            Image { id, name, supply }
+            RequiredImage { id, name, source: supply }
         };
         let ids: BTreeSet<&str> = record.containers.iter().map(|one| one.image_id.as_str()).collect();
-        Self { record, runtime, compose, stem, images: ids.into_iter().map(image).collect() }
+        Self { record, runtime, compose, name_prefix, images: ids.into_iter().map(image).collect() }
     }
 
     /// A call of one function of the script.
     pub fn call<W: AsRef<str>>(&self, call: impl IntoIterator<Item = W>) -> CommandLine {
-        let fixed = words(["sh", "-c", SCRIPT, "sh", self.runtime.program()]);
+        let fixed = to_argv(["sh", "-c", SCRIPT, "sh", self.runtime.program()]);
         let call = call.into_iter().map(|word| word.as_ref().to_owned());
         CommandLine { unconfined: true, ..CommandLine::new(fixed.into_iter().chain(call)) }
     }
@@ -85,16 +85,16 @@ impl<'r> Steps<'r> {
         title: String,
         calls: Vec<CommandLine>,
         needs: Vec<String>,
-    ) -> Component {
-        Component {
-            action: Some(Action::new(id, title, Stage::Services, calls)),
-            ..Component::new(KIND, needs)
+    ) -> ComponentSpec {
+        ComponentSpec {
+            action: Some(PlanAction::new(id, title, RestoreStage::Services, calls)),
+            ..ComponentSpec::new(KIND, needs)
         }
     }
 
     /// The name of `container` on this machine.
     pub fn name_of(&self, container: &Container) -> String {
-        format!("{}{}", self.stem, container.name)
+        format!("{}{}", self.name_prefix, container.name)
     }
 
     /// The name under which this machine will have exactly the image of `container`.
@@ -105,29 +105,31 @@ impl<'r> Steps<'r> {
 
     /// Whether this machine has the image of `container`, or can get it.
     pub fn is_known(&self, container: &Container) -> bool {
-        self.images.iter().any(|image| image.id == container.image_id && image.supply != Supply::Unknown)
+        self.images.iter().any(|image| image.id == container.image_id && image.source != ImageSource::Unknown)
     }
 
-    /// The images that `fetching` adds to this machine.
+    /// The images that `fetch_images` adds to this machine.
     pub fn fetched(&self) -> impl Iterator<Item = &str> {
-        let fetched =
-            self.images.iter().filter(|image| matches!(image.supply, Supply::Load(_) | Supply::Pull));
+        let fetched = self
+            .images
+            .iter()
+            .filter(|image| matches!(image.source, ImageSource::Load(_) | ImageSource::Pull));
         fetched.map(|image| image.name.as_str())
     }
 
-    pub fn fetching(&self) -> Vec<CommandLine> {
-        let fetch = |image: &Image<'_>| match &image.supply {
-            Supply::Load(file) => {
-                Some(CommandLine { stdin: Stdin::Entry(file.clone()), ..self.call(["load_image"]) })
+    pub fn fetch_images(&self) -> Vec<CommandLine> {
+        let fetch = |image: &RequiredImage<'_>| match &image.source {
+            ImageSource::Load(file) => {
+                Some(CommandLine { stdin: StdinSource::Entry(file.clone()), ..self.call(["load_image"]) })
             }
-            Supply::Pull => Some(self.call(["pull_image", &image.name])),
-            Supply::Here | Supply::Unknown => None,
+            ImageSource::Pull => Some(self.call(["pull_image", &image.name])),
+            ImageSource::Local | ImageSource::Unknown => None,
         };
         self.images.iter().filter_map(fetch).collect()
     }
 
     /// Gives each image the name that the compose file has for it, so that a later `compose up` keeps it too.
-    pub fn tagging(&self) -> Vec<CommandLine> {
+    pub fn tag_images(&self) -> Vec<CommandLine> {
         let is_tag = |one: &&Container| !one.image.contains('@') && !one.image_id.contains(&one.image);
         let containers = self.record.containers.iter().filter(|one| self.is_known(one)).filter(is_tag);
         containers.map(|one| self.call(["name_image", self.image_of(one), &one.image])).collect()
@@ -137,22 +139,22 @@ impl<'r> Steps<'r> {
         let services: Vec<&str> = containers.map(Container::service).collect();
         let count = |name: &str| services.iter().filter(|other| **other == name).count();
         // A drill's copy has one container per service.
-        let several = services.iter().filter(|name| count(name) > 1 && self.stem.is_empty());
+        let several = services.iter().filter(|name| count(name) > 1 && self.name_prefix.is_empty());
         let scales: BTreeSet<String> =
             several.map(|name| format!("--scale={name}={}", count(name))).collect();
-        let is_exact = self.images.iter().all(|image| image.supply != Supply::Unknown);
+        let is_exact = self.images.iter().all(|image| image.source != ImageSource::Unknown);
         let (compose, pulls) = (self.compose.as_ref()?, if is_exact { "never" } else { "missing" });
-        let mut call = words(["up", pulls, &compose.len().to_string()]);
-        call.extend(compose.iter().cloned().chain(words([option, "--no-recreate"])).chain(scales));
-        Some(self.call(call.into_iter().chain(words(BTreeSet::from_iter(services)))))
+        let mut call = to_argv(["up", pulls, &compose.len().to_string()]);
+        call.extend(compose.iter().cloned().chain(to_argv([option, "--no-recreate"])).chain(scales));
+        Some(self.call(call.into_iter().chain(to_argv(BTreeSet::from_iter(services)))))
     }
 
-    pub fn creating(&self) -> Option<CommandLine> {
+    pub fn create_containers(&self) -> Option<CommandLine> {
         self.up("--no-start", self.record.containers.iter())
     }
 
     /// The calls that fail unless the new `container` has the image and the mounts that the old one had.
-    pub fn expecting(&self, container: &Container) -> Vec<CommandLine> {
+    pub fn verify_container(&self, container: &Container) -> Vec<CommandLine> {
         let image = ["expect_image", &container.name, self.image_of(container), &container.image];
         let mut calls = Vec::from_iter(self.is_known(container).then(|| self.call(image)));
         for mount in &container.mounts {
@@ -173,24 +175,24 @@ impl<'r> Steps<'r> {
     }
 
     /// Starts the server of `engine` in `container`, and waits until it answers.
-    pub fn serving(&self, container: &Container, engine: &str) -> CommandLine {
+    pub fn start_server(&self, container: &Container, engine: &str) -> CommandLine {
         self.call(["serve", &self.name_of(container), engine])
     }
 
     /// Starts the containers that ran at backup time, and waits until they are stable and healthy.
-    pub fn starting(&self) -> Vec<CommandLine> {
-        let names = || self.record.wanted().map(|one| self.name_of(one));
-        let start = self.up("-d", self.record.wanted());
-        let start = start.unwrap_or_else(|| self.call(words(["start"]).into_iter().chain(names())));
+    pub fn start_services(&self) -> Vec<CommandLine> {
+        let names = || self.record.containers_to_start().map(|one| self.name_of(one));
+        let start = self.up("-d", self.record.containers_to_start());
+        let start = start.unwrap_or_else(|| self.call(to_argv(["start"]).into_iter().chain(names())));
         // A container that was not running may be a one-shot task.
         let marked = self
             .record
-            .wanted()
+            .containers_to_start()
             .map(|one| format!("{}{}", if one.is_running { "" } else { "?" }, self.name_of(one)));
         // A drill's copy cannot reach other projects on a shared network, and a service may retry for a long time
         // before it exits.
-        let seconds = if self.stem.is_empty() || self.record.networks.is_empty() { "5" } else { "30" };
-        vec![start, self.call(words(["stay_up", seconds]).into_iter().chain(marked))]
+        let seconds = if self.name_prefix.is_empty() || self.record.networks.is_empty() { "5" } else { "30" };
+        vec![start, self.call(to_argv(["stay_up", seconds]).into_iter().chain(marked))]
     }
 }
 
@@ -203,6 +205,6 @@ fn digest_for(image: &SavedImage) -> &str {
     image.digests.iter().find(is_own).or(image.digests.first()).map_or(&image.id, String::as_str)
 }
 
-pub fn words<'w>(words: impl IntoIterator<Item = &'w str>) -> Vec<String> {
+pub fn to_argv<'w>(words: impl IntoIterator<Item = &'w str>) -> Vec<String> {
     words.into_iter().map(str::to_owned).collect()
 }

@@ -5,117 +5,121 @@ use std::net::{TcpStream, ToSocketAddrs as _};
 use std::path::Path;
 use std::time::Duration;
 
-use engine::sys::child::Ending;
-use engine::sys::command::Cut;
+use engine::sys::child::ExitReason;
+use engine::sys::command::KillReason;
 use serde_json::Value;
 
-use crate::runbook::engine::act::Done;
-use crate::runbook::engine::program::{self, hide, prepare};
-use crate::runbook::engine::scope::Scope;
-use crate::runbook::engine::{Engine, Flow};
-use crate::runbook::expr::Template;
-use crate::runbook::model::{Condition, OutputForm, Program, Step};
+use crate::runbook::engine::action::ActionResult;
+use crate::runbook::engine::program::{self, prepare, redact};
+use crate::runbook::engine::scope::RunbookScope;
+use crate::runbook::engine::{RunbookEngine, StepFlow};
+use crate::runbook::expr::TextTemplate;
+use crate::runbook::model::{OutputForm, ProgramSpec, RunbookStep, StepCondition};
 
-const TCP_LIMIT: Duration = Duration::from_secs(5);
+const TCP_TIMEOUT: Duration = Duration::from_secs(5);
 /// The exit statuses that shells use for a missing or non-executable program.
-const NOT_RUN: [i32; 2] = [126, 127];
+const EXEC_FAILURE_CODES: [i32; 2] = [126, 127];
 /// The lowest HTTP status that indicates a server error.
-const SERVER_ERRORS: u16 = 500;
+const SERVER_ERROR_MIN: u16 = 500;
 
 /// Why a condition is not satisfied.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Unmet {
+pub enum UnmetCondition {
     /// The condition is false; the text describes the actual state.
     False(String),
     /// The condition could not be evaluated; the text says why.
     Unknown(String),
 }
 
-impl Unmet {
+impl UnmetCondition {
     pub fn into_text(self) -> String {
         match self {
-            Unmet::False(why) | Unmet::Unknown(why) => why,
+            UnmetCondition::False(why) | UnmetCondition::Unknown(why) => why,
         }
     }
 }
 
-impl Engine<'_> {
+impl RunbookEngine<'_> {
     /// Tests a condition. The inner error says why it is unmet; the outer one means the run must stop.
     pub fn condition(
         &self,
-        scope: &Scope<'_>,
-        step: &Step,
+        scope: &RunbookScope<'_>,
+        step: &RunbookStep,
         path: &str,
-        condition: &Condition,
-    ) -> Result<Result<(), Unmet>, Flow> {
-        let values = self.log.with(|state| scope.values(state, Some(step)));
+        condition: &StepCondition,
+    ) -> Result<Result<(), UnmetCondition>, StepFlow> {
+        let values = self.log.with_state(|state| scope.values(state, Some(step)));
         Ok(match condition {
-            Condition::Program(program) => return self.ask_program(scope, step, path, program, &values),
-            Condition::Http(call) => match self.request(scope, step, call, &values) {
+            StepCondition::Program(program) => return self.test_program(scope, step, path, program, &values),
+            StepCondition::Http(call) => match self.request(scope, step, call, &values) {
                 Ok((_, _, None)) => Ok(()),
-                Ok((status, _, Some(why))) if status < SERVER_ERRORS => Err(Unmet::False(why)),
-                Ok((_, _, Some(why))) | Err((why, _)) => Err(Unmet::Unknown(why)),
+                Ok((status, _, Some(why))) if status < SERVER_ERROR_MIN => Err(UnmetCondition::False(why)),
+                Ok((_, _, Some(why))) | Err((why, _)) => Err(UnmetCondition::Unknown(why)),
             },
-            Condition::Tcp(address) => render(address, &values).and_then(|at| listens(&at)),
-            Condition::File(file) => {
+            StepCondition::Tcp(address) => render(address, &values).and_then(|at| check_listening(&at)),
+            StepCondition::File(file) => {
                 let home = self.context.services.home();
-                render(file, &values).and_then(|file| match home.typed(Path::new(&file)).try_exists() {
-                    Ok(true) => Ok(()),
-                    Ok(false) => Err(Unmet::False(format!("there is no {file}"))),
-                    Err(error) => Err(Unmet::Unknown(format!("{file}: {error}"))),
+                render(file, &values).and_then(|file| {
+                    match home.resolve_argument(Path::new(&file)).try_exists() {
+                        Ok(true) => Ok(()),
+                        Ok(false) => Err(UnmetCondition::False(format!("there is no {file}"))),
+                        Err(error) => Err(UnmetCondition::Unknown(format!("{file}: {error}"))),
+                    }
                 })
             }
-            Condition::Expression(expression) => match expression.holds(&values) {
+            StepCondition::Expression(expression) => match expression.evaluate(&values) {
                 Ok(true) => Ok(()),
-                Ok(false) => Err(Unmet::False(format!("`{}` is false", expression.text))),
-                Err(error) => Err(Unmet::Unknown(error)),
+                Ok(false) => Err(UnmetCondition::False(format!("`{}` is false", expression.text))),
+                Err(error) => Err(UnmetCondition::Unknown(error)),
             },
         })
     }
 
     /// Runs a program as a condition. The result is unknown if it could not start or was killed.
-    fn ask_program(
+    fn test_program(
         &self,
-        scope: &Scope<'_>,
-        step: &Step,
+        scope: &RunbookScope<'_>,
+        step: &RunbookStep,
         path: &str,
-        program: &Program,
+        program: &ProgramSpec,
         values: &Value,
-    ) -> Result<Result<(), Unmet>, Flow> {
+    ) -> Result<Result<(), UnmetCondition>, StepFlow> {
         let prepared = match prepare(program, scope, values, path, self.context.services) {
             Ok(prepared) => prepared,
-            Err(why) => return Ok(Err(Unmet::Unknown(why))),
+            Err(why) => return Ok(Err(UnmetCondition::Unknown(why))),
         };
         let finished = match program::run(&prepared, step.timeout, &self.stop) {
-            Ok(finished) if finished.cut == Some(Cut::Interrupted) => return Err(Flow::Stop),
+            Ok(finished) if finished.kill_reason == Some(KillReason::Interrupted) => {
+                return Err(StepFlow::Stop);
+            }
             Ok(finished) => finished,
-            Err(why) => return Ok(Err(Unmet::Unknown(hide(&why, &prepared.secrets)))),
+            Err(why) => return Ok(Err(UnmetCondition::Unknown(redact(&why, &prepared.secrets)))),
         };
-        let is_known = finished.cut.is_none()
-            && matches!(finished.ending, Ending::Exited(code) if !NOT_RUN.contains(&code));
-        match self.judge(&finished, &prepared, &program.success, OutputForm::Text) {
-            Done::Succeeded { .. } => Ok(Ok(())),
-            Done::Failed { error, .. } if is_known => Ok(Err(Unmet::False(error))),
-            Done::Failed { error, .. } => Ok(Err(Unmet::Unknown(error))),
-            Done::Unfinished(flow) => Err(flow),
+        let is_known = finished.kill_reason.is_none()
+            && matches!(finished.exit, ExitReason::Exited(code) if !EXEC_FAILURE_CODES.contains(&code));
+        match self.classify_exit(&finished, &prepared, &program.success, OutputForm::Text) {
+            ActionResult::Succeeded { .. } => Ok(Ok(())),
+            ActionResult::Failed { error, .. } if is_known => Ok(Err(UnmetCondition::False(error))),
+            ActionResult::Failed { error, .. } => Ok(Err(UnmetCondition::Unknown(error))),
+            ActionResult::Unfinished(flow) => Err(flow),
         }
     }
 }
 
-fn render(template: &Template, values: &Value) -> Result<String, Unmet> {
-    template.render(values).map_err(Unmet::Unknown)
+fn render(template: &TextTemplate, values: &Value) -> Result<String, UnmetCondition> {
+    template.render(values).map_err(UnmetCondition::Unknown)
 }
 
 /// Whether a server listens at `at`. Only a refused connection proves that there is none.
-fn listens(at: &str) -> Result<(), Unmet> {
-    let found = at.to_socket_addrs().map_err(|error| Unmet::Unknown(format!("{at}: {error}")))?;
+fn check_listening(at: &str) -> Result<(), UnmetCondition> {
+    let found = at.to_socket_addrs().map_err(|error| UnmetCondition::Unknown(format!("{at}: {error}")))?;
     let mut unknown = None;
     for one in found {
-        match TcpStream::connect_timeout(&one, TCP_LIMIT) {
+        match TcpStream::connect_timeout(&one, TCP_TIMEOUT) {
             Ok(_) => return Ok(()),
             Err(error) if error.kind() == ErrorKind::ConnectionRefused => {}
-            Err(error) => unknown = Some(Unmet::Unknown(format!("cannot connect to {at}: {error}"))),
+            Err(error) => unknown = Some(UnmetCondition::Unknown(format!("cannot connect to {at}: {error}"))),
         }
     }
-    Err(unknown.unwrap_or_else(|| Unmet::False(format!("nothing listens at {at}"))))
+    Err(unknown.unwrap_or_else(|| UnmetCondition::False(format!("nothing listens at {at}"))))
 }

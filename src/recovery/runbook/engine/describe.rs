@@ -2,192 +2,208 @@
 //!
 //! Values that depend on earlier steps are shown as templates. Secrets are shown by name.
 
-use engine::base::duration::spell;
+use engine::base::duration::format_duration;
 use engine::sys::command::Invocation;
 use engine::sys::process;
 use engine::text::format::counted;
 use serde::Serialize;
 use serde_json::{Map, Value};
 
-use crate::runbook::engine::scope::Scope;
+use crate::runbook::engine::scope::RunbookScope;
 use crate::runbook::error::RunbookError;
-use crate::runbook::expr::Template;
+use crate::runbook::expr::TextTemplate;
 use crate::runbook::model::{
-    Action, Asking, Backup, Condition, Database, Drill, Executable, HttpCall, OnFailure, OnTimeout, Program,
-    Rescue, Restore, Runbook, Setting, Step, Wait,
+    AnswerPolicy, BackupStep, DatabaseStep, DrillPolicy, Executable, HttpCall, OnTimeout, ProgramSpec,
+    RescueStep, RestoreStep, Runbook, RunbookFailurePolicy, RunbookStep, StepAction, StepCondition,
+    TextOrSecret, WaitStep,
 };
 use crate::runbook::order::order;
-use crate::runbook::record::{Header, Mode};
+use crate::runbook::record::{RunHeader, RunMode};
 use crate::runbook::state::RunState;
 
 /// Renders a template, either with final values or as a preview.
-type Fill<'a> = &'a dyn Fn(&Template) -> Result<String, String>;
+type Renderer<'a> = &'a dyn Fn(&TextTemplate) -> Result<String, String>;
 
 /// The lifeboat subcommand and arguments that carry out `action`.
-pub fn lifeboat_words(action: &Action, values: &Value, text: Fill<'_>) -> Result<Vec<String>, String> {
-    let is_drill = values["run"]["mode"] == Mode::Drill.as_str();
+pub fn lifeboat_arguments(
+    action: &StepAction,
+    values: &Value,
+    text: Renderer<'_>,
+) -> Result<Vec<String>, String> {
+    let is_drill = values["run"]["mode"] == RunMode::Drill.as_str();
     match action {
-        Action::Backup(backup) => backup_words(backup, text),
-        Action::Restore(restore) => restore_words(restore, text),
-        Action::Rescue(rescue) => rescue_words(rescue, is_drill, text),
-        Action::Recover(recover) => {
-            let mut words = vec!["recover".to_owned(), "--if-versioned".into()];
+        StepAction::Backup(backup) => backup_arguments(backup, text),
+        StepAction::Restore(restore) => restore_arguments(restore, text),
+        StepAction::Rescue(rescue) => rescue_arguments(rescue, is_drill, text),
+        StepAction::Recover(recover) => {
+            let mut argv = vec!["recover".to_owned(), "--if-versioned".into()];
             let time = recover.as_of.as_ref().map(text).transpose()?.filter(|time| !time.is_empty());
-            words.extend(time.map(|time| format!("--as-of={time}")));
-            words.extend((!is_drill).then(|| "--apply".to_owned()));
-            Ok(words)
+            argv.extend(time.map(|time| format!("--as-of={time}")));
+            argv.extend((!is_drill).then(|| "--apply".to_owned()));
+            Ok(argv)
         }
-        Action::Drill(drill) => with_names("drill", &drill.names, text),
-        Action::Database(database) => database_words(database, is_drill, text),
-        Action::Plan(plan) => {
-            let words = plan.arguments.iter().map(text).collect::<Result<Vec<String>, String>>()?;
-            Ok([vec!["plan".to_owned(), plan.verb.clone(), text(&plan.file)?], words].concat())
+        StepAction::Drill(drill) => with_names("drill", &drill.names, text),
+        StepAction::Database(database) => database_arguments(database, is_drill, text),
+        StepAction::Plan(plan) => {
+            let argv = plan.arguments.iter().map(text).collect::<Result<Vec<String>, String>>()?;
+            Ok([vec!["plan".to_owned(), plan.verb.clone(), text(&plan.file)?], argv].concat())
         }
         _ => Err("it runs no command of lifeboat".into()),
     }
 }
 
-fn backup_words(backup: &Backup, text: Fill<'_>) -> Result<Vec<String>, String> {
-    let mut words = vec!["backup".to_owned()];
+fn backup_arguments(backup: &BackupStep, text: Renderer<'_>) -> Result<Vec<String>, String> {
+    let mut argv = vec!["backup".to_owned()];
     for job in &backup.jobs {
-        words.push(text(job)?);
+        argv.push(text(job)?);
     }
     for tag in &backup.tags {
-        words.push(format!("--tag={}", text(tag)?));
+        argv.push(format!("--tag={}", text(tag)?));
     }
-    Ok(words)
+    Ok(argv)
 }
 
-fn restore_words(restore: &Restore, text: Fill<'_>) -> Result<Vec<String>, String> {
+fn restore_arguments(restore: &RestoreStep, text: Renderer<'_>) -> Result<Vec<String>, String> {
     let snapshot = text(&restore.snapshot)?;
     let source = match &restore.path {
         Some(path) => format!("{snapshot}:{}", text(path)?),
         None => snapshot,
     };
-    let mut words = vec!["restore".to_owned(), source];
+    let mut argv = vec!["restore".to_owned(), source];
     match &restore.target {
-        Some(target) => words.push(format!("--target={}", text(target)?)),
-        None => words.push("--in-place".into()),
+        Some(target) => argv.push(format!("--target={}", text(target)?)),
+        None => argv.push("--in-place".into()),
     }
-    words.extend(restore.verify.then(|| "--verify".to_owned()));
-    words.extend(restore.trusted.then(|| "--trusted".to_owned()));
-    words.extend(restore.delete.then(|| "--delete".to_owned()));
-    Ok(words)
+    argv.extend(restore.verify.then(|| "--verify".to_owned()));
+    argv.extend(restore.trusted.then(|| "--trusted".to_owned()));
+    argv.extend(restore.delete.then(|| "--delete".to_owned()));
+    Ok(argv)
 }
 
-fn with_names(command: &str, names: &[Template], text: Fill<'_>) -> Result<Vec<String>, String> {
-    let mut words = vec![command.to_owned()];
+fn with_names(command: &str, names: &[TextTemplate], text: Renderer<'_>) -> Result<Vec<String>, String> {
+    let mut argv = vec![command.to_owned()];
     for name in names {
         // One input may name several hosts, or be empty to mean all hosts.
-        words.extend(text(name)?.split_whitespace().map(str::to_owned));
+        argv.extend(text(name)?.split_whitespace().map(str::to_owned));
     }
-    Ok(words)
+    Ok(argv)
 }
 
 /// The `rescue` command line or, in a drill, the equivalent `drill` command line.
-fn rescue_words(rescue: &Rescue, is_drill: bool, text: Fill<'_>) -> Result<Vec<String>, String> {
-    let mut words = with_names(if is_drill { "drill" } else { "rescue" }, &rescue.names, text)?;
-    words.extend(rescue.trusted.then(|| "--trusted".to_owned()));
+fn rescue_arguments(rescue: &RescueStep, is_drill: bool, text: Renderer<'_>) -> Result<Vec<String>, String> {
+    let mut argv = with_names(if is_drill { "drill" } else { "rescue" }, &rescue.names, text)?;
+    argv.extend(rescue.trusted.then(|| "--trusted".to_owned()));
     if !is_drill {
         if let Some(before) = &rescue.before {
-            words.push(format!("--before={}", text(before)?));
+            argv.push(format!("--before={}", text(before)?));
         }
-        words.push(format!("--target={}", text(&rescue.target)?));
-        words.push(format!("--confirm={}", process::host_name()));
+        argv.push(format!("--target={}", text(&rescue.target)?));
+        argv.push(format!("--confirm={}", process::host_name()));
     }
-    Ok(words)
+    Ok(argv)
 }
 
-fn database_words(database: &Database, is_drill: bool, text: Fill<'_>) -> Result<Vec<String>, String> {
-    let mut words = vec!["database".to_owned(), "restore".into(), text(&database.snapshot)?];
+fn database_arguments(
+    database: &DatabaseStep,
+    is_drill: bool,
+    text: Renderer<'_>,
+) -> Result<Vec<String>, String> {
+    let mut argv = vec!["database".to_owned(), "restore".into(), text(&database.snapshot)?];
     if let Some(dump) = &database.dump {
-        words.extend(Some(text(dump)?).filter(|name| !name.is_empty()));
+        argv.extend(Some(text(dump)?).filter(|name| !name.is_empty()));
     }
     let at = database.at.as_ref().map(text).transpose()?.filter(|at| !at.is_empty());
     for name in &database.only {
         // Point-in-time recovery restores the whole cluster, so an empty database name is ignored when `at` is set.
         let name = Some(text(name)?).filter(|name| at.is_none() || !name.is_empty());
-        words.extend(name.map(|name| format!("--only={name}")));
+        argv.extend(name.map(|name| format!("--only={name}")));
     }
-    words.extend(at.map(|at| format!("--at={at}")));
+    argv.extend(at.map(|at| format!("--at={at}")));
     if let Some(name) = &database.rename {
-        words.push(format!("--as={}", text(name)?));
+        argv.push(format!("--as={}", text(name)?));
     }
     for table in &database.tables {
-        words.push(format!("--table={}", text(table)?));
+        argv.push(format!("--table={}", text(table)?));
     }
-    words.extend(database.accept.then(|| "--accept".to_owned()));
+    argv.extend(database.accept.then(|| "--accept".to_owned()));
     if let Some(to) = &database.to {
-        words.extend(Some(text(to)?).filter(|to| !to.is_empty()).map(|to| format!("--to={to}")));
+        argv.extend(Some(text(to)?).filter(|to| !to.is_empty()).map(|to| format!("--to={to}")));
     }
-    words.extend(database.trusted.then(|| "--trusted".to_owned()));
-    words.extend(database.replace.then(|| "--replace".to_owned()));
-    words.extend((is_drill || database.dry_run).then(|| "--dry-run".to_owned()));
-    Ok(words)
+    argv.extend(database.trusted.then(|| "--trusted".to_owned()));
+    argv.extend(database.replace.then(|| "--replace".to_owned()));
+    argv.extend((is_drill || database.dry_run).then(|| "--dry-run".to_owned()));
+    Ok(argv)
 }
 
-fn list(templates: &[Template], values: &Value) -> String {
+fn list(templates: &[TextTemplate], values: &Value) -> String {
     templates.iter().map(|template| template.preview(values)).collect::<Vec<_>>().join(", ")
 }
 
 /// The details of a step, line by line.
-pub fn describe(step: &Step, values: &Value) -> Vec<String> {
-    let text = |template: &Template| template.preview(values);
+pub fn describe(step: &RunbookStep, values: &Value) -> Vec<String> {
+    let text = |template: &TextTemplate| template.preview(values);
     let mut lines = Vec::new();
     match &step.action {
-        Action::Notify(notify) => {
+        StepAction::Notify(notify) => {
             let title = step.title_with(values);
             lines.push(format!("tell {} ({}): {title}", list(&notify.to, values), notify.severity.as_str()));
             lines.extend(text(&notify.message).lines().map(|line| format!("  {line}")));
         }
-        Action::Approval(approval) => {
-            lines.push(format!("ask for {} of: {}", count(approval.quorum), text(&approval.question)));
+        StepAction::Approval(approval) => {
+            lines.push(format!(
+                "ask for {} of: {}",
+                describe_quorum(approval.quorum),
+                text(&approval.question)
+            ));
         }
-        Action::Command(command) => lines.extend(program(&command.program, values)),
-        Action::Http(http) => lines.push(call(&http.call, values)),
-        Action::Check(condition) => lines.push(format!("check that {}", condition_text(condition, values))),
-        Action::Wait(Wait::Time(time)) => lines.push(format!("wait {}", spell(*time))),
-        Action::Wait(Wait::Until { condition, every }) => {
+        StepAction::Command(command) => lines.extend(program(&command.program, values)),
+        StepAction::Http(http) => lines.push(call(&http.call, values)),
+        StepAction::Check(condition) => {
+            lines.push(format!("check that {}", condition_text(condition, values)))
+        }
+        StepAction::Wait(WaitStep::Time(time)) => lines.push(format!("wait {}", format_duration(*time))),
+        StepAction::Wait(WaitStep::Until { condition, every }) => {
             let what = condition_text(condition, values);
-            lines.push(format!("wait until {what}, checking every {}", spell(*every)));
+            lines.push(format!("wait until {what}, checking every {}", format_duration(*every)));
         }
-        Action::Manual(manual) => {
+        StepAction::Manual(manual) => {
             lines.extend(text(&manual.instruction).lines().map(|line| format!("by hand: {line}")));
         }
-        Action::Backup(_)
-        | Action::Restore(_)
-        | Action::Rescue(_)
-        | Action::Recover(_)
-        | Action::Drill(_)
-        | Action::Database(_)
-        | Action::Plan(_) => {
+        StepAction::Backup(_)
+        | StepAction::Restore(_)
+        | StepAction::Rescue(_)
+        | StepAction::Recover(_)
+        | StepAction::Drill(_)
+        | StepAction::Database(_)
+        | StepAction::Plan(_) => {
             // A preview never fails.
-            let words = lifeboat_words(&step.action, values, &|template| Ok(text(template)));
-            lines.push(Invocation::new("lifeboat", words.unwrap_or_default()).display());
+            let argv = lifeboat_arguments(&step.action, values, &|template| Ok(text(template)));
+            lines.push(Invocation::new("lifeboat", argv.unwrap_or_default()).display());
         }
-        Action::Parallel(steps) => {
+        StepAction::Parallel(steps) => {
             lines.push(format!("{} at once", counted(steps.len() as u64, "step", "steps")))
         }
-        Action::Nested(nested) => lines.push(format!("run all of runbook {}", nested.name)),
-        Action::Choice(choice) => {
+        StepAction::Nested(nested) => lines.push(format!("run all of runbook {}", nested.name)),
+        StepAction::Choice(choice) => {
             lines.push(format!("ask to choose: {}", text(&choice.question)));
             lines.extend(choice.options.iter().map(|(value, meaning)| format!("  {value}: {meaning}")));
         }
     }
-    if let Some(asking) = step.action.asks() {
-        lines.extend(waiting(step, asking, values));
+    if let Some(asking) = step.action.answer_policy() {
+        lines.extend(describe_wait(step, asking, values));
     }
     lines
 }
 
-fn count(quorum: u32) -> String {
+fn describe_quorum(quorum: u32) -> String {
     if quorum == 1 { "an approval".into() } else { format!("{quorum} approvals") }
 }
 
-fn waiting(step: &Step, asking: &Asking, values: &Value) -> Vec<String> {
+fn describe_wait(step: &RunbookStep, asking: &AnswerPolicy, values: &Value) -> Vec<String> {
     let mut lines = Vec::new();
     let who = if asking.who.is_empty() { "anybody".to_owned() } else { list(&asking.who, values) };
-    let time = step.timeout.map_or("with no time limit".to_owned(), |time| format!("for {}", spell(time)));
+    let time =
+        step.timeout.map_or("with no time limit".to_owned(), |time| format!("for {}", format_duration(time)));
     lines.push(format!("wait for {who}, {time}"));
     if !asking.notify.is_empty() {
         lines.push(format!("notify {} that an answer is needed", list(&asking.notify, values)));
@@ -205,13 +221,13 @@ fn waiting(step: &Step, asking: &Asking, values: &Value) -> Vec<String> {
     lines
 }
 
-fn program(program: &Program, values: &Value) -> Vec<String> {
+fn program(program: &ProgramSpec, values: &Value) -> Vec<String> {
     let mut lines = Vec::new();
-    match &program.what {
+    match &program.executable {
         Executable::Arguments(arguments) => {
-            let mut words = arguments.iter().map(|word| word.preview(values));
-            let name = words.next().unwrap_or_default();
-            lines.push(format!("run {}", Invocation::new(name, words).display()));
+            let mut argv = arguments.iter().map(|word| word.preview(values));
+            let name = argv.next().unwrap_or_default();
+            lines.push(format!("run {}", Invocation::new(name, argv).display()));
         }
         Executable::Script { text, shell } => {
             lines.push(format!("run a script by {shell}:"));
@@ -220,8 +236,8 @@ fn program(program: &Program, values: &Value) -> Vec<String> {
     }
     for setting in &program.environment {
         lines.push(match &setting.value {
-            Setting::Text(text) => format!("with {}={}", setting.name, text.preview(values)),
-            Setting::Secret(name) => format!("with {} from the secret {}", setting.name, name.name),
+            TextOrSecret::Text(text) => format!("with {}={}", setting.name, text.preview(values)),
+            TextOrSecret::Secret(name) => format!("with {} from the secret {}", setting.name, name.name),
         });
     }
     let optional = [("in", &program.directory), ("as", &program.user)];
@@ -236,23 +252,23 @@ fn call(call: &HttpCall, values: &Value) -> String {
 }
 
 /// Describes a condition as a clause that can follow "check that".
-fn condition_text(condition: &Condition, values: &Value) -> String {
+fn condition_text(condition: &StepCondition, values: &Value) -> String {
     match condition {
-        Condition::Program(one) => match &one.what {
+        StepCondition::Program(one) => match &one.executable {
             Executable::Arguments(_) => {
                 let lines = program(one, values);
-                let words = lines.first().map_or("", |line| line.trim_start_matches("run "));
-                format!("`{words}` succeeds")
+                let argv = lines.first().map_or("", |line| line.trim_start_matches("run "));
+                format!("`{argv}` succeeds")
             }
             Executable::Script { text, .. } => match text.trim().lines().collect::<Vec<_>>().as_slice() {
                 [line] => format!("the script `{line}` succeeds"),
                 lines => format!("a script of {} lines succeeds", lines.len()),
             },
         },
-        Condition::Http(one) => format!("{} answers as expected", call(one, values)),
-        Condition::Tcp(address) => format!("something listens at {}", address.preview(values)),
-        Condition::File(file) => format!("{} exists", file.preview(values)),
-        Condition::Expression(expression) => expression.text.clone(),
+        StepCondition::Http(one) => format!("{} answers as expected", call(one, values)),
+        StepCondition::Tcp(address) => format!("something listens at {}", address.preview(values)),
+        StepCondition::File(file) => format!("{} exists", file.preview(values)),
+        StepCondition::Expression(expression) => expression.text.clone(),
     }
 }
 
@@ -281,16 +297,16 @@ pub struct PlannedStep {
 
 /// Everything that a run would do, in order.
 pub fn plan(
-    header: &Header,
+    header: &RunHeader,
     runbooks: &std::collections::BTreeMap<String, Runbook>,
 ) -> Result<Vec<PlannedStep>, RunbookError> {
     let state = RunState::begin(header.clone(), Default::default());
-    let unknown = |what: &str| RunbookError::Record { run: header.run.clone(), what: what.into() };
+    let unknown = |what: &str| RunbookError::InvalidJournal { run: header.run.clone(), what: what.into() };
     let runbook =
         runbooks.get(&header.runbook).ok_or_else(|| unknown("it does not contain the run's runbook"))?;
     let inputs: Map<String, Value> = header.inputs.clone().into_iter().collect();
-    let scope = Scope { runbook, prefix: String::new(), inputs, depth: 0 };
-    let planner = Planner { state: &state, runbooks, is_drill: header.mode == Mode::Drill };
+    let scope = RunbookScope { runbook, prefix: String::new(), inputs, depth: 0 };
+    let planner = Planner { state: &state, runbooks, is_drill: header.mode == RunMode::Drill };
     let mut planned = Vec::new();
     planner.scope(&scope, &mut planned);
     Ok(planned)
@@ -298,15 +314,15 @@ pub fn plan(
 
 /// Plans a runbook for printing. Values known only at run time are shown as templates.
 pub fn plan_scope(
-    scope: &Scope<'_>,
+    scope: &RunbookScope<'_>,
     runbooks: &std::collections::BTreeMap<String, Runbook>,
 ) -> Vec<PlannedStep> {
-    let header = Header {
+    let header = RunHeader {
         run: "RUN".into(),
         runbook: scope.runbook.name.clone(),
         operator: "OPERATOR".into(),
         host: "HOST".into(),
-        ..Header::default()
+        ..RunHeader::default()
     };
     let state = RunState::begin(header, Default::default());
     let mut planned = Vec::new();
@@ -321,7 +337,7 @@ struct Planner<'a> {
 }
 
 impl Planner<'_> {
-    fn scope(&self, scope: &Scope<'_>, planned: &mut Vec<PlannedStep>) {
+    fn scope(&self, scope: &RunbookScope<'_>, planned: &mut Vec<PlannedStep>) {
         let handlers = scope.runbook.handler_ids();
         for step in order(&scope.runbook.steps, &handlers).unwrap_or_default() {
             self.step(scope, step, false, planned);
@@ -331,14 +347,20 @@ impl Planner<'_> {
         }
     }
 
-    fn step(&self, scope: &Scope<'_>, step: &Step, only_if_needed: bool, planned: &mut Vec<PlannedStep>) {
+    fn step(
+        &self,
+        scope: &RunbookScope<'_>,
+        step: &RunbookStep,
+        only_if_needed: bool,
+        planned: &mut Vec<PlannedStep>,
+    ) {
         let values = scope.values(self.state, Some(step));
         let drill = match (&step.drill, &step.action) {
             _ if !self.is_drill => None,
-            (Drill::Skip, _) => Some("left out".to_owned()),
-            (Drill::Redirect(to), _) => Some(format!("goes to {} instead", list(to, &values))),
-            (Drill::Run, Action::Notify(_)) => Some("marked [DRILL]".to_owned()),
-            (Drill::Run, _) => None,
+            (DrillPolicy::Skip, _) => Some("left out".to_owned()),
+            (DrillPolicy::Redirect(to), _) => Some(format!("goes to {} instead", list(to, &values))),
+            (DrillPolicy::Run, StepAction::Notify(_)) => Some("marked [DRILL]".to_owned()),
+            (DrillPolicy::Run, _) => None,
         };
         planned.push(PlannedStep {
             step: scope.path(step),
@@ -349,10 +371,10 @@ impl Planner<'_> {
             when: step.when.as_ref().map(|when| when.text.clone()),
             does: describe(step, &values),
             on_failure: match &step.on_failure {
-                OnFailure::Halt => "halt".into(),
-                OnFailure::Continue => "continue".into(),
-                OnFailure::Rollback => "rollback".into(),
-                OnFailure::Step(handler) => format!("do {}", handler.name),
+                RunbookFailurePolicy::Halt => "halt".into(),
+                RunbookFailurePolicy::Continue => "continue".into(),
+                RunbookFailurePolicy::Rollback => "rollback".into(),
+                RunbookFailurePolicy::Step(handler) => format!("do {}", handler.name),
             },
             retries: step.retry.count,
             timeout_seconds: step.timeout.map(|time| time.as_secs()),
@@ -364,7 +386,7 @@ impl Planner<'_> {
                 self.step(scope, child, only_if_needed, planned);
             }
         });
-        if let Action::Nested(nested) = &step.action
+        if let StepAction::Nested(nested) = &step.action
             && scope.depth < super::DEPTH_MAX
             && let Some(runbook) = self.runbooks.get(&nested.name)
         {
@@ -378,7 +400,7 @@ impl Planner<'_> {
                 .filter_map(|input| Some((input.name.clone(), input.value.default.clone()?)));
             let inputs = defaults.chain(inputs).collect();
             let prefix = format!("{}/", scope.path(step));
-            self.scope(&Scope { runbook, prefix, inputs, depth: scope.depth + 1 }, planned);
+            self.scope(&RunbookScope { runbook, prefix, inputs, depth: scope.depth + 1 }, planned);
         }
     }
 }

@@ -7,40 +7,45 @@ use engine::base::time::Clock;
 use engine::sys::journal::Journal;
 
 use crate::runbook::error::RunbookError;
-use crate::runbook::record::{Entry, Record};
-use crate::runbook::services::Watcher;
+use crate::runbook::record::{RunbookEntry, RunbookRecord};
+use crate::runbook::services::RunObserver;
 use crate::runbook::state::RunState;
 
 /// A run's journal and state, kept consistent with each other.
-pub struct Log<'a> {
-    inner: Mutex<Inner>,
+pub struct RunLog<'a> {
+    inner: Mutex<LogState>,
     changed: Condvar,
     clock: &'a dyn Clock,
-    watcher: &'a dyn Watcher,
+    watcher: &'a dyn RunObserver,
 }
 
-struct Inner {
+struct LogState {
     journal: Journal,
     state: RunState,
 }
 
-impl<'a> Log<'a> {
+impl<'a> RunLog<'a> {
     /// Combines a journal with the state computed from it.
-    pub fn new(journal: Journal, state: RunState, clock: &'a dyn Clock, watcher: &'a dyn Watcher) -> Self {
-        Self { inner: Mutex::new(Inner { journal, state }), changed: Condvar::new(), clock, watcher }
+    pub fn new(
+        journal: Journal,
+        state: RunState,
+        clock: &'a dyn Clock,
+        watcher: &'a dyn RunObserver,
+    ) -> Self {
+        Self { inner: Mutex::new(LogState { journal, state }), changed: Condvar::new(), clock, watcher }
     }
 
-    fn lock(&self) -> MutexGuard<'_, Inner> {
+    fn lock(&self) -> MutexGuard<'_, LogState> {
         // Every change is written to the journal first, so the state stays valid even if a thread panicked.
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Writes a record; it is durable when this returns.
-    pub fn write(&self, record: Record) -> Result<(), RunbookError> {
+    pub fn write(&self, record: RunbookRecord) -> Result<(), RunbookError> {
         let time = self.clock.now();
         let mut inner = self.lock();
         inner.journal.append(time, &record)?;
-        let entry = Entry { time, record };
+        let entry = RunbookEntry { time, record };
         inner.state.apply(&entry);
         self.watcher.on_entry(&entry, &inner.state);
         drop(inner);
@@ -48,8 +53,8 @@ impl<'a> Log<'a> {
         Ok(())
     }
 
-    pub fn with<T>(&self, look: impl FnOnce(&RunState) -> T) -> T {
-        look(&self.lock().state)
+    pub fn with_state<T>(&self, read: impl FnOnce(&RunState) -> T) -> T {
+        read(&self.lock().state)
     }
 
     /// Waits until a record is written or `longest` has elapsed.

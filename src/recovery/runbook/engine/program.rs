@@ -6,44 +6,44 @@ use std::time::Duration;
 
 use engine::base::monitor::Interrupt;
 use engine::base::secret::SecretText;
-use engine::sys::command::{Finished, Input, Invocation};
-use engine::sys::meta::owners::Owners;
-use engine::sys::process::with_variables;
+use engine::sys::command::{ChildInput, CommandOutput, Invocation};
+use engine::sys::meta::owners::OwnerCache;
+use engine::sys::process::find_by_environment;
 use serde_json::Value;
 
-use crate::runbook::engine::scope::Scope;
-use crate::runbook::expr::Template;
-use crate::runbook::model::{Executable, Named, Program, Setting};
-use crate::runbook::services::Services;
+use crate::runbook::engine::scope::RunbookScope;
+use crate::runbook::expr::TextTemplate;
+use crate::runbook::model::{Executable, NamedValue, ProgramSpec, TextOrSecret};
+use crate::runbook::services::RunServices;
 
 /// Maximum bytes of output that a step keeps.
 pub const OUTPUT_MAX_BYTES: usize = 64 << 10;
 /// The placeholder that replaces secrets in output.
-const HIDDEN: &str = "[secret]";
+const REDACTED: &str = "[secret]";
 
 /// A program that is ready to run.
-pub struct Prepared {
+pub struct PreparedProgram {
     pub invocation: Invocation,
     pub stdin: Option<String>,
     /// Secrets to redact from the program's output.
     pub secrets: Vec<SecretText>,
 }
 
-/// Holds the run id in the environment of each program and its children; see `survivors`.
+/// Holds the run id in the environment of each program and its children; see `orphaned_processes`.
 pub const RUN_VARIABLE: &str = "LIFEBOAT_RUN";
 /// Holds the step's path.
 pub const STEP_VARIABLE: &str = "LIFEBOAT_STEP";
 
 /// Prepares a program, rendering its templates with `values`.
 pub fn prepare(
-    program: &Program,
-    scope: &Scope<'_>,
+    program: &ProgramSpec,
+    scope: &RunbookScope<'_>,
     values: &Value,
     path: &str,
-    services: &dyn Services,
-) -> Result<Prepared, String> {
-    let fill = |template: &Template| template.render(values);
-    let mut invocation = match &program.what {
+    services: &dyn RunServices,
+) -> Result<PreparedProgram, String> {
+    let fill = |template: &TextTemplate| template.render(values);
+    let mut invocation = match &program.executable {
         Executable::Script { text, shell } => Invocation::new(shell, ["-c", text]),
         Executable::Arguments(arguments) => {
             let words = arguments.iter().map(fill).collect::<Result<Vec<String>, String>>()?;
@@ -55,7 +55,8 @@ pub fn prepare(
     let (variables, secrets) = variables(program, scope, values, path, services)?;
     invocation.environment.variables.extend(variables);
     if let Some(directory) = &program.directory {
-        invocation.environment.directory = Some(services.home().typed(Path::new(&fill(directory)?)));
+        invocation.environment.directory =
+            Some(services.home().resolve_argument(Path::new(&fill(directory)?)));
     }
     if let Some(user) = &program.user {
         let group = program.group.as_ref().map(fill).transpose()?;
@@ -63,17 +64,17 @@ pub fn prepare(
     }
     invocation.output_max_bytes = Some(OUTPUT_MAX_BYTES);
     let stdin = program.stdin.as_ref().map(fill).transpose()?;
-    Ok(Prepared { invocation, stdin, secrets })
+    Ok(PreparedProgram { invocation, stdin, secrets })
 }
 
 type Variables = Vec<(OsString, OsString)>;
 
 fn variables(
-    program: &Program,
-    scope: &Scope<'_>,
+    program: &ProgramSpec,
+    scope: &RunbookScope<'_>,
     values: &Value,
     path: &str,
-    services: &dyn Services,
+    services: &dyn RunServices,
 ) -> Result<(Variables, Vec<SecretText>), String> {
     let run = values["run"]["id"].as_str().unwrap_or_default();
     let mode = values["run"]["mode"].as_str().unwrap_or_default();
@@ -99,15 +100,15 @@ fn variables(
 
 /// Resolves a variable or header. If the value is a secret, it is also added to `secrets`.
 pub fn resolve(
-    setting: &Named<Setting>,
-    scope: &Scope<'_>,
+    setting: &NamedValue<TextOrSecret>,
+    scope: &RunbookScope<'_>,
     values: &Value,
-    services: &dyn Services,
+    services: &dyn RunServices,
     secrets: &mut Vec<SecretText>,
 ) -> Result<String, String> {
     match &setting.value {
-        Setting::Text(template) => template.render(values),
-        Setting::Secret(name) => {
+        TextOrSecret::Text(template) => template.render(values),
+        TextOrSecret::Secret(name) => {
             let source = scope.runbook.secrets.iter().find(|secret| secret.name == name.name);
             let source = source.ok_or_else(|| format!("there is no [secrets.{}]", name.name))?;
             let secret =
@@ -121,7 +122,7 @@ pub fn resolve(
 
 /// The numeric ids of a user and a group.
 fn ids(user: &str, group: Option<&str>) -> Result<(u32, u32), String> {
-    let owners = Owners::new();
+    let owners = OwnerCache::new();
     let uid = user.parse().ok().or_else(|| owners.uid_of(user));
     let uid = uid.ok_or_else(|| format!("there is no user {user} on this machine"))?;
     let name = group.unwrap_or(user);
@@ -131,26 +132,30 @@ fn ids(user: &str, group: Option<&str>) -> Result<(u32, u32), String> {
     Ok((uid, gid))
 }
 
-pub fn run(prepared: &Prepared, limit: Option<Duration>, stop: &Interrupt) -> Result<Finished, String> {
+pub fn run(
+    prepared: &PreparedProgram,
+    limit: Option<Duration>,
+    stop: &Interrupt,
+) -> Result<CommandOutput, String> {
     let mut invocation = prepared.invocation.clone();
     invocation.time_limit = limit;
     let input = match &prepared.stdin {
-        Some(text) => Input::Bytes(text.as_bytes()),
-        None => Input::Nothing,
+        Some(text) => ChildInput::Bytes(text.as_bytes()),
+        None => ChildInput::Nothing,
     };
     invocation.run(input, Some(stop)).map_err(|error| format!("{error}: {}", error.source))
 }
 
 /// Redacts every secret in `text`.
-pub fn hide(text: &str, secrets: &[SecretText]) -> String {
+pub fn redact(text: &str, secrets: &[SecretText]) -> String {
     secrets
         .iter()
         .filter(|secret| !secret.expose().is_empty())
-        .fold(text.to_owned(), |text, secret| text.replace(secret.expose(), HIDDEN))
+        .fold(text.to_owned(), |text, secret| text.replace(secret.expose(), REDACTED))
 }
 
 /// Processes that a step has left running, identified by their inherited environment variables.
-pub fn survivors(run: &str, step: &str) -> Vec<u32> {
+pub fn orphaned_processes(run: &str, step: &str) -> Vec<u32> {
     let marks = [format!("{RUN_VARIABLE}={run}"), format!("{STEP_VARIABLE}={step}")];
-    with_variables(&marks)
+    find_by_environment(&marks)
 }

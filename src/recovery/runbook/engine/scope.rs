@@ -3,13 +3,13 @@
 use engine::text::format::utc;
 use serde_json::{Map, Value, json};
 
-use crate::runbook::expr::Template;
-use crate::runbook::model::{Runbook, Step};
+use crate::runbook::expr::TextTemplate;
+use crate::runbook::model::{Runbook, RunbookStep};
 use crate::runbook::state::RunState;
 
 /// A runbook that is being run.
 #[derive(Clone, Debug)]
-pub struct Scope<'a> {
+pub struct RunbookScope<'a> {
     pub runbook: &'a Runbook,
     /// The prefix of step paths: the calling step's path plus `/`, or empty at the top level.
     pub prefix: String,
@@ -17,13 +17,13 @@ pub struct Scope<'a> {
     pub depth: u32,
 }
 
-impl Scope<'_> {
-    pub fn path(&self, step: &Step) -> String {
+impl RunbookScope<'_> {
+    pub fn path(&self, step: &RunbookStep) -> String {
         format!("{}{}", self.prefix, step.id)
     }
 
     /// The values for the templates of `step`.
-    pub fn values(&self, state: &RunState, step: Option<&Step>) -> Value {
+    pub fn values(&self, state: &RunState, step: Option<&RunbookStep>) -> Value {
         let header = &state.header;
         let run = json!({
             "id": header.run,
@@ -41,13 +41,13 @@ impl Scope<'_> {
             let text = variable.value.preview(&narrow);
             variables.insert(variable.name.clone(), Value::from(text));
         }
-        json!({ "inputs": self.inputs, "run": run, "vars": variables, "steps": state.visible(&self.prefix) })
+        json!({ "inputs": self.inputs, "run": run, "vars": variables, "steps": state.step_values(&self.prefix) })
     }
 
     /// Resolves the inputs of a nested runbook, filling in its defaults.
     pub fn inputs_of(
         inner: &Runbook,
-        given: &[crate::runbook::model::Named<Template>],
+        given: &[crate::runbook::model::NamedValue<TextTemplate>],
         values: &Value,
     ) -> Result<Map<String, Value>, String> {
         let mut inputs = Map::new();

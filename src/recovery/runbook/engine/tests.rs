@@ -14,14 +14,16 @@ use engine::sys::journal::Journal;
 use monitoring::notify::model::SecretSource;
 use serde_json::Value;
 
-use super::{Context, Reached, execute};
-use crate::runbook::answer::leave;
+use super::{RunContext, StopReason, execute};
+use crate::runbook::answer::write_answer;
 use crate::runbook::error::RunbookError;
-use crate::runbook::lint::{Context as LintContext, has_errors, lint};
-use crate::runbook::record::{Answer, Entry, Header, Mode, OperatorAction, Record, RunEnd, SCHEMA, StepEnd};
-use crate::runbook::runs::Runs;
-use crate::runbook::services::{Delivery, Message, Services, Watcher};
-use crate::runbook::state::{Progress, RunState};
+use crate::runbook::lint::{LintContext, has_errors, lint};
+use crate::runbook::record::{
+    OperatorAction, OperatorAnswer, RunEnd, RunHeader, RunMode, RunbookEntry, RunbookRecord, SCHEMA, StepEnd,
+};
+use crate::runbook::runs::RunStore;
+use crate::runbook::services::{RunMessage, RunObserver, RunServices, SubmitResult};
+use crate::runbook::state::{RunState, StepStatus};
 
 mod crashes;
 mod people;
@@ -31,24 +33,24 @@ const HEAD: &str = "schema = \"lifeboat.runbook/1\"\ntitle = \"t\"\n";
 /// Ignores all events.
 struct Blind;
 
-impl Watcher for Blind {
-    fn on_entry(&self, _entry: &Entry, _state: &RunState) {}
+impl RunObserver for Blind {
+    fn on_entry(&self, _entry: &RunbookEntry, _state: &RunState) {}
 
     fn note(&self, _text: &str) {}
 }
 
 #[derive(Default)]
 struct TestServices {
-    told: Mutex<Vec<Message>>,
+    told: Mutex<Vec<RunMessage>>,
 }
 
-impl Services for TestServices {
-    fn notify(&self, message: &Message) -> Result<Delivery, String> {
+impl RunServices for TestServices {
+    fn notify(&self, message: &RunMessage) -> Result<SubmitResult, String> {
         if message.to.iter().any(|to| to == "nobody") {
             return Err("there is no such contact".into());
         }
         self.told.lock().unwrap().push(message.clone());
-        Ok(Delivery { recipients: message.to.clone(), unreached: None })
+        Ok(SubmitResult { recipients: message.to.clone(), unreached: None })
     }
 
     fn lifeboat(&self, arguments: &[String], _repository: Option<&str>) -> Invocation {
@@ -69,8 +71,8 @@ struct Crashing {
     seen: AtomicUsize,
 }
 
-impl Watcher for Crashing {
-    fn on_entry(&self, _entry: &Entry, _state: &RunState) {
+impl RunObserver for Crashing {
+    fn on_entry(&self, _entry: &RunbookEntry, _state: &RunState) {
         if self.seen.fetch_add(1, Ordering::SeqCst) + 1 == self.at {
             panic!("a crash, as the test wants it");
         }
@@ -81,25 +83,25 @@ impl Watcher for Crashing {
 
 struct World {
     dir: tempfile::TempDir,
-    runs: Runs,
+    runs: RunStore,
     services: TestServices,
 }
 
 impl World {
     fn new() -> Self {
         let dir = tempfile::tempdir().unwrap();
-        Self { runs: Runs::of(dir.path()), dir, services: TestServices::default() }
+        Self { runs: RunStore::of(dir.path()), dir, services: TestServices::default() }
     }
 
     fn path(&self, name: &str) -> String {
         self.dir.path().join(name).display().to_string()
     }
 
-    fn begin(&self, body: &str, mode: Mode, inputs: &[(&str, Value)]) -> String {
+    fn begin(&self, body: &str, mode: RunMode, inputs: &[(&str, Value)]) -> String {
         self.begin_with(&[("r", body)], mode, inputs)
     }
 
-    fn begin_with(&self, bodies: &[(&str, &str)], mode: Mode, inputs: &[(&str, Value)]) -> String {
+    fn begin_with(&self, bodies: &[(&str, &str)], mode: RunMode, inputs: &[(&str, Value)]) -> String {
         let texts: BTreeMap<String, String> = bodies
             .iter()
             .map(|(name, body)| {
@@ -109,7 +111,7 @@ impl World {
         let context = LintContext { runbooks: texts.clone(), ..LintContext::default() };
         let (_, findings) = lint("r", &texts["r"], &context);
         assert!(!has_errors(&findings), "{findings:?}");
-        let header = Header {
+        let header = RunHeader {
             schema: SCHEMA.into(),
             run: "r-1".into(),
             runbook: "r".into(),
@@ -124,16 +126,16 @@ impl World {
         "r-1".into()
     }
 
-    fn go_on(&self, run: &str, watcher: &dyn Watcher, is_patient: bool) -> (Reached, RunState) {
+    fn go_on(&self, run: &str, watcher: &dyn RunObserver, is_patient: bool) -> (StopReason, RunState) {
         let (journal, state) = self.resume(run);
         let interrupt = Interrupt::default();
-        let context = Context {
+        let context = RunContext {
             services: &self.services,
             watcher,
             clock: &SystemClock,
             interrupt: &interrupt,
             inbox: self.runs.inbox(run),
-            is_patient,
+            waits_for_answers: is_patient,
         };
         execute(journal, state, &context).unwrap()
     }
@@ -148,19 +150,19 @@ impl World {
         }
     }
 
-    fn run(&self, body: &str) -> (Reached, RunState) {
-        let run = self.begin(body, Mode::Live, &[]);
+    fn run(&self, body: &str) -> (StopReason, RunState) {
+        let run = self.begin(body, RunMode::Live, &[]);
         self.go_on(&run, &Blind, false)
     }
 
-    fn again(&self) -> (Reached, RunState) {
+    fn again(&self) -> (StopReason, RunState) {
         self.go_on("r-1", &Blind, false)
     }
 
-    fn say(&self, step: &str, deed: OperatorAction, by: &str, change: impl FnOnce(&mut Answer)) {
-        let mut answer = Answer::new(step, deed, by, "command", SystemClock.now());
+    fn say(&self, step: &str, deed: OperatorAction, by: &str, change: impl FnOnce(&mut OperatorAnswer)) {
+        let mut answer = OperatorAnswer::new(step, deed, by, "command", SystemClock.now());
         change(&mut answer);
-        leave(&self.runs.inbox("r-1"), &answer).unwrap();
+        write_answer(&self.runs.inbox("r-1"), &answer).unwrap();
     }
 
     fn effects(&self) -> Vec<String> {
@@ -185,7 +187,7 @@ fn steps_are_done_by_phase_need_and_place_and_see_what_came_before() {
         + "[[step]]\nid = \"used\"\nkind = \"command\"\n\
             run = [\"echo\", \"{{ steps.said.output.n }} $HOME; `x`\"]\n";
     let (reached, state) = world.run(&body);
-    assert_eq!(reached, Reached::End(RunEnd::Done));
+    assert_eq!(reached, StopReason::End(RunEnd::Done));
     assert_eq!(world.effects(), ["a", "b", "c"]);
     assert_eq!(state.steps["used"].output, "7 $HOME; `x`");
 }
@@ -197,7 +199,7 @@ fn inputs_reach_scripts_as_variables_and_are_never_taken_for_commands() {
         kind = \"command\"\n\
                 script = 'printf \"%s %s\" \"$INPUT_NAME\" \"$VAR_PAIR\"'\n";
     let evil = "'; touch DIR/evil; echo \"$(id)";
-    let run = world.begin(body, Mode::Live, &[("name", evil.into())]);
+    let run = world.begin(body, RunMode::Live, &[("name", evil.into())]);
     let (_, state) = world.go_on(&run, &Blind, false);
     assert_eq!(state.steps["a"].output, format!("{evil} <{evil}>"));
 }
@@ -212,7 +214,7 @@ fn what_needs_a_failed_step_is_left_out_and_what_does_not_hold_is_passed_over() 
         + &mark("never", "when = \"run.mode == 'drill'\"")
         + &mark("free", "needs = [\"never\"]\nwhen = \"steps.bad.failed\"");
     let (reached, state) = world.run(&body);
-    assert_eq!(reached, Reached::End(RunEnd::DoneWithFailures));
+    assert_eq!(reached, StopReason::End(RunEnd::DoneWithFailures));
     assert_eq!(world.effects(), ["free"]);
     assert_eq!(state.ended("further"), Some(StepEnd::Skipped));
 }
@@ -223,10 +225,10 @@ fn a_step_is_tried_as_often_as_it_may_be_and_then_halts_until_somebody_resumes()
     let body = "[[step]]\nid = \"flaky\"\nkind = \"command\"\nretry = { count = 2, backoff = \"0s\" }\n\
                 script = 'echo x >> DIR/effects; test $(wc -l < DIR/effects) -ge 5'\n";
     let (reached, state) = world.run(body);
-    assert_eq!((reached, world.effects().len()), (Reached::Halt, 3));
+    assert_eq!((reached, world.effects().len()), (StopReason::Halt, 3));
     assert_eq!(state.halted.unwrap().0, "flaky");
     let (reached, _) = world.again();
-    assert_eq!((reached, world.effects().len()), (Reached::End(RunEnd::Done), 5));
+    assert_eq!((reached, world.effects().len()), (StopReason::End(RunEnd::Done), 5));
 }
 
 #[test]
@@ -234,9 +236,9 @@ fn a_failed_step_can_be_taken_for_done_by_hand() {
     let world = World::new();
     let body =
         "[[step]]\nid = \"bad\"\nkind = \"command\"\nrun = [\"false\"]\n".to_owned() + &mark("next", "");
-    assert_eq!(world.run(&body).0, Reached::Halt);
+    assert_eq!(world.run(&body).0, StopReason::Halt);
     world.say("bad", OperatorAction::Done, "olga", |_| {});
-    assert_eq!(world.again().0, Reached::End(RunEnd::Done));
+    assert_eq!(world.again().0, StopReason::End(RunEnd::Done));
     assert_eq!(world.effects(), ["next"]);
 }
 
@@ -249,7 +251,7 @@ fn a_rollback_undoes_what_was_done_last_first() {
         + &mark("undo_one", "")
         + &mark("undo_two", "");
     let (reached, _) = world.run(&body);
-    assert_eq!(reached, Reached::End(RunEnd::RolledBack));
+    assert_eq!(reached, StopReason::End(RunEnd::RolledBack));
     assert_eq!(world.effects(), ["one", "two", "undo_two", "undo_one"]);
 }
 
@@ -261,7 +263,7 @@ fn another_step_is_done_where_one_fails() {
             .to_owned()
             + &mark("mend", "")
             + &mark("next", "");
-    assert_eq!(world.run(&body).0, Reached::End(RunEnd::DoneWithFailures));
+    assert_eq!(world.run(&body).0, StopReason::End(RunEnd::DoneWithFailures));
     assert_eq!(world.effects(), ["mend", "next"]);
 }
 
@@ -273,7 +275,7 @@ fn steps_beside_each_other_heed_what_they_need() {
         + &child("second", "needs = [\"first\"]")
         + &child("first", "").replace("echo", "sleep 0.2; echo")
         + &mark("last", "");
-    assert_eq!(world.run(&body).0, Reached::End(RunEnd::Done));
+    assert_eq!(world.run(&body).0, StopReason::End(RunEnd::Done));
     assert_eq!(world.effects(), ["first", "second", "last"]);
 }
 
@@ -288,9 +290,9 @@ fn a_runbook_in_a_runbook_has_its_own_names_and_hands_back_what_it_says() {
                  runbook = \"inner\"\ninputs = { word = \"{{ steps.a.output }} you\" }\n[[step]]\n\
                  id = \"z\"\nkind = \"command\"\n\
                  run = [\"echo\", \"{{ steps.sub.output.said }}\"]\n";
-    let run = world.begin_with(&[("r", outer), ("inner", inner)], Mode::Live, &[]);
+    let run = world.begin_with(&[("r", outer), ("inner", inner)], RunMode::Live, &[]);
     let (reached, state) = world.go_on(&run, &Blind, false);
-    assert_eq!(reached, Reached::End(RunEnd::Done));
+    assert_eq!(reached, StopReason::End(RunEnd::Done));
     assert_eq!(state.steps["z"].output, "hello you!");
     assert_eq!(state.steps["sub/a"].output, "hello you");
 }
@@ -309,7 +311,7 @@ fn a_drill_marks_redirects_and_leaves_out() {
         + &tell("muted", "drill = \"suppress\"")
         + &mark("skipped", "drill = \"skip\"")
         + &mark("done", "");
-    let run = world.begin(&body, Mode::Drill, &[]);
+    let run = world.begin(&body, RunMode::Drill, &[]);
     world.go_on(&run, &Blind, false);
     let told = world.services.told.lock().unwrap();
     let told: Vec<(&str, &str)> = told.iter().map(|one| (one.to[0].as_str(), one.title.as_str())).collect();
@@ -339,7 +341,7 @@ fn an_abort_ends_what_runs_and_the_run() {
     let world = World::new();
     let run = world.begin(
         "[[step]]\nid = \"long\"\nkind = \"command\"\nrun = [\"sleep\", \"1000\"]\n",
-        Mode::Live,
+        RunMode::Live,
         &[],
     );
     let (reached, state) = std::thread::scope(|threads| {
@@ -350,6 +352,6 @@ fn an_abort_ends_what_runs_and_the_run() {
         world.say("", OperatorAction::Abort, "ann", |answer| answer.note = Some("false alarm".into()));
         running.join().unwrap()
     });
-    assert_eq!(reached, Reached::End(RunEnd::Aborted));
+    assert_eq!(reached, StopReason::End(RunEnd::Aborted));
     assert_eq!(state.end.unwrap().2.as_deref(), Some("false alarm"));
 }

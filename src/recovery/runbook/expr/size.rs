@@ -43,7 +43,7 @@ fn expression<'t>(text: &'t str, end: Option<&str>) -> Result<&'t str, String> {
         match first {
             '(' | '[' | '{' => depth += 1,
             ')' | ']' | '}' => depth = depth.saturating_sub(1),
-            '"' | '\'' => rest = behind_text(rest, first),
+            '"' | '\'' => rest = skip_string(rest, first),
             _ if is_in_word(first) => rest = rest.trim_start_matches(is_in_word),
             _ => {}
         }
@@ -59,7 +59,7 @@ fn expression<'t>(text: &'t str, end: Option<&str>) -> Result<&'t str, String> {
 }
 
 /// The text after the closing `quote` of a string literal.
-fn behind_text(text: &str, quote: char) -> &str {
+fn skip_string(text: &str, quote: char) -> &str {
     let mut chars = text.chars();
     while let Some(c) = chars.next().filter(|c| *c != quote) {
         if c == '\\' {

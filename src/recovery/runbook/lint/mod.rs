@@ -5,15 +5,15 @@ mod secrets;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use support::schema::mistake::{MISTAKES_MAX, Mistake, in_order};
+use support::schema::diagnostic::{DIAGNOSTICS_MAX, Diagnostic, locate_and_sort};
 
-use crate::runbook::model::{Action, Executable, OnTimeout, Runbook, Step, Wait};
+use crate::runbook::model::{Executable, OnTimeout, Runbook, RunbookStep, StepAction, WaitStep};
 use crate::runbook::order::order;
 use crate::runbook::read;
 
 /// External names that a runbook can refer to.
 #[derive(Clone, Debug, Default)]
-pub struct Context {
+pub struct LintContext {
     /// The source of each runbook that can be run as a step, keyed by name.
     pub runbooks: BTreeMap<String, String>,
     /// Names of backup jobs, if there is a configuration.
@@ -23,11 +23,11 @@ pub struct Context {
 }
 
 /// Parses `source` as the runbook `name`, and returns it with all its diagnostics in line order.
-pub fn lint(name: &str, source: &str, context: &Context) -> (Runbook, Vec<Mistake>) {
+pub fn lint(name: &str, source: &str, context: &LintContext) -> (Runbook, Vec<Diagnostic>) {
     let (runbook, mut findings) = read::read(name, source);
     let steps = runbook.all_steps();
-    findings.extend(ids(&steps));
-    findings.extend(links(&runbook, &steps));
+    findings.extend(duplicate_ids(&steps));
+    findings.extend(check_step_references(&runbook, &steps));
     findings.extend(cycles(&runbook));
     findings.extend(names::check(&runbook));
     findings.extend(secrets::check(&runbook, source));
@@ -36,35 +36,37 @@ pub fn lint(name: &str, source: &str, context: &Context) -> (Runbook, Vec<Mistak
         findings.extend(unknown_recipients(&runbook, step, context));
     }
     findings.extend(nested(&runbook, context));
-    let mut findings = in_order(source, findings);
+    let mut findings = locate_and_sort(source, findings);
     findings.dedup_by(|next, first| next.span == first.span && next.message == first.message);
     (runbook, findings)
 }
 
 /// Whether any finding prevents the runbook from being run.
-pub fn has_errors(findings: &[Mistake]) -> bool {
+pub fn has_errors(findings: &[Diagnostic]) -> bool {
     findings.iter().any(|finding| !finding.is_warning)
 }
 
-fn ids(steps: &[&Step]) -> Vec<Mistake> {
+fn duplicate_ids(steps: &[&RunbookStep]) -> Vec<Diagnostic> {
     let mut seen = BTreeSet::new();
     let twice = steps.iter().filter(|step| !seen.insert(step.id.as_str()));
     twice
-        .map(|step| Mistake::at(step.span.clone(), format!("there is another step with the id {}", step.id)))
+        .map(|step| {
+            Diagnostic::at(step.span.clone(), format!("there is another step with the id {}", step.id))
+        })
         .collect()
 }
 
 /// Checks step references in keys such as `needs`. References in templates are checked in `names`.
-fn links(runbook: &Runbook, steps: &[&Step]) -> Vec<Mistake> {
+fn check_step_references(runbook: &Runbook, steps: &[&RunbookStep]) -> Vec<Diagnostic> {
     let ids = || steps.iter().map(|step| step.id.clone());
     let handlers = runbook.handler_ids();
     let mut findings = Vec::new();
     for step in steps {
-        if findings.len() > MISTAKES_MAX {
+        if findings.len() > DIAGNOSTICS_MAX {
             break;
         }
         for need in &step.needs {
-            if findings.len() > MISTAKES_MAX {
+            if findings.len() > DIAGNOSTICS_MAX {
                 break;
             }
             let found = steps.iter().find(|other| other.id == need.name);
@@ -84,7 +86,7 @@ fn links(runbook: &Runbook, steps: &[&Step]) -> Vec<Mistake> {
                 ),
                 Some(_) => continue,
             };
-            findings.push(Mistake::at(need.span.clone(), message).suggest(&need.name, ids()));
+            findings.push(Diagnostic::at(need.span.clone(), message).suggest(&need.name, ids()));
         }
         for handler in step.handlers() {
             let message = match steps.iter().find(|other| other.id == handler.name) {
@@ -95,26 +97,26 @@ fn links(runbook: &Runbook, steps: &[&Step]) -> Vec<Mistake> {
                 }
                 Some(_) => continue,
             };
-            findings.push(Mistake::at(handler.span.clone(), message).suggest(&handler.name, ids()));
+            findings.push(Diagnostic::at(handler.span.clone(), message).suggest(&handler.name, ids()));
         }
         if step.when.as_ref().and_then(|when| when.constant()) == Some(false) {
             let message = format!("step {} can never be reached: its `when` is always false", step.id);
-            findings.push(Mistake::at(step.span.clone(), message));
+            findings.push(Diagnostic::at(step.span.clone(), message));
         }
     }
     findings
 }
 
 /// Finds dependency cycles between steps.
-fn cycles(runbook: &Runbook) -> Vec<Mistake> {
-    fn each(steps: &[Step], handlers: &BTreeSet<String>, findings: &mut Vec<Mistake>) {
-        if let Err(circle) = order(steps, handlers)
-            && let Some(step) = steps.iter().find(|step| circle.first() == Some(&step.id))
-            && circle.len() > 1
+fn cycles(runbook: &Runbook) -> Vec<Diagnostic> {
+    fn each(steps: &[RunbookStep], handlers: &BTreeSet<String>, findings: &mut Vec<Diagnostic>) {
+        if let Err(cycle) = order(steps, handlers)
+            && let Some(step) = steps.iter().find(|step| cycle.first() == Some(&step.id))
+            && cycle.len() > 1
         {
-            let path = circle.iter().chain(circle.first()).cloned().collect::<Vec<_>>().join(" → ");
+            let path = cycle.iter().chain(cycle.first()).cloned().collect::<Vec<_>>().join(" → ");
             let message = format!("these steps need each other, so none can begin: {path}");
-            findings.push(Mistake::at(step.span.clone(), message));
+            findings.push(Diagnostic::at(step.span.clone(), message));
         }
         steps.iter().for_each(|step| each(step.children(), handlers, findings));
     }
@@ -123,76 +125,85 @@ fn cycles(runbook: &Runbook) -> Vec<Mistake> {
     findings
 }
 
-fn check_step(step: &Step, context: &Context) -> Vec<Mistake> {
+fn check_step(step: &RunbookStep, context: &LintContext) -> Vec<Diagnostic> {
     let mut findings = Vec::new();
-    let mut say = |finding| findings.push(finding);
+    let mut report = |finding| findings.push(finding);
     let here = || step.span.clone();
-    if let Some(asking) = step.action.asks() {
+    if let Some(asking) = step.action.answer_policy() {
         if step.timeout.is_none() {
             let text = format!("step {} waits for people without a time limit", step.id);
-            say(Mistake::warning(here(), text)
-                .expected("a `timeout`, and `escalate` or `on_timeout` for when it expires"));
+            report(
+                Diagnostic::warning(here(), text)
+                    .expected("a `timeout`, and `escalate` or `on_timeout` for when it expires"),
+            );
         }
         if step.timeout.is_none() && asking.escalate.is_some() {
-            say(Mistake::at(here(), format!("step {} never escalates: it has no `timeout`", step.id)));
+            report(Diagnostic::at(here(), format!("step {} never escalates: it has no `timeout`", step.id)));
         }
-        if let Action::Approval(approval) = &step.action {
-            let named = approval.asking.who.iter().all(|who| who.is_plain());
-            let count = approval.asking.who.len();
+        if let StepAction::Approval(approval) = &step.action {
+            let named = approval.answer_policy.who.iter().all(|who| who.is_plain());
+            let count = approval.answer_policy.who.len();
             if named && count > 0 && (count as u32) < approval.quorum {
                 let text =
                     format!("step {} asks for {} approvals of {count} people", step.id, approval.quorum);
-                say(Mistake::at(here(), text));
+                report(Diagnostic::at(here(), text));
             }
             if asking.on_timeout == OnTimeout::Proceed {
                 let text = format!("step {} counts as approved if nobody answers", step.id);
-                say(Mistake::warning(here(), text));
+                report(Diagnostic::warning(here(), text));
             }
         }
         if step.retry.count > 0 {
-            say(Mistake::warning(here(), format!("step {} asks people, so `retry` has no effect", step.id)));
+            report(Diagnostic::warning(
+                here(),
+                format!("step {} asks people, so `retry` has no effect", step.id),
+            ));
         }
     }
     match &step.action {
-        Action::Backup(backup) => {
+        StepAction::Backup(backup) => {
             for job in backup.jobs.iter().filter(|job| job.is_plain()) {
                 if let Some(jobs) = context.jobs.as_ref().filter(|jobs| !jobs.contains(&job.text)) {
                     let text = format!("there is no [job.{}] in the configuration", job.text);
-                    say(Mistake::at(job.span.clone(), text).suggest(&job.text, jobs.iter().cloned()));
+                    report(Diagnostic::at(job.span.clone(), text).suggest(&job.text, jobs.iter().cloned()));
                 }
             }
         }
-        Action::Wait(Wait::Until { .. }) if step.timeout.is_none() => {
-            say(Mistake::warning(here(), format!("step {} may wait forever", step.id))
-                .expected("a `timeout`"));
+        StepAction::Wait(WaitStep::Until { .. }) if step.timeout.is_none() => {
+            report(
+                Diagnostic::warning(here(), format!("step {} may wait forever", step.id))
+                    .expected("a `timeout`"),
+            );
         }
         _ => {}
     }
     for program in names::programs(step) {
-        findings.extend(misplaced_templates(step, &program.what));
+        findings.extend(misplaced_templates(step, &program.executable));
     }
     findings
 }
 
 /// Finds recipients of `step` that are not in the configuration, assuming default inputs.
-fn unknown_recipients(runbook: &Runbook, step: &Step, context: &Context) -> Vec<Mistake> {
+fn unknown_recipients(runbook: &Runbook, step: &RunbookStep, context: &LintContext) -> Vec<Diagnostic> {
     let Some(known) = &context.recipients else { return Vec::new() };
     let defaults =
         runbook.inputs.iter().filter_map(|one| Some((one.name.clone(), one.value.default.clone()?)));
     let values = serde_json::json!({ "inputs": defaults.collect::<serde_json::Map<_, _>>() });
-    let recipients = if let Action::Notify(notify) = &step.action { notify.to.as_slice() } else { &[] };
+    let recipients = if let StepAction::Notify(notify) = &step.action { notify.to.as_slice() } else { &[] };
     let mut findings = Vec::new();
-    for to in recipients.iter().chain(step.action.asks().into_iter().flat_map(|asking| &asking.notify)) {
+    for to in
+        recipients.iter().chain(step.action.answer_policy().into_iter().flat_map(|asking| &asking.notify))
+    {
         let Some(name) = to.render(&values).ok().filter(|name| !known.contains(name)) else { continue };
         let origin = if to.is_plain() { "" } else { " (the default of this input)" };
         let text = format!("there is no contact, group or channel \"{name}\"{origin} in the configuration");
-        findings.push(Mistake::warning(to.span.clone(), text).suggest(&name, known.iter().cloned()));
+        findings.push(Diagnostic::warning(to.span.clone(), text).suggest(&name, known.iter().cloned()));
     }
     findings
 }
 
 /// Finds templates in shell commands, which would risk injection, or in scripts, which never expand them.
-fn misplaced_templates(step: &Step, what: &Executable) -> Option<Mistake> {
+fn misplaced_templates(step: &RunbookStep, what: &Executable) -> Option<Diagnostic> {
     let advice =
         "variables: scripts see inputs as \"$INPUT_NAME\", variables as \"$VAR_NAME\", and `environment`";
     match what {
@@ -204,7 +215,7 @@ fn misplaced_templates(step: &Step, what: &Executable) -> Option<Mistake> {
             (is_shell && is_script).then(|| {
                 let text =
                     format!("step {} inserts text into a shell command, where it could run as code", step.id);
-                Mistake::at(filled.span.clone(), text).expected(advice)
+                Diagnostic::at(filled.span.clone(), text).expected(advice)
             })
         }
         Executable::Script { text, .. } => {
@@ -215,14 +226,14 @@ fn misplaced_templates(step: &Step, what: &Executable) -> Option<Mistake> {
             });
             is_filled.then(|| {
                 let text = format!("names are not filled in inside scripts, as in that of step {}", step.id);
-                Mistake::at(step.span.clone(), text).expected(advice)
+                Diagnostic::at(step.span.clone(), text).expected(advice)
             })
         }
     }
 }
 
 /// Checks the runbooks that this runbook runs as steps.
-fn nested(runbook: &Runbook, context: &Context) -> Vec<Mistake> {
+fn nested(runbook: &Runbook, context: &LintContext) -> Vec<Diagnostic> {
     const DEPTH_MAX: usize = 8;
     let mut findings = Vec::new();
     let others =
@@ -231,20 +242,20 @@ fn nested(runbook: &Runbook, context: &Context) -> Vec<Mistake> {
         let Some(inner) = others.get(&nested.name) else {
             let text = format!("there is no runbook {}", nested.name);
             let names = context.runbooks.keys().cloned();
-            findings.push(Mistake::at(nested.span.clone(), text).suggest(&nested.name, names));
+            findings.push(Diagnostic::at(nested.span.clone(), text).suggest(&nested.name, names));
             continue;
         };
         for input in &nested.inputs {
             if !inner.inputs.iter().any(|known| known.name == input.name) {
                 let text = format!("runbook {} has no input {}", nested.name, input.name);
                 let names = inner.inputs.iter().map(|input| input.name.clone());
-                findings.push(Mistake::at(input.span.clone(), text).suggest(&input.name, names));
+                findings.push(Diagnostic::at(input.span.clone(), text).suggest(&input.name, names));
             }
         }
         for needed in inner.inputs.iter().filter(|input| input.value.default.is_none()) {
             if !nested.inputs.iter().any(|given| given.name == needed.name) {
                 let text = format!("runbook {} needs the input {}", nested.name, needed.name);
-                findings.push(Mistake::at(nested.span.clone(), text));
+                findings.push(Diagnostic::at(nested.span.clone(), text));
             }
         }
         // A nested runbook must not run this one, directly or indirectly.
@@ -253,7 +264,7 @@ fn nested(runbook: &Runbook, context: &Context) -> Vec<Mistake> {
         while let Some((inner, depth)) = open.pop() {
             if inner.name == runbook.name || depth > DEPTH_MAX {
                 let text = format!("runbook {} runs {} again", nested.name, runbook.name);
-                findings.push(Mistake::at(nested.span.clone(), text));
+                findings.push(Diagnostic::at(nested.span.clone(), text));
                 break;
             }
             for next in inner.nested() {

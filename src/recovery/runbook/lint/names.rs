@@ -3,11 +3,12 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use support::schema::mistake::{MISTAKES_MAX, Mistake};
+use support::schema::diagnostic::{DIAGNOSTICS_MAX, Diagnostic};
 
-use crate::runbook::expr::{Expression, Reference, Template};
+use crate::runbook::expr::{BoolExpression, NameReference, TextTemplate};
 use crate::runbook::model::{
-    Action, Condition, Drill, Executable, HttpCall, Named, Program, Runbook, Setting, Step, Wait,
+    DrillPolicy, Executable, HttpCall, NamedValue, ProgramSpec, Runbook, RunbookStep, StepAction,
+    StepCondition, TextOrSecret, WaitStep,
 };
 use crate::runbook::order::order;
 
@@ -15,63 +16,62 @@ const RUN_FIELDS: [&str; 7] = ["id", "runbook", "mode", "operator", "host", "sta
 const STEP_FIELDS: [&str; 8] = ["output", "state", "done", "failed", "skipped", "error", "status", "by"];
 
 /// A template or a condition.
-enum Source<'a> {
-    Template(&'a Template),
-    Expression(&'a Expression),
+enum Evaluable<'a> {
+    Template(&'a TextTemplate),
+    Expression(&'a BoolExpression),
 }
 
-impl Source<'_> {
-    fn references(&self) -> Result<BTreeSet<Reference>, String> {
+impl Evaluable<'_> {
+    fn references(&self) -> Result<BTreeSet<NameReference>, String> {
         match self {
-            Source::Template(template) => template.references(),
-            Source::Expression(expression) => expression.references(),
+            Evaluable::Template(template) => template.references(),
+            Evaluable::Expression(expression) => expression.references(),
         }
     }
 
     fn span(&self) -> Range<usize> {
         match self {
-            Source::Template(template) => template.span.clone(),
-            Source::Expression(expression) => expression.span.clone(),
+            Evaluable::Template(template) => template.span.clone(),
+            Evaluable::Expression(expression) => expression.span.clone(),
         }
     }
 }
 
-pub fn check(runbook: &Runbook) -> Vec<Mistake> {
+pub fn check(runbook: &Runbook) -> Vec<Diagnostic> {
     let mut findings = Vec::new();
     let mut used = BTreeSet::new();
     for variable in &runbook.variables {
-        let known = Known { runbook, earlier: None, has_variables: false };
-        known.hold(&Source::Template(&variable.value), &mut findings, &mut used);
+        let known = VisibleNames { runbook, earlier: None, has_variables: false };
+        known.check(&Evaluable::Template(&variable.value), &mut findings, &mut used);
     }
     let handlers = runbook.handler_ids();
     let mut earlier: BTreeSet<String> = BTreeSet::new();
     let ordered = order(&runbook.steps, &handlers).unwrap_or_else(|_| runbook.steps.iter().collect());
     for step in ordered {
-        tree(runbook, step, &earlier, &mut findings, &mut used);
+        check_step_tree(runbook, step, &earlier, &mut findings, &mut used);
         earlier.insert(step.id.clone());
         earlier.extend(step.children().iter().map(|child| child.id.clone()));
     }
     // Handlers can run at any point, so they may refer to any step, though its value may be missing.
     let all: BTreeSet<String> = runbook.all_steps().iter().map(|step| step.id.clone()).collect();
     for step in runbook.steps.iter().filter(|step| handlers.contains(&step.id)) {
-        tree(runbook, step, &all, &mut findings, &mut used);
+        check_step_tree(runbook, step, &all, &mut findings, &mut used);
     }
     for output in &runbook.outputs {
-        let known = Known { runbook, earlier: Some(&all), has_variables: true };
-        known.hold(&Source::Template(&output.value), &mut findings, &mut used);
+        let known = VisibleNames { runbook, earlier: Some(&all), has_variables: true };
+        known.check(&Evaluable::Template(&output.value), &mut findings, &mut used);
     }
     // Scripts get every input and variable in their environment, so unused ones cannot be detected.
-    let has_scripts = runbook
-        .all_steps()
-        .into_iter()
-        .any(|step| programs(step).iter().any(|program| matches!(program.what, Executable::Script { .. })));
+    let has_scripts = runbook.all_steps().into_iter().any(|step| {
+        programs(step).iter().any(|program| matches!(program.executable, Executable::Script { .. }))
+    });
     if !has_scripts {
         findings.extend(unused(runbook, &used));
     }
     findings
 }
 
-fn unused(runbook: &Runbook, used: &BTreeSet<Reference>) -> Vec<Mistake> {
+fn unused(runbook: &Runbook, used: &BTreeSet<NameReference>) -> Vec<Diagnostic> {
     let is_used = |root: &str, name: &str| {
         used.iter().any(|one| one.root == root && one.name.as_deref().is_none_or(|used| used == name))
     };
@@ -81,61 +81,66 @@ fn unused(runbook: &Runbook, used: &BTreeSet<Reference>) -> Vec<Mistake> {
         .chain(variables)
         .filter(|(root, _, name, _)| !is_used(root, name))
         .map(|(_, what, name, span)| {
-            Mistake::warning(span.clone(), format!("the {what} {name} is never used"))
+            Diagnostic::warning(span.clone(), format!("the {what} {name} is never used"))
         })
         .collect()
 }
 
-fn tree(
+fn check_step_tree(
     runbook: &Runbook,
-    step: &Step,
+    step: &RunbookStep,
     earlier: &BTreeSet<String>,
-    findings: &mut Vec<Mistake>,
-    used: &mut BTreeSet<Reference>,
+    findings: &mut Vec<Diagnostic>,
+    used: &mut BTreeSet<NameReference>,
 ) {
-    let known = Known { runbook, earlier: Some(earlier), has_variables: true };
+    let known = VisibleNames { runbook, earlier: Some(earlier), has_variables: true };
     for source in sources(step) {
-        known.hold(&source, findings, used);
+        known.check(&source, findings, used);
     }
     for secret in secrets(step) {
         if !runbook.secrets.iter().any(|known| known.name == secret.name) {
             let text = format!("there is no [secrets.{}]", secret.name);
             let names = runbook.secrets.iter().map(|secret| secret.name.clone());
-            findings.push(Mistake::at(secret.span.clone(), text).suggest(&secret.name, names));
+            findings.push(Diagnostic::at(secret.span.clone(), text).suggest(&secret.name, names));
         }
     }
     // A parallel step can use a sibling's values only if it lists that sibling in `needs`.
     for child in step.children() {
         let mut earlier = earlier.clone();
         earlier.extend(child.needs.iter().map(|need| need.name.clone()));
-        tree(runbook, child, &earlier, findings, used);
+        check_step_tree(runbook, child, &earlier, findings, used);
     }
 }
 
-struct Known<'a> {
+struct VisibleNames<'a> {
     runbook: &'a Runbook,
     /// The steps that may be referred to; `None` where step references are not allowed.
     earlier: Option<&'a BTreeSet<String>>,
     has_variables: bool,
 }
 
-impl Known<'_> {
-    fn hold(&self, source: &Source<'_>, findings: &mut Vec<Mistake>, used: &mut BTreeSet<Reference>) {
+impl VisibleNames<'_> {
+    fn check(
+        &self,
+        source: &Evaluable<'_>,
+        findings: &mut Vec<Diagnostic>,
+        used: &mut BTreeSet<NameReference>,
+    ) {
         let references = match source.references() {
             Ok(references) => references,
-            Err(error) => return findings.push(Mistake::at(source.span(), error)),
+            Err(error) => return findings.push(Diagnostic::at(source.span(), error)),
         };
         for reference in references {
-            if findings.len() <= MISTAKES_MAX
-                && let Some((message, typed, names)) = self.fault(&reference)
+            if findings.len() <= DIAGNOSTICS_MAX
+                && let Some((message, typed, names)) = self.reference_error(&reference)
             {
-                findings.push(Mistake::at(source.span(), message).suggest(&typed, names));
+                findings.push(Diagnostic::at(source.span(), message).suggest(&typed, names));
             }
             used.insert(reference);
         }
     }
 
-    fn fault(&self, reference: &Reference) -> Option<(String, String, Vec<String>)> {
+    fn reference_error(&self, reference: &NameReference) -> Option<(String, String, Vec<String>)> {
         let Some(name) = &reference.name else {
             let roots = ["inputs", "vars", "steps", "run"].map(str::to_owned).to_vec();
             let text = if roots.contains(&reference.root) {
@@ -151,7 +156,7 @@ impl Known<'_> {
                 ("variable", self.runbook.variables.iter().map(|one| one.name.clone()).collect())
             }
             "run" => ("field of `run`", RUN_FIELDS.map(str::to_owned).to_vec()),
-            "steps" => return self.step_fault(name, reference.field.as_deref()),
+            "steps" => return self.step_reference_error(name, reference.field.as_deref()),
             root => {
                 let text = format!("`{root}.{name}` cannot be used here");
                 return Some((text, root.to_owned(), vec!["inputs".into(), "run".into()]));
@@ -160,7 +165,7 @@ impl Known<'_> {
         (!names.contains(name)).then(|| (format!("there is no {what} `{name}`"), name.clone(), names))
     }
 
-    fn step_fault(&self, id: &str, field: Option<&str>) -> Option<(String, String, Vec<String>)> {
+    fn step_reference_error(&self, id: &str, field: Option<&str>) -> Option<(String, String, Vec<String>)> {
         let Some(earlier) = self.earlier else {
             return Some(("steps cannot be referred to here".into(), id.to_owned(), Vec::new()));
         };
@@ -181,97 +186,97 @@ impl Known<'_> {
     }
 }
 
-pub fn programs(step: &Step) -> Vec<&Program> {
+pub fn programs(step: &RunbookStep) -> Vec<&ProgramSpec> {
     let mut programs = Vec::new();
-    if let Action::Command(command) = &step.action {
+    if let StepAction::Command(command) = &step.action {
         programs.push(&command.program);
     }
     for condition in conditions(step) {
-        if let Condition::Program(program) = condition {
+        if let StepCondition::Program(program) = condition {
             programs.push(program.as_ref());
         }
     }
     programs
 }
 
-fn calls(step: &Step) -> Vec<&HttpCall> {
+fn calls(step: &RunbookStep) -> Vec<&HttpCall> {
     let mut calls = Vec::new();
-    if let Action::Http(http) = &step.action {
+    if let StepAction::Http(http) = &step.action {
         calls.push(&http.call);
     }
     for condition in conditions(step) {
-        if let Condition::Http(call) = condition {
+        if let StepCondition::Http(call) = condition {
             calls.push(call.as_ref());
         }
     }
     calls
 }
 
-fn conditions(step: &Step) -> Vec<&Condition> {
+fn conditions(step: &RunbookStep) -> Vec<&StepCondition> {
     let own = match &step.action {
-        Action::Check(condition) | Action::Wait(Wait::Until { condition, .. }) => Some(condition),
+        StepAction::Check(condition) | StepAction::Wait(WaitStep::Until { condition, .. }) => Some(condition),
         _ => None,
     };
     own.into_iter().chain(&step.check).collect()
 }
 
-pub fn secrets(step: &Step) -> Vec<&Named<()>> {
+pub fn secrets(step: &RunbookStep) -> Vec<&NamedValue<()>> {
     settings(step)
         .into_iter()
         .filter_map(|setting| match &setting.value {
-            Setting::Secret(name) => Some(name),
-            Setting::Text(_) => None,
+            TextOrSecret::Secret(name) => Some(name),
+            TextOrSecret::Text(_) => None,
         })
         .collect()
 }
 
 /// The environment variables and HTTP headers of a step.
-pub fn settings(step: &Step) -> Vec<&Named<Setting>> {
+pub fn settings(step: &RunbookStep) -> Vec<&NamedValue<TextOrSecret>> {
     let environments = programs(step).into_iter().flat_map(|program| &program.environment);
     environments.chain(calls(step).into_iter().flat_map(|call| &call.headers)).collect()
 }
 
 /// Every template and condition of a step, excluding its children.
-fn sources(step: &Step) -> Vec<Source<'_>> {
+fn sources(step: &RunbookStep) -> Vec<Evaluable<'_>> {
     let mut templates = Vec::from_iter(&step.repository);
     match &step.action {
-        Action::Notify(notify) => {
+        StepAction::Notify(notify) => {
             templates.extend(notify.to.iter().chain([&notify.message]));
         }
-        Action::Approval(approval) => templates.push(&approval.question),
-        Action::Manual(manual) => templates.push(&manual.instruction),
-        Action::Choice(choice) => templates.push(&choice.question),
-        Action::Backup(backup) => {
+        StepAction::Approval(approval) => templates.push(&approval.question),
+        StepAction::Manual(manual) => templates.push(&manual.instruction),
+        StepAction::Choice(choice) => templates.push(&choice.question),
+        StepAction::Backup(backup) => {
             templates.extend(backup.jobs.iter().chain(&backup.tags));
         }
-        Action::Rescue(rescue) => {
+        StepAction::Rescue(rescue) => {
             templates.extend(rescue.names.iter().chain(&rescue.before).chain([&rescue.target]));
         }
-        Action::Recover(recover) => templates.extend(&recover.as_of),
-        Action::Drill(drill) => templates.extend(&drill.names),
-        Action::Database(database) => {
+        StepAction::Recover(recover) => templates.extend(&recover.as_of),
+        StepAction::Drill(drill) => templates.extend(&drill.names),
+        StepAction::Database(database) => {
             let optional = database.dump.iter().chain(&database.to).chain(&database.at);
             templates.extend(optional.chain(&database.only).chain([&database.snapshot]));
             templates.extend(database.rename.iter().chain(&database.tables));
         }
-        Action::Restore(restore) => {
+        StepAction::Restore(restore) => {
             let optional = restore.path.iter().chain(&restore.target);
             templates.extend(optional.chain([&restore.snapshot]));
         }
-        Action::Plan(plan) => templates.extend(plan.arguments.iter().chain([&plan.file])),
-        Action::Nested(nested) => templates.extend(nested.inputs.iter().map(|input| &input.value)),
+        StepAction::Plan(plan) => templates.extend(plan.arguments.iter().chain([&plan.file])),
+        StepAction::Nested(nested) => templates.extend(nested.inputs.iter().map(|input| &input.value)),
         _ => {}
     }
-    if let Some(asking) = step.action.asks() {
+    if let Some(asking) = step.action.answer_policy() {
         templates.extend(asking.who.iter().chain(&asking.notify));
     }
-    if let Drill::Redirect(to) = &step.drill {
+    if let DrillPolicy::Redirect(to) = &step.drill {
         templates.extend(to);
     }
     for program in programs(step) {
         let optional = [&program.directory, &program.user, &program.group, &program.stdin];
         templates.extend(optional.into_iter().flatten());
-        if let Executable::Arguments(arguments) = &program.what {
+        if let Executable::Arguments(arguments) = &program.executable {
             templates.extend(arguments);
         }
     }
@@ -279,16 +284,18 @@ fn sources(step: &Step) -> Vec<Source<'_>> {
         templates.extend(call.body.iter().chain(&call.contains).chain([&call.url]));
     }
     templates.extend(settings(step).into_iter().filter_map(|setting| match &setting.value {
-        Setting::Text(template) => Some(template),
-        Setting::Secret(_) => None,
+        TextOrSecret::Text(template) => Some(template),
+        TextOrSecret::Secret(_) => None,
     }));
-    let mut sources: Vec<Source<'_>> = templates.into_iter().map(Source::Template).collect();
-    sources.extend(step.when.as_ref().map(Source::Expression));
+    let mut sources: Vec<Evaluable<'_>> = templates.into_iter().map(Evaluable::Template).collect();
+    sources.extend(step.when.as_ref().map(Evaluable::Expression));
     for condition in conditions(step) {
         match condition {
-            Condition::Tcp(template) | Condition::File(template) => sources.push(Source::Template(template)),
-            Condition::Expression(expression) => sources.push(Source::Expression(expression)),
-            Condition::Program(_) | Condition::Http(_) => {}
+            StepCondition::Tcp(template) | StepCondition::File(template) => {
+                sources.push(Evaluable::Template(template))
+            }
+            StepCondition::Expression(expression) => sources.push(Evaluable::Expression(expression)),
+            StepCondition::Program(_) | StepCondition::Http(_) => {}
         }
     }
     sources

@@ -2,13 +2,13 @@
 
 use std::ops::Range;
 
-use support::schema::mistake::Mistake;
+use support::schema::diagnostic::Diagnostic;
 
 use crate::runbook::lint::names::settings;
-use crate::runbook::model::{Runbook, Setting};
+use crate::runbook::model::{Runbook, TextOrSecret};
 
 /// Prefixes of well-known kinds of secrets, and their descriptions.
-const MARKS: [(&str, &str); 10] = [
+const SECRET_PREFIXES: [(&str, &str); 10] = [
     ("AGE-SECRET-KEY-1", "an age identity"),
     ("-----BEGIN OPENSSH PRIVATE KEY", "an ssh key"),
     ("-----BEGIN RSA PRIVATE KEY", "a private key"),
@@ -22,7 +22,7 @@ const MARKS: [(&str, &str); 10] = [
 ];
 
 /// Words in names that suggest a secret.
-const WORDS: [&str; 9] = [
+const SECRET_WORDS: [&str; 9] = [
     "password",
     "passwd",
     "passphrase",
@@ -40,23 +40,23 @@ const ADVICE: &str =
 /// Whether `name` suggests that its value is a secret.
 fn is_secret_name(name: &str) -> bool {
     let name = name.to_lowercase().replace('-', "_");
-    WORDS.iter().any(|word| name.contains(word))
+    SECRET_WORDS.iter().any(|word| name.contains(word))
 }
 
 /// Everything that looks like a secret.
-pub fn check(runbook: &Runbook, source: &str) -> Vec<Mistake> {
-    let mut findings: Vec<Mistake> =
-        MARKS.iter().flat_map(|(mark, what)| marks(source, mark, what)).collect();
+pub fn check(runbook: &Runbook, source: &str) -> Vec<Diagnostic> {
+    let mut findings: Vec<Diagnostic> =
+        SECRET_PREFIXES.iter().flat_map(|(mark, what)| find_prefix(source, mark, what)).collect();
     findings.extend(credentials_in_urls(source));
     for step in runbook.all_steps() {
         for setting in settings(step) {
-            if let Setting::Text(text) = &setting.value
+            if let TextOrSecret::Text(text) = &setting.value
                 && is_secret_name(&setting.name)
                 && text.is_plain()
                 && !text.text.is_empty()
             {
                 let message = format!("`{}` of step {} is a secret in plain text", setting.name, step.id);
-                findings.push(Mistake::at(text.span.clone(), message).expected(ADVICE));
+                findings.push(Diagnostic::at(text.span.clone(), message).expected(ADVICE));
             }
         }
     }
@@ -65,17 +65,17 @@ pub fn check(runbook: &Runbook, source: &str) -> Vec<Mistake> {
             "the variable {} looks like a secret, and variables are written into the journal",
             variable.name
         );
-        findings.push(Mistake::at(variable.span.clone(), message).expected(ADVICE));
+        findings.push(Diagnostic::at(variable.span.clone(), message).expected(ADVICE));
     }
     for input in runbook.inputs.iter().filter(|input| is_secret_name(&input.name)) {
         let message =
             format!("the input {} looks like a secret, and inputs are written into the journal", input.name);
-        findings.push(Mistake::at(input.span.clone(), message).expected(ADVICE));
+        findings.push(Diagnostic::at(input.span.clone(), message).expected(ADVICE));
     }
     findings
 }
 
-fn marks(source: &str, mark: &str, what: &str) -> Vec<Mistake> {
+fn find_prefix(source: &str, mark: &str, what: &str) -> Vec<Diagnostic> {
     let is_word = |c: char| c.is_ascii_alphanumeric();
     source
         .match_indices(mark)
@@ -84,13 +84,13 @@ fn marks(source: &str, mark: &str, what: &str) -> Vec<Mistake> {
         .filter_map(|(at, _)| {
             let end = source[at..].find(['"', '\'', ' ', '\n']).map_or(source.len(), |len| at + len);
             // A short match is just an ordinary word with the same prefix.
-            (end - at >= mark.len() + 8).then(|| found(at..at + mark.len(), what))
+            (end - at >= mark.len() + 8).then(|| plaintext_error(at..at + mark.len(), what))
         })
         .collect()
 }
 
 /// Finds URLs of the form `scheme://user:password@host`.
-fn credentials_in_urls(source: &str) -> Vec<Mistake> {
+fn credentials_in_urls(source: &str) -> Vec<Diagnostic> {
     source
         .match_indices("://")
         .filter_map(|(at, _)| {
@@ -99,11 +99,11 @@ fn credentials_in_urls(source: &str) -> Vec<Mistake> {
             let (user, _) = rest[..end].rsplit_once('@')?;
             let (_, password) = user.split_once(':')?;
             (!password.is_empty() && !password.contains("{{"))
-                .then(|| found(at + 3..at + 3 + end, "a password in a URL"))
+                .then(|| plaintext_error(at + 3..at + 3 + end, "a password in a URL"))
         })
         .collect()
 }
 
-fn found(span: Range<usize>, what: &str) -> Mistake {
-    Mistake::at(span, format!("{what} in plain text")).expected(ADVICE)
+fn plaintext_error(span: Range<usize>, what: &str) -> Diagnostic {
+    Diagnostic::at(span, format!("{what} in plain text")).expected(ADVICE)
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Context, has_errors, lint};
+use super::{LintContext, has_errors, lint};
 use crate::runbook::templates::STARTERS;
 
 const HEAD: &str = "schema = \"lifeboat.runbook/1\"\ntitle = \"t\"\n";
@@ -10,7 +10,7 @@ const HEAD: &str = "schema = \"lifeboat.runbook/1\"\ntitle = \"t\"\n";
 /// Lines and messages of what is wrong; lines are counted behind the head.
 fn found(body: &str) -> Vec<(usize, String)> {
     let source = format!("{HEAD}{body}");
-    let (_, findings) = lint("r", &source, &Context::default());
+    let (_, findings) = lint("r", &source, &LintContext::default());
     findings.iter().map(|finding| (finding.line.saturating_sub(2), finding.message.clone())).collect()
 }
 
@@ -56,7 +56,7 @@ fn mistakes_of_form_are_told_with_their_lines() {
 
 #[test]
 fn a_runbook_of_another_schema_or_without_steps_is_refused() {
-    let (_, findings) = lint("r", "schema = \"lifeboat.runbook/9\"\ntitle = \"t\"", &Context::default());
+    let (_, findings) = lint("r", "schema = \"lifeboat.runbook/9\"\ntitle = \"t\"", &LintContext::default());
     let texts: Vec<&str> = findings.iter().map(|finding| finding.message.as_str()).collect();
     assert!(texts.iter().any(|text| text.contains("`schema` cannot be")), "{texts:?}");
     assert!(texts.iter().any(|text| text.contains("has no steps")), "{texts:?}");
@@ -136,19 +136,19 @@ fn runbooks_that_lead_back_to_themselves_are_refused_however_far_round() {
     let runbooks: BTreeMap<String, String> = [("a", nest("b")), ("b", nest("c")), ("c", nest("a"))]
         .map(|(name, text)| (name.to_owned(), text))
         .into();
-    let context = Context { runbooks: runbooks.clone(), ..Context::default() };
+    let context = LintContext { runbooks: runbooks.clone(), ..LintContext::default() };
     let (_, findings) = lint("a", &runbooks["a"], &context);
     assert!(findings.iter().any(|finding| finding.message.contains("runs a again")), "{findings:?}");
     let straight: BTreeMap<String, String> =
         [("b".to_owned(), nest("c")), ("c".to_owned(), format!("{HEAD}{}", step("")))].into();
-    let context = Context { runbooks: straight, ..Context::default() };
+    let context = LintContext { runbooks: straight, ..LintContext::default() };
     assert!(!has_errors(&lint("a", &nest("b"), &context).1));
 }
 
 #[test]
 fn inputs_of_a_nested_runbook_are_held_against_it() {
     let inner = format!("{HEAD}[inputs.site]\n{}", step("stdin = \"{{ inputs.site }}\""));
-    let context = Context { runbooks: [("inner".to_owned(), inner)].into(), ..Context::default() };
+    let context = LintContext { runbooks: [("inner".to_owned(), inner)].into(), ..LintContext::default() };
     let outer = format!(
         "{HEAD}[[step]]\nid = \"n\"\nkind = \"runbook\"\nrunbook = \"inner\"\ninputs = {{ sight = \"x\" }}\n"
     );
@@ -161,7 +161,7 @@ fn inputs_of_a_nested_runbook_are_held_against_it() {
 #[test]
 fn the_starters_have_no_mistakes_and_nothing_to_regret() {
     for starter in STARTERS {
-        let (runbook, findings) = lint(starter.name, starter.text, &Context::default());
+        let (runbook, findings) = lint(starter.name, starter.text, &LintContext::default());
         assert!(findings.is_empty(), "{}: {findings:?}", starter.name);
         assert!(runbook.steps.len() >= 5);
     }
@@ -170,7 +170,7 @@ fn the_starters_have_no_mistakes_and_nothing_to_regret() {
 #[test]
 fn names_outside_are_held_against_a_configuration_where_there_is_one() {
     let source = format!("{HEAD}[[step]]\nid = \"a\"\nkind = \"backup\"\njobs = [\"hoem\"]\n");
-    let context = Context { jobs: Some(["home".to_owned()].into()), ..Context::default() };
+    let context = LintContext { jobs: Some(["home".to_owned()].into()), ..LintContext::default() };
     let (_, findings) = lint("r", &source, &context);
     assert_eq!(findings[0].suggestion.as_deref(), Some("home"));
     assert!(!findings[0].is_warning);

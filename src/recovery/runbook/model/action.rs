@@ -3,55 +3,55 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use monitoring::notify::event::Severity;
+use monitoring::notify::event::EventSeverity;
 use serde::{Deserialize, Serialize};
 
-use crate::runbook::expr::{Expression, Template};
-use crate::runbook::model::{Named, Step};
+use crate::runbook::expr::{BoolExpression, TextTemplate};
+use crate::runbook::model::{NamedValue, RunbookStep};
 
 /// The action that a step performs.
 #[derive(Clone, Debug)]
-pub enum Action {
-    Notify(Notify),
-    Approval(Approval),
-    Command(Command),
-    Http(Http),
-    Check(Condition),
-    Wait(Wait),
-    Manual(Manual),
-    Backup(Backup),
-    Restore(Restore),
-    Rescue(Rescue),
-    Recover(Recover),
-    Drill(Rehearsal),
-    Database(Database),
-    Plan(Plan),
-    Parallel(Vec<Step>),
-    Nested(Nested),
-    Choice(Choice),
+pub enum StepAction {
+    Notify(NotifyStep),
+    Approval(ApprovalStep),
+    Command(CommandStep),
+    Http(HttpStep),
+    Check(StepCondition),
+    Wait(WaitStep),
+    Manual(ManualStep),
+    Backup(BackupStep),
+    Restore(RestoreStep),
+    Rescue(RescueStep),
+    Recover(RecoverStep),
+    Drill(DrillStep),
+    Database(DatabaseStep),
+    Plan(RestorePlanStep),
+    Parallel(Vec<RunbookStep>),
+    Nested(NestedRunbook),
+    Choice(ChoiceStep),
 }
 
-impl Action {
+impl StepAction {
     /// The value of `kind` in the file.
     pub fn kind(&self) -> &'static str {
         match self {
-            Action::Notify(_) => "notify",
-            Action::Approval(_) => "approval",
-            Action::Command(_) => "command",
-            Action::Http(_) => "http",
-            Action::Check(_) => "check",
-            Action::Wait(_) => "wait",
-            Action::Manual(_) => "manual",
-            Action::Backup(_) => "backup",
-            Action::Restore(_) => "restore",
-            Action::Rescue(_) => "rescue",
-            Action::Recover(_) => "recover",
-            Action::Drill(_) => "drill",
-            Action::Database(_) => "database",
-            Action::Plan(_) => "plan",
-            Action::Parallel(_) => "parallel",
-            Action::Nested(_) => "runbook",
-            Action::Choice(_) => "choice",
+            StepAction::Notify(_) => "notify",
+            StepAction::Approval(_) => "approval",
+            StepAction::Command(_) => "command",
+            StepAction::Http(_) => "http",
+            StepAction::Check(_) => "check",
+            StepAction::Wait(_) => "wait",
+            StepAction::Manual(_) => "manual",
+            StepAction::Backup(_) => "backup",
+            StepAction::Restore(_) => "restore",
+            StepAction::Rescue(_) => "rescue",
+            StepAction::Recover(_) => "recover",
+            StepAction::Drill(_) => "drill",
+            StepAction::Database(_) => "database",
+            StepAction::Plan(_) => "plan",
+            StepAction::Parallel(_) => "parallel",
+            StepAction::Nested(_) => "runbook",
+            StepAction::Choice(_) => "choice",
         }
     }
 
@@ -60,47 +60,47 @@ impl Action {
     /// time loses what was written since the first.
     pub fn is_idempotent(&self) -> bool {
         match self {
-            Action::Command(_) => false,
-            Action::Database(database) => !database.replace || database.dry_run,
-            Action::Http(http) => ["GET", "HEAD"].contains(&http.call.method.as_str()),
+            StepAction::Command(_) => false,
+            StepAction::Database(database) => !database.replace || database.dry_run,
+            StepAction::Http(http) => ["GET", "HEAD"].contains(&http.call.method.as_str()),
             _ => true,
         }
     }
 
     /// Who is asked and what happens if they do not answer; `None` if the action asks nobody.
-    pub fn asks(&self) -> Option<&Asking> {
+    pub fn answer_policy(&self) -> Option<&AnswerPolicy> {
         match self {
-            Action::Notify(notify) => notify.acknowledge.as_ref(),
-            Action::Approval(approval) => Some(&approval.asking),
-            Action::Manual(manual) => Some(&manual.asking),
-            Action::Choice(choice) => Some(&choice.asking),
+            StepAction::Notify(notify) => notify.acknowledge.as_ref(),
+            StepAction::Approval(approval) => Some(&approval.answer_policy),
+            StepAction::Manual(manual) => Some(&manual.answer_policy),
+            StepAction::Choice(choice) => Some(&choice.answer_policy),
             _ => None,
         }
     }
 }
 
 #[derive(Clone, Debug)]
-pub struct Notify {
+pub struct NotifyStep {
     /// Names of contacts, groups or channels.
-    pub to: Vec<Template>,
+    pub to: Vec<TextTemplate>,
     /// The text below the title.
-    pub message: Template,
-    pub severity: Severity,
+    pub message: TextTemplate,
+    pub severity: EventSeverity,
     /// Whether the step fails if nobody could be notified.
     pub required: bool,
     /// Set if the step waits for an acknowledgement.
-    pub acknowledge: Option<Asking>,
+    pub acknowledge: Option<AnswerPolicy>,
 }
 
 /// Settings of every action that waits for people.
 #[derive(Clone, Debug, Default)]
-pub struct Asking {
+pub struct AnswerPolicy {
     /// Who may answer; empty means anybody.
-    pub who: Vec<Template>,
+    pub who: Vec<TextTemplate>,
     /// Recipients who are notified that an answer is needed.
-    pub notify: Vec<Template>,
+    pub notify: Vec<TextTemplate>,
     /// The step to run if no answer arrives in time. The timeout then restarts.
-    pub escalate: Option<Named<()>>,
+    pub escalate: Option<NamedValue<()>>,
     pub on_timeout: OnTimeout,
 }
 
@@ -116,16 +116,16 @@ pub enum OnTimeout {
 }
 
 #[derive(Clone, Debug)]
-pub struct Approval {
-    pub question: Template,
+pub struct ApprovalStep {
+    pub question: TextTemplate,
     pub quorum: u32,
     /// Who may answer, and what happens on timeout.
-    pub asking: Asking,
+    pub answer_policy: AnswerPolicy,
 }
 
 #[derive(Clone, Debug)]
-pub struct Command {
-    pub program: Program,
+pub struct CommandStep {
+    pub program: ProgramSpec,
     pub output: OutputForm,
 }
 
@@ -138,17 +138,17 @@ pub enum OutputForm {
 }
 
 #[derive(Clone, Debug)]
-pub struct Program {
-    pub what: Executable,
+pub struct ProgramSpec {
+    pub executable: Executable,
     /// Additional environment variables, besides the runbook's inputs and variables.
-    pub environment: Vec<Named<Setting>>,
+    pub environment: Vec<NamedValue<TextOrSecret>>,
     /// The working directory; defaults to lifeboat's own.
-    pub directory: Option<Template>,
+    pub directory: Option<TextTemplate>,
     /// The user to run as; defaults to the current user.
-    pub user: Option<Template>,
+    pub user: Option<TextTemplate>,
     /// The group to run as; defaults to the group named after `user`.
-    pub group: Option<Template>,
-    pub stdin: Option<Template>,
+    pub group: Option<TextTemplate>,
+    pub stdin: Option<TextTemplate>,
     /// Exit statuses that mean success.
     pub success: Vec<i32>,
 }
@@ -157,21 +157,21 @@ pub struct Program {
 #[derive(Clone, Debug)]
 pub enum Executable {
     /// A program and its arguments; no shell is involved.
-    Arguments(Vec<Template>),
+    Arguments(Vec<TextTemplate>),
     /// A shell script. Values are passed as environment variables, never interpolated.
     Script { text: String, shell: String },
 }
 
 /// A value that may be a secret.
 #[derive(Clone, Debug)]
-pub enum Setting {
-    Text(Template),
+pub enum TextOrSecret {
+    Text(TextTemplate),
     /// The name of a secret, and its position in the file.
-    Secret(Named<()>),
+    Secret(NamedValue<()>),
 }
 
 #[derive(Clone, Debug)]
-pub struct Http {
+pub struct HttpStep {
     pub call: HttpCall,
     pub output: OutputForm,
 }
@@ -180,45 +180,45 @@ pub struct Http {
 #[derive(Clone, Debug)]
 pub struct HttpCall {
     pub method: String,
-    pub url: Template,
-    pub headers: Vec<Named<Setting>>,
-    pub body: Option<Template>,
+    pub url: TextTemplate,
+    pub headers: Vec<NamedValue<TextOrSecret>>,
+    pub body: Option<TextTemplate>,
     /// Statuses that mean success; if empty, any 2xx.
     pub expect: Vec<u16>,
     /// Text that the response must contain.
-    pub contains: Option<Template>,
+    pub contains: Option<TextTemplate>,
 }
 
 /// A condition that is true or false.
 #[derive(Clone, Debug)]
-pub enum Condition {
-    Program(Box<Program>),
+pub enum StepCondition {
+    Program(Box<ProgramSpec>),
     /// A server responds as expected.
     Http(Box<HttpCall>),
     /// Something listens at HOST:PORT.
-    Tcp(Template),
+    Tcp(TextTemplate),
     /// A file with this path exists.
-    File(Template),
-    Expression(Expression),
+    File(TextTemplate),
+    Expression(BoolExpression),
 }
 
 #[derive(Clone, Debug)]
-pub enum Wait {
+pub enum WaitStep {
     Time(Duration),
     /// Wait for a condition, which is checked repeatedly.
     Until {
-        condition: Condition,
+        condition: StepCondition,
         /// The polling interval.
         every: Duration,
     },
 }
 
 #[derive(Clone, Debug)]
-pub struct Manual {
-    pub instruction: Template,
+pub struct ManualStep {
+    pub instruction: TextTemplate,
     pub evidence: EvidenceForm,
     /// Who may answer, and what happens on timeout.
-    pub asking: Asking,
+    pub answer_policy: AnswerPolicy,
 }
 
 /// The evidence that a manual step requires.
@@ -234,28 +234,28 @@ pub enum EvidenceForm {
 }
 
 #[derive(Clone, Debug)]
-pub struct Choice {
-    pub question: Template,
+pub struct ChoiceStep {
+    pub question: TextTemplate,
     /// Values with their descriptions.
     pub options: Vec<(String, String)>,
     /// Who may answer, and what happens on timeout.
-    pub asking: Asking,
+    pub answer_policy: AnswerPolicy,
 }
 
 #[derive(Clone, Debug)]
-pub struct Backup {
+pub struct BackupStep {
     /// Names of configured jobs.
-    pub jobs: Vec<Template>,
-    pub tags: Vec<Template>,
+    pub jobs: Vec<TextTemplate>,
+    pub tags: Vec<TextTemplate>,
 }
 
 #[derive(Clone, Debug)]
-pub struct Restore {
-    pub snapshot: Template,
+pub struct RestoreStep {
+    pub snapshot: TextTemplate,
     /// The path to restore; everything by default.
-    pub path: Option<Template>,
+    pub path: Option<TextTemplate>,
     /// The target directory; `None` restores in place.
-    pub target: Option<Template>,
+    pub target: Option<TextTemplate>,
     /// Read everything back and compare it.
     pub verify: bool,
     /// Delete files that are not in the snapshot.
@@ -265,45 +265,45 @@ pub struct Restore {
 }
 
 #[derive(Clone, Debug)]
-pub struct Recover {
+pub struct RecoverStep {
     /// Snapshots forgotten up to this time stay forgotten.
-    pub as_of: Option<Template>,
+    pub as_of: Option<TextTemplate>,
 }
 
 #[derive(Clone, Debug)]
-pub struct Rescue {
+pub struct RescueStep {
     /// Hosts, jobs or HOST/JOB; every host if empty.
-    pub names: Vec<Template>,
+    pub names: Vec<TextTemplate>,
     /// Use only snapshots taken up to this time.
-    pub before: Option<Template>,
+    pub before: Option<TextTemplate>,
     /// The target directory; `/` for the running system.
-    pub target: Template,
+    pub target: TextTemplate,
     /// Trust snapshots whose key has been removed.
     pub trusted: bool,
 }
 
 #[derive(Clone, Debug)]
-pub struct Rehearsal {
+pub struct DrillStep {
     /// Hosts, jobs, HOST/JOB or plan files; every job if empty.
-    pub names: Vec<Template>,
+    pub names: Vec<TextTemplate>,
 }
 
 #[derive(Clone, Debug)]
-pub struct Database {
-    pub snapshot: Template,
+pub struct DatabaseStep {
+    pub snapshot: TextTemplate,
     /// The dump, if the snapshot has several.
-    pub dump: Option<Template>,
+    pub dump: Option<TextTemplate>,
     /// Load only these databases from the dump.
-    pub only: Vec<Template>,
+    pub only: Vec<TextTemplate>,
     /// The name under which the one chosen database is loaded.
-    pub rename: Option<Template>,
-    pub tables: Vec<Template>,
+    pub rename: Option<TextTemplate>,
+    pub tables: Vec<TextTemplate>,
     /// Keep the loaded database even if the load had known errors.
     pub accept: bool,
     /// The destination server or file; defaults to the original.
-    pub to: Option<Template>,
+    pub to: Option<TextTemplate>,
     /// The point in time to which a base backup is recovered.
-    pub at: Option<Template>,
+    pub at: Option<TextTemplate>,
     pub replace: bool,
     /// Trust snapshots whose key has been removed.
     pub trusted: bool,
@@ -312,19 +312,19 @@ pub struct Database {
 }
 
 #[derive(Clone, Debug)]
-pub struct Plan {
+pub struct RestorePlanStep {
     /// The path or id of a built plan or, for `build`, the path of a plan file.
-    pub file: Template,
+    pub file: TextTemplate,
     /// `apply`, `verify` or `build`.
     pub verb: String,
     /// Extra arguments for `lifeboat plan`.
-    pub arguments: Vec<Template>,
+    pub arguments: Vec<TextTemplate>,
 }
 
 #[derive(Clone, Debug)]
-pub struct Nested {
+pub struct NestedRunbook {
     pub name: String,
     /// The position of the name in the file.
     pub span: Range<usize>,
-    pub inputs: Vec<Named<Template>>,
+    pub inputs: Vec<NamedValue<TextTemplate>>,
 }

@@ -13,11 +13,12 @@ use monitoring::notify::model::SecretSource;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::runbook::expr::{Expression, Template};
+use crate::runbook::expr::{BoolExpression, TextTemplate};
 pub use crate::runbook::model::action::{
-    Action, Approval, Asking, Backup, Choice, Command, Condition, Database, EvidenceForm, Executable, Http,
-    HttpCall, Manual, Nested, Notify, OnTimeout, OutputForm, Plan, Program, Recover, Rehearsal, Rescue,
-    Restore, Setting, Wait,
+    AnswerPolicy, ApprovalStep, BackupStep, ChoiceStep, CommandStep, DatabaseStep, DrillStep, EvidenceForm,
+    Executable, HttpCall, HttpStep, ManualStep, NestedRunbook, NotifyStep, OnTimeout, OutputForm,
+    ProgramSpec, RecoverStep, RescueStep, RestorePlanStep, RestoreStep, StepAction, StepCondition,
+    TextOrSecret, WaitStep,
 };
 
 /// The required value of a runbook's `schema` key.
@@ -37,19 +38,19 @@ pub struct Runbook {
     /// The recovery point objective: the maximum age of restored data.
     pub rpo: Option<Duration>,
     /// Values that a run needs.
-    pub inputs: Vec<Named<Input>>,
+    pub inputs: Vec<NamedValue<RunbookInput>>,
     /// Named strings derived from the inputs.
-    pub variables: Vec<Named<Template>>,
-    pub secrets: Vec<Named<SecretSource>>,
+    pub variables: Vec<NamedValue<TextTemplate>>,
+    pub secrets: Vec<NamedValue<SecretSource>>,
     /// Values returned to a parent runbook that runs this one as a step.
-    pub outputs: Vec<Named<Template>>,
+    pub outputs: Vec<NamedValue<TextTemplate>>,
     /// The steps, in file order.
-    pub steps: Vec<Step>,
+    pub steps: Vec<RunbookStep>,
 }
 
 /// A value with a name, and the position of the name in the file.
 #[derive(Clone, Debug)]
-pub struct Named<T> {
+pub struct NamedValue<T> {
     pub name: String,
     pub span: Range<usize>,
     pub value: T,
@@ -57,7 +58,7 @@ pub struct Named<T> {
 
 /// A value that is requested when the runbook is run.
 #[derive(Clone, Debug)]
-pub struct Input {
+pub struct RunbookInput {
     pub kind: InputKind,
     pub default: Option<Value>,
     pub help: String,
@@ -111,37 +112,37 @@ impl Phase {
 }
 
 #[derive(Clone, Debug)]
-pub struct Step {
+pub struct RunbookStep {
     /// The step's id, unique within its runbook.
     pub id: String,
     /// The position of the id in the file.
     pub span: Range<usize>,
     pub title: String,
     pub phase: Phase,
-    pub action: Action,
+    pub action: StepAction,
     /// Overrides the run's repository, for an action that is a command of Lifeboat.
-    pub repository: Option<Template>,
+    pub repository: Option<TextTemplate>,
     /// Steps that must be done before this one.
-    pub needs: Vec<Named<()>>,
+    pub needs: Vec<NamedValue<()>>,
     /// The condition for running the step; `None` if it always runs.
-    pub when: Option<Expression>,
+    pub when: Option<BoolExpression>,
     /// The timeout for one attempt, or for a person to answer.
     pub timeout: Option<Duration>,
-    pub retry: Retry,
+    pub retry: StepRetry,
     /// The action to take if the last attempt fails.
-    pub on_failure: OnFailure,
+    pub on_failure: RunbookFailurePolicy,
     /// The step that undoes this step in a rollback.
-    pub rollback: Option<Named<()>>,
+    pub rollback: Option<NamedValue<()>>,
     /// Whether the step is safe to repeat. The default depends on its kind.
     pub idempotent: Option<bool>,
     /// Tests whether the step completed, if a crash has left it in doubt.
-    pub check: Option<Condition>,
-    pub drill: Drill,
+    pub check: Option<StepCondition>,
+    pub drill: DrillPolicy,
 }
 
 /// How often and when a step is retried.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Retry {
+pub struct StepRetry {
     /// Attempts beyond the first.
     pub count: u32,
     /// The delay before the second attempt.
@@ -153,7 +154,7 @@ pub struct Retry {
     pub jitter: f64,
 }
 
-impl Default for Retry {
+impl Default for StepRetry {
     fn default() -> Self {
         let (backoff, max) = (Duration::from_secs(5), Duration::from_secs(300));
         Self { count: 0, backoff, factor: 2.0, max, jitter: 0.1 }
@@ -162,33 +163,33 @@ impl Default for Retry {
 
 /// The action to take if a step fails permanently.
 #[derive(Clone, Debug, Default)]
-pub enum OnFailure {
+pub enum RunbookFailurePolicy {
     /// The run stops here, and can be resumed.
     #[default]
     Halt,
     /// The run continues; steps that need this one are skipped.
     Continue,
     /// Another step runs first; then the run continues.
-    Step(Named<()>),
+    Step(NamedValue<()>),
     /// All finished steps are undone in reverse order, and the run ends.
     Rollback,
 }
 
 /// How a drill treats a step.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub enum Drill {
+pub enum DrillPolicy {
     /// The step runs as usual; messages are marked `[DRILL]`.
     #[default]
     Run,
     Skip,
     /// The step's messages go to these recipients instead.
-    Redirect(Vec<Template>),
+    Redirect(Vec<TextTemplate>),
 }
 
-impl Step {
+impl RunbookStep {
     /// The step's title, with all known values filled in.
     pub fn title_with(&self, values: &serde_json::Value) -> String {
-        Template::of(self.title.as_str()).preview(values)
+        TextTemplate::of(self.title.as_str()).preview(values)
     }
 
     /// Whether the step may be repeated after a crash has left it in doubt.
@@ -197,28 +198,28 @@ impl Step {
     }
 
     /// The child steps of a `parallel` step; empty for other kinds.
-    pub fn children(&self) -> &[Step] {
+    pub fn children(&self) -> &[RunbookStep] {
         match &self.action {
-            Action::Parallel(steps) => steps,
+            StepAction::Parallel(steps) => steps,
             _ => &[],
         }
     }
 
     /// The steps that this step can trigger: its failure handler, escalation and rollback.
-    pub fn handlers(&self) -> impl Iterator<Item = &Named<()>> {
+    pub fn handlers(&self) -> impl Iterator<Item = &NamedValue<()>> {
         let failure = match &self.on_failure {
-            OnFailure::Step(step) => Some(step),
+            RunbookFailurePolicy::Step(step) => Some(step),
             _ => None,
         };
-        let escalate = self.action.asks().and_then(|asking| asking.escalate.as_ref());
+        let escalate = self.action.answer_policy().and_then(|asking| asking.escalate.as_ref());
         failure.into_iter().chain(escalate).chain(&self.rollback)
     }
 }
 
 impl Runbook {
     /// Every step, with the children of a `parallel` step directly after their parent.
-    pub fn all_steps(&self) -> Vec<&Step> {
-        fn add<'a>(steps: &'a [Step], all: &mut Vec<&'a Step>) {
+    pub fn all_steps(&self) -> Vec<&RunbookStep> {
+        fn add<'a>(steps: &'a [RunbookStep], all: &mut Vec<&'a RunbookStep>) {
             for step in steps {
                 all.push(step);
                 add(step.children(), all);
@@ -229,7 +230,7 @@ impl Runbook {
         all
     }
 
-    pub fn step(&self, id: &str) -> Option<&Step> {
+    pub fn step(&self, id: &str) -> Option<&RunbookStep> {
         self.all_steps().into_iter().find(|step| step.id == id)
     }
 
@@ -239,11 +240,13 @@ impl Runbook {
     }
 
     /// The runbooks that this one runs as steps.
-    pub fn nested(&self) -> Vec<&Nested> {
-        let nested = |step: &&'_ Step| matches!(step.action, Action::Nested(_));
+    pub fn nested(&self) -> Vec<&NestedRunbook> {
+        let nested = |step: &&'_ RunbookStep| matches!(step.action, StepAction::Nested(_));
         let steps = self.all_steps().into_iter().filter(nested);
         steps
-            .filter_map(|step| if let Action::Nested(nested) = &step.action { Some(nested) } else { None })
+            .filter_map(
+                |step| if let StepAction::Nested(nested) = &step.action { Some(nested) } else { None },
+            )
             .collect()
     }
 }

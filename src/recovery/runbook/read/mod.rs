@@ -11,14 +11,14 @@ use std::collections::BTreeMap;
 use engine::base::duration;
 use monitoring::notify::model::SecretSource;
 use serde_json::Value as Json;
-use support::schema::check::{Key, Value, listed, parse};
-use support::schema::mistake::Mistake;
+use support::schema::check::{TomlKey, TomlValue, listed_tables, parse};
+use support::schema::diagnostic::Diagnostic;
 use support::schema::values::integer;
 use toml::de::DeValue;
 
-use crate::runbook::expr::{Template, is_name};
-use crate::runbook::model::{Input, InputKind, Named, Phase, Runbook};
-use crate::runbook::read::reader::{Table, entry_template};
+use crate::runbook::expr::{TextTemplate, is_name};
+use crate::runbook::model::{InputKind, NamedValue, Phase, Runbook, RunbookInput};
+use crate::runbook::read::reader::{TableReader, entry_template};
 use crate::runbook::schema::FILE;
 
 /// Maximum size of a runbook file, in bytes.
@@ -32,60 +32,69 @@ pub fn read_all(texts: &BTreeMap<String, String>) -> BTreeMap<String, Runbook> {
 }
 
 /// Parses as much of `source` as possible, and returns the runbook with its diagnostics.
-pub fn read(name: &str, source: &str) -> (Runbook, Vec<Mistake>) {
-    let (document, mut mistakes) = parse(source, FILE);
-    let file = Table { table: document.get_ref(), span: 0..0, what: "the runbook".into() };
+pub fn read(name: &str, source: &str) -> (Runbook, Vec<Diagnostic>) {
+    let (document, mut diagnostics) = parse(source, FILE);
+    let file = TableReader { table: document.get_ref(), span: 0..0, label: "the runbook".into() };
     let mut runbook = Runbook {
         name: name.to_owned(),
-        title: file.word("title").unwrap_or_default(),
-        description: file.word("description").unwrap_or_default(),
-        owner: file.word("owner"),
+        title: file.string("title").unwrap_or_default(),
+        description: file.string("description").unwrap_or_default(),
+        owner: file.string("owner"),
         rto: file.duration("rto"),
         rpo: file.duration("rpo"),
-        variables: templates(&file, "variables", &mut mistakes),
-        outputs: templates(&file, "outputs", &mut mistakes),
+        variables: templates(&file, "variables", &mut diagnostics),
+        outputs: templates(&file, "outputs", &mut diagnostics),
         ..Runbook::default()
     };
     file.get("schema");
     for (key, value) in file.entries("inputs") {
-        runbook.inputs.extend(input(key, value, &mut mistakes));
+        runbook.inputs.extend(input(key, value, &mut diagnostics));
     }
     for (key, value) in file.entries("secrets") {
-        runbook.secrets.extend(secret(key, value, &mut mistakes));
+        runbook.secrets.extend(secret(key, value, &mut diagnostics));
     }
-    runbook.steps = step::steps(&file, Phase::Activation, 0, &mut mistakes);
+    runbook.steps = step::steps(&file, Phase::Activation, 0, &mut diagnostics);
     let too_many = runbook.all_steps().get(STEPS_MAX).map(|step| step.span.clone());
     if let Some(span) = too_many {
-        mistakes = vec![Mistake::at(span, format!("a runbook has at most {STEPS_MAX} steps"))];
+        diagnostics = vec![Diagnostic::at(span, format!("a runbook has at most {STEPS_MAX} steps"))];
         runbook.steps.clear();
     }
-    if listed(file.get("step")).is_empty() {
-        mistakes.push(Mistake::at(0..0, "the runbook has no steps").expected("at least one [[step]]"));
+    if listed_tables(file.get("step")).is_empty() {
+        diagnostics.push(Diagnostic::at(0..0, "the runbook has no steps").expected("at least one [[step]]"));
     }
-    (runbook, mistakes)
+    (runbook, diagnostics)
 }
 
-fn templates(table: &Table<'_, '_>, key: &'static str, mistakes: &mut Vec<Mistake>) -> Vec<Named<Template>> {
+fn templates(
+    table: &TableReader<'_, '_>,
+    key: &'static str,
+    diagnostics: &mut Vec<Diagnostic>,
+) -> Vec<NamedValue<TextTemplate>> {
     let entries = table.entries(key).into_iter();
-    entries.filter_map(|(key, value)| named(key, entry_template(value)?, mistakes)).collect()
+    entries.filter_map(|(key, value)| named(key, entry_template(value)?, diagnostics)).collect()
 }
 
 /// Pairs `value` with the name `key`, or reports an error if expressions cannot use that name.
-fn named<T>(key: &Key<'_>, value: T, mistakes: &mut Vec<Mistake>) -> Option<Named<T>> {
+fn named<T>(key: &TomlKey<'_>, value: T, diagnostics: &mut Vec<Diagnostic>) -> Option<NamedValue<T>> {
     let name = key.get_ref().to_string();
     if is_name(&name) {
-        return Some(Named { name, span: key.span(), value });
+        return Some(NamedValue { name, span: key.span(), value });
     }
-    let mistake = Mistake::at(key.span(), format!("no text or condition could refer to the name `{name}`"));
-    mistakes.push(mistake.expected("letters a-z, digits and _, beginning with a letter"));
+    let diagnostic =
+        Diagnostic::at(key.span(), format!("no text or condition could refer to the name `{name}`"));
+    diagnostics.push(diagnostic.expected("letters a-z, digits and _, beginning with a letter"));
     None
 }
 
-fn input(key: &Key<'_>, value: &Value<'_>, mistakes: &mut Vec<Mistake>) -> Option<Named<Input>> {
+fn input(
+    key: &TomlKey<'_>,
+    value: &TomlValue<'_>,
+    diagnostics: &mut Vec<Diagnostic>,
+) -> Option<NamedValue<RunbookInput>> {
     let what = format!("[inputs.{}]", key.get_ref());
-    let table = Table { table: value.get_ref().as_table()?, span: key.span(), what };
-    let choices = table.texts("choices").into_iter().map(|choice| choice.name).collect();
-    let kind = match table.word("type").as_deref() {
+    let table = TableReader { table: value.get_ref().as_table()?, span: key.span(), label: what };
+    let choices = table.spanned_strings("choices").into_iter().map(|choice| choice.name).collect();
+    let kind = match table.string("type").as_deref() {
         Some("integer") => InputKind::Integer,
         Some("boolean") => InputKind::Boolean,
         Some("path") => InputKind::Path,
@@ -94,7 +103,7 @@ fn input(key: &Key<'_>, value: &Value<'_>, mistakes: &mut Vec<Mistake>) -> Optio
         _ => InputKind::Text,
     };
     if matches!(&kind, InputKind::Choice(choices) if choices.is_empty()) {
-        mistakes.push(Mistake::at(key.span(), format!("{} lacks the key `choices`", table.what)));
+        diagnostics.push(Diagnostic::at(key.span(), format!("{} lacks the key `choices`", table.label)));
     }
     let default = table.get("default").and_then(|value| {
         let read = match value.get_ref() {
@@ -102,33 +111,37 @@ fn input(key: &Key<'_>, value: &Value<'_>, mistakes: &mut Vec<Mistake>) -> Optio
             DeValue::String(text) => Some(Json::from(text.as_ref())),
             number => integer(number).map(Json::from),
         };
-        let read = read.ok_or("it is of another type".to_owned()).and_then(|read| kind.take(read));
+        let read = read.ok_or("it is of another type".to_owned()).and_then(|read| kind.validate(read));
         read.map_err(|why| {
-            let message = format!("`default` of {}: {why}", table.what);
-            mistakes.push(Mistake::at(value.span(), message).expected(kind.expected()));
+            let message = format!("`default` of {}: {why}", table.label);
+            diagnostics.push(Diagnostic::at(value.span(), message).expected(kind.expected()));
         })
         .ok()
     });
-    let help = table.word("description").unwrap_or_default();
-    named(key, Input { kind, default, help }, mistakes)
+    let help = table.string("description").unwrap_or_default();
+    named(key, RunbookInput { kind, default, help }, diagnostics)
 }
 
-fn secret(key: &Key<'_>, value: &Value<'_>, mistakes: &mut Vec<Mistake>) -> Option<Named<SecretSource>> {
-    let table = Table { table: value.get_ref().as_table()?, span: key.span(), what: String::new() };
-    let program: Vec<String> = table.texts("command").into_iter().map(|word| word.name).collect();
+fn secret(
+    key: &TomlKey<'_>,
+    value: &TomlValue<'_>,
+    diagnostics: &mut Vec<Diagnostic>,
+) -> Option<NamedValue<SecretSource>> {
+    let table = TableReader { table: value.get_ref().as_table()?, span: key.span(), label: String::new() };
+    let program: Vec<String> = table.spanned_strings("command").into_iter().map(|word| word.name).collect();
     let sources = [
-        table.word("file").map(|path| SecretSource::File(path.into())),
-        table.word("variable").map(SecretSource::Variable),
-        table.word("credential").map(SecretSource::Credential),
+        table.string("file").map(|path| SecretSource::File(path.into())),
+        table.string("variable").map(SecretSource::Variable),
+        table.string("credential").map(SecretSource::Credential),
         (!program.is_empty()).then_some(SecretSource::Program(program)),
     ];
     let mut sources = sources.into_iter().flatten();
     match (sources.next(), sources.next()) {
-        (Some(source), None) => named(key, source, mistakes),
+        (Some(source), None) => named(key, source, diagnostics),
         _ => {
             let message =
                 format!("[secrets.{}] needs one of file, variable, command, credential", key.get_ref());
-            mistakes.push(Mistake::at(key.span(), message));
+            diagnostics.push(Diagnostic::at(key.span(), message));
             None
         }
     }
@@ -163,11 +176,11 @@ impl InputKind {
         };
         value
             .ok_or_else(|| format!("\"{text}\" is not {}", self.expected()))
-            .and_then(|value| self.take(value))
+            .and_then(|value| self.validate(value))
     }
 
     /// Returns the value if it has this type.
-    pub fn take(&self, value: Json) -> Result<Json, String> {
+    pub fn validate(&self, value: Json) -> Result<Json, String> {
         let fits = match (self, &value) {
             (InputKind::Integer, Json::Number(number)) => number.is_i64(),
             (InputKind::Boolean, Json::Bool(_)) => true,

@@ -7,12 +7,12 @@ use std::ops::Range;
 use std::time::Duration;
 
 use engine::base::duration;
-use support::schema::check::{Key, Value, texts};
+use support::schema::check::{TomlKey, TomlValue, spanned_strings};
 use support::schema::values::{integer, items, number};
 use toml::de::{DeTable, DeValue};
 
-use crate::runbook::expr::{Expression, Template};
-use crate::runbook::model::Named;
+use crate::runbook::expr::{BoolExpression, TextTemplate};
+use crate::runbook::model::NamedValue;
 
 #[cfg(test)]
 thread_local! {
@@ -22,47 +22,50 @@ thread_local! {
 
 /// A TOML table, with its position and a label for messages.
 #[derive(Clone)]
-pub struct Table<'t, 'i> {
+pub struct TableReader<'t, 'i> {
     pub table: &'t DeTable<'i>,
     /// The position of the table, or of its name.
     pub span: Range<usize>,
     /// The table's label in messages, such as "step restore_db".
-    pub what: String,
+    pub label: String,
 }
 
-impl<'t, 'i> Table<'t, 'i> {
-    pub fn get(&self, key: &'static str) -> Option<&'t Value<'i>> {
+impl<'t, 'i> TableReader<'t, 'i> {
+    pub fn get(&self, key: &'static str) -> Option<&'t TomlValue<'i>> {
         #[cfg(test)]
         ASKED.with_borrow_mut(|asked| asked.insert(key));
         self.table.get(key)
     }
 
     /// A string with its position.
-    pub fn text(&self, key: &'static str) -> Option<Named<()>> {
-        self.texts(key).into_iter().next()
+    pub fn spanned_string(&self, key: &'static str) -> Option<NamedValue<()>> {
+        self.spanned_strings(key).into_iter().next()
     }
 
     /// A string without its position.
-    pub fn word(&self, key: &'static str) -> Option<String> {
-        self.text(key).map(|text| text.name)
+    pub fn string(&self, key: &'static str) -> Option<String> {
+        self.spanned_string(key).map(|text| text.name)
     }
 
     /// A list of strings with their positions.
-    pub fn texts(&self, key: &'static str) -> Vec<Named<()>> {
-        let texts = texts(self.get(key)).into_iter();
-        texts.map(|(name, span)| Named { name: name.to_owned(), span, value: () }).collect()
+    pub fn spanned_strings(&self, key: &'static str) -> Vec<NamedValue<()>> {
+        let texts = spanned_strings(self.get(key)).into_iter();
+        texts.map(|(name, span)| NamedValue { name: name.to_owned(), span, value: () }).collect()
     }
 
-    pub fn template(&self, key: &'static str) -> Option<Template> {
+    pub fn template(&self, key: &'static str) -> Option<TextTemplate> {
         self.templates(key).into_iter().next()
     }
 
-    pub fn templates(&self, key: &'static str) -> Vec<Template> {
-        self.texts(key).into_iter().map(|text| Template { text: text.name, span: text.span }).collect()
+    pub fn templates(&self, key: &'static str) -> Vec<TextTemplate> {
+        self.spanned_strings(key)
+            .into_iter()
+            .map(|text| TextTemplate { text: text.name, span: text.span })
+            .collect()
     }
 
-    pub fn expression(&self, key: &'static str) -> Option<Expression> {
-        self.text(key).map(|text| Expression { text: text.name, span: text.span })
+    pub fn expression(&self, key: &'static str) -> Option<BoolExpression> {
+        self.spanned_string(key).map(|text| BoolExpression { text: text.name, span: text.span })
     }
 
     pub fn bool(&self, key: &'static str) -> Option<bool> {
@@ -70,7 +73,7 @@ impl<'t, 'i> Table<'t, 'i> {
     }
 
     pub fn duration(&self, key: &'static str) -> Option<Duration> {
-        duration::parse(&self.word(key)?).ok()
+        duration::parse(&self.string(key)?).ok()
     }
 
     /// A list of integers, skipping any that are out of range for `T`.
@@ -84,15 +87,15 @@ impl<'t, 'i> Table<'t, 'i> {
     }
 
     /// A nested table.
-    pub fn table(&self, key: &'static str) -> Option<Table<'t, 'i>> {
+    pub fn table(&self, key: &'static str) -> Option<TableReader<'t, 'i>> {
         let value = self.get(key)?;
-        let what = format!("`{key}` of {}", self.what);
-        Some(Table { table: value.get_ref().as_table()?, span: value.span(), what })
+        let what = format!("`{key}` of {}", self.label);
+        Some(TableReader { table: value.get_ref().as_table()?, span: value.span(), label: what })
     }
 
     /// The entries of a table with user-defined keys. They are returned in file order, which is the order in
     /// which a question shows its options.
-    pub fn entries(&self, key: &'static str) -> Vec<(&'t Key<'i>, &'t Value<'i>)> {
+    pub fn entries(&self, key: &'static str) -> Vec<(&'t TomlKey<'i>, &'t TomlValue<'i>)> {
         let table = self.get(key).and_then(|value| value.get_ref().as_table());
         let mut entries: Vec<_> = table.into_iter().flat_map(|table| table.iter()).collect();
         entries.sort_by_key(|(key, _)| key.span().start);
@@ -101,9 +104,9 @@ impl<'t, 'i> Table<'t, 'i> {
 }
 
 /// An entry's value as a template, if it is a string.
-pub fn entry_template(value: &Value<'_>) -> Option<Template> {
+pub fn entry_template(value: &TomlValue<'_>) -> Option<TextTemplate> {
     match value.get_ref() {
-        DeValue::String(text) => Some(Template { text: text.to_string(), span: value.span() }),
+        DeValue::String(text) => Some(TextTemplate { text: text.to_string(), span: value.span() }),
         _ => None,
     }
 }

@@ -2,34 +2,40 @@
 
 use std::time::Duration;
 
-use monitoring::notify::event::Severity;
-use support::schema::check::{Value, listed, texts};
-use support::schema::mistake::Mistake;
+use monitoring::notify::event::EventSeverity;
+use support::schema::check::{TomlValue, listed_tables, spanned_strings};
+use support::schema::diagnostic::Diagnostic;
 use toml::de::DeValue;
 
-use crate::runbook::expr::Template;
+use crate::runbook::expr::TextTemplate;
 use crate::runbook::model::{
-    Action, Approval, Asking, Backup, Choice, Command, Condition, Database, Drill, EvidenceForm, Executable,
-    Http, HttpCall, Manual, Named, Nested, Notify, OnFailure, OnTimeout, OutputForm, Phase, Plan, Program,
-    Recover, Rehearsal, Rescue, Restore, Retry, Setting, Step, Wait,
+    AnswerPolicy, ApprovalStep, BackupStep, ChoiceStep, CommandStep, DatabaseStep, DrillPolicy, DrillStep,
+    EvidenceForm, Executable, HttpCall, HttpStep, ManualStep, NamedValue, NestedRunbook, NotifyStep,
+    OnTimeout, OutputForm, Phase, ProgramSpec, RecoverStep, RescueStep, RestorePlanStep, RestoreStep,
+    RunbookFailurePolicy, RunbookStep, StepAction, StepCondition, StepRetry, TextOrSecret, WaitStep,
 };
-use crate::runbook::read::reader::{Table, entry_template};
+use crate::runbook::read::reader::{TableReader, entry_template};
 use crate::runbook::read::templates;
-use crate::runbook::schema::only;
+use crate::runbook::schema::sole_value;
 
 /// Maximum nesting depth of `parallel` steps.
 const DEPTH_MAX: u32 = 4;
 /// The default interval for polling a condition.
-const EVERY: Duration = Duration::from_secs(5);
+const DEFAULT_POLL_INTERVAL: Duration = Duration::from_secs(5);
 
-type Mistakes<'m> = &'m mut Vec<Mistake>;
+type DiagnosticSink<'m> = &'m mut Vec<Diagnostic>;
 
 /// Parses the `[[step]]` tables in `parent`. `phase` is the default for the first step.
-pub fn steps(parent: &Table<'_, '_>, mut phase: Phase, depth: u32, mistakes: Mistakes<'_>) -> Vec<Step> {
+pub fn steps(
+    parent: &TableReader<'_, '_>,
+    mut phase: Phase,
+    depth: u32,
+    diagnostics: DiagnosticSink<'_>,
+) -> Vec<RunbookStep> {
     let mut steps = Vec::new();
-    for (table, span) in listed(parent.get("step")) {
-        let table = Table { table, span, what: String::new() };
-        if let Some(step) = step(table, phase, depth, mistakes) {
+    for (table, span) in listed_tables(parent.get("step")) {
+        let table = TableReader { table, span, label: String::new() };
+        if let Some(step) = step(table, phase, depth, diagnostics) {
             phase = step.phase;
             steps.push(step);
         }
@@ -37,27 +43,32 @@ pub fn steps(parent: &Table<'_, '_>, mut phase: Phase, depth: u32, mistakes: Mis
     steps
 }
 
-fn step(mut table: Table<'_, '_>, phase: Phase, depth: u32, mistakes: Mistakes<'_>) -> Option<Step> {
-    let id = table.text("id")?;
-    table.what = format!("step {}", id.name);
+fn step(
+    mut table: TableReader<'_, '_>,
+    phase: Phase,
+    depth: u32,
+    diagnostics: DiagnosticSink<'_>,
+) -> Option<RunbookStep> {
+    let id = table.spanned_string("id")?;
+    table.label = format!("step {}", id.name);
     table.span = id.span.clone();
-    let kind = table.word("kind")?;
-    let phase = table.word("phase").and_then(|word| Phase::parse(&word)).unwrap_or(phase);
-    let check = table.table("check").and_then(|table| condition(&table, mistakes));
-    Some(Step {
-        title: table.word("title").unwrap_or_else(|| id.name.replace('_', " ")),
+    let kind = table.string("kind")?;
+    let phase = table.string("phase").and_then(|word| Phase::parse(&word)).unwrap_or(phase);
+    let check = table.table("check").and_then(|table| condition(&table, diagnostics));
+    Some(RunbookStep {
+        title: table.string("title").unwrap_or_else(|| id.name.replace('_', " ")),
         phase,
-        needs: table.texts("needs"),
+        needs: table.spanned_strings("needs"),
         when: table.expression("when"),
         timeout: table.duration("timeout"),
         retry: retry(&table),
         on_failure: on_failure(&table),
-        rollback: table.text("rollback"),
+        rollback: table.spanned_string("rollback"),
         idempotent: table.bool("idempotent"),
         check,
         drill: drill(&table),
         repository: table.template("repository"),
-        action: action(&kind, &table, phase, depth, mistakes)?,
+        action: action(&kind, &table, phase, depth, diagnostics)?,
         id: id.name,
         span: id.span,
     })
@@ -65,45 +76,49 @@ fn step(mut table: Table<'_, '_>, phase: Phase, depth: u32, mistakes: Mistakes<'
 
 fn action(
     kind: &str,
-    table: &Table<'_, '_>,
+    table: &TableReader<'_, '_>,
     phase: Phase,
     depth: u32,
-    mistakes: Mistakes<'_>,
-) -> Option<Action> {
+    diagnostics: DiagnosticSink<'_>,
+) -> Option<StepAction> {
     let text = |key| table.template(key).unwrap_or_default();
     Some(match kind {
-        "notify" => notify(table, mistakes),
-        "approval" => Action::Approval(Approval {
+        "notify" => notify(table, diagnostics),
+        "approval" => StepAction::Approval(ApprovalStep {
             question: text("question"),
             quorum: table.integers("quorum").pop().unwrap_or(1),
-            asking: asking(table),
+            answer_policy: answer_policy(table),
         }),
-        "command" => Action::Command(Command { program: program(table, mistakes)?, output: output(table) }),
-        "http" => Action::Http(Http { call: http(table, text("url")), output: output(table) }),
-        "check" => Action::Check(condition(table, mistakes)?),
-        "wait" => wait(table, mistakes)?,
-        "manual" => Action::Manual(Manual {
+        "command" => {
+            StepAction::Command(CommandStep { program: program(table, diagnostics)?, output: output(table) })
+        }
+        "http" => StepAction::Http(HttpStep { call: http(table, text("url")), output: output(table) }),
+        "check" => StepAction::Check(condition(table, diagnostics)?),
+        "wait" => wait(table, diagnostics)?,
+        "manual" => StepAction::Manual(ManualStep {
             instruction: text("instruction"),
-            evidence: match table.word("evidence").as_deref() {
+            evidence: match table.string("evidence").as_deref() {
                 Some("text") => EvidenceForm::Text,
                 Some("file") => EvidenceForm::File,
                 _ => EvidenceForm::None,
             },
-            asking: asking(table),
+            answer_policy: answer_policy(table),
         }),
-        "choice" => choice(table, mistakes),
-        "backup" => Action::Backup(Backup { jobs: table.templates("jobs"), tags: table.templates("tags") }),
-        "restore" => restore(table, mistakes),
-        "rescue" => Action::Rescue(Rescue {
+        "choice" => choice(table, diagnostics),
+        "backup" => {
+            StepAction::Backup(BackupStep { jobs: table.templates("jobs"), tags: table.templates("tags") })
+        }
+        "restore" => restore(table, diagnostics),
+        "rescue" => StepAction::Rescue(RescueStep {
             names: table.templates("names"),
             before: table.template("before"),
             target: text("target"),
             trusted: table.bool("trusted").unwrap_or(false),
         }),
-        "recover" => Action::Recover(Recover { as_of: table.template("as_of") }),
-        "drill" => Action::Drill(Rehearsal { names: table.templates("names") }),
-        "database" => Action::Database(Database {
-            snapshot: table.template("snapshot").unwrap_or_else(|| Template::of("latest")),
+        "recover" => StepAction::Recover(RecoverStep { as_of: table.template("as_of") }),
+        "drill" => StepAction::Drill(DrillStep { names: table.templates("names") }),
+        "database" => StepAction::Database(DatabaseStep {
+            snapshot: table.template("snapshot").unwrap_or_else(|| TextTemplate::of("latest")),
             dump: table.template("dump"),
             only: table.templates("only"),
             rename: table.template("as"),
@@ -115,32 +130,32 @@ fn action(
             trusted: table.bool("trusted").unwrap_or(false),
             dry_run: table.bool("dry_run").unwrap_or(false),
         }),
-        "plan" => Action::Plan(Plan {
+        "plan" => StepAction::Plan(RestorePlanStep {
             file: text("file"),
-            verb: table.word("verb").unwrap_or("apply".into()),
+            verb: table.string("verb").unwrap_or("apply".into()),
             arguments: table.templates("arguments"),
         }),
-        "parallel" if depth >= DEPTH_MAX || listed(table.get("step")).is_empty() => {
-            let message = format!("{} needs steps of its own, at most {DEPTH_MAX} deep", table.what);
-            mistakes.push(Mistake::at(table.span.clone(), message));
+        "parallel" if depth >= DEPTH_MAX || listed_tables(table.get("step")).is_empty() => {
+            let message = format!("{} needs steps of its own, at most {DEPTH_MAX} deep", table.label);
+            diagnostics.push(Diagnostic::at(table.span.clone(), message));
             return None;
         }
-        "parallel" => Action::Parallel(steps(table, phase, depth + 1, mistakes)),
+        "parallel" => StepAction::Parallel(steps(table, phase, depth + 1, diagnostics)),
         "runbook" => {
-            let name = table.text("runbook")?;
-            let inputs = templates(table, "inputs", mistakes);
-            Action::Nested(Nested { name: name.name, span: name.span, inputs })
+            let name = table.spanned_string("runbook")?;
+            let inputs = templates(table, "inputs", diagnostics);
+            StepAction::Nested(NestedRunbook { name: name.name, span: name.span, inputs })
         }
         _ => return None,
     })
 }
 
-fn asking(table: &Table<'_, '_>) -> Asking {
-    Asking {
+fn answer_policy(table: &TableReader<'_, '_>) -> AnswerPolicy {
+    AnswerPolicy {
         who: table.templates("who"),
         notify: table.templates("notify"),
-        escalate: table.text("escalate"),
-        on_timeout: match table.word("on_timeout").as_deref() {
+        escalate: table.spanned_string("escalate"),
+        on_timeout: match table.string("on_timeout").as_deref() {
             None | Some("fail") => OnTimeout::Fail,
             Some("proceed") => OnTimeout::Proceed,
             Some(value) => OnTimeout::Choose(value.to_owned()),
@@ -148,29 +163,32 @@ fn asking(table: &Table<'_, '_>) -> Asking {
     }
 }
 
-fn notify(table: &Table<'_, '_>, mistakes: Mistakes<'_>) -> Action {
+fn notify(table: &TableReader<'_, '_>, diagnostics: DiagnosticSink<'_>) -> StepAction {
     let is_acknowledged = table.bool("acknowledge").unwrap_or(false);
-    let asking = Asking { notify: Vec::new(), ..asking(table) };
+    let asking = AnswerPolicy { notify: Vec::new(), ..answer_policy(table) };
     if !is_acknowledged && (asking.escalate.is_some() || !asking.who.is_empty()) {
         let message =
-            format!("{} waits for no acknowledgement, so `who` and `escalate` have no effect", table.what);
-        mistakes.push(Mistake::at(table.span.clone(), message).expected("acknowledge = true"));
+            format!("{} waits for no acknowledgement, so `who` and `escalate` have no effect", table.label);
+        diagnostics.push(Diagnostic::at(table.span.clone(), message).expected("acknowledge = true"));
     }
-    Action::Notify(Notify {
+    StepAction::Notify(NotifyStep {
         to: table.templates("to"),
         message: table.template("message").unwrap_or_default(),
-        severity: table.word("severity").and_then(|word| Severity::parse(&word)).unwrap_or(Severity::Info),
+        severity: table
+            .string("severity")
+            .and_then(|word| EventSeverity::parse(&word))
+            .unwrap_or(EventSeverity::Info),
         required: table.bool("required").unwrap_or(false),
         acknowledge: is_acknowledged.then_some(asking),
     })
 }
 
-fn choice(table: &Table<'_, '_>, mistakes: Mistakes<'_>) -> Action {
+fn choice(table: &TableReader<'_, '_>, diagnostics: DiagnosticSink<'_>) -> StepAction {
     let entries = table.entries("options").into_iter();
-    let meaning = |value: &Value<'_>| entry_template(value).map(|text| text.text).unwrap_or_default();
+    let meaning = |value: &TomlValue<'_>| entry_template(value).map(|text| text.text).unwrap_or_default();
     let options: Vec<(String, String)> =
         entries.map(|(key, value)| (key.get_ref().to_string(), meaning(value))).collect();
-    let mut asking = asking(table);
+    let mut asking = answer_policy(table);
     if asking.on_timeout == OnTimeout::Proceed {
         asking.on_timeout = OnTimeout::Choose("proceed".into());
     }
@@ -178,21 +196,25 @@ fn choice(table: &Table<'_, '_>, mistakes: Mistakes<'_>) -> Action {
         && !options.iter().any(|(option, _)| option == value)
     {
         let span = table.get("on_timeout").map_or(table.span.clone(), |value| value.span());
-        let mistake = Mistake::at(span, format!("`on_timeout` cannot be `{value}`"));
+        let diagnostic = Diagnostic::at(span, format!("`on_timeout` cannot be `{value}`"));
         let values = options.iter().map(|(option, _)| option.as_str());
-        mistakes.push(mistake.expected("fail, or one of the options").suggest(value, values));
+        diagnostics.push(diagnostic.expected("fail, or one of the options").suggest(value, values));
     }
-    Action::Choice(Choice { question: table.template("question").unwrap_or_default(), options, asking })
+    StepAction::Choice(ChoiceStep {
+        question: table.template("question").unwrap_or_default(),
+        options,
+        answer_policy: asking,
+    })
 }
 
-fn restore(table: &Table<'_, '_>, mistakes: Mistakes<'_>) -> Action {
+fn restore(table: &TableReader<'_, '_>, diagnostics: DiagnosticSink<'_>) -> StepAction {
     let target = table.template("target");
     if target.is_some() == table.bool("in_place").unwrap_or(false) {
-        let message = format!("{} needs either `target` or `in_place = true`", table.what);
-        mistakes.push(Mistake::at(table.span.clone(), message));
+        let message = format!("{} needs either `target` or `in_place = true`", table.label);
+        diagnostics.push(Diagnostic::at(table.span.clone(), message));
     }
-    Action::Restore(Restore {
-        snapshot: table.template("snapshot").unwrap_or_else(|| Template::of("latest")),
+    StepAction::Restore(RestoreStep {
+        snapshot: table.template("snapshot").unwrap_or_else(|| TextTemplate::of("latest")),
         path: table.template("path"),
         target,
         verify: table.bool("verify").unwrap_or(true),
@@ -201,42 +223,42 @@ fn restore(table: &Table<'_, '_>, mistakes: Mistakes<'_>) -> Action {
     })
 }
 
-fn wait(table: &Table<'_, '_>, mistakes: Mistakes<'_>) -> Option<Action> {
-    let every = table.duration("every").unwrap_or(EVERY).max(Duration::from_millis(10));
+fn wait(table: &TableReader<'_, '_>, diagnostics: DiagnosticSink<'_>) -> Option<StepAction> {
+    let every = table.duration("every").unwrap_or(DEFAULT_POLL_INTERVAL).max(Duration::from_millis(10));
     match (table.duration("for"), table.table("until")) {
-        (Some(time), None) => Some(Action::Wait(Wait::Time(time))),
+        (Some(time), None) => Some(StepAction::Wait(WaitStep::Time(time))),
         (None, Some(until)) => {
-            let condition = condition(&until, mistakes)?;
-            Some(Action::Wait(Wait::Until { condition, every }))
+            let condition = condition(&until, diagnostics)?;
+            Some(StepAction::Wait(WaitStep::Until { condition, every }))
         }
         _ => {
-            let message = format!("{} needs either `for` or `until`", table.what);
-            mistakes.push(Mistake::at(table.span.clone(), message));
+            let message = format!("{} needs either `for` or `until`", table.label);
+            diagnostics.push(Diagnostic::at(table.span.clone(), message));
             None
         }
     }
 }
 
-fn condition(table: &Table<'_, '_>, mistakes: Mistakes<'_>) -> Option<Condition> {
+fn condition(table: &TableReader<'_, '_>, diagnostics: DiagnosticSink<'_>) -> Option<StepCondition> {
     let names = ["run", "script", "http", "tcp", "file", "expression"];
     let present: Vec<&str> = names.into_iter().filter(|name| table.table.contains_key(*name)).collect();
     let [one] = present.as_slice() else {
-        let message = format!("{} needs exactly one of {}", table.what, names.join(", "));
-        mistakes.push(Mistake::at(table.span.clone(), message));
+        let message = format!("{} needs exactly one of {}", table.label, names.join(", "));
+        diagnostics.push(Diagnostic::at(table.span.clone(), message));
         return None;
     };
     Some(match *one {
-        "http" => Condition::Http(Box::new(http(table, table.template("http")?))),
-        "tcp" => Condition::Tcp(table.template("tcp")?),
-        "file" => Condition::File(table.template("file")?),
-        "expression" => Condition::Expression(table.expression("expression")?),
-        _ => Condition::Program(Box::new(program(table, mistakes)?)),
+        "http" => StepCondition::Http(Box::new(http(table, table.template("http")?))),
+        "tcp" => StepCondition::Tcp(table.template("tcp")?),
+        "file" => StepCondition::File(table.template("file")?),
+        "expression" => StepCondition::Expression(table.expression("expression")?),
+        _ => StepCondition::Program(Box::new(program(table, diagnostics)?)),
     })
 }
 
-fn http(table: &Table<'_, '_>, url: Template) -> HttpCall {
+fn http(table: &TableReader<'_, '_>, url: TextTemplate) -> HttpCall {
     HttpCall {
-        method: table.word("method").unwrap_or("GET".into()),
+        method: table.string("method").unwrap_or("GET".into()),
         url,
         headers: settings(table, "headers"),
         body: table.template("body"),
@@ -245,22 +267,22 @@ fn http(table: &Table<'_, '_>, url: Template) -> HttpCall {
     }
 }
 
-fn program(table: &Table<'_, '_>, mistakes: Mistakes<'_>) -> Option<Program> {
+fn program(table: &TableReader<'_, '_>, diagnostics: DiagnosticSink<'_>) -> Option<ProgramSpec> {
     let arguments = table.templates("run");
-    let what = match (arguments.is_empty(), table.word("script")) {
+    let what = match (arguments.is_empty(), table.string("script")) {
         (false, None) => Executable::Arguments(arguments),
         (true, Some(text)) => {
-            Executable::Script { text, shell: table.word("shell").unwrap_or("/bin/sh".into()) }
+            Executable::Script { text, shell: table.string("shell").unwrap_or("/bin/sh".into()) }
         }
         _ => {
-            let message = format!("{} needs either `run` or `script`", table.what);
-            mistakes.push(Mistake::at(table.span.clone(), message));
+            let message = format!("{} needs either `run` or `script`", table.label);
+            diagnostics.push(Diagnostic::at(table.span.clone(), message));
             return None;
         }
     };
     let success = table.integers("success");
-    Some(Program {
-        what,
+    Some(ProgramSpec {
+        executable: what,
         environment: settings(table, "environment"),
         directory: table.template("directory"),
         user: table.template("user"),
@@ -270,31 +292,31 @@ fn program(table: &Table<'_, '_>, mistakes: Mistakes<'_>) -> Option<Program> {
     })
 }
 
-fn output(table: &Table<'_, '_>) -> OutputForm {
-    if table.word("output").as_deref() == Some("json") { OutputForm::Json } else { OutputForm::Text }
+fn output(table: &TableReader<'_, '_>) -> OutputForm {
+    if table.string("output").as_deref() == Some("json") { OutputForm::Json } else { OutputForm::Text }
 }
 
 /// A table whose values may be secrets.
-fn settings(table: &Table<'_, '_>, key: &'static str) -> Vec<Named<Setting>> {
-    let setting = |value: &Value<'_>| match value.get_ref() {
-        DeValue::String(_) => entry_template(value).map(Setting::Text),
+fn settings(table: &TableReader<'_, '_>, key: &'static str) -> Vec<NamedValue<TextOrSecret>> {
+    let setting = |value: &TomlValue<'_>| match value.get_ref() {
+        DeValue::String(_) => entry_template(value).map(TextOrSecret::Text),
         other => {
-            let name = only(other, "secret")?.as_str()?.to_owned();
-            Some(Setting::Secret(Named { name, span: value.span(), value: () }))
+            let name = sole_value(other, "secret")?.as_str()?.to_owned();
+            Some(TextOrSecret::Secret(NamedValue { name, span: value.span(), value: () }))
         }
     };
     let entries = table.entries(key).into_iter();
     entries
         .filter_map(|(key, value)| {
-            Some(Named { name: key.get_ref().to_string(), span: key.span(), value: setting(value)? })
+            Some(NamedValue { name: key.get_ref().to_string(), span: key.span(), value: setting(value)? })
         })
         .collect()
 }
 
-fn retry(table: &Table<'_, '_>) -> Retry {
-    let Some(table) = table.table("retry") else { return Retry::default() };
-    let default = Retry::default();
-    Retry {
+fn retry(table: &TableReader<'_, '_>) -> StepRetry {
+    let Some(table) = table.table("retry") else { return StepRetry::default() };
+    let default = StepRetry::default();
+    StepRetry {
         count: table.integers("count").pop().unwrap_or(0),
         backoff: table.duration("backoff").unwrap_or(default.backoff),
         factor: table.number("factor").unwrap_or(default.factor),
@@ -303,29 +325,33 @@ fn retry(table: &Table<'_, '_>) -> Retry {
     }
 }
 
-fn on_failure(table: &Table<'_, '_>) -> OnFailure {
-    let Some(value) = table.get("on_failure") else { return OnFailure::Halt };
+fn on_failure(table: &TableReader<'_, '_>) -> RunbookFailurePolicy {
+    let Some(value) = table.get("on_failure") else { return RunbookFailurePolicy::Halt };
     match value.get_ref() {
-        DeValue::Table(step) => match texts(step.get("step")).into_iter().next() {
-            Some((name, span)) => OnFailure::Step(Named { name: name.to_owned(), span, value: () }),
-            None => OnFailure::Halt,
+        DeValue::Table(step) => match spanned_strings(step.get("step")).into_iter().next() {
+            Some((name, span)) => {
+                RunbookFailurePolicy::Step(NamedValue { name: name.to_owned(), span, value: () })
+            }
+            None => RunbookFailurePolicy::Halt,
         },
         other => match other.as_str() {
-            Some("continue") => OnFailure::Continue,
-            Some("rollback") => OnFailure::Rollback,
-            _ => OnFailure::Halt,
+            Some("continue") => RunbookFailurePolicy::Continue,
+            Some("rollback") => RunbookFailurePolicy::Rollback,
+            _ => RunbookFailurePolicy::Halt,
         },
     }
 }
 
-fn drill(table: &Table<'_, '_>) -> Drill {
-    let Some(value) = table.get("drill") else { return Drill::Run };
+fn drill(table: &TableReader<'_, '_>) -> DrillPolicy {
+    let Some(value) = table.get("drill") else { return DrillPolicy::Run };
     match value.get_ref() {
         DeValue::Table(redirect) => {
-            let to = texts(redirect.get("redirect")).into_iter();
-            Drill::Redirect(to.map(|(text, span)| Template { text: text.to_owned(), span }).collect())
+            let to = spanned_strings(redirect.get("redirect")).into_iter();
+            DrillPolicy::Redirect(
+                to.map(|(text, span)| TextTemplate { text: text.to_owned(), span }).collect(),
+            )
         }
-        other if matches!(other.as_str(), Some("suppress" | "skip")) => Drill::Skip,
-        _ => Drill::Run,
+        other if matches!(other.as_str(), Some("suppress" | "skip")) => DrillPolicy::Skip,
+        _ => DrillPolicy::Run,
     }
 }

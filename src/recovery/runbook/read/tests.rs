@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use support::schema::{Field, Kind};
+use support::schema::{SchemaField, ValueKind};
 
 use super::read;
-use crate::runbook::model::{Action, InputKind};
+use crate::runbook::model::{InputKind, StepAction};
 use crate::runbook::read::reader::ASKED;
 use crate::runbook::schema::{FILE, KINDS};
 
@@ -113,12 +113,14 @@ runbook = "other"
 
 #[test]
 fn every_key_of_the_schema_is_asked_for_and_no_other() {
-    fn names(fields: &[Field], known: &mut BTreeSet<&'static str>) {
+    fn names(fields: &[SchemaField], known: &mut BTreeSet<&'static str>) {
         for field in fields {
             known.insert(field.name);
             match field.kind {
-                Kind::Table(fields) | Kind::List(fields) | Kind::Named(fields) => names(fields, known),
-                Kind::Variant(variants) => {
+                ValueKind::Table(fields) | ValueKind::List(fields) | ValueKind::Named(fields) => {
+                    names(fields, known)
+                }
+                ValueKind::Variant(variants) => {
                     variants.iter().for_each(|variant| names(&variant.fields.concat(), known));
                 }
                 _ => {}
@@ -138,7 +140,7 @@ fn every_kind_is_read_and_options_keep_their_order() {
     assert!(findings.is_empty(), "{findings:?}");
     let kinds: BTreeSet<&str> = runbook.all_steps().iter().map(|step| step.action.kind()).collect();
     assert_eq!(kinds, KINDS.iter().map(|kind| kind.word).collect());
-    let Some(Action::Choice(choice)) = runbook.step("choice").map(|step| &step.action) else { panic!() };
+    let Some(StepAction::Choice(choice)) = runbook.step("choice").map(|step| &step.action) else { panic!() };
     assert_eq!(choice.options[0].0, "z");
 }
 

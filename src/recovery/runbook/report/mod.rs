@@ -4,21 +4,21 @@ mod text;
 
 use std::time::Duration;
 
-use engine::base::duration::spell;
+use engine::base::duration::format_duration;
 use engine::base::error_kind::ErrorKind;
 use engine::base::hex;
 use engine::base::time::Timestamp;
 use serde::Serialize;
 
 use crate::runbook::model::{Phase, Runbook};
-use crate::runbook::record::{Mode, Record, RunEnd, Skip, StepEnd};
+use crate::runbook::record::{RunEnd, RunMode, RunbookRecord, SkipReason, StepEnd};
 pub use crate::runbook::report::text::{document, line};
-use crate::runbook::runs::Read;
-use crate::runbook::state::{Progress, RunState, StepState, between};
+use crate::runbook::runs::LoadedRun;
+use crate::runbook::state::{RunState, RunStepState, StepStatus, duration_between};
 
 /// A report: schema `lifeboat.runbook-report/1`.
 #[derive(Clone, Debug, Serialize)]
-pub struct Report {
+pub struct RunReport {
     /// Always `lifeboat.runbook-report/1`.
     pub schema: &'static str,
     pub run: String,
@@ -56,7 +56,7 @@ pub struct Report {
     pub steps: Vec<StepReport>,
     /// Human-readable descriptions of shortcomings.
     pub gaps: Vec<String>,
-    pub timeline: Vec<Event>,
+    pub timeline: Vec<TimelineEvent>,
     /// The number of lines in the journal, all of which were verified.
     pub journal_lines: usize,
     /// The hash of the last line, which covers all lines.
@@ -66,7 +66,7 @@ pub struct Report {
 }
 
 /// Added to sums, because the sum of an empty list is -0.0.
-const NOUGHT: f64 = 0.0;
+const POSITIVE_ZERO: f64 = 0.0;
 
 #[derive(Clone, Debug, Serialize)]
 pub struct PhaseReport {
@@ -102,13 +102,13 @@ pub struct StepReport {
 
 /// One line of the timeline.
 #[derive(Clone, Debug, Serialize)]
-pub struct Event {
+pub struct TimelineEvent {
     pub time: Timestamp,
     pub what: String,
 }
 
 /// The report of a run. `runbook` is the version recorded in its journal.
-pub fn report(read: &Read, runbook: Option<&Runbook>, copied_lines: Option<usize>) -> Report {
+pub fn report(read: &LoadedRun, runbook: Option<&Runbook>, copied_lines: Option<usize>) -> RunReport {
     let state = &read.state;
     let ended = state.end.as_ref().map_or(state.latest, |(_, time, _)| *time);
     let seconds = |duration: Duration| duration.as_secs_f64();
@@ -121,25 +121,25 @@ pub fn report(read: &Read, runbook: Option<&Runbook>, copied_lines: Option<usize
     let is_composite = |step: &&StepReport| step.kind == "parallel" || step.kind == "runbook";
     let machine = steps.iter().filter(|step| !is_pause(step) && !is_composite(step));
     let rto = runbook.and_then(|runbook| runbook.rto);
-    let recovered = recovered(state, runbook);
+    let recovered = recovery_time(state, runbook);
     let is_over = matches!(state.end, Some((RunEnd::Done | RunEnd::DoneWithFailures, _, _)));
-    Report {
+    RunReport {
         schema: "lifeboat.runbook-report/1",
         run: state.header.run.clone(),
         runbook: state.header.runbook.clone(),
         title: runbook.map(|runbook| runbook.title.clone()).unwrap_or_default(),
         mode: state.header.mode.as_str(),
-        state: state.word(),
+        state: state.status_label(),
         end: state.end.as_ref().map(|(end, ..)| *end),
         operator: state.header.operator.clone(),
         host: state.header.host.clone(),
         began: state.began,
         ended,
-        total_seconds: seconds(between(state.began, ended)),
+        total_seconds: seconds(duration_between(state.began, ended)),
         machine_seconds: machine.map(|step| (step.seconds - step.people_seconds).max(0.0)).sum::<f64>()
-            + NOUGHT,
-        people_seconds: steps.iter().map(|step| step.people_seconds).sum::<f64>() + NOUGHT,
-        pause_seconds: steps.iter().filter(is_pause).map(|step| step.seconds).sum::<f64>() + NOUGHT,
+            + POSITIVE_ZERO,
+        people_seconds: steps.iter().map(|step| step.people_seconds).sum::<f64>() + POSITIVE_ZERO,
+        pause_seconds: steps.iter().filter(is_pause).map(|step| step.seconds).sum::<f64>() + POSITIVE_ZERO,
         recovered_seconds: recovered.map(seconds),
         rto_seconds: rto.map(|rto| rto.as_secs()),
         rto_met: rto.zip(recovered).filter(|_| is_over).map(|(rto, took)| took <= rto),
@@ -147,18 +147,22 @@ pub fn report(read: &Read, runbook: Option<&Runbook>, copied_lines: Option<usize
         phases: phases(state, ended),
         gaps: gaps(read, rto, recovered),
         steps,
-        timeline: read.entries.iter().map(|entry| Event { time: entry.time, what: line(entry) }).collect(),
+        timeline: read
+            .entries
+            .iter()
+            .map(|entry| TimelineEvent { time: entry.time, what: line(entry) })
+            .collect(),
         journal_lines: read.entries.len(),
         journal_head: hex::encode(&read.head),
         copied_lines,
     }
 }
 
-fn step_report(path: &str, step: &StepState, now: Timestamp) -> StepReport {
+fn step_report(path: &str, step: &RunStepState, now: Timestamp) -> StepReport {
     let end = step.ended.unwrap_or(now);
     let people = match (&step.asked, step.ended) {
-        (Some(asked), None) => between(asked.first, now),
-        _ => step.people,
+        (Some(asked), None) => duration_between(asked.first, now),
+        _ => step.answer_wait,
     };
     StepReport {
         step: path.to_owned(),
@@ -168,87 +172,95 @@ fn step_report(path: &str, step: &StepState, now: Timestamp) -> StepReport {
         state: step.progress.as_str(),
         began: step.began,
         ended: step.ended,
-        seconds: between(step.began, end).as_secs_f64(),
+        seconds: duration_between(step.began, end).as_secs_f64(),
         people_seconds: people.as_secs_f64(),
         attempts: step.attempts,
         by: step.by.clone(),
         error: step.error.clone(),
-        was_due: step.attempts > 0 || step.progress != Progress::Ended(StepEnd::Skipped) || is_omitted(step),
+        was_due: step.attempts > 0
+            || step.progress != StepStatus::Ended(StepEnd::Skipped)
+            || is_omitted(step),
         summary: step.output.get("summary").and_then(|text| text.as_str()).map(str::to_owned),
     }
 }
 
 /// Whether skipping the step left work undone, unlike a branch that `when` did not take.
-fn is_omitted(step: &StepState) -> bool {
+fn is_omitted(step: &RunStepState) -> bool {
     let restores = ["restore", "rescue", "database", "plan"].contains(&step.kind.as_str());
-    step.is_blocked() || (restores && step.skip == Some(Skip::Drill))
+    step.is_blocked() || (restores && step.skip == Some(SkipReason::Drill))
 }
 
 /// Whether a drill reduced this recovery step to a dry run, whose time says nothing about the objective.
-fn is_dry_run(state: &RunState, step: &StepState) -> bool {
-    state.header.mode == Mode::Drill && step.kind == "database" && step.phase == Phase::Recovery.as_str()
+fn is_dry_run(state: &RunState, step: &RunStepState) -> bool {
+    state.header.mode == RunMode::Drill && step.kind == "database" && step.phase == Phase::Recovery.as_str()
 }
 
 /// The time until the last recovery step ended. `None` if any of them failed (even in part), was omitted or
 /// was never reached, or if the run was rolled back.
-fn recovered(state: &RunState, runbook: Option<&Runbook>) -> Option<Duration> {
+fn recovery_time(state: &RunState, runbook: Option<&Runbook>) -> Option<Duration> {
     let has_unreached = runbook.is_some_and(|runbook| {
         let handlers = runbook.handler_ids();
         let mut due = runbook.steps.iter().filter(|step| !handlers.contains(&step.id));
         due.any(|step| step.phase == Phase::Recovery && !state.steps.contains_key(&step.id))
     });
     let of_recovery = state.steps.values().filter(|step| step.phase == Phase::Recovery.as_str());
-    let is_whole = |step: &StepState| match step.progress {
-        Progress::Ended(StepEnd::Done) if is_dry_run(state, step) => false,
-        Progress::Ended(StepEnd::Done) => step.status != Some(i64::from(ErrorKind::Partial.exit_status())),
-        Progress::Ended(StepEnd::Skipped) => !is_omitted(step),
+    let is_complete = |step: &RunStepState| match step.progress {
+        StepStatus::Ended(StepEnd::Done) if is_dry_run(state, step) => false,
+        StepStatus::Ended(StepEnd::Done) => step.status != Some(i64::from(ErrorKind::Partial.exit_status())),
+        StepStatus::Ended(StepEnd::Skipped) => !is_omitted(step),
         _ => false,
     };
-    if has_unreached || state.rolling_back.is_some() || !of_recovery.clone().all(is_whole) {
+    if has_unreached || state.rolling_back.is_some() || !of_recovery.clone().all(is_complete) {
         return None;
     }
-    let done = of_recovery.filter(|step| step.progress == Progress::Ended(StepEnd::Done));
-    done.filter_map(|step| step.ended).max().map(|last| between(state.began, last))
+    let done = of_recovery.filter(|step| step.progress == StepStatus::Ended(StepEnd::Done));
+    done.filter_map(|step| step.ended).max().map(|last| duration_between(state.began, last))
 }
 
 fn phases(state: &RunState, now: Timestamp) -> Vec<PhaseReport> {
     let of = |phase: &'static Phase| {
-        let steps: Vec<&StepState> =
+        let steps: Vec<&RunStepState> =
             state.steps.values().filter(|step| step.phase == phase.as_str() && step.attempts > 0).collect();
         let first = steps.iter().map(|step| step.began).min()?;
         let last = steps.iter().map(|step| step.ended.unwrap_or(now)).max()?;
-        let seconds = between(first, last).as_secs_f64();
+        let seconds = duration_between(first, last).as_secs_f64();
         Some(PhaseReport { phase: phase.as_str(), steps: steps.len(), seconds })
     };
     Phase::ALL.iter().filter_map(of).collect()
 }
 
-fn gaps(read: &Read, rto: Option<Duration>, recovered: Option<Duration>) -> Vec<String> {
+fn gaps(read: &LoadedRun, rto: Option<Duration>, recovered: Option<Duration>) -> Vec<String> {
     let state = &read.state;
     let mut gaps = Vec::new();
     if let (Some(rto), Some(took)) = (rto, recovered)
         && took > rto
     {
-        gaps.push(format!("recovery took {}, and the objective is {}", spell(took), spell(rto)));
+        gaps.push(format!(
+            "recovery took {}, and the objective is {}",
+            format_duration(took),
+            format_duration(rto)
+        ));
     }
     for path in &state.order {
         let Some(step) = state.steps.get(path) else { continue };
         let why = step.error.as_ref().map(|error| format!(": {error}")).unwrap_or_default();
         match step.progress {
-            Progress::Ended(StepEnd::Failed) => gaps.push(format!("step {path} failed{why}")),
-            Progress::Ended(StepEnd::Skipped) if is_omitted(step) => {
+            StepStatus::Ended(StepEnd::Failed) => gaps.push(format!("step {path} failed{why}")),
+            StepStatus::Ended(StepEnd::Skipped) if is_omitted(step) => {
                 gaps.push(format!("step {path} was skipped{why}"));
             }
-            Progress::Ended(StepEnd::Done) if step.shortfall().is_some() => {
-                gaps.extend(step.shortfall().map(|short| format!("step {path} fell short: {}", short.why)));
+            StepStatus::Ended(StepEnd::Done) if step.partial_success().is_some() => {
+                gaps.extend(
+                    step.partial_success().map(|short| format!("step {path} fell short: {}", short.why)),
+                );
             }
-            Progress::Ended(StepEnd::Done) if is_dry_run(state, step) => gaps.push(format!(
+            StepStatus::Ended(StepEnd::Done) if is_dry_run(state, step) => gaps.push(format!(
                 "step {path} loaded nothing, because this is a drill; `lifeboat drill` tests the dump"
             )),
-            Progress::Ended(_) if step.attempts > 1 => {
+            StepStatus::Ended(_) if step.attempts > 1 => {
                 gaps.push(format!("step {path} took {} attempts", step.attempts));
             }
-            Progress::Ended(_) => {}
+            StepStatus::Ended(_) => {}
             other => gaps.push(format!("step {path} is {}{why}", other.as_str())),
         }
         if step.asked.as_ref().is_some_and(|asked| asked.escalated) {
@@ -263,14 +275,14 @@ fn gaps(read: &Read, rto: Option<Duration>, recovered: Option<Duration>) -> Vec<
     }
     for entry in &read.entries {
         match &entry.record {
-            Record::Settled { step, done, how } => {
+            RunbookRecord::Settled { step, done, how } => {
                 let what = if *done { "it counts as done" } else { "it was repeated" };
                 gaps.push(format!("step {step} was in doubt after an interruption; {what} ({how})"));
             }
-            Record::PassedOver { operator, host, why: None, .. } => {
+            RunbookRecord::PassedOver { operator, host, why: None, .. } => {
                 gaps.push(format!("the claim of {operator} on {host} was overridden without a reason"));
             }
-            Record::Ignored { answer, why } => {
+            RunbookRecord::Ignored { answer, why } => {
                 gaps.push(format!("an answer of {} did not count: {why}", answer.by));
             }
             _ => {}

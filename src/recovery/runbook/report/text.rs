@@ -2,61 +2,61 @@
 
 use std::time::Duration;
 
-use engine::base::duration::spell;
-use engine::text::figure::{self, Card, Gauge, Tone};
+use engine::base::duration::format_duration;
+use engine::text::figure::{self, Gauge, StatusCard, Tone};
 use engine::text::format::{seconds, utc};
-use engine::text::report::{Body, Report as Document};
+use engine::text::report::{ReportDocument, SectionBody};
 
-use crate::runbook::record::{AskKind, Ended, Entry, Record, RunEnd, StepEnd};
-use crate::runbook::report::{Report, StepReport};
+use crate::runbook::record::{FinishedStep, QuestionKind, RunEnd, RunbookEntry, RunbookRecord, StepEnd};
+use crate::runbook::report::{RunReport, StepReport};
 
-pub fn line(entry: &Entry) -> String {
+pub fn line(entry: &RunbookEntry) -> String {
     let because = |why: &Option<String>| why.as_ref().map(|why| format!(": {why}")).unwrap_or_default();
     let text = match &entry.record {
-        Record::Began(header) => {
+        RunbookRecord::Began(header) => {
             let mode = header.mode.as_str();
             format!("{} began {} on {} ({mode})", header.operator, header.runbook, header.host)
         }
-        Record::PassedOver { run, operator, host, why } => {
+        RunbookRecord::PassedOver { run, operator, host, why } => {
             let why = why.as_deref().unwrap_or("no reason was given");
             format!("the claim of {operator} on {host} (run {run}) was overridden: {why}")
         }
-        Record::Resumed { operator, host } => format!("{operator} resumed it on {host}"),
-        Record::Intent { step, attempt, kind, title, .. } => {
+        RunbookRecord::Resumed { operator, host } => format!("{operator} resumed it on {host}"),
+        RunbookRecord::Intent { step, attempt, kind, title, .. } => {
             let again = if *attempt > 1 { format!(", attempt {attempt}") } else { String::new() };
             format!("{step}: {kind}: {title}{again}")
         }
-        Record::Retrying { step, error, after_ms } => {
+        RunbookRecord::Retrying { step, error, after_ms } => {
             format!("{step}: failed, retrying in {}: {error}", seconds(*after_ms as f64 / 1000.0))
         }
-        Record::Asked { step, ask } => {
+        RunbookRecord::Asked { step, ask } => {
             let what = match ask.kind {
-                AskKind::Approval => "waits for approval",
-                AskKind::Acknowledgement => "waits for an acknowledgement",
-                AskKind::Manual => "waits for a person to do it",
-                AskKind::Choice => "waits for a choice",
+                QuestionKind::Approval => "waits for approval",
+                QuestionKind::Acknowledgement => "waits for an acknowledgement",
+                QuestionKind::Manual => "waits for a person to do it",
+                QuestionKind::Choice => "waits for a choice",
             };
             let of = if ask.who.is_empty() { String::new() } else { format!(" of {}", ask.who.join(", ")) };
             format!("{step}: {what}{of}: {}", ask.question)
         }
-        Record::Answered { answer } => {
+        RunbookRecord::Answered { answer } => {
             let value = answer.value.as_ref().map(|value| format!(" {value}")).unwrap_or_default();
             let step = if answer.step.is_empty() { String::new() } else { format!("{}: ", answer.step) };
             let slot = answer.slot.as_ref().map(|(label, _)| format!(", slot {label}")).unwrap_or_default();
             let note = because(&answer.note);
-            format!("{step}{} {}{value} (by {}{slot}){note}", answer.by, answer.deed.past(), answer.via)
+            format!("{step}{} {}{value} (by {}{slot}){note}", answer.by, answer.deed.past_tense(), answer.via)
         }
-        Record::Ignored { answer, why } => {
+        RunbookRecord::Ignored { answer, why } => {
             format!("{}: an answer of {} does not count: {why}", answer.step, answer.by)
         }
-        Record::Escalated { step, with } => {
+        RunbookRecord::Escalated { step, with } => {
             format!("{step}: nobody answered; {with} was done, asking once more")
         }
-        Record::Doubt { step, why } => format!("{step}: in doubt: {why}"),
-        Record::Settled { step, done, how } => {
+        RunbookRecord::Doubt { step, why } => format!("{step}: in doubt: {why}"),
+        RunbookRecord::Settled { step, done, how } => {
             format!("{step}: {} ({how})", if *done { "it was done" } else { "it is repeated" })
         }
-        Record::Ended(Ended { step, end, error, by, .. }) => {
+        RunbookRecord::Ended(FinishedStep { step, end, error, by, .. }) => {
             let by = by.as_ref().map(|by| format!(" by {by}")).unwrap_or_default();
             match end {
                 StepEnd::Done if error.is_some() => format!("{step}: NOT all done{}", because(error)),
@@ -65,15 +65,15 @@ pub fn line(entry: &Entry) -> String {
                 StepEnd::Skipped => format!("{step}: skipped{}", because(error)),
             }
         }
-        Record::Halted { step, why } => {
+        RunbookRecord::Halted { step, why } => {
             if why.is_empty() {
                 format!("halted at {step}")
             } else {
                 format!("halted at {step}: {why}")
             }
         }
-        Record::RollingBack { step } => format!("{step} failed: rolling back"),
-        Record::Finished { end, why, by } => {
+        RunbookRecord::RollingBack { step } => format!("{step} failed: rolling back"),
+        RunbookRecord::Finished { end, why, by } => {
             let by = by.as_ref().map(|by| format!(" by {by}")).unwrap_or_default();
             format!("the run is over: {}{by}{}", end.as_str(), because(why))
         }
@@ -82,25 +82,26 @@ pub fn line(entry: &Entry) -> String {
 }
 
 /// The audit report as a document that can be rendered in any output format.
-pub fn document(report: &Report) -> Document {
-    let mut document = Document::new(format!("Report of run {}", report.run));
-    at_a_glance(report, &mut document);
-    document.more(Body::Pairs(facts(report)));
+pub fn document(report: &RunReport) -> ReportDocument {
+    let mut document = ReportDocument::new(format!("Report of run {}", report.run));
+    add_overview(report, &mut document);
+    document.continue_section(SectionBody::Pairs(facts(report)));
     let gap = |gap: &String| format!("{gap} (owner: .......... until: ..........)");
     let gaps = if report.gaps.is_empty() {
-        Body::Text("None.".into())
+        SectionBody::Text("None.".into())
     } else {
-        Body::Tasks(report.gaps.iter().map(gap).collect())
+        SectionBody::Tasks(report.gaps.iter().map(gap).collect())
     };
     document.add("Gaps", gaps);
     let summary_of = |step: &StepReport| Some(format!("{}: {}", step.step, step.summary.as_ref()?));
     let back: Vec<String> = report.steps.iter().filter_map(summary_of).collect();
     if !back.is_empty() {
-        document.add("What was recovered", Body::Lines(back));
+        document.add("What was recovered", SectionBody::Lines(back));
     }
     let phases = report.phases.iter();
     let rows = phases.map(|phase| vec![phase.phase.into(), phase.steps.to_string(), seconds(phase.seconds)]);
-    document.add("Phases", Body::Rows { titles: vec!["PHASE", "STEPS", "TIME"], rows: rows.collect() });
+    document
+        .add("Phases", SectionBody::Rows { titles: vec!["PHASE", "STEPS", "TIME"], rows: rows.collect() });
     let row = |step: &StepReport| {
         vec![
             step.state.to_owned(),
@@ -112,15 +113,15 @@ pub fn document(report: &Report) -> Document {
         ]
     };
     let titles = vec!["RESULT", "STEP", "KIND", "TIME", "WAITED FOR PEOPLE", "BY"];
-    document.add("Steps", Body::Rows { titles, rows: report.steps.iter().map(row).collect() });
+    document.add("Steps", SectionBody::Rows { titles, rows: report.steps.iter().map(row).collect() });
     let events = report.timeline.iter().map(|event| (utc(event.time), event.what.clone()));
-    document.add("Timeline (UTC)", Body::Pairs(events.collect()));
+    document.add("Timeline (UTC)", SectionBody::Pairs(events.collect()));
     document
 }
 
 /// The top of the page: the verdict, a breakdown of the time, and the recovery time compared with the RTO.
-fn at_a_glance(report: &Report, document: &mut Document) {
-    let is_short = report.recovered_seconds.is_none() && was_needed(report);
+fn add_overview(report: &RunReport, document: &mut ReportDocument) {
+    let is_short = report.recovered_seconds.is_none() && was_recovery_needed(report);
     let (tone, headline) = match report.end {
         None => (Tone::Warn, "The run is not finished"),
         Some(RunEnd::Aborted) => (Tone::Bad, "The run was aborted"),
@@ -142,19 +143,19 @@ fn at_a_glance(report: &Report, document: &mut Document) {
         (if report.gaps.is_empty() { Tone::Dim } else { tone }, report.gaps.len().to_string(), "gaps"),
     ];
     document.figure(None, &figure::numbers(&numbers));
-    if let Some(rto) = report.rto_seconds.filter(|_| was_needed(report)) {
+    if let Some(rto) = report.rto_seconds.filter(|_| was_recovery_needed(report)) {
         let gauges = vec![Gauge::new("Recovery", report.recovered_seconds, Some(rto as f64), figure::time)];
-        let card = Card { tone, title: report.runbook.clone(), state: report.state.into(), gauges };
+        let card = StatusCard { tone, title: report.runbook.clone(), state: report.state.into(), gauges };
         document.figure(None, &figure::cards(vec![card]));
     }
 }
 
 /// After a false alarm, `when` skips every recovery step, and there is no recovery to evaluate.
-fn was_needed(report: &Report) -> bool {
+fn was_recovery_needed(report: &RunReport) -> bool {
     report.steps.iter().any(|one| one.phase == "recovery" && one.was_due)
 }
 
-fn facts(report: &Report) -> Vec<(String, String)> {
+fn facts(report: &RunReport) -> Vec<(String, String)> {
     let mut facts = vec![
         ("Runbook".to_owned(), format!("{} ({})", report.title, report.runbook)),
         ("Mode".to_owned(), report.mode.to_owned()),
@@ -173,19 +174,19 @@ fn facts(report: &Report) -> Vec<(String, String)> {
                 Some(false) => "MISSED",
                 None => "open",
             };
-            format!(" (objective {}: {verdict})", spell(Duration::from_secs(rto)))
+            format!(" (objective {}: {verdict})", format_duration(Duration::from_secs(rto)))
         });
         facts.push((
             "Recovered after".to_owned(),
             format!("{}{}", seconds(recovered), against.unwrap_or_default()),
         ));
     }
-    if report.recovered_seconds.is_none() && was_needed(report) {
+    if report.recovered_seconds.is_none() && was_recovery_needed(report) {
         let answer = if report.gaps.is_empty() { "NO" } else { "NO: see the gaps" };
         facts.push(("Recovered".to_owned(), answer.to_owned()));
     }
     if let Some(rpo) = report.rpo_seconds {
-        facts.push(("Recovery point objective".to_owned(), spell(Duration::from_secs(rpo))));
+        facts.push(("Recovery point objective".to_owned(), format_duration(Duration::from_secs(rpo))));
     }
     let copied = match report.copied_lines {
         Some(copied) => format!("; {copied} lines in the repository"),

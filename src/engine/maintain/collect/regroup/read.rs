@@ -4,15 +4,15 @@ use std::sync::Mutex;
 
 use bytes::Bytes;
 
-use crate::base::budget::Budget;
+use crate::base::budget::MemoryBudget;
 use crate::base::ids::{ChunkId, ChunkKind};
 use crate::base::monitor::Interrupt;
-use crate::index::rows::{Location, PackRow};
+use crate::index::rows::{ChunkLocation, PackRow};
 use crate::index::segment::SegmentRows;
-use crate::maintain::collect::copier::Moved;
+use crate::maintain::collect::copier::LocatedChunk;
 use crate::maintain::collect::error::CollectError;
-use crate::pack::block::{BlockCompressor, Summed};
-use crate::pack::grouping::Grouping;
+use crate::pack::block::{BlockCompressor, ChecksummedChunk};
+use crate::pack::grouping::PackGrouping;
 use crate::pack::reader::PackReader;
 use crate::repo::read::{IndexedRepository, ReadError};
 use crate::sys::parallel::{self, lock};
@@ -21,24 +21,27 @@ use crate::sys::parallel::{self, lock};
 const DOWNLOAD_BYTES: usize = 12 << 20;
 
 /// The chunks of a new block.
-pub type Planned = (Grouping, Vec<Moved>);
+pub type PlannedBlock = (PackGrouping, Vec<LocatedChunk>);
 /// Takes a block's frame and its rows.
-type TakeFrame<'a> = dyn Fn(Grouping, &[u8], Vec<(ChunkId, u32)>) -> Result<(), CollectError> + Sync + 'a;
+type FrameCallback<'a> =
+    dyn Fn(PackGrouping, &[u8], Vec<(ChunkId, u32)>) -> Result<(), CollectError> + Sync + 'a;
 
 #[derive(Clone, Copy)]
-pub struct LotReader<'a> {
+pub struct BatchReader<'a> {
     pub indexed: &'a IndexedRepository,
     pub interrupt: &'a Interrupt,
 }
 
-impl LotReader<'_> {
+impl BatchReader<'_> {
     /// The chunks of `pack` in storage order, by its own directory. That saves a pass over the index for each batch.
-    pub fn chunks_of(&self, pack: &PackRow) -> Result<Vec<Moved>, ReadError> {
+    pub fn chunks_of(&self, pack: &PackRow) -> Result<Vec<LocatedChunk>, ReadError> {
         let mut rows = SegmentRows::default();
         rows.add_pack(*pack, &self.indexed.pack_directory(pack)?);
         let chunks = rows.chunks.iter();
         Ok(chunks
-            .filter_map(|one| Some((one.id, Location::join(pack, &rows.blocks[one.block as usize], one)?)))
+            .filter_map(|one| {
+                Some((one.id, ChunkLocation::join(pack, &rows.blocks[one.block as usize], one)?))
+            })
             .collect())
     }
 
@@ -55,17 +58,20 @@ impl LotReader<'_> {
     /// Applies `make` to the unverified contents of each of `chunks`.
     pub fn map<T: Send>(
         &self,
-        chunks: impl Iterator<Item = Location>,
+        chunks: impl Iterator<Item = ChunkLocation>,
         make: impl Fn(&[u8]) -> T + Sync,
     ) -> Result<Vec<T>, CollectError> {
         let spans = self.indexed.spans(chunks.zip(0usize..).collect());
-        let downloads =
-            self.indexed.repository().client().at_once(Budget::of_process().fetch_bytes() / DOWNLOAD_BYTES);
+        let downloads = self
+            .indexed
+            .repository()
+            .client()
+            .concurrency(MemoryBudget::current().fetch_bytes() / DOWNLOAD_BYTES);
         let made = parallel::try_map(downloads.max(parallel::workers(0)), &spans, |span| {
             if self.interrupt.is_set() {
                 return Err(CollectError::Interrupted);
             }
-            let of = |((place, at), block): (&(Location, usize), Bytes)| {
+            let of = |((place, at), block): (&(ChunkLocation, usize), Bytes)| {
                 (*at, make(&block[place.offset as usize..][..place.len as usize]))
             };
             Ok(span
@@ -80,11 +86,15 @@ impl LotReader<'_> {
     }
 
     /// Verifies and compresses `blocks`, as many at a time as memory allows.
-    pub fn compress(&self, mut blocks: &[Planned], take: &TakeFrame<'_>) -> Result<(), CollectError> {
+    pub fn compress(
+        &self,
+        mut blocks: &[PlannedBlock],
+        take: &FrameCallback<'_>,
+    ) -> Result<(), CollectError> {
         let idle = Mutex::new(Vec::new());
         while !blocks.is_empty() {
-            let mut room = Budget::of_process().regroup_bytes();
-            let fits = |(_, chunks): &&Planned| {
+            let mut room = MemoryBudget::current().regroup_bytes();
+            let fits = |(_, chunks): &&PlannedBlock| {
                 room.checked_sub(raw_bytes(chunks)).map(|left| room = left).is_some()
             };
             let batch;
@@ -111,14 +121,14 @@ impl LotReader<'_> {
         Ok(())
     }
 
-    fn verified(&self, (id, place): &Moved, plain: &[u8]) -> Result<Summed, CollectError> {
-        let chunk = Summed::of(plain, |plain| self.indexed.id_of(ChunkKind::Data, plain));
+    fn verified(&self, (id, place): &LocatedChunk, plain: &[u8]) -> Result<ChecksummedChunk, CollectError> {
+        let chunk = ChecksummedChunk::of(plain, |plain| self.indexed.id_of(ChunkKind::Data, plain));
         chunk
-            .known_as(id)
+            .expect_id(id)
             .map_err(|_| CollectError::Repack(ReadError::Mismatch { id: *id, pack: place.pack }))
     }
 }
 
-fn raw_bytes(chunks: &[Moved]) -> usize {
+fn raw_bytes(chunks: &[LocatedChunk]) -> usize {
     chunks.iter().map(|(_, place)| place.len as usize).sum()
 }

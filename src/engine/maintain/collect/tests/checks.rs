@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use crate::base::monitor::{Event, Monitor};
+use crate::base::monitor::{Monitor, MonitorEvent};
 use crate::base::role::Role;
 use crate::base::time::Clock as _;
-use crate::crypto::prompts::{NoPrompts, Prompts};
+use crate::crypto::prompts::{KeyPrompts, NoPrompts};
 use crate::maintain::check::report::CheckReport;
 use crate::maintain::check::{self, CheckOptions, ReadData};
 use crate::maintain::collect::tests::world::World;
@@ -21,8 +21,8 @@ struct Meanwhile<'a> {
 }
 
 impl Monitor for Meanwhile<'_> {
-    fn event(&self, event: Event<'_>) {
-        if matches!(event, Event::Stage(_) | Event::Total { .. })
+    fn event(&self, event: MonitorEvent<'_>) {
+        if matches!(event, MonitorEvent::Stage(_) | MonitorEvent::Total { .. })
             && self.seen.fetch_add(1, Ordering::Relaxed) == self.at
         {
             (self.others)();
@@ -42,7 +42,7 @@ fn overtaken(at: u64, read_data: ReadData, loses_pack: bool) -> Option<CheckRepo
         group: None,
         created: world.clock.now(),
     };
-    let prompts: Arc<dyn Prompts> = Arc::new(NoPrompts);
+    let prompts: Arc<dyn KeyPrompts> = Arc::new(NoPrompts);
     create_unlocked(repository.client(), repository.keyring(), &slot, &prompts).unwrap();
     world.back_up(&repository, &[1]).unwrap();
     let needed = world.client().list("packs/").unwrap();
@@ -58,13 +58,13 @@ fn overtaken(at: u64, read_data: ReadData, loses_pack: bool) -> Option<CheckRepo
         world.client().delete(&pack.key).unwrap();
     }
     let monitor = Meanwhile { at, seen: AtomicU64::new(0), others: &others };
-    let context = check::Context {
+    let context = check::CheckContext {
         repository: &world.repository("checker", world.client()).load_index().unwrap(),
         monitor: &monitor,
         interrupt: &world.interrupt,
         threads: 1,
         now: world.clock.now(),
-        is_past: false,
+        is_historical: false,
     };
     let report = check::check(&context, &CheckOptions { read_data, ..CheckOptions::default() }).unwrap();
     (monitor.seen.into_inner() > at).then_some(report)

@@ -8,24 +8,24 @@ use bytes::Bytes;
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngSeed};
 
-use crate::base::monitor::Silent;
+use crate::base::monitor::NullMonitor;
 use crate::base::time::Clock as _;
-use crate::maintain::check::report::{CheckReport, Severity};
+use crate::maintain::check::report::{CheckReport, CheckSeverity};
 use crate::maintain::check::{self, CheckOptions};
 use crate::maintain::collect::error::CollectError;
-use crate::maintain::collect::log;
-use crate::maintain::collect::report::Ending;
+use crate::maintain::collect::report::CollectOutcome;
 use crate::maintain::collect::tests::replicas::client_of;
 use crate::maintain::collect::tests::world::World;
+use crate::maintain::collect::wal;
 use crate::repo::open::Repository;
 use crate::repo::read::damage;
 use crate::repo::snapshot::attachment::Attachment;
-use crate::repo::snapshot::{Snapshot, listing, object_key, remembered};
-use crate::repo::validity::forget::{self, New};
+use crate::repo::snapshot::{Snapshot, listing, local_heads, object_key};
+use crate::repo::validity::decisions::{self, NewDecision};
 use crate::repo::wal::base;
-use crate::repo::wal::name::{Lsn, Stored, Summary, segment_name};
+use crate::repo::wal::name::{Lsn, SegmentSummary, WalObject, segment_name};
 use crate::store::BlockingStore as _;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 
 /// The host name of each machine that backs up. One more machine only maintains.
 const HOSTS: [&str; 3] = ["twin", "twin", "single"];
@@ -65,7 +65,7 @@ enum Harm {
 
 struct Made {
     snapshot: Snapshot,
-    key: Key,
+    key: ObjectKey,
     body: Bytes,
     harm: Option<Harm>,
     is_forgotten: bool,
@@ -87,7 +87,7 @@ struct History {
     made: Vec<Made>,
     was_harmed: bool,
     /// For each segment of the log: its key, and the job and the index in `made` of its base backup.
-    log: Vec<(Key, usize, usize)>,
+    log: Vec<(ObjectKey, usize, usize)>,
     away: Option<usize>,
 }
 
@@ -112,9 +112,9 @@ impl History {
             details: details.map(|(name, value)| (name.to_owned(), value)).into(),
             ..Attachment::default()
         });
-        let summary = Summary { size_bits: SIZE_BITS, ..Summary::default() };
-        let key =
-            Stored::key_for(SYSTEM, &segment_name(1, number, SIZE_BITS), &[0; 16], Some(summary), 1).unwrap();
+        let summary = SegmentSummary { size_bits: SIZE_BITS, ..SegmentSummary::default() };
+        let key = WalObject::key_for(SYSTEM, &segment_name(1, number, SIZE_BITS), &[0; 16], Some(summary), 1)
+            .unwrap();
         self.afar(2).client().create(&key, Bytes::from_static(b"log")).unwrap();
         self.log.push((key, job, self.made.len()));
         self.back_up(2);
@@ -122,11 +122,11 @@ impl History {
 
     /// Expires the log, which must leave all that the longer window needs.
     fn expire_log(&self, machine: usize) {
-        let is_owed = |(_, job, at): &&(Key, usize, usize)| *job == 0 && self.made[*at].is_owed();
+        let is_owed = |(_, job, at): &&(ObjectKey, usize, usize)| *job == 0 && self.made[*at].is_owed();
         let owed: Vec<usize> = self.log.iter().filter(is_owed).map(|(.., at)| *at).collect();
         let time = |at: &usize| self.made[*at].snapshot.finished.seconds;
         let anchor = owed.last().and_then(|last| owed.iter().rfind(|at| time(at) <= time(last) - WINDOWS[0]));
-        let expired = log::expire(&self.machine(machine), false, &[], self.world.clock.now()).unwrap();
+        let expired = wal::expire(&self.machine(machine), false, &[], self.world.clock.now()).unwrap();
         for (key, _, at) in &self.log {
             let is_needed = anchor.or(owed.first()).is_some_and(|first| at >= first);
             assert!(!is_needed || expired.iter().all(|meta| meta.key != *key), "{key} was needed");
@@ -138,7 +138,8 @@ impl History {
 
     /// One of the snapshots that fit, and that no collection has deleted.
     fn choose(&self, number: usize, fits: impl Fn(&Made) -> bool) -> Option<usize> {
-        let exists = |one: &Made| one.harm == Some(Harm::Lost) || self.world.store.stat_now(&one.key).is_ok();
+        let exists =
+            |one: &Made| one.harm == Some(Harm::Lost) || self.world.store.blocking_stat(&one.key).is_ok();
         let all = (0..self.made.len()).rev().filter(|at| exists(&self.made[*at]) && fits(&self.made[*at]));
         all.cycle().nth(number)
     }
@@ -153,8 +154,8 @@ impl History {
             }
             Step::Protect(number) => {
                 let at = self.choose(number, |one| one.harm.is_none() && one.is_owed())?;
-                let new = New::protect(&[self.made[at].snapshot.id], None);
-                forget::decide(
+                let new = NewDecision::protect(&[self.made[at].snapshot.id], None);
+                decisions::decide(
                     self.afar(HOSTS.len()).client(),
                     self.world.keyring(),
                     new,
@@ -166,7 +167,7 @@ impl History {
             Step::Prune(machine, seconds) => self.prune(machine, seconds),
             Step::Lose(number) => {
                 let at = self.choose(number, |one| one.harm.is_none())?;
-                self.world.store.delete_now(&self.made[at].key).unwrap();
+                self.world.store.blocking_delete(&self.made[at].key).unwrap();
                 (self.made[at].harm, self.was_harmed) = (Some(Harm::Lost), true);
             }
             Step::Damage(number) => {
@@ -203,7 +204,7 @@ impl History {
         let contents = [self.made.len() as u64];
         let snapshot = self.world.back_up_as(HOSTS[machine], &self.afar(machine), &contents).unwrap();
         let key = object_key(&snapshot.host, &snapshot.id).unwrap();
-        let body = self.world.store.get_now(&key, u64::MAX).unwrap();
+        let body = self.world.store.blocking_get(&key, u64::MAX).unwrap();
         let (is_forgotten, is_protected, is_recorded, is_given_up) = Default::default();
         self.made.push(Made {
             snapshot,
@@ -233,18 +234,18 @@ impl History {
         let (repository, now) = (self.machine(machine), self.world.clock.now());
         let indexed = repository.clone().load_index().unwrap();
         let interrupt = &self.world.interrupt;
-        let context = check::Context {
+        let context = check::CheckContext {
             repository: &indexed,
-            monitor: &Silent,
+            monitor: &NullMonitor,
             interrupt,
             threads: 1,
             now,
-            is_past: false,
+            is_historical: false,
         };
         let mut report = check::check(&context, &CheckOptions::default()).unwrap();
         let losses = report.findings.iter().filter(|one| accepts && LOSSES.contains(&one.code));
         for object in losses.map(|one| one.object.clone()).collect::<Vec<String>>() {
-            remembered::acknowledge(&repository.history_dir(), &object).unwrap();
+            local_heads::acknowledge(&repository.history_dir(), &object).unwrap();
             report.accept(&object);
         }
         report.mark_accepted();
@@ -259,10 +260,15 @@ impl History {
         assert!(!matches!(refused, Err(CollectError::Lost { .. })), "accepting every loss leads out");
     }
 
-    fn prune_as_check_says(&mut self, machine: usize, seconds: Option<u64>) -> Result<Ending, CollectError> {
+    fn prune_as_check_says(
+        &mut self,
+        machine: usize,
+        seconds: Option<u64>,
+    ) -> Result<CollectOutcome, CollectError> {
         let mut found = self.check(machine, false).findings;
         found.retain(|one| {
-            one.severity == Severity::Damage && (LOSSES.contains(&one.code) || one.code == "snapshot-damaged")
+            one.severity == CheckSeverity::Damage
+                && (LOSSES.contains(&one.code) || one.code == "snapshot-damaged")
         });
         self.world.max_time = seconds.map(Duration::from_secs);
         let pruned = self.world.collect(&self.machine(machine), Duration::ZERO).map(|report| report.ending);
@@ -287,7 +293,7 @@ impl History {
         for (at, one) in self.made.iter_mut().enumerate().filter(|(_, one)| one.is_owed()) {
             assert!(one.harm.is_none() || !traced[at], "prune goes on without snapshot {at}");
             one.is_given_up = one.harm.is_some();
-            one.is_recorded |= ending == Ending::Done;
+            one.is_recorded |= ending == CollectOutcome::Done;
         }
         self.expire_log(machine);
     }
@@ -310,7 +316,7 @@ impl History {
         let hash = self.world.known().links[&one.snapshot.id].0;
         self.made.iter().filter(|next| next.snapshot.previous == Some(hash)).any(|next| match next.harm {
             None if has_ruins && next.snapshot.parent != Some(one.snapshot.id) => false,
-            None => self.world.store.stat_now(&next.key).is_ok(),
+            None => self.world.store.blocking_stat(&next.key).is_ok(),
             Some(Harm::Lost) => self.is_followed(next, has_ruins),
             Some(Harm::Damaged) => false,
         })
@@ -398,6 +404,6 @@ fn losses_that_are_easily_taken_for_something_else_stop_prune() {
         let pruned = history.prune_as_check_says(3, None);
         assert!(matches!(pruned, Err(CollectError::Lost { .. })), "{steps:?}: {pruned:?}");
         history.put_back(history.choose(0, |one| one.harm == Some(Harm::Lost)).unwrap());
-        assert_eq!(history.prune_as_check_says(3, None).unwrap(), Ending::Done, "{steps:?}");
+        assert_eq!(history.prune_as_check_says(3, None).unwrap(), CollectOutcome::Done, "{steps:?}");
     }
 }

@@ -17,14 +17,14 @@ use crate::repo::open::Repository;
 use crate::repo::read::ReadError;
 use crate::repo::snapshot::listing;
 use crate::repo::snapshot::session::SessionError;
+use crate::repo::validity::decisions::{self, DecisionKind, Decisions};
 use crate::repo::validity::epoch_store;
-use crate::repo::validity::forget::{self, DecisionKind, Decisions};
 use crate::store::client::Client;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 use crate::store::memory::MemoryStore;
-use crate::store::replicas::spec::{ReplicaSpec, SetOptions};
-use crate::store::replicas::{Opened, ReplicatedStore};
+use crate::store::replicas::spec::{ReplicaSetOptions, ReplicaSpec};
+use crate::store::replicas::{OpenedReplica, ReplicatedStore};
 use crate::store::{BlockingStore, ObjectMeta, Store, StoreFuture};
 
 /// A client of `stores`: the store itself if there is one, or else replicas of which number `away` fails.
@@ -41,10 +41,11 @@ pub fn client_with_rights(stores: &[MemoryStore], away: Option<usize>, writes_ep
         let (store, is_away, refuses_epochs) = (store.clone(), away == Some(at), !writes_epochs);
         let store: Arc<dyn Store> =
             Arc::new(Replica { store, is_away, refuses_epochs, ..Replica::default() });
-        Opened { spec: ReplicaSpec::new(format!("r{at}"), format!("/nowhere/{at}")), store: Ok(store) }
+        OpenedReplica { spec: ReplicaSpec::new(format!("r{at}"), format!("/nowhere/{at}")), store: Ok(store) }
     };
     let replicas = stores.iter().enumerate().map(open).collect();
-    Client::new(Arc::new(ReplicatedStore::new(replicas, SetOptions::default(), None).unwrap())).unwrap()
+    Client::new(Arc::new(ReplicatedStore::new(replicas, ReplicaSetOptions::default(), None).unwrap()))
+        .unwrap()
 }
 
 /// A store as one machine sees it.
@@ -64,40 +65,40 @@ impl Replica {
 }
 
 impl BlockingStore for Replica {
-    fn location_now(&self) -> String {
-        self.store.location_now()
+    fn blocking_location(&self) -> String {
+        self.store.blocking_location()
     }
 
-    fn create_now(&self, key: &Key, body: &Bytes) -> Result<(), StoreError> {
+    fn blocking_create(&self, key: &ObjectKey, body: &Bytes) -> Result<(), StoreError> {
         if self.refuses_epochs && key.as_str().starts_with("epochs/") {
-            return Err(StoreError::ReadOnly { location: self.location_now(), key: key.to_string() });
+            return Err(StoreError::ReadOnly { location: self.blocking_location(), key: key.to_string() });
         }
-        self.reach()?.create_now(key, body)
+        self.reach()?.blocking_create(key, body)
     }
 
-    fn put_now(&self, key: &Key, body: &Bytes) -> Result<(), StoreError> {
-        self.reach()?.put_now(key, body)
+    fn blocking_put(&self, key: &ObjectKey, body: &Bytes) -> Result<(), StoreError> {
+        self.reach()?.blocking_put(key, body)
     }
 
-    fn get_now(&self, key: &Key, max_bytes: u64) -> Result<Bytes, StoreError> {
-        self.reach()?.get_now(key, max_bytes)
+    fn blocking_get(&self, key: &ObjectKey, max_bytes: u64) -> Result<Bytes, StoreError> {
+        self.reach()?.blocking_get(key, max_bytes)
     }
 
-    fn get_range_now(&self, key: &Key, range: Range<u64>) -> Result<Bytes, StoreError> {
-        self.reach()?.get_range_now(key, range)
+    fn blocking_get_range(&self, key: &ObjectKey, range: Range<u64>) -> Result<Bytes, StoreError> {
+        self.reach()?.blocking_get_range(key, range)
     }
 
-    fn stat_now(&self, key: &Key) -> Result<ObjectMeta, StoreError> {
-        self.reach()?.stat_now(key)
+    fn blocking_stat(&self, key: &ObjectKey) -> Result<ObjectMeta, StoreError> {
+        self.reach()?.blocking_stat(key)
     }
 
-    fn list_now(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError> {
+    fn blocking_list(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError> {
         let old = if prefix == "index/" { self.old_index.lock().unwrap().take() } else { None };
-        old.map_or_else(|| self.reach()?.list_now(prefix), Ok)
+        old.map_or_else(|| self.reach()?.blocking_list(prefix), Ok)
     }
 
-    fn delete_now(&self, key: &Key) -> Result<(), StoreError> {
-        self.reach()?.delete_now(key)
+    fn blocking_delete(&self, key: &ObjectKey) -> Result<(), StoreError> {
+        self.reach()?.blocking_delete(key)
     }
 }
 
@@ -121,26 +122,26 @@ impl Store for StagedReplicas {
         self.replicas.location()
     }
 
-    fn create<'a>(&'a self, key: &'a Key, body: Bytes) -> StoreFuture<'a, ()> {
-        let begin = || drop(self.staged.inner.create_now(key, &body));
+    fn create<'a>(&'a self, key: &'a ObjectKey, body: Bytes) -> StoreFuture<'a, ()> {
+        let begin = || drop(self.staged.inner.blocking_create(key, &body));
         let act = || self.staged.act_in_parts(begin, || self.replicas.create(key, body.clone()));
         // Repacking uploads from a thread of the runtime.
         Box::pin(std::future::ready(tokio::task::block_in_place(act)))
     }
 
-    fn put<'a>(&'a self, _: &'a Key, _: Bytes) -> StoreFuture<'a, ()> {
+    fn put<'a>(&'a self, _: &'a ObjectKey, _: Bytes) -> StoreFuture<'a, ()> {
         Box::pin(std::future::ready(Err(failure())))
     }
 
-    fn get_bounded<'a>(&'a self, key: &'a Key, max_bytes: u64) -> StoreFuture<'a, Bytes> {
+    fn get_bounded<'a>(&'a self, key: &'a ObjectKey, max_bytes: u64) -> StoreFuture<'a, Bytes> {
         self.read(|| self.replicas.get_bounded(key, max_bytes))
     }
 
-    fn get_range<'a>(&'a self, key: &'a Key, range: Range<u64>) -> StoreFuture<'a, Bytes> {
+    fn get_range<'a>(&'a self, key: &'a ObjectKey, range: Range<u64>) -> StoreFuture<'a, Bytes> {
         self.read(|| self.replicas.get_range(key, range))
     }
 
-    fn stat<'a>(&'a self, key: &'a Key) -> StoreFuture<'a, ObjectMeta> {
+    fn stat<'a>(&'a self, key: &'a ObjectKey) -> StoreFuture<'a, ObjectMeta> {
         self.read(|| self.replicas.stat(key))
     }
 
@@ -148,8 +149,8 @@ impl Store for StagedReplicas {
         self.read(|| self.replicas.list(prefix))
     }
 
-    fn delete<'a>(&'a self, key: &'a Key) -> StoreFuture<'a, ()> {
-        let begin = || drop(self.staged.inner.delete_now(key));
+    fn delete<'a>(&'a self, key: &'a ObjectKey) -> StoreFuture<'a, ()> {
+        let begin = || drop(self.staged.inner.blocking_delete(key));
         Box::pin(std::future::ready(self.staged.act_in_parts(begin, || self.replicas.delete(key))))
     }
 
@@ -184,7 +185,7 @@ fn a_backup_that_read_the_record_of_a_dead_collector_loses_nothing_to_the_record
         world.collect(&without(&world, 0), Duration::ZERO).unwrap();
         match world.finish(session, &indexed, &[1]) {
             Ok(new) => assert!(world.is_whole(&new.id), "{writes_epochs}"),
-            Err(error) => assert!(matches!(error, SessionError::Overtaken), "{error}"),
+            Err(error) => assert!(matches!(error, SessionError::InvalidatedByPrune), "{error}"),
         }
     }
 }
@@ -196,7 +197,7 @@ fn a_snapshot_that_was_brought_back_stays_when_a_replica_returns_with_the_old_de
     world.forget(&world.plain(), snapshot.id).unwrap();
     let client = client_of(&world.stores, Some(2));
     let undo = Decisions::read(&client, world.keyring()).unwrap().undo(DecisionKind::Forget, &[snapshot.id]);
-    forget::decide(&client, world.keyring(), undo, world.clock.now()).unwrap();
+    decisions::decide(&client, world.keyring(), undo, world.clock.now()).unwrap();
     for _ in 0..2 {
         world.collect(&without(&world, 2), Duration::ZERO).unwrap();
     }
@@ -216,7 +217,7 @@ fn a_snapshot_that_was_brought_back_stays_when_a_replica_returns_with_a_forget_t
     world.forget(&without(&world, 0), snapshot.id).unwrap();
     let client = client_of(&world.stores, Some(0));
     let undo = Decisions::read(&client, world.keyring()).unwrap().undo(DecisionKind::Forget, &[snapshot.id]);
-    forget::decide(&client, world.keyring(), undo, world.clock.now()).unwrap();
+    decisions::decide(&client, world.keyring(), undo, world.clock.now()).unwrap();
     for repository in [without(&world, 0), without(&world, 0), world.plain(), world.plain(), world.plain()] {
         world.collect(&repository, Duration::ZERO).unwrap();
         assert_eq!(listing::list(&world.client(), world.keyring()).unwrap().len(), 1);
@@ -233,11 +234,11 @@ fn a_chunk_that_a_slow_replica_did_not_list_is_not_called_damage() {
         let source = Box::new(ReadError::Missing { id: chunk });
         explain(&repository, CollectError::Damaged { id, path: "/001".into(), source })
     };
-    assert!(matches!(explained(world.plain()), CollectError::Late));
+    assert!(matches!(explained(world.plain()), CollectError::ReplicaTimeout));
     for (store, key) in world.keys("packs/", 1).iter().flat_map(|key| [(1, key), (2, key)]) {
-        world.stores[store].delete_now(key).unwrap();
+        world.stores[store].blocking_delete(key).unwrap();
     }
-    assert!(matches!(explained(world.plain()), CollectError::Thin { .. }));
+    assert!(matches!(explained(world.plain()), CollectError::UnderReplicated { .. }));
 }
 
 #[test]
@@ -246,6 +247,6 @@ fn nothing_is_collected_while_a_required_replica_is_away() {
     let [old, _] = [1, 2].map(|content| world.back_up(&world.plain(), &[content]).unwrap());
     world.forget(&world.plain(), old.id).unwrap();
     let refused = world.collect(&without(&world, 2), Duration::ZERO);
-    assert!(refused.as_ref().is_err_and(|error| error.kind() == ErrorKind::NotNow), "{refused:?}");
+    assert!(refused.as_ref().is_err_and(|error| error.kind() == ErrorKind::Deferred), "{refused:?}");
     assert_eq!(world.collect(&world.plain(), Duration::ZERO).unwrap().packs_deleted, 2);
 }

@@ -18,24 +18,24 @@ use testutils::campaign::number;
 use crate::base::ids::{ObjectHash, SnapshotId};
 use crate::base::time::Clock as _;
 use crate::maintain::collect::repack::RepackLimits;
-use crate::maintain::collect::report::Ending;
+use crate::maintain::collect::report::CollectOutcome;
 use crate::maintain::collect::tests::replicas::{StagedReplicas, client_of, client_with_rights};
 use crate::maintain::collect::tests::stage::{Broken, Dice, Stage, Staged};
 use crate::maintain::collect::tests::world::{LEAVER, World};
-use crate::repo::census::loss::{Loss, Trace};
-use crate::repo::census::take;
 use crate::repo::keys::revoke::{RevokeError, revoke};
 use crate::repo::open::{OpenError, Repository};
 use crate::repo::read::damage::{self, KnownDamage};
-use crate::repo::snapshot::session::Session;
+use crate::repo::snapshot::session::WriteSession;
 use crate::repo::snapshot::{listing, object_key};
+use crate::repo::status::compute;
+use crate::repo::status::loss::{LossEvidence, SnapshotLoss};
+use crate::repo::validity::decisions::{self, DecisionKind, Decisions};
 use crate::repo::validity::epoch_store;
-use crate::repo::validity::forget::{self, DecisionKind, Decisions};
-use crate::repo::validity::visible::{Return, Visibility};
+use crate::repo::validity::visible::{UndeleteOutcome, Visibility};
 use crate::store::client::Client;
 use crate::store::memory::MemoryStore;
-use crate::store::side::share::Share;
-use crate::store::{BlockingStore as _, Store, side};
+use crate::store::sidecar::ratio::ParityRatio;
+use crate::store::{BlockingStore as _, Store, sidecar};
 
 /// A rule of the protocol that is left out, to see whether the simulation finds it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -109,7 +109,7 @@ impl Run<'_> {
                 replicas: client_with_rights(stores, away, process >= BACKUPS),
             }),
         };
-        let client = Client::new(store).unwrap().with_sides(Share::USUAL, None);
+        let client = Client::new(store).unwrap().with_sidecars(ParityRatio::DEFAULT, None);
         self.world.repository_of(keyring, &process.to_string(), client)
     }
 
@@ -131,7 +131,7 @@ impl Run<'_> {
 
     fn back_up_on_anything(&self, repository: &Repository, contents: &[u64]) -> Result<(), OpenError> {
         let now = self.world.clock.now();
-        let session = Session::begin(repository.client(), self.world.keyring(), "host", now)?;
+        let session = WriteSession::begin(repository.client(), self.world.keyring(), "host", now)?;
         let indexed = repository.clone().load_index()?;
         self.world.finish(session, &indexed, contents)?;
         Ok(())
@@ -176,13 +176,13 @@ impl Run<'_> {
             }
             let Ok(decisions) = Decisions::read(client, keyring) else { continue };
             let undo = decisions.undo(DecisionKind::Forget, &[chosen.id]);
-            if forget::decide(client, keyring, undo, chosen.time).is_err() {
+            if decisions::decide(client, keyring, undo, chosen.time).is_err() {
                 continue;
             }
-            let answer = Visibility::read(client, keyring).map(|now| now.judge_return(chosen));
+            let answer = Visibility::read(client, keyring).map(|now| now.undelete_outcome(chosen));
             let is_back = match answer {
-                Ok(Return::Back) => true,
-                Ok(Return::Undecided) => self.without == Without::Patience,
+                Ok(UndeleteOutcome::Restored) => true,
+                Ok(UndeleteOutcome::Undecided) => self.without == Without::Patience,
                 _ => false,
             };
             // A record that was unreadable while it was forgotten has been given up.
@@ -204,16 +204,16 @@ impl Run<'_> {
             let (is_lost, victims) = (dice.roll(3) > 0, self.victims());
             let Some(&id) = victims.get(dice.roll(victims.len().max(1) as u64) as usize) else { continue };
             let (store, key) = (&self.world.store, object_key("host", &id).unwrap());
-            let body = store.get_now(&key, u64::MAX).unwrap();
+            let body = store.blocking_get(&key, u64::MAX).unwrap();
             self.world.known().harmed.insert(id);
             self.world.known().away.insert(id);
-            let spare = side::key_of(&key).filter(|_| dice.roll(4) > 0);
-            let spare = spare.and_then(|key| Some((store.get_now(&key, u64::MAX).ok()?, key)));
+            let spare = sidecar::key_of(&key).filter(|_| dice.roll(4) > 0);
+            let spare = spare.and_then(|key| Some((store.blocking_get(&key, u64::MAX).ok()?, key)));
             if let Some((_, key)) = &spare {
-                store.delete_now(key).unwrap();
+                store.blocking_delete(key).unwrap();
             }
             if is_lost {
-                store.delete_now(&key).unwrap()
+                store.blocking_delete(&key).unwrap()
             } else {
                 store.overwrite(&key, ROT)
             }
@@ -255,7 +255,7 @@ impl Run<'_> {
         let listed = listing::list(client, keyring)?;
         let all = ledger.iter().chain(listed.iter().map(|entry| &entry.id)).map(|id| id.0).collect();
         let ledger = epoch_store::write_list(client, newest.next, all)?;
-        let epoch = epoch_store::successor(&newest, "here", now).close(&keys).revoke(ledger);
+        let epoch = epoch_store::successor(&newest, "here", now).begin_revocation(&keys).revoke(ledger);
         epoch_store::write(client, keyring, &epoch)?;
         Ok(())
     }
@@ -266,8 +266,10 @@ impl Run<'_> {
         // A reader repairs replicas, so it gets copies of them.
         let copies: Vec<MemoryStore> = self.world.stores.iter().map(|_| MemoryStore::new()).collect();
         for (store, copy) in self.world.stores.iter().zip(&copies) {
-            for meta in ["epochs/", "decisions/"].iter().flat_map(|prefix| store.list_now(prefix).unwrap()) {
-                let body = store.get_now(&meta.key, u64::MAX).unwrap();
+            for meta in
+                ["epochs/", "decisions/"].iter().flat_map(|prefix| store.blocking_list(prefix).unwrap())
+            {
+                let body = store.blocking_get(&meta.key, u64::MAX).unwrap();
                 hasher.update(meta.key.as_str().as_bytes()).update(&body);
                 copy.overwrite(&meta.key, body);
             }
@@ -314,9 +316,9 @@ impl Run<'_> {
     /// A writer cannot read the record that it follows, and if that was damaged at the time, a gap stays. No
     /// other loss may be left when all records are back.
     fn accept_links_to_damage(&self, repository: &Repository) {
-        let (census, mut known) = (take::now(repository).unwrap(), KnownDamage::default());
+        let (census, mut known) = (compute::current(repository).unwrap(), KnownDamage::default());
         let rot = Some(ObjectHash(*blake3::hash(ROT.as_bytes()).as_bytes()));
-        for Loss { trace, .. } in census.losses() {
+        for SnapshotLoss { evidence: trace, .. } in census.losses() {
             let follows_rot = |id: &SnapshotId| {
                 census
                     .stored()
@@ -325,9 +327,9 @@ impl Run<'_> {
             };
             // A backup that was taken for dead and overtaken, and died before it could say so, looks like one that
             // was missed, and so does one of a release that never says so. The census must take both for losses.
-            let is_excused = matches!(trace, Trace::Gap { next, .. } if follows_rot(next))
+            let is_excused = matches!(trace, LossEvidence::Gap { next, .. } if follows_rot(next))
                 || (self.mishaps > 0 || !self.world.announces)
-                    && matches!(trace, Trace::Returned { id, .. } | Trace::Finished { id, .. } if !self.world.known().acknowledged.contains(id));
+                    && matches!(trace, LossEvidence::Returned { id, .. } | LossEvidence::Unlisted { id, .. } if !self.world.known().acknowledged.contains(id));
             assert!(is_excused, "false alarm: {trace:?} in {census:?}");
             known.accepted.insert(format!("{} {}", trace.code(), trace.object()), trace.parts());
         }
@@ -342,7 +344,7 @@ impl Run<'_> {
         self.world.back_up(&repository, &[9]).unwrap();
         for _ in 0..3 {
             let report = self.world.collect(&repository, Duration::ZERO).unwrap();
-            assert_eq!(report.ending, Ending::Done);
+            assert_eq!(report.ending, CollectOutcome::Done);
         }
         self.look();
         let shown = listing::list(&self.world.client(), self.world.keyring()).unwrap();
@@ -358,7 +360,7 @@ impl Run<'_> {
         let indexed = repository.load_index().unwrap();
         assert_eq!(indexed.index().described().len(), packs.len(), "the index names what is there");
         for entry in &shown {
-            let root = entry.snapshot.as_ref().unwrap().root.read().unwrap();
+            let root = entry.snapshot.as_ref().unwrap().root.decode().unwrap();
             for file in indexed.read_tree(&root).unwrap() {
                 indexed.read_chunk(crate::base::ids::ChunkKind::Data, &file.chunks.ids[0]).unwrap();
             }

@@ -12,7 +12,7 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use bytes::Bytes;
 
 use crate::store::error::StoreError;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 use crate::store::memory::MemoryStore;
 use crate::store::random::mix;
 use crate::store::{BlockingStore, ObjectMeta};
@@ -202,43 +202,43 @@ pub fn failure() -> StoreError {
 }
 
 impl BlockingStore for Staged {
-    fn location_now(&self) -> String {
-        self.inner.location_now()
+    fn blocking_location(&self) -> String {
+        self.inner.blocking_location()
     }
 
-    fn create_now(&self, key: &Key, body: &Bytes) -> Result<(), StoreError> {
+    fn blocking_create(&self, key: &ObjectKey, body: &Bytes) -> Result<(), StoreError> {
         self.act(|| {
             if self.broken == Broken::Numbers && key.as_str().starts_with("epochs/") {
                 self.inner.overwrite(key, body.clone());
                 return Ok(());
             }
-            self.inner.create_now(key, body)
+            self.inner.blocking_create(key, body)
         })
     }
 
-    fn put_now(&self, _: &Key, _: &Bytes) -> Result<(), StoreError> {
+    fn blocking_put(&self, _: &ObjectKey, _: &Bytes) -> Result<(), StoreError> {
         unreachable!("the protocol replaces nothing")
     }
 
-    fn get_now(&self, key: &Key, max_bytes: u64) -> Result<Bytes, StoreError> {
-        self.inner.get_now(key, max_bytes)
+    fn blocking_get(&self, key: &ObjectKey, max_bytes: u64) -> Result<Bytes, StoreError> {
+        self.inner.blocking_get(key, max_bytes)
     }
 
-    fn get_range_now(&self, key: &Key, range: Range<u64>) -> Result<Bytes, StoreError> {
-        self.inner.get_range_now(key, range)
+    fn blocking_get_range(&self, key: &ObjectKey, range: Range<u64>) -> Result<Bytes, StoreError> {
+        self.inner.blocking_get_range(key, range)
     }
 
-    fn stat_now(&self, key: &Key) -> Result<ObjectMeta, StoreError> {
-        self.inner.stat_now(key)
+    fn blocking_stat(&self, key: &ObjectKey) -> Result<ObjectMeta, StoreError> {
+        self.inner.blocking_stat(key)
     }
 
-    fn list_now(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError> {
+    fn blocking_list(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError> {
         if prefix == "index/" || prefix.starts_with("evidence/") {
             // Read beside the packs by threads of their own.
-            return self.inner.list_now(prefix);
+            return self.inner.blocking_list(prefix);
         }
         self.act(|| {
-            let listed = self.inner.list_now(prefix)?;
+            let listed = self.inner.blocking_list(prefix)?;
             if self.broken != Broken::OldListings || prefix != "snapshots/" {
                 return Ok(listed);
             }
@@ -246,15 +246,15 @@ impl BlockingStore for Staged {
         })
     }
 
-    fn delete_now(&self, key: &Key) -> Result<(), StoreError> {
+    fn blocking_delete(&self, key: &ObjectKey) -> Result<(), StoreError> {
         if key.as_str().starts_with("sessions/") {
             // Removed beside the last look at the epoch records; nothing rests on it.
             return if *self.dead.lock().unwrap_or_else(PoisonError::into_inner) {
                 Err(failure())
             } else {
-                self.inner.delete_now(key)
+                self.inner.blocking_delete(key)
             };
         }
-        self.act(|| self.inner.delete_now(key))
+        self.act(|| self.inner.blocking_delete(key))
     }
 }

@@ -7,16 +7,16 @@ use crate::base::error_kind::ErrorKind;
 use crate::base::ids::PackName;
 use crate::base::time::Clock as _;
 use crate::maintain::collect::error::CollectError;
-use crate::maintain::collect::report::Ending;
+use crate::maintain::collect::report::CollectOutcome;
 use crate::maintain::collect::tests::world::World;
 use crate::pack::reader::pack_name;
 use crate::repo::open::OpenError;
 use crate::repo::read::damage::{self, BadPack, KnownDamage};
 use crate::repo::snapshot::session::SessionError;
 use crate::repo::snapshot::{Snapshot, listing};
+use crate::repo::validity::decisions::{self, DecisionKind, Decisions};
 use crate::repo::validity::epoch_store;
-use crate::repo::validity::forget::{self, DecisionKind, Decisions};
-use crate::repo::validity::visible::{Return, Visibility};
+use crate::repo::validity::visible::{UndeleteOutcome, Visibility};
 use crate::store::BlockingStore as _;
 
 const PATIENT: Duration = Duration::from_secs(1 << 40);
@@ -34,7 +34,7 @@ fn what_only_a_forgotten_snapshot_needs_goes_and_all_else_stays() {
     assert_eq!(world.count("epochs/"), recorded, "without garbage or new snapshots, nothing is written");
     world.forget(&repository, old.id).unwrap();
     let report = world.collect(&repository, PATIENT).unwrap();
-    assert_eq!((report.ending, report.packs_deleted, report.snapshots_deleted), (Ending::Done, 2, 1));
+    assert_eq!((report.ending, report.packs_deleted, report.snapshots_deleted), (CollectOutcome::Done, 2, 1));
     let left = listing::list_all(&world.client(), world.keyring()).unwrap();
     assert_eq!(left.iter().map(|entry| entry.id).collect::<Vec<_>>(), [new.id]);
     assert!(world.is_whole(&new.id));
@@ -53,11 +53,11 @@ fn a_collection_waits_for_a_running_backup_and_the_next_one_goes_on() {
     let running = repository.clone().begin_session("host", world.clock.now()).unwrap();
     world.forget(&repository, old.id).unwrap();
     let report = world.collect(&repository, PATIENT).unwrap();
-    assert_eq!((report.ending, report.waits_for), (Ending::Waits, vec!["host".to_owned()]));
+    assert_eq!((report.ending, report.waits_for), (CollectOutcome::Waits, vec!["host".to_owned()]));
     // It relies on what was condemned meanwhile, and counts all the same.
     let new = world.finish(running.0, &running.1, &[1]).unwrap();
     let report = world.collect(&repository, PATIENT).unwrap();
-    assert_eq!((report.ending, report.packs_deleted), (Ending::Done, 0));
+    assert_eq!((report.ending, report.packs_deleted), (CollectOutcome::Done, 0));
     assert!(world.is_whole(&new.id));
 }
 
@@ -68,7 +68,7 @@ fn the_last_snapshot_forgotten_during_a_collection_leaves_no_data_without_a_reco
     let [old, last] = [1, 2].map(|content| world.back_up(&repository, &[content]).unwrap());
     let running = repository.clone().begin_session("host", world.clock.now()).unwrap();
     world.forget(&repository, old.id).unwrap();
-    assert_eq!(world.collect(&repository, PATIENT).unwrap().ending, Ending::Waits);
+    assert_eq!(world.collect(&repository, PATIENT).unwrap().ending, CollectOutcome::Waits);
     running.0.abandon();
     world.forget(&repository, last.id).unwrap();
     // Only the packs of the old snapshot were condemned, and a later backup holds up the next round.
@@ -78,7 +78,7 @@ fn the_last_snapshot_forgotten_during_a_collection_leaves_no_data_without_a_reco
     assert!(
         world.count("snapshots/") > 0 && listing::list(&world.client(), world.keyring()).unwrap().is_empty()
     );
-    assert_eq!(world.collect(&repository, PATIENT).unwrap().ending, Ending::Done);
+    assert_eq!(world.collect(&repository, PATIENT).unwrap().ending, CollectOutcome::Done);
     assert_eq!((world.count("packs/"), world.count("snapshots/")), (0, 0));
 }
 
@@ -91,7 +91,7 @@ fn a_backup_that_was_overtaken_is_not_acknowledged_and_never_shown() {
     world.forget(&repository, old.id).unwrap();
     assert_eq!(world.collect(&repository, IMPATIENT).unwrap().packs_deleted, 2);
     let error = world.finish(running.0, &running.1, &[1]).unwrap_err();
-    assert!(matches!(error, SessionError::Overtaken), "{error}");
+    assert!(matches!(error, SessionError::InvalidatedByPrune), "{error}");
     assert!(listing::list(&world.client(), world.keyring()).unwrap().is_empty());
     // It starts over, and stores what was deleted.
     let again = world.back_up(&repository, &[1]).unwrap();
@@ -108,13 +108,13 @@ fn what_is_taken_back_before_the_end_of_a_collection_is_kept() {
     let old = world.back_up(&repository, &[1]).unwrap();
     let _running = repository.clone().begin_session("host", world.clock.now()).unwrap();
     world.forget(&repository, old.id).unwrap();
-    assert_eq!(world.collect(&repository, PATIENT).unwrap().ending, Ending::Waits);
+    assert_eq!(world.collect(&repository, PATIENT).unwrap().ending, CollectOutcome::Waits);
     let decisions = Decisions::read(&client, keyring).unwrap();
-    forget::decide(&client, keyring, decisions.undo(DecisionKind::Forget, &[old.id]), old.time).unwrap();
-    let answer = || Visibility::read(&client, keyring).unwrap().judge_return(&old);
-    assert_eq!(answer(), Return::Undecided);
+    decisions::decide(&client, keyring, decisions.undo(DecisionKind::Forget, &[old.id]), old.time).unwrap();
+    let answer = || Visibility::read(&client, keyring).unwrap().undelete_outcome(&old);
+    assert_eq!(answer(), UndeleteOutcome::Undecided);
     assert_eq!(world.collect(&repository, IMPATIENT).unwrap().packs_deleted, 0);
-    assert_eq!(answer(), Return::Back);
+    assert_eq!(answer(), UndeleteOutcome::Restored);
     assert_eq!(listing::list(&client, keyring).unwrap().len(), 1);
 }
 
@@ -126,11 +126,11 @@ fn nothing_is_collected_while_something_that_a_snapshot_needs_is_missing() {
         let old = world.back_up(&repository, &[1]).unwrap();
         world.back_up(&repository, &[2]).unwrap();
         world.forget(&repository, old.id).unwrap();
-        let lost = world.store.list_now(prefix).unwrap();
+        let lost = world.store.blocking_list(prefix).unwrap();
         // One of the second backup's: the first two are not needed any more, in whichever order they stand.
         for meta in &lost {
-            let body = world.store.get_now(&meta.key, u64::MAX).unwrap();
-            world.store.delete_now(&meta.key).unwrap();
+            let body = world.store.blocking_get(&meta.key, u64::MAX).unwrap();
+            world.store.blocking_delete(&meta.key).unwrap();
             let before = world.count("packs/");
             if let Err(error) = world.collect(&repository, IMPATIENT) {
                 assert_eq!(error.kind(), ErrorKind::Damage, "{error}");
@@ -153,8 +153,8 @@ fn a_host_refuses_an_older_state_than_it_has_seen() {
     world.forget(&repository, old.id).unwrap();
     world.collect(&repository, IMPATIENT).unwrap();
     world.back_up(&repository, &[1]).unwrap();
-    for meta in world.store.list_now("epochs/").unwrap() {
-        world.store.delete_now(&meta.key).unwrap();
+    for meta in world.store.blocking_list("epochs/").unwrap() {
+        world.store.blocking_delete(&meta.key).unwrap();
     }
     let error = world.back_up(&repository, &[1]).unwrap_err();
     let is_rolled_back = |error: &epoch_store::EpochError| {
@@ -174,14 +174,14 @@ fn a_pack_that_does_not_hold_what_it_says_never_drives_out_the_genuine_one() {
     let repository = world.plain();
     let old = world.back_up(&repository, &[1]).unwrap();
     let good = world.back_up(&world.writer("web1"), &[2, 3]).unwrap();
-    let genuine: Vec<_> = world.store.list_now("packs/").unwrap();
+    let genuine: Vec<_> = world.store.blocking_list("packs/").unwrap();
     // Under any name: whichever of the two a collector would look at first.
     let thief = world.writer("thief");
     (0..4).for_each(|_| world.lie(&thief, 2));
     world.forget(&repository, old.id).unwrap();
     // What the forgotten one needed, and three of the four: one is kept for each publisher.
     assert_eq!(world.collect(&repository, IMPATIENT).unwrap().packs_deleted, 2 + 3);
-    let left = world.store.list_now("packs/").unwrap();
+    let left = world.store.blocking_list("packs/").unwrap();
     let known = world.known();
     let needed = &known.snapshots[&good.id].1;
     let holds = |meta: &&crate::store::ObjectMeta| {
@@ -199,7 +199,7 @@ fn a_pack_that_a_check_found_damaged_never_drives_out_what_was_stored_again() {
         let repository = world.plain();
         world.back_up(&repository, &[1]).unwrap();
         let packs = || -> BTreeSet<PackName> {
-            let listed = world.store.list_now("packs/").unwrap();
+            let listed = world.store.blocking_list("packs/").unwrap();
             listed.iter().filter_map(|meta| pack_name(meta.key.as_str())).collect()
         };
         let before = packs();
@@ -246,7 +246,7 @@ fn runs_that_are_short_of_time_finish_a_collection_between_them() {
     // The clock advances by a second whenever it is read.
     world.max_time = Some(Duration::from_secs(4));
     let runs = (0..20).map(|_| world.collect(&repository, IMPATIENT).unwrap().ending);
-    let cut_short = runs.take_while(|ending| *ending == Ending::OutOfTime).count();
+    let cut_short = runs.take_while(|ending| *ending == CollectOutcome::OutOfTime).count();
     assert!((2..20).contains(&cut_short), "{cut_short}");
     assert_eq!((world.count("packs/"), world.count("snapshots/"), world.is_whole(&new.id)), (2, 1, true));
 }
@@ -264,10 +264,10 @@ fn no_copy_is_deleted_while_none_can_be_read() {
     twins.retain(|key| world.known().packs[&pack_name(key.as_str()).unwrap()] == [id]);
     assert_eq!(twins.len(), 2);
     for key in &twins {
-        world.store.overwrite(key, vec![0; world.store.stat_now(key).unwrap().size as usize]);
+        world.store.overwrite(key, vec![0; world.store.blocking_stat(key).unwrap().size as usize]);
     }
     assert_eq!(world.collect(&repository, IMPATIENT).unwrap().damaged.len(), 1);
-    assert!(twins.iter().all(|key| world.store.stat_now(key).is_ok()));
+    assert!(twins.iter().all(|key| world.store.blocking_stat(key).is_ok()));
 }
 
 #[test]
@@ -277,11 +277,12 @@ fn only_the_machine_with_an_unfinished_prune_may_accept_snapshots_without_condit
     let [old, new] = [1, 2].map(|content| world.back_up(&repository, &[content]).unwrap());
     let _running = repository.clone().begin_session("host", world.clock.now()).unwrap();
     world.forget(&repository, old.id).unwrap();
-    assert_eq!(world.collect(&repository, PATIENT).unwrap().ending, Ending::Waits);
-    let admit = |machine| crate::repo::keys::revoke::admit(&repository, &[&new], machine, new.time);
+    assert_eq!(world.collect(&repository, PATIENT).unwrap().ending, CollectOutcome::Waits);
+    let admit =
+        |machine| crate::repo::keys::revoke::accept_snapshots(&repository, &[&new], machine, new.time);
     assert_eq!(admit("elsewhere").unwrap_err().kind(), ErrorKind::Busy);
     admit(world.machine).unwrap();
-    assert_eq!(world.collect(&repository, IMPATIENT).unwrap().ending, Ending::Done);
+    assert_eq!(world.collect(&repository, IMPATIENT).unwrap().ending, CollectOutcome::Done);
     assert!(world.is_whole(&new.id));
 }
 

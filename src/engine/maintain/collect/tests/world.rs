@@ -9,7 +9,7 @@ use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use crate::base::ids::{ChunkId, ChunkKind, ObjectHash, PackName, SnapshotId};
-use crate::base::monitor::{Interrupt, Listener, Silent};
+use crate::base::monitor::{Interrupt, NullMonitor, SharedMonitor};
 use crate::base::role::Role;
 use crate::base::time::{Clock, Timestamp};
 use crate::compress::Compressor;
@@ -20,7 +20,7 @@ use crate::maintain::collect::regroup::RegroupLimits;
 use crate::maintain::collect::repack::RepackLimits;
 use crate::maintain::collect::report::CollectReport;
 use crate::maintain::collect::tests::replicas::client_of;
-use crate::maintain::collect::{CollectOptions, Context, collect, take_steps};
+use crate::maintain::collect::{CollectContext, CollectOptions, collect, run_phases};
 use crate::pack::reader::{PackReader, chunk_id, pack_key, pack_name};
 use crate::pack::writer::PackWriter;
 use crate::repo::config::{ChunkerSpec, Config};
@@ -29,14 +29,14 @@ use crate::repo::keys::slots::NewSlot;
 use crate::repo::open::{LocalPaths, OpenError, Repository};
 use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::attachment::Attachment;
-use crate::repo::snapshot::chain::{Chain, ChainError};
-use crate::repo::snapshot::session::{Session, SessionError, parse_session_key, until_valid};
+use crate::repo::snapshot::chain::{ChainError, ChainLock};
+use crate::repo::snapshot::session::{SessionError, WriteSession, parse_session_key, retry_until_valid};
 use crate::repo::snapshot::{RootChunks, Snapshot};
-use crate::repo::tree::{ChunkList, Entry, EntryKind, encode_entry};
-use crate::repo::validity::forget::{self, Decisions};
+use crate::repo::tree::{ChunkList, EntryKind, TreeEntry, encode_entry};
+use crate::repo::validity::decisions::{self, Decisions};
 use crate::store::BlockingStore as _;
 use crate::store::client::Client;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 use crate::store::memory::MemoryStore;
 
 /// Making keys takes longer than everything else in a short run.
@@ -166,7 +166,7 @@ impl World {
     /// The repository as the holder of another key opens it.
     pub fn repository_of(&self, keyring: Keyring, name: &str, client: Client) -> Repository {
         let at = |what: &str| self.local.path().join(name).join(what);
-        let paths = LocalPaths { cache: at("cache"), state: at("state"), listener: Listener::default() };
+        let paths = LocalPaths { cache: at("cache"), state: at("state"), listener: SharedMonitor::default() };
         Repository::from_parts(client, KEYS.0.clone(), keyring, None, paths).unwrap()
     }
 
@@ -175,7 +175,7 @@ impl World {
         let mut config = KEYS.0.clone();
         config.set_exclusive_create(false);
         let at = |what: &str| self.local.path().join("lone").join(what);
-        let paths = LocalPaths { cache: at("cache"), state: at("state"), listener: Listener::default() };
+        let paths = LocalPaths { cache: at("cache"), state: at("state"), listener: SharedMonitor::default() };
         Repository::from_parts(self.client(), config, KEYS.1.clone(), None, paths).unwrap()
     }
 
@@ -212,13 +212,15 @@ impl World {
             let (session, indexed, _) = repository.clone().begin_session(host, self.clock.now())?;
             Ok(self.finish(session, &indexed, contents)?)
         };
-        until_valid(attempt, |error| matches!(error, OpenError::Session(SessionError::Overtaken)))
+        retry_until_valid(attempt, |error| {
+            matches!(error, OpenError::Session(SessionError::InvalidatedByPrune))
+        })
     }
 
     /// Backs up from where the session has begun and the index is at hand.
     pub fn finish(
         &self,
-        session: Session,
+        session: WriteSession,
         indexed: &IndexedRepository,
         contents: &[u64],
     ) -> Result<Snapshot, SessionError> {
@@ -251,7 +253,7 @@ impl World {
         let time = self.clock.now();
         let (host, state) =
             (parse_session_key(session.key().as_str()).unwrap().0, indexed.repository().state_dir());
-        let chain = match Chain::hold(indexed.repository(), host, &session.standing().epoch) {
+        let chain = match ChainLock::acquire(indexed.repository(), host, &session.epoch_state().epoch) {
             Err(ChainError::Store(error)) => return Err(SessionError::Store(error)),
             chain => chain.unwrap(),
         };
@@ -259,14 +261,14 @@ impl World {
         let mut snapshot = Snapshot {
             sequence: 1,
             sources: vec!["/".into()],
-            root: RootChunks::spell(&root),
+            root: RootChunks::encode(&root),
             parent,
             segments: segments.names.len() as u32,
             last_segment: segments.last,
             epoch: session.epoch(),
             attachments: std::mem::take(&mut self.known().attachments),
             tool: "test".into(),
-            ..Snapshot::bare(session.id(), host, time)
+            ..Snapshot::empty(session.id(), host, time)
         };
         chain.link(&mut snapshot);
         self.known().snapshots.insert(snapshot.id, (snapshot.epoch, needed));
@@ -274,7 +276,7 @@ impl World {
             self.known().by_leaver.insert(snapshot.id);
         }
         match session.commit(keyring, &snapshot) {
-            Err(SessionError::Overtaken) if self.ignores_the_floor => {}
+            Err(SessionError::InvalidatedByPrune) if self.ignores_the_floor => {}
             result => {
                 let hash = result?;
                 chain.extend(snapshot.id, hash, snapshot.epoch, time).unwrap();
@@ -301,7 +303,7 @@ impl World {
         let pack = writer.finish(KEYS.1.pack_recipient(kind)).unwrap();
         self.known().packs.insert(pack.name, chunks.iter().map(|(id, _)| *id).collect());
         let sealed_len = pack.body.len() as u64;
-        indexed.repository().client().create(&Key::new(pack_key(&pack.name))?, pack.body)?;
+        indexed.repository().client().create(&ObjectKey::new(pack_key(&pack.name))?, pack.body)?;
         let mut rows = SegmentRows::default();
         rows.add_pack(PackRow { name: pack.name, kind, sealed_len }, &pack.directory);
         Ok(rows)
@@ -313,9 +315,9 @@ impl World {
         repository: &Repository,
         patience: Duration,
     ) -> Result<CollectReport, CollectError> {
-        let context = Context {
+        let context = CollectContext {
             repository,
-            monitor: &Silent,
+            monitor: &NullMonitor,
             interrupt: &self.interrupt,
             clock: &self.clock,
             machine: self.machine,
@@ -323,27 +325,27 @@ impl World {
         let options = CollectOptions {
             is_dry_run: false,
             only_deletes: false,
-            patience,
+            session_timeout: patience,
             max_time: self.max_time,
             repack: self.repack,
             regroup: self.regroups.then_some(RegroupLimits { min_gain_bytes: 0, max_bytes: u64::MAX }),
             takes_over: self.takes_over,
-            spares_replaced: false,
+            keeps_replaced: false,
             deletes_revoked: true,
         };
-        if self.demands_all { collect(context, options) } else { take_steps(context, options) }
+        if self.demands_all { collect(context, options) } else { run_phases(context, options) }
     }
 
-    pub fn forget(&self, repository: &Repository, id: SnapshotId) -> Result<(), forget::DecisionError> {
+    pub fn forget(&self, repository: &Repository, id: SnapshotId) -> Result<(), decisions::DecisionError> {
         self.known().unwanted.insert(id);
         let new = Decisions::read(repository.client(), &KEYS.1)?.forget(&[id]);
-        forget::decide(repository.client(), &KEYS.1, new, self.clock.now()).map(drop)
+        decisions::decide(repository.client(), &KEYS.1, new, self.clock.now()).map(drop)
     }
 
     /// The keys below `prefix` that at least `holders` stores have.
-    pub fn keys(&self, prefix: &str, holders: usize) -> Vec<Key> {
-        let listed = self.stores.iter().flat_map(|store| store.list_now(prefix).unwrap());
-        let mut keys: Vec<Key> = listed.map(|meta| meta.key).collect();
+    pub fn keys(&self, prefix: &str, holders: usize) -> Vec<ObjectKey> {
+        let listed = self.stores.iter().flat_map(|store| store.blocking_list(prefix).unwrap());
+        let mut keys: Vec<ObjectKey> = listed.map(|meta| meta.key).collect();
         keys.sort_unstable();
         keys.chunk_by(PartialEq::eq)
             .filter(|same| same.len() >= holders)
@@ -357,9 +359,9 @@ impl World {
     }
 
     /// The chunks of a stored pack. Those that a collector has written are read from the pack itself.
-    pub fn chunks_in(&self, key: &Key) -> Vec<ChunkId> {
+    pub fn chunks_in(&self, key: &ObjectKey) -> Vec<ChunkId> {
         let read = || {
-            let body = self.stores.iter().find_map(|store| store.get_now(key, u64::MAX).ok()).unwrap();
+            let body = self.stores.iter().find_map(|store| store.blocking_get(key, u64::MAX).ok()).unwrap();
             let mut fetch =
                 |at: Range<u64>| Ok::<_, Infallible>(body.slice(at.start as usize..at.end as usize));
             let identities =
@@ -380,7 +382,7 @@ impl World {
 
     pub fn store_has_snapshot(&self, id: &SnapshotId) -> bool {
         let key = crate::repo::snapshot::object_key("host", id).unwrap();
-        self.stores.iter().any(|store| store.stat_now(&key).is_ok())
+        self.stores.iter().any(|store| store.blocking_stat(&key).is_ok())
     }
 
     pub fn count(&self, prefix: &str) -> usize {
@@ -395,7 +397,7 @@ pub fn bytes_of(content: u64) -> Vec<u8> {
     [&bytes[..], &content.to_le_bytes()].concat()
 }
 
-fn file(name: &str, ids: Vec<ChunkId>, size: u64) -> Entry {
-    let bare = Entry::bare(name.as_bytes(), EntryKind::File, 0o644, (0, 0), Timestamp::default());
-    Entry { size, chunks: ChunkList { ids, indirect: false }, ..bare }
+fn file(name: &str, ids: Vec<ChunkId>, size: u64) -> TreeEntry {
+    let bare = TreeEntry::minimal(name.as_bytes(), EntryKind::File, 0o644, (0, 0), Timestamp::default());
+    TreeEntry { size, chunks: ChunkList { ids, indirect: false }, ..bare }
 }

@@ -1,7 +1,7 @@
 //! Translates restic's addresses of repositories, so that `RESTIC_REPOSITORY` works as it is set.
 
 /// The address of the store that restic calls `typed`. Anything else is returned as it is, for
-/// `store::place` to accept or explain.
+/// `store::location` to accept or explain.
 pub fn translate(typed: &str) -> String {
     match typed.split_once(':') {
         Some(("local", path)) if path.starts_with('/') => path.to_owned(),

@@ -7,10 +7,10 @@ use std::sync::{Mutex, PoisonError};
 use bytes::Bytes;
 use serde::Deserialize;
 
-use crate::base::monitor::{Event, Monitor};
+use crate::base::monitor::{Monitor, MonitorEvent};
 use crate::remake::import::error::ImportError;
-use crate::remake::import::restic::files::{Files, Found, Id, OBJECT_MAX_BYTES};
-use crate::remake::import::restic::seal::OVERHEAD_BYTES;
+use crate::remake::import::restic::decrypt::OVERHEAD_BYTES;
+use crate::remake::import::restic::files::{OBJECT_MAX_BYTES, ReadOutcome, ResticId, ResticRepository};
 use crate::sys::parallel;
 
 /// Blobs at most this far apart are read with one request from a remote store.
@@ -26,13 +26,13 @@ struct IndexFile {
 
 #[derive(Deserialize)]
 struct IndexPack {
-    id: Id,
+    id: ResticId,
     blobs: Option<Vec<IndexBlob>>,
 }
 
 #[derive(Deserialize)]
 struct IndexBlob {
-    id: Id,
+    id: ResticId,
     offset: u32,
     length: u32,
     /// restic leaves it out where rustic writes null.
@@ -41,8 +41,8 @@ struct IndexBlob {
 
 /// One copy of a blob.
 #[derive(Clone, Copy)]
-struct Row {
-    id: Id,
+struct BlobLocation {
+    id: ResticId,
     pack: u32,
     offset: u32,
     sealed_len: u32,
@@ -50,7 +50,7 @@ struct Row {
     unpacked_len: u32,
 }
 
-impl Row {
+impl BlobLocation {
     fn start(&self) -> u64 {
         u64::from(self.offset)
     }
@@ -60,34 +60,38 @@ impl Row {
     }
 }
 
-pub struct Blobs<'a> {
-    pub files: &'a Files,
+pub struct BlobIndex<'a> {
+    pub files: &'a ResticRepository,
     /// Each pack, with the end of its last blob.
-    packs: Vec<(Id, u64)>,
+    packs: Vec<(ResticId, u64)>,
     /// Sorted by id.
-    rows: Vec<Row>,
+    rows: Vec<BlobLocation>,
     /// Bytes of files' contents that were read.
     pub read_bytes: AtomicU64,
 }
 
 /// What one thread keeps between reads.
 #[derive(Default)]
-pub struct Reader {
+pub struct BlobReader {
     zstd: Option<zstd::bulk::Decompressor<'static>>,
     /// Parts of packs with trees, by pack and offset.
     windows: HashMap<(u32, u64), Bytes>,
     order: VecDeque<(u32, u64)>,
 }
 
-impl<'a> Blobs<'a> {
+impl<'a> BlobIndex<'a> {
     /// Reads the index. A damaged index file causes a warning; the blobs that it listed are reported later as missing.
-    pub fn load(files: &'a Files, monitor: &dyn Monitor, threads: usize) -> Result<Self, ImportError> {
+    pub fn load(
+        files: &'a ResticRepository,
+        monitor: &dyn Monitor,
+        threads: usize,
+    ) -> Result<Self, ImportError> {
         let blobs =
             Mutex::new(Self { files, packs: Vec::new(), rows: Vec::new(), read_bytes: AtomicU64::new(0) });
-        parallel::try_map(files.at_once().max(threads), &files.list("index/")?, |id| {
+        parallel::try_map(files.concurrency().max(threads), &files.list("index/")?, |id| {
             match files.read::<IndexFile>(&format!("index/{id}"), Some(id))? {
                 Ok(file) => blobs.lock().unwrap_or_else(PoisonError::into_inner).add(file),
-                Err(why) => monitor.event(Event::Warning(&format!(
+                Err(why) => monitor.event(MonitorEvent::Warning(&format!(
                     "restic's index file {} cannot be used: {why}; `restic repair index` makes it anew",
                     id.short()
                 ))),
@@ -104,7 +108,8 @@ impl<'a> Blobs<'a> {
             let (pack, mut end) = (self.packs.len() as u32, 0);
             for IndexBlob { id, offset, length, uncompressed_length } in blobs.unwrap_or_default() {
                 let uncompressed_length = uncompressed_length.unwrap_or(0);
-                let row = Row { id, pack, offset, sealed_len: length, unpacked_len: uncompressed_length };
+                let row =
+                    BlobLocation { id, pack, offset, sealed_len: length, unpacked_len: uncompressed_length };
                 if length >= OVERHEAD_BYTES && length.max(uncompressed_length) as usize <= OBJECT_MAX_BYTES {
                     end = row.end().max(end);
                     self.rows.push(row);
@@ -114,30 +119,30 @@ impl<'a> Blobs<'a> {
         }
     }
 
-    fn places(&self, id: &Id) -> impl Iterator<Item = &Row> {
+    fn locations(&self, id: &ResticId) -> impl Iterator<Item = &BlobLocation> {
         self.rows[self.rows.partition_point(|row| row.id < *id)..].iter().take_while(move |row| row.id == *id)
     }
 
     /// The length of a blob's plaintext; `None` if the index lacks it.
-    pub fn len_of(&self, id: &Id) -> Option<u32> {
-        let row = self.places(id).next()?;
+    pub fn len_of(&self, id: &ResticId) -> Option<u32> {
+        let row = self.locations(id).next()?;
         Some(if row.unpacked_len > 0 { row.unpacked_len } else { row.sealed_len - OVERHEAD_BYTES })
     }
 
-    fn open(&self, row: &Row, sealed: &[u8], reader: &mut Reader) -> Option<Bytes> {
+    fn open(&self, row: &BlobLocation, sealed: &[u8], reader: &mut BlobReader) -> Option<Bytes> {
         let mut plain = self.files.key.open(sealed)?;
         let len = row.unpacked_len as usize;
         if len > 0 {
             let zstd = reader.zstd.get_or_insert_default();
             plain = zstd.decompress(&plain, len).ok().filter(|plain| plain.len() == len)?;
         }
-        (Id::of(&plain) == row.id).then(|| plain.into())
+        (ResticId::of(&plain) == row.id).then(|| plain.into())
     }
 
     /// Reads one blob, from any of its copies.
-    fn read(&self, id: &Id, reader: &mut Reader) -> Found<Bytes> {
+    fn read(&self, id: &ResticId, reader: &mut BlobReader) -> ReadOutcome<Bytes> {
         let mut damage = None;
-        for row in self.places(id) {
+        for row in self.locations(id) {
             let pack = &self.packs[row.pack as usize].0;
             let sealed = self.files.read_pack(pack, row.start()..row.end())?;
             match sealed
@@ -151,7 +156,7 @@ impl<'a> Blobs<'a> {
     }
 
     /// Reads a part of a file's contents.
-    pub fn read_data(&self, id: &Id, reader: &mut Reader) -> Found<Bytes> {
+    pub fn read_data(&self, id: &ResticId, reader: &mut BlobReader) -> ReadOutcome<Bytes> {
         let read = self.read(id, reader)?;
         self.read_bytes.fetch_add(read.as_ref().map_or(0, |plain| plain.len() as u64), Ordering::Relaxed);
         Ok(read)
@@ -160,12 +165,13 @@ impl<'a> Blobs<'a> {
     /// Like [`Self::read_data`] for each of `ids`, with one request for neighbours.
     pub fn read_all(
         &self,
-        ids: &[Id],
-        reader: &mut Reader,
+        ids: &[ResticId],
+        reader: &mut BlobReader,
     ) -> Result<Vec<Result<Bytes, String>>, ImportError> {
-        let gap = if self.files.at_once() > 1 { GAP_MAX_BYTES } else { 4096 };
-        let first_place = |(at, id): (usize, &Id)| Some((at, *self.places(id).next()?));
-        let mut wanted: Vec<(usize, Row)> = ids.iter().enumerate().filter_map(first_place).collect();
+        let gap = if self.files.concurrency() > 1 { GAP_MAX_BYTES } else { 4096 };
+        let first_location = |(at, id): (usize, &ResticId)| Some((at, *self.locations(id).next()?));
+        let mut wanted: Vec<(usize, BlobLocation)> =
+            ids.iter().enumerate().filter_map(first_location).collect();
         wanted.sort_unstable_by_key(|(_, row)| (row.pack, row.offset));
         let mut plain = vec![None; ids.len()];
         for run in
@@ -184,14 +190,14 @@ impl<'a> Blobs<'a> {
         self.read_bytes
             .fetch_add(plain.iter().flatten().map(|plain| plain.len() as u64).sum(), Ordering::Relaxed);
         // Whatever failed is read alone, which saves its neighbours and tries its other copies.
-        let settle = |(id, plain): (&Id, Option<Bytes>)| {
+        let settle = |(id, plain): (&ResticId, Option<Bytes>)| {
             plain.map_or_else(|| self.read_data(id, reader), |it| Ok(Ok(it)))
         };
         ids.iter().zip(plain).map(settle).collect()
     }
 
-    pub fn read_tree(&self, id: &Id, reader: &mut Reader) -> Found<Bytes> {
-        if let Some(row) = self.places(id).next().filter(|_| self.files.at_once() > 1)
+    pub fn read_tree(&self, id: &ResticId, reader: &mut BlobReader) -> ReadOutcome<Bytes> {
+        if let Some(row) = self.locations(id).next().filter(|_| self.files.concurrency() > 1)
             && let Some(sealed) = self.in_window(row, reader)?
             && let Some(plain) = self.open(row, &sealed, reader)
         {
@@ -201,7 +207,7 @@ impl<'a> Blobs<'a> {
     }
 
     /// The sealed blob, if it lies within one window that can be read.
-    fn in_window(&self, row: &Row, reader: &mut Reader) -> Result<Option<Bytes>, ImportError> {
+    fn in_window(&self, row: &BlobLocation, reader: &mut BlobReader) -> Result<Option<Bytes>, ImportError> {
         let (pack, pack_end) = &self.packs[row.pack as usize];
         let start = row.start() - row.start() % WINDOW_BYTES;
         let key = (row.pack, start);
@@ -224,7 +230,7 @@ impl<'a> Blobs<'a> {
     }
 }
 
-pub fn not_indexed(id: &Id) -> String {
+pub fn not_indexed(id: &ResticId) -> String {
     format!("restic's index lacks the blob {}", id.short())
 }
 

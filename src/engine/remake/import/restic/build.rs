@@ -9,48 +9,48 @@ use bytes::Bytes;
 
 use crate::base::ids::{ChunkId, ChunkKind};
 use crate::base::limits;
-use crate::base::monitor::{Event, Monitor};
+use crate::base::monitor::{Monitor, MonitorEvent};
 use crate::chunker::Chunker;
 use crate::remake::error::RemakeError;
-use crate::remake::import::restic::blobs::{Blobs, Reader};
-use crate::remake::import::restic::cuts::{self, Cuts};
-use crate::remake::import::restic::files::{Found, Id};
-use crate::remake::import::restic::node::Piece;
-use crate::remake::import::restic::walk::Step;
-use crate::remake::import::trees::{Directory, Totals};
-use crate::remake::sink::Sink;
-use crate::repo::tree::{ChunkList, Entry, LOST_CONTENTS, LOST_DIRECTORY};
+use crate::remake::import::restic::blobs::{BlobIndex, BlobReader};
+use crate::remake::import::restic::cuts::{self, CutCache};
+use crate::remake::import::restic::files::{ReadOutcome, ResticId};
+use crate::remake::import::restic::node::FileBlob;
+use crate::remake::import::restic::walk::ImportStep;
+use crate::remake::import::trees::{ImportTotals, TreeBuilder};
+use crate::remake::sink::ChunkSink;
+use crate::repo::tree::{ChunkList, LOST_CONTENTS, LOST_DIRECTORY, TreeEntry};
 use crate::text::format;
 
 /// Maps restic's trees and blobs to stored chunks. Valid until a garbage collection begins.
 #[derive(Default)]
-pub struct Made {
-    pub trees: HashMap<Id, (ChunkList, Totals)>,
-    pub cuts: Cuts,
+pub struct ConversionCache {
+    pub trees: HashMap<ResticId, (ChunkList, ImportTotals)>,
+    pub cuts: CutCache,
 }
 
-pub struct Build<'b, 's> {
-    pub blobs: &'b Blobs<'b>,
-    pub made: &'b mut Made,
-    pub sink: &'b mut Sink<'s>,
+pub struct TreeConverter<'b, 's> {
+    pub blobs: &'b BlobIndex<'b>,
+    pub cache: &'b mut ConversionCache,
+    pub sink: &'b mut ChunkSink<'s>,
     pub chunker: &'b Chunker,
     pub monitor: &'b dyn Monitor,
-    pub state: State,
+    pub state: ConverterState,
 }
 
 #[derive(Default)]
-pub struct State {
+pub struct ConverterState {
     /// The innermost open directory.
-    current: Directory,
+    current: TreeBuilder,
     /// The entry of each open directory, with the directory that it is in.
-    above: Vec<(Entry, Directory)>,
-    file: Option<File>,
-    reader: Reader,
+    parents: Vec<(TreeEntry, TreeBuilder)>,
+    file: Option<OpenResticFile>,
+    reader: BlobReader,
 }
 
-struct File {
-    entry: Entry,
-    pieces: Vec<Piece>,
+struct OpenResticFile {
+    entry: TreeEntry,
+    pieces: Vec<FileBlob>,
     /// The next piece.
     at: usize,
     ids: Vec<ChunkId>,
@@ -63,40 +63,52 @@ struct File {
     is_unusable: bool,
 }
 
-impl Build<'_, '_> {
+impl TreeConverter<'_, '_> {
     /// The top directory, once the walk has ended.
-    pub fn finish(self) -> Result<(ChunkList, Totals), RemakeError> {
+    pub fn finish(self) -> Result<(ChunkList, ImportTotals), RemakeError> {
         self.state.current.finish(self.sink)
     }
 
-    pub fn take(&mut self, step: Step) -> Result<(), RemakeError> {
+    pub fn apply(&mut self, step: ImportStep) -> Result<(), RemakeError> {
         let state = &mut self.state;
         match step {
-            Step::Enter(entry) => state.above.push((entry, std::mem::take(&mut state.current))),
-            Step::Leave(tree) => {
-                let Some((entry, parent)) = state.above.pop() else { return Ok(()) };
+            ImportStep::Enter(entry) => state.parents.push((entry, std::mem::take(&mut state.current))),
+            ImportStep::Leave(tree) => {
+                let Some((entry, parent)) = state.parents.pop() else { return Ok(()) };
                 let made = std::mem::replace(&mut state.current, parent).finish(self.sink)?;
-                self.made.trees.insert(tree, made);
-                return self.take(Step::Known(entry, tree));
+                self.cache.trees.insert(tree, made);
+                return self.apply(ImportStep::Known(entry, tree));
             }
-            Step::Known(entry, tree) => {
+            ImportStep::Known(entry, tree) => {
                 // The walk reports a tree as known only after leaving it, and steps are applied in order.
-                let (chunks, totals) = self.made.trees.get(&tree).expect("a known tree was made");
+                let (chunks, totals) = self.cache.trees.get(&tree).expect("a known tree was made");
                 state.current.totals.add(&entry.name, totals);
-                let entry = Entry { chunks: chunks.clone(), ..entry };
+                let entry = TreeEntry { chunks: chunks.clone(), ..entry };
                 self.add(&entry, false)?;
             }
-            Step::Unreadable(entry, why) => {
-                let (chunks, _) = Directory::default().finish(self.sink)?;
-                self.add(&Entry { chunks, fault: Some(format!("{LOST_DIRECTORY}: {why}")), ..entry }, true)?;
+            ImportStep::Unreadable(entry, why) => {
+                let (chunks, _) = TreeBuilder::default().finish(self.sink)?;
+                self.add(
+                    &TreeEntry { chunks, fault: Some(format!("{LOST_DIRECTORY}: {why}")), ..entry },
+                    true,
+                )?;
             }
-            Step::Leaf(entry, pieces) if pieces.is_empty() => self.add(&entry, false)?,
-            Step::Leaf(entry, pieces) => {
+            ImportStep::Leaf(entry, pieces) if pieces.is_empty() => self.add(&entry, false)?,
+            ImportStep::Leaf(entry, pieces) => {
                 let (at, ids, carry_len, carry, lost, damage, is_unusable) = Default::default();
-                state.file =
-                    Some(File { entry, pieces, at, ids, carry_len, carry, lost, damage, is_unusable });
+                state.file = Some(OpenResticFile {
+                    entry,
+                    pieces,
+                    at,
+                    ids,
+                    carry_len,
+                    carry,
+                    lost,
+                    damage,
+                    is_unusable,
+                });
             }
-            Step::Piece(fetched) => {
+            ImportStep::Piece(fetched) => {
                 let Some(mut file) = state.file.take() else { return Ok(()) };
                 if !file.is_unusable {
                     self.piece(&mut file, fetched)?;
@@ -104,26 +116,30 @@ impl Build<'_, '_> {
                 file.at += 1;
                 if file.at == file.pieces.len() { self.end(file)? } else { self.state.file = Some(file) }
             }
-            Step::Lost { name, why, is_damage } => self.lose(name, why, is_damage),
+            ImportStep::Lost { name, why, is_damage } => self.record_loss(name, why, is_damage),
         }
         Ok(())
     }
 
-    fn add(&mut self, entry: &Entry, is_damaged: bool) -> Result<(), RemakeError> {
+    fn add(&mut self, entry: &TreeEntry, is_damaged: bool) -> Result<(), RemakeError> {
         if let Some(fault) = &entry.fault {
-            self.state.current.totals.lose(&entry.name, fault.clone(), is_damaged);
+            self.state.current.totals.add_loss(&entry.name, fault.clone(), is_damaged);
         }
         self.state.current.push(entry)
     }
 
-    fn lose(&mut self, name: Vec<u8>, why: String, is_damage: bool) {
-        self.state.current.totals.lose(&name, why, is_damage);
+    fn record_loss(&mut self, name: Vec<u8>, why: String, is_damage: bool) {
+        self.state.current.totals.add_loss(&name, why, is_damage);
         self.state.current.unread.push(name);
     }
 
-    fn piece(&mut self, file: &mut File, fetched: Option<Result<Bytes, String>>) -> Result<(), RemakeError> {
+    fn piece(
+        &mut self,
+        file: &mut OpenResticFile,
+        fetched: Option<Result<Bytes, String>>,
+    ) -> Result<(), RemakeError> {
         let (piece, key) = (file.pieces[file.at], cuts::key(&file.pieces, file.at, file.carry_len));
-        if let Some((ids, carry_len)) = self.made.cuts.get(&key) {
+        if let Some((ids, carry_len)) = self.cache.cuts.get(&key) {
             file.ids.extend_from_slice(ids);
             (file.carry_len, file.carry) = (carry_len, fetched.and_then(Result::ok).unwrap_or_default());
             return Ok(());
@@ -138,11 +154,13 @@ impl Build<'_, '_> {
         let first = file.ids.len();
         match fetched.map_or_else(|| self.blobs.read_data(&piece.id, &mut self.state.reader), Ok)? {
             Ok(blob) => {
-                self.monitor
-                    .event(Event::Advance { files: u64::from(file.at == 0), bytes: blob.len() as u64 });
+                self.monitor.event(MonitorEvent::Advance {
+                    files: u64::from(file.at == 0),
+                    bytes: blob.len() as u64,
+                });
                 let data = self.join(file, carry, blob);
                 self.cut(file, data, file.at + 1 == file.pieces.len());
-                self.made.cuts.insert(key, &file.ids[first..], file.carry_len);
+                self.cache.cuts.insert(key, &file.ids[first..], file.carry_len);
             }
             Err(why) => {
                 self.cut(file, carry, true);
@@ -154,12 +172,12 @@ impl Build<'_, '_> {
     }
 
     /// The bytes that the pieces so far have left over. They are read now if those pieces were known.
-    fn carry(&mut self, file: &File) -> Found<Bytes> {
+    fn carry(&mut self, file: &OpenResticFile) -> ReadOutcome<Bytes> {
         if let Some(start) = file.carry.len().checked_sub(file.carry_len) {
             return Ok(Ok(file.carry.slice(start..)));
         }
         let mut held = Vec::new();
-        for piece in cuts::carriers(&file.pieces[..file.at], file.carry_len) {
+        for piece in cuts::carry_pieces(&file.pieces[..file.at], file.carry_len) {
             match self.blobs.read_data(&piece.id, &mut self.state.reader)? {
                 Ok(blob) => held.extend_from_slice(&blob),
                 damage => return Ok(damage),
@@ -170,7 +188,7 @@ impl Build<'_, '_> {
     }
 
     /// Cuts the chunks that begin in `carry`, and returns what is left. Only the start of `blob` is copied.
-    fn join(&mut self, file: &mut File, carry: Bytes, blob: Bytes) -> Bytes {
+    fn join(&mut self, file: &mut OpenResticFile, carry: Bytes, blob: Bytes) -> Bytes {
         let max = self.chunker.max_bytes();
         if carry.is_empty() {
             return blob;
@@ -187,19 +205,19 @@ impl Build<'_, '_> {
         blob.slice(max - seam.len()..)
     }
 
-    fn cut(&mut self, file: &mut File, mut data: Bytes, ended: bool) {
+    fn cut(&mut self, file: &mut OpenResticFile, mut data: Bytes, ended: bool) {
         while let Some(len) = self.chunker.first_len(&data, ended) {
             file.ids.push(self.sink.put(ChunkKind::Data, data.split_to(len)));
         }
         (file.carry_len, file.carry) = (data.len(), data);
     }
 
-    fn end(&mut self, file: File) -> Result<(), RemakeError> {
-        let File { mut entry, ids, lost, damage, is_unusable, .. } = file;
+    fn end(&mut self, file: OpenResticFile) -> Result<(), RemakeError> {
+        let OpenResticFile { mut entry, ids, lost, damage, is_unusable, .. } = file;
         let is_damaged = damage.is_some();
         if let Some(why) = damage {
             if is_unusable || entry.holes.len() + lost.len() > limits::HOLES_MAX {
-                self.lose(entry.name, why, true);
+                self.record_loss(entry.name, why, true);
                 return Ok(());
             }
             let bytes = format::size(lost.iter().map(|(_, len)| len).sum());

@@ -8,19 +8,19 @@
 use std::collections::{HashMap, HashSet};
 
 use crate::base::ids::ChunkId;
-use crate::remake::import::restic::node::Piece;
+use crate::remake::import::restic::node::FileBlob;
 
 pub type CutKey = [u8; 16];
 
 #[derive(Default)]
-pub struct Cuts {
+pub struct CutCache {
     /// Where the chunks begin in `ids`, their number, and the length of the carry after them.
     cuts: HashMap<CutKey, (usize, u32, u32)>,
     ids: Vec<ChunkId>,
 }
 
 /// The last of `pieces` that together hold a carry of `len` bytes.
-pub fn carriers(pieces: &[Piece], len: usize) -> &[Piece] {
+pub fn carry_pieces(pieces: &[FileBlob], len: usize) -> &[FileBlob] {
     let (mut from, mut held) = (pieces.len(), 0);
     while held < len && from > 0 {
         from -= 1;
@@ -30,7 +30,7 @@ pub fn carriers(pieces: &[Piece], len: usize) -> &[Piece] {
 }
 
 /// The key of the piece `at` of a file, after a carry of `carry_len` bytes.
-pub fn key(pieces: &[Piece], at: usize, carry_len: usize) -> CutKey {
+pub fn key(pieces: &[FileBlob], at: usize, carry_len: usize) -> CutKey {
     let mut key = [0; 16];
     if carry_len == 0 && at + 1 == pieces.len() {
         // Most files are one blob, whose id is a hash already.
@@ -39,14 +39,14 @@ pub fn key(pieces: &[Piece], at: usize, carry_len: usize) -> CutKey {
     }
     let mut hasher = blake3::Hasher::new();
     hasher.update(&(carry_len as u64).to_le_bytes()).update(&[u8::from(at + 1 == pieces.len())]);
-    for piece in carriers(&pieces[..at], carry_len).iter().chain([&pieces[at]]) {
+    for piece in carry_pieces(&pieces[..at], carry_len).iter().chain([&pieces[at]]) {
         hasher.update(&piece.id.0);
     }
     key.copy_from_slice(&hasher.finalize().as_bytes()[..16]);
     key
 }
 
-impl Cuts {
+impl CutCache {
     /// The chunks, and the length of the carry after them.
     pub fn get(&self, key: &CutKey) -> Option<(&[ChunkId], usize)> {
         let (start, count, carry_len) = *self.cuts.get(key)?;
@@ -62,7 +62,7 @@ impl Cuts {
 
     /// Learns from a file that was imported earlier as `ids` with the lengths `lens`. The chunker cuts as soon
     /// as it has `max_bytes`, so the lengths tell which blob each chunk came with.
-    pub fn learn(&mut self, pieces: &[Piece], ids: &[ChunkId], lens: &[u32], max_bytes: usize) {
+    pub fn learn(&mut self, pieces: &[FileBlob], ids: &[ChunkId], lens: &[u32], max_bytes: usize) {
         let (mut next, mut carry_len) = (0, 0);
         for (at, piece) in pieces.iter().enumerate() {
             let (key, first) = (key(pieces, at, carry_len), next);
@@ -76,14 +76,14 @@ impl Cuts {
     }
 }
 
-/// Predicts which blobs [`Cuts`] will not know, so that they can be fetched ahead: those that have never followed the
+/// Predicts which blobs [`CutCache`] will not know, so that they can be fetched ahead: those that have never followed the
 /// blob before them. A wrong guess costs time only.
 #[derive(Default)]
-pub struct Seams(HashSet<u64>);
+pub struct FetchPredictor(HashSet<u64>);
 
-impl Seams {
+impl FetchPredictor {
     /// Records the pieces of a file, and returns for each whether it will be needed.
-    pub fn needs(&mut self, pieces: &[Piece]) -> Vec<bool> {
+    pub fn needs(&mut self, pieces: &[FileBlob]) -> Vec<bool> {
         let mut needs = vec![false; pieces.len()];
         let mut before = 0u64;
         for (at, piece) in pieces.iter().enumerate() {

@@ -8,13 +8,13 @@ use std::collections::HashMap;
 use std::collections::hash_map::Entry::{Occupied, Vacant};
 
 use crate::remake::import::error::ImportError;
-use crate::remake::import::restic::blobs::Blobs;
-use crate::remake::import::restic::files::Id;
-use crate::remake::import::restic::node::{Node, Trees};
+use crate::remake::import::restic::blobs::BlobIndex;
+use crate::remake::import::restic::files::ResticId;
+use crate::remake::import::restic::node::{ResticNode, ResticTreeReader};
 use crate::sys::error::show_path;
 use crate::sys::path::absolute;
 
-pub struct Layout {
+pub struct RootLayout {
     /// The path components of the directory that restic's root tree represents.
     pub top: Vec<Vec<u8>>,
     /// The sources, as a snapshot's record has them.
@@ -24,19 +24,24 @@ pub struct Layout {
 }
 
 /// The entries of a directory by their names as the record spells them: the real name, and the tree.
-type Names = HashMap<String, (Vec<u8>, Option<Id>)>;
+type DirNames = HashMap<String, (Vec<u8>, Option<ResticId>)>;
 
-struct Search<'s> {
-    blobs: &'s Blobs<'s>,
-    trees: &'s mut Trees,
-    root: Id,
+struct LayoutSearch<'s> {
+    blobs: &'s BlobIndex<'s>,
+    trees: &'s mut ResticTreeReader,
+    root: ResticId,
     /// `None` for a tree that cannot be read.
-    read: HashMap<Id, Option<Names>>,
+    read: HashMap<ResticId, Option<DirNames>>,
 }
 
-pub fn find(blobs: &Blobs<'_>, trees: &mut Trees, root: Id, paths: &[String]) -> Result<Layout, ImportError> {
+pub fn find(
+    blobs: &BlobIndex<'_>,
+    trees: &mut ResticTreeReader,
+    root: ResticId,
+    paths: &[String],
+) -> Result<RootLayout, ImportError> {
     let paths: Vec<Vec<&str>> = paths.iter().map(|path| names(path)).collect();
-    let mut search = Search { blobs, trees, root, read: HashMap::new() };
+    let mut search = LayoutSearch { blobs, trees, root, read: HashMap::new() };
     let first = paths.first().map_or(&[][..], Vec::as_slice);
     let common =
         (0..first.len()).take_while(|at| paths.iter().all(|path| path.get(*at) == first.get(*at))).count();
@@ -48,7 +53,7 @@ pub fn find(blobs: &Blobs<'_>, trees: &mut Trees, root: Id, paths: &[String]) ->
                 let below = search.resolve(&path[depth..])?.unwrap_or_else(|| bytes(&path[depth..]));
                 sources.push([top.clone(), below].concat());
             }
-            return Ok(Layout { top, sources: shown(&sources), is_exact: true });
+            return Ok(RootLayout { top, sources: shown(&sources), is_exact: true });
         }
     }
     let mut sources = Vec::new();
@@ -61,7 +66,7 @@ pub fn find(blobs: &Blobs<'_>, trees: &mut Trees, root: Id, paths: &[String]) ->
         }
     }
     sources.extend(paths.is_empty().then(Vec::new));
-    Ok(Layout { top: Vec::new(), sources: shown(&sources), is_exact: paths.is_empty() })
+    Ok(RootLayout { top: Vec::new(), sources: shown(&sources), is_exact: paths.is_empty() })
 }
 
 fn shown(sources: &[Vec<Vec<u8>>]) -> Vec<String> {
@@ -80,13 +85,13 @@ fn names(path: &str) -> Vec<&str> {
 }
 
 /// A name as Go writes it in JSON: a replacement character for each byte that is not UTF-8.
-fn spelled(name: &[u8]) -> String {
+fn go_json_name(name: &[u8]) -> String {
     name.utf8_chunks()
         .map(|part| part.valid().to_owned() + &"\u{fffd}".repeat(part.invalid().len()))
         .collect()
 }
 
-impl Search<'_> {
+impl LayoutSearch<'_> {
     /// True if the tree is what restic makes of `paths` when its working directory is their first `depth` components.
     fn fits(&mut self, paths: &[Vec<&str>], depth: usize) -> Result<bool, ImportError> {
         if paths.iter().any(|path| path.len() == depth) {
@@ -119,10 +124,10 @@ impl Search<'_> {
         Ok(Some(real))
     }
 
-    fn names(&mut self, tree: Id) -> Result<Option<&Names>, ImportError> {
-        let row = |node: &Node| {
-            let below = if let Node::Directory(_, tree) = node { Some(*tree) } else { None };
-            (spelled(node.name()), (node.name().to_vec(), below))
+    fn names(&mut self, tree: ResticId) -> Result<Option<&DirNames>, ImportError> {
+        let row = |node: &ResticNode| {
+            let below = if let ResticNode::Directory(_, tree) = node { Some(*tree) } else { None };
+            (go_json_name(node.name()), (node.name().to_vec(), below))
         };
         Ok(match self.read.entry(tree) {
             Occupied(known) => known.into_mut().as_ref(),

@@ -12,7 +12,7 @@ use std::path::PathBuf;
 use bytes::Bytes;
 
 use crate::store::error::StoreError;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 use crate::store::{BlockingStore, ObjectMeta};
 
 #[derive(Clone, Debug)]
@@ -24,45 +24,48 @@ impl LinkedDirectory {
     }
 
     fn error(&self, key: &str, action: &'static str, source: io::Error) -> StoreError {
-        StoreError::from_io(&self.location_now(), key, action, source)
+        StoreError::from_io(&self.blocking_location(), key, action, source)
     }
 
-    fn refuse(&self, key: &Key) -> Result<(), StoreError> {
-        Err(StoreError::ReadOnly { location: self.location_now(), key: key.to_string() })
+    fn refuse(&self, key: &ObjectKey) -> Result<(), StoreError> {
+        Err(StoreError::ReadOnly { location: self.blocking_location(), key: key.to_string() })
     }
 }
 
 impl BlockingStore for LinkedDirectory {
-    fn location_now(&self) -> String {
+    fn blocking_location(&self) -> String {
         self.0.to_string_lossy().into_owned()
     }
 
-    fn create_now(&self, key: &Key, _: &Bytes) -> Result<(), StoreError> {
+    fn blocking_create(&self, key: &ObjectKey, _: &Bytes) -> Result<(), StoreError> {
         self.refuse(key)
     }
 
-    fn put_now(&self, key: &Key, _: &Bytes) -> Result<(), StoreError> {
+    fn blocking_put(&self, key: &ObjectKey, _: &Bytes) -> Result<(), StoreError> {
         self.refuse(key)
     }
 
-    fn delete_now(&self, key: &Key) -> Result<(), StoreError> {
+    fn blocking_delete(&self, key: &ObjectKey) -> Result<(), StoreError> {
         self.refuse(key)
     }
 
-    fn get_now(&self, key: &Key, max: u64) -> Result<Bytes, StoreError> {
-        match self.stat_now(key)?.size {
-            size if size > max => {
-                Err(StoreError::TooLarge { location: self.location_now(), key: key.to_string(), size, max })
-            }
-            size => self.get_range_now(key, 0..size),
+    fn blocking_get(&self, key: &ObjectKey, max: u64) -> Result<Bytes, StoreError> {
+        match self.blocking_stat(key)?.size {
+            size if size > max => Err(StoreError::TooLarge {
+                location: self.blocking_location(),
+                key: key.to_string(),
+                size,
+                max,
+            }),
+            size => self.blocking_get_range(key, 0..size),
         }
     }
 
-    fn get_range_now(&self, key: &Key, range: Range<u64>) -> Result<Bytes, StoreError> {
-        let size = self.stat_now(key)?.size;
+    fn blocking_get_range(&self, key: &ObjectKey, range: Range<u64>) -> Result<Bytes, StoreError> {
+        let size = self.blocking_stat(key)?.size;
         if range.start > range.end || range.end > size {
             return Err(StoreError::ShortRead {
-                location: self.location_now(),
+                location: self.blocking_location(),
                 key: key.to_string(),
                 range,
                 size,
@@ -74,7 +77,7 @@ impl BlockingStore for LinkedDirectory {
         read.map(|()| body.into()).map_err(|error| self.error(key.as_str(), "read", error))
     }
 
-    fn stat_now(&self, key: &Key) -> Result<ObjectMeta, StoreError> {
+    fn blocking_stat(&self, key: &ObjectKey) -> Result<ObjectMeta, StoreError> {
         match fs::metadata(self.0.join(key.as_str())) {
             Ok(found) if found.is_file() => {
                 Ok(ObjectMeta { key: key.clone(), size: found.len(), modified: None })
@@ -82,12 +85,12 @@ impl BlockingStore for LinkedDirectory {
             Err(error) if error.kind() != io::ErrorKind::NotADirectory => {
                 Err(self.error(key.as_str(), "read", error))
             }
-            _ => Err(StoreError::NotFound { location: self.location_now(), key: key.to_string() }),
+            _ => Err(StoreError::NotFound { location: self.blocking_location(), key: key.to_string() }),
         }
     }
 
     /// Lists one folder only: those that an import lists have no others below them.
-    fn list_now(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError> {
+    fn blocking_list(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError> {
         let folder = self.0.join(prefix.trim_end_matches('/'));
         let entries = match fs::read_dir(&folder) {
             Ok(entries) => entries,
@@ -99,9 +102,9 @@ impl BlockingStore for LinkedDirectory {
         let mut found = Vec::new();
         for entry in entries {
             let name = entry.map_err(|error| self.error(prefix, "list", error))?.file_name();
-            let Ok(key) = Key::new(format!("{prefix}{}", name.to_string_lossy())) else { continue };
+            let Ok(key) = ObjectKey::new(format!("{prefix}{}", name.to_string_lossy())) else { continue };
             // A dangling link is listed, so that reading it reports the error.
-            found.push(self.stat_now(&key).unwrap_or(ObjectMeta { key, size: 0, modified: None }));
+            found.push(self.blocking_stat(&key).unwrap_or(ObjectMeta { key, size: 0, modified: None }));
         }
         found.sort_unstable_by(|one, other| one.key.cmp(&other.key));
         Ok(found)

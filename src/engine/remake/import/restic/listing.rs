@@ -5,15 +5,15 @@ use serde::Deserialize;
 use crate::base::time::Timestamp;
 use crate::remake::import::error::ImportError;
 use crate::remake::import::identity;
-use crate::remake::import::restic::files::{Files, Id};
+use crate::remake::import::restic::files::{ResticId, ResticRepository};
 use crate::remake::import::restic::node::time;
 use crate::repo::layout::host_for_key;
 use crate::sys::parallel;
 
 #[derive(Deserialize)]
-struct Raw {
+struct RawResticSnapshot {
     time: String,
-    tree: Id,
+    tree: ResticId,
     paths: Option<Vec<String>>,
     hostname: Option<String>,
     username: Option<String>,
@@ -26,8 +26,8 @@ struct Raw {
 }
 
 #[derive(Clone, Debug)]
-pub struct Original {
-    pub id: Id,
+pub struct ResticSnapshot {
+    pub id: ResticId,
     /// Stays the same when restic changes tags, or copies the snapshot to another repository.
     pub identity: String,
     /// With only the characters that a host's name may have here.
@@ -39,26 +39,26 @@ pub struct Original {
     pub excludes: Vec<String>,
     pub(super) user: Option<String>,
     pub(super) owner: (u32, u32),
-    pub(super) tree: Id,
+    pub(super) tree: ResticId,
 }
 
 #[derive(Default)]
-pub struct Listing {
+pub struct ResticSnapshots {
     /// Oldest first.
-    pub snapshots: Vec<Original>,
-    pub unreadable: Vec<(Id, String)>,
+    pub snapshots: Vec<ResticSnapshot>,
+    pub unreadable: Vec<(ResticId, String)>,
 }
 
-impl Listing {
+impl ResticSnapshots {
     /// Call this before the index is read, so that the index has everything that the snapshots need.
-    pub fn read(files: &Files) -> Result<Self, ImportError> {
+    pub fn read(files: &ResticRepository) -> Result<Self, ImportError> {
         let ids = files.list("snapshots/")?;
         if ids.is_empty() && !files.list("index/")?.is_empty() {
             let what = "it has data, but snapshots/ is empty or missing".into();
             return Err(ImportError::Damaged { location: files.location(), what });
         }
-        let read = parallel::try_map(files.at_once(), &ids, |id| {
-            files.read::<Raw>(&format!("snapshots/{id}"), Some(id))
+        let read = parallel::try_map(files.concurrency(), &ids, |id| {
+            files.read::<RawResticSnapshot>(&format!("snapshots/{id}"), Some(id))
         })?;
         let mut listing = Self::default();
         for (id, raw) in ids.into_iter().zip(read) {
@@ -72,10 +72,10 @@ impl Listing {
     }
 }
 
-fn original(id: Id, raw: Raw) -> Result<Original, String> {
+fn original(id: ResticId, raw: RawResticSnapshot) -> Result<ResticSnapshot, String> {
     let time = time(&raw.time).ok_or("its time is not valid")?;
     let (host, paths) = (raw.hostname.unwrap_or_default(), raw.paths.unwrap_or_default());
-    Ok(Original {
+    Ok(ResticSnapshot {
         id,
         identity: identity(&host, time, &[b"restic", &raw.tree.0, paths.join("\0").as_bytes()]),
         host: host_for_key(&host),

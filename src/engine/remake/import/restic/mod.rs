@@ -11,96 +11,96 @@ pub mod address;
 mod blobs;
 mod build;
 mod cuts;
+mod decrypt;
 pub mod files;
 mod layout;
 pub mod linked;
 pub mod listing;
 pub mod node;
 mod resume;
-mod seal;
 mod walk;
 
 use std::collections::HashSet;
 use std::sync::atomic::Ordering;
 
 use crate::base::ids::ChunkKind;
-use crate::base::monitor::{Event, Interrupt};
-use crate::remake::Context;
+use crate::base::monitor::{Interrupt, MonitorEvent};
+use crate::remake::RemakeContext;
 use crate::remake::error::RemakeError;
-use crate::remake::import::known::Known;
-use crate::remake::import::restic::blobs::Blobs;
-use crate::remake::import::restic::build::{Build, Made};
-use crate::remake::import::restic::files::{Files, Id};
-use crate::remake::import::restic::layout::Layout;
-use crate::remake::import::restic::listing::Original;
-use crate::remake::import::restic::resume::Lesson;
-use crate::remake::import::restic::walk::Seen;
-use crate::remake::import::trees::{Directory, Totals};
-use crate::remake::import::{Fate, Outcome, record};
-use crate::remake::rebuild::Loss;
-use crate::remake::sink::{Sink, with_sink};
-use crate::remake::target::{Place, Target};
+use crate::remake::import::history::ImportHistory;
+use crate::remake::import::restic::blobs::BlobIndex;
+use crate::remake::import::restic::build::{ConversionCache, TreeConverter};
+use crate::remake::import::restic::files::{ResticId, ResticRepository};
+use crate::remake::import::restic::layout::RootLayout;
+use crate::remake::import::restic::listing::ResticSnapshot;
+use crate::remake::import::restic::resume::CutLearner;
+use crate::remake::import::restic::walk::WalkCache;
+use crate::remake::import::trees::{ImportTotals, TreeBuilder};
+use crate::remake::import::{ImportOutcome, ImportStatus, record};
+use crate::remake::rebuild::LostEntry;
+use crate::remake::sink::{ChunkSink, with_sink};
+use crate::remake::target::{RemakeSession, RemakeTarget};
 use crate::repo::open::Repository;
 use crate::repo::read::IndexedRepository;
-use crate::repo::snapshot::{Imported, Snapshot};
+use crate::repo::snapshot::{ImportSource, Snapshot};
 use crate::repo::tree::lookup::look_up;
-use crate::repo::tree::{ChunkList, Entry, EntryKind};
+use crate::repo::tree::{ChunkList, EntryKind, TreeEntry};
 use crate::sys::error::show_path;
 use crate::sys::path::absolute;
 
-pub struct Importer<'a> {
-    files: &'a Files,
+pub struct ResticImporter<'a> {
+    files: &'a ResticRepository,
     /// All snapshots of the source.
-    originals: &'a [Original],
-    context: &'a Context<'a>,
+    originals: &'a [ResticSnapshot],
+    context: &'a RemakeContext<'a>,
     interrupt: &'a Interrupt,
-    target: Target<'a>,
-    known: Known,
+    target: RemakeTarget<'a>,
+    known: ImportHistory,
     /// Read when the first snapshot needs it.
-    blobs: Option<Blobs<'a>>,
-    memory: Memory,
+    blobs: Option<BlobIndex<'a>>,
+    cache: ImportCache,
     /// Whether snapshots that were imported before are gone through again, because the target has lost data.
     pub heals: bool,
 }
 
 /// Results cached during this run. They are valid for one epoch: after that, a collection may have deleted chunks.
 #[derive(Default)]
-struct Memory {
+struct ImportCache {
     epoch: u64,
-    seen: Seen,
-    made: Made,
-    learned: HashSet<Id>,
+    seen: WalkCache,
+    converted: ConversionCache,
+    learned: HashSet<ResticId>,
     /// The snapshots that were imported since this cache was created.
-    imported: HashSet<Id>,
+    imported: HashSet<ResticId>,
 }
 
-impl<'a> Importer<'a> {
+impl<'a> ResticImporter<'a> {
     pub fn new(
-        files: &'a Files,
-        originals: &'a [Original],
+        files: &'a ResticRepository,
+        originals: &'a [ResticSnapshot],
         target: Repository,
-        context: &'a Context<'a>,
+        context: &'a RemakeContext<'a>,
         interrupt: &'a Interrupt,
     ) -> Result<Self, RemakeError> {
-        let known = Known::read(&target, context.clock.now())?;
-        let (target, memory) = (Target::new(target, context), Memory::default());
-        Ok(Self { files, originals, context, interrupt, target, known, blobs: None, memory, heals: false })
+        let known = ImportHistory::read(&target, context.clock.now())?;
+        let (target, cache) = (RemakeTarget::new(target, context), ImportCache::default());
+        Ok(Self { files, originals, context, interrupt, target, known, blobs: None, cache, heals: false })
     }
 
     /// Decides whether to import `original`; writes nothing.
-    pub fn plan(&self, original: &Original) -> Outcome {
+    pub fn plan(&self, original: &ResticSnapshot) -> ImportOutcome {
         self.known.plan(&original.identity)
     }
 
     /// Whether `target` has every import's root tree: the only way to notice packs lost with their index.
     pub fn has_roots(&self, target: &IndexedRepository) -> bool {
         let imports = self.originals.iter().filter_map(|one| self.known.get(&one.identity));
-        let mut ids = imports.filter_map(|one| one.root.read()).flat_map(|root| root.ids);
+        let mut ids = imports.filter_map(|one| one.root.decode()).flat_map(|root| root.ids);
         ids.all(|id| target.locate(ChunkKind::Meta, &id).is_ok())
     }
 
     /// The tags of `original` that its import lacks: restic can change tags at any time.
-    pub fn missing_tags<'o>(&self, original: &'o Original) -> Vec<&'o str> {
+    pub fn missing_tags<'o>(&self, original: &'o ResticSnapshot) -> Vec<&'o str> {
         let ours = self.known.get(&original.identity);
         let is_missing = |tag: &&String| ours.is_some_and(|ours| !ours.tags.contains(*tag));
         original.tags.iter().filter(is_missing).map(String::as_str).collect()
@@ -112,26 +112,26 @@ impl<'a> Importer<'a> {
     }
 
     /// Imports `original`, unless that was done before. After an error, call nothing but [`Self::finish`].
-    pub fn import(&mut self, original: &Original) -> Result<Outcome, RemakeError> {
+    pub fn import(&mut self, original: &ResticSnapshot) -> Result<ImportOutcome, RemakeError> {
         let plan = self.plan(original);
         // A rewritten import is not healed, because that would bring back what was removed from it.
         let before = self.known.get(&original.identity).filter(|one| one.replaces.is_none()).cloned();
-        let healed = before.as_ref().filter(|_| self.heals && plan.result == Fate::Present);
-        if plan.result != Fate::Planned && healed.is_none() {
+        let healed = before.as_ref().filter(|_| self.heals && plan.result == ImportStatus::Present);
+        if plan.result != ImportStatus::Planned && healed.is_none() {
             return Ok(plan);
         }
-        let Self { files, originals, context, interrupt, target, known, blobs, memory, .. } = self;
+        let Self { files, originals, context, interrupt, target, known, blobs, cache, .. } = self;
         let blobs = match blobs {
             Some(blobs) => blobs,
-            None => blobs.insert(Blobs::load(files, context.monitor, context.threads)?),
+            None => blobs.insert(BlobIndex::load(files, context.monitor, context.threads)?),
         };
         let earlier = nearest(originals, known, original);
-        let mut result = Ok(Totals::default());
-        let made = target.commit(&original.host, |place| {
-            if memory.epoch != place.epoch {
-                *memory = Memory { epoch: place.epoch, ..Memory::default() };
+        let mut result = Ok(ImportTotals::default());
+        let made = target.commit(&original.host, |session| {
+            if cache.epoch != session.epoch {
+                *cache = ImportCache { epoch: session.epoch, ..ImportCache::default() };
             }
-            let mut run = Run { blobs, memory, place, context, interrupt };
+            let mut run = ResticImport { blobs, cache, session, context, interrupt };
             if let Some((theirs, ours)) = earlier {
                 run.learn(theirs, ours)?;
             }
@@ -148,10 +148,11 @@ impl<'a> Importer<'a> {
         Ok(match (result, made) {
             (Err(why), _) => unreadable(why),
             (Ok(totals), None) if totals.lost == 0 => plan,
-            (Ok(totals), None) => totals.outcome(Fate::Incomplete, before.map(|old| old.id), 0),
+            (Ok(totals), None) => totals.outcome(ImportStatus::Incomplete, before.map(|old| old.id), 0),
             (Ok(totals), Some(new)) => {
-                let outcome = totals.outcome(Fate::Imported, Some(new.id), new.statistics.stored_bytes);
-                memory.imported.insert(original.id);
+                let outcome =
+                    totals.outcome(ImportStatus::Imported, Some(new.id), new.statistics.stored_bytes);
+                cache.imported.insert(original.id);
                 known.replace(new);
                 outcome
             }
@@ -165,18 +166,18 @@ impl<'a> Importer<'a> {
 }
 
 /// The outcome of a snapshot of which nothing can be read.
-pub fn unreadable(why: String) -> Outcome {
-    let mut outcome = Outcome { is_damaged: true, ..Outcome::of(Fate::Unreadable, None) };
-    outcome.lost.add(Loss { path: "/".into(), why });
+pub fn unreadable(why: String) -> ImportOutcome {
+    let mut outcome = ImportOutcome { is_damaged: true, ..ImportOutcome::of(ImportStatus::Unreadable, None) };
+    outcome.lost.add(LostEntry { path: "/".into(), why });
     outcome
 }
 
 /// The imported snapshot that has most in common with `original`: of its host and paths, and near in time.
 fn nearest<'k>(
-    all: &'k [Original],
-    known: &'k Known,
-    original: &Original,
-) -> Option<(&'k Original, &'k Snapshot)> {
+    all: &'k [ResticSnapshot],
+    known: &'k ImportHistory,
+    original: &ResticSnapshot,
+) -> Option<(&'k ResticSnapshot, &'k Snapshot)> {
     let imported = all.iter().filter(|one| one.host == original.host);
     let imported = imported.filter_map(|one| Some((one, known.get(&one.identity)?)));
     imported.min_by_key(|(one, _)| {
@@ -185,58 +186,63 @@ fn nearest<'k>(
 }
 
 /// One attempt at one snapshot.
-struct Run<'r> {
-    blobs: &'r Blobs<'r>,
-    memory: &'r mut Memory,
-    place: &'r Place<'r>,
-    context: &'r Context<'r>,
+struct ResticImport<'r> {
+    blobs: &'r BlobIndex<'r>,
+    cache: &'r mut ImportCache,
+    session: &'r RemakeSession<'r>,
+    context: &'r RemakeContext<'r>,
     interrupt: &'r Interrupt,
 }
 
-impl Run<'_> {
-    fn layout(&mut self, original: &Original) -> Result<Layout, RemakeError> {
-        Ok(layout::find(self.blobs, &mut self.memory.seen.reader, original.tree, &original.paths)?)
+impl ResticImport<'_> {
+    fn layout(&mut self, original: &ResticSnapshot) -> Result<RootLayout, RemakeError> {
+        Ok(layout::find(self.blobs, &mut self.cache.seen.reader, original.tree, &original.paths)?)
     }
 
-    fn learn(&mut self, theirs: &Original, ours: &Snapshot) -> Result<(), RemakeError> {
-        let Some(root) = ours.root.read().filter(|_| !self.memory.imported.contains(&theirs.id)) else {
+    fn learn(&mut self, theirs: &ResticSnapshot, ours: &Snapshot) -> Result<(), RemakeError> {
+        let Some(root) = ours.root.decode().filter(|_| !self.cache.imported.contains(&theirs.id)) else {
             return Ok(());
         };
         let top = absolute(&self.layout(theirs)?.top);
-        let Ok(found) = look_up(&root, &top, |_, list| self.place.indexed.read_tree(list)) else {
+        let Ok(found) = look_up(&root, &top, |_, list| self.session.indexed.read_tree(list)) else {
             return Ok(());
         };
-        let Memory { seen, made, learned, .. } = &mut *self.memory;
-        let mut lesson = Lesson { blobs: self.blobs, place: self.place, seen, cuts: &mut made.cuts, learned };
-        lesson.learn(theirs.tree, found.entry.map_or(root, |entry| entry.chunks), self.interrupt)
+        let ImportCache { seen, converted: made, learned, .. } = &mut *self.cache;
+        let mut learner =
+            CutLearner { blobs: self.blobs, session: self.session, seen, cuts: &mut made.cuts, learned };
+        learner.learn(theirs.tree, found.entry.map_or(root, |entry| entry.chunks), self.interrupt)
     }
 
     /// The record of `original` and its totals, or why its top directory cannot be read.
-    fn convert(&mut self, original: &Original) -> Result<Result<(Snapshot, Totals), String>, RemakeError> {
-        let nodes = match self.memory.seen.reader.read(self.blobs, &original.tree)? {
+    fn convert(
+        &mut self,
+        original: &ResticSnapshot,
+    ) -> Result<Result<(Snapshot, ImportTotals), String>, RemakeError> {
+        let nodes = match self.cache.seen.reader.read(self.blobs, &original.tree)? {
             Ok(nodes) => nodes,
             Err(why) => return Ok(Err(why)),
         };
         let layout = self.layout(original)?;
-        let Self { blobs, memory, place, context, interrupt } = self;
+        let Self { blobs, cache, session, context, interrupt } = self;
         if !layout.is_exact {
-            context.monitor.event(Event::Warning(&format!(
+            context.monitor.event(MonitorEvent::Warning(&format!(
                 "restic's snapshot {} does not say where its relative paths began; they lie at the top of \
                  the snapshot, as restic restores them",
                 original.id.short()
             )));
         }
-        let (Memory { seen, made, .. }, before) = (&mut **memory, blobs.read_bytes.load(Ordering::Relaxed));
-        let (root, totals) = with_sink(place, context.threads, |sink| {
-            let (chunker, monitor, state) = (place.storer.chunker(), context.monitor, Default::default());
-            let mut build = Build { blobs, made, sink: &mut *sink, chunker, monitor, state };
+        let (ImportCache { seen, converted: made, .. }, before) =
+            (&mut **cache, blobs.read_bytes.load(Ordering::Relaxed));
+        let (root, totals) = with_sink(session, context.threads, |sink| {
+            let (chunker, monitor, state) = (session.storer.chunker(), context.monitor, Default::default());
+            let mut build = TreeConverter { blobs, cache: made, sink: &mut *sink, chunker, monitor, state };
             walk::run(blobs, seen, nodes, context.threads, |step| {
-                if interrupt.is_set() { Err(RemakeError::Interrupted) } else { build.take(step) }
+                if interrupt.is_set() { Err(RemakeError::Interrupted) } else { build.apply(step) }
             })?;
             let top = build.finish()?;
-            put_in_place(top, &layout, original, sink)
+            add_ancestors(top, &layout, original, sink)
         })?;
-        let mark = Imported {
+        let mark = ImportSource {
             from: "restic".into(),
             name: original.id.to_string(),
             identity: original.identity.clone(),
@@ -251,18 +257,18 @@ impl Run<'_> {
 
 /// Adds the directories above restic's `top` one, of which restic has recorded nothing. One that is a source
 /// itself becomes private, because its contents may have been.
-fn put_in_place(
-    top: (ChunkList, Totals),
-    layout: &Layout,
-    original: &Original,
-    sink: &mut Sink<'_>,
-) -> Result<(ChunkList, Totals), RemakeError> {
+fn add_ancestors(
+    top: (ChunkList, ImportTotals),
+    layout: &RootLayout,
+    original: &ResticSnapshot,
+    sink: &mut ChunkSink<'_>,
+) -> Result<(ChunkList, ImportTotals), RemakeError> {
     let mut mode = if layout.sources.contains(&show_path(&absolute(&layout.top))) { 0o700 } else { 0o755 };
     layout.top.iter().rev().try_fold(top, |(chunks, totals), name| {
-        let mut above = Directory::default();
+        let mut above = TreeBuilder::default();
         above.totals.add(name, &totals);
-        let bare = Entry::bare(name, EntryKind::Dir, mode, original.owner, original.time);
-        above.push(&Entry { chunks, ..bare })?;
+        let bare = TreeEntry::minimal(name, EntryKind::Dir, mode, original.owner, original.time);
+        above.push(&TreeEntry { chunks, ..bare })?;
         mode = 0o755;
         above.finish(sink)
     })

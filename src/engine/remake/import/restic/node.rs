@@ -10,23 +10,23 @@ use serde::Deserialize;
 
 use crate::base::limits;
 use crate::base::time::Timestamp;
-use crate::remake::import::restic::blobs::{Blobs, Reader, not_indexed};
-use crate::remake::import::restic::files::{Found, Id};
-use crate::repo::tree::{Entry, EntryKind, check_entry};
+use crate::remake::import::restic::blobs::{BlobIndex, BlobReader, not_indexed};
+use crate::remake::import::restic::files::{ReadOutcome, ResticId};
+use crate::repo::tree::{EntryKind, TreeEntry, check_entry};
 
 /// restic records no holes, but cuts long runs of zeros into blobs of this length. They become holes.
 const ZEROS_BYTES: u32 = 512 << 10;
-static ZEROS: LazyLock<Id> = LazyLock::new(|| Id::of(&vec![0; ZEROS_BYTES as usize]));
+static ZEROS: LazyLock<ResticId> = LazyLock::new(|| ResticId::of(&vec![0; ZEROS_BYTES as usize]));
 
 #[derive(Deserialize)]
-struct Tree<'a> {
+struct RawResticTree<'a> {
     #[serde(borrow)]
-    nodes: Option<Vec<Raw<'a>>>,
+    nodes: Option<Vec<RawResticNode<'a>>>,
 }
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct Raw<'a> {
+struct RawResticNode<'a> {
     #[serde(borrow)]
     name: Cow<'a, str>,
     #[serde(rename = "type")]
@@ -45,31 +45,31 @@ struct Raw<'a> {
     links: u64,
     linktarget: Option<String>,
     linktarget_raw: Option<String>,
-    extended_attributes: Option<Vec<Attribute>>,
+    extended_attributes: Option<Vec<ResticXattr>>,
     device: u64,
-    content: Option<Vec<Id>>,
-    subtree: Option<Id>,
+    content: Option<Vec<ResticId>>,
+    subtree: Option<ResticId>,
     error: Option<String>,
 }
 
 #[derive(Deserialize)]
-struct Attribute {
+struct ResticXattr {
     name: String,
     value: Option<String>,
 }
 
 /// A blob in a file.
 #[derive(Clone, Copy, Debug)]
-pub struct Piece {
-    pub id: Id,
+pub struct FileBlob {
+    pub id: ResticId,
     pub offset: u64,
     pub len: u32,
 }
 
-pub enum Node {
-    Directory(Entry, Id),
+pub enum ResticNode {
+    Directory(TreeEntry, ResticId),
     /// Any other entry, with its contents, excluding holes.
-    Leaf(Entry, Vec<Piece>),
+    Leaf(TreeEntry, Vec<FileBlob>),
     /// A node that cannot be converted to an entry.
     Lost {
         name: Vec<u8>,
@@ -78,29 +78,29 @@ pub enum Node {
     },
 }
 
-impl Node {
+impl ResticNode {
     pub fn name(&self) -> &[u8] {
         match self {
-            Node::Directory(entry, _) | Node::Leaf(entry, _) => &entry.name,
-            Node::Lost { name, .. } => name,
+            ResticNode::Directory(entry, _) | ResticNode::Leaf(entry, _) => &entry.name,
+            ResticNode::Lost { name, .. } => name,
         }
     }
 }
 
 /// Gives the length of a blob, if the index has it.
-type LengthOf<'a> = &'a dyn Fn(&Id) -> Option<u32>;
+type LengthOf<'a> = &'a dyn Fn(&ResticId) -> Option<u32>;
 
 /// Reads trees, one after another.
 #[derive(Default)]
-pub struct Trees {
-    reader: Reader,
+pub struct ResticTreeReader {
+    reader: BlobReader,
     /// The number of each device that has hard links.
-    systems: HashMap<u64, u64>,
+    devices: HashMap<u64, u64>,
 }
 
-impl Trees {
+impl ResticTreeReader {
     /// The nodes of the tree `id`, sorted by name.
-    pub(super) fn read(&mut self, blobs: &Blobs<'_>, id: &Id) -> Found<Vec<Node>> {
+    pub(super) fn read(&mut self, blobs: &BlobIndex<'_>, id: &ResticId) -> ReadOutcome<Vec<ResticNode>> {
         Ok(blobs.read_tree(id, &mut self.reader)?.and_then(|json| {
             self.parse(&json, &|id| blobs.len_of(id))
                 .map_err(|error| format!("restic's tree {} is not valid: {error}", id.short()))
@@ -108,46 +108,48 @@ impl Trees {
     }
 
     /// The nodes in the `json` of a tree, sorted by name.
-    pub fn parse(&mut self, json: &[u8], len_of: LengthOf<'_>) -> serde_json::Result<Vec<Node>> {
-        let tree: Tree<'_> = serde_json::from_slice(json)?;
-        let mut nodes: Vec<Node> =
+    pub fn parse(&mut self, json: &[u8], len_of: LengthOf<'_>) -> serde_json::Result<Vec<ResticNode>> {
+        let tree: RawResticTree<'_> = serde_json::from_slice(json)?;
+        let mut nodes: Vec<ResticNode> =
             tree.nodes.into_iter().flatten().map(|raw| self.node(raw, len_of)).collect();
         nodes.sort_by(|one, other| one.name().cmp(other.name()));
         for at in (1..nodes.len()).rev() {
             if nodes[at].name() == nodes[at - 1].name() {
                 let why = "its directory has this name twice; the first is kept".into();
-                nodes[at] = Node::Lost { name: nodes[at].name().to_vec(), why, is_damage: false };
+                nodes[at] = ResticNode::Lost { name: nodes[at].name().to_vec(), why, is_damage: false };
             }
         }
         Ok(nodes)
     }
 
-    fn node(&mut self, mut raw: Raw<'_>, len_of: LengthOf<'_>) -> Node {
+    fn node(&mut self, mut raw: RawResticNode<'_>, len_of: LengthOf<'_>) -> ResticNode {
         let name = unquote(&raw.name).unwrap_or_else(|| raw.name.as_bytes().to_vec());
         let mut entry = match entry(&name, &mut raw) {
             Ok(entry) => entry,
-            Err(why) => return Node::Lost { name, why: why.into(), is_damage: false },
+            Err(why) => return ResticNode::Lost { name, why: why.into(), is_damage: false },
         };
         match (entry.kind, raw.subtree) {
-            (EntryKind::Dir, Some(tree)) => Node::Directory(entry, tree),
-            (EntryKind::Dir, None) => Node::Lost { name, why: "it has no tree".into(), is_damage: true },
+            (EntryKind::Dir, Some(tree)) => ResticNode::Directory(entry, tree),
+            (EntryKind::Dir, None) => {
+                ResticNode::Lost { name, why: "it has no tree".into(), is_damage: true }
+            }
             (EntryKind::File, _) => {
                 if raw.links > 1 {
-                    let next = self.systems.len() as u64;
-                    entry.hardlink = Some((*self.systems.entry(raw.device_id).or_insert(next), raw.inode));
+                    let next = self.devices.len() as u64;
+                    entry.hardlink = Some((*self.devices.entry(raw.device_id).or_insert(next), raw.inode));
                 }
                 match pieces(&mut entry, &raw, len_of) {
-                    Ok(pieces) => Node::Leaf(entry, pieces),
-                    Err(why) => Node::Lost { name, why, is_damage: true },
+                    Ok(pieces) => ResticNode::Leaf(entry, pieces),
+                    Err(why) => ResticNode::Lost { name, why, is_damage: true },
                 }
             }
-            _ => Node::Leaf(entry, Vec::new()),
+            _ => ResticNode::Leaf(entry, Vec::new()),
         }
     }
 }
 
 /// The entry of `raw`, without its contents.
-fn entry(name: &[u8], raw: &mut Raw<'_>) -> Result<Entry, &'static str> {
+fn entry(name: &[u8], raw: &mut RawResticNode<'_>) -> Result<TreeEntry, &'static str> {
     let kind = match raw.kind {
         "file" => EntryKind::File,
         "dir" => EntryKind::Dir,
@@ -161,7 +163,7 @@ fn entry(name: &[u8], raw: &mut Raw<'_>) -> Result<Entry, &'static str> {
     let special = [(23, 0o4000), (22, 0o2000), (20, 0o1000)].map(|(bit, own)| (raw.mode >> bit & 1) * own);
     let mode = raw.mode & 0o777 | special.iter().sum::<u32>();
     let mtime = raw.mtime.map_or(Some(Timestamp::default()), time).ok_or("its time is not valid")?;
-    let mut entry = Entry::bare(name, kind, mode, (raw.uid, raw.gid), mtime);
+    let mut entry = TreeEntry::minimal(name, kind, mode, (raw.uid, raw.gid), mtime);
     // Without --with-atime, restic repeats the other time.
     entry.atime = raw.atime.filter(|_| raw.atime != raw.mtime).and_then(time);
     let given = |text: &mut Option<String>| text.take().filter(|text| !text.is_empty());
@@ -175,7 +177,7 @@ fn entry(name: &[u8], raw: &mut Raw<'_>) -> Result<Entry, &'static str> {
     if matches!(kind, EntryKind::CharDev | EntryKind::BlockDev) {
         entry.device = Some((rustix::fs::major(raw.device), rustix::fs::minor(raw.device)));
     }
-    for Attribute { name, value } in raw.extended_attributes.take().unwrap_or_default() {
+    for ResticXattr { name, value } in raw.extended_attributes.take().unwrap_or_default() {
         entry.xattrs.push((name.into_bytes(), decode(&value.unwrap_or_default())?));
     }
     entry.xattrs.sort();
@@ -190,7 +192,11 @@ fn entry(name: &[u8], raw: &mut Raw<'_>) -> Result<Entry, &'static str> {
 }
 
 /// The blobs of a file. Sets the size and holes of its `entry`.
-fn pieces(entry: &mut Entry, raw: &Raw<'_>, len_of: LengthOf<'_>) -> Result<Vec<Piece>, String> {
+fn pieces(
+    entry: &mut TreeEntry,
+    raw: &RawResticNode<'_>,
+    len_of: LengthOf<'_>,
+) -> Result<Vec<FileBlob>, String> {
     let content = raw.content.as_deref().unwrap_or_default();
     if content.is_empty() && raw.size > 0 {
         return Err("restic has its length, but not its contents".into());
@@ -201,7 +207,7 @@ fn pieces(entry: &mut Entry, raw: &Raw<'_>, len_of: LengthOf<'_>) -> Result<Vec<
         let len = if is_hole { ZEROS_BYTES } else { len_of(id).ok_or_else(|| not_indexed(id))? };
         entry.size += u64::from(len);
         match entry.holes.last_mut() {
-            _ if !is_hole => pieces.push(Piece { id: *id, offset, len }),
+            _ if !is_hole => pieces.push(FileBlob { id: *id, offset, len }),
             Some((start, length)) if *start + *length == offset => *length += u64::from(len),
             _ => entry.holes.push((offset, u64::from(len))),
         }

@@ -7,26 +7,31 @@ use std::collections::HashSet;
 
 use crate::base::monitor::Interrupt;
 use crate::remake::error::RemakeError;
-use crate::remake::import::restic::blobs::Blobs;
-use crate::remake::import::restic::cuts::Cuts;
-use crate::remake::import::restic::files::Id;
-use crate::remake::import::restic::node::{Node, Piece};
-use crate::remake::import::restic::walk::Seen;
-use crate::remake::target::Place;
-use crate::repo::tree::{ChunkList, Entry, EntryKind};
+use crate::remake::import::restic::blobs::BlobIndex;
+use crate::remake::import::restic::cuts::CutCache;
+use crate::remake::import::restic::files::ResticId;
+use crate::remake::import::restic::node::{FileBlob, ResticNode};
+use crate::remake::import::restic::walk::WalkCache;
+use crate::remake::target::RemakeSession;
+use crate::repo::tree::{ChunkList, EntryKind, TreeEntry};
 
-pub struct Lesson<'l> {
-    pub blobs: &'l Blobs<'l>,
-    pub place: &'l Place<'l>,
-    pub seen: &'l mut Seen,
-    pub cuts: &'l mut Cuts,
+pub struct CutLearner<'l> {
+    pub blobs: &'l BlobIndex<'l>,
+    pub session: &'l RemakeSession<'l>,
+    pub seen: &'l mut WalkCache,
+    pub cuts: &'l mut CutCache,
     /// restic's trees that were learned from.
-    pub learned: &'l mut HashSet<Id>,
+    pub learned: &'l mut HashSet<ResticId>,
 }
 
-impl Lesson<'_> {
+impl CutLearner<'_> {
     /// Learns from restic's tree `theirs`, which was imported as `ours`.
-    pub fn learn(&mut self, theirs: Id, ours: ChunkList, interrupt: &Interrupt) -> Result<(), RemakeError> {
+    pub fn learn(
+        &mut self,
+        theirs: ResticId,
+        ours: ChunkList,
+        interrupt: &Interrupt,
+    ) -> Result<(), RemakeError> {
         let mut open = vec![(theirs, ours)];
         while let Some((theirs, ours)) = open.pop() {
             if interrupt.is_set() {
@@ -35,17 +40,17 @@ impl Lesson<'_> {
             if self.seen.trees.contains(&theirs) || !self.learned.insert(theirs) {
                 continue;
             }
-            let entries = self.place.indexed.read_tree(&ours).unwrap_or_default();
+            let entries = self.session.indexed.read_tree(&ours).unwrap_or_default();
             // In reverse, so that directories come off the stack in the order in which they are stored.
             for node in self.seen.reader.read(self.blobs, &theirs)?.unwrap_or_default().into_iter().rev() {
                 let Ok(at) = entries.binary_search_by(|entry| entry.name.as_slice().cmp(node.name())) else {
                     continue;
                 };
                 match (node, &entries[at]) {
-                    (Node::Directory(_, tree), own) if own.kind == EntryKind::Dir => {
+                    (ResticNode::Directory(_, tree), own) if own.kind == EntryKind::Dir => {
                         open.push((tree, own.chunks.clone()))
                     }
-                    (Node::Leaf(entry, pieces), own) => _ = self.file(&entry, &pieces, own),
+                    (ResticNode::Leaf(entry, pieces), own) => _ = self.file(&entry, &pieces, own),
                     _ => {}
                 }
             }
@@ -53,18 +58,18 @@ impl Lesson<'_> {
         Ok(())
     }
 
-    fn file(&mut self, theirs: &Entry, pieces: &[Piece], ours: &Entry) -> Option<()> {
-        let facts = |entry: &Entry| (entry.kind, entry.size, entry.mtime);
+    fn file(&mut self, theirs: &TreeEntry, pieces: &[FileBlob], ours: &TreeEntry) -> Option<()> {
+        let facts = |entry: &TreeEntry| (entry.kind, entry.size, entry.mtime);
         if facts(theirs) != facts(ours) || theirs.holes != ours.holes || ours.fault.is_some() {
             return None;
         }
-        let Place { indexed, storer, .. } = self.place;
+        let RemakeSession { indexed, storer, .. } = self.session;
         let ids = indexed.resolve(&ours.chunks).ok()?;
         let lens = ids.iter().map(|id| indexed.index().len_of(id).filter(|_| storer.has(id)));
         let lens: Vec<u32> = lens.collect::<Option<_>>()?;
         if lens.iter().copied().map(u64::from).sum::<u64>() == theirs.content_bytes() {
             self.cuts.learn(pieces, &ids, &lens, storer.chunker().max_bytes());
-            self.seen.seams.needs(pieces);
+            self.seen.predictor.needs(pieces);
         }
         Some(())
     }

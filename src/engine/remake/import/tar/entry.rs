@@ -9,40 +9,40 @@ use base64::engine::general_purpose::STANDARD_NO_PAD;
 use crate::base::hex::percent_decode;
 use crate::base::time::Timestamp;
 use crate::remake::import::tar::header::{decimal, time};
-use crate::remake::import::tar::members::Member;
-use crate::repo::tree::{Entry, EntryKind};
+use crate::remake::import::tar::members::TarMember;
+use crate::repo::tree::{EntryKind, TreeEntry};
 use crate::sys::meta::acl::{self, ACCESS_ACL, DEFAULT_ACL};
-use crate::sys::meta::owners::Owners;
+use crate::sys::meta::owners::OwnerCache;
 
-pub enum Meaning {
+pub enum ParsedMember {
     /// Without name and contents.
-    Entry(Box<Entry>),
+    Entry(Box<TreeEntry>),
     /// Another name of the member with this path.
     Link(Vec<u8>),
     /// The label of a volume, which is no file.
     Label,
 }
 
-pub fn path(member: &Member) -> Vec<u8> {
+pub fn path(member: &TarMember) -> Vec<u8> {
     let recorded = member.records.get("GNU.sparse.name").or(member.records.get("path"));
     recorded.map_or_else(|| member.header.path(), <[u8]>::to_vec)
 }
 
 /// What `member` stands for, or why it cannot be imported.
-pub fn meaning(member: &Member, owners: &Owners) -> Result<Meaning, &'static str> {
-    let Member { header, records, .. } = member;
+pub fn parse_member(member: &TarMember, owners: &OwnerCache) -> Result<ParsedMember, &'static str> {
+    let TarMember { header, records, .. } = member;
     let text = |key: &str, field: Range<usize>| records.get(key).unwrap_or(header.text(field));
     let kind = match header.kind() {
         b'0' | 0 if path(member).ends_with(b"/") => EntryKind::Dir,
         b'0' | 0 | b'7' | b'S' => EntryKind::File,
-        b'1' => return Ok(Meaning::Link(text("linkpath", 157..257).to_vec())),
+        b'1' => return Ok(ParsedMember::Link(text("linkpath", 157..257).to_vec())),
         b'2' => EntryKind::Symlink,
         b'3' => EntryKind::CharDev,
         b'4' => EntryKind::BlockDev,
         // Incremental archives have `D`, with a list of names as data.
         b'5' | b'D' => EntryKind::Dir,
         b'6' => EntryKind::Fifo,
-        b'V' => return Ok(Meaning::Label),
+        b'V' => return Ok(ParsedMember::Label),
         b'M' => return Err("it is the rest of a file that begins in another volume"),
         _ => return Err("it is of an unknown kind"),
     };
@@ -53,7 +53,7 @@ pub fn meaning(member: &Member, owners: &Owners) -> Result<Meaning, &'static str
     let whole = || Some(Timestamp { seconds: header.number(136..148)?, nanos: 0 });
     let mtime = records.get("mtime").map_or_else(whole, time).ok_or("its time is not valid")?;
     let owner = (small("uid", 108..116)?, small("gid", 116..124)?);
-    let mut entry = Entry::bare(b"", kind, small("mode", 100..108)? & 0o7777, owner, mtime);
+    let mut entry = TreeEntry::minimal(b"", kind, small("mode", 100..108)? & 0o7777, owner, mtime);
     let name = |key, field| String::from_utf8(text(key, field).to_vec()).ok().filter(|name| !name.is_empty());
     if header.is_ustar() {
         (entry.user, entry.group) = (name("uname", 265..297), name("gname", 297..329));
@@ -67,10 +67,10 @@ pub fn meaning(member: &Member, owners: &Owners) -> Result<Meaning, &'static str
         _ => {}
     }
     add_attributes(&mut entry, member, owners);
-    Ok(Meaning::Entry(Box::new(entry)))
+    Ok(ParsedMember::Entry(Box::new(entry)))
 }
 
-fn add_attributes(entry: &mut Entry, member: &Member, owners: &Owners) {
+fn add_attributes(entry: &mut TreeEntry, member: &TarMember, owners: &OwnerCache) {
     let mut found: BTreeMap<Vec<u8>, Vec<u8>> = BTreeMap::new();
     let decoded =
         |name: &[u8]| str::from_utf8(name).ok().and_then(percent_decode).unwrap_or_else(|| name.to_vec());

@@ -7,9 +7,9 @@ use crate::base::time::Timestamp;
 pub const BLOCK_BYTES: usize = 512;
 const CHECKSUM: Range<usize> = 148..156;
 
-pub struct Header(pub [u8; BLOCK_BYTES]);
+pub struct TarHeader(pub [u8; BLOCK_BYTES]);
 
-impl Header {
+impl TarHeader {
     pub fn is_zeros(&self) -> bool {
         self.0.iter().all(|byte| *byte == 0)
     }
@@ -71,9 +71,9 @@ pub fn until_nul(bytes: &[u8]) -> &[u8] {
 
 /// Keys and values, in their order: sparse files of format 0.0 repeat keys.
 #[derive(Clone, Default)]
-pub struct Records(pub Vec<(Vec<u8>, Vec<u8>)>);
+pub struct PaxRecords(pub Vec<(Vec<u8>, Vec<u8>)>);
 
-impl Records {
+impl PaxRecords {
     /// Adds the records in `data`, each `LENGTH KEY=VALUE` and a line feed; `None` if they are malformed.
     pub fn add(&mut self, mut data: &[u8]) -> Option<()> {
         while data.first().is_some_and(|byte| *byte != 0) {

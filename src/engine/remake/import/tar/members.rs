@@ -5,7 +5,7 @@
 
 use std::io::{self, Read};
 
-use crate::remake::import::tar::header::{BLOCK_BYTES, Header, Records, decimal, until_nul};
+use crate::remake::import::tar::header::{BLOCK_BYTES, PaxRecords, TarHeader, decimal, until_nul};
 
 /// Maximum bytes of long names and pax records of one member.
 const RECORDS_MAX_BYTES: u64 = 8 << 20;
@@ -14,19 +14,19 @@ const EXTENTS_MAX: usize = 4 << 20;
 /// The records that may stand once for all later members.
 const GLOBAL: [&str; 5] = ["uid", "gid", "uname", "gname", "mtime"];
 
-pub struct Member {
-    pub header: Header,
+pub struct TarMember {
+    pub header: TarHeader,
     /// With GNU's long names as `path` and `linkpath`.
-    pub records: Records,
+    pub records: PaxRecords,
     /// The length of the file, with its holes.
     pub size: u64,
     /// Offset and length of each data extent. They follow each other in the stream.
     pub extents: Vec<(u64, u64)>,
 }
 
-pub struct Members<R> {
+pub struct TarReader<R> {
     input: R,
-    global: Records,
+    global: PaxRecords,
     /// Bytes of the current member that are not read yet, and of the padding after them.
     left: u64,
     padding: u64,
@@ -38,21 +38,21 @@ fn damage(what: &str) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, what)
 }
 
-fn cut_off() -> io::Error {
+fn truncated() -> io::Error {
     damage("it is cut off")
 }
 
-impl<R: Read> Members<R> {
+impl<R: Read> TarReader<R> {
     pub fn new(input: R) -> Self {
-        Self { input, global: Records::default(), left: 0, padding: 0, has_trailer: false }
+        Self { input, global: PaxRecords::default(), left: 0, padding: 0, has_trailer: false }
     }
 
     /// The next member, whose data is then read from `self`. Archives that were joined count as one.
-    pub fn next_member(&mut self) -> io::Result<Option<Member>> {
+    pub fn next_member(&mut self) -> io::Result<Option<TarMember>> {
         let (mut records, mut bytes) = (self.global.clone(), 0u64);
         loop {
             let Some(header) = self.header()? else {
-                return if bytes == 0 { Ok(None) } else { Err(cut_off()) };
+                return if bytes == 0 { Ok(None) } else { Err(truncated()) };
             };
             let size = header.number(124..136).and_then(|size| u64::try_from(size).ok());
             let size = size.ok_or_else(|| damage("a member has no valid size"))?;
@@ -73,7 +73,7 @@ impl<R: Read> Members<R> {
             }
             if header.kind() == b'g' {
                 let value = |key: &&str| Some((key.as_bytes().to_vec(), records.get(key)?.to_vec()));
-                self.global = Records(GLOBAL.iter().filter_map(value).collect());
+                self.global = PaxRecords(GLOBAL.iter().filter_map(value).collect());
                 (records, bytes) = (self.global.clone(), 0);
             }
         }
@@ -84,15 +84,15 @@ impl<R: Read> Members<R> {
     }
 
     /// The next block; `None` if the stream ends before or inside it.
-    fn block(&mut self) -> io::Result<Option<Header>> {
+    fn block(&mut self) -> io::Result<Option<TarHeader>> {
         let mut block = Vec::with_capacity(BLOCK_BYTES);
         self.input.by_ref().take(BLOCK_BYTES as u64).read_to_end(&mut block)?;
-        Ok(block.try_into().ok().map(Header))
+        Ok(block.try_into().ok().map(TarHeader))
     }
 
     /// Skips to the next header. Only zeros mark the end, so a stream that just stops is incomplete.
-    fn header(&mut self) -> io::Result<Option<Header>> {
-        self.left = self.left.checked_add(std::mem::take(&mut self.padding)).ok_or_else(cut_off)?;
+    fn header(&mut self) -> io::Result<Option<TarHeader>> {
+        self.left = self.left.checked_add(std::mem::take(&mut self.padding)).ok_or_else(truncated)?;
         io::copy(self, &mut io::sink())?;
         let mut zeros = 0u64;
         loop {
@@ -106,13 +106,13 @@ impl<R: Read> Members<R> {
                     self.has_trailer = true;
                     return Ok(None);
                 }
-                None if zeros == 0 => return Err(cut_off()),
+                None if zeros == 0 => return Err(truncated()),
                 None => return Ok(None),
             }
         }
     }
 
-    fn member(&mut self, header: Header, records: Records, size: u64) -> io::Result<Member> {
+    fn member(&mut self, header: TarHeader, records: PaxRecords, size: u64) -> io::Result<TarMember> {
         let wrong = || damage("the size or map of a file is not valid");
         let number = |key: &str| records.get(key).map(|text| decimal(text).ok_or_else(wrong)).transpose();
         let stored = if (b'1'..=b'6').contains(&header.kind()) { 0 } else { number("size")?.unwrap_or(size) };
@@ -139,18 +139,18 @@ impl<R: Read> Members<R> {
         {
             return Err(wrong());
         }
-        Ok(Member { header, records, size, extents })
+        Ok(TarMember { header, records, size, extents })
     }
 
     /// The map in a header of GNU's own format, and in the blocks that continue it.
-    fn gnu_map(&mut self, header: &Header) -> io::Result<Option<Vec<u64>>> {
-        let fields = |block: &Header, start: usize, count: usize| -> Vec<Option<u64>> {
+    fn gnu_map(&mut self, header: &TarHeader) -> io::Result<Option<Vec<u64>>> {
+        let fields = |block: &TarHeader, start: usize, count: usize| -> Vec<Option<u64>> {
             let field = |at: usize| block.number(start + 12 * at..start + 12 * at + 12)?.try_into().ok();
             (0..2 * count).map(field).collect()
         };
         let (mut numbers, mut continues) = (fields(header, 386, 4), header.0[482] != 0);
         while continues && numbers.len() <= 2 * EXTENTS_MAX {
-            let block = self.block()?.ok_or_else(cut_off)?;
+            let block = self.block()?.ok_or_else(truncated)?;
             numbers.extend(fields(&block, 0, 21));
             continues = block.0[504] != 0;
         }
@@ -181,7 +181,7 @@ impl<R: Read> Members<R> {
 }
 
 /// The map of the formats 0.1, which has one record, and 0.0, which has one for each number.
-fn recorded_map(records: &Records) -> Option<Vec<u64>> {
+fn recorded_map(records: &PaxRecords) -> Option<Vec<u64>> {
     if let Some(map) = records.get("GNU.sparse.map") {
         return map.split(|byte| *byte == b',').map(decimal).collect();
     }
@@ -190,7 +190,7 @@ fn recorded_map(records: &Records) -> Option<Vec<u64>> {
 }
 
 /// Reads the data of the current member.
-impl<R: Read> Read for Members<R> {
+impl<R: Read> Read for TarReader<R> {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
         let wanted = into.len().min(usize::try_from(self.left).unwrap_or(usize::MAX));
         if wanted == 0 {
@@ -198,6 +198,6 @@ impl<R: Read> Read for Members<R> {
         }
         let len = self.input.read(&mut into[..wanted])?;
         self.left -= len as u64;
-        if len == 0 { Err(cut_off()) } else { Ok(len) }
+        if len == 0 { Err(truncated()) } else { Ok(len) }
     }
 }

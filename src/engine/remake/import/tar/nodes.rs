@@ -2,47 +2,47 @@
 
 use std::hash::{BuildHasher as _, RandomState};
 
-use crate::repo::tree::{Entry, EntryKind, TreeError, decode_entry, encode_entry};
-use crate::sys::table::Table;
+use crate::repo::tree::{EntryKind, TreeEntry, TreeError, decode_entry, encode_entry};
+use crate::sys::spill_vec::SpillVec;
 
 /// The number of `/`. That is nobody's child, so in a link it stands for none.
 pub const ROOT: usize = 0;
 
 const TAG_BITS: u32 = 24;
 
-/// A start and an end in [`Nodes::text`].
-type Stretch = (usize, usize);
+/// A start and an end in [`TarNodes::text`].
+type TextRange = (usize, usize);
 
 #[derive(Clone, Copy, Default)]
-struct Node {
+struct TarNode {
     parent: usize,
-    name: Stretch,
+    name: TextRange,
     /// Its line in a tree; empty for a directory that is no member itself.
-    line: Stretch,
+    line: TextRange,
     is_leaf: bool,
     last_child: usize,
     earlier_sibling: usize,
 }
 
 /// Each node has a higher number than its directory.
-pub struct Nodes {
-    rows: Table<Node>,
-    text: Table<u8>,
+pub struct TarNodes {
+    rows: SpillVec<TarNode>,
+    text: SpillVec<u8>,
     /// The nodes by parent and name, with linear probing: each number with [`TAG_BITS`] of its hash below it. They are
     /// accessed randomly, so they stay in memory, at about 12 bytes a node.
     slots: Vec<u64>,
     hasher: RandomState,
 }
 
-impl Nodes {
+impl TarNodes {
     pub fn new() -> Self {
         let mut nodes = Self {
-            rows: Table::default(),
-            text: Table::default(),
+            rows: SpillVec::default(),
+            text: SpillVec::default(),
             slots: Vec::new(),
             hasher: RandomState::new(),
         };
-        nodes.rows.push(Node::default());
+        nodes.rows.push(TarNode::default());
         nodes.rehash();
         nodes
     }
@@ -60,19 +60,19 @@ impl Nodes {
     }
 
     pub fn is_member(&self, at: usize) -> bool {
-        self.rows[at].line != Stretch::default()
+        self.rows[at].line != TextRange::default()
     }
 
     pub fn has_children(&self, at: usize) -> bool {
         self.rows[at].last_child != ROOT
     }
 
-    pub fn entry(&self, at: usize) -> Result<Option<Entry>, TreeError> {
+    pub fn entry(&self, at: usize) -> Result<Option<TreeEntry>, TreeError> {
         let line = &self.text[self.rows[at].line.0..self.rows[at].line.1];
         self.is_member(at).then(|| decode_entry(line, 1)).transpose()
     }
 
-    pub fn set_entry(&mut self, at: usize, entry: &Entry) -> Result<(), TreeError> {
+    pub fn set_entry(&mut self, at: usize, entry: &TreeEntry) -> Result<(), TreeError> {
         let mut line = Vec::new();
         encode_entry(entry, &mut line)?;
         self.rows[at].line = self.keep(&line);
@@ -102,7 +102,7 @@ impl Nodes {
         let new = self.count();
         let (name, earlier_sibling) =
             (self.keep(name), std::mem::replace(&mut self.rows[parent].last_child, new));
-        self.rows.push(Node { parent, name, earlier_sibling, ..Node::default() });
+        self.rows.push(TarNode { parent, name, earlier_sibling, ..TarNode::default() });
         self.slots[slot] = (new as u64) << TAG_BITS | tag;
         if self.count() * 8 > self.slots.len() * 7 {
             self.rehash();
@@ -110,7 +110,7 @@ impl Nodes {
         new
     }
 
-    fn keep(&mut self, bytes: &[u8]) -> Stretch {
+    fn keep(&mut self, bytes: &[u8]) -> TextRange {
         self.text.extend_from_slice(bytes);
         (self.text.len() - bytes.len(), self.text.len())
     }

@@ -9,10 +9,10 @@ use crate::backup::error::BackupError;
 use crate::base::limits;
 use crate::base::time::Timestamp;
 use crate::remake::error::RemakeError;
-use crate::remake::import::tar::nodes::{Nodes, ROOT};
-use crate::remake::import::trees::{Directory, Totals};
-use crate::remake::sink::Sink;
-use crate::repo::tree::{ChunkList, Entry, EntryKind, check_entry};
+use crate::remake::import::tar::nodes::{ROOT, TarNodes};
+use crate::remake::import::trees::{ImportTotals, TreeBuilder};
+use crate::remake::sink::ChunkSink;
+use crate::repo::tree::{ChunkList, EntryKind, TreeEntry, check_entry};
 use crate::sys::error::show_path;
 use crate::sys::path::{absolute, names_in};
 use crate::sys::process;
@@ -22,8 +22,8 @@ const SOURCES_MAX: usize = 10_000;
 
 const UNFIT: &str = "its attributes do not fit into a snapshot";
 
-pub struct Tree {
-    nodes: Nodes,
+pub struct TarTree {
+    nodes: TarNodes,
     /// The node that the archive's root maps to.
     top: usize,
     top_names: Vec<Vec<u8>>,
@@ -31,10 +31,10 @@ pub struct Tree {
     pub members: u64,
 }
 
-impl Tree {
+impl TarTree {
     pub fn new(top: &[u8]) -> Self {
         let top_names: Vec<Vec<u8>> = names_in(top).map(<[u8]>::to_vec).collect();
-        let mut nodes = Nodes::new();
+        let mut nodes = TarNodes::new();
         let top = top_names.iter().fold(ROOT, |at, name| nodes.find_or_add(at, name));
         Self { nodes, top, top_names, links: 0, members: 0 }
     }
@@ -46,7 +46,7 @@ impl Tree {
     }
 
     /// Puts `entry` at `path`, in the place of an earlier member of that name, as unpacking would.
-    pub fn insert(&mut self, path: &[u8], mut entry: Entry) -> Result<(), &'static str> {
+    pub fn insert(&mut self, path: &[u8], mut entry: TreeEntry) -> Result<(), &'static str> {
         let names: Vec<&[u8]> = names_in(path).collect();
         if names.contains(&&b".."[..]) {
             return Err("its path has `..`, which could lead out of the archive");
@@ -118,21 +118,25 @@ impl Tree {
     }
 
     /// Stores all directories. Those that are no members get the time `time`.
-    pub fn store(&self, time: Timestamp, sink: &mut Sink<'_>) -> Result<(ChunkList, Totals), RemakeError> {
-        let mut stored: BTreeMap<usize, (ChunkList, Totals)> = BTreeMap::new();
+    pub fn store(
+        &self,
+        time: Timestamp,
+        sink: &mut ChunkSink<'_>,
+    ) -> Result<(ChunkList, ImportTotals), RemakeError> {
+        let mut stored: BTreeMap<usize, (ChunkList, ImportTotals)> = BTreeMap::new();
         for at in (0..self.nodes.count()).rev().filter(|at| self.nodes.is_directory(*at)) {
-            let mut directory = Directory::default();
+            let mut directory = TreeBuilder::default();
             for child in self.nodes.children(at) {
                 let name = self.nodes.name(child);
                 let failed = |source| BackupError::Tree { path: show_path(name), source };
-                let made = || Entry::bare(name, EntryKind::Dir, 0o755, process::own_ids(), time);
+                let made = || TreeEntry::minimal(name, EntryKind::Dir, 0o755, process::own_ids(), time);
                 let mut entry = self.nodes.entry(child).map_err(failed)?.unwrap_or_else(made);
                 if let Some((chunks, totals)) = stored.remove(&child) {
                     directory.totals.add(name, &totals);
                     entry.chunks = chunks;
                 }
                 if let Some(fault) = &entry.fault {
-                    directory.totals.lose(name, fault.clone(), false);
+                    directory.totals.add_loss(name, fault.clone(), false);
                 }
                 directory.push(&entry)?;
             }

@@ -6,7 +6,7 @@ use flate2::bufread::GzDecoder;
 
 use crate::compress::foreign_decoder;
 use crate::remake::import::error::ImportError;
-use crate::remake::import::tar::header::{BLOCK_BYTES, Header};
+use crate::remake::import::tar::header::{BLOCK_BYTES, TarHeader};
 
 const BUFFER_BYTES: usize = 256 << 10;
 /// Compressors that are not built in, by their magic numbers.
@@ -22,7 +22,7 @@ pub fn open<'i>(input: Box<dyn Read + 'i>, name: &str) -> Result<Box<dyn Read + 
     }
     let plain: Box<dyn Read + 'i> = match head.as_slice() {
         [] => return Err(ImportError::Empty { name: name.to_owned() }),
-        [0x1f, 0x8b, ..] => Box::new(Gzip(Some(GzDecoder::new(input)))),
+        [0x1f, 0x8b, ..] => Box::new(PaddedGzipReader(Some(GzDecoder::new(input)))),
         // A frame, or a skippable one as pzstd begins with.
         [0x28, 0xb5, 0x2f, 0xfd, ..] | [0x50..=0x5f, 0x2a, 0x4d, 0x18, ..] => {
             Box::new(foreign_decoder(input).map_err(failed)?)
@@ -49,13 +49,13 @@ fn peek<'i>(mut input: Box<dyn Read + 'i>) -> io::Result<(Vec<u8>, impl BufRead 
 }
 
 fn is_tar(head: &[u8]) -> bool {
-    head.try_into().map(Header).is_ok_and(|header| header.is_valid() || header.is_zeros())
+    head.try_into().map(TarHeader).is_ok_and(|header| header.is_valid() || header.is_zeros())
 }
 
 /// Any number of gzip members. Unlike `MultiGzDecoder`, it accepts the zeros that tar pads a pipe with.
-struct Gzip<R>(Option<GzDecoder<R>>);
+struct PaddedGzipReader<R>(Option<GzDecoder<R>>);
 
-impl<R: BufRead> Read for Gzip<R> {
+impl<R: BufRead> Read for PaddedGzipReader<R> {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
         while let Some(member) = self.0.as_mut().filter(|_| !into.is_empty()) {
             let len = member.read(into)?;

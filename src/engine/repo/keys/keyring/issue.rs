@@ -6,12 +6,12 @@ use crate::base::time::Timestamp;
 use crate::crypto::derive::{dedup_commitment, random_bytes, random_secret};
 use crate::crypto::sign::SigningKey;
 use crate::crypto::x25519::Identity;
-use crate::repo::config::{ChunkerSpec, Commitment, Config, Generation, PublicHalves, RepositoryId};
+use crate::repo::config::{ChunkerSpec, Config, DedupCommitment, KeyGeneration, PublicParams, RepositoryId};
 use crate::repo::keys::certificate::{ANY_HOST, Certificate, SignedCertificate, is_host_name};
 use crate::repo::keys::keyring::{KeyError, Keyring};
 use crate::repo::keys::slots::NewSlot;
 use crate::repo::keys::slots::contents::{
-    Contents, GenerationKeys, HexSecret, IdentityField, SCHEMA_VERSION,
+    GenerationKeys, HexSecret, IdentityField, SCHEMA_VERSION, SlotContents,
 };
 use crate::repo::keys::slots::name::is_label;
 
@@ -23,7 +23,7 @@ impl Keyring {
 
     /// Generates keys for a new repository with the same chunk boundaries and ids as this one, so that copies
     /// between the two need no rechunking. The repositories share nothing else.
-    pub fn create_alike(&self, label: &str, created: Timestamp) -> (Config, Keyring) {
+    pub fn create_with_same_chunking(&self, label: &str, created: Timestamp) -> (Config, Keyring) {
         Self::create_with(self.dedup_secret().clone(), self.chunker().clone(), label, created)
     }
 
@@ -35,10 +35,10 @@ impl Keyring {
     ) -> (Config, Keyring) {
         let root = SigningKey::generate();
         let keys = GenerationKeys::generate(1);
-        let public = PublicHalves {
+        let public = PublicParams {
             id: RepositoryId(random_bytes()),
             signer: root.public(),
-            commitment: Commitment(dedup_commitment(&dedup)),
+            commitment: DedupCommitment(dedup_commitment(&dedup)),
             chunker,
             generations: keys.recipients().into_iter().collect(),
         };
@@ -51,7 +51,7 @@ impl Keyring {
     }
 
     /// The contents of a new slot with this role and a new signing key; only a restorer can create them.
-    pub fn contents_for(&self, new: &NewSlot<'_>) -> Result<Contents, KeyError> {
+    pub fn contents_for(&self, new: &NewSlot<'_>) -> Result<SlotContents, KeyError> {
         let NewSlot { role, label, host, group, created } = *new;
         let root = self.root("adding a key slot")?;
         if let Some(label) = [Some(label), group].into_iter().flatten().find(|text| !is_label(text)) {
@@ -60,7 +60,7 @@ impl Keyring {
         if host != ANY_HOST && !is_host_name(host) {
             return Err(KeyError::HostName { host: host.into() });
         }
-        self.need_newest()?;
+        self.require_newest_keys()?;
         let mut contents = self.contents.clone();
         contents.role = role;
         contents.label = label.into();
@@ -72,17 +72,17 @@ impl Keyring {
     }
 
     /// True if the slot is older than key rotation, and so has no recipient of its own.
-    pub fn is_early(&self) -> bool {
+    pub fn is_legacy(&self) -> bool {
         self.contents.identity.is_none()
     }
 
     /// The slot's contents, with a recipient if it lacks one and can certify it: a restorer's slot can.
-    pub fn completed_contents(&self) -> Contents {
+    pub fn completed_contents(&self) -> SlotContents {
         let mut contents = self.contents.clone();
-        if let Some(root) = self.root.as_ref().filter(|_| self.is_early()) {
+        if let Some(root) = self.root.as_ref().filter(|_| self.is_legacy()) {
             let identity = contents.own_identity();
             let recipient = Some(identity.to_recipient());
-            contents.certificate = Certificate { recipient, ..self.statement.clone() }.sign(root);
+            contents.certificate = Certificate { recipient, ..self.verified_certificate.clone() }.sign(root);
             contents.identity = Some(IdentityField(identity));
         }
         contents
@@ -97,8 +97,8 @@ impl GenerationKeys {
     }
 
     /// The public keys, if all three private ones are present.
-    pub fn recipients(&self) -> Option<Generation> {
-        Some(Generation {
+    pub fn recipients(&self) -> Option<KeyGeneration> {
+        Some(KeyGeneration {
             number: self.number,
             data: self.data.as_ref()?.0.to_recipient(),
             meta: self.meta.as_ref()?.0.to_recipient(),
@@ -109,15 +109,15 @@ impl GenerationKeys {
 
 /// Builds a restorer slot's contents from the bare secrets, with a new signing key for any host.
 pub(crate) fn restorer_contents(
-    public: PublicHalves,
+    public: PublicParams,
     dedup: Secret32,
     root: SigningKey,
     keys: Vec<GenerationKeys>,
     label: &str,
     created: Timestamp,
-) -> Contents {
-    let nobody = SignedCertificate { statement: String::new(), signature: String::new() };
-    let mut contents = Contents {
+) -> SlotContents {
+    let placeholder = SignedCertificate { statement: String::new(), signature: String::new() };
+    let mut contents = SlotContents {
         schema: SCHEMA_VERSION,
         role: Role::Restorer,
         label: label.into(),
@@ -125,7 +125,7 @@ pub(crate) fn restorer_contents(
         public,
         // Placeholder: `certify` below replaces the seed and the certificate.
         signing_seed: HexSecret(root.seed().clone()),
-        certificate: nobody,
+        certificate: placeholder,
         identity: None,
         dedup_secret: HexSecret(dedup),
         keys,
@@ -136,7 +136,7 @@ pub(crate) fn restorer_contents(
 }
 
 /// Adds a new key pair for the slot, and the root's certificate for it.
-fn certify(contents: &mut Contents, root: &SigningKey, host: &str, group: Option<&str>) {
+fn certify(contents: &mut SlotContents, root: &SigningKey, host: &str, group: Option<&str>) {
     let (signing, identity) = (SigningKey::generate(), Identity::generate());
     let statement = Certificate {
         repository: contents.public.id,

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use crate::base::hex;
 use crate::base::limits;
 use crate::crypto::sign::PublicKey;
-use crate::repo::config::{Generation, PublicHalves, RepositoryId};
+use crate::repo::config::{KeyGeneration, PublicParams, RepositoryId};
 use crate::repo::keys::certificate::{Certificate, SignedCertificate};
 use crate::repo::keys::slots::error::SlotError;
 use crate::repo::keys::slots::name::SlotName;
@@ -17,14 +17,14 @@ use crate::repo::layout::KEYS_PREFIX;
 use crate::repo::objects::spare;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
-use crate::store::refetch::Unread;
+use crate::store::key::ObjectKey;
+use crate::store::refetch::VerifiedReadError;
 
 /// The suffix of a certificate's name.
 pub(super) const SUFFIX: &str = ".json";
 
 /// True if `key` names a file of rotated keys for a slot.
-pub fn is_renewal(key: &str) -> bool {
+pub fn is_rotated_keys_file(key: &str) -> bool {
     let parts = key.strip_prefix(KEYS_PREFIX).and_then(|name| name.rsplit_once('.'));
     parts.is_some_and(|(slot, digits)| SlotName::parse(slot).is_some() && hex::decode::<4>(digits).is_some())
 }
@@ -34,13 +34,13 @@ pub fn name_of(slot: &str) -> String {
     format!("{KEYS_PREFIX}{slot}{SUFFIX}")
 }
 
-fn key_of(slot: &str, suffix: &str) -> Result<Key, SlotError> {
-    Key::new(format!("{KEYS_PREFIX}{slot}{suffix}")).map_err(|source| SlotError::store(slot, source))
+fn key_of(slot: &str, suffix: &str) -> Result<ObjectKey, SlotError> {
+    ObjectKey::new(format!("{KEYS_PREFIX}{slot}{suffix}")).map_err(|source| SlotError::store(slot, source))
 }
 
 /// The name of the file that gives `slot` the keys of generation `newest`. The name differs for each attempt,
 /// so that leftovers of an interrupted rotation do not block the next.
-pub(in crate::repo) fn renewal_key(slot: &str, newest: &Generation) -> Result<Key, SlotError> {
+pub(in crate::repo) fn rotated_keys_key(slot: &str, newest: &KeyGeneration) -> Result<ObjectKey, SlotError> {
     let digits = hex::encode(&blake3::hash(newest.index.to_string().as_bytes()).as_bytes()[..4]);
     key_of(slot, &format!(".{digits}"))
 }
@@ -56,26 +56,26 @@ pub(in crate::repo) fn store_certificate(
 }
 
 /// Reads the certificate of `slot`. Checks its role and label against the name, to detect a swap.
-pub fn certificate_of(client: &Client, public: &PublicHalves, slot: &str) -> Result<Certificate, SlotError> {
-    stored_certificate(client, public, slot)?.ok_or_else(|| missing(slot))
+pub fn certificate_of(client: &Client, public: &PublicParams, slot: &str) -> Result<Certificate, SlotError> {
+    stored_certificate(client, public, slot)?.ok_or_else(|| missing_certificate(slot))
 }
 
-pub(in crate::repo) fn missing(slot: &str) -> SlotError {
+pub(in crate::repo) fn missing_certificate(slot: &str) -> SlotError {
     SlotError::Certificate { slot: slot.into(), what: "it is missing".into() }
 }
 
 /// Like [`certificate_of`], but `None` if the store has no certificate for `slot`.
 pub(in crate::repo) fn stored_certificate(
     client: &Client,
-    public: &PublicHalves,
+    public: &PublicParams,
     slot: &str,
 ) -> Result<Option<Certificate>, SlotError> {
     let decode = |body: &Bytes| decode(slot, body, &public.signer, public.id);
     match spare::get_verified(client, &key_of(slot, SUFFIX)?, limits::SLOT_MAX_BYTES, decode) {
         Ok(certificate) => Ok(Some(certificate)),
-        Err(Unread::Store(StoreError::NotFound { .. })) => Ok(None),
-        Err(Unread::Damaged(what)) => Err(SlotError::Certificate { slot: slot.into(), what }),
-        Err(Unread::Store(source)) => Err(SlotError::store(slot, source)),
+        Err(VerifiedReadError::Store(StoreError::NotFound { .. })) => Ok(None),
+        Err(VerifiedReadError::Damaged(what)) => Err(SlotError::Certificate { slot: slot.into(), what }),
+        Err(VerifiedReadError::Store(source)) => Err(SlotError::store(slot, source)),
     }
 }
 

@@ -3,17 +3,17 @@
 
 use crate::crypto::sign::PublicKey;
 use crate::repo::config::RepositoryId;
-use crate::repo::config::{Generation, generations};
+use crate::repo::config::{KeyGeneration, generations};
 use crate::repo::keys::keyring::Keyring;
-use crate::repo::keys::slots::certificates::{self, is_renewal, renewal_key};
+use crate::repo::keys::slots::certificates::{self, is_rotated_keys_file, rotated_keys_key};
 use crate::repo::keys::slots::name::SlotName;
 use crate::repo::keys::slots::removal;
-use crate::repo::layout::{ASIDE_PREFIX, KEYS_PREFIX};
+use crate::repo::layout::{KEYS_PREFIX, QUARANTINE_PREFIX};
 use crate::repo::objects::delete;
 use crate::repo::objects::spare;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 
 /// True if `key` names a slot's companion file or a list of key generations.
 pub fn is_companion(key: &str) -> bool {
@@ -22,26 +22,26 @@ pub fn is_companion(key: &str) -> bool {
     name.starts_with("generations/")
         || of_slot(certificates::SUFFIX)
         || of_slot(removal::SUFFIX)
-        || is_renewal(key)
+        || is_rotated_keys_file(key)
 }
 
 /// The slot that does not work without the object `key`: itself, its certificate, or its `newest` keys.
-pub fn needed_by<'a>(key: &'a str, newest: &Generation) -> Option<&'a str> {
+pub fn needed_by<'a>(key: &'a str, newest: &KeyGeneration) -> Option<&'a str> {
     let (slot, _) = key.strip_prefix(KEYS_PREFIX)?.rsplit_once('.')?;
-    let is_newest = renewal_key(slot, newest).is_ok_and(|renewal| renewal.as_str() == key);
+    let is_newest = rotated_keys_key(slot, newest).is_ok_and(|renewal| renewal.as_str() == key);
     let is_needed = key.ends_with(".age") || key.ends_with(certificates::SUFFIX) || is_newest;
     is_needed.then_some(slot)
 }
 
 /// Whether `body` is valid for the object `key` below `keys/`; `None` if only its owner can verify it.
-pub fn is_sound(keyring: &Keyring, key: &str, body: &[u8]) -> Option<bool> {
-    is_sound_for(keyring.signer(), keyring.repository(), key, body)
+pub fn is_valid(keyring: &Keyring, key: &str, body: &[u8]) -> Option<bool> {
+    is_valid_for(keyring.signer(), keyring.repository(), key, body)
 }
 
-/// Like [`is_sound`], for the repository `id` with this `root` key.
-pub fn is_sound_for(root: &PublicKey, id: RepositoryId, key: &str, body: &[u8]) -> Option<bool> {
+/// Like [`is_valid`], for the repository `id` with this `root` key.
+pub fn is_valid_for(root: &PublicKey, id: RepositoryId, key: &str, body: &[u8]) -> Option<bool> {
     if key.starts_with(generations::PREFIX) {
-        return Some(generations::is_sound(key, body, root));
+        return Some(generations::is_valid(key, body, root));
     }
     let slot_of = |suffix| key.strip_prefix(KEYS_PREFIX).and_then(|name| name.strip_suffix(suffix));
     if let Some(slot) = slot_of(removal::SUFFIX) {
@@ -74,15 +74,15 @@ fn is_age_file(body: &[u8]) -> bool {
 pub(super) fn delete_companions(client: &Client, slot: &str) -> Result<(), StoreError> {
     let start = format!("{KEYS_PREFIX}{slot}.");
     let listed = client.list(KEYS_PREFIX)?;
-    for key in spare::doubled(listed.iter().map(|meta| meta.key.as_str())) {
+    for key in spare::logical_keys(listed.iter().map(|meta| meta.key.as_str())) {
         if key.starts_with(&start) && !key.ends_with(removal::SUFFIX) {
-            spare::delete(client, &Key::new(key)?)?;
+            spare::delete(client, &ObjectKey::new(key)?)?;
         }
     }
     // A slightly damaged slot may still open, so delete quarantined copies too. Credentials that cannot write to the
     // quarantine cannot delete from it either.
-    let start = format!("{ASIDE_PREFIX}{start}");
-    for meta in client.list(&format!("{ASIDE_PREFIX}{KEYS_PREFIX}"))? {
+    let start = format!("{QUARANTINE_PREFIX}{start}");
+    for meta in client.list(&format!("{QUARANTINE_PREFIX}{KEYS_PREFIX}"))? {
         match meta.key.as_str().starts_with(&start).then(|| delete::one(client, &meta.key)) {
             Some(Err(StoreError::Denied { .. })) | None => {}
             Some(deleted) => deleted?,

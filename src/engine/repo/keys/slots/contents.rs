@@ -15,7 +15,7 @@ use crate::base::role::Role;
 use crate::base::secret::{Secret32, SecretText};
 use crate::base::time::Timestamp;
 use crate::crypto::x25519::Identity;
-use crate::repo::config::PublicHalves;
+use crate::repo::config::PublicParams;
 use crate::repo::keys::certificate::SignedCertificate;
 
 /// The schema version that this release reads and writes.
@@ -23,14 +23,14 @@ pub const SCHEMA_VERSION: u32 = 1;
 
 /// A slot's JSON object. The order of the fields is part of the format.
 #[derive(Clone, Serialize, Deserialize)]
-pub struct Contents {
+pub struct SlotContents {
     pub schema: u32,
     /// The slot's role, which must match its keys.
     pub role: Role,
     pub label: String,
     pub created: Timestamp,
     /// The data that must match `config`.
-    pub public: PublicHalves,
+    pub public: PublicParams,
     /// Seed of the slot's Ed25519 signing key (64 hexadecimal digits).
     pub signing_seed: HexSecret,
     /// The root key's certificate for the signing key.
@@ -64,7 +64,7 @@ pub struct GenerationKeys {
 
 /// The plaintext of the age file that a rotation writes for a slot: the keys of all generations so far.
 #[derive(Serialize, Deserialize)]
-pub struct Renewal {
+pub struct RotatedKeys {
     pub keys: Vec<GenerationKeys>,
 }
 
@@ -74,13 +74,13 @@ struct SchemaOnly {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Unreadable {
+pub enum SlotDecodeError {
     /// The slot has a newer schema, written by a later release.
     Newer(u32),
     Malformed,
 }
 
-impl Contents {
+impl SlotContents {
     /// The identity that opens later generations of `keys`.
     pub fn own_identity(&self) -> Identity {
         match &self.identity {
@@ -93,13 +93,13 @@ impl Contents {
         encode(self, self.keys.len())
     }
 
-    pub fn decode(bytes: &[u8]) -> Result<Self, Unreadable> {
+    pub fn decode(bytes: &[u8]) -> Result<Self, SlotDecodeError> {
         // Discard serde_json's errors, because they quote the secret input.
-        let SchemaOnly { schema } = serde_json::from_slice(bytes).map_err(|_| Unreadable::Malformed)?;
+        let SchemaOnly { schema } = serde_json::from_slice(bytes).map_err(|_| SlotDecodeError::Malformed)?;
         match schema {
-            SCHEMA_VERSION => serde_json::from_slice(bytes).map_err(|_| Unreadable::Malformed),
-            0 => Err(Unreadable::Malformed),
-            newer => Err(Unreadable::Newer(newer)),
+            SCHEMA_VERSION => serde_json::from_slice(bytes).map_err(|_| SlotDecodeError::Malformed),
+            0 => Err(SlotDecodeError::Malformed),
+            newer => Err(SlotDecodeError::Newer(newer)),
         }
     }
 }
@@ -114,13 +114,13 @@ impl GenerationKeys {
     }
 }
 
-impl Renewal {
+impl RotatedKeys {
     pub fn encode(&self) -> Zeroizing<Vec<u8>> {
         encode(self, self.keys.len())
     }
 
-    pub fn decode(bytes: &[u8]) -> Result<Self, Unreadable> {
-        serde_json::from_slice(bytes).map_err(|_| Unreadable::Malformed)
+    pub fn decode(bytes: &[u8]) -> Result<Self, SlotDecodeError> {
+        serde_json::from_slice(bytes).map_err(|_| SlotDecodeError::Malformed)
     }
 }
 
@@ -146,7 +146,7 @@ impl Serialize for HexSecret {
 
 impl<'de> Deserialize<'de> for HexSecret {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_str(Unquoted(|text: &str| secret_from_hex(text).map(Self)))
+        deserializer.deserialize_str(SecretVisitor(|text: &str| secret_from_hex(text).map(Self)))
     }
 }
 
@@ -170,16 +170,16 @@ impl Serialize for IdentityField {
 
 impl<'de> Deserialize<'de> for IdentityField {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_str(Unquoted(|text: &str| {
+        deserializer.deserialize_str(SecretVisitor(|text: &str| {
             Identity::parse(&SecretText::new(text.to_owned())).ok().map(Self)
         }))
     }
 }
 
 /// Reads a string in place, without a copy that would not be wiped.
-struct Unquoted<F>(F);
+struct SecretVisitor<F>(F);
 
-impl<'de, T, F: FnOnce(&str) -> Option<T>> Visitor<'de> for Unquoted<F> {
+impl<'de, T, F: FnOnce(&str) -> Option<T>> Visitor<'de> for SecretVisitor<F> {
     type Value = T;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

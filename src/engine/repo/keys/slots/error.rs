@@ -33,7 +33,7 @@ pub enum SlotError {
     NeitherOpens { location: String, slots: usize },
     /// The slots are implausibly large.
     #[error("the key slots of {location} are too large in total to try them all; remove invalid ones")]
-    TooMuch { location: String },
+    SlotsTooLarge { location: String },
     /// A slot was opened, but its contents are invalid.
     #[error(transparent)]
     Key(#[from] KeyError),
@@ -61,9 +61,9 @@ pub enum SlotError {
          --not-stolen`",
         slots.join(", ")
     )]
-    Early { slots: Vec<String> },
+    LegacySlots { slots: Vec<String> },
     #[error("the keys were rotated by somebody else at the same time; nothing is left to do")]
-    Rotated,
+    ConcurrentRotation,
     #[error(
         "the last rotation of the keys was deleted from the bucket; bring it back with `lifeboat recover`"
     )]
@@ -103,10 +103,10 @@ impl SlotError {
             | SlotError::NothingOpens { .. }
             | SlotError::NeitherOpens { .. }
             | SlotError::Export { .. } => ErrorKind::Key,
-            SlotError::NoSlots { .. } | SlotError::TooMuch { .. } | SlotError::Certificate { .. } => {
+            SlotError::NoSlots { .. } | SlotError::SlotsTooLarge { .. } | SlotError::Certificate { .. } => {
                 ErrorKind::Damage
             }
-            SlotError::Rotated => ErrorKind::Busy,
+            SlotError::ConcurrentRotation => ErrorKind::Busy,
             SlotError::HiddenRotation => ErrorKind::Damage,
             SlotError::Key(source) => source.kind(),
             SlotError::Open { source, .. } | SlotError::Seal { source, .. } => source.kind(),
@@ -114,7 +114,7 @@ impl SlotError {
             | SlotError::List { source }
             | SlotError::OldRemains { source, .. } => source.kind(),
             SlotError::NoSuchSlot { .. } | SlotError::Ambiguous { .. } => ErrorKind::Usage,
-            SlotError::LastRestorer { .. } | SlotError::Early { .. } => ErrorKind::Failed,
+            SlotError::LastRestorer { .. } | SlotError::LegacySlots { .. } => ErrorKind::Failed,
         }
     }
 }

@@ -16,9 +16,11 @@ use crate::base::time::Timestamp;
 use crate::crypto::derive::dedup_commitment;
 use crate::crypto::sign::SigningKey;
 use crate::crypto::x25519::Identity;
-use crate::repo::config::{ChunkerSpec, Commitment, Config, GENERATIONS_MAX, PublicHalves, RepositoryId};
+use crate::repo::config::{
+    ChunkerSpec, Config, DedupCommitment, GENERATIONS_MAX, PublicParams, RepositoryId,
+};
 use crate::repo::keys::keyring::{Keyring, restorer_contents};
-use crate::repo::keys::slots::contents::{Contents, GenerationKeys, IdentityField, secret_from_hex};
+use crate::repo::keys::slots::contents::{GenerationKeys, IdentityField, SlotContents, secret_from_hex};
 use crate::repo::keys::slots::error::SlotError;
 
 /// Beginning of the first line, followed by the version.
@@ -28,7 +30,7 @@ const EXPORT_MAX_BYTES: usize = 1 << 20;
 /// Exports all secrets of a restorer's keyring as text.
 pub fn export_text(keyring: &Keyring, config: &Config) -> Result<SecretText, SlotError> {
     let root = keyring.root("exporting the keys")?;
-    keyring.need_newest()?;
+    keyring.require_newest_keys()?;
     let contents = keyring.contents();
     // Preallocate, because reallocation would leave unwiped copies. A generation takes less than 1 KiB.
     let mut text = String::with_capacity((8 << 10) + contents.keys.len() * 1024);
@@ -39,7 +41,7 @@ pub fn export_text(keyring: &Keyring, config: &Config) -> Result<SecretText, Slo
         "# Lifeboat key export, version 1. KEEP IT SECRET: it opens everything in the repository.\n",
         "# It is an age identity file: age -d -i THIS-FILE OBJECT\n",
     ));
-    let mut check = Check::default();
+    let mut check = ExportChecksum::default();
     let mut line = |name: &str, value: &str| {
         // Writing to a String never fails.
         let _ = writeln!(text, "# {name}: {value}");
@@ -78,9 +80,9 @@ fn marked_version(text: &str) -> Option<&str> {
 
 /// A checksum over the relevant comments, to find typing errors; identities have their own checksums.
 #[derive(Default)]
-struct Check(blake3::Hasher);
+struct ExportChecksum(blake3::Hasher);
 
-impl Check {
+impl ExportChecksum {
     fn comment(&mut self, name: &str, value: &str) {
         self.0.update(format!("{name}: {value}\n").as_bytes());
     }
@@ -91,15 +93,15 @@ impl Check {
 }
 
 /// A parsed key export.
-pub struct Exported {
-    public: PublicHalves,
+pub struct KeyExport {
+    public: PublicParams,
     dedup: Secret32,
     root: SigningKey,
     keys: Vec<GenerationKeys>,
     created: Timestamp,
 }
 
-impl Exported {
+impl KeyExport {
     /// Parses an export. Typing errors are caught by checksums and by the public key above each identity.
     pub fn parse(text: &SecretText) -> Result<Self, SlotError> {
         let text = text.expose();
@@ -109,14 +111,14 @@ impl Exported {
         if marked_version(text).is_some_and(|version| version != "1") {
             return Err(unusable("a newer version of lifeboat wrote it; install a newer lifeboat"));
         }
-        let mut found = Found::default();
+        let mut parser = ExportParser::default();
         let mut announced = None;
         for (number, line) in text.lines().enumerate() {
             let line = line.trim();
             let fault = |what: &str| unusable(&format!("line {}: {what}", number + 1));
             if let Some(comment) = line.strip_prefix('#') {
                 if let Some((name, value)) = comment.trim().split_once(": ") {
-                    announced = found.take(name, value.trim()).map_err(fault)?.or(announced);
+                    announced = parser.parse_comment(name, value.trim()).map_err(fault)?.or(announced);
                 }
             } else if !line.is_empty() {
                 let identity = Identity::parse(&SecretText::new(line.to_owned()))
@@ -124,19 +126,19 @@ impl Exported {
                 let slot = announced
                     .take()
                     .ok_or_else(|| fault("the comment that gives this identity's purpose is missing"))?;
-                found.add(slot, identity).map_err(fault)?;
+                parser.add(slot, identity).map_err(fault)?;
             }
         }
-        found.finish()
+        parser.finish()
     }
 
     /// The public parameters, as a recreated config would have them.
-    pub fn public(&self) -> &PublicHalves {
+    pub fn public(&self) -> &PublicParams {
         &self.public
     }
 
     /// Adds to `config` any later key generations that the store has lost.
-    pub fn complete(&self, config: &mut Config) {
+    pub fn add_missing_generations(&self, config: &mut Config) {
         let known = &mut config.public.generations;
         if self.public.generations.starts_with(known) {
             known.clone_from(&self.public.generations);
@@ -156,7 +158,7 @@ impl Exported {
         Ok((config, keyring))
     }
 
-    fn contents(&self, now: Timestamp) -> Contents {
+    fn contents(&self, now: Timestamp) -> SlotContents {
         restorer_contents(
             self.public.clone(),
             self.dedup.clone(),
@@ -168,21 +170,21 @@ impl Exported {
     }
 }
 
-impl std::fmt::Debug for Exported {
+impl std::fmt::Debug for KeyExport {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "Exported({} {})", Role::Restorer, self.public.id)
     }
 }
 
 /// A comment that announces the identity on the next line: its generation, kind and public key.
-struct Announced {
+struct IdentityHeader {
     generation: u32,
     name: &'static str,
     recipient: String,
 }
 
 #[derive(Default)]
-struct Found {
+struct ExportParser {
     id: Option<RepositoryId>,
     fingerprint: Option<String>,
     chunker: Option<ChunkerSpec>,
@@ -190,19 +192,19 @@ struct Found {
     root: Option<SigningKey>,
     created: Option<Timestamp>,
     identities: Vec<(u32, &'static str, Identity)>,
-    check: Check,
-    check_told: Option<String>,
+    checksum: ExportChecksum,
+    expected_checksum: Option<String>,
 }
 
-impl Found {
-    fn take(&mut self, name: &str, value: &str) -> Result<Option<Announced>, &'static str> {
+impl ExportParser {
+    fn parse_comment(&mut self, name: &str, value: &str) -> Result<Option<IdentityHeader>, &'static str> {
         if name == "check" {
-            self.check_told = Some(value.into());
+            self.expected_checksum = Some(value.into());
             return Ok(None);
         }
         let known = ["repository", "fingerprint", "chunker", "dedup-secret", "root-seed", "created"];
         if known.contains(&name) || name.starts_with("generation-") {
-            self.check.comment(name, value);
+            self.checksum.comment(name, value);
         }
         match name {
             "repository" => self.id = Some(RepositoryId(hex::decode(value).ok_or("no repository id")?)),
@@ -220,13 +222,13 @@ impl Found {
                 let generation = generation.parse().map_err(|_| "no generation")?;
                 let name = ["data", "meta", "index"].into_iter().find(|known| *known == name);
                 let name = name.ok_or("an unknown kind of key")?;
-                return Ok(Some(Announced { generation, name, recipient: value.into() }));
+                return Ok(Some(IdentityHeader { generation, name, recipient: value.into() }));
             }
         }
         Ok(None)
     }
 
-    fn add(&mut self, slot: Announced, identity: Identity) -> Result<(), &'static str> {
+    fn add(&mut self, slot: IdentityHeader, identity: Identity) -> Result<(), &'static str> {
         if identity.to_recipient().to_string() != slot.recipient {
             return Err("the identity does not belong to the public key above it");
         }
@@ -237,14 +239,14 @@ impl Found {
         Ok(())
     }
 
-    fn finish(self) -> Result<Exported, SlotError> {
+    fn finish(self) -> Result<KeyExport, SlotError> {
         let missing = |what: &str| unusable(&format!("its {what} is missing"));
-        if self.check_told.as_deref().ok_or_else(|| missing("check"))? != self.check.digits() {
+        if self.expected_checksum.as_deref().ok_or_else(|| missing("check"))? != self.checksum.digits() {
             return Err(unusable("one of its comments is mistyped or missing"));
         }
         let one = |generation: u32, name: &'static str| {
-            let found = self.identities.iter().find(|held| (held.0, held.1) == (generation, name));
-            found.map(|held| held.2.clone()).ok_or_else(|| missing(&format!("{name} identity {generation}")))
+            let parser = self.identities.iter().find(|held| (held.0, held.1) == (generation, name));
+            parser.map(|held| held.2.clone()).ok_or_else(|| missing(&format!("{name} identity {generation}")))
         };
         let mut keys = Vec::new();
         let last = self.identities.iter().map(|held| held.0).max().ok_or_else(|| missing("identity"))?;
@@ -256,10 +258,10 @@ impl Found {
         }
         let dedup = self.dedup.ok_or_else(|| missing("dedup-secret"))?;
         let root = self.root.ok_or_else(|| missing("root-seed"))?;
-        let public = PublicHalves {
+        let public = PublicParams {
             id: self.id.ok_or_else(|| missing("repository"))?,
             signer: root.public(),
-            commitment: Commitment(dedup_commitment(&dedup)),
+            commitment: DedupCommitment(dedup_commitment(&dedup)),
             chunker: self.chunker.ok_or_else(|| missing("chunker"))?,
             generations: keys.iter().filter_map(GenerationKeys::recipients).collect(),
         };
@@ -269,7 +271,7 @@ impl Found {
             return Err(unusable("repository, dedup-secret or root-seed does not fit its fingerprint"));
         }
         let created = self.created.unwrap_or_default();
-        Ok(Exported { public, dedup, root, keys, created })
+        Ok(KeyExport { public, dedup, root, keys, created })
     }
 }
 
@@ -286,13 +288,13 @@ fn unusable(what: &str) -> SlotError {
 mod tests {
     use std::sync::Arc;
 
-    use super::{Exported, export_text};
+    use super::{KeyExport, export_text};
     use crate::base::error_kind::ErrorKind;
     use crate::base::role::Role;
     use crate::base::secret::SecretText;
     use crate::base::time::Timestamp;
     use crate::crypto::identities::IdentitySet;
-    use crate::crypto::prompts::{NoPrompts, Prompts};
+    use crate::crypto::prompts::{KeyPrompts, NoPrompts};
     use crate::crypto::sealed;
     use crate::repo::config::{ChunkerSpec, Config};
     use crate::repo::keys::keyring::Keyring;
@@ -308,7 +310,7 @@ mod tests {
     fn what_was_exported_brings_back_config_and_every_key() {
         let (config, keyring) = made();
         let text = export_text(&keyring, &config).unwrap();
-        let (rebuilt, again) = Exported::parse(&text).unwrap().rebuild_config(Timestamp::default()).unwrap();
+        let (rebuilt, again) = KeyExport::parse(&text).unwrap().rebuild_config(Timestamp::default()).unwrap();
         assert_eq!(rebuilt, config);
         assert_eq!(again.role(), Role::Restorer);
         let pack = sealed::seal(keyring.data_recipient(), b"x").unwrap();
@@ -317,14 +319,14 @@ mod tests {
         let root = again.root("the test").unwrap();
         assert_eq!(Config::decode(&rebuilt.encode(root), "here").unwrap(), config);
         let indented = SecretText::new(text.expose().replace('\n', "  \r\n  "));
-        assert!(Exported::parse(&indented).is_ok());
+        assert!(KeyExport::parse(&indented).is_ok());
     }
 
     #[test]
     fn the_export_is_an_age_identity_file() {
         let (config, keyring) = made();
         let text = export_text(&keyring, &config).unwrap();
-        let prompts: Arc<dyn Prompts> = Arc::new(NoPrompts);
+        let prompts: Arc<dyn KeyPrompts> = Arc::new(NoPrompts);
         let set = IdentitySet::parse(text.expose().as_bytes(), "export", &prompts).unwrap();
         let pack = sealed::seal(keyring.meta_recipient(), b"x").unwrap();
         assert_eq!(set.open_slot(&pack).unwrap().unwrap().as_slice(), b"x");
@@ -334,7 +336,7 @@ mod tests {
     fn an_export_of_another_repository_is_refused() {
         let (config, keyring) = made();
         let text = export_text(&keyring, &config).unwrap();
-        let error = Exported::parse(&text).unwrap().keyring(&made().0, Timestamp::default()).unwrap_err();
+        let error = KeyExport::parse(&text).unwrap().keyring(&made().0, Timestamp::default()).unwrap_err();
         assert_eq!(error.kind(), ErrorKind::Damage);
     }
 
@@ -346,7 +348,7 @@ mod tests {
         for (number, line) in lines.iter().enumerate().skip(2) {
             let mut without = lines.clone();
             without.remove(number);
-            assert!(Exported::parse(&SecretText::new(without.join("\n"))).is_err(), "without {number}");
+            assert!(KeyExport::parse(&SecretText::new(without.join("\n"))).is_err(), "without {number}");
             // In every line, the last character but one is a digit of the value or of a checksum.
             let mut typed = line.as_bytes().to_vec();
             let at = typed.len() - 2;
@@ -354,13 +356,13 @@ mod tests {
             let typed = String::from_utf8(typed).unwrap();
             let mut wrong = lines.clone();
             wrong[number] = &typed;
-            let error = Exported::parse(&SecretText::new(wrong.join("\n"))).expect_err(line);
+            let error = KeyExport::parse(&SecretText::new(wrong.join("\n"))).expect_err(line);
             let secret = line.rsplit(' ').next().unwrap();
             assert!(!error.to_string().contains(&secret[..20.min(secret.len())]), "{error}");
         }
-        assert!(Exported::parse(&SecretText::new(String::new())).is_err());
+        assert!(KeyExport::parse(&SecretText::new(String::new())).is_err());
         let huge = "# generation-4000000000-data: age1x\n".repeat(10);
-        assert!(Exported::parse(&SecretText::new(huge)).is_err());
+        assert!(KeyExport::parse(&SecretText::new(huge)).is_err());
     }
 
     #[test]

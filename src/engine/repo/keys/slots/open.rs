@@ -8,19 +8,19 @@ use zeroize::Zeroizing;
 use crate::base::limits;
 use crate::base::limits::WORK_FACTOR_MAX;
 use crate::base::role::Role;
-use crate::crypto::identities::{Effort, IdentitySet, passphrase_work_factor};
+use crate::crypto::identities::{IdentitySet, UnlockCost, passphrase_work_factor};
 use crate::crypto::sealed;
 use crate::repo::config::Config;
 use crate::repo::keys::keyring::{KeyError, Keyring};
-use crate::repo::keys::slots::certificates::renewal_key;
-use crate::repo::keys::slots::contents::{Contents, Renewal, Unreadable};
+use crate::repo::keys::slots::certificates::rotated_keys_key;
+use crate::repo::keys::slots::contents::{RotatedKeys, SlotContents, SlotDecodeError};
 use crate::repo::keys::slots::error::SlotError;
 use crate::repo::keys::slots::{is_removed, list_slots, slot_key, slot_name};
 use crate::repo::layout::{KEYS_PREFIX, host_for_key};
 use crate::repo::objects::spare;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
-use crate::store::refetch::{REFETCHES_MAX, Unread};
+use crate::store::refetch::{REFETCHES_MAX, VerifiedReadError};
 use crate::sys::process;
 
 /// Maximum bytes of slots held in memory during the search; a slot is about 3 KiB.
@@ -60,10 +60,11 @@ pub fn open_any(
     if identities.is_empty() {
         return Err(SlotError::NoIdentity { location });
     }
-    let mut search = Search { client, config, identities, read: BTreeMap::new(), best: None, failure: None };
+    let mut search =
+        SlotSearch { client, config, identities, read: BTreeMap::new(), best: None, failure: None };
     if let Some(slot) = preference.slot {
         // The hint may be out of date; the search below then tries all others.
-        for effort in Effort::ALL {
+        for effort in UnlockCost::ALL {
             if search.try_slot(slot, effort) && search.is_satisfied(preference.role) {
                 break;
             }
@@ -97,7 +98,7 @@ pub fn open_any(
     })
 }
 
-struct Search<'a> {
+struct SlotSearch<'a> {
     client: &'a Client,
     config: &'a Config,
     identities: &'a IdentitySet,
@@ -108,7 +109,7 @@ struct Search<'a> {
     failure: Option<SlotError>,
 }
 
-impl Search<'_> {
+impl SlotSearch<'_> {
     fn is_satisfied(&self, role: Role) -> bool {
         self.best.as_ref().is_some_and(|keyring| keyring.role() >= role)
     }
@@ -165,13 +166,13 @@ impl Search<'_> {
         if let Some(opened) =
             found.iter().find(|name| self.best.as_ref().is_some_and(|best| best.origin() == *name))
         {
-            self.client.watch().note_mended(&slot_key(opened)?);
+            self.client.repair_tracker().record_repaired(&slot_key(opened)?);
         }
         Ok(())
     }
 
     fn try_these(&mut self, role: Role, names: &[String]) {
-        for effort in Effort::ALL {
+        for effort in UnlockCost::ALL {
             for name in self.in_order(effort, names) {
                 if self.try_slot(&name, effort) && self.is_satisfied(role) {
                     return;
@@ -181,9 +182,9 @@ impl Search<'_> {
     }
 
     /// The slots to try at this effort. The passphrase round gets only passphrase slots, cheapest first.
-    fn in_order(&self, effort: Effort, names: &[String]) -> Vec<String> {
+    fn in_order(&self, effort: UnlockCost, names: &[String]) -> Vec<String> {
         let names = names.iter().cloned();
-        if effort != Effort::Costly {
+        if effort != UnlockCost::Expensive {
             return names.collect();
         }
         if self.identities.count().0 == 0 {
@@ -201,7 +202,7 @@ impl Search<'_> {
     }
 
     /// Tries one slot; returns true if it opened.
-    fn try_slot(&mut self, name: &str, effort: Effort) -> bool {
+    fn try_slot(&mut self, name: &str, effort: UnlockCost) -> bool {
         match self.open(name, effort) {
             Ok(None) => false,
             Ok(Some(keyring)) => {
@@ -217,21 +218,21 @@ impl Search<'_> {
         }
     }
 
-    fn open(&mut self, name: &str, effort: Effort) -> Result<Option<Keyring>, SlotError> {
+    fn open(&mut self, name: &str, effort: UnlockCost) -> Result<Option<Keyring>, SlotError> {
         let Some(sealed) = self.sealed(name)? else { return Ok(None) };
         let opened = self
             .identities
             .open_slot_at(effort, &sealed)
             .map_err(|source| SlotError::Open { slot: name.into(), source })?;
         let Some(plaintext) = opened else { return Ok(None) };
-        let mut contents = Contents::decode(&plaintext).map_err(|why| match why {
-            Unreadable::Newer(schema) => KeyError::Newer { slot: name.into(), schema },
-            Unreadable::Malformed => {
+        let mut contents = SlotContents::decode(&plaintext).map_err(|why| match why {
+            SlotDecodeError::Newer(schema) => KeyError::Newer { slot: name.into(), schema },
+            SlotDecodeError::Malformed => {
                 KeyError::Malformed { slot: name.into(), what: "its contents are not those of a key slot" }
             }
         })?;
         if contents.keys.len() < self.config.public.generations.len() {
-            renew(self.client, self.config, &mut contents, name)?;
+            add_rotated_keys(self.client, self.config, &mut contents, name)?;
         }
         Ok(Some(Keyring::from_contents(contents, self.config, name)?))
     }
@@ -243,7 +244,7 @@ impl Search<'_> {
         }
         let held: usize = self.read.values().map(Bytes::len).sum();
         if held > TRIED_MAX_BYTES {
-            return Err(SlotError::TooMuch { location: self.client.location() });
+            return Err(SlotError::SlotsTooLarge { location: self.client.location() });
         }
         match self.client.get_bounded(&slot_key(name)?, limits::SLOT_MAX_BYTES) {
             Ok(sealed) => {
@@ -257,19 +258,24 @@ impl Search<'_> {
 }
 
 /// Adds keys from rotations since the slot was created. Without them, the slot can only read older data.
-fn renew(client: &Client, config: &Config, contents: &mut Contents, name: &str) -> Result<(), SlotError> {
-    let key = renewal_key(name, config.current())?;
+fn add_rotated_keys(
+    client: &Client,
+    config: &Config,
+    contents: &mut SlotContents,
+    name: &str,
+) -> Result<(), SlotError> {
+    let key = rotated_keys_key(name, config.current())?;
     let identities = [contents.own_identity()];
     let open = |sealed: &Bytes| sealed::open(&identities, sealed);
     let plain = match spare::get_verified(client, &key, limits::SLOT_MAX_BYTES, open) {
         Ok(plain) => Zeroizing::new(plain),
-        Err(Unread::Store(StoreError::NotFound { .. })) => return Ok(()),
-        Err(Unread::Store(source)) => {
+        Err(VerifiedReadError::Store(StoreError::NotFound { .. })) => return Ok(()),
+        Err(VerifiedReadError::Store(source)) => {
             return Err(SlotError::store(name, source));
         }
-        Err(Unread::Damaged(source)) => return Err(SlotError::Open { slot: name.into(), source }),
+        Err(VerifiedReadError::Damaged(source)) => return Err(SlotError::Open { slot: name.into(), source }),
     };
-    let renewal = Renewal::decode(&plain)
+    let renewal = RotatedKeys::decode(&plain)
         .map_err(|_| KeyError::Malformed { slot: name.into(), what: "its newer keys are not valid keys" })?;
     contents.keys = renewal.keys;
     // `Keyring::from_contents` checks that the private keys match these public keys.
@@ -278,11 +284,11 @@ fn renew(client: &Client, config: &Config, contents: &mut Contents, name: &str) 
 }
 
 /// `keyring` with the keys that its slot has been given since it was opened.
-pub fn renewed(client: &Client, config: &Config, keyring: &Keyring) -> Result<Keyring, SlotError> {
+pub fn with_rotated_keys(client: &Client, config: &Config, keyring: &Keyring) -> Result<Keyring, SlotError> {
     let mut contents = keyring.contents().clone();
     // An exported key has no slot.
-    if renewal_key(keyring.origin(), config.current()).is_ok() {
-        renew(client, config, &mut contents, keyring.origin())?;
+    if rotated_keys_key(keyring.origin(), config.current()).is_ok() {
+        add_rotated_keys(client, config, &mut contents, keyring.origin())?;
     }
     Ok(Keyring::from_contents(contents, config, keyring.origin())?)
 }

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use crate::base::limits;
 use crate::base::role::Role;
 use crate::crypto::sign::PublicKey;
-use crate::repo::config::{Config, PublicHalves, RepositoryId};
+use crate::repo::config::{Config, PublicParams, RepositoryId};
 use crate::repo::keys::certificate::Certificate;
 use crate::repo::keys::keyring::Keyring;
 use crate::repo::keys::slots::certificates::certificate_of;
@@ -23,14 +23,14 @@ use crate::repo::objects::record;
 use crate::repo::objects::spare;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
+use crate::store::key::ObjectKey;
 
 pub const SUFFIX: &str = ".removed";
 const SCHEMA: &str = "lifeboat.removal/1";
 const SIGN_CONTEXT: &str = "removal";
 
 #[derive(Serialize, Deserialize)]
-struct Removal {
+struct SlotRemovalRecord {
     schema: String,
     slot: String,
 }
@@ -41,11 +41,11 @@ pub fn name_of(slot: &str) -> String {
 }
 
 /// Writes a removal record for `slot`, signed with `keyring`. Idempotent.
-pub(super) fn note(client: &Client, keyring: &Keyring, slot: &str) -> Result<(), SlotError> {
-    let body = Removal { schema: SCHEMA.into(), slot: slot.into() };
+pub(super) fn write_record(client: &Client, keyring: &Keyring, slot: &str) -> Result<(), SlotError> {
+    let body = SlotRemovalRecord { schema: SCHEMA.into(), slot: slot.into() };
     // Serialising two strings cannot fail.
     let body = record::encode(keyring, SIGN_CONTEXT, &body).expect("serialisable");
-    let key = Key::new(name_of(slot)).map_err(|source| SlotError::store(slot, source))?;
+    let key = ObjectKey::new(name_of(slot)).map_err(|source| SlotError::store(slot, source))?;
     match spare::create(client, &key, Bytes::from(body)) {
         Ok(()) | Err(StoreError::AlreadyExists { .. }) => Ok(()),
         Err(source) => Err(SlotError::store(slot, source)),
@@ -54,17 +54,17 @@ pub(super) fn note(client: &Client, keyring: &Keyring, slot: &str) -> Result<(),
 
 /// Verifies that `body` is a removal record for `slot` in this repository, and returns its signer.
 pub(super) fn decode(root: &PublicKey, id: RepositoryId, slot: &str, body: &[u8]) -> Option<Certificate> {
-    let (removal, by) = record::decode_for::<Removal>(root, id, SIGN_CONTEXT, body).ok()?;
+    let (removal, by) = record::decode_for::<SlotRemovalRecord>(root, id, SIGN_CONTEXT, body).ok()?;
     (removal.slot == slot).then_some(by)
 }
 
 /// Maps each removed slot that still has objects in `listed` to the names of those objects.
-pub fn remains<'a>(
+pub fn leftover_objects<'a>(
     client: &Client,
     listed: impl Iterator<Item = &'a str> + Clone,
 ) -> BTreeMap<String, BTreeSet<String>> {
     let slot_of = |key: &'a str| key.strip_prefix(KEYS_PREFIX)?.rsplit_once('.').map(|(slot, _)| slot);
-    let objects = spare::doubled(listed);
+    let objects = spare::logical_keys(listed);
     let removed = objects.iter().filter_map(|key| key.strip_prefix(KEYS_PREFIX)?.strip_suffix(SUFFIX));
     let mut remains: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     for slot in removed {
@@ -86,28 +86,28 @@ pub fn remains<'a>(
 }
 
 /// Whether a valid record says that `slot` was removed.
-pub(in crate::repo) fn is_removed(client: &Client, public: &PublicHalves, slot: &str) -> bool {
+pub(in crate::repo) fn is_removed(client: &Client, public: &PublicParams, slot: &str) -> bool {
     let own = certificate_of(client, public, slot).ok().map(|own| own.public_key);
     let decode = |body: &Bytes| {
         let by = decode(&public.signer, public.id, slot, body).ok_or(())?;
         (by.role == Role::Restorer || own == Some(by.public_key)).then_some(()).ok_or(())
     };
-    let key = Key::new(name_of(slot));
+    let key = ObjectKey::new(name_of(slot));
     key.is_ok_and(|key| spare::get_verified(client, &key, limits::SLOT_MAX_BYTES, decode).is_ok())
 }
 
 /// Deletes one leftover of a removed slot, with its redundant copy. A `key` outside `keys/` is left alone.
-pub(crate) fn delete_remnant(client: &Client, key: &Key) -> Result<(), StoreError> {
+pub(crate) fn delete_leftover(client: &Client, key: &ObjectKey) -> Result<(), StoreError> {
     if key.as_str().starts_with(KEYS_PREFIX) { spare::delete(client, key) } else { Ok(()) }
 }
 
 /// Deletes the leftovers of removed slots from all replicas. Returns the names of those slots.
-pub fn repeat(client: &Client) -> Result<Vec<String>, SlotError> {
+pub fn delete_all_leftovers(client: &Client) -> Result<Vec<String>, SlotError> {
     let listed = client.list(KEYS_PREFIX).map_err(|source| SlotError::List { source: Box::new(source) })?;
-    let remains = remains(client, listed.iter().map(|meta| meta.key.as_str()));
+    let remains = leftover_objects(client, listed.iter().map(|meta| meta.key.as_str()));
     for (slot, keys) in &remains {
         for key in keys {
-            let deleted = Key::new(key.clone()).and_then(|key| spare::delete(client, &key));
+            let deleted = ObjectKey::new(key.clone()).and_then(|key| spare::delete(client, &key));
             deleted.map_err(|source| SlotError::store(slot, source))?;
         }
     }

@@ -17,6 +17,6 @@ pub fn snapshot(number: u8, host: &str, job: Option<&str>, days: i64) -> Snapsho
         sources: vec!["/srv".into()],
         tags: if number.is_multiple_of(2) { vec!["even".into()] } else { vec![] },
         tool: "test".into(),
-        ..Snapshot::bare(SnapshotId([number; 16]), host, time)
+        ..Snapshot::empty(SnapshotId([number; 16]), host, time)
     }
 }

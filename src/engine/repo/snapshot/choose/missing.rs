@@ -4,13 +4,13 @@
 
 use std::collections::HashSet;
 
-use super::{Skipped, SnapshotList, Unreadable};
+use super::{SkipWarning, SnapshotList, UnreadableRecord};
 use crate::base::ids::SnapshotId;
-use crate::repo::census::loss::Trace;
 use crate::repo::keys::keyring::Keyring;
 use crate::repo::layout::host_for_key;
 use crate::repo::read::damage;
-use crate::repo::snapshot::{Snapshot, belongs};
+use crate::repo::snapshot::{Snapshot, id_belongs_to};
+use crate::repo::status::loss::LossEvidence;
 use crate::repo::validity::visible::Visibility;
 use crate::store::client::Client;
 
@@ -20,7 +20,7 @@ impl SnapshotList {
     pub(super) fn confirm_missing(mut self, client: &Client, keyring: &Keyring) -> Self {
         if !self.missing.is_empty() {
             let known = damage::published(client, keyring).unwrap_or_default();
-            self.missing.retain(|id| !Trace::Expected { id: *id }.is_accepted(&known));
+            self.missing.retain(|id| !LossEvidence::Expected { id: *id }.is_accepted(&known));
             if let Ok(now) = Visibility::read(client, keyring) {
                 self.missing.retain(|id| now.ledger.contains(id) && !now.decisions.is_forgotten(id));
             }
@@ -39,25 +39,25 @@ impl SnapshotList {
     }
 
     /// Names a missing snapshot of `host`, or of any.
-    pub(super) fn loss(&self, host: Option<&String>, only_newest: bool) -> Option<Skipped> {
-        let id = self.missed(only_newest).find(|id| host.is_none_or(|host| belongs(host, id)))?.short();
-        Some(Skipped::damage(format!(
+    pub(super) fn missing_warning(&self, host: Option<&String>, only_newest: bool) -> Option<SkipWarning> {
+        let id = self.missed(only_newest).find(|id| host.is_none_or(|host| id_belongs_to(host, id)))?.short();
+        Some(SkipWarning::damage(format!(
             "snapshot {id} is missing from the store, and may be newer; run `lifeboat check`"
         )))
     }
 
     /// Counts a missing snapshot as unreadable if it may be the newest of a host whose snapshots are wanted.
-    pub fn miss_newest(&mut self, is_wanted: impl Fn(&Snapshot) -> bool) {
+    pub fn mark_missing_as_unreadable(&mut self, is_wanted: impl Fn(&Snapshot) -> bool) {
         let hosts: HashSet<&str> =
             self.snapshots.iter().filter(|one| is_wanted(one)).map(|one| one.host.as_str()).collect();
         // All snapshots of its host may be missing, in which case the host is unknown.
         let unknown = self.snapshots.iter().all(&is_wanted).then_some(&"unknown");
         let unreadable = |id: &SnapshotId| {
-            let host = host_for_key(hosts.iter().find(|host| belongs(host, id)).or(unknown)?);
+            let host = host_for_key(hosts.iter().find(|host| id_belongs_to(host, id)).or(unknown)?);
             let why = "it is missing from the store".to_owned();
-            Some(Unreadable { id: *id, host, why, is_withheld: false, lacks_key: false })
+            Some(UnreadableRecord { id: *id, host, why, is_withheld: false, lacks_key: false })
         };
-        let missed: Vec<Unreadable> = self.missed(true).filter_map(unreadable).collect();
+        let missed: Vec<UnreadableRecord> = self.missed(true).filter_map(unreadable).collect();
         self.unreadable.extend(missed);
     }
 }

@@ -7,7 +7,7 @@ use std::fmt;
 use std::path::PathBuf;
 use std::str::FromStr;
 
-use crate::base::moment;
+use crate::base::period;
 use crate::repo::layout::host_for_key;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::attachment::{Attachment, KIND_DATABASE};
@@ -19,7 +19,7 @@ const ID_DIGITS_MIN: usize = 4;
 
 /// The first part of a name.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Base {
+pub enum SnapshotSelector {
     Latest,
     /// The snapshot whose id starts with these hexadecimal digits.
     Id(String),
@@ -30,7 +30,7 @@ pub enum Base {
 /// A user-supplied snapshot name: `latest`, `latest@web1/nightly~2`, `1f3a9c7e`, `last tuesday`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SnapshotName {
-    pub base: Base,
+    pub base: SnapshotSelector,
     /// Any host if `None`.
     pub host: Option<String>,
     /// Any job if `None`.
@@ -40,14 +40,14 @@ pub struct SnapshotName {
 }
 
 impl SnapshotName {
-    pub const LATEST: Self = Self { base: Base::Latest, host: None, job: None, back: 0 };
+    pub const LATEST: Self = Self { base: SnapshotSelector::Latest, host: None, job: None, back: 0 };
 }
 
 impl fmt::Display for SnapshotName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match &self.base {
-            Base::Latest => "latest",
-            Base::Id(text) | Base::Time(text) => text,
+            SnapshotSelector::Latest => "latest",
+            SnapshotSelector::Id(text) | SnapshotSelector::Time(text) => text,
         })?;
         if self.host.is_some() || self.job.is_some() {
             write!(f, "@{}", self.host.as_deref().unwrap_or_default())?;
@@ -67,7 +67,7 @@ impl FromStr for SnapshotName {
             format!(
                 "a snapshot is `latest`, `latest@HOST`, `latest@HOST/JOB`, `latest~1`, at least \
                  {ID_DIGITS_MIN} digits of its id, or a time: {}",
-                moment::FORMS
+                period::FORMS
             )
         };
         let (rest, back) = match text.rsplit_once('~') {
@@ -76,7 +76,8 @@ impl FromStr for SnapshotName {
         };
         let (base, place) = rest.split_once('@').unwrap_or((rest, ""));
         let (host, job) = place.split_once('/').unwrap_or((place, ""));
-        let is_host = host.is_empty() || host_for_key(plain(host)) == plain(host);
+        let is_host =
+            host.is_empty() || host_for_key(strip_machine_suffix(host)) == strip_machine_suffix(host);
         // A job name cannot contain a colon, which would introduce a path.
         if !is_host || job.contains(':') || (base.len() < rest.len() && place.is_empty()) {
             return Err(expected());
@@ -85,9 +86,11 @@ impl FromStr for SnapshotName {
         let (host, job) = (given(host), given(job));
         let is_id = base.bytes().all(|byte| byte.is_ascii_hexdigit());
         let base = match base {
-            "latest" => Base::Latest,
-            _ if is_id && (ID_DIGITS_MIN..=32).contains(&base.len()) => Base::Id(base.to_ascii_lowercase()),
-            _ if moment::has_day(base) => Base::Time(base.to_owned()),
+            "latest" => SnapshotSelector::Latest,
+            _ if is_id && (ID_DIGITS_MIN..=32).contains(&base.len()) => {
+                SnapshotSelector::Id(base.to_ascii_lowercase())
+            }
+            _ if period::has_day(base) => SnapshotSelector::Time(base.to_owned()),
             _ => return Err(expected()),
         };
         Ok(Self { base, host, job, back })
@@ -96,7 +99,7 @@ impl FromStr for SnapshotName {
 
 /// Selects snapshots: every field that is set must match.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Filter {
+pub struct SnapshotFilter {
     /// One of these hosts. `web[d0a5]` selects one of several machines that share a host name.
     pub hosts: Vec<String>,
     /// One of these jobs.
@@ -111,8 +114,8 @@ pub struct Filter {
     pub machine: Option<String>,
 }
 
-impl Filter {
-    pub fn fits(&self, snapshot: &Snapshot) -> bool {
+impl SnapshotFilter {
+    pub fn matches(&self, snapshot: &Snapshot) -> bool {
         let has_job = || snapshot.job.as_ref().is_some_and(|job| self.jobs.contains(job));
         let has_path = |path: &PathBuf| snapshot.source_paths().iter().any(|source| path.starts_with(source));
         (self.hosts.is_empty() || self.hosts.iter().any(|wanted| is_machine(wanted, snapshot)))
@@ -122,23 +125,23 @@ impl Filter {
             && self.dump.as_ref().is_none_or(|name| holds_dump(snapshot, name))
     }
 
-    pub fn fits_host(&self, host: &str) -> bool {
+    pub fn matches_host(&self, host: &str) -> bool {
         self.hosts.is_empty() || self.hosts.iter().any(|wanted| is_host(wanted, host))
     }
 }
 
 /// True if `wanted`, a host or a machine as in `web[d0a5]`, has the host name `host`.
 pub fn is_host(wanted: &str, host: &str) -> bool {
-    host_for_key(plain(wanted)) == host_for_key(host)
+    host_for_key(strip_machine_suffix(wanted)) == host_for_key(host)
 }
 
 /// True if `wanted` matches the host of `snapshot`, including any machine suffix in `wanted`.
 pub fn is_machine(wanted: &str, snapshot: &Snapshot) -> bool {
-    is_host(wanted, &snapshot.host) && (plain(wanted) == wanted || host_of(snapshot) == wanted)
+    is_host(wanted, &snapshot.host) && (strip_machine_suffix(wanted) == wanted || host_of(snapshot) == wanted)
 }
 
 /// Strips the machine suffix: `web[d0a5]` becomes `web`.
-pub fn plain(wanted: &str) -> &str {
+pub fn strip_machine_suffix(wanted: &str) -> &str {
     wanted.strip_suffix(']').and_then(|rest| rest.rsplit_once('[')).map_or(wanted, |(host, _)| host)
 }
 
@@ -151,7 +154,7 @@ fn holds_dump(snapshot: &Snapshot, name: &str) -> bool {
         .any(|one| one.kind == KIND_DATABASE && one.fault.is_none() && is_selected(one))
 }
 
-impl fmt::Display for Filter {
+impl fmt::Display for SnapshotFilter {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let paths: Vec<String> = self.paths.iter().map(escape::path).collect();
         let options = [("host", &self.hosts), ("job", &self.jobs), ("tag", &self.tags), ("path", &paths)];

@@ -12,16 +12,16 @@ use crate::repo::keys::keyring::Keyring;
 use crate::repo::layout::host_for_key;
 use crate::repo::snapshot::listing::stored_hosts;
 use crate::repo::snapshot::newest::NewestNote;
-use crate::repo::snapshot::{self, Listed, Machine, Snapshot, SnapshotError};
+use crate::repo::snapshot::{self, Snapshot, SnapshotError, SnapshotMachine, StoredSnapshot};
 use crate::store::ObjectMeta;
 use crate::store::client::Client;
 
 /// From this many snapshots on, a history is long: its listing takes more than one request.
-pub const LONG: usize = 1000;
+pub const LONG_HISTORY_MIN: usize = 1000;
 
 /// The hosts whose snapshots a reader needs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Wanted {
+pub struct HostSelection {
     /// The hosts whose records are all needed.
     pub hosts: BTreeSet<String>,
     /// True if the newest snapshots of the other hosts are needed too, so that an outline is not enough.
@@ -34,7 +34,7 @@ impl SnapshotList {
         client: &Client,
         keyring: &Keyring,
         now: Timestamp,
-        select: impl Fn(Vec<Snapshot>) -> Wanted,
+        select: impl Fn(Vec<Snapshot>) -> HostSelection,
     ) -> Result<Self, SnapshotError> {
         let mut reader = RecordReader::begin(client, keyring)?;
         if !reader.outline(now, &select)? {
@@ -70,10 +70,12 @@ impl RecordReader<'_> {
     fn outline(
         &mut self,
         now: Timestamp,
-        select: impl Fn(Vec<Snapshot>) -> Wanted,
+        select: impl Fn(Vec<Snapshot>) -> HostSelection,
     ) -> Result<bool, SnapshotError> {
         let (client, keyring, visibility) = (self.client, self.keyring, &self.visibility);
-        let Some(stored) = (visibility.ledger.len() >= LONG).then(|| stored_hosts(client)).flatten() else {
+        let Some(stored) =
+            (visibility.ledger.len() >= LONG_HISTORY_MIN).then(|| stored_hosts(client)).flatten()
+        else {
             return Ok(false);
         };
         let Some(NewestNote { hosts: noted, .. }) = visibility.newest_note(client, keyring) else {
@@ -85,13 +87,13 @@ impl RecordReader<'_> {
         self.listed = snapshot::read_listed(client, keyring, metas, Vec::new())?;
 
         let is_usual = |host: &&String| {
-            let own: Vec<&Listed> = self.listed.iter().filter(|entry| entry.host == **host).collect();
+            let own: Vec<&StoredSnapshot> = self.listed.iter().filter(|entry| entry.host == **host).collect();
             let intact: Vec<&Snapshot> = own.iter().flat_map(|entry| &entry.snapshot).collect();
             let machines: HashSet<String> =
-                intact.iter().flat_map(|one| &one.machine).map(Machine::identity).collect();
+                intact.iter().flat_map(|one| &one.machine).map(SnapshotMachine::identity).collect();
             intact.len() == noted[*host].len()
                 && machines.len() <= 1
-                && intact.iter().any(|one| visibility.shows(one) && one.time <= now)
+                && intact.iter().any(|one| visibility.is_visible(one) && one.time <= now)
         };
         let outlined: BTreeSet<String> = noted.keys().filter(is_usual).cloned().collect();
         let mut whole: BTreeSet<String> = stored.into_iter().chain(noted.into_keys()).collect();
@@ -99,7 +101,7 @@ impl RecordReader<'_> {
         if !self.read_hosts(&whole)? {
             return Ok(false);
         }
-        let Wanted { hosts, needs_newest } = select(self.snapshots());
+        let HostSelection { hosts, needs_newest } = select(self.snapshots());
         let hosts: HashSet<String> =
             hosts.iter().map(|host| host_for_key(host).to_ascii_lowercase()).collect();
         let (selected, outlined) =
@@ -108,7 +110,7 @@ impl RecordReader<'_> {
             return Ok(false);
         }
         whole.extend(selected);
-        (self.outlined, self.only) = (outlined, Some(whole));
+        (self.outlined, self.listed_hosts) = (outlined, Some(whole));
         Ok(true)
     }
 

@@ -5,16 +5,16 @@
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
-use super::name::{self, Base, Filter, SnapshotName};
-use super::{SnapshotList, is_slow};
+use super::name::{self, SnapshotFilter, SnapshotName, SnapshotSelector};
+use super::{SnapshotList, is_backdated};
 use crate::base::ids::SnapshotId;
 use crate::base::time::Timestamp;
 use crate::repo::keys::keyring::Keyring;
 use crate::repo::layout::host_for_key;
-use crate::repo::snapshot::made::Dates;
-use crate::repo::snapshot::newest::{MANY, NewestNote};
+use crate::repo::snapshot::dates::DateEvidence;
+use crate::repo::snapshot::newest::{MANY_SNAPSHOTS, NewestNote};
 use crate::repo::snapshot::{
-    self, Listed, Machine, Snapshot, SnapshotError, belongs, listing, parse_key, spares,
+    self, Snapshot, SnapshotError, SnapshotMachine, StoredSnapshot, id_belongs_to, listing, parse_key, spares,
 };
 use crate::repo::validity::visible::Visibility;
 use crate::store::ObjectMeta;
@@ -22,18 +22,20 @@ use crate::store::client::Client;
 use crate::store::kind::ObjectKind;
 use crate::sys::parallel;
 
-/// Those of one host's `snapshots`, which come oldest first, that `latest` means under some [`Filter`].
+/// Those of one host's `snapshots`, which come oldest first, that `latest` means under some [`SnapshotFilter`].
 pub fn may_be_latest(snapshots: &[&Snapshot]) -> BTreeSet<SnapshotId> {
     let mut newest = HashMap::new();
     for one in snapshots {
         let dumps: Vec<_> =
             one.attachments.iter().map(|dump| (&dump.kind, &dump.name, dump.fault.is_none())).collect();
-        let maker = (&one.host, one.machine.as_ref().map(Machine::identity), one.believed_import().is_some());
+        let maker =
+            (&one.host, one.machine.as_ref().map(SnapshotMachine::identity), one.trusted_import().is_some());
         newest.insert((maker, &one.job, &one.sources, &one.tags, dumps), *one);
     }
     let ids: HashSet<SnapshotId> = newest.values().map(|one| one.id).collect();
     let is_later = |one: &Snapshot, last: &Snapshot| {
-        is_slow(one, last) || one.origin.is_none() && one.sequence > last.sequence && one.finished < last.time
+        is_backdated(one, last)
+            || one.origin.is_none() && one.sequence > last.sequence && one.finished < last.time
     };
     let counts = |one: &&&Snapshot| ids.contains(&one.id) || newest.values().any(|last| is_later(one, last));
     snapshots.iter().filter(counts).map(|one| one.id).collect()
@@ -46,24 +48,24 @@ impl SnapshotList {
         client: &Client,
         keyring: &Keyring,
         name: &SnapshotName,
-        filter: &Filter,
+        filter: &SnapshotFilter,
         now: Timestamp,
     ) -> Result<Self, SnapshotError> {
         let hosts = name.host.as_ref().map_or(&filter.hosts[..], std::slice::from_ref);
         let mut reader = RecordReader::open(client, keyring, hosts)?;
-        if name.base == Base::Latest && name.back == 0 {
+        if name.base == SnapshotSelector::Latest && name.back == 0 {
             reader.read_newest(now)
         } else {
             reader.read(|_, _| true)
         }?;
-        let folders: BTreeSet<String> = match reader.only {
+        let folders: BTreeSet<String> = match reader.listed_hosts {
             Some(_) => reader.listed.iter().map(|entry| folder_of(&entry.host)).collect(),
             None => [ObjectKind::Snapshot.prefix().to_owned()].into(),
         };
         let mut list = reader.finish();
-        if matches!(name.base, Base::Time(_)) {
-            list.dates =
-                Dates::read_in(client, keyring, &list.snapshots, &folders).map_err(SnapshotError::Store)?;
+        if matches!(name.base, SnapshotSelector::Time(_)) {
+            list.dates = DateEvidence::read_in(client, keyring, &list.snapshots, &folders)
+                .map_err(SnapshotError::Store)?;
         }
         Ok(list)
     }
@@ -95,9 +97,9 @@ pub(super) struct RecordReader<'a> {
     pub visibility: Visibility,
     epoch_damage: Option<String>,
     unread: Vec<ObjectMeta>,
-    pub listed: Vec<Listed>,
+    pub listed: Vec<StoredSnapshot>,
     /// The hosts that were listed, unless all were.
-    pub only: Option<BTreeSet<String>>,
+    pub listed_hosts: Option<BTreeSet<String>>,
     /// Other hosts, of which some records were read all the same.
     pub outlined: BTreeSet<String>,
 }
@@ -105,9 +107,9 @@ pub(super) struct RecordReader<'a> {
 impl<'a> RecordReader<'a> {
     pub fn begin(client: &'a Client, keyring: &'a Keyring) -> Result<Self, SnapshotError> {
         keyring.meta_identities("listing snapshots")?;
-        let (visibility, epoch_damage) = Visibility::read_past_damage(client, keyring)?;
+        let (visibility, epoch_damage) = Visibility::read_despite_damage(client, keyring)?;
         let (unread, listed, only, outlined) = Default::default();
-        Ok(Self { client, keyring, visibility, epoch_damage, unread, listed, only, outlined })
+        Ok(Self { client, keyring, visibility, epoch_damage, unread, listed, listed_hosts: only, outlined })
     }
 
     fn open(client: &'a Client, keyring: &'a Keyring, hosts: &[String]) -> Result<Self, SnapshotError> {
@@ -119,23 +121,24 @@ impl<'a> RecordReader<'a> {
     /// Lists at least the records of `hosts`, or of every host if `hosts` is empty.
     pub fn list(&mut self, hosts: &[String]) -> Result<(), SnapshotError> {
         let (client, keyring) = (self.client, self.keyring);
-        let hosts: BTreeSet<String> = hosts.iter().map(|host| host_for_key(name::plain(host))).collect();
-        let own = (!hosts.is_empty() && self.visibility.ledger.len() >= MANY)
+        let hosts: BTreeSet<String> =
+            hosts.iter().map(|host| host_for_key(name::strip_machine_suffix(host))).collect();
+        let own = (!hosts.is_empty() && self.visibility.ledger.len() >= MANY_SNAPSHOTS)
             .then(|| list_folders(client, keyring, &hosts));
         let (unread, lacks_hosts) = match own.flatten() {
             Some(own) => (own, true),
             None => {
                 let mut all = listing::stored(client, keyring)?;
-                let is_narrowed = !hosts.is_empty() && all.len() >= MANY;
+                let is_narrowed = !hosts.is_empty() && all.len() >= MANY_SNAPSHOTS;
                 // A case-insensitive share lists a folder with the case in which it was created.
                 let is_wanted =
                     |host: &str| !is_narrowed || hosts.iter().any(|own| own.eq_ignore_ascii_case(host));
-                snapshot::keep_records(&mut all);
+                snapshot::retain_snapshot_objects(&mut all);
                 all.retain(|meta| parse_key(meta.key.as_str()).is_some_and(|(host, _)| is_wanted(host)));
                 (all, is_narrowed)
             }
         };
-        (self.unread, self.only) = (unread, lacks_hosts.then_some(hosts));
+        (self.unread, self.listed_hosts) = (unread, lacks_hosts.then_some(hosts));
         Ok(())
     }
 
@@ -182,9 +185,9 @@ impl<'a> RecordReader<'a> {
             machines
                 .entry(entry.host.clone())
                 .or_default()
-                .extend(one.machine.as_ref().map(Machine::identity));
+                .extend(one.machine.as_ref().map(SnapshotMachine::identity));
             if let Some(awaited) =
-                hosts.get_mut(&entry.host).filter(|_| self.visibility.shows(one) && one.time <= now)
+                hosts.get_mut(&entry.host).filter(|_| self.visibility.is_visible(one) && one.time <= now)
             {
                 awaited.remove(&entry.id);
             }
@@ -209,12 +212,13 @@ impl<'a> RecordReader<'a> {
         // All ids of one host have the same last four bytes.
         let listed =
             self.listed.iter().filter(|entry| !self.outlined.contains(&entry.host)).map(|entry| entry.id);
-        let hosts = self.only.iter().flatten().map(|host| snapshot::id_of(host, [0; 12]));
+        let hosts = self.listed_hosts.iter().flatten().map(|host| snapshot::id_of(host, [0; 12]));
         let endings: HashSet<_> = listed.chain(hosts).map(|id| id.0[12..].to_vec()).collect();
-        let is_sought =
-            |id: &SnapshotId| (self.only.is_none() || endings.contains(&id.0[12..])) && !unread.contains(id);
+        let is_sought = |id: &SnapshotId| {
+            (self.listed_hosts.is_none() || endings.contains(&id.0[12..])) && !unread.contains(id)
+        };
         SnapshotList {
-            is_partial: self.only.is_some() || !unread.is_empty(),
+            is_partial: self.listed_hosts.is_some() || !unread.is_empty(),
             is_outline: !self.outlined.is_empty(),
             abridged: unread_hosts
                 .into_iter()
@@ -236,10 +240,10 @@ pub(super) fn list_folders(
 ) -> Option<Vec<ObjectMeta>> {
     let folders: Vec<String> = hosts.iter().map(|host| folder_of(host)).collect();
     let list = |folder: &String| spares::list(client, keyring, folder);
-    let all = parallel::try_map(client.at_once(folders.len()), &folders, list).ok()?.concat();
+    let all = parallel::try_map(client.concurrency(folders.len()), &folders, list).ok()?.concat();
     all.iter()
         .filter_map(|meta| parse_key(meta.key.as_str()))
-        .all(|(host, id)| belongs(host, &id))
+        .all(|(host, id)| id_belongs_to(host, &id))
         .then_some(all)
 }
 

@@ -2,11 +2,11 @@
 
 use std::str::FromStr as _;
 
-use super::{SnapshotList, Unreadable};
+use super::{SnapshotList, UnreadableRecord};
 use crate::base::ids::SnapshotId;
 use crate::base::time::Timestamp;
 use crate::repo::snapshot::choose::fixture::{NOW, snapshot};
-use crate::repo::snapshot::choose::name::{Filter, SnapshotName};
+use crate::repo::snapshot::choose::name::{SnapshotFilter, SnapshotName};
 use crate::repo::snapshot::{Snapshot, SnapshotError};
 
 const FUTURE: i64 = 70 * 365;
@@ -26,7 +26,7 @@ fn several() -> SnapshotList {
     ])
 }
 
-fn number(snapshot_list: &SnapshotList, name: &str, filter: &Filter) -> Result<u8, SnapshotError> {
+fn number(snapshot_list: &SnapshotList, name: &str, filter: &SnapshotFilter) -> Result<u8, SnapshotError> {
     let name = SnapshotName::from_str(name).unwrap_or_else(|error| panic!("{name}: {error}"));
     snapshot_list.choose(&name, filter, NOW).map(|chosen| chosen.snapshot.id.0[0])
 }
@@ -46,7 +46,7 @@ fn names_come_out_as_they_went_in() {
 
 #[test]
 fn every_form_of_a_name_means_one_snapshot() {
-    let (snapshot_list, all) = (several(), Filter::default());
+    let (snapshot_list, all) = (several(), SnapshotFilter::default());
     for (name, expected) in [
         ("latest", 5),
         ("latest@web1", 4),
@@ -63,8 +63,8 @@ fn every_form_of_a_name_means_one_snapshot() {
     ] {
         assert_eq!(number(&snapshot_list, name, &all).unwrap(), expected, "{name}");
     }
-    let filter = |change: fn(&mut Filter)| {
-        let mut filter = Filter::default();
+    let filter = |change: fn(&mut SnapshotFilter)| {
+        let mut filter = SnapshotFilter::default();
         change(&mut filter);
         filter
     };
@@ -78,7 +78,7 @@ fn every_form_of_a_name_means_one_snapshot() {
 #[test]
 fn where_nothing_fits_the_error_says_what_there_is() {
     let snapshot_list = several();
-    let error = |name| number(&snapshot_list, name, &Filter::default()).unwrap_err().to_string();
+    let error = |name| number(&snapshot_list, name, &SnapshotFilter::default()).unwrap_err().to_string();
     assert!(error("latest@/flies").contains("there are snapshots of db1, job dumps; web1, job files"));
     assert!(error("30 days ago").contains("the oldest is 01010101 of web1, job files"));
     assert!(error("latest~7").contains("db1 has only 2 snapshots of job dumps"));
@@ -87,7 +87,7 @@ fn where_nothing_fits_the_error_says_what_there_is() {
 #[test]
 fn an_unreadable_record_is_told_and_hides_no_other() {
     let mut snapshot_list = several();
-    let unreadable = Unreadable {
+    let unreadable = UnreadableRecord {
         id: SnapshotId([9; 16]),
         host: "web1".into(),
         why: "cut off".into(),
@@ -95,8 +95,9 @@ fn an_unreadable_record_is_told_and_hides_no_other() {
         lacks_key: false,
     };
     snapshot_list.unreadable.push(unreadable);
-    let choose =
-        |name: &str| snapshot_list.choose(&SnapshotName::from_str(name).unwrap(), &Filter::default(), NOW);
+    let choose = |name: &str| {
+        snapshot_list.choose(&SnapshotName::from_str(name).unwrap(), &SnapshotFilter::default(), NOW)
+    };
     let chosen = choose("latest").unwrap();
     assert_eq!(chosen.snapshot.id.0[0], 5);
     let damage = chosen.damage.unwrap().text;
@@ -108,7 +109,7 @@ fn an_unreadable_record_is_told_and_hides_no_other() {
 
 #[test]
 fn a_clock_that_was_once_in_the_future_does_not_hide_what_came_after() {
-    let all = Filter::default();
+    let all = SnapshotFilter::default();
     let web = |number, days| snapshot(number, "web1", None, days);
     let overtaken = snapshot_list(vec![web(1, -2), web(2, FUTURE), web(3, -1)]);
     assert_eq!(number(&overtaken, "latest", &all).unwrap(), 3);
@@ -130,7 +131,7 @@ fn a_machine_whose_own_clock_is_wrong_goes_by_the_order() {
     let web = |number, days| snapshot(number, "web1", None, days);
     let snapshot_list = snapshot_list(vec![web(1, -2), web(2, FUTURE), web(3, -1)]);
     let now = Timestamp { seconds: 946_684_800, nanos: 0 };
-    let chosen = snapshot_list.choose(&SnapshotName::LATEST, &Filter::default(), now).unwrap();
+    let chosen = snapshot_list.choose(&SnapshotName::LATEST, &SnapshotFilter::default(), now).unwrap();
     assert_eq!(chosen.snapshot.id.0[0], 3);
 }
 
@@ -146,14 +147,14 @@ fn the_newest_of_each_job_is_the_one_that_latest_means() {
     ]);
     let newest: Vec<u8> = snapshot_list.newest_of_each(NOW).iter().map(|one| one.id.0[0]).collect();
     assert_eq!(newest, [3, 5, 4], "one that has no other is still taken");
-    let warnings = snapshot_list.wrong_dates(NOW);
+    let warnings = snapshot_list.date_warnings(NOW);
     assert_eq!(warnings.len(), 2, "{warnings:?}");
     assert!(warnings[0].contains("04040404") && warnings[1].contains("skipped 02020202"), "{warnings:?}");
 }
 
 #[test]
 fn latest_is_what_a_machine_made_last_even_if_its_clock_was_slow() {
-    let machine = Some(crate::repo::snapshot::Machine {
+    let machine = Some(crate::repo::snapshot::SnapshotMachine {
         id: "aaaa".into(),
         since: Timestamp::default(),
         ..Default::default()
@@ -166,6 +167,7 @@ fn latest_is_what_a_machine_made_last_even_if_its_clock_was_slow() {
         made(3, -400),
         Snapshot { finished: NOW, ..made(4, -9) },
     ]);
-    let found = ["latest", "latest~1"].map(|name| number(&snapshot_list, name, &Filter::default()).unwrap());
+    let found =
+        ["latest", "latest~1"].map(|name| number(&snapshot_list, name, &SnapshotFilter::default()).unwrap());
     assert_eq!((found, snapshot_list.newest_of_each(NOW)[0].sequence), ([3, 2], 3));
 }

@@ -50,7 +50,7 @@ fn writers_that_see_different_replicas_never_both_win_a_contested_key() {
                 }
             }
             assert_eq!(drain(&later), 0);
-            let healed = memories.iter().filter(|one| one.get_now(&contested, 99).is_ok()).count();
+            let healed = memories.iter().filter(|one| one.blocking_get(&contested, 99).is_ok()).count();
             assert!(healed > count / 2);
         }
     }
@@ -61,7 +61,7 @@ fn writers_that_see_different_replicas_never_both_win_a_contested_key() {
 fn a_replica_that_stalls_holds_up_no_delete_and_is_brought_up_to_date_later() {
     let (memories, mut stores) = memories(3);
     let slow = slow_down(&mut stores[2], 0);
-    let set = ReplicatedStore::new(opened(stores), SetOptions::default(), None).unwrap();
+    let set = ReplicatedStore::new(opened(stores), ReplicaSetOptions::default(), None).unwrap();
     let client = Client::new(Arc::new(set)).unwrap();
     client.create(&key("packs/00/a"), body("3")).unwrap();
     slow.set_round_trip(60_000);

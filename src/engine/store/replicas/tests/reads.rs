@@ -8,7 +8,7 @@ fn reads_go_on_elsewhere_and_what_is_missing_is_queued() {
     let client = client_of(stores);
     for n in 0..30 {
         client.create(&key(&format!("packs/00/{n}")), body("0123456789")).unwrap();
-        memories[n % 3].delete_now(&key(&format!("packs/00/{n}"))).unwrap();
+        memories[n % 3].blocking_delete(&key(&format!("packs/00/{n}"))).unwrap();
     }
     for n in 0..30 {
         let key = key(&format!("packs/00/{n}"));
@@ -24,11 +24,11 @@ fn reads_go_on_elsewhere_and_what_is_missing_is_queued() {
 fn what_does_not_verify_is_read_elsewhere_next_and_who_returns_damage_is_left() {
     let (_, mut stores) = memories(3);
     let good = body(&"good".repeat(100));
-    let names: Vec<Key> = (0..60).map(|n| key(&format!("packs/00/{n}"))).collect();
+    let names: Vec<ObjectKey> = (0..60).map(|n| key(&format!("packs/00/{n}"))).collect();
     let whole = client_of(stores.clone());
     names.iter().for_each(|name| whole.create(name, good.clone()).unwrap());
-    let plan = FaultPlan::new(0).from(0, Fault::FlipBit).only(Action::GetRange);
-    let plan = plan.from(0, Fault::FlipBit).only(Action::Get);
+    let plan = FaultPlan::new(0).from(0, Fault::FlipBit).only(StoreOperation::GetRange);
+    let plan = plan.from(0, Fault::FlipBit).only(StoreOperation::Get);
     stores[0] = Arc::new(FaultyStore::new(Arc::clone(&stores[0]), plan));
     let mut replicas = opened(stores);
     replicas[0].spec.weight = 1000;
@@ -36,21 +36,21 @@ fn what_does_not_verify_is_read_elsewhere_next_and_who_returns_damage_is_left() 
     let members = client.store().replicas().unwrap().set().members();
     let mut damaged = 0;
     let is_good = |copy: &Bytes| *copy == good;
-    for name in names.iter().take_while(|_| members[0].state() == State::Closed) {
+    for name in names.iter().take_while(|_| members[0].state() == BreakerState::Closed) {
         let reads = (1..=3).find(|_| {
             let is_right = is_good(&client.get_range(name, 0..good.len() as u64).unwrap());
             if !is_right {
-                client.doubt(name);
+                client.mark_suspect(name);
             }
             is_right
         });
         if reads.unwrap_or_else(|| panic!("nobody has {name} undamaged")) > 1 {
             damaged += 1;
-            client.rescue(name, 1000, &is_good).unwrap();
+            client.read_repair(name, 1000, &is_good).unwrap();
         }
     }
-    assert_eq!((damaged, members[0].state()), (3, State::Open));
-    assert!(members[1..].iter().all(|member| member.state() == State::Closed));
+    assert_eq!((damaged, members[0].state()), (3, BreakerState::Open));
+    assert!(members[1..].iter().all(|member| member.state() == BreakerState::Closed));
 }
 
 #[test]
@@ -95,11 +95,11 @@ fn reads_leave_a_replica_that_stalls_and_come_back_to_it() {
     // The breaker lets a trial through after a while, and then everything.
     let member = &client.store().replicas().unwrap().set().members()[0];
     let deadline = Instant::now() + Duration::from_secs(30);
-    while member.state() != State::Closed && Instant::now() < deadline {
+    while member.state() != BreakerState::Closed && Instant::now() < deadline {
         client.get_range(&key("packs/00/1"), 0..4).unwrap();
         thread::sleep(Duration::from_millis(20));
     }
-    assert_eq!(member.state(), State::Closed);
+    assert_eq!(member.state(), BreakerState::Closed);
 }
 
 #[test]
@@ -149,7 +149,7 @@ fn a_large_read_in_pieces_is_what_it_would_be_in_one_whatever_becomes_of_a_repli
     let flaky = Arc::new(FaultyStore::new(stores[1].clone(), plan)) as Arc<dyn Store>;
     assert_reads(&client_of(vec![failing(stores[0].clone()), flaky, stores[2].clone()]));
     // One has lost it, and one has it cut off.
-    memories[0].delete_now(&name).unwrap();
+    memories[0].blocking_delete(&name).unwrap();
     memories[1].overwrite(&name, whole.slice(..1000));
     let client = client_of(stores);
     for range in ranges {
@@ -169,7 +169,7 @@ fn an_object_that_a_large_read_finds_missing_is_missed_once_whatever_its_pieces(
     let name = key("packs/10/a");
     let whole = long(8 * PIECE_BYTES);
     client.create(&name, whole.clone()).unwrap();
-    memories[0].delete_now(&name).unwrap();
+    memories[0].blocking_delete(&name).unwrap();
     for _ in 0..2 {
         assert!(client.get_range(&name, 0..8 * PIECE_BYTES).unwrap() == whole);
     }
@@ -181,8 +181,8 @@ fn an_object_that_a_large_read_finds_missing_is_missed_once_whatever_its_pieces(
 #[test]
 fn only_large_reads_come_in_pieces() {
     let set = set_of(memories(3).1);
-    assert!(set.set().is_worth_pieces(&(0..4 * PIECE_BYTES)));
-    assert!(!set.set().is_worth_pieces(&(0..PIECE_BYTES)));
+    assert!(set.set().should_split(&(0..4 * PIECE_BYTES)));
+    assert!(!set.set().should_split(&(0..PIECE_BYTES)));
 }
 
 #[test]
@@ -194,7 +194,7 @@ fn large_reads_come_from_all_replicas_at_once_in_proportion_to_their_speed() {
     for n in 0..packs {
         let body = long(size);
         for memory in &memories {
-            memory.create_now(&key(&format!("packs/10/{n}")), &body).unwrap();
+            memory.blocking_create(&key(&format!("packs/10/{n}")), &body).unwrap();
         }
     }
     let delayed: Vec<DelayedStore> = memories

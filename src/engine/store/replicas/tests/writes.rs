@@ -33,7 +33,7 @@ fn a_put_that_arrives_late_takes_itself_out_of_the_queue() {
     client.create(&key("packs/00/a"), body("x")).unwrap();
     let queued = || client.store().replicas().unwrap().set().members()[1].queue.len();
     assert_eq!(queued(), 1);
-    client.with_replicas(|set| set.settle(Duration::from_secs(5))).unwrap();
+    client.with_replicas(|set| set.await_background_writes(Duration::from_secs(5))).unwrap();
     assert_eq!((queued(), memories[1].len()), (0, 1));
 }
 
@@ -43,7 +43,7 @@ fn a_replica_that_has_fallen_silent_is_waited_for_once() {
     slow_down(&mut stores[0], 50);
     slow_down(&mut stores[1], 60_000);
     // With the default limits, a write to the silent one stays open for a minute.
-    let set = ReplicatedStore::new(opened(stores), SetOptions::default(), None).unwrap();
+    let set = ReplicatedStore::new(opened(stores), ReplicaSetOptions::default(), None).unwrap();
     let client = Client::new(Arc::new(set)).unwrap();
     let time = |n: u32| {
         let began = Instant::now();
@@ -54,7 +54,7 @@ fn a_replica_that_has_fallen_silent_is_waited_for_once() {
     let later = (1..4).map(time).min().unwrap();
     assert!(later * 2 < first, "{first:?}, then {later:?}");
     let began = Instant::now();
-    client.with_replicas(|set| set.settle(Duration::from_secs(50))).unwrap();
+    client.with_replicas(|set| set.await_background_writes(Duration::from_secs(50))).unwrap();
     assert!(began.elapsed() < Duration::from_secs(45), "{:?}", began.elapsed());
 }
 
@@ -77,9 +77,9 @@ fn a_bucket_that_is_behind_and_silent_is_left_out_unless_the_quorum_needs_it() {
         let set = client.store().replicas().unwrap().set();
         let member = &set.members()[1];
         if is_behind {
-            set.missed(member, &key("packs/00/a"), Task::Put);
+            set.record_missed(member, &key("packs/00/a"), MissedOperation::Put);
         }
-        client.with_replicas(|set| set.leave_out_silent()).unwrap();
+        client.with_replicas(|set| set.exclude_unresponsive()).unwrap();
         assert_eq!(member.store().is_some(), stays, "{count} {url} {is_silent} {is_behind}");
         if !stays {
             client.create(&key("packs/00/b"), body("x")).unwrap();
@@ -139,7 +139,7 @@ fn a_create_succeeds_although_another_machine_has_copied_the_object_ahead_of_it(
     for (copied, is_stored) in [("own", true), ("other", false)] {
         let (memories, mut stores) = memories(3);
         stores[2] = failing(stores[2].clone());
-        memories[1].create_now(&key("index/a"), &body(copied)).unwrap();
+        memories[1].blocking_create(&key("index/a"), &body(copied)).unwrap();
         assert_eq!(client_of(stores).create(&key("index/a"), body("own")).is_ok(), is_stored);
         assert_eq!(memories[0].len(), usize::from(is_stored));
     }

@@ -10,15 +10,15 @@ use super::fake::{Fake, Fault};
 use super::{key, patient};
 use crate::store::Store;
 use crate::store::client::Client;
-use crate::store::key::Key;
-use crate::store::replicas::spec::{ReadPolicy, ReplicaSpec, SetOptions, Timing};
-use crate::store::replicas::{Opened, ReplicatedStore};
+use crate::store::key::ObjectKey;
+use crate::store::replicas::spec::{ReadPolicy, ReplicaSetOptions, ReplicaSpec, ReplicaTimeouts};
+use crate::store::replicas::{OpenedReplica, ReplicatedStore};
 
 /// Buckets with these weights that all have the same objects.
 struct Buckets {
     fakes: Vec<Fake>,
     client: Client,
-    keys: Vec<Key>,
+    keys: Vec<ObjectKey>,
 }
 
 impl Buckets {
@@ -27,14 +27,14 @@ impl Buckets {
         let open = |(at, fake): (usize, &Fake)| {
             let spec =
                 ReplicaSpec { weight: weights[at], ..ReplicaSpec::new(format!("r{at}"), format!("/{at}")) };
-            Opened { spec, store: Ok(Arc::new(patient(fake)) as Arc<dyn Store>) }
+            OpenedReplica { spec, store: Ok(Arc::new(patient(fake)) as Arc<dyn Store>) }
         };
         // No read is late enough to be sent to a second bucket.
-        let timing = Timing { read_limit: Duration::from_secs(600), ..Timing::default() };
-        let options = SetOptions { read_policy, write_quorum: Some(weights.len()), timing };
+        let timing = ReplicaTimeouts { read_limit: Duration::from_secs(600), ..ReplicaTimeouts::default() };
+        let options = ReplicaSetOptions { read_policy, write_quorum: Some(weights.len()), timing };
         let set = ReplicatedStore::new(fakes.iter().enumerate().map(open).collect(), options, None).unwrap();
         let client = Client::new(Arc::new(set)).unwrap();
-        let keys: Vec<Key> = (0..12).map(|n| key(&format!("packs/ff/{n}"))).collect();
+        let keys: Vec<ObjectKey> = (0..12).map(|n| key(&format!("packs/ff/{n}"))).collect();
         keys.iter().for_each(|key| client.create(key, Bytes::from("contents")).unwrap());
         Self { fakes, client, keys }
     }

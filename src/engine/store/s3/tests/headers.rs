@@ -9,9 +9,9 @@ use bytes::Bytes;
 use super::fake::Fake;
 use super::{client, key, patient};
 use crate::store::client::Client;
-use crate::store::probe::spare_key;
+use crate::store::probe::unused_key;
 use crate::store::s3::S3Store;
-use crate::store::s3::features::Extra;
+use crate::store::s3::features::FeatureSupport;
 use crate::store::s3::options::S3Options;
 
 const BODY: Bytes = Bytes::from_static(b"0123456789");
@@ -38,9 +38,9 @@ fn whether_the_server_looks_at_checksums_is_found_out() {
         }
         let store = Arc::new(patient(&fake));
         let client = Client::new(store.clone()).unwrap();
-        let spare = spare_key(&client).unwrap();
-        let features = client.finish(store.features(&spare)).unwrap();
-        assert_eq!(features.checksums, if ignores { Extra::No } else { Extra::Yes });
+        let spare = unused_key(&client).unwrap();
+        let features = client.block_on(store.features(&spare)).unwrap();
+        assert_eq!(features.checksums, if ignores { FeatureSupport::No } else { FeatureSupport::Yes });
     }
 }
 
@@ -58,7 +58,7 @@ fn use_fully(store: S3Store) {
     client.delete(&keys[0]).unwrap();
     client.delete_all(&keys[1..]).unwrap();
     assert!(client.deleted_at(&keys[0]).is_some());
-    client.finish(store.features(&spare_key(&client).unwrap())).unwrap();
+    client.block_on(store.features(&unused_key(&client).unwrap())).unwrap();
 }
 
 #[test]

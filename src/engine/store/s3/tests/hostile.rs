@@ -8,9 +8,9 @@ use super::fake::{Circle, Fake, Fault};
 use super::{client, key, patient};
 use crate::store::client::Client;
 use crate::store::error::StoreError;
+use crate::store::options::StoreOptions;
 use crate::store::remote::wrap;
-use crate::store::s3::answers::ANSWER_MAX_BYTES;
-use crate::store::tuning::Tuning;
+use crate::store::s3::response_limit::RESPONSE_MAX_BYTES;
 
 /// The bytes that are on their way when somebody stops listening: buffers of the system and of the client.
 const IN_FLIGHT_BYTES: u64 = 16 << 20;
@@ -36,7 +36,7 @@ fn names_that_lead_out_of_the_repository_are_none_of_its_objects() {
     fake.put_behind("pre/fix/packs/00/good", b"x");
     let listed: Vec<String> = client.list("").unwrap().into_iter().map(|meta| meta.key.to_string()).collect();
     assert_eq!(listed, ["packs/00/good"]);
-    let versions = client.finish(client.store().vault().unwrap().versions("")).unwrap();
+    let versions = client.block_on(client.store().vault().unwrap().versions("")).unwrap();
     assert_eq!(versions.len(), 1, "{versions:?}");
 }
 
@@ -63,15 +63,15 @@ fn listings_that_lead_nowhere_end_with_an_error_that_says_so() {
         let error = client.list("").unwrap_err();
         let is_told = matches!(&error, StoreError::Service { is_transient: false, .. });
         assert!(is_told && error.to_string().contains("listing"), "{circle:?}: {error}");
-        let error = client.finish(client.store().vault().unwrap().versions("")).unwrap_err();
+        let error = client.block_on(client.store().vault().unwrap().versions("")).unwrap_err();
         assert!(error.to_string().contains("listing"), "{circle:?}: {error}");
     }
 }
 
 #[test]
 fn pages_that_bring_nothing_new_end_a_listing() {
-    let mut pages = crate::store::s3::pages::Pages::default();
-    let ending = (0..2000).find_map(|page| pages.turn(Some(&page.to_string()), 3).err());
+    let mut pages = crate::store::s3::pagination::PaginationGuard::default();
+    let ending = (0..2000).find_map(|page| pages.next_page(Some(&page.to_string()), 3).err());
     assert_eq!(ending, Some("a listing without an end"));
 }
 
@@ -82,7 +82,7 @@ fn names_of_versions_and_states_that_no_request_could_bear_are_passed_over() {
     fake.put_behind("pre/fix/packs/00/a", b"x");
     fake.bucket(|bucket| bucket.rename_version("pre/fix/packs/00/a", &"v".repeat(100_000)));
     let vault = client.store().vault().unwrap();
-    assert_eq!(client.finish(vault.versions("")).unwrap(), []);
+    assert_eq!(client.block_on(vault.versions("")).unwrap(), []);
     assert_eq!(client.list("").unwrap().len(), 1);
 }
 
@@ -98,7 +98,7 @@ fn a_listing_that_comes_by_single_bytes_is_given_up() {
     let error = client.list("").unwrap_err();
     assert!(error.is_transient(), "{error:?}");
     fake.fail([Fault::Trickle]);
-    let error = client.finish(client.store().vault().unwrap().versions("")).unwrap_err();
+    let error = client.block_on(client.store().vault().unwrap().versions("")).unwrap_err();
     assert!(error.is_transient(), "{error:?}");
     assert!(begun.elapsed() < Duration::from_secs(60), "{:?}", begun.elapsed());
 }
@@ -112,12 +112,12 @@ fn answers_that_never_end_are_cut_off() {
     let asks: [(u64, Ask); 7] = [
         (1000, |client| client.get_bounded(&key("config"), 1000).err()),
         (1000, |client| client.get_range(&key("config"), 0..1000).err()),
-        (ANSWER_MAX_BYTES, |client| client.list("").err()),
-        (ANSWER_MAX_BYTES, |client| client.delete(&key("config")).err()),
-        (ANSWER_MAX_BYTES, |client| client.create(&key("packs/00/a"), bytes::Bytes::new()).err()),
-        (ANSWER_MAX_BYTES, |client| client.finish(client.store().vault()?.versions("")).err()),
-        (ANSWER_MAX_BYTES, |client| {
-            client.finish(client.store().vault()?.retention(&key("config"), None)).err()
+        (RESPONSE_MAX_BYTES, |client| client.list("").err()),
+        (RESPONSE_MAX_BYTES, |client| client.delete(&key("config")).err()),
+        (RESPONSE_MAX_BYTES, |client| client.create(&key("packs/00/a"), bytes::Bytes::new()).err()),
+        (RESPONSE_MAX_BYTES, |client| client.block_on(client.store().vault()?.versions("")).err()),
+        (RESPONSE_MAX_BYTES, |client| {
+            client.block_on(client.store().vault()?.retention(&key("config"), None)).err()
         }),
     ];
     for status in [200, 404, 500] {
@@ -127,7 +127,7 @@ fn answers_that_never_end_are_cut_off() {
             let begun = Instant::now();
             let error = ask(&client);
             // An answer that is no object's body is read for its message, and that is bounded as well.
-            let bound = if status == 200 { *bound } else { ANSWER_MAX_BYTES };
+            let bound = if status == 200 { *bound } else { RESPONSE_MAX_BYTES };
             let taken = fake.flooded() - before;
             assert!(taken <= bound + IN_FLIGHT_BYTES, "{status}, {n}: {taken} bytes were taken");
             // To delete what is not there is no failure, and more than the status nobody needs to know.
@@ -160,12 +160,13 @@ fn a_wrapped_store_gives_up_what_never_ends_within_its_time() {
     fake.put_behind("pre/fix/packs/00/a", b"x");
     fake.list_in_circles(Circle::Nothing);
     // A listing gets ten times as long.
-    let tuning = Tuning { attempt_limit: Duration::from_millis(5), attempts: 2, ..Tuning::default() };
+    let tuning =
+        StoreOptions { attempt_limit: Duration::from_millis(5), attempts: 2, ..StoreOptions::default() };
     let client = Client::new(wrap(Arc::new(patient(&fake)), &tuning)).unwrap();
     let begun = Instant::now();
     for error in [
         client.list("").unwrap_err(),
-        client.finish(client.store().vault().unwrap().versions("")).unwrap_err(),
+        client.block_on(client.store().vault().unwrap().versions("")).unwrap_err(),
     ] {
         assert!(error.to_string().contains("pre/fix"), "{error}");
     }

@@ -21,14 +21,14 @@ use crate::store::contract::{check_contract, key};
 use crate::store::directory::DirectoryStore;
 use crate::store::error::StoreError;
 use crate::store::memory::MemoryStore;
-use crate::store::probe::{Property, probe, spare_key};
+use crate::store::options::StoreOptions;
+use crate::store::probe::{StoreProperty, probe, unused_key};
 use crate::store::remote::wrap;
-use crate::store::replicas::spec::{ReplicaSpec, SetOptions};
-use crate::store::replicas::{Opened, ReplicatedStore};
+use crate::store::replicas::spec::{ReplicaSetOptions, ReplicaSpec};
+use crate::store::replicas::{OpenedReplica, ReplicatedStore};
 use crate::store::s3::S3Store;
-use crate::store::s3::features::Extra;
+use crate::store::s3::features::FeatureSupport;
 use crate::store::s3::options::S3Options;
-use crate::store::tuning::Tuning;
 use crate::store::vault::LockMode;
 
 fn client(store: S3Store) -> Client {
@@ -96,22 +96,22 @@ fn the_contract_holds_as_a_bucket_is_really_used_and_beside_stores_of_other_kind
     let keep = |fake: Fake, dir| kept.lock().unwrap().push((fake, dir));
     check_contract(|| {
         let fake = Fake::new();
-        let store = wrap(Arc::new(patient(&fake)), &Tuning::default());
+        let store = wrap(Arc::new(patient(&fake)), &StoreOptions::default());
         keep(fake, tempfile::tempdir().unwrap());
         store
     });
     check_contract(|| {
         let (fake, dir) = (Fake::new(), tempfile::tempdir().unwrap());
         let stores: [Arc<dyn Store>; 3] = [
-            wrap(Arc::new(patient(&fake)), &Tuning::default()),
+            wrap(Arc::new(patient(&fake)), &StoreOptions::default()),
             Arc::new(DirectoryStore::open(dir.path()).unwrap()),
             Arc::new(MemoryStore::new()),
         ];
         keep(fake, dir);
         let spec = |n: usize| ReplicaSpec::new(format!("r{n}"), format!("/nowhere/{n}"));
         let opened = stores.into_iter().enumerate();
-        let opened = opened.map(|(n, store)| Opened { spec: spec(n), store: Ok(store) }).collect();
-        Arc::new(ReplicatedStore::new(opened, SetOptions::default(), None).unwrap())
+        let opened = opened.map(|(n, store)| OpenedReplica { spec: spec(n), store: Ok(store) }).collect();
+        Arc::new(ReplicatedStore::new(opened, ReplicaSetOptions::default(), None).unwrap())
     });
 }
 
@@ -121,10 +121,10 @@ fn a_sound_server_is_found_sound_and_nothing_stays_behind() {
     let store = Arc::new(patient(&fake));
     let client = Client::new(store.clone()).unwrap();
     let findings = probe(&client).unwrap();
-    assert!(findings.iter().all(|finding| finding.fault.is_none()), "{findings:?}");
-    let spare = spare_key(&client).unwrap();
-    let features = client.finish(store.features(&spare)).unwrap();
-    assert_eq!((features.checksums, features.object_lock), (Extra::Yes, Extra::No));
+    assert!(findings.iter().all(|finding| finding.failure.is_none()), "{findings:?}");
+    let spare = unused_key(&client).unwrap();
+    let features = client.block_on(store.features(&spare)).unwrap();
+    assert_eq!((features.checksums, features.object_lock), (FeatureSupport::Yes, FeatureSupport::No));
     assert!(client.list("").unwrap().is_empty());
 }
 
@@ -133,25 +133,25 @@ fn a_server_without_conditions_takes_every_write_and_is_known_for_it() {
     for conditions in [Conditions::Ignored, Conditions::Refused] {
         let fake = Fake::new();
         fake.treat_conditions(conditions);
-        let client = Client::new(wrap(Arc::new(patient(&fake)), &Tuning::default())).unwrap();
+        let client = Client::new(wrap(Arc::new(patient(&fake)), &StoreOptions::default())).unwrap();
         let one = Bytes::from_static(b"1");
         for name in ["packs/00/a", "config"] {
             client.create(&key(name), one.clone()).unwrap();
             assert_eq!(client.get(&key(name)).unwrap(), one, "{conditions:?}");
-            let refuses = client.keeps_first(&key(name), &one);
+            let refuses = client.has_exclusive_create(&key(name), &one);
             assert!(!refuses.unwrap(), "{conditions:?} {name}");
         }
         // Nothing races here, so a look before is enough to keep a contested name.
-        client.look_first();
+        client.check_before_create();
         let again = client.create(&key("config"), Bytes::new());
         assert!(matches!(again, Err(StoreError::AlreadyExists { .. })), "{conditions:?}: {again:?}");
-        let broken: Vec<Property> = probe(&client)
+        let broken: Vec<StoreProperty> = probe(&client)
             .unwrap()
             .iter()
-            .filter(|finding| finding.fault.is_some())
+            .filter(|finding| finding.failure.is_some())
             .map(|finding| finding.property)
             .collect();
-        assert_eq!(broken, [Property::ExclusiveCreate], "{conditions:?}");
+        assert_eq!(broken, [StoreProperty::ExclusiveCreate], "{conditions:?}");
     }
 }
 
@@ -181,15 +181,15 @@ fn answers_are_told_apart_by_what_to_do_next() {
             503,
             "SlowDown",
             "retry-after: 7",
-            |error| matches!(error, StoreError::Throttled { after: Some(after), .. } if after.as_secs() == 7),
+            |error| matches!(error, StoreError::Throttled { with_partial_body: Some(after), .. } if after.as_secs() == 7),
         ),
         (
             503,
             "SlowDown",
             "retry-after: 99999999999",
-            |error| matches!(error, StoreError::Throttled { after: Some(t), .. } if t.as_secs() == 600),
+            |error| matches!(error, StoreError::Throttled { with_partial_body: Some(t), .. } if t.as_secs() == 600),
         ),
-        (429, "", "", |error| matches!(error, StoreError::Throttled { after: None, .. })),
+        (429, "", "", |error| matches!(error, StoreError::Throttled { with_partial_body: None, .. })),
         (500, "InternalError", "", |error| error.is_transient()),
         (502, "", "", |error| error.is_transient()),
         (503, "", "", |error| error.is_transient()),

@@ -9,14 +9,14 @@ use super::fake::{Conditions, Fake, Fault};
 use super::{client, key};
 use crate::base::time::Timestamp;
 use crate::store::Store;
+use crate::store::as_of::AsOfStore;
 use crate::store::client::Client;
 use crate::store::contract::check_contract;
 use crate::store::error::StoreError;
-use crate::store::past::PastStore;
-use crate::store::probe::spare_key;
+use crate::store::probe::unused_key;
 use crate::store::s3::S3Store;
-use crate::store::s3::features::Extra;
-use crate::store::vault::{LockMode, Retention, Vault, VersionId};
+use crate::store::s3::features::FeatureSupport;
+use crate::store::vault::{LockMode, ObjectRetention, Vault, VersionId};
 
 const DAY: i64 = 86_400;
 const LOCK: &str = "&lock=governance&lock-for=10d";
@@ -33,8 +33,8 @@ fn put(client: &Client, name: &str, body: &'static str) {
     client.create(&key(name), Bytes::from_static(body.as_bytes())).unwrap();
 }
 
-fn retention(client: &Client, name: &str) -> Option<Retention> {
-    client.finish(vault(client).retention(&key(name), None)).unwrap()
+fn retention(client: &Client, name: &str) -> Option<ObjectRetention> {
+    client.block_on(vault(client).retention(&key(name), None)).unwrap()
 }
 
 fn after(fake: &Fake, seconds: i64) -> Timestamp {
@@ -43,7 +43,7 @@ fn after(fake: &Fake, seconds: i64) -> Timestamp {
 
 /// A view of the fake's bucket as it was.
 fn past(fake: &Fake, time: Timestamp) -> Client {
-    let store = PastStore::new(Arc::new(patient(fake.store(""))), time, "then".into()).unwrap();
+    let store = AsOfStore::new(Arc::new(patient(fake.store(""))), time, "then".into()).unwrap();
     Client::new(Arc::new(store)).unwrap()
 }
 
@@ -53,7 +53,7 @@ fn a_server_that_lists_objects_when_asked_for_versions_is_not_asked_again() {
     fake.treat_conditions(Conditions::Ignored);
     let client = Client::new(Arc::new(patient(fake.store("")))).unwrap();
     put(&client, "config", "x");
-    let error = client.finish(vault(&client).versions("config")).unwrap_err();
+    let error = client.block_on(vault(&client).versions("config")).unwrap_err();
     assert!(matches!(error, StoreError::Unsupported { .. }) && !error.is_transient(), "{error:?}");
     assert_eq!(client.deleted_at(&key("config")), None);
 }
@@ -79,7 +79,7 @@ fn what_a_restore_needs_is_locked_by_the_very_write_and_nothing_else_is() {
     let client = client(fake.store("&lock=compliance&lock-for=10d"));
     for name in ["packs/00/a", "index/a", "snapshots/h/a", "keys/a.age", "evidence/a"] {
         put(&client, name, "x");
-        let expected = Retention { mode: LockMode::Compliance, until: after(&fake, 10 * DAY) };
+        let expected = ObjectRetention { mode: LockMode::Compliance, until: after(&fake, 10 * DAY) };
         assert_eq!(retention(&client, name), Some(expected), "{name}");
     }
     client.put(&key("config"), Bytes::from_static(b"1")).unwrap();
@@ -91,9 +91,9 @@ fn what_a_restore_needs_is_locked_by_the_very_write_and_nothing_else_is() {
     client.put(&key("gc/state"), Bytes::from_static(b"1")).unwrap();
     assert_eq!(retention(&client, "gc/state"), None);
     let granted: Vec<String> =
-        vault(&client).take_granted().into_iter().map(|(key, _)| key.to_string()).collect();
+        vault(&client).take_new_retentions().into_iter().map(|(key, _)| key.to_string()).collect();
     assert_eq!(granted.len(), 6, "{granted:?}");
-    assert!(vault(&client).take_granted().is_empty());
+    assert!(vault(&client).take_new_retentions().is_empty());
     assert_eq!(fake.log().iter().filter(|line| line.starts_with("PUT")).count(), 9, "one request each");
 }
 
@@ -105,19 +105,19 @@ fn a_delete_hides_and_the_version_goes_only_when_its_lock_has_ended() {
     client.delete(&key("packs/00/a")).unwrap();
     assert!(client.get(&key("packs/00/a")).unwrap_err().is_not_found());
     assert!(client.list("").unwrap().is_empty());
-    let versions = client.finish(vault(&client).versions("packs/")).unwrap();
+    let versions = client.block_on(vault(&client).versions("packs/")).unwrap();
     assert_eq!(versions.iter().map(|one| one.is_marker).collect::<Vec<_>>(), [true, false]);
     let id = versions[1].id.clone();
-    let refused = client.finish(vault(&client).delete_version(&key("packs/00/a"), &id)).unwrap_err();
+    let refused = client.block_on(vault(&client).delete_version(&key("packs/00/a"), &id)).unwrap_err();
     assert!(matches!(&refused, StoreError::Locked { .. }), "{refused:?}");
     let text = refused.to_string();
     assert!(text.contains("packs/00/a") && text.contains("2026-12-04T04:00:00Z"), "{text}");
     assert!(text.contains("governance") && text.contains("recover"), "{text}");
     fake.pass(10 * DAY + 1);
-    client.finish(vault(&client).delete_version(&key("packs/00/a"), &id)).unwrap();
+    client.block_on(vault(&client).delete_version(&key("packs/00/a"), &id)).unwrap();
     // And once more: what is gone is gone.
-    client.finish(vault(&client).delete_version(&key("packs/00/a"), &id)).unwrap();
-    assert_eq!(client.finish(vault(&client).versions("")).unwrap().len(), 1);
+    client.block_on(vault(&client).delete_version(&key("packs/00/a"), &id)).unwrap();
+    assert_eq!(client.block_on(vault(&client).versions("")).unwrap().len(), 1);
 }
 
 #[test]
@@ -125,17 +125,17 @@ fn a_retention_grows_and_never_shrinks() {
     let fake = Fake::locking();
     let client = client(fake.store(LOCK));
     put(&client, "packs/00/a", "body");
-    let until = |days| Retention { mode: LockMode::Governance, until: after(&fake, days * DAY) };
-    client.finish(vault(&client).retain(&key("packs/00/a"), until(20))).unwrap();
+    let until = |days| ObjectRetention { mode: LockMode::Governance, until: after(&fake, days * DAY) };
+    client.block_on(vault(&client).retain(&key("packs/00/a"), until(20))).unwrap();
     assert_eq!(retention(&client, "packs/00/a"), Some(until(20)));
-    let shorter = client.finish(vault(&client).retain(&key("packs/00/a"), until(5))).unwrap_err();
+    let shorter = client.block_on(vault(&client).retain(&key("packs/00/a"), until(5))).unwrap_err();
     assert!(
         matches!(&shorter, StoreError::Locked { until, .. } if until.starts_with("2026-12-14")),
         "{shorter}"
     );
-    let missing = client.finish(vault(&client).retain(&key("packs/00/b"), until(5))).unwrap_err();
+    let missing = client.block_on(vault(&client).retain(&key("packs/00/b"), until(5))).unwrap_err();
     assert!(missing.is_not_found(), "{missing}");
-    assert!(client.finish(vault(&client).retention(&key("packs/00/b"), None)).unwrap_err().is_not_found());
+    assert!(client.block_on(vault(&client).retention(&key("packs/00/b"), None)).unwrap_err().is_not_found());
 }
 
 #[test]
@@ -155,7 +155,7 @@ fn a_bucket_that_is_made_for_locked_objects_has_object_lock() {
     fake.drop_bucket();
     let client = client(fake.store_for(LOCK, true));
     put(&client, "packs/00/a", "x");
-    let guard = client.finish(vault(&client).guard()).unwrap();
+    let guard = client.block_on(vault(&client).protection()).unwrap();
     assert_eq!((guard.versioning, guard.object_lock), (Some(true), Some(true)));
 }
 
@@ -177,8 +177,8 @@ fn whoever_may_write_can_hide_nothing_from_the_past() {
             attacker.put(&key(name), Bytes::from_static(b"ransom note")).unwrap();
         }
         attacker.delete(&key(name)).unwrap();
-        for version in attacker.finish(vault(&attacker).versions(name)).unwrap() {
-            let gone = attacker.finish(vault(&attacker).delete_version(&key(name), &version.id));
+        for version in attacker.block_on(vault(&attacker).versions(name)).unwrap() {
+            let gone = attacker.block_on(vault(&attacker).delete_version(&key(name), &version.id));
             assert!(gone.is_err(), "{name}");
         }
     }
@@ -227,12 +227,12 @@ fn a_listing_of_versions_goes_over_all_its_pages_and_keeps_to_its_prefix() {
     put(&client, "packs/00/p", "1");
     put(&client, "packs-other", "1");
     fake.put_behind("elsewhere/packs/00/p", b"x");
-    let count = |prefix: &str| client.finish(vault(&client).versions(prefix)).unwrap().len();
+    let count = |prefix: &str| client.block_on(vault(&client).versions(prefix)).unwrap().len();
     assert_eq!((count("packs/"), count(""), count("packs/00/p"), count("packs/00/p1")), (13, 14, 1, 3));
-    let of_one = client.finish(vault(&client).versions("packs/00/p1")).unwrap();
+    let of_one = client.block_on(vault(&client).versions("packs/00/p1")).unwrap();
     assert!(of_one[0].is_latest && !of_one[0].is_marker, "{of_one:?}");
     fake.list_without_end();
-    assert!(client.finish(vault(&client).versions("")).is_err(), "an endless listing ends");
+    assert!(client.block_on(vault(&client).versions("")).is_err(), "an endless listing ends");
 }
 
 #[test]
@@ -241,19 +241,25 @@ fn whether_a_lock_holds_is_tried_and_not_believed() {
     let trial = |store: S3Store| {
         let store = Arc::new(patient(store));
         let client = Client::new(store.clone()).unwrap();
-        let spare = spare_key(&client).unwrap();
-        let features = client.finish(store.features(&spare)).unwrap();
+        let spare = unused_key(&client).unwrap();
+        let features = client.block_on(store.features(&spare)).unwrap();
         assert!(client.list("").unwrap().is_empty(), "nothing stays in sight");
         (features.versioning, features.object_lock, features.retention.unwrap())
     };
     let (versioning, object_lock, owner) = trial(fake.store(""));
-    assert_eq!((versioning, object_lock), (Extra::Yes, Extra::Yes));
-    assert!(owner.honoured == Extra::Yes && owner.can_bypass && owner.left.is_none(), "{owner:?}");
+    assert_eq!((versioning, object_lock), (FeatureSupport::Yes, FeatureSupport::Yes));
+    assert!(
+        owner.honoured == FeatureSupport::Yes && owner.can_bypass && owner.leftover.is_none(),
+        "{owner:?}"
+    );
     let (_, _, writer) = trial(fake.store_of_writer(""));
-    assert!(writer.honoured == Extra::Yes && !writer.can_bypass && writer.left.is_some(), "{writer:?}");
+    assert!(
+        writer.honoured == FeatureSupport::Yes && !writer.can_bypass && writer.leftover.is_some(),
+        "{writer:?}"
+    );
     fake.bucket(|bucket| bucket.forgets_locks = true);
     let (_, _, broken) = trial(fake.store(""));
-    assert!(broken.honoured == Extra::No && broken.fault.is_some(), "{broken:?}");
+    assert!(broken.honoured == FeatureSupport::No && broken.failure.is_some(), "{broken:?}");
 }
 
 #[test]
@@ -261,10 +267,10 @@ fn versions_of_a_bucket_that_keeps_none_are_its_objects() {
     let fake = Fake::new();
     let client = client(fake.store(""));
     put(&client, "config", "1");
-    let versions = client.finish(vault(&client).versions("")).unwrap();
+    let versions = client.block_on(vault(&client).versions("")).unwrap();
     assert_eq!(versions.len(), 1);
     assert_eq!(versions[0].id, VersionId("null".into()));
-    let guard = client.finish(vault(&client).guard()).unwrap();
+    let guard = client.block_on(vault(&client).protection()).unwrap();
     assert_eq!((guard.versioning, guard.object_lock), (Some(false), Some(false)));
     assert_eq!(retention(&client, "config"), None);
 }
@@ -278,8 +284,10 @@ fn a_server_error_is_no_proof_that_a_lock_holds() {
         // `WholeObject` affects only ranged reads, so the earlier requests succeed.
         fake.fail(vec![Fault::WholeObject; *earlier]);
         fake.fail([Fault::Error(503, "ServiceUnavailable", "")]);
-        let trial = client.finish(store.features(&key("probe/a"))).ok().and_then(|found| found.retention);
-        trial.is_some_and(|trial| trial.honoured == Extra::Unknown && trial.fault.unwrap().contains("tested"))
+        let trial = client.block_on(store.features(&key("probe/a"))).ok().and_then(|found| found.retention);
+        trial.is_some_and(|trial| {
+            trial.honoured == FeatureSupport::Unknown && trial.failure.unwrap().contains("tested")
+        })
     };
     assert_eq!((0..14).filter(is_untested).count(), 4, "renewing, shortening, deleting and bypassing");
 }

@@ -4,7 +4,7 @@ use engine::base::time::Timestamp;
 use serde_json::json;
 
 use super::{Sample, asked, secret};
-use crate::notify::channel::Verdict;
+use crate::notify::channel::SendResult;
 use crate::notify::fixture::plain;
 use crate::notify::http_fixture::Reply;
 use crate::notify::model::ChannelKind;
@@ -16,7 +16,7 @@ fn opentelemetry_gets_each_run_as_a_span_of_its_trace() {
     sample.event.began = Some(Timestamp { seconds: sample.event.time.seconds - 90, nanos: 5 });
     sample.event = sample.event.with_detail("run", "0af76519-16cd-43dd-8448-eb211c80319c");
     let (first, verdict) = asked(Reply::body(200, "{}"), &sample, traces);
-    assert_eq!((first.path.as_str(), verdict), ("/v1/traces", Verdict::Delivered(None)));
+    assert_eq!((first.path.as_str(), verdict), ("/v1/traces", SendResult::Delivered(None)));
     assert_eq!(first.headers["authorization"], "Bearer secret-T");
     let body = first.json();
     let span = &body["resourceSpans"][0]["scopeSpans"][0]["spans"][0];
@@ -33,8 +33,8 @@ fn opentelemetry_gets_each_run_as_a_span_of_its_trace() {
     let (first, verdict) = asked(Reply::body(200, rejected), &sample, traces);
     let span = &first.json()["resourceSpans"][0]["scopeSpans"][0]["spans"][0];
     assert_eq!((&span["traceId"], &span["parentSpanId"]), (&json!(parent[3..35]), &json!(parent[36..52])));
-    assert!(matches!(verdict, Verdict::Refused(why) if why.contains("too old")));
+    assert!(matches!(verdict, SendResult::Refused(why) if why.contains("too old")));
     // Only some failures may be tried again.
     let (_, verdict) = asked(Reply::status(500), &sample, traces);
-    assert!(matches!(verdict, Verdict::Refused(_)), "{verdict:?}");
+    assert!(matches!(verdict, SendResult::Refused(_)), "{verdict:?}");
 }

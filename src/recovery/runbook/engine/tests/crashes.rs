@@ -3,13 +3,19 @@
 use std::process::{Child, Command};
 
 use super::*;
-use crate::runbook::engine::program::{RUN_VARIABLE, STEP_VARIABLE, survivors};
+use crate::runbook::engine::program::{RUN_VARIABLE, STEP_VARIABLE, orphaned_processes};
 
 /// Leaves the journal as a crash during the command `step` does.
 fn crash_in(world: &World, run: &str, step: &str) {
     let (kind, phase) = ("command".into(), "activation".into());
-    let intent =
-        Record::Intent { step: step.into(), kind, title: step.into(), phase, attempt: 1, what: vec![] };
+    let intent = RunbookRecord::Intent {
+        step: step.into(),
+        kind,
+        title: step.into(),
+        phase,
+        attempt: 1,
+        what: vec![],
+    };
     world.resume(run).0.append(SystemClock.now(), &intent).unwrap();
 }
 
@@ -24,7 +30,7 @@ fn a_run_is_carried_out_by_one_process_and_not_after_its_end() {
     let error = world.runs.resume("r-1", "x", "y", SystemClock.now()).unwrap_err();
     assert!(error.to_string().contains("has ended"), "{error}");
     let world = World::new();
-    let run = world.begin(&mark("a", ""), Mode::Live, &[]);
+    let run = world.begin(&mark("a", ""), RunMode::Live, &[]);
     let held = world.resume(&run);
     let error = world.runs.resume(&run, "x", "y", SystemClock.now()).unwrap_err();
     assert!(error.to_string().contains("status r-1 --watch"), "{error}");
@@ -34,30 +40,30 @@ fn a_run_is_carried_out_by_one_process_and_not_after_its_end() {
 #[test]
 fn a_step_in_doubt_is_checked_repeated_or_asked_about() {
     for (more, expected, effects) in [
-        ("idempotent = true", Reached::End(RunEnd::Done), 2),
-        ("check = { file = \"DIR/effects\" }", Reached::End(RunEnd::Done), 1),
-        ("check = { file = \"DIR/nothing\" }", Reached::End(RunEnd::Done), 2),
-        ("", Reached::People, 1),
+        ("idempotent = true", StopReason::End(RunEnd::Done), 2),
+        ("check = { file = \"DIR/effects\" }", StopReason::End(RunEnd::Done), 1),
+        ("check = { file = \"DIR/nothing\" }", StopReason::End(RunEnd::Done), 2),
+        ("", StopReason::AwaitingAnswer, 1),
         // A check that nobody could make says nothing.
-        ("check = { run = [\"DIR/no-such-program\"] }", Reached::People, 1),
-        ("check = { script = 'no-such-program' }", Reached::People, 1),
-        ("check = { script = 'kill -KILL $$' }", Reached::People, 1),
-        ("check = { script = 'exit 1' }", Reached::End(RunEnd::Done), 2),
-        ("check = { http = \"http://127.0.0.1:1/\" }", Reached::People, 1),
-        ("check = { tcp = \"127.0.0.1:1\" }", Reached::End(RunEnd::Done), 2),
-        ("idempotent = true\ncheck = { run = [\"DIR/no-such-program\"] }", Reached::End(RunEnd::Done), 2),
+        ("check = { run = [\"DIR/no-such-program\"] }", StopReason::AwaitingAnswer, 1),
+        ("check = { script = 'no-such-program' }", StopReason::AwaitingAnswer, 1),
+        ("check = { script = 'kill -KILL $$' }", StopReason::AwaitingAnswer, 1),
+        ("check = { script = 'exit 1' }", StopReason::End(RunEnd::Done), 2),
+        ("check = { http = \"http://127.0.0.1:1/\" }", StopReason::AwaitingAnswer, 1),
+        ("check = { tcp = \"127.0.0.1:1\" }", StopReason::End(RunEnd::Done), 2),
+        ("idempotent = true\ncheck = { run = [\"DIR/no-such-program\"] }", StopReason::End(RunEnd::Done), 2),
     ] {
         let world = World::new();
-        let run = world.begin(&mark("a", more), Mode::Live, &[]);
+        let run = world.begin(&mark("a", more), RunMode::Live, &[]);
         crash_in(&world, &run, "a");
         // It was done, and nobody saw it.
         std::fs::write(world.path("effects"), "a\n").unwrap();
         let (reached, state) = world.again();
         assert_eq!((reached, world.effects().len()), (expected, effects), "{more}");
-        if reached == Reached::People {
-            assert_eq!(state.steps["a"].progress, Progress::InDoubt);
+        if reached == StopReason::AwaitingAnswer {
+            assert_eq!(state.steps["a"].progress, StepStatus::InDoubt);
             world.say("a", OperatorAction::Done, "olga", |_| {});
-            assert_eq!((world.again().0, world.effects().len()), (Reached::End(RunEnd::Done), 1));
+            assert_eq!((world.again().0, world.effects().len()), (StopReason::End(RunEnd::Done), 1));
         }
     }
 }
@@ -65,13 +71,13 @@ fn a_step_in_doubt_is_checked_repeated_or_asked_about() {
 #[test]
 fn a_database_that_may_have_been_replaced_is_not_replaced_again_unasked() {
     for (more, expected) in [
-        ("replace = true", Reached::People),
-        ("replace = true\nidempotent = true", Reached::End(RunEnd::Done)),
-        ("", Reached::End(RunEnd::Done)),
+        ("replace = true", StopReason::AwaitingAnswer),
+        ("replace = true\nidempotent = true", StopReason::End(RunEnd::Done)),
+        ("", StopReason::End(RunEnd::Done)),
     ] {
         let world = World::new();
         let body = format!("[[step]]\nid = \"a\"\nkind = \"database\"\nsnapshot = \"latest\"\n{more}\n");
-        crash_in(&world, &world.begin(&body, Mode::Live, &[]), "a");
+        crash_in(&world, &world.begin(&body, RunMode::Live, &[]), "a");
         assert_eq!(world.again().0, expected, "{more}");
     }
 }
@@ -80,16 +86,16 @@ fn a_database_that_may_have_been_replaced_is_not_replaced_again_unasked() {
 fn a_step_that_still_runs_is_not_begun_beside_itself_though_its_check_says_that_it_is_not_done() {
     let world = World::new();
     let body = mark("lasting", "timeout = \"1s\"\ncheck = { file = \"DIR/nothing\" }");
-    let run = world.begin(&body, Mode::Live, &[]);
+    let run = world.begin(&body, RunMode::Live, &[]);
     crash_in(&world, &run, "lasting");
     let mut child = survivor(&run, "lasting");
     let (reached, state) = world.again();
     child.kill().unwrap();
     child.wait().unwrap();
-    assert_eq!((reached, world.effects().len()), (Reached::People, 0));
+    assert_eq!((reached, world.effects().len()), (StopReason::AwaitingAnswer, 0));
     let error = state.steps["lasting"].error.clone().unwrap();
     assert!(error.contains(&format!("process {}", child.id())), "{error}");
-    assert_eq!((world.again().0, world.effects().len()), (Reached::End(RunEnd::Done), 1));
+    assert_eq!((world.again().0, world.effects().len()), (StopReason::End(RunEnd::Done), 1));
 }
 
 #[test]
@@ -107,7 +113,7 @@ fn a_crash_after_any_record_repeats_nothing_that_was_done() {
     let mut crashes = 0;
     for at in 1.. {
         let world = World::new();
-        let run = world.begin(&body, Mode::Live, &[]);
+        let run = world.begin(&body, RunMode::Live, &[]);
         let crashing = Crashing { at, seen: AtomicUsize::new(0) };
         let crashed = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {
             world.go_on(&run, &crashing, false);
@@ -121,7 +127,7 @@ fn a_crash_after_any_record_repeats_nothing_that_was_done() {
                 break;
             }
             let (reached, state) = world.again();
-            if reached == Reached::People {
+            if reached == StopReason::AwaitingAnswer {
                 // Whether the crash came before the act or after it, the effects tell.
                 let (path, _) = state.waiting().next().unwrap();
                 let was_done = world.effects().iter().any(|effect| effect == path.split('@').next().unwrap());
@@ -144,8 +150,8 @@ fn a_crash_after_any_record_repeats_nothing_that_was_done() {
 #[test]
 fn what_a_step_left_running_is_waited_for_before_it_is_judged() {
     let mut child = survivor("r-9", "a");
-    assert_eq!(survivors("r-9", "a"), [child.id()]);
-    assert!(survivors("r-9", "b").is_empty());
+    assert_eq!(orphaned_processes("r-9", "a"), [child.id()]);
+    assert!(orphaned_processes("r-9", "b").is_empty());
     child.kill().unwrap();
     child.wait().unwrap();
 }

@@ -9,18 +9,18 @@ const APPROVAL: &str = "[[step]]\nid = \"leave\"\nkind = \"approval\"\nquestion 
 fn an_approval_takes_its_quorum_of_different_people_who_are_asked() {
     let world = World::new();
     let (reached, _) = world.run(&(APPROVAL.to_owned() + &mark("next", "")));
-    assert_eq!(reached, Reached::People);
+    assert_eq!(reached, StopReason::AwaitingAnswer);
     assert_eq!(world.services.told.lock().unwrap()[0].to, ["team"]);
     for by in ["ann", "ann", "mallory"] {
         world.say("leave", OperatorAction::Approve, by, |_| {});
     }
     let (reached, state) = world.again();
-    assert_eq!((reached, world.effects().len()), (Reached::People, 0));
+    assert_eq!((reached, world.effects().len()), (StopReason::AwaitingAnswer, 0));
     assert_eq!(state.steps["leave"].asked.as_ref().unwrap().answers.len(), 1);
     world.say("leave", OperatorAction::Approve, "bob", |_| {});
-    assert_eq!(world.again().0, Reached::End(RunEnd::Done));
+    assert_eq!(world.again().0, StopReason::End(RunEnd::Done));
     assert_eq!(world.effects(), ["next"]);
-    let ignored = |entry: &Entry| matches!(entry.record, Record::Ignored { .. });
+    let ignored = |entry: &RunbookEntry| matches!(entry.record, RunbookRecord::Ignored { .. });
     assert_eq!(world.runs.read("r-1").unwrap().entries.iter().filter(|entry| ignored(entry)).count(), 2);
 }
 
@@ -31,7 +31,7 @@ fn one_refusal_refuses() {
     world.say("leave", OperatorAction::Approve, "ann", |_| {});
     world.say("leave", OperatorAction::Refuse, "bob", |answer| answer.note = Some("not now".into()));
     let (reached, state) = world.again();
-    assert_eq!((reached, world.effects().len()), (Reached::Halt, 0));
+    assert_eq!((reached, world.effects().len()), (StopReason::Halt, 0));
     assert!(state.halted.unwrap().1.contains("bob refused: not now"));
 }
 
@@ -41,15 +41,15 @@ fn a_refused_approval_is_not_taken_for_done_and_is_asked_for_again() {
     world.run(&(APPROVAL.to_owned() + &mark("next", "")));
     world.say("leave", OperatorAction::Approve, "ann", |_| {});
     world.say("leave", OperatorAction::Refuse, "bob", |_| {});
-    assert_eq!(world.again().0, Reached::Halt);
+    assert_eq!(world.again().0, StopReason::Halt);
     world.say("leave", OperatorAction::Done, "mallory", |_| {});
     let (reached, state) = world.again();
-    assert_eq!((reached, world.effects().len()), (Reached::People, 0));
+    assert_eq!((reached, world.effects().len()), (StopReason::AwaitingAnswer, 0));
     assert!(state.steps["leave"].asked.as_ref().unwrap().answers.is_empty());
     for by in ["ann", "bob"] {
         world.say("leave", OperatorAction::Approve, by, |_| {});
     }
-    assert_eq!(world.again().0, Reached::End(RunEnd::Done));
+    assert_eq!(world.again().0, StopReason::End(RunEnd::Done));
     assert_eq!(world.effects(), ["next"]);
     let told = world.services.told.lock().unwrap();
     let ids: std::collections::BTreeSet<&str> = told.iter().map(|message| message.id.as_str()).collect();
@@ -65,19 +65,19 @@ fn what_a_backup_host_says_counts_for_nothing() {
         + "[[step]]\nid = \"bad\"\nkind = \"command\"\nrun = [\"false\"]\n";
     world.run(&body);
     let by = |role: Role| {
-        move |answer: &mut Answer| {
+        move |answer: &mut OperatorAnswer| {
             (answer.slot, answer.value) = (Some(("web1".into(), role)), Some("all".into()));
         }
     };
     world.say("pick", OperatorAction::Choose, "web1", by(Role::Writer));
     world.say("", OperatorAction::Abort, "web1", by(Role::Writer));
-    assert_eq!(world.again().0, Reached::People);
+    assert_eq!(world.again().0, StopReason::AwaitingAnswer);
     world.say("pick", OperatorAction::Choose, "ann", by(Role::Maintainer));
-    assert_eq!(world.again().0, Reached::Halt);
+    assert_eq!(world.again().0, StopReason::Halt);
     world.say("bad", OperatorAction::Done, "web1", by(Role::Writer));
-    assert_eq!(world.again().0, Reached::Halt);
+    assert_eq!(world.again().0, StopReason::Halt);
     world.say("bad", OperatorAction::Done, "ann", by(Role::Maintainer));
-    assert_eq!(world.again().0, Reached::End(RunEnd::Done));
+    assert_eq!(world.again().0, StopReason::End(RunEnd::Done));
 }
 
 #[test]
@@ -86,10 +86,12 @@ fn an_answer_is_taken_once_however_often_it_arrives() {
     world.run(&APPROVAL.replace("quorum = 2", "quorum = 3"));
     for _ in 0..3 {
         world.say("leave", OperatorAction::Approve, "ann", |answer| answer.id = "same".into());
-        assert_eq!(world.again().0, Reached::People);
+        assert_eq!(world.again().0, StopReason::AwaitingAnswer);
     }
     let read = world.runs.read("r-1").unwrap();
-    let about = |entry: &&Entry| matches!(entry.record, Record::Answered { .. } | Record::Ignored { .. });
+    let about = |entry: &&RunbookEntry| {
+        matches!(entry.record, RunbookRecord::Answered { .. } | RunbookRecord::Ignored { .. })
+    };
     assert_eq!(read.entries.iter().filter(about).count(), 1);
 }
 
@@ -102,14 +104,14 @@ fn where_nobody_acknowledges_somebody_else_is_told_and_then_it_goes_on_as_it_say
                 [[step]]\nid = \"boss\"\nkind = \"notify\"\nto = [\"boss\"]\nmessage = \"nobody came\"\n"
         .to_owned()
         + &mark("next", "");
-    let run = world.begin(&body, Mode::Live, &[]);
+    let run = world.begin(&body, RunMode::Live, &[]);
     let (reached, state) = world.go_on(&run, &Blind, true);
-    assert_eq!(reached, Reached::End(RunEnd::Done));
+    assert_eq!(reached, StopReason::End(RunEnd::Done));
     let told: Vec<String> =
         world.services.told.lock().unwrap().iter().flat_map(|message| message.to.clone()).collect();
     assert_eq!(told, ["oncall", "boss"]);
     assert!(state.steps["alarm"].asked.as_ref().unwrap().escalated);
-    assert!(state.steps["alarm"].people.as_secs_f64() >= 2.0);
+    assert!(state.steps["alarm"].answer_wait.as_secs_f64() >= 2.0);
 }
 
 #[test]
@@ -122,12 +124,12 @@ fn an_acknowledgement_is_not_awaited_from_people_whom_no_message_has_reached() {
         )
     };
     let world = World::new();
-    let run = world.begin(&body("nobody"), Mode::Live, &[]);
+    let run = world.begin(&body("nobody"), RunMode::Live, &[]);
     let (_, state) = world.go_on(&run, &Blind, true);
     assert_eq!(state.steps["alarm"].error.as_deref(), Some("nobody was reached"));
     let world = World::new();
     for (reached, state) in [world.run(&body("boss")), world.again()] {
-        assert_eq!(reached, Reached::People, "the boss was reached, and may come");
+        assert_eq!(reached, StopReason::AwaitingAnswer, "the boss was reached, and may come");
         assert!(state.steps["alarm"].asked.as_ref().unwrap().escalated);
     }
 }
@@ -144,11 +146,11 @@ fn a_choice_and_what_people_saw_are_seen_by_later_steps() {
     world.run(body);
     world.say("pick", OperatorAction::Choose, "ann", |answer| answer.value = Some("some".into()));
     world.say("pick", OperatorAction::Choose, "ann", |answer| answer.value = Some("all".into()));
-    assert_eq!(world.again().0, Reached::People);
+    assert_eq!(world.again().0, StopReason::AwaitingAnswer);
     world.say("look", OperatorAction::Ack, "ann", |_| {});
     assert_eq!(
         world.again().0,
-        Reached::People,
+        StopReason::AwaitingAnswer,
         "an answer without the text that is asked for does not count"
     );
     world.say("look", OperatorAction::Ack, "ann", |answer| answer.note = Some("42".into()));

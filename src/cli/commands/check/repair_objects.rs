@@ -1,0 +1,93 @@
+//! Repairs objects from parity or redundant copies, for `repair` and `check --mend`.
+
+use std::collections::BTreeSet;
+use std::io::ErrorKind;
+use std::time::Instant;
+
+use context::Context;
+use context::exit::Failure;
+use context::repair_log;
+use engine::base::error_kind::chain;
+use engine::maintain::check::report::CheckReport;
+use engine::maintain::collect::error::CollectError;
+use engine::maintain::repair::small::repair_pairs;
+use engine::maintain::sidecars::repair::{
+    RepairScope, SidecarRepairOptions, SidecarRepairReport, repair_objects,
+};
+use engine::repo::read::IndexedRepository;
+use engine::store::error::StoreError;
+use engine::store::key::ObjectKey;
+use engine::text::format;
+
+/// Maximum number of write failures to warn about. The findings list every affected object.
+const WARNINGS_MAX: usize = 3;
+
+/// Repairs the `damaged` objects and those selected by `scope`. Warns about objects that cannot be written.
+pub fn run(
+    context: &Context,
+    indexed: &IndexedRepository,
+    damaged: &BTreeSet<ObjectKey>,
+    (reach, until): (RepairScope, Option<Instant>),
+) -> Result<SidecarRepairReport, Failure> {
+    let (progress, interrupt) = (context.output.progress(), context.interrupt()?);
+    let report = repair_objects(
+        indexed,
+        &SidecarRepairOptions { damaged, scope: reach, until, monitor: &*progress, interrupt },
+    )?;
+    progress.finish();
+    report.failed.iter().take(WARNINGS_MAX).for_each(|(key, error)| warn_of_failure(context, key, error));
+    if let Some(error) = &report.refusal {
+        context.output.warning(&format!(
+            "some data is left without parity or a spare: {}",
+            repair_log::describe_sidecar_error(error)
+        ));
+    }
+    Ok(report)
+}
+
+fn warn_of_failure(context: &Context, key: &ObjectKey, error: &StoreError) {
+    let advice = match error {
+        StoreError::Denied { .. } => "no role may replace an object, so use a login that has all rights",
+        StoreError::Full { .. } => "`lifeboat prune --delete-only` works despite this damage",
+        StoreError::Io { source, .. } if source.kind() == ErrorKind::NotADirectory => {
+            "move away the file that has taken the place of its folder"
+        }
+        _ if error.is_disk_error() => {
+            "save all data to another disk with `lifeboat copy`, then check this one with fsck"
+        }
+        _ => "if the disk takes no more writes, `lifeboat copy` saves all data to another",
+    };
+    context.output.warning(&format!("{key} cannot be written back: {}; {advice}", chain(error)));
+}
+
+/// Writes back the objects that a check found repairable, adds missing sidecars, and updates the check's report.
+pub fn after_check(
+    context: &Context,
+    indexed: &IndexedRepository,
+    found: &mut CheckReport,
+    until: Option<Instant>,
+) -> Result<SidecarRepairReport, Failure> {
+    let damaged: BTreeSet<ObjectKey> = found.repairable_objects().flat_map(ObjectKey::new).collect();
+    if damaged.is_empty() && found.counts.unprotected_objects == 0 {
+        return Ok(SidecarRepairReport::default());
+    }
+    let mut done = run(context, indexed, &damaged, (RepairScope::Unprotected, until))?;
+    for (key, written) in repair_pairs(indexed.repository(), &damaged) {
+        match written {
+            Ok(()) => done.repaired.extend([key]),
+            Err(error) => warn_of_failure(context, &key, &error),
+        }
+    }
+    if context.interrupt()?.is_set() {
+        return Err(CollectError::Interrupted.into());
+    }
+    done.update(&mut found.known, context.clock.now());
+    found.mark_repaired(&done);
+    found.remarks.extend(sidecars_added_line(done.sidecars_added));
+    Ok(done)
+}
+
+/// The summary line for `count` new sidecars; `None` if there are none.
+pub fn sidecars_added_line(count: u64) -> Option<String> {
+    (count > 0).then(|| format!("parity or a spare added to {}", format::counted(count, "object", "objects")))
+}

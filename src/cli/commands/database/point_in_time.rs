@@ -1,0 +1,283 @@
+//! `database restore` of a base backup: chooses the base backup for a recovery target, and reports the point reached.
+
+use std::path::Path;
+
+use context::Context;
+use context::exit::Failure;
+use context::locks;
+use context::selection::own_hosts;
+use database::cluster::recover::RecoveredCluster;
+use database::manifest::DumpManifest;
+use database::restore::{ClusterRequest, LoadTarget};
+use engine::base::time::Clock as _;
+use engine::browse::browse_context::BrowseContext;
+use engine::repo::snapshot::Snapshot;
+use engine::repo::snapshot::attachment::Attachment;
+use engine::repo::snapshot::choose::SnapshotList;
+use engine::repo::snapshot::engine::DatabaseEngine;
+use engine::repo::wal::archive::is_stored;
+use engine::repo::wal::base::has_window;
+use engine::repo::wal::local::{segment_before_checkpoint, segments_with_status, unfinished_commits};
+use engine::repo::wal::locate::{StopPoint, WalCommit};
+use engine::repo::wal::name::Lsn;
+use engine::repo::wal::target::RecoveryTarget;
+use engine::repo::wal::target::format_exact;
+use engine::sys::clock::SystemClock;
+use engine::sys::file::absolute;
+use engine::text::escape;
+use operations::setup::standby;
+use recovery::plan::point_in_time::{self, RecoveryGoal};
+use recovery::plan::safeguards::Safeguards;
+use serde::Serialize;
+
+/// The options for a base backup of PostgreSQL.
+#[derive(Clone, Debug, clap::Args)]
+pub struct PointInTimeArgs {
+    /// Recover a PostgreSQL cluster to a time, `latest`, a position in its WAL, or a restore point
+    ///
+    /// Needs `point_in_time` in the job. The result holds every transaction up to the first that committed
+    /// after the time: "14:06:59", "2026-12-01 14:06:59.25+01". The base backup is chosen among the snapshots
+    /// up to SNAP, unless that is an id. Without --to, the cluster goes into its original directory.
+    #[arg(long, value_name = "TARGET", value_parser = parse_moment)]
+    pub at: Option<RecoveryTarget>,
+
+    /// Follow this timeline, not the one that was in use at the target
+    #[arg(long, value_name = "N", requires = "at", value_parser = clap::value_parser!(u32).range(1..))]
+    pub timeline: Option<u32>,
+
+    /// With --replace: write only what differs into the cluster that is there, which is not kept
+    ///
+    /// That needs no room for a second cluster.
+    #[arg(long, requires = "replace")]
+    pub delta: bool,
+
+    /// Build a replica, which has all that was archived and then follows the primary
+    #[arg(long, conflicts_with = "at")]
+    pub standby: bool,
+
+    /// Put a tablespace, by its name or location, or pg_wal into DIR; may be given several times
+    ///
+    /// By default they go where they were; for another data directory than the original, into that.
+    #[arg(long, value_name = "PLACE=DIR", value_parser = parse_pair)]
+    pub map: Vec<(String, String)>,
+
+    /// A setting of PostgreSQL for the replay and the recovered cluster; may be given several times
+    #[arg(long, value_name = "NAME=VALUE", value_parser = parse_pair)]
+    pub set: Vec<(String, String)>,
+}
+
+fn parse_pair(text: &str) -> Result<(String, String), String> {
+    let (name, value) =
+        text.split_once('=').filter(|(name, _)| !name.is_empty()).ok_or("write a name, `=` and a value")?;
+    Ok((name.trim().to_owned(), value.to_owned()))
+}
+
+fn parse_moment(text: &str) -> Result<RecoveryTarget, String> {
+    RecoveryTarget::parse(text, SystemClock.now())
+}
+
+/// The point that a recovery reaches, for JSON output.
+#[derive(Serialize)]
+pub struct RecoveryPointOutput {
+    timeline: u32,
+    position: Lsn,
+    segments: u64,
+    last_transaction: Option<WalCommit>,
+    archives: bool,
+}
+
+impl RecoveryPointOutput {
+    pub fn of(request: &ClusterRequest) -> Option<Self> {
+        let StopPoint { range: stretch, last, segments, .. } = request.stop.as_ref()?;
+        let (timeline, position, archives) = (stretch.timeline, stretch.to, request.succeeds_original);
+        Some(Self { timeline, position, segments: *segments, last_transaction: *last, archives })
+    }
+}
+
+impl PointInTimeArgs {
+    /// True if these options ask for a restore, even without the name of a dump.
+    pub fn is_given(&self) -> bool {
+        self.at.is_some() || self.standby
+    }
+    /// The snapshot to start from, and where to stop; `None` without `--at`. Unless `is_pinned`, earlier backups of
+    /// `dump` may be used instead of `snapshot`.
+    pub fn choose_base_backup(
+        &self,
+        reading: &BrowseContext<'_>,
+        safeguards: &Safeguards,
+        (snapshot, dump): (&Snapshot, &Attachment),
+        is_pinned: bool,
+    ) -> Result<Option<(Snapshot, StopPoint)>, Failure> {
+        let follows = (self.standby && has_window(dump)).then_some(RecoveryTarget::Latest);
+        let Some(target) = self.at.clone().or(follows) else { return Ok(None) };
+        let named = point_in_time::base_of(snapshot, dump)?;
+        let repository = reading.repository.repository();
+        let all = (!is_pinned)
+            .then(|| SnapshotList::read(repository.client(), repository.keyring()))
+            .transpose()?;
+        let mut bases = all.as_ref().map(|all| point_in_time::earlier_bases(all, &named)).unwrap_or_default();
+        if target == RecoveryTarget::Latest {
+            point_in_time::ensure_newest_cluster(reading, &bases, &named)?;
+        }
+        bases.push(named);
+        // After an upgrade or a restore from a dump, the same name refers to a different cluster.
+        let then =
+            bases.iter().rfind(|base| matches!(target, RecoveryTarget::Time(time) if base.finished <= time));
+        let system = then.unwrap_or(&named).system;
+        bases.retain(|base| base.system == system);
+        let wanted = RecoveryGoal { target, timeline: self.timeline };
+        let (base, stop) = point_in_time::resolve_recovery(reading, safeguards, &bases, &wanted)?;
+        Ok(Some((base.snapshot.clone(), stop)))
+    }
+
+    /// Warns if `latest` misses WAL segments: those hidden in a bucket, and those that the original cluster, if it is
+    /// on this machine, has completed but not archived. The latter are an error if the original is to be replaced.
+    pub fn check_later_segments(
+        &self,
+        reading: &BrowseContext<'_>,
+        target: &LoadTarget,
+        (dump, manifest): (&Attachment, Option<&DumpManifest>),
+        context: &Context,
+    ) -> Result<(), Failure> {
+        let Some(StopPoint { range: stretch, .. }) =
+            target.cluster.stop.as_ref().filter(|_| self.at == Some(RecoveryTarget::Latest))
+        else {
+            return Ok(());
+        };
+
+        locks::report_deleted_wal(context, reading.repository.repository(), [stretch.system].into());
+        let Some(data) = dump.details.get("data_directory") else { return Ok(()) };
+        let (data, from) = (Path::new(data), (stretch.timeline, stretch.to));
+        // A separate WAL directory may have survived the loss of the data directory.
+        let layout = manifest.and_then(|manifest| manifest.cluster.as_ref());
+        let apart = layout
+            .and_then(|layout| layout.to_host_path(layout.log.as_ref()?))
+            .filter(|_| !data.join("pg_wal").exists());
+        let dir = apart.unwrap_or_else(|| data.join("pg_wal"));
+        let later = segments_with_status(&dir, stretch.system, from, &[".ready", ".done"]).into_iter();
+        // A standby has segments that its primary has not archived yet. If a timeline was requested, later timelines
+        // are ignored.
+        let (own, is_standby) = (format!("{:08X}", stretch.timeline), data.join("standby.signal").exists());
+        let mut later =
+            later.filter(|name| !is_standby && (self.timeline.is_none() || name.starts_with(&own)));
+        let push =
+            |name: &str| format!("`lifeboat wal push {}`", escape::shell(&dir.join(name).to_string_lossy()));
+        let is_stored = |name: &str| is_stored(reading.repository.repository(), stretch.system, name);
+        let place = escape::path(&dir);
+        if let Some(first) = later.next() {
+            if is_stored(&first)? {
+                return Ok(());
+            }
+            let text = format!("{place} has the WAL segment {first}, which the repository lacks");
+            if target.replace {
+                let hint = format!(
+                    "store it with {}, and repeat this; `--at {}` does without it",
+                    push(&first),
+                    stretch.to
+                );
+                return Err(Failure::usage(text).hint(hint));
+            }
+            context.output.warning(&format!("{text}; {} stores it for a later recovery", push(&first)));
+        } else if let Some((name, last)) =
+            unfinished_commits(&dir, stretch.system, from).filter(|_| target.replace)
+        {
+            context.output.warning(&format!(
+                "{place} has transactions until {} that were never archived, and are left out; a recovery has them \
+                 after `lifeboat wal push` of the old cluster's {name}",
+                format_exact(last)
+            ));
+        } else if let Some(name) =
+            segment_before_checkpoint(data, stretch.system, from).filter(|_| !is_standby)
+            && !is_stored(&name)?
+        {
+            let data = escape::path(data);
+            context.output.warning(&format!(
+                "the cluster in {data} has gone on at least to {name}, which was never archived"
+            ));
+        }
+        Ok(())
+    }
+
+    /// Adds these options, and the recovery to `stop`, to `target`.
+    pub fn apply_to(
+        &self,
+        target: LoadTarget,
+        stop: Option<StopPoint>,
+        (snapshot, dump): (&Snapshot, &Attachment),
+        context: &Context,
+    ) -> Result<LoadTarget, Failure> {
+        let original = dump
+            .details
+            .get("data_directory")
+            .filter(|_| dump.engine().is_some_and(DatabaseEngine::is_base_backup));
+        let path = target.path.as_ref().or(original.filter(|_| stop.is_some() || self.standby)).cloned();
+        let real = |path: &String| Path::new(path).canonicalize().unwrap_or_else(|_| path.into());
+        let is_same_place = original.zip(path.as_ref()).is_some_and(|(one, other)| real(one) == real(other));
+        if let Some((place, _)) = self.map.iter().find(|(_, dir)| dir.is_empty()) {
+            return Err(Failure::usage(format!("--map {place}= names no directory")));
+        }
+        let place =
+            |(place, dir): &(String, String)| (place.clone(), absolute(dir).to_string_lossy().into_owned());
+        let cluster = ClusterRequest {
+            stop,
+            snapshot: None,
+            succeeds_original: is_same_place && own_hosts(context)?.contains(&snapshot.host),
+            is_standby: self.standby,
+            is_delta: self.delta,
+            map: self.map.iter().map(place).collect(),
+            settings: self.set.iter().cloned().collect(),
+        };
+        Ok(LoadTarget { path, cluster, ..target })
+    }
+}
+
+/// Sets `restore_command` for a standby that follows the WAL archive, unless the user has set it.
+pub fn connect_standby(
+    target: &LoadTarget,
+    dump: &Attachment,
+    reading: &BrowseContext<'_>,
+    context: &Context,
+) {
+    let request = &target.cluster;
+    let has_restore_command =
+        request.settings.keys().any(|name| name.eq_ignore_ascii_case("restore_command"));
+    let Some(data) =
+        target.path.as_ref().filter(|_| request.is_standby && request.stop.is_some() && !has_restore_command)
+    else {
+        return;
+    };
+    let installed = if dump.details.contains_key("container") {
+        Err(Failure::usage("it runs in a container"))
+    } else {
+        standby::install(Path::new(data), reading.repository.repository(), context)
+    };
+    let without = |failure: Failure| {
+        format!(
+            "it gets no restore_command, so its primary must keep all WAL that it needs: {}",
+            failure.message()
+        )
+    };
+    context.output.warning(&escape::lines(&installed.unwrap_or_else(without)));
+}
+
+/// Prints the remaining steps after the base backup `dump` was restored.
+pub fn print_next_steps(
+    request: &ClusterRequest,
+    recovered: &RecoveredCluster,
+    dump: &Attachment,
+    context: &Context,
+) {
+    let next = match &request.stop {
+        _ if request.is_standby => None,
+        Some(_) if request.succeeds_original => Some("make a backup once the server runs"),
+        Some(_) => Some(
+            "it does not archive; if it is to take the place of the original, run `lifeboat wal setup --apply`, and \
+             make a backup",
+        ),
+        None => has_window(dump).then_some(
+            "this is the state of the backup itself, with archiving off; `--at latest` adds all that was archived since",
+        ),
+    };
+    let lines: Vec<String> = next.map(str::to_owned).into_iter().chain(recovered.advice()).collect();
+    context.output.note(&escape::lines(&lines.join("\n")));
+}

@@ -1,0 +1,75 @@
+//! Interrupted restores of other snapshots to the same target.
+//!
+//! By the time the command is repeated, `latest` may mean a newer snapshot. Restoring that would mix two
+//! snapshots, because files deleted between them would remain. So the interrupted restore is completed
+//! instead.
+
+use std::path::PathBuf;
+
+use context::Context;
+use context::exit::Failure;
+use engine::base::error_kind::ErrorKind;
+use engine::base::ids::SnapshotId;
+use engine::browse::browse_context::BrowseContext;
+use engine::repo::snapshot::Snapshot;
+use engine::repo::snapshot::choose::name::SnapshotSelector;
+use engine::repo::snapshot::choose::{SnapshotList, describe, series};
+use engine::restore::previous::journal;
+use engine::restore::repository::RepositorySource;
+use engine::restore::source::RestoreSource as _;
+use engine::sys::file::remove_if_present;
+
+use crate::cli::commands::restore::{Args, options};
+
+/// Journals of interrupted restores, each with its snapshot.
+pub type InterruptedRestores = Vec<(SnapshotId, PathBuf)>;
+
+/// The snapshot to restore: `chosen`, or an earlier snapshot of the same job whose restore was interrupted.
+/// Also returns any other interrupted restores.
+pub fn resumed_or_chosen(
+    args: &Args,
+    context: &Context,
+    reading: &BrowseContext<'_>,
+    chosen: Snapshot,
+) -> Result<(Snapshot, InterruptedRestores), Failure> {
+    let repository = reading.repository.repository();
+    let id = RepositorySource::new(reading.repository)?.repository_id();
+    let mut interrupted = journal::interrupted(&options(args, repository.state_dir(), &chosen), &id);
+    let mut snapshot = chosen;
+    let is_named = matches!(args.snapshot.snapshot.base, SnapshotSelector::Id(_));
+    if let Some((id, _)) = interrupted.first().filter(|(id, _)| *id != snapshot.id)
+        && !(is_named || args.in_place || args.no_resume)
+    {
+        let snapshot_list = SnapshotList::read(repository.client(), repository.keyring())?;
+        let is_it = |one: &Snapshot| one.id == *id && series(one) == series(&snapshot);
+        if let Some(earlier) = snapshot_list.snapshots.into_iter().find(is_it) {
+            context.output.note(&format!(
+                "continuing the restore of {}, which was interrupted; --no-resume --delete takes {} instead",
+                describe(&earlier),
+                snapshot.id.short()
+            ));
+            snapshot = earlier;
+        }
+    }
+    interrupted.retain(|(id, _)| *id != snapshot.id);
+    Ok((snapshot, interrupted))
+}
+
+/// Removes the journals in `interrupted`, and warns that files from those snapshots may remain in the target.
+pub fn discard_journals(
+    interrupted: &InterruptedRestores,
+    args: &Args,
+    context: &Context,
+) -> Result<Option<ErrorKind>, Failure> {
+    interrupted.iter().try_for_each(|(_, journal)| remove_if_present(journal))?;
+    if interrupted.is_empty() || args.delete {
+        return Ok(None);
+    }
+    let ids: Vec<String> = interrupted.iter().map(|(id, _)| id.short()).collect();
+    context.output.warn(&format!(
+        "a restore of snapshot {} to the same place was interrupted: files found only in that snapshot are \
+         still there; to remove them, repeat this with --delete",
+        ids.join(", ")
+    ));
+    Ok(Some(ErrorKind::Partial))
+}

@@ -1,0 +1,315 @@
+//! `runbook run`: executes a run, with threads for messages and for the repository.
+
+use std::io::IsTerminal as _;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
+use std::time::Duration;
+
+use context::Context;
+use context::exit::{CommandOutcome, CommandResult, Failure};
+use context::operator::operator_name;
+use context::selection;
+use engine::base::error_kind::ErrorKind;
+use engine::base::monitor::Interrupt;
+use engine::base::time::Clock as _;
+use engine::repo::objects::evidence::EvidenceError;
+use engine::sys::clock::SystemClock;
+use engine::sys::journal::Journal;
+use engine::text::escape;
+use operations::notify;
+use operations::notify::runbook_events::{self, StepNotifier};
+use operations::runbook::CliServices;
+use recovery::runbook::engine::{RunContext, StopReason, execute};
+use recovery::runbook::error::RunbookError;
+use recovery::runbook::evidence::{JournalSync, RunArchive};
+use recovery::runbook::record::{RunEnd, RunHeader, RunMode, SCHEMA};
+use recovery::runbook::runs::{RunStore, new_id};
+use recovery::runbook::state::RunState;
+use recovery::runbook::{library, lint, read};
+
+use crate::cli::commands::runbook::archive::{
+    ExecutionArgs, archive_of_run, claim, local_override_record, remember_repository,
+};
+use crate::cli::commands::runbook::library::{RunbookDirArgs, dir};
+use crate::cli::commands::runbook::prepare::{dry_run, inputs};
+use crate::cli::commands::runbook::view::{RunView, listen, waiting_lines};
+use crate::cli::values::{Choices, one_of};
+
+#[derive(Clone, Debug, clap::Args)]
+pub struct RunbookRunArgs {
+    /// The runbook
+    #[arg(value_name = "RUNBOOK")]
+    pub runbook: String,
+    /// Set an input; repeatable
+    #[arg(long = "input", short = 'I', value_name = "NAME=VALUE")]
+    pub inputs: Vec<String>,
+    /// Run it for real, or as a drill
+    #[arg(long, value_name = "MODE", value_parser = one_of(MODES), default_value = "live")]
+    pub mode: RunMode,
+    /// Print every command, recipient, approval and wait, and do nothing
+    #[arg(long, short = 'n')]
+    pub dry_run: bool,
+    /// Start even if another run of this runbook is open, here or in the repository
+    #[arg(long)]
+    pub another: bool,
+    /// The reason for starting another run, for the journal and the report
+    #[arg(long, value_name = "TEXT", requires = "another")]
+    pub reason: Option<String>,
+    #[command(flatten)]
+    pub execution: ExecutionArgs,
+    #[command(flatten)]
+    pub place: RunbookDirArgs,
+}
+
+const MODES: &Choices<RunMode> = &[
+    ("live", RunMode::Live, "A real run"),
+    ("drill", RunMode::Drill, "A drill: messages say so, and steps may be skipped"),
+];
+
+/// Polling interval for the repository and for messages.
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
+
+pub fn run(args: &RunbookRunArgs, context: &Context) -> CommandResult {
+    let dir = dir(&args.place, context)?;
+    let texts = library::load_with_nested(&args.runbook, &dir)?;
+    let known = lint::LintContext { runbooks: texts.clone(), ..lint::LintContext::default() };
+    for (name, text) in &texts {
+        if lint::has_errors(&lint::lint(name, text, &known).1) {
+            return Err(Failure::from(RunbookError::Invalid { name: name.clone() }));
+        }
+    }
+    let runbook = read::read(&args.runbook, &texts[&args.runbook]).0;
+    let may_ask = std::io::stdin().is_terminal() && !context.output.json;
+    let inputs = inputs(&runbook, &args.inputs, may_ask, context)?;
+    let now = context.clock.now();
+    let header = RunHeader {
+        schema: SCHEMA.into(),
+        run: new_id(&args.runbook, now),
+        runbook: args.runbook.clone(),
+        texts,
+        inputs,
+        mode: args.mode,
+        operator: operator_name(args.execution.name.as_ref()),
+        host: selection::event_host(context),
+        tool: format!("lifeboat {}", env!("CARGO_PKG_VERSION")),
+    };
+    if args.dry_run {
+        return dry_run(&header, context);
+    }
+    let runs = RunStore::of(&context.state_dir()?);
+    let lock = runs.lock(&args.runbook)?;
+    let open = runs.open_runs(Some(&args.runbook)).first().cloned();
+    if let Some(open) = open.as_ref().filter(|_| !args.another) {
+        let failure = Failure::new(ErrorKind::Busy, format!("run {open} of {} has not ended", args.runbook));
+        return Err(failure.hint(format!(
+            "`lifeboat runbook status {open}` shows it, `lifeboat runbook resume {open}` continues it; \
+             --another --reason … starts another one"
+        )));
+    }
+    let archive = archive_of_run(context, &args.execution);
+    let passed_over = claim(context, archive.as_ref(), &header, args.another, args.reason.as_ref())?;
+    let passed_over =
+        passed_over.or_else(|| local_override_record(&runs, open.as_ref()?, args.reason.as_ref()));
+    let (mut journal, mut state) = runs.begin(header, now)?;
+    if let Some(record) = passed_over {
+        RunStore::append_record(&mut journal, &mut state, now, record)?;
+    }
+    drop(lock);
+    execute_run(context, &args.execution, &runs, archive, journal, state)
+}
+
+/// Executes the run, and reports how far it got.
+pub fn execute_run(
+    context: &Context,
+    execution: &ExecutionArgs,
+    runs: &RunStore,
+    archive: Option<RunArchive>,
+    journal: Journal,
+    state: RunState,
+) -> CommandResult {
+    let interrupt = context.interrupt()?;
+    let (run, runbook) = (state.header.run.clone(), state.header.runbook.clone());
+    remember_repository(context, runs, &run)?;
+    let services = CliServices::open(context, runs)?;
+    let activity = runbook_events::activity(context, &state);
+    notify::report_start(context, &activity);
+    runbook_events::raise_again(context, &activity, &state);
+    let mut announcer = StepNotifier::begin(context, &activity, &state)?;
+    let view = RunView::begin(&context.output, &state);
+    let journal_sync = archive
+        .clone()
+        .map(|archive| JournalSync::new(archive, &run, &runs.journal(&run), &runs.inbox(&run)));
+    let run_context = RunContext {
+        services: &services,
+        watcher: &view,
+        clock: &SystemClock,
+        interrupt,
+        inbox: runs.inbox(&run),
+        waits_for_answers: !execution.no_wait,
+    };
+    let done = AtomicBool::new(false);
+    let result = thread::scope(|threads| {
+        threads.spawn(|| exchange_messages(&services, &view, &done, &runs.inbox(&run), announcer.as_mut()));
+        threads.spawn(|| view.tick(&done));
+        let copying = journal_sync
+            .map(|journal_sync| threads.spawn(|| sync_journal(journal_sync, &view, interrupt, &done)));
+        let _listening =
+            view.accepts_input().then(|| listen(runs, &run, operator_name(execution.name.as_ref())));
+        let result = execute(journal, state, &run_context);
+        done.store(true, Ordering::Release);
+        if let Some(copying) = copying {
+            // The panic hook already reports a panic in that thread, and it must not stop the run.
+            let _ = copying.join();
+        }
+        result
+    });
+    view.finish();
+    let (reached, state) = result?;
+    if matches!(reached, StopReason::End(_)) {
+        services.close(&run);
+    }
+    if let (StopReason::End(_), Some(archive)) = (reached, &archive)
+        && let Err(error) = archive.release(&runbook, &run, SystemClock.now())
+    {
+        let why = Failure::from(&error);
+        context.output.warn(&format!(
+            "warning: cannot release the claim on {runbook}: {}",
+            escape::lines(why.message())
+        ));
+    }
+    let result = report_outcome(context, &state, reached);
+    runbook_events::report_stop(context, &activity, &state, reached, &result);
+    result
+}
+
+/// Sends messages and receives acknowledgements until the run is over.
+fn exchange_messages(
+    services: &CliServices,
+    view: &RunView,
+    done: &AtomicBool,
+    inbox: &std::path::Path,
+    mut announcer: Option<&mut StepNotifier>,
+) {
+    use recovery::runbook::services::RunObserver as _;
+    if !services.has_channels() {
+        return;
+    }
+    let mut known = std::collections::BTreeSet::new();
+    loop {
+        let is_over = done.load(Ordering::Acquire);
+        let state = view.state();
+        let notified = announcer.as_mut().map_or(Ok(()), |announcer| announcer.report_changes(&state));
+        let undelivered = notified.err().map(|failure| failure.message().to_owned());
+        for problem in undelivered.into_iter().chain(services.exchange_messages(inbox, &state)) {
+            if known.insert(problem.clone()) {
+                view.note(&format!("not notified: {problem}"));
+            }
+        }
+        if is_over {
+            return;
+        }
+        pause(done);
+    }
+}
+
+/// Copies the journal to the repository and fetches answers from there until the run is over.
+fn sync_journal(mut journal_sync: JournalSync, view: &RunView, interrupt: &Interrupt, done: &AtomicBool) {
+    use recovery::runbook::services::RunObserver as _;
+    let mut has_problems = false;
+    loop {
+        let is_over = done.load(Ordering::Acquire);
+        let copied = journal_sync.upload(SystemClock.now());
+        let collected = journal_sync.fetch_answers().map(drop);
+        match copied.map(drop).map_err(RunbookError::Evidence).and(collected) {
+            Ok(()) => has_problems = false,
+            Err(RunbookError::Evidence(EvidenceError::Taken { .. })) => {
+                view.note("another host has taken over this run, so it ends here");
+                interrupt.set();
+                return;
+            }
+            Err(error) if !has_problems => {
+                has_problems = true;
+                let why = Failure::from(&error);
+                view.note(&format!("cannot update the repository: {}", why.message()));
+            }
+            Err(_) => {}
+        }
+        if is_over {
+            return;
+        }
+        pause(done);
+    }
+}
+
+fn pause(done: &AtomicBool) {
+    let step = Duration::from_millis(50);
+    for _ in 0..(POLL_INTERVAL.as_millis() / step.as_millis()) {
+        if done.load(Ordering::Acquire) {
+            return;
+        }
+        thread::sleep(step);
+    }
+}
+
+fn report_outcome(context: &Context, state: &RunState, reached: StopReason) -> CommandResult {
+    let run = &state.header.run;
+    let failed: Vec<&str> = state
+        .order
+        .iter()
+        .filter(|path| state.ended(path) == Some(recovery::runbook::record::StepEnd::Failed))
+        .map(String::as_str)
+        .collect();
+    if context.output.json {
+        context.output.document(&object! {
+            schema: "lifeboat.runbook-run/1",
+            run,
+            runbook: &state.header.runbook,
+            state: state.status_label(),
+            steps: state.steps.len(),
+            failed: failed.clone(),
+            waiting: state.waiting().map(|(path, _)| path).collect::<Vec<_>>(),
+            halted: state.halted.as_ref().map(|(step, _)| step.as_str()),
+        })?;
+    }
+    let say = |text: &str| context.output.note(&escape::lines(text));
+    let outcome = match reached {
+        StopReason::End(RunEnd::Done) => CommandOutcome::Done,
+        StopReason::End(RunEnd::DoneWithFailures) if failed.is_empty() => {
+            CommandOutcome::Reported(ErrorKind::Partial)
+        }
+        StopReason::End(_) => CommandOutcome::Reported(ErrorKind::Failed),
+        StopReason::Halt => CommandOutcome::Reported(ErrorKind::Failed),
+        StopReason::AwaitingAnswer => CommandOutcome::Reported(ErrorKind::Waiting),
+        StopReason::Interrupt => CommandOutcome::Reported(ErrorKind::Interrupted),
+    };
+    match reached {
+        StopReason::End(end) => {
+            state.incomplete_steps().iter().for_each(|missing| context.output.warn(&escape::lines(missing)));
+            say(&format!("run {run} has ended: {}; see `lifeboat runbook report {run}`", end.as_str()))
+        }
+        StopReason::Halt => {
+            let (step, why) = state.halted.clone().unwrap_or_default();
+            let is_approval = state.steps.get(&step).is_some_and(|known| known.kind == "approval");
+            let then = if is_approval {
+                format!("`lifeboat runbook resume {run}` asks again")
+            } else {
+                format!(
+                    "fix that, then run `lifeboat runbook resume {run}` (with --done {step} if you have done \
+                     it by hand)"
+                )
+            };
+            say(&format!("run {run} has halted at {step}: {why}\nhint: {then}"));
+        }
+        StopReason::AwaitingAnswer => waiting_lines(state).iter().for_each(|line| say(line)),
+        StopReason::Interrupt => {
+            say(&format!("run {run} was interrupted; `lifeboat runbook resume {run}` continues it"))
+        }
+    }
+    if let Some(repo) = context.global.repo.as_ref().filter(|_| state.end.is_none()) {
+        say(&format!(
+            "hint: resume with --repo {}, so that the remaining steps use it too",
+            escape::shell(repo)
+        ));
+    }
+    Ok(outcome)
+}

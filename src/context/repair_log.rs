@@ -1,0 +1,123 @@
+//! Warns about objects that had to be repaired on read, in any command, and records them for `status`.
+
+use std::path::Path;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use engine::base::error_kind::chain;
+use engine::base::time::Clock as _;
+use engine::base::warnings;
+use engine::repo::read::repair_log::RepairLog;
+use engine::store::error::StoreError;
+use engine::store::location;
+use engine::store::location::Scheme;
+use engine::store::sidecar::tracker::{RepairEvent, RepairObserver};
+use engine::store::{directory_of, sidecar};
+use engine::sys::clock::SystemClock;
+use monitoring::health::rotation::DiskRotation;
+use monitoring::health::wear::StoredRepairLog;
+
+use crate::exit::Failure;
+use crate::rotation;
+use crate::secrets::OtherKeys;
+use crate::{Context, RepositoryChoice};
+
+/// Maximum number of repaired objects that one command names. `check` lists all.
+const NAMED_MAX: usize = 3;
+
+/// The canonical location of the repository at `url`, however that is spelled.
+fn canonical_location(url: &str) -> String {
+    match directory_of(url) {
+        Some(path) => path.canonicalize().unwrap_or(path).to_string_lossy().into_owned(),
+        None => url.split('?').next().unwrap_or(url).trim_end_matches('/').to_owned(),
+    }
+}
+
+fn disks_at(state: &Path, url: &str) -> DiskRotation {
+    location::parse(url).map(|place| rotation::load_from(state, &place.location())).unwrap_or_default()
+}
+
+/// Like `canonical_location`, for the disk that is connected now. Each rotating disk has its own repair log.
+fn disk_key(state: &Path, url: &str) -> String {
+    let rotation = disks_at(state, url);
+    canonical_location(url) + &rotation.disks.last().map(|disk| disk.id.suffix()).unwrap_or_default()
+}
+
+pub fn observer(context: &Context, choice: &RepositoryChoice) -> RepairObserver {
+    let (output, title, url) = (context.output, choice.title(), choice.url.clone());
+    let state = context.state_dir().ok().filter(|_| choice.as_of.is_none());
+    let (is_silent, count) = (context.lists_damage.get(), Mutex::new(0));
+    RepairObserver(Arc::new(move |incident| match incident {
+        RepairEvent::Unprotected(error) => {
+            output.warning(&format!(
+                "some data is stored without parity or a spare: {}",
+                describe_sidecar_error(error)
+            ));
+        }
+        RepairEvent::Repaired(_) | RepairEvent::Replaced(_) if is_silent => {}
+        RepairEvent::Repaired(key) | RepairEvent::Replaced(key) => {
+            let mut count = count.lock().unwrap_or_else(PoisonError::into_inner);
+            *count += 1;
+            // The replicas give their own warning.
+            if *count <= NAMED_MAX && matches!(incident, RepairEvent::Repaired(_)) {
+                output.warning(&format!(
+                    "{key} is damaged or missing, and was mended in memory; the disk of {title} may be \
+                     failing: run `lifeboat repair`"
+                ));
+            }
+            if let Some(state) = &state {
+                let mut record = StoredRepairLog::load(state, title.clone(), disk_key(state, &url));
+                record.wear.record_damaged(key.as_str(), SystemClock.now());
+                warnings::record(record.save(state), "`status` does not know of the damage that was mended");
+            }
+        }
+    }))
+}
+
+/// Why a sidecar was not stored, and what to do.
+pub fn describe_sidecar_error(error: &StoreError) -> String {
+    match error {
+        StoreError::Denied { location, .. } if Scheme::of(location).has_policy() => {
+            format!("{location} refuses {}; {}", sidecar::PREFIX, sidecar::REFUSAL_HINT)
+        }
+        error => format!("{}; once that is put right, `lifeboat repair` adds them", chain(error)),
+    }
+}
+
+/// Objects in the repository at `url` that this machine had to repair on read, and that no check has found intact
+/// since.
+pub fn pending_repairs(context: &Context, url: &str) -> RepairLog {
+    let state = context.state_dir().ok().filter(|_| context.global.as_of.is_none());
+    let mut wear = state
+        .map(|state| StoredRepairLog::load(&state, String::new(), disk_key(&state, url)).wear)
+        .unwrap_or_default();
+    wear.retain(|_, entry| !entry.is_repaired);
+    wear
+}
+
+/// Saves the repair log that `status` shows for the repository `title` at `url`.
+pub fn save(context: &Context, title: &str, url: &str, wear: RepairLog) -> Result<(), Failure> {
+    let state = context.state_dir()?;
+    Ok(StoredRepairLog { repository: title.to_owned(), place: disk_key(&state, url), disk: None, wear }
+        .save(&state)?)
+}
+
+/// The repair logs of the configured repositories under their names; without a configuration, all.
+pub fn load_all(context: &Context) -> Result<Vec<StoredRepairLog>, Failure> {
+    let names = context.settings()?.repository.keys();
+    let configured: Vec<_> =
+        names.flat_map(|name| context.other_repository(name, &OtherKeys::default())).collect();
+    let state = context.state_dir()?;
+    let mut records = StoredRepairLog::list(&state);
+    records.retain_mut(|record| {
+        let named = configured.iter().find(|choice| {
+            let (place, disks) = (canonical_location(&choice.url), disks_at(&state, &choice.url).disks);
+            let disk = disks.iter().find(|disk| record.place.strip_prefix(&place) == Some(&disk.id.suffix()));
+            record.disk = disk.filter(|_| disks.len() > 1).map(|disk| disk.name.clone());
+            disk.map_or(place == record.place, |disk| !disk.is_removed)
+        });
+        named.iter().for_each(|choice| record.repository = choice.title());
+        record.wear.expire(context.clock.now());
+        !record.wear.is_empty() && (named.is_some() || configured.is_empty())
+    });
+    Ok(records)
+}

@@ -1,0 +1,498 @@
+//! Snapshot selection on the command line: filter options and notes about the selected snapshot.
+
+use std::collections::BTreeSet;
+use std::os::unix::ffi::OsStrExt as _;
+use std::path::{Path, PathBuf};
+
+use config::environment;
+use config::values::{parse_host, parse_tag};
+use engine::base::time::Clock as _;
+use engine::base::time::Timestamp;
+use engine::browse::browse_context::{BrowseContext, root_of};
+use engine::browse::error::BrowseError;
+use engine::browse::path::SnapPath;
+use engine::browse::select;
+use engine::browse::walk::look_up;
+use engine::repo::hosts::info;
+use engine::repo::layout::host_for_key;
+use engine::repo::open::Repository;
+use engine::repo::snapshot::Snapshot;
+use engine::repo::snapshot::attachment::KIND_DATABASE;
+use engine::repo::snapshot::choose::name::{SnapshotFilter, SnapshotName, SnapshotSelector};
+use engine::repo::snapshot::choose::outline::HostSelection;
+use engine::repo::snapshot::choose::{self, ChosenSnapshot, SnapshotList};
+use engine::repo::validity::epoch_store;
+use engine::repo::validity::visible::describe_revoked;
+use engine::sys::clock::SystemClock;
+use engine::sys::file::absolute;
+use engine::sys::process;
+use engine::text::{escape, format};
+use machine::action::CommandLine;
+use recovery::rescue::components::is_selected;
+
+use crate::Context;
+use crate::exit::Failure;
+
+/// Maximum number of older snapshots searched for a path that the selected snapshot lacks.
+const SEARCHED_MAX: usize = 50;
+const SERIES_LISTED_MAX: usize = 10;
+
+/// Options that limit which snapshots a name can mean; all given kinds must match.
+#[derive(Clone, Debug, Default, clap::Args)]
+#[command(next_help_heading = "Which snapshots")]
+pub struct FilterArgs {
+    /// Only snapshots of this host; may be given several times
+    #[arg(long, value_name = "NAME", value_parser = parse_host)]
+    pub host: Vec<String>,
+
+    /// Only snapshots of this job; may be given several times
+    #[arg(long, value_name = "NAME")]
+    pub job: Vec<String>,
+
+    /// Only snapshots with this tag; if given several times, with all of them
+    #[arg(long, value_name = "TAG", value_parser = parse_tag)]
+    pub tag: Vec<String>,
+
+    /// Only snapshots with a source at or above this path; may be given several times
+    #[arg(long, value_name = "PATH")]
+    pub path: Vec<PathBuf>,
+}
+
+impl FilterArgs {
+    /// The filter as typed, with absolute paths.
+    pub fn filter(&self) -> SnapshotFilter {
+        SnapshotFilter {
+            hosts: self.host.clone(),
+            jobs: self.job.clone(),
+            tags: self.tag.clone(),
+            paths: self.path.iter().map(absolute).collect(),
+            dump: None,
+            machine: None,
+        }
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.filter() == SnapshotFilter::default()
+    }
+
+    /// The filter for resolving a name. Without `--host`, this machine is preferred over others that share
+    /// its host name.
+    pub fn preferring_this_machine(&self, repository: &Repository) -> SnapshotFilter {
+        let machine = if self.host.is_empty() { repository.machine_id() } else { None };
+        SnapshotFilter { machine, ..self.filter() }
+    }
+}
+
+/// Finds the snapshot called `name`; says which one it is if that is not obvious.
+pub fn choose(
+    context: &Context,
+    reading: &BrowseContext<'_>,
+    name: &SnapshotName,
+    filter: &FilterArgs,
+) -> Result<Snapshot, Failure> {
+    choose_for(context, reading, (name, None), filter)
+}
+
+/// Like [`choose`], for a command that wants only `path` of it.
+pub fn choose_for(
+    context: &Context,
+    reading: &BrowseContext<'_>,
+    (name, path): (&SnapshotName, Option<&Path>),
+    filter: &FilterArgs,
+) -> Result<Snapshot, Failure> {
+    let repository = reading.repository.repository();
+    let chosen =
+        select::choose(reading, name, &filter.preferring_this_machine(repository), context.clock.now())?;
+    let chosen = fall_back_to_other_job(context, reading, (name, path), filter, print_notes(context, chosen));
+    let wanted = path_of(path).ok().filter(|_| path.is_some_and(|path| path != Path::new("/")));
+    let has_it = |one: &Snapshot| match &wanted {
+        Some(path) => root_of(one).is_ok_and(|root| look_up(reading, &root, path).is_ok()),
+        None => shares_source(one, &chosen),
+    };
+    warn_of_other_host(context, repository, (name, filter), &chosen, has_it)?;
+    Ok(chosen)
+}
+
+/// `chosen`, unless it lacks `path` and another job of its host has that. Users know the file that they want, but not
+/// which job backs it up.
+fn fall_back_to_other_job(
+    context: &Context,
+    reading: &BrowseContext<'_>,
+    (name, path): (&SnapshotName, Option<&Path>),
+    filter: &FilterArgs,
+    chosen: Snapshot,
+) -> Snapshot {
+    let is_open =
+        name.job.is_none() && filter.job.is_empty() && !matches!(name.base, SnapshotSelector::Id(_));
+    let Some(path) = path.and_then(|path| path_of(Some(path)).ok()).filter(|_| is_open) else {
+        return chosen;
+    };
+    let has_it = |one: &Snapshot| root_of(one).is_ok_and(|root| look_up(reading, &root, &path).is_ok());
+    if chosen.job.is_none() || has_it(&chosen) {
+        return chosen;
+    }
+    let (repository, now) = (reading.repository.repository(), context.clock.now());
+    let own = std::slice::from_ref(&chosen.host);
+    let Ok(all) = SnapshotList::read_hosts(repository.client(), repository.keyring(), own) else {
+        return chosen;
+    };
+    let jobs = all.snapshots.iter().filter(|one| one.host == chosen.host && one.job != chosen.job);
+    let of_job = |job: &String| {
+        let name = SnapshotName { host: Some(chosen.host.clone()), job: Some(job.clone()), ..name.clone() };
+        all.choose(&name, &filter.preferring_this_machine(repository), now).ok().map(|found| found.snapshot)
+    };
+    let jobs: BTreeSet<&String> = jobs.filter_map(|one| one.job.as_ref()).collect();
+    let Some(other) = jobs.into_iter().filter_map(of_job).filter(has_it).max_by_key(|one| one.time) else {
+        return chosen;
+    };
+    context.output.note(&format!("{path} is in {}", escape::text(&choose::describe(&other))));
+    other
+}
+
+/// Like `choose`, for overwriting local files: a name without a host matches only this machine's snapshots.
+pub fn choose_own(
+    context: &Context,
+    reading: &BrowseContext<'_>,
+    (name, path): (&SnapshotName, Option<&Path>),
+    filter: &FilterArgs,
+) -> Result<Snapshot, Failure> {
+    let (own, preferring) =
+        (own_hosts(context)?, filter.preferring_this_machine(reading.repository.repository()));
+    let chosen =
+        print_notes(context, select::choose_own(reading, name, &preferring, &own, context.clock.now())?);
+    Ok(fall_back_to_other_job(context, reading, (name, path), filter, chosen))
+}
+
+/// Resolves `name` among the snapshots with a complete dump of the database `dump` (any database if empty).
+/// If the dump will replace local data (`is_own`), a name without a host matches only this machine's
+/// snapshots.
+pub fn choose_dump(
+    context: &Context,
+    reading: &BrowseContext<'_>,
+    name: &SnapshotName,
+    filter: &FilterArgs,
+    (dump, is_own): (&str, bool),
+) -> Result<Snapshot, Failure> {
+    let choose = |filter: &SnapshotFilter| {
+        if is_own {
+            Ok(select::choose_own(reading, name, filter, &own_hosts(context)?, context.clock.now())?)
+        } else {
+            Ok(select::choose(reading, name, filter, context.clock.now())?)
+        }
+    };
+    let any = filter.preferring_this_machine(reading.repository.repository());
+    // Ignore `dump` for an id or if nothing matches, so the caller can say which snapshot lacks it.
+    let chosen = match name.base {
+        SnapshotSelector::Id(_) => choose(&any),
+        _ => choose(&SnapshotFilter { dump: Some(dump.to_owned()), ..any.clone() })
+            .or_else(|_: Failure| choose(&any)),
+    };
+    // A replacement machine may be named differently from the machine that made the backup.
+    let elsewhere = |failure: Failure| {
+        let name = SnapshotName { host: None, ..name.clone() };
+        let filter = SnapshotFilter { dump: Some(dump.to_owned()), ..any.clone() };
+        let Ok(other) = select::choose(reading, &name, &filter, context.clock.now()) else {
+            return failure;
+        };
+        let (host, id) = (escape::text(&other.snapshot.host), other.snapshot.id.short());
+        failure.add_hint(&format!("the host {host} has such a snapshot, {id}: name that host to use it"))
+    };
+    let chosen = print_notes(context, chosen.map_err(elsewhere)?);
+    let has = |one: &Snapshot, name: &str| {
+        one.attachments.iter().any(|own| own.kind == KIND_DATABASE && own.name == name)
+    };
+    let has_it = |one: &Snapshot| {
+        chosen.attachments.iter().any(|own| (dump.is_empty() || own.name == dump) && has(one, &own.name))
+    };
+    warn_of_other_host(context, reading.repository.repository(), (name, filter), &chosen, has_it)?;
+    Ok(chosen)
+}
+
+/// The host name for this machine's backups, unless a job or an option overrides it.
+pub fn own_host(context: &Context) -> Result<String, Failure> {
+    let configured = context.settings()?.defaults.host.clone();
+    Ok(configured.unwrap_or_else(|| host_for_key(&process::host_name())))
+}
+
+/// All host names that this machine backs up under: its own and any set by its jobs.
+pub fn own_hosts(context: &Context) -> Result<Vec<String>, Failure> {
+    let mut hosts = vec![own_host(context)?];
+    for host in context.settings()?.job.values().filter_map(|job| job.host.as_ref()) {
+        if !hosts.contains(host) {
+            hosts.push(host.clone());
+        }
+    }
+    Ok(hosts)
+}
+
+/// The named snapshots, oldest first; without names, all that `filter` matches. Reports unreadable ones, and the
+/// options that made the result empty.
+pub fn select(
+    context: &Context,
+    repository: &Repository,
+    names: &[SnapshotName],
+    filter: &FilterArgs,
+) -> Result<SnapshotList, Failure> {
+    let mut snapshot_list = SnapshotList::read_for(repository.client(), repository.keyring(), names)?;
+    let (typed, filter) = (filter, filter.preferring_this_machine(repository));
+    if names.is_empty() {
+        if let Some(damage) = snapshot_list.damage(|host| filter.matches_host(host)) {
+            context.report_skipped(&damage);
+        }
+        let revoked =
+            snapshot_list.revoked.iter().map(String::as_str).filter(|host| filter.matches_host(host));
+        if let Some(text) = describe_revoked(&revoked.collect::<Vec<_>>()) {
+            context.output.note(&text);
+        }
+        if let Some(text) = explain_no_match(&typed.filter(), &snapshot_list.snapshots) {
+            context.output.note(&escape::text(&text));
+        }
+        snapshot_list.snapshots.retain(|snapshot| filter.matches(snapshot));
+        snapshot_list.unreadable.retain(|one| filter.matches_host(&one.host));
+        return Ok(snapshot_list);
+    }
+    let choose = |name| {
+        let chosen = print_notes(context, snapshot_list.choose(name, &filter, context.clock.now())?);
+        warn_of_other_host(context, repository, (name, typed), &chosen, |one| shares_source(one, &chosen))?;
+        Ok(chosen)
+    };
+    let mut named: Vec<Snapshot> = names.iter().map(choose).collect::<Result<_, Failure>>()?;
+    named.sort_by_key(|snapshot| (snapshot.time, snapshot.sequence, snapshot.id));
+    named.dedup_by_key(|snapshot| snapshot.id);
+    snapshot_list.snapshots = named;
+    Ok(snapshot_list)
+}
+
+/// Those of `options` that were given, each after a space, with the time that it resolved to.
+pub fn time_options(options: [(&str, Option<Timestamp>); 2]) -> String {
+    options
+        .into_iter()
+        .filter_map(|(name, time)| Some(format!(" {name} {}", format::rfc3339(time?))))
+        .collect()
+}
+
+/// Names the options of `filter` that match none of `all`; `None` if some snapshot matches, or `all` is empty.
+fn explain_no_match(filter: &SnapshotFilter, all: &[Snapshot]) -> Option<String> {
+    let leaves_none = |filter: &SnapshotFilter| !all.iter().any(|snapshot| filter.matches(snapshot));
+    if all.is_empty() || !leaves_none(filter) {
+        return None;
+    }
+    let SnapshotFilter { hosts, jobs, tags, paths, .. } = filter.clone();
+    let alone = [
+        SnapshotFilter { hosts, ..SnapshotFilter::default() },
+        SnapshotFilter { jobs, ..SnapshotFilter::default() },
+        SnapshotFilter { tags, ..SnapshotFilter::default() },
+        SnapshotFilter { paths, ..SnapshotFilter::default() },
+    ];
+    let options: String =
+        alone.iter().filter(|one| leaves_none(one)).map(SnapshotFilter::to_string).collect();
+    let options = if options.is_empty() { format!("{filter} together") } else { options };
+    let series: BTreeSet<String> = all.iter().map(choose::series).collect();
+    let there = Vec::from_iter(series.into_iter().take(SERIES_LISTED_MAX)).join("; ");
+    Some(format!("no snapshot matches{options}; there are snapshots of {there}"))
+}
+
+/// Prints any notes and warnings about the selection, and returns the snapshot.
+fn print_notes(context: &Context, chosen: ChosenSnapshot) -> Snapshot {
+    if let Some(damage) = &chosen.damage {
+        context.report_skipped(damage);
+    }
+    if let Some(warning) = &chosen.warning {
+        context.output.warn(warning);
+    }
+    if let Some(note) = &chosen.note {
+        context.output.note(note);
+    }
+    chosen.snapshot
+}
+
+/// The snapshots of the hosts and jobs `names`, and at least an outline of all others. Without names, all.
+pub fn read_named(repository: &Repository, names: &[String]) -> Result<SnapshotList, Failure> {
+    let (client, keyring) = (repository.client(), repository.keyring());
+    let select = |mut newest: Vec<Snapshot>| {
+        let revoked = epoch_store::newest_intact(client, keyring).unwrap_or_default().revoked;
+        let needs_all = info::annotate_renames(repository, &mut newest, &revoked, |_| true).is_err();
+        let is_named = |one: &Snapshot, name: &String| {
+            [&one.host, one.current_host()].contains(&host_in(name)) || is_selected(name, one)
+        };
+        // Any host may have begun a job of this name.
+        let may_be_job = |name: &String| {
+            let is_its = |one: &Snapshot| [&one.host, one.current_host()].contains(&host_in(name));
+            !newest.iter().any(is_its)
+                || newest.iter().any(|one| one.job.as_ref() == Some(name) && !is_its(one))
+        };
+        let needs_newest = needs_all || names.iter().any(may_be_job);
+        newest.retain(|one| needs_all || names.iter().any(|name| is_named(one, name)));
+        HostSelection { hosts: newest.into_iter().map(|one| one.host).collect(), needs_newest }
+    };
+    let mut snapshot_list = if names.is_empty() {
+        SnapshotList::read(client, keyring)?
+    } else {
+        SnapshotList::read_wanted(client, keyring, SystemClock.now(), select)?
+    };
+    snapshot_list.mark_missing_as_unreadable(|one| {
+        names.is_empty() || names.iter().any(|name| is_selected(name, one))
+    });
+    Ok(snapshot_list)
+}
+
+/// The host in a name such as `HOST/JOB` or `HOST[MACHINE]`.
+fn host_in(name: &str) -> &str {
+    name.split(['/', '[']).next().unwrap_or(name)
+}
+
+/// Lets the jobs of a renamed host count for its new name, unless the old one is among the `names` that were typed.
+pub fn follow_renames(
+    context: &Context,
+    repository: &Repository,
+    snapshot_list: &mut SnapshotList,
+    names: &[String],
+) {
+    let is_wanted = |(old, new): (&str, &str)| {
+        let is_named = names.iter().any(|name| host_in(name) == old);
+        if is_named {
+            let (old, new) = (escape::text(old), escape::text(new));
+            context.output.warning(&format!("{old} was renamed: its later snapshots are those of {new}"));
+        }
+        !is_named
+    };
+    let revoked =
+        epoch_store::newest_intact(repository.client(), repository.keyring()).unwrap_or_default().revoked;
+    // Only a warning: hosts must remain restorable under their old names.
+    if let Err(error) = info::annotate_renames(repository, &mut snapshot_list.snapshots, &revoked, is_wanted)
+    {
+        context.output.warning(&format!("renamed hosts are not known: {}", Failure::from(error).message()));
+    }
+}
+
+pub fn shares_source(one: &Snapshot, other: &Snapshot) -> bool {
+    one.sources.iter().any(|source| other.sources.contains(source))
+}
+
+/// Warns if `name` has picked the snapshot `chosen` of another host, although a snapshot of this machine also satisfies
+/// `has_it`.
+pub fn warn_of_other_host(
+    context: &Context,
+    repository: &Repository,
+    (name, filter): (&SnapshotName, &FilterArgs),
+    chosen: &Snapshot,
+    has_it: impl Fn(&Snapshot) -> bool,
+) -> Result<(), Failure> {
+    if matches!(name.base, SnapshotSelector::Id(_)) || name.host.is_some() || !filter.host.is_empty() {
+        return Ok(());
+    }
+    // A configuration that cannot be read does not matter to this command.
+    let own = own_hosts(context).unwrap_or_default();
+    if own.is_empty() || own.contains(&chosen.host) {
+        return Ok(());
+    }
+    let of_own = SnapshotFilter { hosts: own.clone(), ..SnapshotFilter::default() };
+    let snapshot_list = SnapshotList::read_to_choose(
+        repository.client(),
+        repository.keyring(),
+        name,
+        &of_own,
+        context.clock.now(),
+    )?;
+    let jobs = snapshot_list.snapshots.iter().filter(|one| own.contains(&one.host));
+    let jobs: BTreeSet<(&String, &Option<String>)> = jobs.map(|one| (&one.host, &one.job)).collect();
+    let of_job = |(host, job): &(&String, &Option<String>)| {
+        let job = name.job.clone().or((*job).clone().filter(|_| jobs.len() > 1));
+        let name = SnapshotName { host: Some((*host).clone()), job, ..name.clone() };
+        let found = snapshot_list
+            .choose(&name, &filter.preferring_this_machine(repository), context.clock.now())
+            .ok()?;
+        has_it(&found.snapshot).then_some((found.snapshot.time, name.to_string()))
+    };
+    if let Some((_, instead)) = jobs.iter().filter_map(of_job).max() {
+        let command = command_with_snapshot(&name.to_string(), &instead);
+        context.output.warning(&format!(
+            "{name} is a snapshot of {}; for that of this machine: {command}",
+            chosen.host
+        ));
+    }
+    Ok(())
+}
+
+/// The command line of this process, with the snapshot `instead` in the place of `name`.
+fn command_with_snapshot(name: &str, instead: &str) -> String {
+    let mut words: Vec<String> = environment::command_line_args().skip(1).collect();
+    let is_it = |word: &&mut String| {
+        word.strip_prefix(name).is_some_and(|rest| rest.is_empty() || rest.starts_with(':'))
+    };
+    match words.iter_mut().find(is_it) {
+        Some(word) => word.replace_range(..name.len(), instead),
+        None => words.push(instead.to_owned()),
+    }
+    CommandLine::new(["lifeboat"].into_iter().chain(words.iter().map(String::as_str))).display()
+}
+
+/// Converts a typed path to a path in a snapshot; the root if there is none.
+pub fn path_of(path: Option<&Path>) -> Result<SnapPath, Failure> {
+    let bytes = path.map(|path| path.as_os_str().as_bytes()).unwrap_or_default();
+    SnapPath::parse(bytes).map_err(Failure::from)
+}
+
+/// Checks that `snapshot` contains the given path. If not, the error suggests similar paths, another snapshot
+/// that contains the path, and a command built from `verb` and `options`.
+pub fn expect_path(
+    reading: &BrowseContext<'_>,
+    snapshot: &Snapshot,
+    typed: Option<&Path>,
+    (verb, options): (&str, &[&str]),
+) -> Result<SnapPath, Failure> {
+    let path = path_of(typed)?;
+    let missing = match look_up(reading, &root_of(snapshot)?, &path) {
+        Ok(_) => return Ok(path),
+        Err(error @ (BrowseError::NotFound { .. } | BrowseError::NotDirectory { .. })) => error,
+        Err(error) => return Err(error.into()),
+    };
+    let failure = Failure::from(missing);
+    let repository = reading.repository.repository();
+    // If the snapshots cannot be listed, return the original error without a suggestion.
+    let own = |_| vec![snapshot.host.clone()];
+    let Ok(snapshot_list) =
+        SnapshotList::read_selected(repository.client(), repository.keyring(), SystemClock.now(), own)
+    else {
+        return Err(failure);
+    };
+    Err(match find_other_with_path(reading, &snapshot_list, snapshot, &path) {
+        None => failure,
+        Some(other) => {
+            let place = format!("{}:{path}", snapshot_list.name_of(other));
+            let words = ["lifeboat", verb, &place].into_iter().chain(options.iter().copied());
+            let command = CommandLine::new(words).display();
+            failure.hint(format!("{} has it: {command}", choose::describe(other)))
+        }
+    })
+}
+
+/// Builds a hint that names the newest snapshot for which `has` is true.
+pub fn suggest_other(repository: &Repository, has: impl Fn(&Snapshot) -> bool) -> Option<String> {
+    let snapshot_list = SnapshotList::read(repository.client(), repository.keyring()).ok()?;
+    let found = snapshot_list.snapshots.iter().rfind(|snapshot| has(snapshot))?;
+    Some(format!("{} has one; refer to it as {}", choose::describe(found), snapshot_list.name_of(found)))
+}
+
+/// Finds another snapshot that contains `path`. Tries the newest of this host's other jobs, then older
+/// snapshots of the same job, then the newest of other hosts.
+fn find_other_with_path<'a>(
+    reading: &BrowseContext<'_>,
+    snapshot_list: &'a SnapshotList,
+    chosen: &Snapshot,
+    path: &SnapPath,
+) -> Option<&'a Snapshot> {
+    let (host, own) = (choose::host_of(chosen), choose::series(chosen));
+    let older = snapshot_list.snapshots.iter().rev().filter(|snapshot| choose::series(snapshot) == own);
+    let has_path =
+        |snapshot: &&Snapshot| root_of(snapshot).is_ok_and(|root| look_up(reading, &root, path).is_ok());
+    let newest = snapshot_list.newest_of_each(SystemClock.now()).into_iter();
+    let (here, others): (Vec<_>, Vec<_>) = newest.partition(|snapshot| choose::host_of(snapshot) == host);
+    here.into_iter().chain(older.take(SEARCHED_MAX)).chain(others).find(has_path)
+}
+
+/// The name of this machine in events.
+pub fn event_host(context: &Context) -> String {
+    let configured = context.settings().ok().and_then(|settings| settings.defaults.host.clone());
+    configured.unwrap_or_else(|| host_for_key(&process::host_name()))
+}

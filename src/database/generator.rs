@@ -1,0 +1,30 @@
+//! Generates a program's input on demand, while the program reads it.
+
+use std::io::{self, Read};
+
+/// A reader of the text that a function appends to a buffer, call by call, until it returns false.
+pub struct GeneratorReader<F> {
+    produce: F,
+    buffer: Vec<u8>,
+    at: usize,
+    has_ended: bool,
+}
+
+impl<F: FnMut(&mut Vec<u8>) -> io::Result<bool>> GeneratorReader<F> {
+    pub fn new(produce: F) -> Self {
+        Self { produce, buffer: Vec::new(), at: 0, has_ended: false }
+    }
+}
+
+impl<F: FnMut(&mut Vec<u8>) -> io::Result<bool>> Read for GeneratorReader<F> {
+    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
+        while self.at == self.buffer.len() && !self.has_ended {
+            self.buffer.clear();
+            self.at = 0;
+            self.has_ended = !(self.produce)(&mut self.buffer)?;
+        }
+        let len = (&self.buffer[self.at..]).read(into)?;
+        self.at += len;
+        Ok(len)
+    }
+}

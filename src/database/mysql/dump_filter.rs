@@ -1,0 +1,133 @@
+//! The work that Lifeboat does between a stored dump and the client: preparing it for a load, or comparing
+//! it with what was loaded.
+
+use std::io::{self, BufReader, Read};
+use std::time::Instant;
+
+use engine::base::monitor::Interrupt;
+use engine::sys::child::ExitReason;
+use engine::sys::command::{ChildInput, CommandOutput, Invocation, KillReason};
+use engine::sys::error::{SysError, SysResult};
+use engine::text::escape;
+use machine::action::dump_filter::{DumpFilter, TableStaging};
+use machine::action::task::REMARK_PREFIX;
+
+use crate::mysql::clients::{ClientRunner, END, PERMISSIVE_SETTINGS};
+use crate::mysql::compare::{CompareResult, compare};
+use crate::mysql::in_database::InDatabaseLoad;
+use crate::mysql::{definers, grants, needed_users, parallel_load, stored_programs, tables, trial};
+
+/// Runs `client` on `dump`. Differences are reported as a script would report them. `accounts` is what earlier commands
+/// have printed as `StdoutHandling::Accounts`.
+pub fn run(
+    through: &DumpFilter,
+    dump: &mut (dyn Read + Send),
+    accounts: &str,
+    client: &Invocation,
+    interrupt: &Interrupt,
+) -> SysResult<CommandOutput> {
+    let begun = Instant::now();
+    let mut dump = BufReader::with_capacity(256 << 10, dump);
+    let load = |sql: &mut (dyn Read + Send)| {
+        let mut framed = PERMISSIVE_SETTINGS.as_bytes().chain(sql).chain(END.as_bytes());
+        client.run(ChildInput::Stream(&mut framed), Some(interrupt))
+    };
+    let mut whole = || {
+        let mut text = Vec::new();
+        let read = dump.read_to_end(&mut text);
+        read.map(|_| text).map_err(|error| SysError::new("read", "the dump", error))
+    };
+    let clients = ClientRunner { invocation: client, interrupt };
+    let to_output = |verdict| Ok(report(verdict, begun, interrupt));
+    match through {
+        DumpFilter::Tables(scope) => {
+            let staging = TableStaging { scope: scope.clone(), ..TableStaging::default() };
+            load(&mut tables::prepared(dump, &staging))
+        }
+        DumpFilter::Load(staging) => {
+            let cleared =
+                if staging.is_within { InDatabaseLoad { clients, staging }.clear() } else { Ok(()) };
+            to_output(cleared.and_then(|()| parallel_load::load_tables(dump, clients, staging)).map(Ok))
+        }
+        DumpFilter::SwapWithin { staging, replaced } => {
+            to_output(InDatabaseLoad { clients, staging }.swap(replaced).map(Ok))
+        }
+        DumpFilter::Users { without } => match grants::grant(&whole()?, without, clients) {
+            Ok(remark) => to_output(Ok(Ok(()))).map(|finished| with_remark(finished, remark)),
+            Err(error) => to_output(Err(error)),
+        },
+        DumpFilter::Definers(scope) => {
+            let stdout =
+                Vec::from_iter(stored_programs::definers(&stored_programs::prepared(&whole()?, scope)))
+                    .join(&b'\n');
+            Ok(CommandOutput { stdout, ..report(Ok(Ok(())), begun, interrupt) })
+        }
+        DumpFilter::NeededUsers { scopes, origin } => {
+            let users = whole()?;
+            match needed_users::restore(&String::from_utf8_lossy(&users), (scopes, accounts), origin, clients)
+            {
+                Ok(remarks) => {
+                    to_output(Ok(Ok(()))).map(|done| remarks.into_iter().map(Some).fold(done, with_remark))
+                }
+                Err(error) => to_output(Err(error)),
+            }
+        }
+        DumpFilter::NeededRoles => to_output(Err(io::Error::other("only PostgreSQL has a file of roles"))),
+        DumpFilter::Programs(scope) => {
+            let dump = whole()?;
+            let finished = create(&stored_programs::prepared(&dump, scope), |mut sql| load(&mut sql))?;
+            Ok(with_remark(finished, stored_programs::disabled_events_remark(&dump, scope)))
+        }
+        DumpFilter::StandIns => load(&mut stored_programs::stand_ins(&whole()?).as_slice()),
+        DumpFilter::Grants(scope) => load(&mut stored_programs::grants(&whole()?, scope).as_slice()),
+        DumpFilter::Trial(trial) => to_output(trial::run_trial(trial, &whole()?, clients)),
+        DumpFilter::TrialWithin(staging) => {
+            to_output(trial::run_trial_in_live_database(staging, &whole()?, clients))
+        }
+        DumpFilter::Comparison(staging) => to_output(compare(dump, clients, staging)),
+    }
+}
+
+/// Creates stored programs. If the account may not set a program's definer, it becomes the definer itself.
+fn create(sql: &[u8], load: impl Fn(&[u8]) -> SysResult<CommandOutput>) -> SysResult<CommandOutput> {
+    let mut refused = Vec::new();
+    for clause in stored_programs::definers(sql) {
+        refused.extend(
+            load(&definers::probe(clause))?.stderr_tail.contains(definers::DEFINER_DENIED).then_some(clause),
+        );
+    }
+    let sql = stored_programs::without_definers(sql, |clause| refused.contains(&clause));
+    let finished = load(&sql)?;
+    let remarks = refused.iter().map(|clause| {
+        let clause = String::from_utf8_lossy(clause);
+        format!("{REMARK_PREFIX}the restoring account may not set {clause}, so those views, routines, triggers and events now run with its own rights")
+    });
+    let lines: Vec<String> = finished
+        .stderr_tail
+        .lines()
+        .map(|error| stored_programs::annotate_error(error, &sql, 2))
+        .chain(remarks)
+        .collect();
+    Ok(CommandOutput { stderr_tail: escape::lines(&lines.join("\n")).to_string(), ..finished })
+}
+
+fn with_remark(mut finished: CommandOutput, remark: Option<String>) -> CommandOutput {
+    finished.stderr_tail.extend(remark.map(|text| format!("\n{REMARK_PREFIX}{}", escape::text(&text))));
+    finished
+}
+
+fn report(verdict: io::Result<CompareResult>, begun: Instant, interrupt: &Interrupt) -> CommandOutput {
+    let (status, stderr) = match verdict {
+        Ok(Ok(())) => (0, String::new()),
+        Ok(Err((cause, differences))) => (cause.status(), differences),
+        Err(error) => (1, error.to_string()),
+    };
+    CommandOutput {
+        exit: ExitReason::Exited(status),
+        kill_reason: (status != 0 && interrupt.is_set()).then_some(KillReason::Interrupted),
+        stdout: Vec::new(),
+        is_stdout_truncated: false,
+        stderr_tail: escape::lines(&stderr).to_string(),
+        elapsed: begun.elapsed(),
+    }
+}

@@ -1,0 +1,357 @@
+//! Prepares the dump of a database's views, routines, triggers and events for the client that loads it.
+//!
+//! Their text may name their own database. In a copy under another name, that would read or change the
+//! original, so such names are replaced, and events are created disabled. Names within strings stay.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use machine::action::dump_filter::{LoadScope, TableStaging};
+
+use crate::mysql::script::corrected;
+use crate::mysql::staging::StagedNames as _;
+use crate::mysql::table::{parse_identifier, quoted};
+
+const KINDS: [&str; 6] = ["TRIGGER", "EVENT", "PROCEDURE", "FUNCTION", "PACKAGE", "VIEW"];
+/// The words after which a qualified name is that of a table or program, not of a column.
+const BEFORE_OBJECTS: [&str; 11] = [
+    "FROM",
+    "JOIN",
+    "STRAIGHT_JOIN",
+    "INTO",
+    "UPDATE",
+    "TABLE",
+    "TRIGGER",
+    "CALL",
+    "NEXTVAL",
+    "LASTVAL",
+    "FOR",
+];
+
+/// The SQL that creates what `scope` includes of `dump`: everything, or the triggers and defaults of tables.
+pub fn prepared(dump: &[u8], scope: &LoadScope) -> Vec<u8> {
+    let (mut out, mut dropping) = (Vec::new(), &b""[..]);
+    for text in statements(dump) {
+        let statement = SqlStatement::new(text);
+        if !scope.is_whole() {
+            if statement.begins(&["DROP", "TRIGGER"]) {
+                dropping = text.trim_ascii_end();
+            }
+            let is_frame = statement.begins(&["SET"]) || statement.begins(&["DELIMITER"]);
+            if !is_frame && !statement.table().is_some_and(|table| scope.includes_table(table)) {
+                continue;
+            }
+            if statement.creates("TRIGGER") && !dropping.is_empty() {
+                // The delimiter has changed since that line.
+                out.extend([std::mem::take(&mut dropping), b";\n"].concat());
+            }
+        }
+        out.extend(corrected(text).unwrap_or_else(|| statement.retargeted(scope)));
+    }
+    out
+}
+
+/// The SQL that creates the routines of `dump`, and stand-ins for its views, where they are missing. The
+/// views of other databases can then refer to them, whichever database comes first.
+pub fn stand_ins(dump: &[u8]) -> Vec<u8> {
+    let is_wanted = |text: &&[u8]| {
+        let statement = SqlStatement::new(text);
+        let is_final_view = statement.begins(&["CREATE", "ALGORITHM"]);
+        !(statement.begins(&["DROP"])
+            || statement.creates("TRIGGER")
+            || statement.creates("EVENT")
+            || is_final_view)
+    };
+    let wanted: Vec<u8> = statements(dump).into_iter().filter(is_wanted).flatten().copied().collect();
+    // The second attempt creates those whose definers the account may not name.
+    [wanted.clone(), without_definers(&wanted, |_| true)].concat()
+}
+
+/// `dump` without the statements that alter tables or the database.
+pub fn without_alterations(dump: &[u8]) -> Vec<u8> {
+    statements(dump)
+        .into_iter()
+        .filter(|text| !SqlStatement::new(text).begins(&["ALTER"]))
+        .flatten()
+        .copied()
+        .collect()
+}
+
+/// The message for the user if `prepared` disables events.
+pub fn disabled_events_remark(dump: &[u8], scope: &LoadScope) -> Option<String> {
+    let all = statements(dump).into_iter().map(SqlStatement::new);
+    let events: Vec<String> =
+        all.filter_map(|one| one.enable_keyword().and_then(|_| one.subject())).collect();
+    (scope.is_renamed() && scope.is_whole() && !events.is_empty()).then(|| {
+        format!(
+            "{} is a copy, so these do not run until ALTER EVENT … ENABLE: {}",
+            scope.to,
+            events.join(", ")
+        )
+    })
+}
+
+/// The `DEFINER=…` clauses in `dump`.
+pub fn definers(dump: &[u8]) -> BTreeSet<&[u8]> {
+    statements(dump)
+        .into_iter()
+        .filter_map(|text| Some(text[SqlStatement::new(text).definer()?].trim_ascii()))
+        .collect()
+}
+
+/// `dump` without the clauses that are `unwanted`, so that whoever loads it becomes the definer.
+pub fn without_definers(dump: &[u8], unwanted: impl Fn(&[u8]) -> bool) -> Vec<u8> {
+    let without = |text: &[u8]| {
+        let clause = SqlStatement::new(text)
+            .definer()
+            .filter(|clause| unwanted(text[clause.clone()].trim_ascii()))
+            .unwrap_or_default();
+        [&text[..clause.start], &text[clause.end..]].concat()
+    };
+    statements(dump).into_iter().flat_map(without).collect()
+}
+
+/// The SQL that creates each program of `dump` under a temporary name and drops it, preserving line numbers.
+pub fn trial_sql(dump: &[u8], staging: &TableStaging) -> Vec<u8> {
+    let tried = |text: &[u8]| {
+        let statement = SqlStatement::new(text);
+        if statement.begins(&["SET"]) || statement.begins(&["DELIMITER"]) {
+            return text.to_vec();
+        }
+        statement
+            .to_trial_sql(staging)
+            .unwrap_or_else(|| text.iter().copied().filter(|byte| *byte == b'\n').collect())
+    };
+    statements(dump).into_iter().flat_map(tried).collect()
+}
+
+/// The grants on the chosen tables in `users`, a dump of users.
+pub fn grants(users: &[u8], scope: &LoadScope) -> Vec<u8> {
+    let place = |table: &String| format!(" ON {}.{} TO ", quoted(&scope.from), quoted(table));
+    let places: Vec<String> = scope.tables.iter().map(place).collect();
+    let is_wanted = |line: &&[u8]| {
+        let line = String::from_utf8_lossy(line);
+        line.starts_with("GRANT ") && places.iter().any(|place| line.contains(place))
+    };
+    users.split_inclusive(|byte| *byte == b'\n').filter(is_wanted).flatten().copied().collect()
+}
+
+/// The client's `error` with the name of what it could not create. The client has read `sql` from line `first` on.
+pub fn annotate_error(error: &str, sql: &[u8], first: usize) -> String {
+    let with_name = || {
+        let (place, why) = error.split_once(": ")?;
+        let (wanted, mut line) = (place.split_once(" at line ")?.1.parse::<usize>().ok()?, first);
+        let failed = statements(sql).into_iter().find(|text| {
+            line += text.split_inclusive(|byte| *byte == b'\n').count();
+            (first..line).contains(&wanted)
+        })?;
+        Some(format!("{place}, {}: {why}", SqlStatement::new(failed).subject()?))
+    };
+    with_name().unwrap_or_else(|| error.to_owned())
+}
+
+/// Cuts `dump` into statements and lines of comment.
+fn statements(dump: &[u8]) -> Vec<&[u8]> {
+    let (mut all, mut start, mut end, mut delimiter) = (Vec::new(), 0, 0, &b";"[..]);
+    for line in dump.split_inclusive(|byte| *byte == b'\n') {
+        let (is_first, text) = (start == end, line.trim_ascii_end());
+        end += line.len();
+        if let Some(new) = text.strip_prefix(b"DELIMITER ").filter(|_| is_first) {
+            delimiter = new;
+        }
+        let is_comment = text.is_empty() || text.starts_with(b"--") || text.starts_with(b"/*M!999999");
+        if text.ends_with(delimiter) || is_first && is_comment || end == dump.len() {
+            all.push(&dump[start..end]);
+            start = end;
+        }
+    }
+    all
+}
+
+/// A name, a keyword or punctuation.
+struct SqlToken {
+    range: Range<usize>,
+    text: String,
+    is_quoted: bool,
+}
+
+struct SqlStatement<'a> {
+    text: &'a [u8],
+    /// Without strings and comments, but with what versioned comments such as `/*!50003 … */` contain.
+    tokens: Vec<SqlToken>,
+}
+
+impl<'a> SqlStatement<'a> {
+    fn new(text: &'a [u8]) -> Self {
+        let (mut tokens, mut at) = (Vec::new(), 0);
+        while at < text.len() {
+            let rest = &text[at..];
+            if let Some(len) = skippable_len(rest) {
+                at += len;
+                continue;
+            }
+            let (word, len) = parse_identifier(rest).unwrap_or_else(|| (char::from(rest[0]).into(), 1));
+            tokens.push(SqlToken { range: at..at + len, text: word, is_quoted: b"`\"".contains(&rest[0]) });
+            at += len;
+        }
+        Self { text, tokens }
+    }
+
+    fn is(&self, index: usize, word: &str) -> bool {
+        self.tokens.get(index).is_some_and(|token| !token.is_quoted && token.text.eq_ignore_ascii_case(word))
+    }
+
+    fn begins(&self, words: &[&str]) -> bool {
+        words.iter().enumerate().all(|(index, word)| self.is(index, word))
+    }
+
+    fn find(&self, words: &[&str]) -> Option<usize> {
+        (0..self.tokens.len()).find(|index| words.iter().any(|word| self.is(*index, word)))
+    }
+
+    fn creates(&self, kind: &str) -> bool {
+        let first = self.find(&KINDS);
+        self.begins(&["CREATE"]) && first.is_some_and(|index| self.is(index, kind))
+    }
+
+    /// What this creates, such as `trigger audit`.
+    fn subject(&self) -> Option<String> {
+        let kind = self.find(&KINDS).filter(|_| self.begins(&["CREATE"]))?;
+        Some(format!("{} {}", self.tokens[kind].text.to_lowercase(), self.name_after(kind)?.text))
+    }
+
+    /// The name that follows the word at `index`, without its database.
+    fn name_after(&self, index: usize) -> Option<&SqlToken> {
+        let at = if self.is(index + 1, "IF") { index + 4 } else { index + 1 };
+        self.tokens.get(if self.is(at + 1, ".") { at + 2 } else { at })
+    }
+
+    fn to_trial_sql(&self, staging: &TableStaging) -> Option<Vec<u8>> {
+        let kind = self.find(&KINDS).filter(|at| self.begins(&["CREATE"]) && !self.is(*at, "PACKAGE"))?;
+        let name = quoted(&staging.name_of("lifeboat_trial"));
+        let mut changes = vec![(self.name_after(kind)?, name.clone())];
+        if self.is(kind, "TRIGGER") {
+            let table = self.name_after(self.find(&["ON"])?)?;
+            changes.push((table, quoted(&staging.name_of(&table.text))));
+        }
+        changes.extend(self.enable_keyword().map(|at| (&self.tokens[at], "DISABLE".to_owned())));
+        let mut text = self.text.trim_ascii_end().to_vec();
+        for (token, new) in changes.into_iter().rev() {
+            text.splice(token.range.clone(), new.bytes());
+        }
+        let delimiter = if text.ends_with(b";;") { ";;" } else { ";" };
+        let drop = format!(" DROP {} IF EXISTS {name}{delimiter} ", self.tokens[kind].text);
+        Some([drop.as_bytes(), &text, drop.as_bytes(), b"\n"].concat())
+    }
+
+    /// The token index of an event's `ENABLE` keyword.
+    fn enable_keyword(&self) -> Option<usize> {
+        self.find(&["ENABLE", "DO"]).filter(|at| self.is(*at, "ENABLE") && self.creates("EVENT"))
+    }
+
+    /// The byte range of the `DEFINER=…` clause.
+    fn definer(&self) -> Option<Range<usize>> {
+        let next =
+            self.find(&[&KINDS[..], &["SQL", "AGGREGATE"]].concat()).filter(|_| self.begins(&["CREATE"]))?;
+        let start = self.tokens[self.find(&["DEFINER"]).filter(|at| *at < next)?].range.start;
+        let clause = &self.text[start..self.tokens[next].range.start];
+        Some(start..start + clause.windows(2).position(|pair| pair == b"*/").unwrap_or(clause.len()))
+    }
+
+    /// The table that this statement alters, or creates a trigger on.
+    fn table(&self) -> Option<&str> {
+        let at = if self.begins(&["ALTER", "TABLE"]) {
+            2
+        } else {
+            self.find(&["ON"]).filter(|_| self.creates("TRIGGER"))? + 1
+        };
+        Some(&self.tokens.get(if self.is(at + 1, ".") { at + 2 } else { at })?.text)
+    }
+
+    /// The statement as it must be in the database that `scope` loads into.
+    fn retargeted(&self, scope: &LoadScope) -> Vec<u8> {
+        if !scope.is_renamed() {
+            return self.text.to_vec();
+        }
+        let is_name = |index: &usize| self.tokens[*index].text == scope.from;
+        // A table, alias or column of the same name makes `name.x` ambiguous.
+        let has_namesake = (0..self.tokens.len()).filter(is_name).any(|index| !self.is(index + 1, "."));
+        let is_database = |index: usize| match index {
+            2 if self.begins(&["ALTER", "DATABASE"]) => true,
+            _ if index == 0 || !self.is(index + 1, ".") || self.is(index - 1, ".") => false,
+            _ => !has_namesake || self.names_object(index),
+        };
+        let enabled = self.enable_keyword();
+        let (mut out, mut done) = (Vec::new(), 0);
+        for (index, token) in self.tokens.iter().enumerate() {
+            let new = match index {
+                _ if is_name(&index) && is_database(index) => quoted(&scope.to),
+                _ if enabled == Some(index) => "DISABLE".to_owned(),
+                _ => continue,
+            };
+            out.extend([&self.text[done..token.range.start], new.as_bytes()].concat());
+            done = token.range.end;
+        }
+        out.extend_from_slice(&self.text[done..]);
+        out
+    }
+
+    /// True if the qualified name at `index` can only begin with a database.
+    fn names_object(&self, index: usize) -> bool {
+        let before = (0..index).rfind(|at| !self.is(*at, "(")).unwrap_or_default();
+        self.is(index + 3, ".")
+            || self.is(index + 3, "(")
+            || BEFORE_OBJECTS.iter().any(|word| self.is(before, word))
+            || self.creates("TRIGGER") && self.find(&["ON"]) == Some(before)
+    }
+}
+
+/// The length of the space, string or comment at the start of `text`, if there is one.
+fn skippable_len(text: &[u8]) -> Option<usize> {
+    let through = |end: &[u8]| {
+        let found = text[1..].windows(end.len()).position(|window| window == end);
+        found.map_or(text.len(), |at| 1 + at + end.len())
+    };
+    match text {
+        [b'/', b'*', b'!', rest @ ..] | [b'/', b'*', b'M', b'!', rest @ ..] => {
+            Some(text.len() - rest.len() + rest.iter().take_while(|byte| byte.is_ascii_digit()).count())
+        }
+        [b'/', b'*', ..] => Some(through(b"*/")),
+        [b'*', b'/', ..] => Some(2),
+        [b'#', ..] | [b'-', b'-', b' ' | b'\t' | b'\r' | b'\n', ..] => Some(through(b"\n")),
+        [quote @ (b'\'' | b'"'), ..] => {
+            let mut at = 1;
+            while text.get(at).is_some_and(|byte| byte != quote) {
+                at += if text[at] == b'\\' { 2 } else { 1 };
+            }
+            // In the mode ANSI_QUOTES, double quotes enclose names.
+            (*quote == b'\'' || text.get(at + 1) != Some(&b'.')).then_some(text.len().min(at + 1))
+        }
+        [space, ..] if space.is_ascii_whitespace() => Some(1),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_copy_names_itself_and_not_the_original() {
+        let scope = LoadScope { from: "z".into(), to: "n".into(), tables: Vec::new() };
+        for (text, expected) in [
+            ("ALTER DATABASE `z` CHARACTER SET ascii ;", "ALTER DATABASE `n` CHARACTER SET ascii ;"),
+            ("CREATE PROCEDURE p() /* it's */ DELETE z.a FROM z.a, `z`.b WHERE 'z.a';", {
+                "CREATE PROCEDURE p() /* it's */ DELETE `n`.a FROM `n`.a, `n`.b WHERE 'z.a';"
+            }),
+            ("CREATE VIEW v AS select z.z.a, z.b, z.f() from (z.z join o.z);", {
+                "CREATE VIEW v AS select `n`.z.a, z.b, `n`.f() from (`n`.z join o.z);"
+            }),
+            ("/*!50106 CREATE*/ /*!50106 EVENT `e` ENABLE DO enable */;", {
+                "/*!50106 CREATE*/ /*!50106 EVENT `e` DISABLE DO enable */;"
+            }),
+        ] {
+            assert_eq!(String::from_utf8(prepared(text.as_bytes(), &scope)).unwrap(), expected);
+        }
+    }
+}

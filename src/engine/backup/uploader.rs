@@ -1,0 +1,307 @@
+//! Stores chunks: from blocks to durable packs and published segments.
+//!
+//! Each worker gathers its own blocks (`blocks`). All workers share one open pack of each kind (`packs`), which
+//! leaves few half-filled packs. A full pack is stored in the background. Once it is durable, its rows go
+//! into the next segment. Segments are published after a set number of chunks or a set time; `unpublished`
+//! saves the packs in between if the backup is killed.
+
+use std::collections::VecDeque;
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use crate::backup::error::BackupError;
+use crate::backup::packs::{FinishedPack, OpenPack, PackPart};
+use crate::backup::unpublished::PackJournal;
+use crate::base::budget::MemoryBudget;
+use crate::base::ids::{ChunkId, ChunkKind, PackName};
+use crate::base::limits;
+use crate::base::monitor::{Monitor, MonitorEvent, NullMonitor};
+use crate::base::time::Clock;
+use crate::chunker::Chunker;
+use crate::index::rows::PackRow;
+use crate::index::segment::SegmentRows;
+use crate::index::session::SessionChunks;
+use crate::pack::block::BlockFrame;
+use crate::pack::directory::PackDirectory;
+use crate::repo::read::IndexedRepository;
+use crate::repo::snapshot::session::WriteSession;
+use crate::store::client::PendingCreate;
+
+/// Maximum concurrent pack uploads. For a remote store, each pack is held in memory.
+const UPLOADS_MAX: usize = 3;
+/// Interval after which durable packs are published in a segment.
+const PUBLISH_INTERVAL: Duration = Duration::from_secs(30);
+
+/// Totals of a backup, counted by all threads.
+#[derive(Debug, Default)]
+pub struct UploadCounts {
+    pub new_chunks: AtomicU64,
+    pub new_bytes: AtomicU64,
+    pub stored_bytes: AtomicU64,
+    /// The part of `stored_bytes` that the store has acknowledged.
+    pub durable_bytes: AtomicU64,
+    pub packs: AtomicU64,
+}
+
+/// The part of the pipeline that all workers share.
+pub struct PackUploader<'a> {
+    repository: &'a IndexedRepository,
+    session: &'a WriteSession,
+    clock: &'a dyn Clock,
+    chunker: Chunker,
+    pub(super) level: i32,
+    /// The size of the next block of contents, which follows how well the last one shrank.
+    pub(super) block_bytes: AtomicUsize,
+    claimed: SessionChunks,
+    data: Mutex<Option<OpenPack>>,
+    meta: Mutex<Option<OpenPack>>,
+    uploads: Mutex<VecDeque<PackUpload>>,
+    durable: Mutex<DurablePacks>,
+    /// Rows of segments that could not be stored.
+    unpublished: Mutex<Vec<SegmentRows>>,
+    journal: PackJournal<'a>,
+    pub counts: UploadCounts,
+}
+
+struct PackUpload {
+    pending: PendingCreate,
+    pack: PackRow,
+    directory: PackDirectory,
+}
+
+/// Rows of durable packs that are not in a segment yet.
+struct DurablePacks {
+    rows: SegmentRows,
+    published: Duration,
+}
+
+impl<'a> PackUploader<'a> {
+    /// Creates the uploader for one session; `level` is the zstd level.
+    pub fn new(
+        repository: &'a IndexedRepository,
+        session: &'a WriteSession,
+        clock: &'a dyn Clock,
+        chunker: Chunker,
+        level: i32,
+    ) -> Self {
+        Self {
+            repository,
+            session,
+            clock,
+            chunker,
+            level,
+            claimed: SessionChunks::default(),
+            block_bytes: AtomicUsize::new(limits::BLOCK_TARGET_BYTES),
+            data: Mutex::default(),
+            meta: Mutex::default(),
+            uploads: Mutex::default(),
+            durable: Mutex::new(DurablePacks { rows: SegmentRows::default(), published: clock.elapsed() }),
+            unpublished: Mutex::default(),
+            journal: PackJournal::new(repository.repository(), session),
+            counts: UploadCounts::default(),
+        }
+    }
+
+    pub fn chunker(&self) -> &Chunker {
+        &self.chunker
+    }
+
+    /// True if a chunk is stored, or will be before the commit.
+    pub fn has(&self, id: &ChunkId) -> bool {
+        self.claimed.contains(id) || self.repository.is_stored(id)
+    }
+
+    pub(super) fn id_of(&self, kind: ChunkKind, plain: &[u8]) -> ChunkId {
+        self.repository.id_of(kind, plain)
+    }
+
+    /// How much of a file's contents is best compressed together.
+    pub fn block_bytes(&self) -> usize {
+        self.block_bytes.load(Ordering::Relaxed)
+    }
+
+    /// True if the chunk `id` of `len` bytes is new; the caller must then store it.
+    pub(super) fn claim(&self, id: &ChunkId, len: usize) -> bool {
+        let is_new = !self.repository.is_stored(id) && self.claimed.claim(id);
+        if is_new {
+            self.counts.new_chunks.fetch_add(1, Ordering::Relaxed);
+            self.counts.new_bytes.fetch_add(len as u64, Ordering::Relaxed);
+        }
+        is_new
+    }
+
+    /// Adds a block to the open pack; `buffer` is for encrypting it.
+    pub(super) fn push_block(
+        &self,
+        kind: ChunkKind,
+        frame: BlockFrame<'_>,
+        buffer: &mut Vec<u8>,
+    ) -> Result<(), BackupError> {
+        let mut open = self.pack(kind);
+        let pack = match &mut *open {
+            Some(pack) => pack,
+            // The other workers wait as well, which is what limits the packs in memory.
+            None => {
+                self.wait_for_uploads(UPLOADS_MAX - 1)?;
+                open.insert(OpenPack::create(self.repository.repository(), kind)?)
+            }
+        };
+        let part = pack.push(frame);
+        let full = open.take_if(|pack| pack.is_full());
+        drop(open);
+        self.write(part, buffer)?;
+        full.map_or(Ok(()), |pack| self.write(pack.close(&mut Vec::new()), buffer))
+    }
+
+    fn pack(&self, kind: ChunkKind) -> MutexGuard<'_, Option<OpenPack>> {
+        // A panicking worker ends the backup; its half-filled block is never used.
+        match kind {
+            ChunkKind::Data => self.data.lock(),
+            ChunkKind::Meta => self.meta.lock(),
+        }
+        .unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Writes `part`, and stores its pack if that is complete now.
+    fn write(&self, part: PackPart<'_>, buffer: &mut Vec<u8>) -> Result<(), BackupError> {
+        let Some(FinishedPack { draft, row, directory }) = part.write(buffer)? else { return Ok(()) };
+        self.counts.packs.fetch_add(1, Ordering::Relaxed);
+        self.counts.stored_bytes.fetch_add(row.sealed_len, Ordering::Relaxed);
+        self.journal.record(row, &directory);
+        let pending = draft.create_in_background(self.repository.repository().client(), row.sealed_len);
+        let pending = pending.map_err(|source| BackupError::Pack { pack: row.name, source })?;
+        self.uploads().push_back(PackUpload { pending, pack: row, directory });
+        self.wait_for_uploads(UPLOADS_MAX)?;
+        self.publish_if_due()
+    }
+
+    fn uploads(&self) -> MutexGuard<'_, VecDeque<PackUpload>> {
+        self.uploads.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn durable(&self) -> MutexGuard<'_, DurablePacks> {
+        self.durable.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Waits until no pack is being stored.
+    pub(super) fn wait_until_idle(&self) -> Result<(), BackupError> {
+        self.wait_for_uploads(0)
+    }
+
+    /// Waits until at most `left` packs are being stored, and collects those that are finished.
+    fn wait_for_uploads(&self, left: usize) -> Result<(), BackupError> {
+        loop {
+            let upload = {
+                let mut uploads = self.uploads();
+                let done = uploads.front_mut().is_some_and(|upload| upload.pending.is_done());
+                if uploads.len() > left || done { uploads.pop_front() } else { None }
+            };
+            let Some(upload) = upload else { return Ok(()) };
+            let pack: PackName = upload.pack.name;
+            upload.pending.wait().map_err(|source| BackupError::Pack { pack, source })?;
+            self.counts.durable_bytes.fetch_add(upload.pack.sealed_len, Ordering::Relaxed);
+            self.durable().rows.add_pack(upload.pack, &upload.directory);
+        }
+    }
+
+    fn publish_if_due(&self) -> Result<(), BackupError> {
+        let rows = {
+            let mut durable = self.durable();
+            let late = self.clock.elapsed().saturating_sub(durable.published) >= PUBLISH_INTERVAL;
+            let many = durable.rows.chunks.len() >= MemoryBudget::current().backup_segment_chunks();
+            if durable.rows.packs.is_empty() || !(late || many) {
+                return Ok(());
+            }
+            durable.published = self.clock.elapsed();
+            std::mem::take(&mut durable.rows)
+        };
+        self.publish(rows)
+    }
+
+    fn publish(&self, rows: SegmentRows) -> Result<(), BackupError> {
+        if rows.packs.is_empty() { Ok(()) } else { self.publish_as(rows, false) }
+    }
+
+    fn publish_as(&self, mut rows: SegmentRows, is_last: bool) -> Result<(), BackupError> {
+        let keyring = self.repository.repository().keyring();
+        let publish = if is_last { WriteSession::publish_last } else { WriteSession::publish };
+        let name = match publish(self.session, keyring, &mut rows) {
+            Ok(name) => name,
+            Err(error) => {
+                self.unpublished.lock().unwrap_or_else(PoisonError::into_inner).push(rows);
+                return Err(error.into());
+            }
+        };
+        rows.packs.iter().for_each(|pack| self.journal.published(&pack.name));
+        // From here on the index knows these chunks, and the session can forget them.
+        self.repository.index().add_segment(name, &mut rows);
+        self.claimed.release(rows.chunks.iter().map(|chunk| &chunk.id));
+        Ok(())
+    }
+
+    /// Publishes the durable packs after a failure, so that the next backup can reuse them. This may succeed
+    /// even on a full disk, because unfinished packs are removed first. Errors are ignored, so that the
+    /// original failure is the one reported.
+    pub fn salvage(&self) {
+        drop((self.pack(ChunkKind::Data).take(), self.pack(ChunkKind::Meta).take()));
+        let uploads = std::mem::take(&mut *self.uploads());
+        for upload in uploads {
+            if upload.pending.wait().is_ok() {
+                self.durable().rows.add_pack(upload.pack, &upload.directory);
+            }
+        }
+        let mut left = std::mem::take(&mut *self.unpublished.lock().unwrap_or_else(PoisonError::into_inner));
+        left.push(std::mem::take(&mut self.durable().rows));
+        for rows in left {
+            let _ = self.publish(rows);
+        }
+    }
+
+    /// Makes everything durable and publishes it. Call it after every `BlockWriter` has been flushed.
+    pub fn finish(&self) -> Result<(), BackupError> {
+        self.finish_with_progress(&NullMonitor, AfterUpload::Nothing)
+    }
+
+    /// Like `finish`, and reports upload progress to `monitor`.
+    pub fn finish_with_progress(&self, monitor: &dyn Monitor, next: AfterUpload) -> Result<(), BackupError> {
+        let kinds = [ChunkKind::Data, ChunkKind::Meta];
+        let report = || {
+            let open = kinds.iter().filter_map(|kind| self.pack(*kind).as_ref().map(OpenPack::frame_bytes));
+            let open_bytes: usize = open.sum();
+            let total_bytes = self.counts.stored_bytes.load(Ordering::Relaxed) + open_bytes as u64;
+            monitor.event(MonitorEvent::Uploaded {
+                bytes: self.counts.durable_bytes.load(Ordering::Relaxed),
+                total_bytes,
+            });
+        };
+        for kind in kinds {
+            report();
+            let pack = self.pack(kind).take();
+            pack.map_or(Ok(()), |pack| self.write(pack.close(&mut Vec::new()), &mut Vec::new()))?;
+        }
+        for left in (0..UPLOADS_MAX).rev() {
+            report();
+            self.wait_for_uploads(left)?;
+        }
+        report();
+        let rows = std::mem::take(&mut self.durable().rows);
+        let has_stored = !rows.packs.is_empty() || !self.session.segments().names.is_empty();
+        match next {
+            AfterUpload::FirstSnapshot => self.publish_as(rows, true),
+            // A snapshot that has stored nothing equals an earlier one, and is not worth a request.
+            AfterUpload::Snapshot if has_stored => self.publish_as(rows, true),
+            AfterUpload::Snapshot | AfterUpload::Nothing => self.publish(rows),
+        }
+    }
+}
+
+/// What follows the last pack of a session.
+#[derive(Clone, Copy, Debug)]
+pub enum AfterUpload {
+    /// The first snapshot of these sources.
+    FirstSnapshot,
+    Snapshot,
+    /// No snapshot, or one that the caller announces itself.
+    Nothing,
+}

@@ -1,0 +1,70 @@
+//! Suggestions for a search without results: paths with similar names.
+
+use crate::repo::tree::lookup::show;
+use crate::text::similar::{SIMILARITY_MIN, normalize, similarity};
+
+/// Maximum number of paths suggested.
+const SUGGESTIONS_MAX: usize = 3;
+
+/// Collects paths whose names resemble a search pattern.
+#[derive(Debug, Default)]
+pub struct SimilarPaths {
+    typed: Vec<String>,
+    found: Vec<(f64, String)>,
+}
+
+impl SimilarPaths {
+    /// Uses only the patterns without wildcards, and only the last component of each.
+    pub fn new(patterns: &[String]) -> Self {
+        let literal = patterns.iter().filter(|pattern| !pattern.contains(['*', '?', '[', '{']));
+        let name = |pattern: &String| normalize(pattern.rsplit('/').next().unwrap_or(pattern).as_bytes());
+        Self { typed: literal.map(name).collect(), found: Vec::new() }
+    }
+
+    pub fn consider(&mut self, path: &[u8], name: &[u8]) {
+        if self.typed.is_empty() {
+            return;
+        }
+        let name = normalize(name);
+        let similarities = self.typed.iter().map(|typed| similarity(typed, &name));
+        let similarity = similarities.fold(0.0, f64::max);
+        let least = match self.found.get(SUGGESTIONS_MAX - 1) {
+            Some((least, _)) => *least,
+            None => SIMILARITY_MIN,
+        };
+        if similarity > least {
+            let path = show(path);
+            if self.found.iter().all(|(_, found)| *found != path) {
+                self.found.push((similarity, path));
+                self.found.sort_by(|(one, _), (other, _)| other.total_cmp(one));
+                self.found.truncate(SUGGESTIONS_MAX);
+            }
+        }
+    }
+
+    /// The paths, the most similar first.
+    pub fn paths(&self) -> Vec<String> {
+        self.found.iter().map(|(_, path)| path.clone()).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::SimilarPaths;
+
+    #[test]
+    fn slips_of_the_finger_case_and_blanks_are_seen_through() {
+        let near = |pattern: &str| {
+            let mut near = SimilarPaths::new(&[pattern.to_owned()]);
+            for name in ["etc", "home", "Documents", "nginx.conf", "nginx.conf.old", "Documents"] {
+                near.consider(format!("/{name}").as_bytes(), name.as_bytes());
+            }
+            near.paths()
+        };
+        assert_eq!(near("ect"), ["/etc"]);
+        assert_eq!(near("srv/documents "), ["/Documents"]);
+        assert_eq!(near("ngnix.conf"), ["/nginx.conf", "/nginx.conf.old"]);
+        assert!(near("var").is_empty());
+        assert!(near("*.cnf").is_empty());
+    }
+}

@@ -1,0 +1,152 @@
+//! Lints for patterns that are valid but probably mistaken, such as two on one line, or a leading `./`.
+//!
+//! Any of them could be a file's real name, so they keep their meaning and get a warning. Escaping the suspicious
+//! character with a backslash silences the warning.
+
+use std::fmt;
+use std::path::{Path, PathBuf};
+
+use crate::filter::negations;
+use crate::filter::pattern::{FilterRule, is_blank_or_comment, trim};
+use crate::filter::rules::RuleSet;
+use crate::sys::error::show_path;
+use crate::sys::home::{placeholder, unknown_user};
+
+/// Maximum number of lints for one backup, or for one ignore file.
+pub(super) const LINTS_MAX: usize = 20;
+
+/// A warning about a pattern that is unlikely to match, or that excludes more than it appears to.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PatternLint {
+    /// As the user wrote it.
+    pub pattern: String,
+    /// `exclude`, `iexclude`, or `FILE:LINE`.
+    origin: String,
+    verdict: &'static str,
+    why: String,
+}
+
+impl fmt::Display for PatternLint {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let pattern = show_path(self.pattern.as_bytes());
+        write!(f, "the pattern `{pattern}` ({}) {}: {}", self.origin, self.verdict, self.why)
+    }
+}
+
+/// Why `pattern` is unlikely to match anything.
+pub fn lint_pattern(pattern: &str) -> Option<&'static str> {
+    if pattern.contains('\0') {
+        return Some("it has zero bytes, as when UTF-16 is appended to UTF-8; save the whole file as UTF-8");
+    }
+    let mut chars = pattern.strip_prefix('!').unwrap_or(pattern).chars();
+    // Characters that are escaped or in a class are intentional.
+    let mut bare = String::new();
+    while let Some(c) = chars.next() {
+        match c {
+            '\\' if chars.next().is_some_and(char::is_alphanumeric) => {
+                return Some("a backslash does not separate names; write /");
+            }
+            '\\' => bare.push('x'),
+            '[' if chars.clone().any(|c| c == ']') => bare.extend(chars.find(|c| *c == ']')),
+            c => bare.push(c),
+        }
+    }
+    let has = |parts: &[&str]| parts.iter().any(|part| bare.contains(part));
+    let is_quoted = |quote: char| bare.starts_with(quote) && bare[1..].trim_end_matches(',').ends_with(quote);
+    Some(match () {
+        () if bare.split('/').any(|name| name == "." || name == "..") => "no path has `.` or `..` in it",
+        () if placeholder(&bare).is_some() => "`~` and variables are not replaced here; write out the path",
+        () if bare.trim_end_matches('/').contains('/') && unknown_user(&bare).is_some() => {
+            "no user has the name after the `~`; write out the path"
+        }
+        () if has(&[" # ", "\t#", "  #"]) || bare.contains('*') && has(&[" #"]) => {
+            "a comment needs a line of its own"
+        }
+        () if is_quoted('"') || is_quoted('\'') => "the quotes are taken as part of the name",
+        () if bare.split_once('{').is_some_and(|(_, rest)| rest.contains(',') && rest.contains('}')) => {
+            "braces are not expanded; write one pattern for each choice"
+        }
+        () if has(&[", ", ",*", ";*", "; ", " *.", "|*", "\t", "\n"]) || bare.ends_with([',', ';']) => {
+            "it is taken as one name; write each pattern on its own"
+        }
+        () if bare != bare.trim_matches([' ', '\u{a0}']) => "the spaces around it are part of the name",
+        () if bare.starts_with("- ") || bare.starts_with("+ ") => "`- ` and `+ ` are rsync's syntax",
+        () => return None,
+    })
+}
+
+/// Lints the patterns in `set` that have surrounding whitespace, have matched nothing, or are ineffective negations. If
+/// the job `is_new`, its own patterns are also checked against `sources`; exclude files are often shared between jobs.
+pub(super) fn lint_rules(set: &RuleSet, sources: &[PathBuf], is_new: bool) -> Vec<PatternLint> {
+    let real = sources.iter().filter_map(|source| source.canonicalize().ok());
+    let sources: Vec<PathBuf> = real.chain(sources.iter().cloned()).collect();
+    let mut next = 0;
+    let lint = |spellings: &[FilterRule]| {
+        let (rule, index) = (spellings.first()?, next);
+        next += spellings.len();
+        let found = |verdict: &'static str, why: &str| {
+            let (pattern, origin) = (rule.text.to_string(), rule.origin.to_string());
+            Some(PatternLint { pattern, origin, verdict, why: why.to_owned() })
+        };
+        if let Some(problem) = &rule.syntax_error {
+            let why = format!("it is taken as a plain name, because {problem}");
+            return found("has matched nothing", &why).filter(|_| !rule.has_matched());
+        }
+        let spellings = Vec::from_iter(spellings.iter().filter(|rule| !rule.is_literal));
+        let without_effect = negations::why_ineffective(set, index, &spellings, &sources, is_new);
+        if let Some((verdict, why)) = without_effect {
+            return found(verdict, &why);
+        }
+        let is_line = rule.origin.line.is_some();
+        if rule.trimmed().is_some() {
+            let why = "remove them, or put a backslash before them if they belong to the name";
+            return found("also leaves out what matches without the blanks around it", why);
+        }
+        if rule.has_matched() || is_line && is_blank_or_comment(&rule.text) {
+            return None;
+        }
+        if is_line && trim(&rule.text).len() < rule.text.len() {
+            return found("will hardly match", "the blanks around it are part of the name; remove them");
+        }
+        let is_outside = || {
+            let is_own = rule.origin.line.is_none() && is_new && !sources.is_empty();
+            is_own && spellings.iter().all(|rule| is_outside(rule, &sources))
+        };
+        let why = spellings.iter().map(|rule| lint_pattern(&rule.spelling)).min()?;
+        let outside =
+            "a leading slash means the top of the file system, and this lies in none of the sources";
+        let why = why.or_else(|| is_outside().then_some(outside))?;
+        found("will hardly match", why)
+    };
+    set.rules.chunk_by(|one, other| one.text == other.text).filter_map(lint).take(LINTS_MAX).collect()
+}
+
+/// True if `rule` is anchored at a path that is neither inside a source nor an ancestor of one.
+fn is_outside(rule: &FilterRule, sources: &[PathBuf]) -> bool {
+    let pattern = rule.spelling.strip_prefix('!').unwrap_or(&rule.spelling);
+    let fixed = Path::new(pattern)
+        .iter()
+        .take_while(|name| !name.as_encoded_bytes().iter().any(|byte| b"*?[\\".contains(byte)));
+    let fixed: PathBuf = fixed.collect();
+    let overlaps = |source: &PathBuf| fixed.starts_with(source) || source.starts_with(&fixed);
+    pattern.starts_with('/') && !rule.ignore_case && !sources.iter().any(overlaps)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::lint_pattern;
+
+    #[test]
+    fn slips_are_questioned_and_usual_patterns_are_not() {
+        let slips =
+            ["./a", "*.key # c", "*.a, *.b", "*.a *.b", "\"*.a\"", "*.{a,b}", "a\\b", "$USER/a", "a "];
+        for pattern in slips {
+            assert!(lint_pattern(pattern).is_some(), "{pattern}");
+        }
+        let usual =
+            ["*~", "~$*", "#*#", ".#*", "$RECYCLE.BIN/", "My Documents", "a\\, b", "a\\ ", "[, ]", "'"];
+        for pattern in usual.into_iter().chain(["*,v", "..*", "Icon\r", "!/a/**", "Track #1.mp3"]) {
+            assert_eq!(lint_pattern(pattern), None, "{pattern}");
+        }
+    }
+}

@@ -1,0 +1,94 @@
+//! Finds WAL files that are still needed, but are behind a delete marker.
+//!
+//! No record names these files, so a listing cannot tell that the newest ones are gone. Their versions can.
+
+use std::collections::HashSet;
+
+use crate::base::limits;
+use crate::maintain::lock::{LockStore, ObjectLockError, contents};
+use crate::repo::keys::keyring::Keyring;
+use crate::repo::objects::copies::{CopyValidity, verify_copy};
+use crate::repo::open::Repository;
+use crate::repo::status::retained::RetainedSet;
+use crate::repo::wal::archive::WalArchive;
+use crate::repo::wal::name::{WalFile, WalObject};
+use crate::store::ObjectMeta;
+use crate::store::as_of::by_key;
+use crate::store::key::ObjectKey;
+use crate::store::kind::ObjectKind;
+use crate::store::vault::ObjectVersion;
+
+/// A WAL file in one store, with the version that was stored first.
+struct WalVersion<'a> {
+    stored: WalObject,
+    original: &'a ObjectVersion,
+    is_hidden: bool,
+}
+
+/// The files among `all`, except deleted ones that have a visible file of the same name.
+fn files(all: &[ObjectVersion]) -> Vec<WalVersion<'_>> {
+    let found = by_key(all).filter_map(|versions| {
+        let original = versions.iter().rfind(|one| !one.is_marker)?;
+        Some(WalVersion {
+            stored: WalObject::parse(&original.key)?,
+            original,
+            is_hidden: versions[0].is_marker,
+        })
+    });
+    let mut found: Vec<WalVersion<'_>> = found.collect();
+    let name = |one: &WalVersion<'_>| (one.stored.system, one.stored.name.clone());
+    let visible: HashSet<(u64, String)> = found.iter().filter(|one| !one.is_hidden).map(name).collect();
+    found.retain(|one| !one.is_hidden || !visible.contains(&name(one)));
+    found
+}
+
+/// Whether `version` does not belong to the repository, such as a planted object that `recover` has hidden.
+pub(super) fn is_junk(store: &LockStore, keyring: &Keyring, version: &ObjectVersion) -> bool {
+    let Some(vault) = store.client.store().vault() else { return false };
+    let body = store.client.block_on(vault.get_version(&version.key, &version.id, limits::SEGMENT_MAX_BYTES));
+    body.is_ok_and(|body| verify_copy(keyring, &|_| None, &version.key, &body) == CopyValidity::Bad)
+}
+
+/// The hidden files among the versions `all` that a recovery window needs.
+pub(super) fn needed(
+    store: &LockStore,
+    all: &[ObjectVersion],
+    (repository, kept): (&Repository, &RetainedSet),
+) -> Result<Vec<ObjectKey>, ObjectLockError> {
+    let mut files = files(all);
+    if !files.iter().any(|one| one.is_hidden) {
+        return Ok(Vec::new());
+    }
+    // A timeline history file never expires, and a hidden one cannot be read.
+    let is_history = |one: &WalVersion<'_>| matches!(one.stored.file, WalFile::History(_));
+    let listed = files.iter().filter(|one| !one.is_hidden || !is_history(one));
+    let listed = listed.map(|one| ObjectMeta { key: one.stored.key.clone(), size: 0, modified: None });
+    let needed = kept.needed_wal(WalArchive::from_listing(repository, listed)?);
+    files.retain(|one| one.is_hidden && (is_history(one) || needed.contains(&one.stored.key)));
+    files.retain(|one| !is_junk(store, repository.keyring(), one.original));
+    Ok(files.into_iter().map(|one| one.stored.key).collect())
+}
+
+/// The name of the newest segment of the cluster `system`, if it is hidden in every store that has had it. `prune`
+/// never deletes the end of the WAL.
+pub fn hidden_end(
+    stores: &[LockStore],
+    repository: &Repository,
+    system: u64,
+) -> Result<Option<String>, ObjectLockError> {
+    let prefix = format!("{}{system}/", ObjectKind::Log.prefix());
+    let is_segment = |stored: &WalObject| matches!(stored.file, WalFile::Segment(_));
+    let mut newest = None;
+    for store in stores {
+        let all = contents::listed(store, &prefix)?.unwrap_or_default();
+        let mut files = files(&all);
+        files.retain(|one| is_segment(&one.stored));
+        let hidden = files.iter().rev().take_while(|one| one.is_hidden);
+        let mut valid = hidden.filter(|one| !is_junk(store, repository.keyring(), one.original));
+        newest = newest.max(valid.next().map(|one| one.stored.name.clone()));
+    }
+    let Some(name) = newest else { return Ok(None) };
+    let log = WalArchive::load(repository, system)?;
+    let is_last = log.files.iter().all(|(stored, _)| !is_segment(stored) || stored.name < name);
+    Ok(is_last.then_some(name))
+}

@@ -1,0 +1,214 @@
+//! The directories above the snapshots: `HOST/JOB/DATE_ID`, with a link `latest` on each level.
+//!
+//! The store is asked again when somebody lists one of them, follows `latest` or misses a name. An idle mount sends no
+//! requests, and the last listing is kept while the store is unreachable.
+//!
+//! In a long history, a host's directory and the top-level `latest` are loaded lazily, on first access.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use crate::base::error_kind::ErrorKind;
+use crate::base::ids::SnapshotId;
+use crate::base::time::{Clock as _, Timestamp};
+use crate::repo::open::Repository;
+use crate::repo::reloading::watch::SnapshotWatch;
+use crate::repo::reloading::{ReadFailure, ReloadingRepository};
+use crate::repo::snapshot::Snapshot;
+use crate::repo::snapshot::choose::name::{self, SnapshotFilter, SnapshotName};
+use crate::repo::snapshot::choose::outline::HostSelection;
+use crate::repo::snapshot::choose::{SnapshotList, host_of};
+use crate::repo::tree::ChunkList;
+use crate::sys::background::BackgroundTask;
+use crate::sys::clock::SystemClock;
+use crate::sys::parallel::lock;
+use crate::text::format;
+
+pub const LATEST: &str = "latest";
+/// The directory of snapshots that were made without a job.
+const NO_JOB: &str = "no-job";
+const NAME_MAX_BYTES: usize = 240;
+/// The shortest time between two listings of a remote store.
+const REMOTE_REFRESH_INTERVAL: Duration = Duration::from_secs(3);
+/// How long a listing waits for the store.
+pub const REFRESH_TIMEOUT: Duration = Duration::from_secs(3);
+/// The same for `latest`, where nothing would show that the answer is outdated.
+pub const LATEST_REFRESH_TIMEOUT: Duration = Duration::from_secs(30);
+
+#[derive(Clone)]
+pub enum SnapshotDirEntry {
+    /// A directory of hosts, jobs or snapshots, by its path.
+    Dir(String),
+    /// A link, by its target.
+    Latest(String),
+    Snapshot(SnapshotId, ChunkList),
+}
+
+#[derive(Default)]
+pub struct SnapshotDir {
+    /// The time of the newest snapshot below it.
+    pub time: Timestamp,
+    pub items: BTreeMap<String, (SnapshotDirEntry, Timestamp)>,
+    /// What must be read before it can be shown whole.
+    to_load: Option<HostSelection>,
+    /// Items that can be entered, but would only repeat others in a listing.
+    unlisted: BTreeSet<String>,
+}
+
+impl SnapshotDir {
+    pub fn listed(&self) -> impl Iterator<Item = (&String, &(SnapshotDirEntry, Timestamp))> {
+        self.items.iter().filter(|(name, _)| !self.unlisted.contains(*name))
+    }
+}
+
+pub struct SnapshotDirs {
+    listing: Arc<SnapshotDirsState>,
+    refresh_task: BackgroundTask,
+}
+
+struct SnapshotDirsState {
+    watch: SnapshotWatch,
+    repository: Repository,
+    filter: SnapshotFilter,
+    dirs: Mutex<HashMap<String, Arc<SnapshotDir>>>,
+}
+
+impl SnapshotDirs {
+    pub fn open(source: Arc<ReloadingRepository>, filter: SnapshotFilter) -> Result<Self, ReadFailure> {
+        let repository = source.repository().clone();
+        let hosts: BTreeSet<String> =
+            filter.hosts.iter().map(|host| name::strip_machine_suffix(host).to_owned()).collect();
+        let is_filtered = SnapshotFilter { machine: None, ..filter.clone() } != SnapshotFilter::default();
+        // An outline does not show which hosts have begun a job or a tag lately.
+        let needs_newest = hosts.is_empty() && is_filtered;
+        let watch = SnapshotWatch::new(source, HostSelection { hosts, needs_newest });
+        let listing = SnapshotDirsState { watch, repository, filter, dirs: Mutex::default() };
+        listing.read()?;
+        if is_filtered && lock(&listing.dirs).is_empty() {
+            let text = format!(
+                "no snapshot matches{}, so the mount is empty; see `lifeboat snapshots`",
+                listing.filter
+            );
+            listing.repository.listener().warn(&text);
+        }
+        Ok(Self { listing: Arc::new(listing), refresh_task: BackgroundTask::default() })
+    }
+
+    /// The directory `path` as it was last seen; empty if it is gone. The top has the empty path.
+    pub fn get(&self, path: &str) -> Arc<SnapshotDir> {
+        lock(&self.listing.dirs).get(path).cloned().unwrap_or_default()
+    }
+
+    /// Reads the directory `path` if it is not loaded yet, however long that takes. Returns false if that has failed.
+    pub fn load(&self, path: &str) -> bool {
+        let Some(wanted) = self.get(path).to_load.clone() else { return true };
+        self.listing.watch.extend_selection(wanted);
+        let warn = |error: &ReadFailure| {
+            self.listing.repository.listener().warn(&format!("snapshots cannot be listed: {}", error.reason));
+        };
+        self.listing.read().inspect_err(warn).is_ok()
+    }
+
+    /// Looks for new and forgotten snapshots.
+    pub fn refresh(&self, timeout: Duration) {
+        let listing = Arc::clone(&self.listing);
+        let pause =
+            if listing.repository.client().is_remote() { REMOTE_REFRESH_INTERVAL } else { Duration::ZERO };
+        self.refresh_task.run(pause, timeout, move || {
+            if let Some(error) = listing.read().err().filter(|error| error.kind != ErrorKind::Interrupted) {
+                listing.repository.listener().warn(&format!("new snapshots are not shown: {}", error.reason));
+            }
+        });
+    }
+}
+
+impl SnapshotDirsState {
+    fn read(&self) -> Result<(), ReadFailure> {
+        self.watch.poll(|mut list| {
+            if let Some(skipped) = list.damage(|host| self.filter.matches_host(host)) {
+                self.repository.listener().warn(&skipped.text);
+            }
+            list.snapshots.retain(|snapshot| self.filter.matches(snapshot));
+            *lock(&self.dirs) = build_dirs(&list, &self.filter, SystemClock.now());
+            Ok(())
+        })
+    }
+}
+
+/// Every directory above the snapshots of `list`, by its path.
+fn build_dirs(
+    list: &SnapshotList,
+    filter: &SnapshotFilter,
+    now: Timestamp,
+) -> HashMap<String, Arc<SnapshotDir>> {
+    let mut dirs: HashMap<String, (SnapshotDir, SnapshotList)> = HashMap::new();
+    let shared = shared_names(list);
+    for (snapshot, names) in list.snapshots.iter().flat_map(|snapshot| paths_of(snapshot, &shared)) {
+        let Some(root) = snapshot.root.decode() else { continue };
+        for (depth, name) in names.iter().enumerate() {
+            let (dir, below) = dirs.entry(names[..depth].join("/")).or_default();
+            let item = match depth {
+                2 => SnapshotDirEntry::Snapshot(snapshot.id, root.clone()),
+                _ => SnapshotDirEntry::Dir(names[..=depth].join("/")),
+            };
+            // The snapshots come oldest first, so the newest time stays.
+            dir.items.insert(name.clone(), (item, snapshot.time));
+            if depth == 0 && shared.contains(name) {
+                dir.unlisted.insert(name.clone());
+                continue;
+            }
+            dir.time = snapshot.time;
+            below.snapshots.push(snapshot.clone());
+            if list.is_abridged(snapshot) && (depth > 0 || list.is_outline) {
+                let to_load = dir.to_load.get_or_insert_default();
+                to_load.needs_newest = depth == 0;
+                to_load.hosts.extend((depth > 0).then(|| snapshot.host.clone()));
+            }
+        }
+    }
+    let finish = |(path, (mut dir, below)): (String, (SnapshotDir, SnapshotList))| {
+        if let (None, Ok(chosen)) = (&dir.to_load, below.choose(&SnapshotName::LATEST, filter, now)) {
+            let target = names_of(&chosen.snapshot)[path.split_terminator('/').count()..].join("/");
+            dir.items.insert(LATEST.into(), (SnapshotDirEntry::Latest(target), chosen.snapshot.time));
+        }
+        (path, Arc::new(dir))
+    };
+    dirs.into_iter().map(finish).collect()
+}
+
+/// The names of hosts that are listed by machine, as in `web[d0a5]`. They lead to the snapshots of all those machines,
+/// because a path must stay valid when a second machine with that name appears.
+fn shared_names(list: &SnapshotList) -> BTreeSet<String> {
+    let hosts = |is_cloned: bool| -> BTreeSet<String> {
+        let snapshots = list.snapshots.iter().filter(|one| one.twin.is_some() == is_cloned);
+        snapshots.map(|one| dir_name(one.current_host())).collect()
+    };
+    &hosts(true) - &hosts(false)
+}
+
+fn paths_of<'s>(snapshot: &'s Snapshot, shared: &BTreeSet<String>) -> Vec<(&'s Snapshot, [String; 3])> {
+    let (names, host) = (names_of(snapshot), dir_name(snapshot.current_host()));
+    let second = shared.contains(&host).then(|| [host, names[1].clone(), names[2].clone()]);
+    second.into_iter().chain([names]).map(|names| (snapshot, names)).collect()
+}
+
+/// Host, job and own name. The time is local, as `lifeboat snapshots` shows it, but without colons, which
+/// many programs take for the end of a host's name.
+fn names_of(snapshot: &Snapshot) -> [String; 3] {
+    let time = format::timestamp(snapshot.time).replace(' ', "_").replace(':', "-");
+    let job = snapshot.job.as_deref().unwrap_or(NO_JOB);
+    [dir_name(&host_of(snapshot)), dir_name(job), format!("{time}_{}", snapshot.id.short())]
+}
+
+/// Makes `name` a valid directory name. Names that collide as a result share the directory.
+fn dir_name(name: &str) -> String {
+    let mut plain = name.replace(|c: char| c == '/' || c.is_control(), "_");
+    while plain.len() > NAME_MAX_BYTES {
+        plain.pop();
+    }
+    if matches!(plain.as_str(), "" | "." | ".." | LATEST) {
+        plain.push('_');
+    }
+    plain
+}

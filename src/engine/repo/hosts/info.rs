@@ -1,0 +1,311 @@
+//! What the notes and the key slots say of each host.
+//!
+//! A host whose key was removed raises no alarm, so that needs proof: a signed removal or a revocation. A slot that is
+//! merely missing leaves its host in the host list.
+
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+
+use serde::{Deserialize, Serialize};
+
+use crate::base::role::Role;
+use crate::base::time::Timestamp;
+use crate::crypto::sign::PublicKey;
+use crate::repo::hosts::HostsError;
+use crate::repo::hosts::notes::{self, HostDirective, HostNote, HostNoteBody, JobReport};
+use crate::repo::keys::certificate::{ANY_HOST, Certificate};
+use crate::repo::keys::slots::certificates::stored_certificate;
+use crate::repo::keys::slots::name::SlotName;
+use crate::repo::keys::slots::{SlotError, removal, slot_name};
+use crate::repo::layout::KEYS_PREFIX;
+use crate::repo::open::Repository;
+use crate::repo::open::cache::{read_cache_file, write_cache_file};
+use crate::repo::snapshot::{Snapshot, machines};
+use crate::repo::validity::epoch_store;
+use crate::store::key::ObjectKey;
+use crate::sys::parallel;
+
+const NOTES_FILE: &str = "host-notes";
+const SLOTS_FILE: &str = "host-keys";
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct HostInfo {
+    pub host: String,
+    /// When its newest writer's key was made.
+    pub key_since: Option<Timestamp>,
+    /// True if its own key was removed, and it has no other.
+    pub is_key_removed: bool,
+    /// When it last wrote a host report.
+    pub stated: Option<Timestamp>,
+    pub duties: Vec<JobReport>,
+    /// The last decision about the host, and about each of its jobs.
+    pub marks: Vec<HostDirective>,
+}
+
+/// The notes of a repository.
+#[derive(Debug, Default)]
+pub struct HostNotes {
+    pub valid: Vec<HostNote>,
+    /// Objects that are damaged or not authorised.
+    pub invalid: Vec<ObjectKey>,
+    /// The number of notes that are listed but cannot be fetched.
+    pub unread: usize,
+    /// All their keys.
+    pub listed: Vec<ObjectKey>,
+}
+
+impl HostNotes {
+    /// Lists the notes, and reads those that are not in the cache.
+    pub fn read(repository: &Repository) -> Result<Self, HostsError> {
+        let (client, keyring) = (repository.client(), repository.keyring());
+        let listed = notes::list(client, None)?;
+        let stored: HashSet<&str> = listed.iter().map(ObjectKey::as_str).collect();
+        let mut valid: Vec<HostNote> = read_cache_file(repository, NOTES_FILE);
+        let before = valid.len();
+        valid.retain(|note| stored.contains(note.key.as_str()));
+        let known: HashSet<&str> = valid.iter().map(|note| note.key.as_str()).collect();
+        let new: Vec<ObjectKey> =
+            listed.iter().filter(|key| !known.contains(key.as_str())).cloned().collect();
+        let read = notes::read(client, keyring, &new)?;
+        read.unread.iter().for_each(|why| repository.listener().warn(why));
+        if valid.len() != before || !read.notes.is_empty() {
+            valid.extend(read.notes);
+            write_cache_file(repository, NOTES_FILE, &valid);
+        }
+        Ok(Self {
+            valid,
+            invalid: read.invalid.into_iter().map(|(key, _)| key).collect(),
+            listed,
+            unread: read.unread.len(),
+        })
+    }
+
+    /// The keys of the objects that nobody needs any more.
+    pub fn obsolete(&self, revoked: &BTreeSet<PublicKey>) -> Vec<ObjectKey> {
+        let spent = notes::partition_current(&self.valid, revoked).1.into_iter();
+        spent.flat_map(|note| ObjectKey::new(note.key.clone())).chain(self.invalid.iter().cloned()).collect()
+    }
+}
+
+/// Re-signs the current directives that were signed by one of the `leaving` keys, so that they stay valid after those
+/// keys are revoked. Returns them with their hosts.
+pub fn re_sign_directives(
+    repository: &Repository,
+    leaving: &HashSet<PublicKey>,
+    now: Timestamp,
+) -> Result<Vec<(String, HostDirective)>, HostsError> {
+    let (client, keyring) = (repository.client(), repository.keyring());
+    let revoked = &epoch_store::newest_intact(client, keyring)?.revoked;
+    let (HostNotes { valid, mut listed, .. }, mut adopted) = (HostNotes::read(repository)?, Vec::new());
+    let theirs = notes::partition_current(&valid, revoked)
+        .0
+        .into_iter()
+        .filter(|note| leaving.contains(&note.signer.public_key));
+    for (note, mark) in theirs.filter_map(|note| Some((note, note.body.directive()?))) {
+        let key = notes::write(client, keyring, (&note.host, &listed), &note.body, now)?;
+        listed.push(key);
+        adopted.push((note.host.clone(), mark.clone()));
+    }
+    Ok(adopted)
+}
+
+/// Gives the `snapshots` of each renamed host the name that it has now. Those that were made after the old name
+/// came into use again keep it.
+pub fn follow_renames(
+    repository: &Repository,
+    snapshots: &mut [Snapshot],
+    revoked: &BTreeSet<PublicKey>,
+) -> Result<(), HostsError> {
+    let hosts: HashSet<&str> = snapshots.iter().map(|one| one.host.as_str()).collect();
+    if hosts.len() < 2 {
+        return Ok(());
+    }
+    annotate_renames(repository, snapshots, revoked, |_| true)?;
+    for snapshot in snapshots.iter_mut() {
+        let Some(new) = snapshot.renamed_to.take() else { continue };
+        snapshot.host = new;
+        if let Some(machine) = &mut snapshot.machine {
+            // The user has declared this to be the same machine. But each host name has its own sequence numbers, and
+            // numbers are compared only if `since` is equal, so change it.
+            (machine.name, machine.tally) = (None, None);
+            machine.since.seconds -= 1;
+        }
+    }
+    machines::label_clones(snapshots.iter_mut());
+    Ok(())
+}
+
+/// Like [`follow_renames`], but only sets `renamed_to`, and only follows the renames that are `wanted`, by their
+/// old and their new name.
+pub fn annotate_renames(
+    repository: &Repository,
+    snapshots: &mut [Snapshot],
+    revoked: &BTreeSet<PublicKey>,
+    mut is_wanted: impl FnMut((&str, &str)) -> bool,
+) -> Result<(), HostsError> {
+    let notes = HostNotes::read(repository)?;
+    let marks = notes::partition_current(&notes.valid, revoked)
+        .0
+        .into_iter()
+        .filter_map(|note| Some((note, note.body.directive()?)));
+    let mut renames: Vec<_> =
+        marks.filter_map(|(note, mark)| Some((mark.time, &note.host, mark.renamed_to.as_ref()?))).collect();
+    renames.sort();
+    for (time, old, new) in renames.into_iter().filter(|(_, old, new)| is_wanted((old, new))) {
+        let earlier = snapshots.iter_mut().filter(|one| one.current_host() == old && one.time <= time);
+        earlier.for_each(|snapshot| snapshot.renamed_to = Some(new.clone()));
+    }
+    Ok(())
+}
+
+/// Gives `target` the notes of `source` about these `hosts`, so that copies of their snapshots are evaluated like the
+/// originals. A later decision in `target` stays. Returns false if one cannot be read.
+pub fn copy_notes(
+    (source, target): (&Repository, &Repository),
+    hosts: &BTreeSet<&str>,
+    now: Timestamp,
+) -> Result<bool, HostsError> {
+    let revoked = &epoch_store::newest_intact(source.client(), source.keyring())?.revoked;
+    let (theirs, mut ours) = (HostNotes::read(source)?, HostNotes::read(target)?);
+    let here = notes::partition_current(&ours.valid, &BTreeSet::new()).0;
+    let wanted = notes::partition_current(&theirs.valid, revoked).0;
+    for note in wanted.into_iter().rev().filter(|note| hosts.contains(note.host.as_str())) {
+        let is_there = |one: &&HostNote| match (&one.body, &note.body) {
+            _ if one.host != note.host => false,
+            (HostNoteBody::Mark(one), HostNoteBody::Mark(mark))
+            | (HostNoteBody::MachineMark(one), HostNoteBody::MachineMark(mark)) => {
+                one.subject() == mark.subject() && one.time >= mark.time
+            }
+            (one, body) => one == body,
+        };
+        if note.body != HostNoteBody::Unknown && !here.iter().any(is_there) {
+            let about = (note.host.as_str(), ours.listed.as_slice());
+            let key = notes::write(target.client(), target.keyring(), about, &note.body, now)?;
+            ours.listed.push(key);
+        }
+    }
+    Ok(theirs.unread == 0)
+}
+
+/// The key slots, by name.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+struct SlotInventory {
+    /// With the certificate, if it is a writer's and can be read.
+    present: BTreeMap<String, Option<Certificate>>,
+    /// Those with a valid removal record.
+    removed: BTreeSet<String>,
+}
+
+impl SlotInventory {
+    fn read(repository: &Repository) -> Result<Self, HostsError> {
+        let (client, public) = (repository.client(), &repository.config().public);
+        let known: Self = read_cache_file(repository, SLOTS_FILE);
+        let listed = client.list(KEYS_PREFIX)?;
+        let keys = || listed.iter().map(|meta| meta.key.as_str());
+        let called_removed =
+            keys().filter_map(|key| key.strip_prefix(KEYS_PREFIX)?.strip_suffix(removal::SUFFIX));
+        let called_removed: Vec<&str> = called_removed.collect();
+        let removed = parallel::map(client.concurrency(called_removed.len()), &called_removed, |slot| {
+            let is_removed = known.removed.contains(*slot) || removal::is_removed(client, public, slot);
+            is_removed.then(|| (*slot).to_owned())
+        });
+        let removed: BTreeSet<String> = removed.into_iter().flatten().collect();
+        let names: Vec<&str> = keys().filter_map(slot_name).filter(|slot| !removed.contains(*slot)).collect();
+        let present = parallel::try_map(client.concurrency(names.len()), &names, |slot| {
+            let is_writer = SlotName::parse(slot).is_some_and(|name| name.role == Role::Writer);
+            let certificate = match known.present.get(*slot).cloned().flatten() {
+                None if is_writer => match stored_certificate(client, public, slot) {
+                    // `check` reports it.
+                    Err(SlotError::Certificate { .. }) => None,
+                    stored => stored?,
+                },
+                known => known,
+            };
+            Ok::<_, SlotError>(((*slot).to_owned(), certificate))
+        })?;
+        let slots = Self { present: present.into_iter().collect(), removed };
+        if slots != known {
+            write_cache_file(repository, SLOTS_FILE, &slots);
+        }
+        Ok(slots)
+    }
+
+    /// Whether `host` had its own key, `signer`, deliberately removed. A key shared by many hosts does not count.
+    fn has_removed(&self, host: &str, signer: &Certificate, revoked: &BTreeSet<PublicKey>) -> bool {
+        let is_its = |slot: &String| {
+            SlotName::parse(slot).is_some_and(|name| name.role == signer.role && name.label == signer.label)
+        };
+        let is_successor = |(slot, certificate): (&String, &Option<Certificate>)| match certificate {
+            Some(certificate) => certificate.host == host,
+            None => is_its(slot) || SlotName::parse(slot).is_some_and(|name| name.label == host),
+        };
+        (signer.host == host || signer.label == host)
+            && (revoked.contains(&signer.public_key) || self.removed.iter().any(is_its))
+            && !self.present.iter().any(is_successor)
+    }
+}
+
+/// The notes and the key slots of a repository.
+#[derive(Debug)]
+pub(super) struct HostRegistry {
+    notes: HostNotes,
+    slots: SlotInventory,
+}
+
+impl HostRegistry {
+    pub fn read(repository: &Repository) -> Result<Self, HostsError> {
+        let (notes, slots) =
+            repository.client().join(|| HostNotes::read(repository), || SlotInventory::read(repository));
+        Ok(Self { notes: notes?, slots: slots? })
+    }
+
+    fn writers(&self) -> impl Iterator<Item = &Certificate> {
+        self.slots.present.values().flatten().filter(|certificate| certificate.host != ANY_HOST)
+    }
+
+    /// The hosts that have a writer's key or a note.
+    pub fn hosts(&self) -> BTreeSet<String> {
+        let noted = self.notes.valid.iter().map(|note| &note.host);
+        self.writers().map(|certificate| &certificate.host).chain(noted).cloned().collect()
+    }
+
+    /// `signers` has the hosts with snapshots, each with the signer of its newest.
+    pub fn members(
+        &self,
+        signers: &BTreeMap<&str, Option<&Certificate>>,
+        revoked: &BTreeSet<PublicKey>,
+    ) -> Vec<HostInfo> {
+        let mut members: BTreeMap<&str, HostInfo> =
+            signers.keys().map(|host| (*host, HostInfo::default())).collect();
+        for certificate in self.writers() {
+            let member = members.entry(&certificate.host).or_default();
+            member.key_since = member.key_since.max(Some(certificate.created));
+        }
+        let mut reporters: BTreeMap<&str, &Certificate> = BTreeMap::new();
+        for note in notes::partition_current(&self.notes.valid, revoked).0 {
+            match &note.body {
+                HostNoteBody::Statement { jobs } => {
+                    let member = members.entry(&note.host).or_default();
+                    member.stated.get_or_insert(note.time);
+                    reporters.entry(&note.host).or_insert(&note.signer);
+                    for job in jobs {
+                        if member.duties.iter().all(|newer| newer.name != job.name) {
+                            member.duties.push(job.clone());
+                        }
+                    }
+                }
+                HostNoteBody::Mark(mark) | HostNoteBody::MachineMark(mark) => {
+                    members.entry(&note.host).or_default().marks.push(mark.clone());
+                }
+                HostNoteBody::Unknown => {}
+            }
+        }
+        let complete = |(host, member): (&str, HostInfo)| {
+            let signer = signers.get(host).copied().flatten().or(reporters.get(host).copied());
+            let is_key_removed = member.key_since.is_none()
+                && signer.is_some_and(|signer| self.slots.has_removed(host, signer, revoked));
+            HostInfo { host: host.to_owned(), is_key_removed, ..member }
+        };
+        members.into_iter().map(complete).collect()
+    }
+}

@@ -1,0 +1,202 @@
+//! The set of objects that must be retained: snapshots, each job's WAL, and the records that determine this.
+//!
+//! `prune`, object locks, the removal of old versions, replicas and `recover` all use this set. It is a pure function
+//! of the snapshot statuses. The packs of these snapshots are found by `maintain::needs`, which has to read their
+//! trees.
+
+use std::collections::{BTreeMap, HashSet};
+use std::time::Duration;
+
+use crate::base::ids::SnapshotId;
+use crate::base::time::Timestamp;
+use crate::repo::snapshot::choose::series;
+use crate::repo::snapshot::mass_change::{is_unacknowledged, onsets, to_retain};
+use crate::repo::snapshot::{Snapshot, machines, parse_key, snapshot_key};
+use crate::repo::status::permit::{PrunePermit, RevokedPolicy};
+use crate::repo::status::{SnapshotStatus, SnapshotStatuses};
+use crate::repo::validity::decisions::Decision;
+use crate::repo::validity::visible::Visibility;
+use crate::repo::wal::archive::WalArchive;
+use crate::repo::wal::base::BackupSpan;
+use crate::repo::wal::window;
+use crate::store::ObjectMeta;
+use crate::store::key::ObjectKey;
+
+/// Whether an object is still needed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ObjectNeed {
+    Needed,
+    /// Nothing depends on it, but no rule marks it for deletion.
+    Optional,
+    /// It was deliberately discarded, or is obsolete.
+    Garbage,
+    /// The evidence is inconclusive. The object is kept, and must not be reported as resolved.
+    Unknown,
+}
+
+#[derive(Clone, Debug)]
+pub struct RetainedSet {
+    /// The snapshots that readers see, oldest first.
+    pub visible: Vec<Snapshot>,
+    /// Hidden ones that `undelete` can still bring back.
+    pub recoverable: Vec<Snapshot>,
+    pub visibility: Visibility,
+    /// `None` while a snapshot is lost or unreadable: it could need anything.
+    pub prune_permit: Option<PrunePermit>,
+    pub now: Timestamp,
+    /// The need for each stored snapshot record, by key.
+    records: BTreeMap<String, ObjectNeed>,
+    /// The snapshots whose decisions still matter.
+    decided: HashSet<SnapshotId>,
+    /// Those whose protection is lost.
+    unprotected: Vec<SnapshotId>,
+}
+
+impl RetainedSet {
+    pub fn of(statuses: &SnapshotStatuses, now: Timestamp) -> Self {
+        let (visibility, prune_permit) =
+            (statuses.visibility().clone(), statuses.prune_permit(RevokedPolicy::Keep).ok());
+        let (mut visible, mut recoverable) = (Vec::new(), Vec::new());
+        let (mut records, mut decided) = (BTreeMap::new(), HashSet::new());
+        for (entry, status) in statuses.stored() {
+            let key = snapshot_key(&entry.host, &entry.id);
+            let is_needed = match (status, &entry.snapshot) {
+                (SnapshotStatus::Visible, snapshot) => {
+                    visible.extend(snapshot.as_ref().ok().cloned());
+                    true
+                }
+                (SnapshotStatus::Forgotten | SnapshotStatus::Revoked, Ok(snapshot)) => {
+                    recoverable.push(snapshot.clone());
+                    true
+                }
+                (SnapshotStatus::Forgotten, Err(_)) => visibility.ledger.contains(&entry.id),
+                (SnapshotStatus::Revoked | SnapshotStatus::Unreadable | SnapshotStatus::Lost, _) => true,
+                (SnapshotStatus::Void, _) => false,
+            };
+            let is_deletable = prune_permit.as_ref().is_some_and(|prune_permit| prune_permit.allows(&key));
+            let need = match (is_needed, is_deletable) {
+                (true, _) => ObjectNeed::Needed,
+                (false, true) => ObjectNeed::Garbage,
+                (false, false) => ObjectNeed::Unknown,
+            };
+            if need != ObjectNeed::Garbage && status != SnapshotStatus::Void {
+                decided.insert(entry.id);
+            }
+            records.insert(key, need);
+        }
+        Self {
+            visible,
+            recoverable,
+            visibility,
+            prune_permit,
+            now,
+            records,
+            decided,
+            unprotected: statuses.unprotected().collect(),
+        }
+    }
+
+    /// Updates the set to its state after `forgotten` are forgotten and a prune has finished.
+    pub fn after_forgetting(&mut self, forgotten: &[SnapshotId]) {
+        self.visible.retain(|one| !forgotten.contains(&one.id));
+        self.recoverable.clear();
+    }
+
+    /// Updates the set to its state after `snapshots` are valid again.
+    pub fn after_undeleting(&mut self, snapshots: &[Snapshot]) {
+        let ids: HashSet<SnapshotId> = snapshots.iter().map(|one| one.id).collect();
+        self.recoverable.retain(|one| !ids.contains(&one.id));
+        self.visible.retain(|one| !ids.contains(&one.id));
+        self.visible.extend_from_slice(snapshots);
+        self.visible.sort_by_key(|one| (one.time, one.sequence, one.id));
+        for (key, need) in &mut self.records {
+            if parse_key(key).is_some_and(|(_, id)| ids.contains(&id)) {
+                *need = ObjectNeed::Needed;
+            }
+        }
+        self.decided.extend(ids);
+    }
+
+    /// Whether everything that these snapshots do not need is garbage. False if there are no records at all, because
+    /// all of them may be lost.
+    pub fn is_complete(&self) -> bool {
+        self.prune_permit.is_some() && !(self.records.is_empty() && self.visibility.ledger.is_empty())
+    }
+
+    /// The snapshots whose data has to stay.
+    pub fn snapshots(&self) -> impl Iterator<Item = &Snapshot> {
+        self.visible.iter().chain(&self.recoverable)
+    }
+
+    /// The need for the record of a snapshot.
+    pub fn need_of_record(&self, key: &str) -> ObjectNeed {
+        self.records.get(key).copied().unwrap_or(ObjectNeed::Unknown)
+    }
+
+    /// The decisions that no longer have any effect.
+    pub fn obsolete_decisions(&self) -> Vec<&Decision> {
+        self.visibility.decisions.obsolete(&self.decided)
+    }
+
+    /// The files of `logs` that no recovery window needs.
+    pub fn expired_wal(&self, logs: Vec<WalArchive>) -> Vec<ObjectMeta> {
+        let (visible, all) = (BackupSpan::all(&self.visible), BackupSpan::all(self.snapshots()));
+        let mut found = Vec::new();
+        for log in
+            logs.into_iter().filter(|_| self.prune_permit.is_some()).map(|log| log.with_timelines_of(&all))
+        {
+            // A forgotten backup may extend the retained WAL, but must never shorten it.
+            let also: HashSet<_> =
+                window::expired(&log, &all, self.now).into_iter().map(|(one, _)| &one.key).collect();
+            let expired = window::expired(&log, &visible, self.now).into_iter();
+            found.extend(expired.filter(|(one, _)| also.contains(&one.key)).map(|(_, meta)| meta.clone()));
+        }
+        found
+    }
+
+    /// The files of `logs` that a recovery window is known to need.
+    pub fn needed_wal(&self, mut logs: Vec<WalArchive>) -> HashSet<ObjectKey> {
+        let bases = BackupSpan::all(&self.visible);
+        logs.retain(|log| self.prune_permit.is_some() && bases.iter().any(|base| base.system == log.system));
+        let mut needed = HashSet::new();
+        for log in logs.into_iter().map(|log| log.with_timelines_of(&bases)) {
+            needed.extend(log.files.iter().map(|(one, _)| one.key.clone()));
+            for (one, _) in window::expired(&log, &bases, self.now) {
+                needed.remove(&one.key);
+            }
+        }
+        needed
+    }
+
+    /// The snapshots whose locks are renewed, oldest first: those younger than `young`, and, regardless of age,
+    /// protected ones, the base backups of each recovery window, and the last good ones of each job.
+    pub fn to_lock(&self, young: Duration) -> Vec<Snapshot> {
+        let mut all = self.visible.clone();
+        machines::label_clones(all.iter_mut());
+        let mut chosen: HashSet<SnapshotId> =
+            self.visibility.decisions.protected(self.now).into_keys().collect();
+        chosen.extend(&self.unprotected);
+        chosen.extend(window::starting_snapshots(&all, self.now));
+        let mut jobs: BTreeMap<String, Vec<&Snapshot>> = BTreeMap::new();
+        all.iter().for_each(|one| jobs.entry(series(one)).or_default().push(one));
+        chosen.extend(jobs.values().flat_map(|own| last_good(own, self.now)));
+        let begin = self.now.minus(young);
+        all.retain(|one| one.time >= begin || chosen.contains(&one.id));
+        all
+    }
+}
+
+/// The snapshots of one job (given oldest first) that stay locked even if nobody notices that the job has stopped, is
+/// failing, has a wrong clock, or is backing up data that an attacker encrypted.
+fn last_good(own: &[&Snapshot], now: Timestamp) -> Vec<SnapshotId> {
+    let chosen = [
+        own.iter().rfind(|one| one.time <= now),
+        own.iter().max_by_key(|one| one.sequence),
+        own.iter().rfind(|one| one.faults == 0 && one.missing.is_empty()),
+    ];
+    let mut onsets = onsets(own);
+    let last = onsets.pop();
+    onsets.retain(|[_, marked]| is_unacknowledged(own, marked));
+    let intact = onsets.into_iter().chain(last).map(|[intact, _]| intact).chain(to_retain(own));
+    chosen.into_iter().flatten().copied().chain(intact).map(|one| one.id).collect()
+}

@@ -1,0 +1,70 @@
+//! Targets on which several spellings name one entry, such as case-insensitive USB drives and network shares.
+//!
+//! There, a snapshot's `file` must not replace its `File`; and the target's `img.jpg` is not extraneous if the snapshot
+//! has `IMG.JPG`: it is the same file. Entries that do not exist yet need no care, because a restore never creates one
+//! over another.
+
+use std::collections::HashSet;
+
+use crate::base::error_kind::chain;
+use crate::repo::tree::OmittedEntries;
+use crate::restore::execute::run::RestoreRun;
+use crate::restore::options::OverwriteMode;
+use crate::restore::plan::items::CaseRename;
+use crate::restore::plan::listing::DirEntryQueue;
+use crate::restore::plan::walk::RestorePlanner;
+use crate::sys::capabilities::names::{NameAlias, aliases, have_case_collision};
+use crate::sys::dir::{DirHandle, DirName};
+
+/// The names in `entries` that lead to the same entry of `dir` as another of them.
+pub fn collisions(dir: &DirHandle, entries: &DirEntryQueue) -> HashSet<Vec<u8>> {
+    if entries.names().len() < 2
+        || dir.capabilities().has_distinct_names() && !have_case_collision(entries.names())
+    {
+        return HashSet::new();
+    }
+    let mut taken = HashSet::new();
+    let is_repeated = |alias: &NameAlias| {
+        alias.listed.as_ref().is_some_and(|listed| entries.has(listed) || !taken.insert(listed.clone()))
+    };
+    let found = aliases(dir, &dir.read_names().unwrap_or_default(), entries.names());
+    found.into_iter().filter(is_repeated).map(|alias| alias.requested).collect()
+}
+
+impl RestorePlanner<'_> {
+    /// The names among `listed` that are other spellings of what the snapshot has or left out in the
+    /// directory `parent`; plans to give the former their spelling back. `None` if it cannot be told which
+    /// they are.
+    pub(in crate::restore) fn plan_case_renames(
+        &mut self,
+        parent: u32,
+        (dir, listed): (&DirHandle, &[DirName]),
+        (entries, left_out): (&DirEntryQueue, &OmittedEntries),
+    ) -> Option<HashSet<Vec<u8>>> {
+        let spared = left_out.names.iter().chain(&left_out.unread).map(Vec::as_slice);
+        let mut known = HashSet::new();
+        for alias in aliases(dir, listed, entries.names().chain(spared)) {
+            let (listed, wanted) = (alias.listed?, alias.requested);
+            let path = [&self.path, &b"/"[..], &wanted].concat();
+            let is_restored = entries.has(&wanted)
+                && self.options.overwrite != OverwriteMode::Never
+                && !self.patterns.excludes(&path, true);
+            if known.insert(listed.clone()) && is_restored && !entries.has(&listed) {
+                self.draft.respellings.push(CaseRename { parent, listed, wanted });
+            }
+        }
+        Some(known)
+    }
+}
+
+impl RestoreRun<'_> {
+    /// Gives entries the snapshot's spelling. One that keeps its own is still found by it.
+    pub fn apply_case_renames(&self) {
+        let mut dirs = self.dirs();
+        for CaseRename { parent, listed, wanted } in &self.plan.respellings {
+            if let Err(error) = dirs.get(*parent).and_then(|dir| dir.rename_to_alias(listed, wanted)) {
+                self.record_incomplete(*parent, format!("a name keeps another spelling: {}", chain(&error)));
+            }
+        }
+    }
+}

@@ -1,0 +1,219 @@
+//! Extraneous files: entries of a restored directory that the snapshot does not have, and that `--delete` removes.
+//!
+//! There may be no other copy of such a file, so it is deleted only if the snapshot proves that it did not exist at
+//! backup time. It is kept if it is outside the backup's sources; if the backup excluded it, could not read it or found
+//! its disk missing; if an exclude pattern matches it; or if it is on another file system, which may not have been
+//! mounted then. Newer files are kept if the backup's rules exclude them (`rules`), and so is whatever is protected.
+
+use crate::base::error_kind::chain;
+use crate::filter::{DirFilter, IGNORE_FILE};
+use crate::repo::tree::OmittedEntries;
+use crate::repo::tree::sqlite::database_of_log;
+use crate::restore::error::RestoreError;
+use crate::restore::plan::items::Deletion;
+use crate::restore::plan::listing::DirEntryQueue;
+use crate::restore::plan::scope::is_below;
+use crate::restore::plan::walk::{PlanFrame, RestorePlanner};
+use crate::restore::summary::at_target;
+use crate::sys::dir::{DirHandle, DirName, StatEntry, scan};
+use crate::sys::error::show_path;
+use crate::sys::stat::{FileKind, Stat};
+
+/// Maximum depth searched for extraneous files; anything deeper is kept.
+const DEPTH_MAX: usize = 512;
+
+/// A directory that is searched for extraneous files.
+struct DeletionScan<'a> {
+    item: u32,
+    dir: &'a DirHandle,
+    stat: &'a Stat,
+    rules: &'a DirFilter,
+    below: Vec<Vec<u8>>,
+}
+
+impl RestorePlanner<'_> {
+    /// With `--delete`, plans to remove everything in the directory of `frame` except `entries`, the names
+    /// `left_out` by the backup, and anything a backup would exclude now.
+    pub(in crate::restore) fn plan_deletions(
+        &mut self,
+        frame: &PlanFrame,
+        entries: &DirEntryQueue,
+        left_out: &OmittedEntries,
+    ) -> Result<(), RestoreError> {
+        let PlanFrame { item, scope, .. } = *frame;
+        let Some(rules) =
+            frame.rules.as_ref().filter(|_| frame.selected && scope.is_requested && scope.is_in_source)
+        else {
+            return Ok(());
+        };
+        let listed = self.open(frame.existing.as_ref()).and_then(|dir| match dir {
+            Some(dir) => Ok(Some((dir.read_names()?, dir.stat()?, dir))),
+            None => Ok(None),
+        });
+        let (mut names, stat, dir) = match listed {
+            Ok(Some(listed)) => listed,
+            Ok(None) => return Ok(()),
+            Err(error) => {
+                self.warn_not_deleted(&chain(&error));
+                return Ok(());
+            }
+        };
+        for found in &names {
+            // A pattern counts as used even if something else also protects the files that it matches.
+            let path = [&self.path, &b"/"[..], &found.name].concat();
+            self.patterns.excludes(&path, found.kind.is_none_or(|kind| kind == FileKind::Dir));
+        }
+        let is_extraneous = |found: &DirName| !entries.has(&found.name) && !left_out.covers(&found.name);
+        if !names.iter().any(is_extraneous) {
+            return Ok(());
+        }
+        let Some(respelled) = self.plan_case_renames(item, (&dir, &names), (entries, left_out)) else {
+            let path = self.display_path(&self.path);
+            self.warn_not_deleted(&format!("{path} has entries of the snapshot under other spellings"));
+            return Ok(());
+        };
+        names.retain(|found| is_extraneous(found) && !respelled.contains(&found.name));
+        if names.is_empty() {
+            return Ok(());
+        }
+        if let Some(boundary) = frame.boundary {
+            self.warn_of_boundary(boundary);
+            return Ok(());
+        }
+        if self.was_missing() {
+            self.warn_not_deleted(&format!("the backup could not reach {}", show_path(&self.full_path())));
+            return Ok(());
+        }
+        let mut warnings = Vec::new();
+        let listing = scan(&dir).unwrap_or_default();
+        let is_marked = rules.evaluate_contents(&dir, &listing, &mut warnings).is_some();
+        warnings.iter().for_each(|warning| self.warn_not_deleted(warning));
+        if is_marked || !warnings.is_empty() {
+            return Ok(());
+        }
+        let scanned = DeletionScan { item, dir: &dir, stat: &stat, rules, below: Vec::new() };
+        self.plan_extraneous(&scanned, names.into_iter().map(|found| found.name));
+        Ok(())
+    }
+
+    /// Plans the deletion of each removable entry in `names`; returns true if all are removable.
+    fn plan_extraneous(&mut self, scanned: &DeletionScan<'_>, names: impl Iterator<Item = Vec<u8>>) -> bool {
+        let (at, mut all_removable) = (self.path.len(), true);
+        for name in names {
+            self.path.push(b'/');
+            self.path.extend_from_slice(&name);
+            if !self.is_removable(scanned, &name) {
+                all_removable = false;
+            } else if name != IGNORE_FILE {
+                // An ignore file is removed only with its directory. Otherwise the next restore would delete
+                // the files it protects.
+                let below = scanned.below.clone();
+                self.draft.deletions.push(Deletion { parent: scanned.item, below, name });
+            }
+            self.path.truncate(at);
+        }
+        all_removable
+    }
+
+    /// Returns true if the whole entry is removable; otherwise plans the deletion of its removable contents.
+    fn is_removable(&mut self, scanned: &DeletionScan<'_>, name: &[u8]) -> bool {
+        let stat = match scanned.dir.stat_child(name) {
+            Ok(stat) => stat,
+            Err(error) if error.is_not_found() => return false,
+            // This may be a disk that has lost its connection.
+            Err(error) => {
+                self.warn_not_deleted(&chain(&error));
+                return false;
+            }
+        };
+        let (is_dir, path) = (stat.kind == FileKind::Dir, self.full_path());
+        let listed = StatEntry { name: name.to_vec(), stat };
+        if self.was_missing()
+            || self.patterns.excludes(&self.path, is_dir)
+            // Keep the log of an excluded database.
+            || database_of_log(&self.path).is_some_and(|main| self.patterns.excludes(main, false))
+            || scanned.rules.evaluate(scanned.dir, &path, &listed).is_some()
+            || self.is_protected(&listed.stat)
+        {
+            return false;
+        }
+        if !is_dir {
+            return true;
+        }
+        let stat = listed.stat;
+        if crosses_file_system(&stat, scanned.stat) {
+            let boundary = self.boundary();
+            self.warn_of_boundary(boundary);
+            return false;
+        }
+        // An unreadable directory cannot be removed either; the attempt will report why.
+        let Ok(dir) = scanned.dir.open_child(name) else { return true };
+        let Ok(listing) = scan(&dir) else { return true };
+        let entered = scanned.rules.enter(&dir, &path, &listing);
+        entered.warnings.iter().for_each(|warning| self.warn_not_deleted(warning));
+        if entered.contents.is_some() || !entered.warnings.is_empty() || scanned.below.len() >= DEPTH_MAX {
+            return false;
+        }
+        let below = [&scanned.below[..], &[name.to_vec()]].concat();
+        let inner =
+            DeletionScan { item: scanned.item, dir: &dir, stat: &stat, rules: &entered.filter, below };
+        let planned = self.draft.deletions.len();
+        let unseen = listing.errors.into_iter().map(|unseen| unseen.name);
+        let all_removable =
+            self.plan_extraneous(&inner, listing.entries.into_iter().map(|listed| listed.name).chain(unseen));
+        if all_removable {
+            self.draft.deletions.truncate(planned);
+        }
+        all_removable
+    }
+
+    /// True if the directory `name` of `frame`, opened as `dir`, may be removed with its contents.
+    pub(in crate::restore) fn is_dir_removable(
+        &mut self,
+        frame: &PlanFrame,
+        dir: &DirHandle,
+        name: &[u8],
+    ) -> bool {
+        let (Some(rules), Some(stat)) = (&frame.rules, &frame.stat) else { return false };
+        let scanned = DeletionScan { item: frame.item, dir, stat, rules, below: Vec::new() };
+        let planned = self.draft.deletions.len();
+        let is_removable = self.is_removable(&scanned, name);
+        self.draft.deletions.truncate(planned);
+        is_removable
+    }
+
+    /// True if the current path is at or below a source that the backup could not reach. Restores report such
+    /// sources.
+    fn was_missing(&self) -> bool {
+        let path = show_path(&self.full_path());
+        let is_in = |source: &String| path == *source || is_below(path.as_bytes(), source.as_bytes());
+        self.origin.missing.iter().any(is_in)
+    }
+
+    /// Reports why something in the current directory is not deleted.
+    fn warn_not_deleted(&mut self, why: &str) {
+        self.draft.warnings.push(format!("nothing is deleted here: {why}"));
+    }
+
+    /// Records that another file system begins at the current path.
+    pub(in crate::restore) fn boundary(&mut self) -> usize {
+        self.boundaries.push((self.path.clone(), false));
+        self.boundaries.len() - 1
+    }
+
+    fn warn_of_boundary(&mut self, boundary: usize) {
+        let (path, is_reported) = &mut self.boundaries[boundary];
+        if !std::mem::replace(is_reported, true) {
+            let path = show_path(&at_target(&self.options.target, path));
+            self.draft.warnings.push(format!(
+                "{path} is another file system, so nothing is deleted there; restore it by its own path \
+                 to delete there too"
+            ));
+        }
+    }
+}
+
+/// True if `inner` is on a different mount or subvolume from its parent directory `outer`.
+pub(in crate::restore) fn crosses_file_system(inner: &Stat, outer: &Stat) -> bool {
+    !inner.is_same_mount(outer) || inner.dev != outer.dev
+}

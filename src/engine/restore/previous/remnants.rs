@@ -1,0 +1,100 @@
+//! Distinguishes the files of an interrupted `--overwrite never` restore from files that the user has written since.
+//!
+//! The journal lists only finished files, because recording each new file first would slow every restore.
+//! An unfinished file is recognised by its contents instead: each byte is either the snapshot's or zero.
+
+use std::os::unix::fs::FileExt as _;
+
+use crate::base::limits;
+use crate::repo::tree::{EntryKind, TreeEntry};
+use crate::restore::execute::content::segments;
+use crate::restore::plan::items::{EntryAction, Hole};
+use crate::restore::plan::walk::RestorePlanner;
+use crate::sys::dir::DirHandle;
+use crate::sys::meta::sparse;
+use crate::sys::stat::Stat;
+
+impl RestorePlanner<'_> {
+    /// Keeps the existing entry `stat` unless the interrupted restore created it; returns true if kept.
+    pub(in crate::restore) fn keep_unless_remnant(
+        &mut self,
+        item: u32,
+        entry: &TreeEntry,
+        dir: &DirHandle,
+        stat: &Stat,
+    ) -> bool {
+        match self.is_remnant(item, entry, dir, stat) {
+            Some(true) => return false,
+            Some(false) => self.draft.items.get_mut(item).action = EntryAction::Kept,
+            None => {
+                let why = "the existing file is kept, but the interrupted restore may have left it \
+                    incomplete; move it away and run again";
+                self.refuse(item, why);
+            }
+        }
+        true
+    }
+
+    /// Whether the interrupted restore created the existing entry `stat`; `None` if that is uncertain.
+    fn is_remnant(&self, item: u32, entry: &TreeEntry, dir: &DirHandle, stat: &Stat) -> Option<bool> {
+        if entry.kind != EntryKind::File || entry.kind != stat.kind {
+            // Links and special files are created atomically, so only their metadata can be missing.
+            return Some(matches!(
+                self.draft.items.get(item).action,
+                EntryAction::Unchanged | EntryAction::Metadata
+            ));
+        }
+        let has_full_size = stat.size == entry.size;
+        if has_full_size && stat.mtime == entry.mtime {
+            return Some(true);
+        }
+        let was_finished =
+            self.previous.is_some_and(|past| past.is_done(&self.path, entry.size, entry.mtime));
+        if was_finished || stat.size > entry.size {
+            return Some(false);
+        }
+        // A restore keeps each file private until the contents are complete.
+        let is_private = stat.mode12 & 0o077 == 0;
+        if self.has_only_snapshot_data(item, entry, dir)? {
+            // A power failure may have shortened a finished file, but so may its user.
+            let is_shortened =
+                stat.size > 0 && self.previous.is_some_and(|past| past.was_done_earlier(&self.path));
+            (has_full_size || is_private && !is_shortened).then_some(true)
+        } else {
+            (!has_full_size || !is_private).then_some(false)
+        }
+    }
+
+    /// Whether each byte of the existing file is zero or matches `entry`; `None` if either is unreadable.
+    fn has_only_snapshot_data(&self, item: u32, entry: &TreeEntry, dir: &DirHandle) -> Option<bool> {
+        let (file, stat) = dir.open_regular_child(&entry.name).ok()?;
+        let holes = self.draft.items.holes(item);
+        let (mut content_at, mut found) = (0, Vec::new());
+        for id in self.source.resolve(&entry.chunks).ok()? {
+            let len = u64::from(self.source.locate(&id).ok()?.len);
+            if len > limits::CHUNK_MAX_BYTES as u64 || self.interrupt.is_set() {
+                return None;
+            }
+            found.clear();
+            for (offset, len) in segments(holes, content_at, len) {
+                let start = found.len();
+                found.resize(start + len.min(stat.size.saturating_sub(offset)) as usize, 0);
+                file.read_exact_at(&mut found[start..], offset).ok()?;
+            }
+            content_at += len;
+            if found.iter().any(|byte| *byte != 0) && self.source.chunk_id(&found) != id {
+                let wanted = self.source.chunk(&id)?;
+                if found.iter().zip(&wanted).any(|(found, wanted)| *found != 0 && found != wanted) {
+                    return Some(false);
+                }
+            }
+        }
+        // The snapshot's holes must still be holes. Ranges that were not written yet add further ones.
+        let present = sparse::holes(&file, stat.size, limits::HOLE_MIN_BYTES, limits::HOLES_MAX).ok()?;
+        let is_empty = |hole: &Hole| {
+            let before = &present[..present.partition_point(|(offset, _)| *offset <= hole.offset)];
+            before.last().is_some_and(|(offset, len)| offset + len >= hole.offset + hole.len)
+        };
+        (stat.size == 0 || holes.iter().all(is_empty)).then_some(true)
+    }
+}

@@ -1,0 +1,156 @@
+//! Parses the location of a repository.
+
+use std::ffi::OsString;
+use std::os::unix::ffi::OsStringExt as _;
+use std::path::PathBuf;
+
+use crate::base::hex::percent_decode;
+use crate::base::password;
+use crate::base::secret::SecretText;
+use crate::store::client::Client;
+use crate::store::error::StoreError;
+use crate::store::options::StoreOptions;
+use crate::store::s3::S3Store;
+use crate::store::s3::options::S3Options;
+use crate::store::ssh::address::SshAddress;
+use crate::store::url_hints;
+
+const S3: &str = "s3://";
+
+pub enum StoreLocation {
+    Directory(PathBuf),
+    S3(Box<S3Options>),
+    Ssh(Box<SshAddress>),
+}
+
+/// The accepted address forms, for prompts.
+pub const ADDRESS_FORMS: &str = "a directory on another disk, sftp://USER@HOST/PATH, or s3://BUCKET/PREFIX";
+
+/// The kind of store that an address or a store's `location` begins with, even if the rest of it is wrong.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Scheme {
+    Directory,
+    S3,
+    Sftp,
+    Serve,
+}
+
+impl Scheme {
+    pub fn of(address: &str) -> Self {
+        let all = [(S3, Scheme::S3), ("sftp:", Scheme::Sftp), ("ssh://", Scheme::Serve)];
+        all.into_iter()
+            .find(|(start, _)| address.starts_with(start))
+            .map_or(Scheme::Directory, |(_, scheme)| scheme)
+    }
+
+    /// Whether it is object storage, which is opened by an access key, and may bill each byte that is read.
+    pub fn is_bucket(self) -> bool {
+        match self {
+            Scheme::S3 => true,
+            Scheme::Directory | Scheme::Sftp | Scheme::Serve => false,
+        }
+    }
+
+    /// Whether its server can allow some kinds of objects and refuse others.
+    pub fn has_policy(self) -> bool {
+        match self {
+            Scheme::S3 | Scheme::Serve => true,
+            Scheme::Directory | Scheme::Sftp => false,
+        }
+    }
+}
+
+/// What another process or machine needs to open a bucket.
+pub struct AccessKey {
+    pub location: String,
+    /// The heading of its section in a file of credentials.
+    pub profile: String,
+    /// The lines of that section; `None` if this process has only a key that expires.
+    pub lines: Option<SecretText>,
+}
+
+impl StoreLocation {
+    /// The location that the opened store will report.
+    pub fn location(&self) -> String {
+        match self {
+            StoreLocation::Directory(path) => {
+                std::path::absolute(path).as_ref().unwrap_or(path).to_string_lossy().into_owned()
+            }
+            StoreLocation::S3(options) => options.location(),
+            StoreLocation::Ssh(address) => address.location(),
+        }
+    }
+
+    /// The access key that this process uses for the location, if it needs one. The lookup runs on the runtime of
+    /// `client`.
+    pub fn access_key(self, tuning: &StoreOptions, client: &Client) -> Result<Option<AccessKey>, StoreError> {
+        let options = match self {
+            StoreLocation::S3(options) => tuning.apply_to(*options),
+            StoreLocation::Directory(_) | StoreLocation::Ssh(_) => return Ok(None),
+        };
+        let (location, profile) =
+            (options.location(), format!("[{}]\n", options.profile.as_deref().unwrap_or("default")));
+        Ok(Some(AccessKey {
+            location,
+            profile,
+            lines: client.block_on(S3Store::new(options, false).long_term_key())?,
+        }))
+    }
+}
+
+/// `None` if `url` is not an S3 URL; the error says what is wrong with it.
+pub fn bucket(url: &str) -> Option<Result<S3Options, String>> {
+    url.strip_prefix(S3).map(S3Options::parse)
+}
+
+/// The options in a bucket's address, with names and values as they are written.
+pub fn bucket_options(url: &str) -> impl Iterator<Item = (&str, &str)> {
+    let options = url.strip_prefix(S3).and_then(|rest| rest.split_once('?')).unwrap_or_default().1;
+    options.split('&').filter_map(|option| option.split_once('='))
+}
+
+/// Parses `url`; `Unsupported` if it is not a valid location.
+pub fn parse(url: &str) -> Result<StoreLocation, StoreError> {
+    let parsed = match url.split_once("://") {
+        _ if url.is_empty() => Err("the address of the repository is empty".into()),
+        Some(("file", rest)) => file_url_path(rest)
+            .map(StoreLocation::Directory)
+            .ok_or_else(|| "a file URL has the form file:///absolute/path, on this machine".into()),
+        Some(("s3", rest)) => S3Options::parse(rest).map(|options| StoreLocation::S3(Box::new(options))),
+        _ => match SshAddress::parse(url) {
+            Some(address) => address.map(|address| StoreLocation::Ssh(Box::new(address))),
+            None => url_hints::explain(url).map_or(Ok(StoreLocation::Directory(PathBuf::from(url))), Err),
+        },
+    };
+    let location = password::redact(url);
+    match parsed {
+        // The reason may quote any part of the address.
+        Err(_) if location != url => {
+            parse(&location).and(Err(StoreError::Unsupported { location, why: "it holds a password".into() }))
+        }
+        parsed => parsed.map_err(|why| StoreError::Unsupported { location, why }),
+    }
+}
+
+/// Whether two addresses evidently name the same store.
+pub fn is_same(one: &str, other: &str) -> bool {
+    let real = |path: PathBuf| path.canonicalize().unwrap_or(path);
+    match (parse(one), parse(other)) {
+        (Ok(StoreLocation::Directory(one)), Ok(StoreLocation::Directory(other))) => real(one) == real(other),
+        (Ok(StoreLocation::S3(one)), Ok(StoreLocation::S3(other))) => {
+            (one.endpoint, one.bucket, one.prefix) == (other.endpoint, other.bucket, other.prefix)
+        }
+        (Ok(StoreLocation::Ssh(one)), Ok(StoreLocation::Ssh(other))) => one.is_same(&other),
+        _ => false,
+    }
+}
+
+/// The path of `file://` + `rest` (RFC 8089): no host or `localhost`, absolute, percent-encoded.
+fn file_url_path(rest: &str) -> Option<PathBuf> {
+    let encoded = rest.strip_prefix("localhost").filter(|path| path.starts_with('/')).unwrap_or(rest);
+    if !encoded.starts_with('/') {
+        return None;
+    }
+    let path = percent_decode(encoded)?;
+    (!path.contains(&0)).then(|| OsString::from_vec(path).into())
+}

@@ -1,0 +1,130 @@
+//! How a store is accessed: bandwidth limits, time limits and retries. `remote` enforces them.
+
+use std::fmt;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::store::counters::StoreCounters;
+use crate::store::s3::options::S3Options;
+use crate::store::sidecar::ratio::ParityRatio;
+use crate::store::sidecar::tracker::RepairObserver;
+use crate::store::ssh::SshOptions;
+
+#[derive(Clone, Debug)]
+pub struct StoreOptions {
+    /// Bytes per second to the store, for all operations together.
+    pub upload_bytes_per_second: Option<u64>,
+    pub download_bytes_per_second: Option<u64>,
+    /// Limits that replace these two at certain times.
+    pub schedule: Option<BandwidthSchedule>,
+    pub connections_max: usize,
+    /// How long one attempt may take, in addition to the time for its bytes.
+    pub attempt_limit: Duration,
+    /// Attempts per operation, including the first. By default only `retry_deadline` ends them.
+    pub attempts: u32,
+    /// No retry starts later than this after the first attempt, except the first few.
+    pub retry_deadline: Duration,
+    /// How long to retry a store that has never answered: it may be misspelled, or down.
+    pub first_answer_limit: Duration,
+    /// The upper bound of the first wait between two attempts; it doubles each time.
+    pub first_wait: Duration,
+    /// Called with a message while a store keeps the user waiting.
+    pub notice: Option<NoticeCallback>,
+    /// Certificates to trust if the URL names none (AWS_CA_BUNDLE).
+    pub ca_bundle: Option<PathBuf>,
+    /// The directory in which `kit open` has left the certificates for each bucket.
+    pub certificates: Option<PathBuf>,
+    /// The directory that caches each bucket's detected capabilities.
+    pub capabilities_dir: Option<PathBuf>,
+    /// Whether to use the proxy set in the environment.
+    pub uses_proxy: bool,
+    pub ssh: SshOptions,
+    pub counters: Arc<StoreCounters>,
+    /// How much parity new objects get; by default, that depends on the store.
+    pub parity: Option<ParityRatio>,
+    pub observer: Option<RepairObserver>,
+}
+
+impl Default for StoreOptions {
+    fn default() -> Self {
+        Self {
+            upload_bytes_per_second: None,
+            download_bytes_per_second: None,
+            schedule: None,
+            connections_max: 32,
+            attempt_limit: Duration::from_secs(60),
+            attempts: u32::MAX,
+            retry_deadline: Duration::from_secs(900),
+            first_answer_limit: Duration::from_secs(30),
+            first_wait: Duration::from_millis(100),
+            notice: None,
+            ca_bundle: None,
+            certificates: None,
+            capabilities_dir: None,
+            uses_proxy: false,
+            ssh: SshOptions::default(),
+            counters: Arc::default(),
+            parity: None,
+            observer: None,
+        }
+    }
+}
+
+impl StoreOptions {
+    pub fn limits_bandwidth(&self) -> bool {
+        self.upload_bytes_per_second.or(self.download_bytes_per_second).is_some() || self.schedule.is_some()
+    }
+
+    /// The limits that apply now.
+    pub fn rates(&self) -> RateLimits {
+        let timed = self.schedule.as_ref().map(|timetable| (timetable.0)()).unwrap_or_default();
+        let limit = |timed: Option<u64>, usual: Option<u64>| timed.or(usual).filter(|rate| *rate > 0);
+        RateLimits {
+            upload: limit(timed.upload, self.upload_bytes_per_second),
+            download: limit(timed.download, self.download_bytes_per_second),
+        }
+    }
+
+    /// Merges the environment's settings into the options parsed from a URL.
+    pub fn apply_to(&self, mut options: S3Options) -> S3Options {
+        options.ca_bundle = options.ca_bundle.or_else(|| self.ca_bundle.clone());
+        let from_kit = self.certificates.as_ref().map(|dir| dir.join(options.file_name()));
+        if let Some(file) = from_kit
+            .filter(|file| file.exists() && !options.ca_bundle.as_ref().is_some_and(|own| own.exists()))
+        {
+            options.ca_bundle = Some(file);
+        }
+        options.no_conditional_marker =
+            self.capabilities_dir.as_ref().map(|dir| dir.join(options.file_name()));
+        options.uses_proxy = self.uses_proxy;
+        options
+    }
+}
+
+/// Limits in bytes per second.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct RateLimits {
+    pub upload: Option<u64>,
+    pub download: Option<u64>,
+}
+
+/// Gives the limits for the present time of day: `None` for the usual one, and 0 for no limit.
+#[derive(Clone)]
+pub struct BandwidthSchedule(pub Arc<dyn Fn() -> RateLimits + Send + Sync>);
+
+impl fmt::Debug for BandwidthSchedule {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Timetable")
+    }
+}
+
+/// A callback that shows the user a one-line message.
+#[derive(Clone)]
+pub struct NoticeCallback(pub Arc<dyn Fn(&str) + Send + Sync>);
+
+impl fmt::Debug for NoticeCallback {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Notice")
+    }
+}

@@ -1,0 +1,389 @@
+//! Brings replicas up to date: drains their queues, and copies objects missing from their listings.
+//!
+//! An object that too few replicas have may have been deleted on the others, and is only copied on request.
+//!
+//! Bodies are copied without being decrypted, so damage cannot be detected directly. An object is therefore
+//! copied only if two replicas agree on it, or only one replica has it. A differing copy is replaced only by
+//! one known to be correct. The process can be interrupted and rerun at any time.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use tokio::task::JoinSet;
+
+use crate::base::error_kind::chain;
+use crate::base::limits;
+use crate::base::monitor::{Interrupt, Monitor, MonitorEvent};
+use crate::store::error::StoreError;
+use crate::store::key::ObjectKey;
+use crate::store::kind::{CopyOrder, LockCoverage};
+use crate::store::replicas::ReplicaSet;
+use crate::store::replicas::breaker::BreakerState;
+use crate::store::replicas::compare::{Liveness, most_common};
+use crate::store::replicas::queue::MissedOperation;
+use crate::store::replicas::replica::is_definite_response;
+
+const PARALLEL: usize = 4;
+const FAILURES_MAX: usize = 20;
+/// The end of the message about copies that differ.
+pub const DEEP_SYNC_HINT: &str = "; `lifeboat replica sync --deep` uses a key to tell which is right";
+
+/// Uses spare copies to distinguish good copies from damaged ones without a decryption key.
+#[derive(Clone, Copy, Debug)]
+pub struct SpareRules {
+    /// The name of an object's spare copy, if it has one.
+    pub spare_of: fn(&ObjectKey) -> Option<ObjectKey>,
+    /// Whether a body is confirmed, by itself or by one of these spare copies.
+    pub confirms: fn(&ObjectKey, &Bytes, &[Bytes]) -> bool,
+}
+
+/// The limits and progress monitor for one catch-up run.
+pub struct SyncContext<'a> {
+    pub spare_rules: SpareRules,
+    pub monitor: &'a dyn Monitor,
+    pub interrupt: &'a Interrupt,
+    pub until: Option<Instant>,
+}
+
+impl SyncContext<'_> {
+    fn should_stop(&self) -> bool {
+        self.interrupt.is_set() || self.until.is_some_and(|until| Instant::now() >= until)
+    }
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct SyncStats {
+    pub copied_objects: u64,
+    pub copied_bytes: u64,
+    /// Objects copied from the only reachable copy, so any damage went undetected.
+    pub uncompared_objects: u64,
+    pub deleted_objects: u64,
+    pub remaining_objects: u64,
+    pub failures: Vec<String>,
+}
+
+impl ReplicaSet {
+    /// Processes the queue of replica `at`.
+    pub async fn drain(self: &Arc<Self>, at: usize, context: &SyncContext<'_>) -> SyncStats {
+        let member = &self.members[at];
+        let mut stats = SyncStats::default();
+        if let Err(error) = member.queue.reload() {
+            stats.failures.push(error.to_string());
+        }
+        if member.is_disk_mirror()
+            && member.queue.entries().keys().any(|key| key.kind().properties().may_use_reserve)
+        {
+            self.copy_before_deleting(at, context, &mut stats).await;
+        }
+        let entries = member.queue.entries();
+        if member.store().is_none() || entries.is_empty() {
+            stats.remaining_objects = entries.len() as u64;
+            return stats;
+        }
+        let keys = |task| {
+            entries.iter().filter(move |(_, entry)| entry.operation == task).map(|(key, _)| key.clone())
+        };
+        for key in keys(MissedOperation::Delete).collect::<Vec<_>>() {
+            if context.should_stop() {
+                break;
+            }
+            match member.delete(&key).await {
+                Ok(()) => {
+                    self.record_caught_up(member, &key);
+                    stats.deleted_objects += 1;
+                }
+                Err(error) => {
+                    stats.failures.push(format!("{key}: {}", chain(&error)));
+                    if !is_definite_response(&error) {
+                        break;
+                    }
+                }
+            }
+        }
+        self.copy_all(at, keys(MissedOperation::Put).collect(), context, &mut stats).await;
+        stats.remaining_objects = member.queue.len() as u64;
+        stats
+    }
+
+    /// Syncs the replicas `which` with the others. Objects in `also` are copied however few replicas hold
+    /// them.
+    pub async fn sync(
+        self: &Arc<Self>,
+        which: &[usize],
+        also: &BTreeSet<String>,
+        context: &SyncContext<'_>,
+    ) -> Vec<SyncStats> {
+        let mut done = Vec::new();
+        for at in which {
+            done.push(self.drain(*at, context).await);
+        }
+        let inventory = self.collect_listings("").await;
+        for (stats, at) in done.iter_mut().zip(which) {
+            if let Err(error) = &inventory.listings[*at] {
+                stats.failures.push(chain(error));
+                continue;
+            }
+            let (mut keys, mut unknown) = (Vec::new(), 0);
+            for (key, holders) in &inventory.holders {
+                let usual = most_common(holders.iter().map(|(_, size)| *size));
+                let own = holders.iter().find(|(holder, _)| holder == at).map(|(_, size)| *size);
+                if own == usual {
+                    continue;
+                }
+                let is_wanted = also.contains(key.as_str());
+                match if is_wanted { Liveness::Live } else { inventory.classify(self, holders) } {
+                    Liveness::Live => keys.push((key.clone(), usual.unwrap_or(0))),
+                    Liveness::Unknown => unknown += 1,
+                    Liveness::Extra => {}
+                }
+            }
+            if unknown > 0 {
+                stats.remaining_objects += unknown;
+                stats.failures.push(format!(
+                    "objects on too few replicas: {unknown}; they may have been deleted, and too few \
+                     of the other replicas are reachable to confirm that"
+                ));
+            }
+            let bytes = keys.iter().map(|(_, size)| *size).fold(0, u64::saturating_add);
+            context.monitor.event(MonitorEvent::Total { files: keys.len() as u64, bytes });
+            let (before, count) = (stats.copied_objects, keys.len() as u64);
+            self.copy_all(*at, keys.into_iter().map(|(key, _)| key).collect(), context, stats).await;
+            stats.remaining_objects += count.saturating_sub(stats.copied_objects - before);
+        }
+        done
+    }
+
+    /// Copies `keys`, several at a time, but completes all objects of one rank before the next. After a
+    /// failure, objects that may refer to the missing one are left for the next run.
+    pub(super) async fn copy_all(
+        self: &Arc<Self>,
+        at: usize,
+        mut keys: Vec<ObjectKey>,
+        context: &SyncContext<'_>,
+        stats: &mut SyncStats,
+    ) {
+        let member = &self.members[at];
+        keys.sort_by_key(rank);
+        let mut failed: Option<CopyOrder> = None;
+        for batch in keys.chunk_by(|one, next| rank(one) == rank(next)).flat_map(|same| same.chunks(PARALLEL))
+        {
+            if context.should_stop() {
+                return;
+            }
+            let rank = rank(&batch[0]);
+            if rank != CopyOrder::Records
+                && failed.is_some_and(|failed| failed < rank && failed != CopyOrder::Records)
+            {
+                continue;
+            }
+            let mut copying = JoinSet::new();
+            for key in batch.iter().cloned() {
+                let (set, spare_rules) = (Arc::clone(self), context.spare_rules);
+                copying.spawn(async move {
+                    let copied = set.copy_to(at, &key, spare_rules).await;
+                    (key, copied)
+                });
+            }
+            let mut is_down = false;
+            while !copying.is_empty() {
+                let left = context
+                    .until
+                    .map_or(Duration::MAX, |until| until.saturating_duration_since(Instant::now()));
+                // When the time is up, the rest stays in the queue.
+                let Ok(Some(copied)) = tokio::time::timeout(left, copying.join_next()).await else { return };
+                match copied {
+                    // The replica refused the sidecar. Dequeue it, so that no backup waits for it.
+                    Ok((key, Ok(_)))
+                        if rank == CopyOrder::Sidecar && member.refuses_sidecars.load(Ordering::Relaxed) =>
+                    {
+                        self.record_caught_up(member, &key)
+                    }
+                    Ok((key, Ok((bytes, is_compared)))) => {
+                        self.record_caught_up(member, &key);
+                        stats.uncompared_objects += u64::from(!is_compared);
+                        stats.copied_objects += 1;
+                        stats.copied_bytes += bytes;
+                        context.monitor.event(MonitorEvent::Advance { files: 1, bytes });
+                    }
+                    Ok((key, Err(error))) => {
+                        failed = failed.or((!is_damage(&error)).then_some(rank));
+                        is_down |= !member.is_participating();
+                        if stats.failures.len() < FAILURES_MAX {
+                            stats.failures.push(format!("{key}: {}", chain(&error)));
+                        }
+                    }
+                    // The copy task died, so the object is still missing.
+                    Err(_) => failed = failed.or(Some(rank)),
+                }
+            }
+            if is_down {
+                return;
+            }
+        }
+    }
+
+    /// Copies one object to replica `at`; returns the bytes copied and whether they were cross-checked.
+    async fn copy_to(
+        &self,
+        at: usize,
+        key: &ObjectKey,
+        spare_rules: SpareRules,
+    ) -> Result<(u64, bool), StoreError> {
+        let member = &self.members[at];
+        let others = self.get_from_others(at, key).await?;
+        // Deleted in the meantime: there is nothing left to copy.
+        let Some(body) = others.first() else { return Ok((0, true)) };
+        if others.iter().all(|other| other == body) {
+            let is_compared = others.len() > 1 || self.is_confirmed(key, body, spare_rules).await?;
+            match member.write(key, body.clone(), false).await {
+                Ok(()) => return Ok((body.len() as u64, is_compared)),
+                // Either a delayed write has arrived, or the replica holds a different body.
+                Err(StoreError::AlreadyExists { .. }) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        let copies = self.readable_copies(key, limits::PACK_MAX_BYTES).await;
+        // A majority may hold the same damage. It decides only where a wrong choice is harmless, or against a write
+        // that is known to have failed. A queued contested key proves no failure: reads queue every outvoted copy.
+        let traits = key.kind().properties();
+        let is_voted =
+            traits.locking == LockCoverage::Never || !traits.is_contested && member.queue.contains(key);
+        let Some(correct) = self.choose_correct_copy(key, &copies, is_voted, spare_rules).await else {
+            if let Some(chosen) =
+                self.choose_correct_copy(key, &copies, member.queue.contains(key), spare_rules).await
+            {
+                return self.apply_vote(at, key, copies[at].as_ref(), chosen).await;
+            }
+            let why = format!("the copies differ, and none was changed{DEEP_SYNC_HINT}");
+            return Err(self.quorum_error(key, "copy", why));
+        };
+        for (other, _) in self.members.iter().zip(&copies).filter(|(_, one)| one.as_ref() != Some(&correct)) {
+            self.record_missed(other, key, MissedOperation::Put);
+        }
+        if copies[at].as_ref() == Some(&correct) {
+            return Ok((0, true));
+        }
+        let bytes = correct.len() as u64;
+        self.replace(at, key, correct).await.map(|replaced| (if replaced { bytes } else { 0 }, true))
+    }
+
+    /// Gives replica `at` the body that won a vote, unless it holds another, which may be the last intact one.
+    async fn apply_vote(
+        &self,
+        at: usize,
+        key: &ObjectKey,
+        held: Option<&Bytes>,
+        chosen: Bytes,
+    ) -> Result<(u64, bool), StoreError> {
+        let (member, bytes) = (&self.members[at], chosen.len() as u64);
+        if held.is_none() {
+            return member.write(key, chosen, false).await.map(|()| (bytes, true));
+        }
+        if held != Some(&chosen) {
+            self.warn(format!("replica {} keeps its different {key}{DEEP_SYNC_HINT}", member.spec.name));
+        }
+        Ok((0, true))
+    }
+
+    /// Whether the only reachable copy of `key` agrees with its spare copy; false if there is no spare. Fails
+    /// if they disagree.
+    async fn is_confirmed(
+        &self,
+        key: &ObjectKey,
+        body: &Bytes,
+        spare_rules: SpareRules,
+    ) -> Result<bool, StoreError> {
+        let spares = self.spares_of(key, spare_rules).await;
+        if (spare_rules.confirms)(key, body, &spares) {
+            return Ok(true);
+        }
+        if spares.is_empty() {
+            return Ok(false);
+        }
+        let why = "the only reachable copy does not match its spare copy; run `lifeboat repair`";
+        Err(self.quorum_error(key, "copy", why.into()))
+    }
+
+    async fn spares_of(&self, key: &ObjectKey, spare_rules: SpareRules) -> Vec<Bytes> {
+        match (spare_rules.spare_of)(key) {
+            Some(spare) => {
+                let copies = self.readable_copies(&spare, limits::SNAPSHOT_MAX_BYTES).await;
+                copies.into_iter().flatten().collect()
+            }
+            None => Vec::new(),
+        }
+    }
+
+    /// Picks the correct body from `copies` (in replica order), preferring those confirmed by a spare copy.
+    /// If the candidates differ, a majority decides only if they are confirmed or `is_voted` is set, because
+    /// damage may have been replicated.
+    async fn choose_correct_copy(
+        &self,
+        key: &ObjectKey,
+        copies: &[Option<Bytes>],
+        is_voted: bool,
+        spare_rules: SpareRules,
+    ) -> Option<Bytes> {
+        let spares = self.spares_of(key, spare_rules).await;
+        let all: Vec<&Bytes> = copies.iter().flatten().collect();
+        let confirmed: Vec<&Bytes> =
+            all.iter().copied().filter(|copy| (spare_rules.confirms)(key, copy, &spares)).collect();
+        let (candidates, is_voted) = if confirmed.is_empty() { (all, is_voted) } else { (confirmed, true) };
+        let first = candidates.first()?;
+        if candidates.iter().all(|one| one == first) {
+            return Some((*first).clone());
+        }
+        let votes = |body: &Bytes| {
+            let pairs = self.members.iter().zip(copies);
+            pairs.filter(|(one, copy)| one.is_required() && copy.as_ref() == Some(body)).count()
+        };
+        candidates.into_iter().find(|body| is_voted && votes(body) >= self.majority()).cloned()
+    }
+
+    /// Every replica's copy, if it can be read.
+    async fn readable_copies(&self, key: &ObjectKey, max_bytes: u64) -> Vec<Option<Bytes>> {
+        let mut copies = Vec::new();
+        for at in 0..self.members.len() {
+            copies.push(self.read_copy(at, key, max_bytes).await.ok());
+        }
+        copies
+    }
+
+    /// Reads the other replicas' copies until two match. For a contested key, reads all of them.
+    async fn get_from_others(&self, at: usize, key: &ObjectKey) -> Result<Vec<Bytes>, StoreError> {
+        let (mut found, mut failure) = (Vec::new(), None);
+        let mut others: Vec<usize> = (0..self.members.len()).filter(|other| *other != at).collect();
+        others.sort_by_key(|other| self.members[*other].state() != BreakerState::Closed);
+        for other in others {
+            match self.read_copy(other, key, limits::PACK_MAX_BYTES).await {
+                Ok(body) => {
+                    let is_confirmed = found.contains(&body);
+                    found.push(body);
+                    if is_confirmed && !key.is_contested() {
+                        break;
+                    }
+                }
+                Err(StoreError::NotFound { .. }) => {}
+                Err(error) => failure = Some(error),
+            }
+        }
+        failure.filter(|_| found.is_empty()).map_or(Ok(found), Err)
+    }
+}
+
+/// True if a copy failed because the source is damaged. Retrying cannot help, and one bad pack must not keep
+/// every snapshot off the replica.
+fn is_damage(error: &StoreError) -> bool {
+    match error {
+        StoreError::Quorum { action, .. } => *action == "copy",
+        StoreError::Io { .. } => error.is_unreadable(),
+        _ => matches!(error, StoreError::ShortRead { .. } | StoreError::TooLarge { .. }),
+    }
+}
+
+fn rank(key: &ObjectKey) -> CopyOrder {
+    key.kind().properties().rank
+}

@@ -1,0 +1,164 @@
+//! Compares listings to find and copy the objects that disk replicas are missing.
+//!
+//! A queue records what a location has missed, but the disk there may have been swapped or rolled back. Buckets and
+//! `lifeboat serve` are left to `replica sync`: a host may lack permission to copy what others have written.
+//!
+//! A mirror with no room for newer snapshots must not receive the deletions of older ones: it would have none left.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use crate::store::directory_of;
+use crate::store::key::ObjectKey;
+use crate::store::kind::{CopyOrder, ObjectKind};
+use crate::store::location::Scheme;
+use crate::store::replicas::breaker::BreakerState;
+use crate::store::replicas::compare::{Liveness, ReplicaListings};
+use crate::store::replicas::{Replica, ReplicaSet, SyncContext, SyncStats};
+use crate::sys::space;
+
+impl Replica {
+    /// Whether the replica is a directory, local or over SFTP.
+    pub fn is_disk(&self) -> bool {
+        !Scheme::of(&self.spec.url).has_policy()
+    }
+
+    pub fn is_disk_mirror(&self) -> bool {
+        !self.is_required() && self.is_disk()
+    }
+}
+
+impl ReplicaSet {
+    /// Copies missing objects to each `wanted` disk, and records how many are still missing. Returns the objects on
+    /// those disks that no required replica has.
+    pub async fn sync_disks(
+        self: &Arc<Self>,
+        wanted: fn(&Replica) -> bool,
+        context: &SyncContext<'_>,
+    ) -> BTreeSet<String> {
+        let is_disk = |at: &usize| self.members[*at].is_disk() && self.members[*at].store().is_some();
+        let disks: Vec<usize> =
+            (0..self.members.len()).filter(is_disk).filter(|at| wanted(&self.members[*at])).collect();
+        // A sole required replica is complete by definition.
+        if disks.iter().all(|at| self.members[*at].is_required() && self.required().count() == 1) {
+            return BTreeSet::new();
+        }
+        let mut inventory = self.list_healthy().await;
+        self.exclude_too_small(&inventory);
+        for at in disks.iter().copied().filter(|at| self.members[*at].store().is_some()) {
+            let (member, mut missing) = (&self.members[at], self.missing_keys(&inventory, at));
+            if !missing.is_empty() && member.state() == BreakerState::Closed {
+                // A full disk has failed in this run, so the deletions that would make room are still queued.
+                if member.is_disk_mirror() && self.drain(at, context).await.copied_objects > 0 {
+                    inventory = self.list_healthy().await;
+                    if inventory.listings[at].is_ok() {
+                        missing = self.missing_keys(&inventory, at);
+                    }
+                }
+                self.copy_all(at, missing.iter().cloned().collect(), context, &mut SyncStats::default())
+                    .await;
+                // What is missing only now is being written by another host.
+                inventory = self.list_healthy().await;
+                if inventory.listings[at].is_ok() {
+                    missing = &missing & &self.missing_keys(&inventory, at);
+                }
+            }
+            member
+                .lacks_data
+                .store(missing.iter().any(|key| key.kind().properties().is_data), Ordering::Relaxed);
+            missing.retain(|key| {
+                key.kind().properties().rank != CopyOrder::Sidecar && !member.queue.contains(key)
+            });
+            let is_unlisted = inventory.listings[at].is_err() && member.queue.is_empty();
+            member.unqueued_missing.store(missing.len() as u64 + u64::from(is_unlisted), Ordering::Relaxed);
+        }
+        let is_left_over = |holders: &[(usize, u64)]| {
+            holders.iter().all(|(at, _)| !self.members[*at].is_required())
+                && holders.iter().any(|(at, _)| disks.contains(at))
+        };
+        let sees_all = self
+            .members
+            .iter()
+            .zip(&inventory.listings)
+            .all(|(one, listing)| listing.is_ok() || !one.is_required());
+        inventory
+            .holders
+            .iter()
+            .filter(|(_, holders)| sees_all && is_left_over(holders))
+            .map(|(key, _)| key.to_string())
+            .collect()
+    }
+
+    /// Copies new data to the mirror `at` before old data is deleted there, as far as it has room for both.
+    pub(super) async fn copy_before_deleting(
+        self: &Arc<Self>,
+        at: usize,
+        context: &SyncContext<'_>,
+        stats: &mut SyncStats,
+    ) {
+        let (inventory, failures) = (self.list_healthy().await, stats.failures.len());
+        self.exclude_too_small(&inventory);
+        if self.members[at].store().is_some() {
+            self.copy_all(at, self.missing_keys(&inventory, at).into_iter().collect(), context, stats).await;
+            // They are tried again after the deletions.
+            stats.failures.truncate(failures);
+        }
+    }
+
+    /// Excludes each local mirror that is too small for the repository, even after its pending deletions.
+    pub async fn exclude_small_mirrors(&self) {
+        if self
+            .members
+            .iter()
+            .any(|one| !one.is_required() && one.store().is_some() && directory_of(&one.spec.url).is_some())
+        {
+            self.exclude_too_small(&self.list_healthy().await);
+        }
+    }
+
+    fn exclude_too_small(&self, inventory: &ReplicaListings) {
+        for (member, listing) in
+            self.members.iter().zip(&inventory.listings).filter(|(one, _)| !one.is_required())
+        {
+            let free = directory_of(&member.spec.url).and_then(|dir| space::free(&dir).ok());
+            let (Ok(held), Some(free)) = (listing, free.filter(|free| free.total_bytes > 0)) else {
+                continue;
+            };
+            let live = inventory
+                .holders
+                .values()
+                .filter(|holders| inventory.classify(self, holders) == Liveness::Live);
+            let needed_bytes = live.map(|holders| holders[0].1).fold(0, u64::saturating_add);
+            let room_bytes = held.iter().map(|meta| meta.size).fold(free.bytes, u64::saturating_add);
+            if needed_bytes > room_bytes {
+                let mebibytes = (needed_bytes - room_bytes).div_ceil(1 << 20);
+                member.exclude(format!(
+                    "no space left: it needs {mebibytes} MiB more, and keeps its older snapshots until `forget --prune` or a \
+                     larger disk has made room"
+                ));
+            }
+        }
+    }
+
+    /// Skips remote replicas that have failed in this run. Local ones are always listed: a full disk counts as failed,
+    /// but is readable.
+    async fn list_healthy(&self) -> ReplicaListings {
+        let selected = self
+            .members
+            .iter()
+            .map(|one| Scheme::of(&one.spec.url) == Scheme::Directory || one.is_participating());
+        self.collect_listings_from("", &selected.collect::<Vec<_>>()).await
+    }
+
+    fn missing_keys(&self, inventory: &ReplicaListings, at: usize) -> BTreeSet<ObjectKey> {
+        let is_lacking = |(key, holders): &(&ObjectKey, &Vec<(usize, u64)>)| {
+            inventory.listings[at].is_ok()
+                && !key.kind().properties().is_temporary
+                && key.kind() != ObjectKind::Foreign
+                && holders.iter().all(|(holder, _)| *holder != at)
+                && inventory.classify(self, holders) == Liveness::Live
+        };
+        inventory.holders.iter().filter(is_lacking).map(|(key, _)| key.clone()).collect()
+    }
+}

@@ -1,0 +1,67 @@
+//! Reed-Solomon coding that needs memory for the parity, but not for the object.
+//!
+//! The library's own encoder wants all shards at once, which for three packs of 32 MiB is more than a small
+//! machine has. The code is linear, so its transforms can take one group of shards after another instead.
+
+use reed_solomon_simd::engine::DefaultEngine;
+use reed_solomon_simd::rate::{HighRateDecoder, RateDecoder as _};
+
+use crate::base::buffer_pool;
+use crate::base::limits::SECTOR_BYTES;
+use crate::store::sidecar::layout::ShardLayout;
+use crate::store::sidecar::transform;
+
+/// Computes the concatenated parity shards. `fill` receives a shard number and a buffer to fill with the object's bytes
+/// from that shard on.
+pub fn encode<E>(
+    layout: ShardLayout,
+    mut fill: impl FnMut(usize, &mut [u8]) -> Result<(), E>,
+) -> Result<Vec<u8>, E> {
+    let group = layout.parity_shards.next_power_of_two();
+    let group_bytes = group * layout.shard_bytes;
+    let mut memory = Vec::new();
+    let start = buffer_pool::align(&mut memory, 2 * group_bytes);
+    memory.resize(start + 2 * group_bytes, 0);
+    let (total, work) = memory[start..].split_at_mut(group_bytes);
+    let total = total.as_chunks_mut().0;
+    for first in (0..layout.object_shards()).step_by(group) {
+        let (contents, padding) = work.split_at_mut(layout.span(first, group).len());
+        fill(first, contents)?;
+        padding.fill(0);
+        transform::add_inverse(total, work.as_chunks_mut().0, group, first + group);
+    }
+    transform::forward(total, group);
+    memory.truncate(start + layout.body().len());
+    memory.drain(..start);
+    Ok(memory)
+}
+
+/// Reconstructs the shards `lost`, which are in ascending order; `None` if there are too many. `parity` has the intact
+/// parity shards with their numbers, and `rest` is what [`encode`] gives with zeros in place of the lost shards.
+pub fn decode(
+    layout: ShardLayout,
+    lost: &[usize],
+    parity: &[(usize, &[u8])],
+    rest: &[u8],
+) -> Option<Vec<Vec<u8>>> {
+    let (count, engine) = (layout.object_shards(), DefaultEngine::new());
+    let mut decoder = HighRateDecoder::new(count, layout.parity_shards, SECTOR_BYTES, engine, None).ok()?;
+    let mut found = vec![Vec::new(); lost.len()];
+    // The difference of the two parities is that of an object with zeros everywhere else.
+    for column in (0..layout.shard_bytes).step_by(SECTOR_BYTES) {
+        for number in (0..count).filter(|number| lost.binary_search(number).is_err()) {
+            decoder.add_original_shard(number, [0; SECTOR_BYTES]).ok()?;
+        }
+        for (number, stored) in parity {
+            let pairs =
+                stored[column..][..SECTOR_BYTES].iter().zip(&rest[number * layout.shard_bytes + column..]);
+            let difference: Vec<u8> = pairs.map(|(one, other)| one ^ other).collect();
+            decoder.add_recovery_shard(*number, difference).ok()?;
+        }
+        let decoded = decoder.decode().ok()?;
+        for (number, shard) in lost.iter().zip(&mut found) {
+            shard.extend_from_slice(decoded.restored_original(*number)?);
+        }
+    }
+    Some(found)
+}

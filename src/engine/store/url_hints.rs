@@ -1,0 +1,198 @@
+//! Recognises repository addresses in other tools' syntax, and suggests the Lifeboat equivalent.
+//!
+//! Users of restic, borg, rclone or kopia type the syntax they know. Treated as a path, `host:/x` would
+//! silently create a directory of that name on the very disk being backed up. Anything that looks like an
+//! address is therefore refused; a local directory with such a name needs a leading `./`.
+
+/// Domains of S3 services, for addresses without a scheme.
+const S3_HOSTS: &[&str] = &[
+    ".amazonaws.com",
+    ".backblazeb2.com",
+    ".digitaloceanspaces.com",
+    ".r2.cloudflarestorage.com",
+    ".wasabisys.com",
+];
+
+/// Why `text` is not accepted as a local directory, and what to type instead; `None` if it is accepted.
+pub fn explain(text: &str) -> Option<String> {
+    if text.starts_with('/') || text.starts_with("./") || text.starts_with("../") {
+        return None;
+    }
+    let is_drive =
+        matches!(text.as_bytes(), [letter, b':', b'/' | b'\\', ..] if letter.is_ascii_alphabetic());
+    if text.starts_with("\\\\") || is_drive {
+        return Some(
+            "this is a Windows path; mount the share, and give the directory it is mounted on".into(),
+        );
+    }
+    if text.starts_with('~') {
+        return Some(
+            "`~` is not expanded here; write out the home directory, or ./~ for a directory of that name"
+                .into(),
+        );
+    }
+    let first = text.split('/').next().unwrap_or_default();
+    if let Some((scheme, _)) = first.split_once(':') {
+        let rest = &text[scheme.len() + 1..];
+        return Some(scheme_hint(scheme, rest).unwrap_or_else(|| sftp_hint(text)));
+    }
+    let rest = text[first.len()..].strip_prefix("//");
+    match rest {
+        // `s3//bucket`: the colon was forgotten.
+        Some(rest) => scheme_hint(first, rest),
+        None if S3_HOSTS.iter().any(|end| first.ends_with(end)) => Some(s3_hint(text)),
+        None => None,
+    }
+}
+
+/// Suggests the Lifeboat equivalent of another tool's `scheme`.
+fn scheme_hint(scheme: &str, rest: &str) -> Option<String> {
+    let address = rest.trim_start_matches('/');
+    Some(match scheme.to_ascii_lowercase().as_str() {
+        "s3" | "s3a" | "s3n" | "s3c" | "s3s" | "minio" => s3_hint(rest),
+        "arn" => s3_hint(rest.rsplit(':').next().unwrap_or_default()),
+        "http" | "https" if S3_HOSTS.iter().any(|end| host(address).ends_with(end)) => s3_hint(address),
+        "http" | "https" => format!(
+            "a web address alone is not enough; for a bucket on that server write \
+            s3://BUCKET/PREFIX?endpoint={}://{}",
+            scheme.to_ascii_lowercase(),
+            host(address)
+        ),
+        "sftp" | "ssh" | "scp" | "rsync" | "sshfs" => sftp_hint(address),
+        "b2" => s3_compatible_hint("Backblaze B2", address, "https://s3.REGION.backblazeb2.com"),
+        "gs" | "gcs" | "google" => {
+            s3_compatible_hint("Google Cloud Storage", address, "https://storage.googleapis.com")
+        }
+        "swift" => s3_compatible_hint("OpenStack Swift", address, "https://SERVER"),
+        "azure" | "azblob" | "az" | "abfs" | "abfss" | "wasb" | "wasbs" => {
+            "Azure Blob Storage is not supported; mount the container with blobfuse2 and give that \
+             directory, or use a service that speaks S3"
+                .into()
+        }
+        "rclone" => {
+            format!("rclone remotes are not supported; run `rclone mount {address} DIR` and give DIR")
+        }
+        "rest" => "restic's REST server is not supported; to import from it, give its directory, as in \
+             sftp:HOST:PATH; for new backups, `lifeboat man ssh` has a server that does the same"
+            .into(),
+        "webdav" | "webdavs" | "dav" | "davs" | "ftp" | "ftps" | "smb" | "cifs" | "nfs" | "afp" => {
+            format!("{scheme} is not supported; mount it, and give the directory it is mounted on")
+        }
+        "file" | "local" | "dir" | "path" | "filesystem" => {
+            format!("for a directory, write its path alone: {rest}")
+        }
+        _ => return None,
+    })
+}
+
+/// Translates `BUCKET/PREFIX` or `[SCHEME://]HOST/BUCKET/PREFIX` to the syntax used here.
+fn s3_hint(rest: &str) -> String {
+    let (scheme, address) = rest.split_once("://").unwrap_or(("", rest));
+    let address = address.trim_start_matches('/');
+    let server = host(address);
+    let names_server = !scheme.is_empty()
+        || server.contains(':')
+        || server.starts_with("s3.")
+        || S3_HOSTS.iter().any(|end| server.ends_with(end));
+    if !names_server {
+        return format!(
+            "an S3 bucket is written s3://{}",
+            if address.is_empty() { "BUCKET/PREFIX" } else { address }
+        );
+    }
+    let path = address[server.len()..].trim_matches('/');
+    let bucket = if path.is_empty() { "BUCKET/PREFIX" } else { path };
+    let region = server.strip_suffix(".amazonaws.com").map(|host| host.trim_start_matches("s3"));
+    match region {
+        Some("") => format!("an S3 bucket is written s3://{bucket}"),
+        Some(region) if region.starts_with(['.', '-']) => {
+            format!("an S3 bucket is written s3://{bucket}?region={}", &region[1..])
+        }
+        Some(_) => "an S3 bucket is written s3://BUCKET/PREFIX".into(),
+        None => {
+            let scheme = if scheme.is_empty() { "https" } else { scheme };
+            format!("a bucket on that server is written s3://{bucket}?endpoint={scheme}://{server}")
+        }
+    }
+}
+
+/// Advice for an S3-compatible service that other tools address as `BUCKET:PATH`.
+fn s3_compatible_hint(service: &str, address: &str, endpoint: &str) -> String {
+    let address = address.replacen(':', "/", 1).replace("//", "/");
+    let address = if address.is_empty() { "BUCKET" } else { address.trim_end_matches('/') };
+    format!("{service} is reached through its S3 interface: s3://{address}?endpoint={endpoint}")
+}
+
+/// Advice for `[USER@]HOST:PATH`, `[USER@]HOST[:PORT]/PATH`, or any other first component with a colon.
+fn sftp_hint(address: &str) -> String {
+    let (machine, path) = address.split_once('/').unwrap_or((address, ""));
+    let has_port = |(_, port): &(&str, &str)| address.contains('/') && port.parse::<u16>().is_ok();
+    let url = match machine.split_once(':').filter(|split| !has_port(split)) {
+        Some((machine, first)) if !first.is_empty() => {
+            format!("{machine}/~/{}", &address[machine.len() + 1..])
+        }
+        _ => format!("{}/{}", machine.trim_end_matches(':'), path.trim_start_matches('/')),
+    };
+    format!(
+        "a directory on another machine is written sftp://{url}; a local directory with a colon in its name is \
+        written ./NAME"
+    )
+}
+
+fn host(address: &str) -> &str {
+    address.split('/').next().unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::explain;
+
+    #[test]
+    fn addresses_of_other_tools_are_answered_with_the_right_spelling() {
+        for (typed, right) in [
+            ("s3:https://s3.example.com/bucket/a", "s3://bucket/a?endpoint=https://s3.example.com"),
+            ("s3:http://localhost:9000/bucket", "s3://bucket?endpoint=http://localhost:9000"),
+            ("s3:s3.amazonaws.com/bucket/a", "s3://bucket/a"),
+            ("s3:s3.eu-west-1.amazonaws.com/bucket", "s3://bucket?region=eu-west-1"),
+            ("s3:bucket/x", "s3://bucket/x"),
+            ("s3:/bucket/x", "s3://bucket/x"),
+            ("s3//bucket/x", "s3://bucket/x"),
+            ("S3://bucket/x", "s3://bucket/x"),
+            ("arn:aws:s3:::bucket/x", "s3://bucket/x"),
+            ("s3.eu-west-1.amazonaws.com/bucket", "s3://bucket?region=eu-west-1"),
+            ("https://s3.example.com/x", "s3://BUCKET/PREFIX?endpoint=https://s3.example.com"),
+            ("b2:bucket:path", "s3://bucket/path?endpoint=https://s3.REGION.backblazeb2.com"),
+            ("b2://bucket/path", "s3://bucket/path?endpoint="),
+            ("gs:bucket:/", "s3://bucket?endpoint=https://storage.googleapis.com"),
+            ("scp:user@host:/srv/repo", "sftp://user@host/srv/repo;"),
+            ("rsync://user@host/srv", "sftp://user@host/srv;"),
+            ("user@host:/srv/repo", "sftp://user@host/srv/repo;"),
+            ("host:repo", "sftp://host/~/repo;"),
+            ("rclone:remote:path", "rclone mount remote:path DIR"),
+            ("rest:http://host:8000/", "REST server is not supported"),
+            ("azure:c:/", "Azure"),
+            ("webdav://h/x", "mount it"),
+            ("local:/x", "its path alone: /x"),
+            ("C:\\backup", "Windows"),
+            ("C:/backup", "Windows"),
+            ("\\\\server\\share", "Windows"),
+            ("a:b", "./NAME"),
+            ("~/repo", "home directory"),
+            ("~root/repo", "home directory"),
+            ("SFTP://user@host:2222//srv", "sftp://user@host:2222/srv;"),
+        ] {
+            let why = explain(typed).unwrap_or_else(|| panic!("{typed} is taken for a directory"));
+            assert!(why.contains(right), "{typed}: {why}");
+        }
+    }
+
+    #[test]
+    fn directories_are_left_alone() {
+        for path in [
+            "/a:b", "./a:b", "../s3:x", "repo", "a/b:c", "a b", "a@b", "s3", "s3/x", "a?b=c", "a//b", "ü",
+            ".",
+        ] {
+            assert_eq!(explain(path), None, "{path}");
+        }
+    }
+}

@@ -1,0 +1,127 @@
+//! Filters that transform a dump before the client reads it. `database::mysql::dump_filter` implements them, except for
+//! PostgreSQL's roles.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+/// What a restore takes from the dump of one database, and where it goes.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct LoadScope {
+    /// The database's name in the dump.
+    pub from: String,
+    /// Its name after the restore.
+    pub to: String,
+    /// Only these tables; the whole database if empty.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub tables: Vec<String>,
+}
+
+impl LoadScope {
+    pub fn is_whole(&self) -> bool {
+        self.tables.is_empty()
+    }
+
+    pub fn is_renamed(&self) -> bool {
+        self.from != self.to
+    }
+
+    pub fn includes_table(&self, table: &str) -> bool {
+        self.is_whole() || self.tables.iter().any(|one| one == table)
+    }
+}
+
+/// How to recognise the server that a dump came from.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct DumpOrigin {
+    /// The server id that the backup recorded.
+    pub id: Option<String>,
+    /// Whether to assume that the target is the same server if the ids cannot be compared.
+    pub is_assumed: bool,
+}
+
+/// Creates a database's stored programs beside its staged tables, to test whether the server accepts them.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ProgramTrial {
+    pub scope: LoadScope,
+    /// The temporary name of each database of the restore, by its name in the dump.
+    pub staged: BTreeMap<String, String>,
+    /// Creates only what the trials of the other databases need.
+    pub only_stand_ins: bool,
+}
+
+/// Where the tables of a database are from their load until they are moved into place.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct TableStaging {
+    pub scope: LoadScope,
+    /// The temporary database.
+    pub staged: String,
+    /// True for a drill's server, which may lack the storage engines that connect to other servers.
+    pub is_rehearsal: bool,
+    /// True if the tables are staged in the final database under temporary names, without a temporary database.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_within: bool,
+    /// The number of connections; by default one for each CPU.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub jobs: Option<u16>,
+    /// The tables that the backup has left out, and that stay in the final database.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub omitted: Vec<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+pub enum DumpFilter {
+    /// In plans of earlier releases.
+    Tables(LoadScope),
+    /// The command is a client, which is started for each connection. The same holds for the next three.
+    Load(TableStaging),
+    /// Tests the stored programs under temporary names in the live database.
+    TrialWithin(TableStaging),
+    /// Renames the loaded tables, and drops the live ones that meet the condition `replaced`.
+    SwapWithin { staging: TableStaging, replaced: String },
+    /// Without the grants that contain one of these texts.
+    Users { without: Vec<String> },
+    /// Views, routines, triggers and events.
+    Programs(LoadScope),
+    /// The routines and placeholder views that the views of other databases depend on.
+    StandIns,
+    /// The command is a client that goes on after errors, and prints them with its rows.
+    Trial(ProgramTrial),
+    /// In plans of earlier releases: the grants on single tables.
+    Grants(LoadScope),
+    /// Prints the definers of the programs. The command is not run.
+    Definers(LoadScope),
+    /// Only the accounts that these databases need, with their grants.
+    NeededUsers { scopes: Vec<LoadScope>, origin: DumpOrigin },
+    /// The same for the roles of PostgreSQL.
+    NeededRoles,
+    /// The command is a client, which is asked for the loaded rows.
+    Comparison(TableStaging),
+}
+
+impl DumpFilter {
+    /// Describes the filter, for display in a plan.
+    pub fn title(&self) -> &'static str {
+        match self {
+            DumpFilter::Load(TableStaging { is_within: true, .. }) | DumpFilter::TrialWithin(_) => {
+                "under temporary names"
+            }
+            DumpFilter::SwapWithin { .. } => {
+                "one RENAME TABLE for its tables; DROP TABLE for those that they replace"
+            }
+            DumpFilter::Users { .. } => "without the grants on databases that are not restored",
+            DumpFilter::Tables(_) | DumpFilter::Load(_) | DumpFilter::Programs(_) => "prepared for this load",
+            DumpFilter::StandIns => "only routines, and stand-ins for views",
+            DumpFilter::Trial(_) => "changed to refer to the temporary databases",
+            DumpFilter::Grants(_) => "only the grants on the tables",
+            DumpFilter::Definers(_) => "only the definers, without starting",
+            DumpFilter::NeededUsers { .. } | DumpFilter::NeededRoles => "only the accounts that are needed",
+            DumpFilter::Comparison { .. } => "checksums, compared with the rows from",
+        }
+    }
+}

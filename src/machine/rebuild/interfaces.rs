@@ -1,0 +1,203 @@
+//! Maps the new machine's network interfaces to those of the old machine.
+//!
+//! udev gives the new interface the old one's name, and its MAC address replaces the old one in the network
+//! configuration. That works for netplan, networkd, NetworkManager and ifupdown, and for firewalls and anything else
+//! that names an interface.
+
+use std::collections::BTreeMap;
+
+use crate::action::ActionOperation;
+use crate::model::network::{NetworkInterface, NetworkState};
+use crate::rebuild::error::RebuildError;
+use crate::rebuild::hardware::TargetInterface;
+use crate::rebuild::identity::{file, step};
+use crate::rebuild::request::RebuildPlan;
+use crate::rebuild::rewrite::Rewrite;
+use crate::rebuild::stack::DeviceStack;
+
+const NAME_MAX_BYTES: usize = 15;
+/// Where installers and guides put hardware addresses, besides the files of the network's manager.
+const OTHER_FILES: [&str; 3] = [
+    "/etc/udev/rules.d/70-persistent-net.rules",
+    "/etc/cloud/cloud.cfg.d/50-curtin-networking.cfg",
+    "/etc/cloud/cloud.cfg.d/90-installer-network.cfg",
+];
+
+type MatchRule<'a> = &'a dyn Fn(&NetworkInterface, &TargetInterface) -> bool;
+
+/// The physical interfaces that the machine used; those that lead to its gateway come first.
+pub fn used_interfaces(network: &NetworkState) -> Vec<&NetworkInterface> {
+    let connected = network.connected().into_iter().flat_map(|top| network.stack_of(top));
+    let mut used: Vec<&NetworkInterface> = Vec::new();
+    for one in connected.chain(network.interfaces.iter().filter(|one| one.master.is_some())) {
+        // Azure shows an interface twice, with the same MAC address.
+        if one.hardware_mac().is_some() && used.iter().all(|other| other.hardware_mac() != one.hardware_mac())
+        {
+            used.push(one);
+        }
+    }
+    used
+}
+
+/// Picks an interface from `here` for each old name. `decided` has explicit pairs of name and MAC address. The rest are
+/// matched by the old MAC address, then by subnet, link state, name and order.
+pub fn match_interfaces<'a>(
+    network: &'a NetworkState,
+    here: &[TargetInterface],
+    decided: impl Iterator<Item = (&'a String, &'a String)>,
+) -> BTreeMap<&'a str, TargetInterface> {
+    let (mut free, mut chosen) = (here.to_vec(), BTreeMap::new());
+    for (name, mac) in decided {
+        let at = free.iter().position(|card| card.mac.eq_ignore_ascii_case(mac));
+        chosen.insert(
+            name.as_str(),
+            at.map_or_else(
+                || TargetInterface { mac: mac.clone(), ..TargetInterface::default() },
+                |at| free.remove(at),
+            ),
+        );
+    }
+    let rules: [MatchRule<'_>; 6] = [
+        &|old, new| old.hardware_mac() == Some(&new.mac),
+        &|old, new| network.subnets(&old.name).iter().any(|subnet| new.subnets.contains(subnet)),
+        &|old, new| new.has_link == Some(true) && old.name == new.name,
+        &|_, new| new.has_link == Some(true),
+        &|old, new| old.name == new.name,
+        &|_, _| true,
+    ];
+    let is_wireless = |name: &str| name.starts_with("wl");
+    for fits in rules {
+        for old in used_interfaces(network) {
+            let at = free
+                .iter()
+                .position(|new| fits(old, new) && is_wireless(&old.name) == is_wireless(&new.name));
+            if let Some(at) = at.filter(|_| !chosen.contains_key(old.name.as_str())) {
+                chosen.insert(&old.name, free.remove(at));
+            }
+        }
+    }
+    chosen
+}
+
+pub(super) fn plan(stack: &DeviceStack<'_>, rebuild: &mut RebuildPlan) -> Result<(), RebuildError> {
+    let (network, decided) =
+        (&stack.state.network, stack.options.interfaces.iter().map(|one| (&one.name, &one.mac)));
+    let chosen = match_interfaces(network, &stack.options.machine.interfaces, decided);
+    used_interfaces(network)
+        .into_iter()
+        .for_each(|old| compare(stack, old, chosen.get(old.name.as_str()), rebuild));
+    let mut words = BTreeMap::new();
+    let mut links = Vec::new();
+    for (name, new) in &chosen {
+        let old = network.interfaces.iter().find(|old| old.name == *name);
+        match old.and_then(|old| old.permanent_mac.as_ref().or(old.mac.as_ref())) {
+            Some(mac) if !mac.eq_ignore_ascii_case(&new.mac) => {
+                drop(words.insert(mac.clone(), new.mac.clone()))
+            }
+            Some(_) if new.name == *name || new.name.is_empty() => continue,
+            _ => {}
+        }
+        if let Some(first) =
+            named_by_kernel(name, &stack.options.machine.interfaces).filter(|first| first.mac != new.mac)
+        {
+            rebuild.hardware.lacks.push(format!(
+                "the kernel gives the name {name} to the card {0}, and udev may fail to pass it on to {1}; move the cable to {0}, \
+                 and choose that card",
+                first.mac, new.mac
+            ));
+        }
+        links.push(((*name).to_owned(), &new.mac));
+    }
+    let is_in_the_way = |card: &&TargetInterface| {
+        chosen.contains_key(card.name.as_str()) && chosen.values().all(|one| one.mac != card.mac)
+    };
+    let spares = stack.options.machine.interfaces.iter().filter(is_in_the_way);
+    links.extend(spares.enumerate().map(|(number, card)| (format!("spare{number}"), &card.mac)));
+    let mut needs = rebuild.mounts.clone();
+    let paths = network.configuration.iter().map(String::as_str).chain(OTHER_FILES);
+    for path in paths
+        .filter(|path| path.starts_with('/') && !path.starts_with("/etc/network/if-") && !words.is_empty())
+    {
+        let rewrite = Rewrite::Words { words: words.clone(), ignore_case: true };
+        let operation =
+            ActionOperation::RewriteFile { root: stack.root.to_owned(), path: path.to_owned(), rewrite };
+        let action = step(
+            &format!("network:{path}"),
+            &format!("name the new cards in {path}"),
+            operation,
+            &rebuild.mounts,
+        );
+        needs.push(action.id.clone());
+        rebuild.actions.push(action);
+    }
+    for (name, mac) in links {
+        if name.is_empty()
+            || name.len() > NAME_MAX_BYTES
+            || !name.chars().all(|c| c.is_ascii_alphanumeric() || "_-.".contains(c))
+        {
+            return Err(RebuildError::InvalidName { what: "network interface", name });
+        }
+        // A bridge, bond or VLAN inherits its interface's MAC address, but has no path.
+        let text = format!("[Match]\nMACAddress={mac}\nPath=*\n\n[Link]\nName={name}\n");
+        let operation = file(stack, &format!("/etc/systemd/network/10-lifeboat-{name}.link"), &text, 0o644);
+        rebuild.actions.push(step(
+            &format!("network:{name}"),
+            &format!("keep the name {name} for {mac}"),
+            operation,
+            &needs,
+        ));
+    }
+    Ok(())
+}
+
+/// The interface that has `name` before udev runs.
+fn named_by_kernel<'a>(name: &str, here: &'a [TargetInterface]) -> Option<&'a TargetInterface> {
+    let number: usize = name.strip_prefix("eth")?.parse().ok()?;
+    here.iter().find(|card| card.name == name).or(here.get(number)).filter(|_| here.len() > 1)
+}
+
+fn compare(
+    stack: &DeviceStack<'_>,
+    old: &NetworkInterface,
+    new: Option<&TargetInterface>,
+    rebuild: &mut RebuildPlan,
+) {
+    let (network, name) = (&stack.state.network, &old.name);
+    let above = network.connected().into_iter().filter(|top| network.stack_of(top).contains(&old));
+    let address = above.flat_map(|top| &top.addresses).find(|address| address.scope == "global");
+    let is_leased = address.is_some_and(|address| address.is_dynamic);
+    let address = address
+        .map(|one| if is_leased { ", DHCP".into() } else { format!(", {}", one.with_prefix()) })
+        .unwrap_or_default();
+    let new = match new {
+        Some(new) => {
+            if is_leased && old.hardware_mac() != Some(&new.mac) {
+                rebuild.warnings.push(format!(
+                    "{name} may get another address: if the DHCP server reserves one, tell it {}",
+                    new.mac
+                ));
+            }
+            if new.has_link == Some(false) {
+                rebuild.warnings.push(format!("the card that replaces {name}, {}, has no cable", new.mac));
+            }
+            format!("{} {}{}", new.name, new.mac, if new.has_link == Some(false) { ", NO CABLE" } else { "" })
+        }
+        None if stack.targets_only_images() => {
+            rebuild.warnings.push(format!(
+                "the system expects its network card {name}; for a machine with another, add --card {name}=HARDWARE-ADDRESS"
+            ));
+            "not known".into()
+        }
+        None => {
+            rebuild.hardware.lacks.push(format!(
+                "no network card takes the place of {name}, so the machine will not be on that network"
+            ));
+            "NONE".into()
+        }
+    };
+    rebuild.hardware.add(
+        "card",
+        format!("{name} {}{address}", old.hardware_mac().unwrap_or_default()),
+        new.trim().to_owned(),
+    );
+}

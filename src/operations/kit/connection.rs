@@ -1,0 +1,69 @@
+//! The connection details that a kit records for each store. A URL alone may not be enough: a directory may be a
+//! mounted share, and a server's name may mean something only in the lost machine's ssh configuration.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
+use ring::digest::{SHA256, digest};
+use serde::{Deserialize, Serialize};
+
+/// The private keys that log in, as JSON sealed with the kit's passphrase.
+pub const SSH_KEYS: &str = "ssh-keys.age";
+
+/// How to connect to the store at `url`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StoreConnection {
+    pub url: String,
+    /// A human-readable description of the mount that held the directory.
+    pub mounted: Option<String>,
+    /// The store's SSH server, and then the jump hosts before it.
+    pub servers: Vec<SshServer>,
+    /// The fingerprints of the keys that log in there.
+    pub login_keys: Vec<String>,
+    /// The private CA certificates for a bucket's server, as PEM.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub certificates: String,
+}
+
+/// An SSH server, as ssh's configuration resolved it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SshServer {
+    /// The name that ssh is given.
+    pub name: String,
+    pub host: String,
+    pub port: String,
+    pub user: String,
+    /// Its `ProxyJump` or `ProxyCommand`, as a line of ssh's configuration.
+    pub proxy: Option<String>,
+    /// Lines for known_hosts.
+    pub host_keys: Vec<String>,
+}
+
+impl StoreConnection {
+    /// Rows for the kit's page.
+    pub fn facts(&self) -> Vec<(String, String)> {
+        let mut facts: Vec<(&str, String)> =
+            self.mounted.iter().map(|what| ("Mounted", what.clone())).collect();
+        for (number, server) in self.servers.iter().enumerate() {
+            let SshServer { user, host, port, .. } = server;
+            let proxy = server.proxy.as_ref().map(|proxy| format!(", {proxy}")).unwrap_or_default();
+            let title = if number == 0 { "Server" } else { "Jump host" };
+            facts.push((title, format!("{host}, port {port}, account {user}{proxy}")));
+            facts.extend(server.host_keys.iter().filter_map(|line| Some(("Host key", fingerprint(line)?))));
+        }
+        if !self.servers.is_empty() {
+            let own = "have a key of yours added to that account's authorized_keys";
+            facts.push(match self.login_keys.join(" and ") {
+                keys if keys.is_empty() => ("Login", format!("The archive has no key: {own}")),
+                keys => ("Login", format!("With {keys} from the archive; without the archive, {own}")),
+            });
+        }
+        facts.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()
+    }
+}
+
+/// The key of a line of known_hosts, as ssh shows it when it asks whether to trust a server.
+fn fingerprint(line: &str) -> Option<String> {
+    let mut words = line.rsplit(' ');
+    let (key, kind) = (STANDARD.decode(words.next()?).ok()?, words.next()?);
+    Some(format!("{kind} SHA256:{}", STANDARD_NO_PAD.encode(digest(&SHA256, &key))))
+}

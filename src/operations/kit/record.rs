@@ -1,0 +1,321 @@
+//! Local records of the kits that this machine has made, and whether they still work.
+//!
+//! `key passwd`, `key remove` and `kit test` update the records, and `status` reads nothing else, so all of them agree.
+//! `status` tracks only the newest kit of each repository, because older ones are revoked deliberately.
+
+use std::path::PathBuf;
+
+use context::exit::Failure;
+use context::published::SiteFiles;
+use context::{Context, RepositoryChoice};
+use engine::base::time::Timestamp;
+use engine::repo::keys::slots::list_slots;
+use engine::repo::keys::slots::name::SlotName;
+use engine::store::client::Client;
+use engine::store::location;
+use engine::sys::file::{atomic_write, read_json};
+use engine::text::escape;
+use monitoring::health::kind::ProblemKind;
+use monitoring::health::report::HealthProblem;
+use serde::{Deserialize, Serialize};
+
+use crate::kit::bootable::BootImageRecord;
+use crate::kit::{FILE_MAX_BYTES, KitArchive, KitManifest};
+
+/// State files: the record of the last kit, which earlier releases also read, and the list of earlier kits.
+const LAST: &str = "kit";
+const EARLIER: &str = "kits";
+const EARLIER_MAX: usize = 100;
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct KitRecord {
+    pub archive: PathBuf,
+    /// The repository's name in the configuration, or its address if it has none.
+    pub repository: String,
+    pub location: String,
+    /// A hash of the configuration and the files beside it.
+    pub digest: Option<String>,
+    /// The slot that opens the kit now; a passphrase change updates this, but not the archive's manifest.
+    pub slot: String,
+    /// True if `slot` was missing from the repository when last checked.
+    pub has_lost_key: bool,
+    /// The time in the kit's manifest, by which a copy of the archive is recognised.
+    #[serde(default)]
+    pub made: Option<Timestamp>,
+    /// As [`KitArchive::is_passphrase_bound`]; `None` in records from earlier releases.
+    #[serde(default)]
+    pub is_bound: Option<bool>,
+    /// True if the last `kit test` could not open the repository for a reason other than a wrong passphrase.
+    #[serde(default)]
+    pub has_failed: bool,
+    /// True if the last `kit test` has opened the repository, but could not read a file of each job.
+    #[serde(default)]
+    pub lacks_files: bool,
+    #[serde(default)]
+    pub access: Option<AccessKeyRecord>,
+    /// The last bootable image of this kit, or of one that it has replaced.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub image: Option<BootImageRecord>,
+}
+
+/// The access keys in a kit. A kit may have dedicated keys, so keys count as retired only if this machine once used
+/// them.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct AccessKeyRecord {
+    /// A hash of their ids.
+    pub ids: String,
+    pub were_used: bool,
+    pub are_given_up: bool,
+}
+
+/// A hash of the ids of the long-term access keys with which this process opens `choice`; `None` if there are none.
+pub fn access_ids(choice: &RepositoryChoice, client: &Client) -> Option<String> {
+    let keys = choice
+        .urls()
+        .filter_map(|url| location::parse(url).ok()?.access_key(&choice.store_options, client).ok()??.lines);
+    let ids: String = keys.filter_map(|key| key.expose().lines().next().map(str::to_owned)).collect();
+    (!ids.is_empty()).then(|| blake3::hash(ids.as_bytes()).to_hex().to_string())
+}
+
+/// Records whether this machine still uses the access keys of its kits for `choice`.
+pub fn check_access_keys(context: &Context, choice: &RepositoryChoice, client: &Client) {
+    let location = client.location();
+    if KitRecord::all(context).iter().any(|record| record.location == location && record.access.is_some())
+        && let Some(ids) = access_ids(choice, client)
+    {
+        update(context, |record| {
+            if let Some(access) = record.access.as_mut().filter(|_| record.location == location) {
+                access.were_used |= access.ids == ids;
+                access.are_given_up = access.were_used && access.ids != ids;
+            }
+        });
+    }
+}
+
+fn load<T: serde::de::DeserializeOwned>(name: &str, context: &Context) -> Option<T> {
+    read_json(&context.state_dir().ok()?.join(name), FILE_MAX_BYTES)
+}
+
+/// Writes the records, which must be sorted oldest first.
+fn store(records: &[KitRecord], context: &Context) -> Result<(), Failure> {
+    let Some((last, earlier)) = records.split_last() else { return Ok(()) };
+    let state = context.state_dir()?;
+    // These types can always be serialised.
+    if !earlier.is_empty() || state.join(EARLIER).exists() {
+        let kept = &earlier[earlier.len().saturating_sub(EARLIER_MAX)..];
+        atomic_write(&state.join(EARLIER), &serde_json::to_vec(kept).unwrap_or_default())?;
+    }
+    Ok(atomic_write(&state.join(LAST), &serde_json::to_vec(last).unwrap_or_default())?)
+}
+
+/// Applies `change` to each record, and saves them if any changed.
+fn update(context: &Context, change: impl FnMut(&mut KitRecord)) {
+    let before = KitRecord::all(context);
+    let mut records = before.clone();
+    records.iter_mut().for_each(change);
+    if records != before
+        && let Err(failure) = store(&records, context)
+    {
+        context.output.warning(&format!("{}; `status` may be wrong about the kit", failure.message()));
+    }
+}
+
+impl KitRecord {
+    /// The record of the last kit.
+    pub fn read(context: &Context) -> Option<Self> {
+        load(LAST, context)
+    }
+
+    /// The records of all kits, oldest first.
+    fn all(context: &Context) -> Vec<Self> {
+        let mut records: Vec<Self> = load(EARLIER, context).unwrap_or_default();
+        if let Some(last) = Self::read(context) {
+            records.retain(|one| one.archive != last.archive);
+            records.push(last);
+        }
+        records
+    }
+
+    /// The record of the kit with this manifest, if this machine has made it.
+    pub fn of(manifest: &KitManifest, context: &Context) -> Option<Self> {
+        let is_it = |one: &Self| match one.made {
+            Some(made) => made == manifest.made,
+            None => {
+                matches!(KitArchive::read(&one.archive), Ok(Some(kit)) if kit.manifest.made == manifest.made)
+            }
+        };
+        Self::all(context).into_iter().rfind(is_it)
+    }
+
+    /// Saves the record of a kit that was just made.
+    pub fn save(&self, context: &Context) -> Result<(), Failure> {
+        let mut records = Self::all(context);
+        records.retain(|one| one.archive != self.archive);
+        records.push(self.clone());
+        store(&records, context)
+    }
+
+    /// Records that the kit has opened the repository, with `slot` if that is known.
+    pub fn record_success(&self, slot: Option<&str>, lacks_files: bool, context: &Context) {
+        self.amend(context, |record| {
+            record.slot = slot.unwrap_or(&self.slot).to_owned();
+            (record.has_lost_key, record.has_failed, record.lacks_files) = (false, false, lacks_files);
+            record.access.take_if(|access| access.are_given_up);
+        });
+    }
+
+    pub fn record_failure(&self, context: &Context) {
+        self.amend(context, |record| record.has_failed = true);
+    }
+
+    fn amend(&self, context: &Context, change: impl Fn(&mut Self)) {
+        update(context, |record| {
+            if record.archive == self.archive {
+                change(record);
+            }
+        });
+    }
+
+    /// Why the kit is out of date, if it is.
+    pub fn outdated_reason(&self, context: &Context) -> Option<&'static str> {
+        if self.has_lost_key {
+            return Some("the kit's key no longer opens the repository");
+        }
+        if self.has_failed {
+            return Some("the kit did not open the repository in its last test");
+        }
+        if self.access.as_ref().is_some_and(|access| access.are_given_up) {
+            return Some(
+                "the kit has an access key that this machine no longer uses; if that still works, `lifeboat kit test` says so",
+            );
+        }
+        self.is_outdated(context)
+            .then_some("the kit is older than the configuration, runbooks or plans, or than the host's name")
+    }
+
+    /// Whether the configuration, the runbooks or the plans have changed since the kit was made.
+    pub fn is_outdated(&self, context: &Context) -> bool {
+        let path = config::locate(context.global.config.as_deref(), &context.environment);
+        let files = path.and_then(|path| SiteFiles::read(&path, context).ok());
+        files.is_some_and(|files| self.digest != Some(files.digest(&self.repository)))
+    }
+
+    /// The command that recreates the kit.
+    pub fn renewal_command(&self, context: &Context) -> String {
+        let bootable = if self.image.is_some() { " --bootable" } else { "" };
+        let command = format!(
+            "lifeboat kit create{bootable} --output {}",
+            escape::shell(&self.archive.to_string_lossy())
+        );
+        if context.settings().is_ok_and(|settings| settings.repository.len() > 1) {
+            return format!("{command} --repo {}", escape::shell(&self.repository));
+        }
+        command
+    }
+
+    fn is_bound(&self) -> bool {
+        let read = || Some(KitArchive::read(&self.archive).ok()??.is_passphrase_bound());
+        self.is_bound.or_else(read).unwrap_or(true)
+    }
+}
+
+/// The newest kit of each repository.
+fn newest_per_repository(context: &Context) -> Vec<KitRecord> {
+    let mut newest: Vec<KitRecord> = Vec::new();
+    for record in KitRecord::all(context).into_iter().rev() {
+        let is_configured =
+            context.settings().is_ok_and(|all| all.repository.contains_key(&record.repository));
+        let is_other =
+            |one: &KitRecord| one.location != record.location && one.repository != record.repository;
+        if newest.is_empty() || is_configured && newest.iter().all(is_other) {
+            newest.push(record);
+        }
+    }
+    newest
+}
+
+/// The problems that `status` shows for kits that are out of date.
+pub fn problems(context: &Context) -> Vec<HealthProblem> {
+    let problem = |record: &KitRecord| {
+        let of_image = || record.image.as_ref()?.outdated_reason(record.made, context.interrupt_flag());
+        // Unreadable files are not fixed by renewing the kit, so suggest another test for those.
+        let (text, command) = match record.outdated_reason(context).or_else(of_image) {
+            Some(text) => (text, record.renewal_command(context)),
+            None if record.lacks_files => (
+                "the kit could not read a file of each job in its last test",
+                format!("lifeboat kit test {}", escape::shell(&record.archive.to_string_lossy())),
+            ),
+            None => return None,
+        };
+        Some(HealthProblem::new("kit", text.into(), command).of_kind(ProblemKind::KitOutdated))
+    };
+    newest_per_repository(context).iter().filter_map(problem).collect()
+}
+
+/// Records whether the repository still has the slots of its kits.
+pub fn check_key_slots(context: &Context, client: &Client) {
+    let location = client.location();
+    if KitRecord::all(context).iter().any(|record| record.location == location)
+        && let Ok(slots) = list_slots(client)
+    {
+        update(context, |record| {
+            if record.location == location {
+                record.has_lost_key = !slots.iter().any(|slot| slot.name == record.slot);
+            }
+        });
+    }
+}
+
+/// A kit that a change of keys has affected.
+#[derive(Debug, Serialize)]
+pub struct AffectedKit {
+    /// `None` if another machine has made the kit.
+    pub archive: Option<PathBuf>,
+    /// False if the kit opens with the new passphrase.
+    pub is_spoiled: bool,
+    pub text: String,
+}
+
+/// The kits that `slot` has opened until now.
+fn opened_by(slot: &str, context: &Context) -> Vec<KitRecord> {
+    KitRecord::all(context).into_iter().filter(|record| record.slot == slot).collect()
+}
+
+fn invalidate(record: &KitRecord, why: &str, context: &Context) -> AffectedKit {
+    record.amend(context, |record| record.has_lost_key = true);
+    let (path, command) = (escape::path(&record.archive), record.renewal_command(context));
+    let text = format!("the kit {path} and its copies no longer work{why}; make it anew: {command}");
+    AffectedKit { archive: Some(record.archive.clone()), is_spoiled: true, text }
+}
+
+/// The kit of another machine, if the slot was made for one.
+fn foreign_kit(slot: &str, what: &str) -> Option<AffectedKit> {
+    SlotName::parse(slot).filter(|name| name.label == "kit")?;
+    let text = format!("{} was the key of a kit that another machine has made: {what}", escape::text(slot));
+    Some(AffectedKit { archive: None, is_spoiled: true, text })
+}
+
+/// Records that `slot` was removed, and returns the kits that it opened.
+pub fn after_removal(slot: &str, context: &Context) -> Vec<AffectedKit> {
+    match opened_by(slot, context).as_slice() {
+        [] => Vec::from_iter(foreign_kit(slot, "that kit no longer works")),
+        records => records.iter().map(|record| invalidate(record, "", context)).collect(),
+    }
+}
+
+/// Records that the slot `new` has replaced `old` with another passphrase, and returns the kits of `old`.
+pub fn after_passwd(old: &str, new: &str, context: &Context) -> Vec<AffectedKit> {
+    let affected = |record: &KitRecord| {
+        if record.is_bound() {
+            return invalidate(record, ", because it depends on the old passphrase", context);
+        }
+        record.amend(context, |record| (record.slot, record.has_lost_key) = (new.to_owned(), false));
+        let text =
+            format!("the kit {} now opens with the new passphrase only", escape::path(&record.archive));
+        AffectedKit { archive: Some(record.archive.clone()), is_spoiled: false, text }
+    };
+    match opened_by(old, context).as_slice() {
+        [] => Vec::from_iter(foreign_kit(old, "run `lifeboat kit test` there")),
+        records => records.iter().map(affected).collect(),
+    }
+}

@@ -1,0 +1,372 @@
+//! The two questions of a rescue: which hosts are lost, and where to restore them.
+
+use std::collections::BTreeMap;
+use std::collections::BTreeSet;
+use std::path::{Component, Path, PathBuf};
+use std::time::Duration;
+
+use context::Context;
+use context::exit::Failure;
+use context::locks;
+use context::missing_jobs::{MissingJob, confirm_missing, find_missing, is_named};
+use context::selection::{follow_renames, own_host, read_named};
+use engine::base::error_kind::ErrorKind;
+use engine::base::period;
+use engine::base::time::Timestamp;
+use engine::repo::open::Repository;
+use engine::repo::snapshot::Snapshot;
+use engine::repo::snapshot::choose::describe;
+use engine::repo::snapshot::choose::{SkipWarning, misdated_warning, series};
+use engine::repo::snapshot::choose::{SnapshotList, host_of};
+use engine::repo::snapshot::machines;
+use engine::repo::snapshot::mass_change;
+use engine::repo::wal::base::BackupSpan;
+use engine::sys::file::absolute;
+use engine::text::escape;
+use engine::text::format;
+use machine::container::record::KIND as KIND_PROJECT;
+use monitoring::health::host_list::{ExpectedJob, MuteKind};
+use monitoring::health::kind::ProblemKind;
+use recovery::plan::build::BARE_METAL_ROOT;
+use recovery::rescue::components::{is_selected, name_of};
+use recovery::rescue::context::target_root;
+use recovery::rescue::error::RescueError;
+use recovery::rescue::state::RescueState;
+
+use crate::rescue::{RescueRequest, unhealthy};
+use crate::status::health;
+
+/// The scope and target of a rescue, from the arguments or the prompts.
+pub struct RescueScope {
+    pub snapshot_list: SnapshotList,
+    /// Jobs without a backup.
+    pub missing: Vec<MissingJob>,
+    /// The requested hosts and jobs; empty means all.
+    pub names: Vec<String>,
+    pub target: PathBuf,
+    /// The disks of `--to-disk`.
+    pub disks: Vec<String>,
+    pub before: Option<Timestamp>,
+}
+
+impl RescueScope {
+    /// Whether the job of `snapshot` is to be restored.
+    pub fn wants(&self, snapshot: &Snapshot) -> bool {
+        self.names.is_empty() || self.names.iter().any(|name| is_selected(name, snapshot))
+    }
+}
+
+/// Prompts for anything missing from `request`. A resumed rescue (`begun`) keeps its answers and snapshots.
+pub fn resolve_scope(
+    request: &RescueRequest,
+    begun: Option<&RescueState>,
+    context: &Context,
+    repository: &Repository,
+) -> Result<RescueScope, Failure> {
+    let now = context.clock.now();
+    let named = begun.map_or(&request.names, |rescue| &rescue.names);
+    let mut snapshot_list = read_named(repository, named)?;
+    if let Some(damage) = snapshot_list.damage(|_| true) {
+        context.report_skipped(&damage);
+    }
+
+    follow_renames(context, repository, &mut snapshot_list, named);
+    let typed = request.before.as_ref().map(|text| time_of(text, named, &snapshot_list, now)).transpose()?;
+    let before = typed.or(begun.and_then(|rescue| rescue.before));
+    let mut suspects = Vec::new();
+    // If `--before` leaves nothing, report that, rather than claiming that the repository or host has no snapshots.
+    let too_new = before.map(|time| jobs_starting_after(&snapshot_list, time)).unwrap_or_default();
+    let option = before.map(|time| format!("--before {}", format::rfc3339(time))).unwrap_or_default();
+    let none_that_old = |name: Option<&String>| {
+        let oldest = too_new.iter().find(|one| name.is_none_or(|name| is_selected(name, one)))?;
+        let whose = name.map(|name| format!(" of {name}")).unwrap_or_default();
+        Some(
+            Failure::usage(format!("no snapshot{whose} matches {option}"))
+                .hint(format!("the oldest is {}", describe(oldest))),
+        )
+    };
+    if let Some(time) = before {
+        snapshot_list.read_dates(repository.client(), repository.keyring())?;
+        suspects = drop_later_snapshots(&mut snapshot_list, time);
+    }
+    let warn_about = |names: &[String], snapshot_list: &SnapshotList| {
+        let is_asked = |one: &Snapshot| names.is_empty() || names.iter().any(|name| is_selected(name, one));
+        for SuspectSnapshot { text, has_earlier, .. } in
+            suspects.iter().filter(|suspect| is_asked(&suspect.snapshot))
+        {
+            if *has_earlier {
+                context.output.warning(text);
+            } else {
+                context.report_skipped(&SkipWarning { text: text.clone(), kind: ErrorKind::Partial });
+            }
+        }
+        let mut newest = snapshot_list.newest_of_each(now);
+        newest.retain(|one| is_asked(one));
+        newest.iter().for_each(|one| warn_of_mass_change(context, snapshot_list, one, now));
+        if before.is_none() {
+            let bases = BackupSpan::all(newest).into_iter().filter(|base| base.window.is_some());
+            locks::report_deleted_wal(context, repository, bases.map(|base| base.system).collect());
+        }
+    };
+    snapshot_list.date_warnings(now).iter().for_each(|warning| context.output.warn(warning));
+    if let Some(rescue) = begun {
+        snapshot_list.snapshots.retain(|snapshot| snapshot.time <= rescue.until);
+        // Disambiguate the hosts again, so that they get the same names as when the rescue began.
+        machines::label_clones(snapshot_list.snapshots.iter_mut());
+        let (names, target) = (rescue.names.clone(), rescue.target.clone());
+        drop_retired_projects(&names, rescue.before.is_none(), context, repository, &mut snapshot_list);
+        warn_about(&names, &snapshot_list);
+        let missing = missing_of(&names, context, repository, &snapshot_list)?;
+        return Ok(RescueScope {
+            snapshot_list,
+            missing,
+            names,
+            target,
+            disks: rescue.disks.clone(),
+            before,
+        });
+    }
+    let newest = snapshot_list.newest_of_each(now);
+    let there: BTreeSet<String> = newest.iter().map(|one| host_of(one)).collect();
+    if there.is_empty() {
+        let which = if snapshot_list.unreadable.is_empty() { "snapshots" } else { "readable snapshots" };
+        return Err(none_that_old(named.first()).or_else(|| none_that_old(None)).unwrap_or_else(|| {
+            Failure::usage(format!("the repository has no {which}, so there is nothing to bring back"))
+                .hint("if they were deleted, see `lifeboat recover`")
+        }));
+    }
+    let mut names = request.names.clone();
+    if names.is_empty() && there.len() > 1 && request.target.is_none() && request.to_disk.is_empty() {
+        names = prompt_hosts(&there, context);
+    }
+    let unknown = names.iter().find(|name| !newest.iter().any(|one| is_selected(name, one)));
+    if let Some(name) = unknown {
+        let there: Vec<String> = newest.iter().map(|one| name_of(one)).collect();
+        return Err(none_that_old(Some(name)).unwrap_or_else(|| {
+            Failure::usage(format!("no job or host is called {}", escape::text(name)))
+                .hint(format!("there are snapshots of {}", there.join(", ")))
+        }));
+    }
+    let target = match &request.target {
+        Some(target) => absolute(target),
+        None if request.to_disk.is_empty() => prompt_target(context)?,
+        None => BARE_METAL_ROOT.into(),
+    };
+    target_root(&target)?;
+    if target.components().any(|name| name == Component::ParentDir) {
+        return Err(RescueError::Target { path: target, why: "its path contains `..`" }.into());
+    }
+    if target == Path::new("/") && names.is_empty() && there.len() > 1 {
+        // This machine can replace only one host; assume the host with the same name.
+        names.push(own_host(context)?);
+    }
+    let is_asked = |one: &&&Snapshot| names.is_empty() || names.iter().any(|name| is_selected(name, one));
+    let hosts: BTreeSet<String> = newest.iter().filter(is_asked).map(|one| host_of(one)).collect();
+    if target == Path::new("/") && hosts.len() != 1 {
+        let hosts = if hosts.is_empty() { there } else { hosts };
+        let hosts = hosts.into_iter().collect::<Vec<_>>().join(", ");
+        return Err(
+            Failure::usage("a running system can replace one host only").hint(format!("name one of {hosts}"))
+        );
+    }
+    if !request.to_disk.is_empty() && hosts.len() != 1 {
+        let hosts = hosts.into_iter().collect::<Vec<_>>().join(", ");
+        return Err(Failure::usage("--to-disk rebuilds one host").hint(format!("name one of {hosts}")));
+    }
+    let clones = newest.iter().filter(is_asked).filter(|one| one.twin.is_some()).map(|one| host_of(one));
+    let clones: BTreeSet<String> = clones.collect();
+    if clones.len() > 1 {
+        let clones = clones.into_iter().collect::<Vec<_>>().join(" and ");
+        context.output.note(&format!(
+            "{clones} are several machines with the same name, or one that was reinstalled: all are \
+             restored unless you name one"
+        ));
+    }
+    let is_passed = |one: &Snapshot| !newest.iter().any(|new| new.host == one.host && new.imported.is_some());
+    let mut imported = snapshot_list.snapshots.iter().filter(|one| one.imported.is_some());
+    if imported.any(|one| hosts.contains(&host_of(one)) && is_passed(one)) {
+        context.output.note(
+            "imported snapshots are passed over where a host has its own; `lifeboat restore` reads them",
+        );
+    }
+    drop_retired_projects(&names, request.before.is_none(), context, repository, &mut snapshot_list);
+    warn_about(&names, &snapshot_list);
+    let is_named = |one: &Snapshot| names.is_empty() || names.iter().any(|name| is_selected(name, one));
+    let left: BTreeSet<String> = snapshot_list.snapshots.iter().map(name_of).collect();
+    let later = BTreeSet::from_iter(too_new.iter().filter(|one| is_named(one)).map(name_of));
+    for name in later.difference(&left) {
+        context.output.warning(&format!("no snapshot of {name} matches {option}, so it is not restored"));
+    }
+    if before.is_none() && target == Path::new("/") {
+        let mut newest = snapshot_list.newest_of_each(now);
+        newest.retain(|one| is_named(one));
+        unhealthy::offer_healthy(&newest, &snapshot_list, request.replace, context)?;
+    }
+    let missing = missing_of(&names, context, repository, &snapshot_list)?;
+    Ok(RescueScope { snapshot_list, missing, names, target, disks: request.to_disk.clone(), before })
+}
+
+/// The first snapshot of each job that has none until `time`, oldest first.
+fn jobs_starting_after(list: &SnapshotList, time: Timestamp) -> Vec<Snapshot> {
+    let mut seen = BTreeSet::new();
+    list.snapshots.iter().filter(|one| seen.insert(series(one)) && one.time > time).cloned().collect()
+}
+
+/// The last recent mass change in the job of `newest`: its marked snapshot, and a time that selects the last unaffected
+/// one.
+fn last_mass_change<'a>(
+    list: &'a SnapshotList,
+    newest: &Snapshot,
+    now: Timestamp,
+) -> Option<(&'a Snapshot, Timestamp)> {
+    let job = series(newest);
+    let own: Vec<&Snapshot> = list.snapshots.iter().filter(|one| series(one) == job).collect();
+    let [intact, marked] = mass_change::last(&own, now)?;
+    let next = own.iter().find(|one| one.time > intact.time).unwrap_or(&marked);
+    let latest = intact.finished.max(Timestamp { seconds: next.time.seconds - 1, nanos: 0 });
+    // The store's clock may be a little ahead. But the WAL of a database must not be replayed into the attack.
+    Some((marked, latest.min(intact.finished.plus(Duration::from_secs(300)))))
+}
+
+/// A snapshot from after a mass change may hold what an intruder has encrypted.
+fn warn_of_mass_change(context: &Context, snapshot_list: &SnapshotList, newest: &Snapshot, now: Timestamp) {
+    if let Some((marked, time)) = last_mass_change(snapshot_list, newest, now) {
+        context.output.warning(&format!(
+            "{}, shows a mass change; if that was an attack, add --before {}",
+            escape::text(&describe(marked)),
+            format::rfc3339(time)
+        ));
+    }
+}
+
+/// The time that `--before` means by `text`, for the hosts and jobs `names`.
+fn time_of(
+    text: &str,
+    names: &[String],
+    snapshot_list: &SnapshotList,
+    now: Timestamp,
+) -> Result<Timestamp, Failure> {
+    if text != ProblemKind::MassChange.as_str() {
+        return Ok(period::parse(text, now).map_err(Failure::usage)?.last);
+    }
+    let mut newest = snapshot_list.newest_of_each(now);
+    newest.retain(|one| names.is_empty() || names.iter().any(|name| is_selected(name, one)));
+    // An acknowledged mass change in one job, such as a cleanup, must not roll back all other jobs.
+    let times = newest.iter().filter_map(|one| {
+        let (marked, time) = last_mass_change(snapshot_list, one, now)?;
+        Some((!mass_change::is_unacknowledged(&[one], marked), time))
+    });
+    times.min().map(|(_, time)| time).ok_or_else(|| {
+        Failure::usage("no recent snapshot shows a mass change").hint("give a time before the attack instead")
+    })
+}
+
+/// A job's newest snapshot before `--before`, whose claimed time is contradicted by other evidence.
+struct SuspectSnapshot {
+    snapshot: Snapshot,
+    text: String,
+    /// True if the job has a snapshot from before that time.
+    has_earlier: bool,
+}
+
+/// Keeps only the snapshots that were complete at `time`. A host without any keeps those that claim to be that old.
+fn drop_later_snapshots(snapshot_list: &mut SnapshotList, time: Timestamp) -> Vec<SuspectSnapshot> {
+    let SnapshotList { snapshots, dates, .. } = snapshot_list;
+    snapshots.retain(|snapshot| snapshot.time <= time);
+    let is_proven = |one: &Snapshot| dates.earliest_completion(one).time <= time;
+    // Decide per host, because an attacker can make a snapshot look like another machine's, or another job's.
+    let proven = || snapshots.iter().filter(|one| is_proven(one));
+    let hosts: BTreeSet<String> = proven().map(|one| one.host.clone()).collect();
+    let jobs: BTreeSet<String> = proven().map(series).collect();
+    let newest: BTreeMap<String, &Snapshot> = snapshots.iter().map(|one| (series(one), one)).collect();
+    let suspect = |(job, one): (String, &Snapshot)| SuspectSnapshot {
+        snapshot: one.clone(),
+        text: misdated_warning(one, dates.earliest_completion(one), hosts.contains(&one.host)),
+        has_earlier: jobs.contains(&job),
+    };
+    let rewritten = |one: &&Snapshot| {
+        let at = dates.rewrite_time(one).filter(|at| *at > time && is_proven(one))?;
+        let (what, at) = (describe(one), format::timestamp(at));
+        let text = format!(
+            "{what}, is a rewritten version from {at}; `lifeboat recover` shows if its original can come back"
+        );
+        Some(SuspectSnapshot { snapshot: (*one).clone(), text, has_earlier: true })
+    };
+    let mut suspects: Vec<SuspectSnapshot> = newest.values().filter_map(rewritten).collect();
+    suspects.extend(newest.into_iter().filter(|(_, one)| !is_proven(one)).map(suspect));
+    snapshots.retain(|one| is_proven(one) || !hosts.contains(&one.host));
+    machines::label_clones(snapshots.iter_mut());
+    suspects
+}
+
+/// Jobs selected by `names` that have no backup.
+fn missing_of(
+    names: &[String],
+    context: &Context,
+    repository: &Repository,
+    snapshot_list: &SnapshotList,
+) -> Result<Vec<MissingJob>, Failure> {
+    confirm_missing(context, repository, snapshot_list, |snapshot_list| {
+        let mut missing = find_missing(context, repository, snapshot_list, None)?;
+        missing.retain(|job| names.is_empty() || names.iter().any(|name| is_named(name, job)));
+        Ok(missing)
+    })
+}
+
+/// Excludes the compose projects whose jobs were dropped or retired, unless `names` has the job: a rescue would start
+/// them. `is_now` is false for a rescue of an earlier state.
+fn drop_retired_projects(
+    names: &[String],
+    is_now: bool,
+    context: &Context,
+    repository: &Repository,
+    list: &mut SnapshotList,
+) {
+    let has_project = |one: &Snapshot| one.attachments.iter().any(|own| own.kind == KIND_PROJECT);
+    let is_by_host = |one: &Snapshot| {
+        let is_job = |name: &String| one.job.as_ref() == Some(name) || *name == name_of(one);
+        (names.is_empty() || names.iter().any(|name| is_selected(name, one))) && !names.iter().any(is_job)
+    };
+    let newest = list.newest_of_each(context.clock.now());
+    let projects: Vec<&Snapshot> =
+        newest.into_iter().filter(|one| is_now && has_project(one) && is_by_host(one)).collect();
+    if projects.is_empty() {
+        return;
+    }
+    // If the host list cannot be read, everything is restored.
+    let seen = health::quick_view(repository, "", list).ok().zip(health::collect_inputs(context, false).ok());
+    let host_list = seen.map(|(seen, knowledge)| knowledge.host_list(&seen)).unwrap_or_default();
+    let has_ended = |entry: &ExpectedJob| {
+        entry.mute.as_ref().is_some_and(|rest| [MuteKind::Dropped, MuteKind::Retired].contains(&rest.state))
+    };
+    let is_retired = |one: &&Snapshot| {
+        let own = || host_list.iter().filter(|entry| entry.host == host_of(one));
+        !own().all(has_ended) && own().any(|entry| one.job.as_ref() == Some(&entry.job) && has_ended(entry))
+    };
+    let left: Vec<String> = projects.into_iter().filter(is_retired).map(name_of).collect();
+    for name in left.iter().map(|name| escape::text(name)) {
+        context.output.note(&format!(
+            "{name} is not restored, because its job has ended; `lifeboat rescue {name}` restores it"
+        ));
+    }
+    list.snapshots.retain(|one| !left.contains(&name_of(one)));
+}
+
+/// Asks which hosts are lost; all if the answer is empty.
+fn prompt_hosts(there: &BTreeSet<String>, context: &Context) -> Vec<String> {
+    let hosts = there.iter().map(|host| escape::text(host)).collect::<Vec<_>>().join(", ");
+    let prompt = format!("There are backups of {hosts}.\nWhich hosts are lost (Enter: all of them)? ");
+    let typed = context.output.console.ask(&prompt).unwrap_or_default();
+    typed.split([' ', ',']).filter(|word| !word.is_empty()).map(str::to_owned).collect()
+}
+
+fn prompt_target(context: &Context) -> Result<PathBuf, Failure> {
+    let prompt = "Where to? A directory, or / to turn this running system into the lost one: ";
+    match context.output.console.ask(prompt) {
+        Ok(typed) if !typed.trim().is_empty() => Ok(absolute(Path::new(typed.trim()))),
+        _ => Err(Failure::usage("say where to restore, with --target").hint(
+            "--target DIR takes an empty directory or a mounted disk; --target / is this running system; \
+             --to-disk SERIAL rebuilds the machine on a new disk",
+        )),
+    }
+}

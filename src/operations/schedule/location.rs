@@ -1,0 +1,341 @@
+//! Where the scheduled runs are installed, and whether they will start.
+
+use std::fs::{self};
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+
+use config::environment;
+use context::Context;
+use context::disks;
+use context::exit::Failure;
+use engine::base::error_kind::ErrorKind;
+use engine::sys::command::{ChildInput, Invocation};
+use engine::sys::file::remove_if_present;
+use engine::sys::open_files::other_processes;
+use engine::sys::target::shared::is_group_shared;
+use engine::text::escape;
+use support::schedule::files::{
+    GENERATED_HEADER, Installation, ScheduledTask, Scheduler, TaskPrivileges, configuration_of, program_of,
+    writes_foreign_dirs,
+};
+
+use crate::notify::{self, Activity};
+use crate::schedule::crontab::UserCrontab;
+use crate::schedule::{ScheduleOptions, installed, normalized_path};
+
+/// The directories in which systemd looks for plain and for encrypted credentials.
+const CREDENTIALS: [(&str, &str); 2] =
+    [("LoadCredential", "/etc/credstore"), ("LoadCredentialEncrypted", "/etc/credstore.encrypted")];
+
+const UNITS: &str = "/etc/systemd/system";
+const CRON_FILES: &str = "/etc/cron.d";
+
+/// Where schedule files are installed, and which scheduler reads them.
+pub struct ScheduleLocation {
+    pub dir: PathBuf,
+    pub scheduler: Scheduler,
+    pub is_root: bool,
+    /// False for a directory given with `--dir`, which no scheduler reads yet.
+    pub is_live: bool,
+}
+
+impl ScheduleLocation {
+    pub fn new(request: &ScheduleOptions, context: &Context) -> Result<Self, Failure> {
+        let is_root = context.environment.is_root;
+        let scheduler =
+            request.with.unwrap_or(if runs_systemd() { Scheduler::Systemd } else { Scheduler::Cron });
+        let dir = match (&request.dir, scheduler) {
+            (Some(dir), _) => dir.clone(),
+            (None, Scheduler::Systemd) if is_root => UNITS.into(),
+            (None, Scheduler::Cron) => CRON_FILES.into(),
+            (None, Scheduler::Systemd) => {
+                let config = context.environment.path("XDG_CONFIG_HOME").filter(|path| path.is_absolute());
+                let home = || Some(context.environment.path("HOME")?.join(".config"));
+                let config = config.or_else(home).ok_or_else(|| Failure::usage("HOME is not set"))?;
+                config.join("systemd/user")
+            }
+        };
+        let location = Self { dir, scheduler, is_root, is_live: request.dir.is_none() };
+        // Keep using cron if an earlier install chose it with `--with cron`.
+        let is_open =
+            request.with.is_none() && scheduler == Scheduler::Systemd && location.own_files().is_empty();
+        if is_open && location.is_live && !is_root && !crontab().tasks().is_empty() {
+            return Ok(Self { dir: CRON_FILES.into(), scheduler: Scheduler::Cron, ..location });
+        }
+        Ok(location.other().filter(|_| is_open).unwrap_or(location))
+    }
+
+    /// The `ScheduleLocation` of this machine's other scheduler, if Lifeboat has files installed there.
+    pub fn other(&self) -> Option<Self> {
+        let (dir, scheduler, is_live) = match self.scheduler {
+            Scheduler::Systemd => (CRON_FILES, Scheduler::Cron, true),
+            Scheduler::Cron => (UNITS, Scheduler::Systemd, runs_systemd()),
+        };
+        let other = Self { dir: dir.into(), scheduler, is_root: true, is_live };
+        (self.is_live && self.is_root && !other.own_files().is_empty()).then_some(other)
+    }
+
+    /// Whether the runs belong in the user's crontab.
+    pub fn is_crontab(&self) -> bool {
+        self.is_live && self.scheduler == Scheduler::Cron && !self.is_root
+    }
+
+    /// Whether any task is installed, whatever its state.
+    pub fn has_any(&self) -> bool {
+        !self.texts().is_empty() || self.other().is_some()
+    }
+
+    /// The name of the task and the text of each installed file, or of its lines in the crontab.
+    pub fn texts(&self) -> Vec<(String, String)> {
+        if self.is_crontab() {
+            let crontab = crontab();
+            return crontab.tasks().into_iter().map(|task| (task.clone(), crontab.text_of(&task))).collect();
+        }
+        self.own_files()
+            .into_iter()
+            .map(|(path, task)| (task, fs::read_to_string(path).unwrap_or_default()))
+            .collect()
+    }
+
+    /// True if cron ignores the file at `path`, because somebody besides root could change it.
+    pub fn is_refused(&self, path: &Path) -> bool {
+        let is_open = |file: fs::Metadata| file.uid() != 0 || file.mode() & 0o022 != 0;
+        self.is_live && self.scheduler == Scheduler::Cron && path.metadata().is_ok_and(is_open)
+    }
+
+    /// Fails if the installed files belong to another configuration that still exists.
+    pub fn expect_ours(&self, context: &Context) -> Result<(), Failure> {
+        let ours = config::locate(context.global.config.as_deref(), &context.environment);
+        let Some(ours) = ours.map(|path| path.canonicalize().unwrap_or(path)) else { return Ok(()) };
+        let read = |(_, text): (String, String)| configuration_of(&text)?.canonicalize().ok();
+        let Some(other) = self.texts().into_iter().filter_map(read).find(|path| *path != ours) else {
+            return Ok(());
+        };
+        let other = escape::shell(&other.to_string_lossy());
+        Err(Failure::usage(format!("the installed schedules belong to {other}; nothing was changed"))
+            .hint(format!("put all jobs into one file, or run `lifeboat schedule remove --config {other}`")))
+    }
+
+    /// The names of installed tasks that the configuration no longer has.
+    pub fn orphans(&self, tasks: &[ScheduledTask], context: &Context) -> Vec<String> {
+        if self.expect_ours(context).is_err() {
+            return Vec::new();
+        }
+        let mut names: Vec<String> = self.texts().into_iter().map(|(name, _)| name).collect();
+        names.retain(|name| tasks.iter().all(|task| task.name != *name));
+        names.dedup();
+        names
+    }
+
+    pub fn files(&self, task: &ScheduledTask, context: &Context) -> Result<Vec<(String, String)>, Failure> {
+        let files = task.files(self.scheduler, &self.installation(task, context)?);
+        files.map_err(|unfit| Failure::usage(unfit.to_string()).hint("rename it, or name a link to it"))
+    }
+
+    pub fn installation(&self, task: &ScheduledTask, context: &Context) -> Result<Installation, Failure> {
+        let program = environment::current_exe()?;
+        let config = config::locate(context.global.config.as_deref(), &context.environment)
+            .and_then(|path| std::path::absolute(path).ok());
+        let (state_dir, cache_dir) =
+            (normalized_path(&context.state_dir()?), normalized_path(&context.cache_dir()?));
+        // Give scheduled runs the directories that `lifeboat status` uses for the current user.
+        let variables = [
+            ("HOME", context.environment.path("HOME").as_deref().map(normalized_path)),
+            ("LIFEBOAT_CONFIG", config),
+            ("LIFEBOAT_STATE_DIR", Some(state_dir.clone())),
+            ("LIFEBOAT_CACHE_DIR", Some(cache_dir.clone())),
+        ];
+        let variables = variables.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
+        let credentials = if context.settings()?.repository[&task.repository].has_key_source() {
+            Vec::new()
+        } else {
+            self.credentials()
+        };
+        let is_guest = self.writes_to_shared_dir(task, [&state_dir, &cache_dir], context);
+        Ok(Installation {
+            program,
+            variables,
+            credentials,
+            state_dir,
+            cache_dir,
+            writes_foreign_dirs: is_guest,
+            is_root: self.is_root,
+        })
+    }
+
+    /// Whether the task writes into a directory that other users own or share. The result is the same while the disk is
+    /// unmounted.
+    fn writes_to_shared_dir(&self, task: &ScheduledTask, own: [&PathBuf; 2], context: &Context) -> bool {
+        let TaskPrivileges::Files(dirs) = &task.privileges else { return false };
+        let unit = self.dir.join(format!("lifeboat-{}.service", task.name));
+        dirs.iter().any(|dir| {
+            let is_foreign =
+                dir.metadata().is_ok_and(|found| found.uid() != 0 || is_group_shared(found.mode()));
+            if own.contains(&dir) || disks::has_repository(dir) {
+                return is_foreign;
+            }
+            let as_installed =
+                || fs::read_to_string(&unit).map_or(is_foreign, |text| writes_foreign_dirs(&text));
+            disks::owner(context, dir).is_some_and(|owner| owner != 0) || as_installed()
+        })
+    }
+
+    /// Whether the task has a line in the crontab or all of its files, whatever they contain.
+    fn has(&self, task: &ScheduledTask, context: &Context) -> bool {
+        if self.is_crontab() {
+            return crontab().tasks().contains(&task.name);
+        }
+        let has_files = |location: &ScheduleLocation| {
+            location
+                .files(task, context)
+                .is_ok_and(|all| all.iter().all(|(name, _)| location.dir.join(name).exists()))
+        };
+        has_files(self) || self.other().as_ref().is_some_and(has_files)
+    }
+
+    /// Whether the task was installed on this machine, and something other than Lifeboat has deleted it.
+    pub fn was_deleted(&self, task: &ScheduledTask, context: &Context) -> bool {
+        self.is_live && installed::has(&task.name, context) && !self.has(task, context)
+    }
+
+    /// Records which of the `tasks` are installed, so that their deletion is detected.
+    pub fn record_installed<'t>(&self, tasks: impl Iterator<Item = &'t ScheduledTask>, context: &Context) {
+        if self.is_live && self.expect_ours(context).is_ok() {
+            let new = tasks.filter(|task| !installed::has(&task.name, context) && self.has(task, context));
+            new.for_each(|task| installed::record(&task.name, context));
+        }
+    }
+
+    /// Forgets that the `chosen` tasks were installed, and ends their alarms.
+    pub fn forget(&self, chosen: impl Fn(&str) -> bool, context: &Context) {
+        let names = installed::forget(|task| self.is_live && chosen(task), context);
+        for task in names.iter().filter(|_| context.settings().is_ok()) {
+            notify::resolve(context, &Activity::begin("schedule", task), None);
+        }
+    }
+
+    /// Unit file lines that load Lifeboat's keys from systemd's credential stores.
+    pub fn credentials(&self) -> Vec<String> {
+        let is_systems = self.is_root && self.scheduler == Scheduler::Systemd;
+        let places = CREDENTIALS.into_iter().filter(|_| is_systems);
+        let lines = places.flat_map(|(key, dir)| {
+            ["lifeboat.identity", "lifeboat.passphrase"].map(|name| (key, name, Path::new(dir).join(name)))
+        });
+        let there = lines.filter(|(.., path)| path.exists());
+        there.map(|(key, name, path)| format!("{key}={name}:{}", path.display())).collect()
+    }
+
+    /// Whether the task is installed: `yes`, `no`, `outdated`, or `inactive` if nothing would start it.
+    pub fn state(&self, task: &ScheduledTask, context: &Context) -> Result<&'static str, Failure> {
+        let files = self.files(task, context)?;
+        if self.was_deleted(task, context) {
+            return Ok("inactive");
+        }
+        if self.is_crontab() {
+            let listed = crontab();
+            return Ok(match program_of(&listed.text_of(&task.name)) {
+                Some(program) if !program.exists() || self.lacks_cron() => "inactive",
+                Some(_) if files.iter().all(|(_, text)| listed.has(text)) => "yes",
+                Some(_) if self.expect_ours(context).is_ok() => "outdated",
+                _ => "no",
+            });
+        }
+        let present =
+            files.iter().map(|(name, text)| Some(fs::read_to_string(self.dir.join(name)).ok()? == *text));
+        let present: Vec<Option<bool>> = present.collect();
+        let is_dead = |name: &str| self.lacks_program(name) || self.is_refused(&self.dir.join(name));
+        Ok(if present.iter().all(Option::is_none) || self.expect_ours(context).is_err() {
+            "no"
+        } else if !self.is_active(task) || files.iter().any(|(name, _)| is_dead(name)) {
+            "inactive"
+        } else if present.iter().all(|same| *same == Some(true)) {
+            "yes"
+        } else {
+            "outdated"
+        })
+    }
+
+    /// False if systemd does not answer, as when a user's command runs outside a login session.
+    pub fn is_reachable(&self) -> bool {
+        self.systemctl(&["show", "--property=Version"]).is_ok()
+    }
+
+    /// True if the installed file `name` starts a program that no longer exists.
+    fn lacks_program(&self, name: &str) -> bool {
+        let program = fs::read_to_string(self.dir.join(name)).ok().and_then(|text| program_of(&text));
+        self.is_live && program.is_some_and(|program| matches!(program.try_exists(), Ok(false)))
+    }
+
+    pub fn is_active(&self, task: &ScheduledTask) -> bool {
+        let timer = format!("lifeboat-{}.timer", task.name);
+        let is_so = |question: &str| self.systemctl(&[question, &timer]).is_ok();
+        !self.lacks_cron() && is_so("is-enabled") && is_so("is-active")
+    }
+
+    pub fn lacks_cron(&self) -> bool {
+        // With hidepid, a user sees none of root's processes.
+        self.is_live
+            && self.scheduler == Scheduler::Cron
+            && (self.is_root || fs::read("/proc/1/comm").is_ok())
+            && !other_processes().iter().any(|process| matches!(&*process.program, "cron" | "crond"))
+    }
+
+    /// The files that Lifeboat wrote, each with its task name.
+    pub fn own_files(&self) -> Vec<(PathBuf, String)> {
+        let files = fs::read_dir(&self.dir).into_iter().flatten().flatten();
+        let own = files.filter_map(|file| {
+            let name = file.file_name().into_string().ok()?;
+            let task = name.strip_prefix("lifeboat-")?;
+            let task = task.strip_suffix(".service").or(task.strip_suffix(".timer")).unwrap_or(task);
+            let is_own = fs::read_to_string(file.path()).is_ok_and(|text| text.starts_with(GENERATED_HEADER));
+            is_own.then(|| (file.path(), task.to_owned()))
+        });
+        let mut own: Vec<_> = own.collect();
+        own.sort();
+        own
+    }
+
+    /// Runs `systemctl`. Does nothing for cron, which needs no reload.
+    pub fn systemctl(&self, words: &[&str]) -> Result<(), Failure> {
+        if !self.is_live || self.scheduler == Scheduler::Cron {
+            return Ok(());
+        }
+        let scope = if self.is_root { "--system" } else { "--user" };
+        let invocation = Invocation::new("systemctl", [&[scope], words].concat());
+        let finished = invocation.run(ChildInput::Nothing, None)?;
+        if finished.is_success() {
+            return Ok(());
+        }
+        let what = invocation.display();
+        let failure = Failure::new(ErrorKind::Failed, format!("`{what}` {}", finished.describe()));
+        let hint = "a user's timers need that user's systemd: log in as the user, or run `loginctl \
+                    enable-linger USER` as root and set XDG_RUNTIME_DIR=/run/user/UID";
+        Err(if self.is_root { failure } else { failure.hint(hint) })
+    }
+
+    /// Removes files, after stopping their timers.
+    pub fn remove_files(&self, files: &[(PathBuf, String)], context: &Context) -> Result<(), Failure> {
+        for (path, task) in files {
+            if let Some(timer) =
+                path.file_name().and_then(|name| name.to_str()).filter(|name| name.ends_with(".timer"))
+            {
+                self.systemctl(&["disable", "--now", timer])?;
+            }
+            remove_if_present(path)?;
+            if context.settings().is_ok() {
+                notify::resolve(context, &Activity::begin("schedule", task), None);
+            }
+            context.output.text(&format!("removed {}\n", escape::path(path)))?;
+        }
+        Ok(())
+    }
+}
+
+/// The user's crontab; empty if it cannot be read.
+fn crontab() -> UserCrontab {
+    UserCrontab::read().unwrap_or_default()
+}
+
+fn runs_systemd() -> bool {
+    Path::new("/run/systemd/system").exists()
+}

@@ -1,0 +1,117 @@
+//! Prompts for setup answers, and parses the notification target.
+
+use context::Context;
+use context::exit::Failure;
+use context::secrets::TRIES;
+use engine::text::escape;
+use monitoring::notify::channel::url::{channel_type, is_ping_url};
+
+/// The types of channel that need nothing but a URL.
+pub const HOOK_TYPES: [&str; 5] = ["webhook", "healthchecks", "slack", "discord", "teams"];
+
+/// Who is notified of failures.
+pub enum NotifyTarget {
+    Nobody,
+    Mail { address: String, server: String },
+    Hook { url: String, kind: &'static str },
+}
+
+impl NotifyTarget {
+    pub fn parse(text: &str) -> Result<Self, Failure> {
+        match text {
+            "nobody" => Ok(NotifyTarget::Nobody),
+            _ if text.starts_with("https://") || text.starts_with("http://") => {
+                Ok(NotifyTarget::Hook { url: text.into(), kind: "webhook" })
+            }
+            _ if text.contains('@') => Ok(NotifyTarget::Mail { address: text.into(), server: String::new() }),
+            _ => Err(Failure::usage(format!("{text} is neither a mail address nor a URL nor `nobody`"))),
+        }
+    }
+}
+
+/// Prompts at the terminal, or uses the defaults with `--yes`.
+pub struct SetupPrompter<'a> {
+    pub uses_defaults: bool,
+    pub context: &'a Context,
+}
+
+impl SetupPrompter<'_> {
+    /// The type of channel for `url`. A wrong guess does harm: a heartbeat service takes any request for a success.
+    pub fn hook_type(&self, url: &str, given: Option<&str>) -> Result<&'static str, Failure> {
+        let given = given.or(channel_type(url));
+        if given.is_none() && url.contains("/api/push/") {
+            return Err(Failure::usage(
+                "that is a push address of Uptime Kuma, which would take an alarm for a success",
+            )
+            .hint("give a mail address, a webhook, or the ping address of Healthchecks"));
+        }
+        let (guess, all) = (if is_ping_url(url) { "healthchecks" } else { "webhook" }, HOOK_TYPES.join(", "));
+        if given.is_none() && self.uses_defaults {
+            self.context.output.warning(match guess {
+"webhook" => "the address of --tell is assumed to be a webhook, which gets alarms as JSON. A heartbeat service \
+                     would count those as successes; --tell-as names the kind",
+_ => "the address of --tell is assumed to be a ping address of Healthchecks; --tell-as names the kind",
+});
+        }
+        self.ask(given, &format!("What kind of address is that: {all}"), guess, |typed| {
+            let known = HOOK_TYPES.into_iter().find(|kind| kind.eq_ignore_ascii_case(typed));
+            known.ok_or_else(|| Failure::usage(format!("{typed} is none of {all}")))
+        })
+    }
+
+    /// Parses the `given` option, or else asks until the answer is valid.
+    pub fn ask<T>(
+        &self,
+        given: Option<&str>,
+        question: &str,
+        default: &str,
+        parse: impl Fn(&str) -> Result<T, Failure>,
+    ) -> Result<T, Failure> {
+        if let Some(text) = given.or(self.uses_defaults.then_some(default)) {
+            return parse(text);
+        }
+        let prompt =
+            if default.is_empty() { format!("{question}: ") } else { format!("{question} [{default}]: ") };
+        let mut tries = 1..TRIES;
+        loop {
+            let typed = self
+                .context
+                .output
+                .prompt(&prompt, "`lifeboat setup --help` has an option for each answer")?;
+            match parse(if typed.is_empty() { default } else { &typed }) {
+                Err(failure) if tries.next().is_some() => {
+                    self.context.output.warn(&escape::lines(failure.message()))
+                }
+                parsed => return parsed,
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use context::fixture::Scripted;
+
+    use super::*;
+
+    /// The kind that is settled for an unknown address, and how many lines the person has seen.
+    fn kind_after(answers: &[&str], is_absent: bool) -> (Option<&'static str>, usize) {
+        let console = Scripted::answering(answers);
+        let person =
+            SetupPrompter { uses_defaults: is_absent, context: &console.context(Default::default(), &[]) };
+        (person.hook_type("https://example.org/in", None).ok(), console.said().len())
+    }
+
+    #[test]
+    fn a_mistaken_answer_is_asked_again_twice() {
+        assert_eq!(kind_after(&[""], false), (Some("webhook"), 1));
+        assert_eq!(kind_after(&["slak", " Slack "], false), (Some("slack"), 3));
+        assert_eq!(kind_after(&["a", "b", "c", "slack"], false), (None, 5));
+    }
+
+    #[test]
+    fn a_guess_is_taken_only_on_request_and_with_a_warning() {
+        assert_eq!(kind_after(&[], false), (None, 1));
+        assert_eq!(kind_after(&["slack"], true), (Some("webhook"), 1));
+    }
+}

@@ -1,0 +1,80 @@
+//! Records the recovery window of each database's archived WAL, for `status`.
+
+use std::collections::BTreeMap;
+use std::fs;
+
+use context::Context;
+use context::exit::Failure;
+use database::cluster::archiver::{ADDRESSES_FILE, DIRECTORY, address, is_turned_off, missing_store};
+use database::manifest::layout::ClusterLayout;
+use engine::repo::open::Repository;
+use engine::repo::snapshot::Snapshot;
+use engine::repo::wal::base::{BackupSpan, BaseBackup};
+use engine::repo::wal::local::system_of;
+use monitoring::health::report::WalHealth;
+use monitoring::health::wal::{WalStatusRecord, inspect_wal, new_record};
+
+/// Updates the WAL records of the repository `title`. `snapshots` has all its snapshots, if the key can read them: then
+/// other hosts' databases are recorded too, and those without a backup are dropped.
+pub fn update_records(
+    context: &Context,
+    (repository, title): (&Repository, &str),
+    snapshots: Option<&[Snapshot]>,
+) -> Result<(), Failure> {
+    let state = context.state_dir()?;
+    let known = WalStatusRecord::list(&state).into_iter().filter(|record| record.health.repository == title);
+    let mut records: BTreeMap<[String; 4], WalStatusRecord> =
+        known.map(|record| (record.key(), record)).collect();
+    if let Some(snapshots) = snapshots {
+        records.values_mut().for_each(|record| record.bases.clear());
+        for base in BaseBackup::all(snapshots) {
+            let Some(job) = &base.snapshot.job else { continue };
+            let new = new_record(title, (&base.snapshot.host, job), &base.attachment.name);
+            // The signer is irrelevant here, and is not stored in the record.
+            records.entry(new.key()).or_insert(new).bases.push(BackupSpan {
+                circle: [0; 16],
+                job: [0; 16],
+                ..base.span
+            });
+        }
+    }
+    for record in records.into_values() {
+        match record.bases.last().and_then(|newest| newest.window) {
+            Some(_) => inspect_wal(record, repository, &state)?,
+            None => record.remove(&state)?,
+        }
+    }
+    Ok(())
+}
+
+/// The current WAL status of all databases, except local ones that no longer have `point_in_time`.
+pub fn wal_health(context: &Context) -> Result<Vec<WalHealth>, Failure> {
+    let jobs = &context.settings()?.job;
+    let is_wanted = |record: &WalStatusRecord| {
+        let mut databases = jobs.get(&record.health.job).into_iter().flat_map(|job| &job.database);
+        record.directory.is_none()
+            || databases.any(|one| one.name == record.health.name && one.point_in_time.is_some())
+    };
+    let records = WalStatusRecord::list(&context.state_dir()?).into_iter().filter(is_wanted);
+    let health = |record: WalStatusRecord| WalHealth {
+        archiver_fault: archiver_error(context, &record),
+        ..record.health_at(context.clock.now())
+    };
+    Ok(records.map(health).collect())
+}
+
+/// Why the local server does not archive the WAL for its last backup to every store of the job, judging by its files.
+/// In a container the addresses depend on its mounts, so only a backup compares those.
+fn archiver_error(context: &Context, record: &WalStatusRecord) -> Option<String> {
+    let (data, job) = (record.directory.as_ref()?, context.settings().ok()?.job.get(&record.health.job)?);
+    if system_of(data).ok()? != record.bases.last()?.system {
+        return Some("the data directory holds another cluster than the last backup; make a new one".into());
+    }
+    if is_turned_off(data) {
+        return Some("the server does not archive its WAL with Lifeboat".into());
+    }
+    job.database.iter().find(|one| one.name == record.health.name && one.container.is_none())?;
+    let text = fs::read_to_string(data.join(DIRECTORY).join(ADDRESSES_FILE)).ok()?;
+    let choice = context.repository(Some(job)).ok()?;
+    missing_store(&text, choice.urls().filter_map(|url| address(url, &ClusterLayout::default())))
+}

@@ -1,0 +1,96 @@
+//! Runs a recovery in the sandbox. Files are compared straight after they are restored, because later steps may change
+//! them.
+
+use std::time::Instant;
+
+use engine::base::error_kind::{ErrorKind, chain};
+use engine::sys::process;
+
+use crate::drill::error::DrillError;
+use crate::drill::prepare::PreparedDrill;
+use crate::drill::project::databases::ProjectDatabases;
+use crate::plan::apply::commands::RUN_VARIABLE;
+use crate::plan::apply::context::ApplyOptions;
+use crate::plan::apply::record::{RunRecord, StepRecord};
+use crate::plan::artefact::{BuiltPlan, PlanStep, StepWork};
+use crate::rescue::context::RescueContext;
+use crate::rescue::error::RescueError;
+use crate::rescue::evaluate::{
+    NEVER_COMPARED, apply_plan, compare_restored_files, data_age_seconds, evaluate_run,
+};
+use crate::rescue::record::{FILES, JobRecovery, RecoveryVerdict};
+
+/// Runs one recovery; an error ends the whole drill. Also returns whether all its processes have ended.
+pub fn execute(
+    context: &RescueContext<'_>,
+    prepared: PreparedDrill,
+) -> Result<(JobRecovery, bool), DrillError> {
+    let PreparedDrill { mut recovery, plan, mut databases } = prepared;
+    recovery.rpo_seconds = data_age_seconds(&recovery, context.clock.now());
+    let (mut has_ended, mut finished) = (true, None);
+    if let Some(plan) = &plan {
+        recovery.target = plan.content.target.root.clone();
+        match apply_and_compare(context, plan, databases.as_mut(), &mut recovery) {
+            Ok(record) => {
+                let mark = format!("{RUN_VARIABLE}={}", record.run);
+                has_ended = process::find_by_environment(&[mark]).is_empty();
+                evaluate_run(plan, &record, &mut recovery);
+                finished = Some(record);
+            }
+            Err(error) if context.interrupt.is_set() => return Err(error.into()),
+            Err(error) => {
+                let verdict = if error.kind() == ErrorKind::Damage {
+                    RecoveryVerdict::Damage
+                } else {
+                    RecoveryVerdict::Partial
+                };
+                let why = match &error {
+                    RescueError::Plan(error) => chain(error),
+                    error => chain(error),
+                };
+                recovery.report(verdict, FILES, recovery.name.clone(), why);
+            }
+        }
+    }
+    databases.iter().for_each(|databases| databases.evaluate(finished.as_ref(), &mut recovery));
+    recovery.not_compared.push(NEVER_COMPARED.into());
+    Ok((recovery, has_ended))
+}
+
+/// Applies the plan in two sessions. In between, it compares the restored files and checks the `databases` among them.
+fn apply_and_compare(
+    context: &RescueContext<'_>,
+    plan: &BuiltPlan,
+    databases: Option<&mut ProjectDatabases>,
+    recovery: &mut JobRecovery,
+) -> Result<RunRecord, RescueError> {
+    let steps = &plan.content.steps;
+    let last = steps.iter().rposition(|step| matches!(step.work, StepWork::Files(_)));
+    let mut options = ApplyOptions { keep_sandbox: true, ..ApplyOptions::default() };
+    if let Some(last) = last {
+        options.until = Some(steps[last].id.clone());
+        let record = apply_plan(context, plan, &options)?;
+        let begun = Instant::now();
+        for step in steps {
+            let StepWork::Files(files) = &step.work else { continue };
+            let step_record = record.steps.iter().find(|step_record| step_record.id == step.id);
+            compare_restored_files(context, plan, (step, files), step_record, recovery)?;
+            if !step_record.is_some_and(StepRecord::is_done) {
+                // The failure is already recorded. Treat the step as done so that its dependants are tested.
+                options.assume_done.push(step.id.clone());
+            }
+        }
+        if let Some(databases) = databases {
+            databases.check_files(context.interrupt, recovery);
+            let is_needless =
+                |step: &&PlanStep| databases.needless_components().any(|name| *name == step.component);
+            options.assume_done.extend(steps.iter().filter(is_needless).map(|step| step.id.clone()));
+        }
+        recovery.compare_seconds = begun.elapsed().as_secs_f64();
+        options.until = None;
+        if last + 1 == steps.len() {
+            return Ok(record);
+        }
+    }
+    apply_plan(context, plan, &options)
+}

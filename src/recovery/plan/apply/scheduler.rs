@@ -1,0 +1,280 @@
+//! Runs steps in parallel as their dependencies finish, recording the start and result of each.
+//!
+//! One thread schedules steps and records their starts and results; workers execute them. After a halting
+//! failure, a journal error or an interrupt, no new step starts, and the scheduler waits for the running
+//! ones.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::sync::mpsc::{self, Sender};
+use std::thread::{self, Scope};
+use std::time::{Duration, Instant};
+
+use machine::action::task::FailureCause;
+
+use crate::plan::apply::context::ApplyContext;
+use crate::plan::apply::execute::StepResult;
+use crate::plan::apply::log::{RunEvent, StepHistory};
+use crate::plan::apply::outcome::{PlanStepOutcome, StepSkipReason};
+use crate::plan::apply::shared::StepContext;
+use crate::plan::artefact::{PlanStep, StepWork};
+use crate::plan::error::{PlanError, StepError};
+use crate::plan::file::model::PlanFailurePolicy;
+use crate::plan::predict::StepTiming;
+
+/// How often to check for an interrupt while waiting.
+const POLL: Duration = Duration::from_millis(50);
+
+impl fmt::Display for StepSkipReason {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            StepSkipReason::Halted => f.write_str("the run was halted"),
+            StepSkipReason::Needs(need) => write!(f, "{need} is not done"),
+        }
+    }
+}
+
+#[derive(Debug, Default)]
+pub struct RunProgress {
+    pub steps: BTreeMap<String, StepHistory>,
+    /// Results of the steps that were not completed in this session.
+    pub outcomes: BTreeMap<String, PlanStepOutcome>,
+    /// The known reasons of the failures in `outcomes`.
+    pub causes: BTreeMap<String, FailureCause>,
+    /// Start and end time of each step, in seconds from the start of this session.
+    pub times: BTreeMap<String, (f64, f64)>,
+    pub observations: Vec<StepTiming>,
+    halted: bool,
+    interrupted: bool,
+}
+
+impl RunProgress {
+    pub fn new(history: BTreeMap<String, StepHistory>) -> Self {
+        Self { steps: history, ..Self::default() }
+    }
+}
+
+struct AttemptResult {
+    id: String,
+    attempt: u32,
+    began: f64,
+    seconds: f64,
+    outcome: Result<StepResult, StepError>,
+}
+
+/// Runs the steps in `chosen` that are not done, at most `parallel` at once.
+pub struct StepScheduler<'a> {
+    pub context: &'a ApplyContext<'a>,
+    pub shared: &'a StepContext<'a>,
+    pub chosen: &'a BTreeSet<String>,
+    pub begun: Instant,
+}
+
+impl StepScheduler<'_> {
+    /// Runs the selected steps, and keeps `progress` up to date.
+    pub fn run(&self, progress: &mut RunProgress) -> Result<(), PlanError> {
+        let (sender, results) = mpsc::channel::<AttemptResult>();
+        let mut error: Option<PlanError> = None;
+        thread::scope(|scope| {
+            let mut running = 0usize;
+            loop {
+                while error.is_none() && running < self.context.plan.content.parallel {
+                    let Some(step) = self.next(progress) else { break };
+                    match self.start_step(scope, &sender, step, 1, Duration::ZERO, progress) {
+                        Ok(()) => running += 1,
+                        Err(why) => error = Some(why),
+                    }
+                }
+                if running == 0 {
+                    break;
+                }
+                // `sender` is still alive, so `recv` cannot fail.
+                let Ok(result) = results.recv() else { break };
+                running -= 1;
+                match self.record_result(result, progress) {
+                    Ok(None) => {}
+                    Ok(Some((step, attempt, delay))) if error.is_none() => {
+                        match self.start_step(scope, &sender, step, attempt, delay, progress) {
+                            Ok(()) => running += 1,
+                            Err(why) => error = Some(why),
+                        }
+                    }
+                    Ok(Some(_)) => {}
+                    Err(why) => error = Some(why),
+                }
+            }
+        });
+        match error {
+            Some(error) => Err(error),
+            None if progress.interrupted || self.context.interrupt.is_set() => Err(PlanError::Interrupted),
+            None => {
+                self.mark_skipped(progress);
+                Ok(())
+            }
+        }
+    }
+
+    fn next(&self, progress: &RunProgress) -> Option<&PlanStep> {
+        if progress.halted || progress.interrupted || self.context.interrupt.is_set() {
+            return None;
+        }
+        self.context.plan.content.steps.iter().find(|step| {
+            self.chosen.contains(&step.id)
+                && !progress.times.contains_key(&step.id)
+                && !progress.outcomes.contains_key(&step.id)
+                && !is_done(progress, &step.id)
+                && self.unmet_dependency(progress, step).is_none()
+                && step.after.iter().all(|id| self.is_settled(progress, id))
+        })
+    }
+
+    /// True if the step has ended, or will not run because a dependency will not complete.
+    fn is_settled(&self, progress: &RunProgress, id: &str) -> bool {
+        let will_not_run = |step: &PlanStep| {
+            step.needs.iter().any(|need| !is_done(progress, need) && self.is_settled(progress, need))
+        };
+        is_done(progress, id)
+            || progress.outcomes.contains_key(id)
+            || !self.chosen.contains(id)
+            || self.context.plan.step(id).is_none_or(will_not_run)
+    }
+
+    /// Finds an unfinished dependency of `step`. Indirect dependencies are searched too, because a volatile
+    /// step must be repeated in each session even if the steps in between are done.
+    fn unmet_dependency<'s>(&'s self, progress: &RunProgress, step: &'s PlanStep) -> Option<&'s str> {
+        if let Some(need) = step.needs.iter().find(|need| !is_done(progress, need)) {
+            return Some(need);
+        }
+        let mut open: Vec<&str> = step.needs.iter().map(String::as_str).collect();
+        let mut seen: BTreeSet<&str> = BTreeSet::new();
+        while let Some(id) = open.pop() {
+            if self.chosen.contains(id) && !is_done(progress, id) {
+                return Some(id);
+            }
+            if seen.insert(id) {
+                let own = self.context.plan.step(id).map(|step| step.needs.as_slice()).unwrap_or_default();
+                open.extend(own.iter().map(String::as_str));
+            }
+        }
+        None
+    }
+
+    fn start_step<'scope, 'env: 'scope>(
+        &'env self,
+        scope: &'scope Scope<'scope, 'env>,
+        sender: &Sender<AttemptResult>,
+        step: &'env PlanStep,
+        attempt: u32,
+        delay: Duration,
+        progress: &mut RunProgress,
+    ) -> Result<(), PlanError> {
+        let in_doubt = attempt == 1 && progress.steps.get(&step.id).is_some_and(|history| history.in_doubt);
+        self.shared.append_event(&RunEvent::Intent { step: step.id.clone(), attempt, generation: None })?;
+        progress.times.insert(step.id.clone(), (self.begun.elapsed().as_secs_f64(), f64::NAN));
+        self.context.operator.step_started(step, attempt);
+        let sender = sender.clone();
+        let has_failed = |id: &str| progress.outcomes.contains_key(&format!("{}/{id}", step.component));
+        let instead = if let StepWork::Action(action) = &step.work {
+            action.triggered_fallback(has_failed)
+        } else {
+            None
+        };
+        scope.spawn(move || {
+            let outcome = if self.wait(delay) {
+                let begun = Instant::now();
+                let began = self.begun.elapsed().as_secs_f64();
+                let outcome = self.shared.execute_step(step, instead.as_ref(), attempt, in_doubt);
+                (began, begun.elapsed().as_secs_f64(), outcome)
+            } else {
+                (self.begun.elapsed().as_secs_f64(), 0.0, Err(StepError::Interrupted))
+            };
+            let (began, seconds, outcome) = outcome;
+            // Sending can fail only if the scheduling loop panicked, since it waits for every worker.
+            let _ = sender.send(AttemptResult { id: step.id.clone(), attempt, began, seconds, outcome });
+        });
+        Ok(())
+    }
+
+    /// Sleeps for `delay`; returns false if the run was interrupted.
+    fn wait(&self, delay: Duration) -> bool {
+        let begun = Instant::now();
+        while begun.elapsed() < delay && !self.context.interrupt.is_set() {
+            thread::sleep(POLL.min(delay.saturating_sub(begun.elapsed())));
+        }
+        !self.context.interrupt.is_set()
+    }
+
+    /// Records a step's result. If a retry is due, returns the step, attempt number and delay.
+    fn record_result(
+        &self,
+        result: AttemptResult,
+        progress: &mut RunProgress,
+    ) -> Result<Option<(&PlanStep, u32, Duration)>, PlanError> {
+        let Some(step) = self.context.plan.step(&result.id) else { return Ok(None) };
+        let AttemptResult { id, attempt, began, seconds, outcome } = result;
+        progress.times.insert(id.clone(), (began, began + seconds));
+        match outcome {
+            Ok(StepResult { completion: how, observation }) => {
+                let line =
+                    RunEvent::Done { step: id.clone(), how, seconds, observation: observation.clone() };
+                self.shared.append_event(&line)?;
+                progress.observations.extend(observation);
+                let history = progress.steps.entry(id).or_default();
+                (history.done, history.in_doubt, history.last_error) = (Some((how, seconds)), false, None);
+                history.attempts = attempt;
+                self.context.operator.step_finished(step, &PlanStepOutcome::Done(how), seconds);
+                Ok(None)
+            }
+            Err(StepError::Interrupted) => {
+                progress.interrupted = true;
+                Ok(None)
+            }
+            Err(StepError::Failed { why, needs_person, cause }) => {
+                // A step that needs the user stays in doubt, so that the next run asks again.
+                if !needs_person {
+                    let line = RunEvent::Failed { step: id.clone(), attempt, seconds, why: why.clone() };
+                    self.shared.append_event(&line)?;
+                }
+                let history = progress.steps.entry(id.clone()).or_default();
+                (history.attempts, history.last_error) = (attempt, Some(why.clone()));
+                history.failed_seconds += seconds;
+                let ending =
+                    if needs_person { PlanStepOutcome::Waiting(why) } else { PlanStepOutcome::Failed(why) };
+                self.context.operator.step_finished(step, &ending, seconds);
+                if !needs_person && attempt <= step.retries && !progress.halted {
+                    let doubled = step.retry_delay_seconds << (attempt - 1).min(10);
+                    return Ok(Some((step, attempt + 1, Duration::from_secs(doubled))));
+                }
+                progress.causes.extend(cause.map(|cause| (id.clone(), cause)));
+                progress.outcomes.insert(id, ending);
+                progress.halted |= step.on_failure != PlanFailurePolicy::Continue;
+                Ok(None)
+            }
+        }
+    }
+
+    /// Records a reason for every selected step that was not run.
+    fn mark_skipped(&self, progress: &mut RunProgress) {
+        for step in &self.context.plan.content.steps {
+            if !self.chosen.contains(&step.id)
+                || is_done(progress, &step.id)
+                || progress.outcomes.contains_key(&step.id)
+            {
+                continue;
+            }
+            let unmet = self.unmet_dependency(progress, step);
+            let why = unmet.map_or(StepSkipReason::Halted, |need| StepSkipReason::Needs(need.to_owned()));
+            progress.outcomes.insert(step.id.clone(), PlanStepOutcome::Skipped(why));
+        }
+    }
+}
+
+/// Whether the step is done. The effects of a volatile step end with its session.
+pub fn is_done(progress: &RunProgress, id: &str) -> bool {
+    progress.steps.get(id).is_some_and(|history| history.done.is_some())
+}
+
+/// Whether the effects of the step end with the session.
+pub fn is_volatile(step: &PlanStep) -> bool {
+    matches!(&step.work, StepWork::Action(action) if action.volatile)
+}

@@ -1,0 +1,147 @@
+//! Decides where the contents of a snapshot go on a machine that is rebuilt.
+//!
+//! Nothing is restored to a surviving file system, because its data is newer. A bind-mounted directory is restored only
+//! once. A volume that was saved as a disk goes into the new volume.
+
+use std::path::Path;
+
+use database::resident;
+use engine::browse::directory::DirectoryReader;
+use engine::repo::snapshot::Snapshot;
+use engine::repo::snapshot::attachment::{Attachment, KIND_DATABASE};
+use engine::restore::options::literal_pattern;
+use machine::action::{ActionOperation, PlanAction, RestoreStage};
+use machine::rebuild::hardware::HardwareComparison;
+
+use crate::plan::artefact::{PlanStep, StepWork};
+use crate::plan::build::BuildContext;
+use crate::plan::build::component::ComponentContext;
+use crate::plan::build::machine_plan::MachinePlan;
+use crate::plan::file::model::ComponentSpec;
+use crate::plan::files::{entry_at, reading};
+
+/// Whether the database of `dump` is on a file system that has survived.
+pub fn has_survived(dump: &Attachment, hardware: &HardwareComparison) -> bool {
+    resident::directory(dump)
+        .or(dump.details.get("path").map(String::as_str))
+        .is_some_and(|path| hardware.is_on_surviving_fs(path))
+}
+
+/// `component` without what must not be restored; `None` if nothing is left.
+pub fn without_surviving(
+    context: &BuildContext<'_>,
+    machine: &MachinePlan,
+    snapshot: &Snapshot,
+    component: &ComponentSpec,
+) -> Option<ComponentSpec> {
+    let (mut component, hardware) = (component.clone(), &machine.hardware);
+    if component.kind == "databases" && !hardware.kept.is_empty() {
+        let dumps = snapshot
+            .attachments
+            .iter()
+            .filter(|one| one.kind == KIND_DATABASE && component.selects(|name| name == one.name));
+        let (kept, lost): (Vec<&Attachment>, Vec<&Attachment>) =
+            dumps.partition(|dump| has_survived(dump, hardware));
+        if !kept.is_empty() {
+            component.only = lost.iter().map(|dump| dump.name.clone()).collect();
+            return (!lost.is_empty()).then_some(component);
+        }
+    }
+    if !is_in_place(&component) || machine.mount_points.is_empty() {
+        return Some(component);
+    }
+    let reading = reading(context.indexed, context.interrupt);
+    let is_asked = |path: &str| {
+        component.paths.is_empty() || component.paths.iter().any(|own| Path::new(path).starts_with(&**own))
+    };
+    let is_filled = |path: &str| {
+        let directory = entry_at(&reading, snapshot, path.as_ref())
+            .and_then(|entry| DirectoryReader::open(&reading, b"", &entry.chunks).ok());
+        is_asked(path)
+            && directory
+                .is_some_and(|directory| directory.entries_from(b"", 1).is_ok_and(|first| !first.is_empty()))
+    };
+    let bind_targets =
+        machine.bind_mounts.iter().filter(|bind| is_filled(&bind.source)).map(|bind| &bind.target);
+    let skipped_dirs: Vec<&String> =
+        bind_targets.chain(&hardware.kept).filter(|point| is_filled(point)).collect();
+    component.exclude.extend(
+        skipped_dirs.into_iter().flat_map(|point| exclude_patterns_below(point, &machine.mount_points)),
+    );
+    let is_there = |path: &Path| {
+        hardware.is_on_surviving_fs(path)
+            && !machine.mount_points.iter().any(|point| Path::new(point).starts_with(path))
+    };
+    let is_skipped = |path: &Path| is_there(path) || path.starts_with("/dev");
+    (component.paths.is_empty() || !component.paths.iter().all(|path| is_skipped(path))).then(|| {
+        component.paths.retain(|path| !is_skipped(path));
+        component
+    })
+}
+
+fn is_in_place(component: &ComponentSpec) -> bool {
+    component.kind == "files"
+        && component.from.is_none()
+        && component.to.as_deref().is_none_or(|to| to == "/")
+}
+
+/// Exclude patterns for everything below `top`, except on the file systems that are mounted at `points`.
+fn exclude_patterns_below(top: &str, points: &[String]) -> Vec<String> {
+    let inner = || points.iter().map(Path::new).filter(|point| point.starts_with(top));
+    let outermost = inner().filter(|point| !inner().any(|other| other != *point && point.starts_with(other)));
+    let mount_ancestors: Vec<&Path> =
+        outermost.flat_map(|point| point.ancestors().take_while(|path| *path != Path::new(top))).collect();
+    let closed = mount_ancestors.iter().filter_map(|way| way.parent()).chain([Path::new(top)]);
+    closed
+        .map(|path| format!("{}/*", literal_pattern(path)))
+        .chain(mount_ancestors.iter().map(|way| format!("!{}", literal_pattern(way))))
+        .collect()
+}
+
+/// The steps that restore the volumes which `snapshot` contains as disk images.
+pub fn volume_steps(
+    context: &BuildContext<'_>,
+    machine: &MachinePlan,
+    snapshot: &Snapshot,
+    within: &ComponentContext<'_>,
+) -> Vec<PlanStep> {
+    let reading = reading(context.indexed, context.interrupt);
+    let is_saved = |name: &&String| {
+        within.component.paths.iter().any(|path| Path::new(name).starts_with(&**path))
+            && entry_at(&reading, snapshot, name.as_ref()).is_some_and(|entry| entry.is_disk())
+    };
+    let mut steps = Vec::new();
+    for device in machine.unmounted.iter().filter(|_| is_in_place(within.component)) {
+        if let Some(path) = device.names.iter().find(is_saved) {
+            let operation = ActionOperation::RestoreDisk { path: path.clone(), node: device.node.clone() };
+            let action = PlanAction::new(
+                format!("disk:{path}"),
+                format!("restore {path}"),
+                RestoreStage::Files,
+                operation,
+            );
+            steps.push(within.action(action, within.after.clone()));
+        }
+    }
+    steps
+}
+
+/// The path and the new node of the disk that `step` restores.
+pub fn disk_of(step: &PlanStep) -> Option<(&String, &String)> {
+    let StepWork::Action(action) = &step.work else { return None };
+    let ActionOperation::RestoreDisk { path, node } = &action.operation else { return None };
+    Some((path, node))
+}
+
+/// Warnings about the new devices that none of `steps` fills.
+pub fn empty_device_warnings(machine: &MachinePlan, steps: &[PlanStep]) -> Vec<String> {
+    let empty = machine
+        .unmounted
+        .iter()
+        .filter(|device| steps.iter().filter_map(disk_of).all(|(_, node)| *node != device.node));
+    empty
+        .map(|device| {
+            format!("{} comes back empty: it was not mounted, and not saved as a disk", device.names[0])
+        })
+        .collect()
+}

@@ -1,0 +1,88 @@
+//! Finds the file systems that a rebuild creates but that no snapshot in the plan has files for.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use engine::browse::browse_context::{read_error, root_of};
+use engine::repo::read::IndexedRepository;
+use engine::repo::snapshot::Snapshot;
+use machine::coverage::{BackupScope, EMPTY_MOUNTS_KEY, MountCoverage, nested_subvolumes};
+
+use crate::plan::artefact::{PlanStep, StepWork};
+use crate::plan::build::BuildContext;
+use crate::plan::build::machine_plan::MachinePlan;
+use crate::plan::error::PlanError;
+
+/// The file systems that stay empty.
+#[derive(Debug, Default)]
+pub struct EmptyFileSystems {
+    pub warnings: Vec<String>,
+    /// How many of them were not deliberately excluded.
+    pub missing: u64,
+}
+
+/// The sources and exclusion rules of the backup that made `snapshot`.
+pub fn scope_of(indexed: &IndexedRepository, snapshot: &Snapshot) -> Result<BackupScope, PlanError> {
+    let (_, left_out) =
+        indexed.read_directory(&root_of(snapshot)?).map_err(|error| read_error(b"", error))?;
+    let spared = snapshot.attachments.iter().filter_map(|one| one.details.get(EMPTY_MOUNTS_KEY));
+    let spared = spared.flat_map(|all| all.lines()).map(str::to_owned).collect();
+    Ok(BackupScope {
+        sources: snapshot.source_paths(),
+        rules: left_out.rules.unwrap_or_default(),
+        empty_mounts: spared,
+    })
+}
+
+/// Finds the file systems that stay empty. Those not deliberately excluded are recorded in the step that restores `/`,
+/// which makes that step incomplete.
+pub fn mark_empty(
+    context: &BuildContext<'_>,
+    machine: &MachinePlan,
+    snapshots: &BTreeMap<String, Snapshot>,
+    steps: &mut [PlanStep],
+) -> Result<EmptyFileSystems, PlanError> {
+    let Some(state) = machine.state.as_ref().filter(|_| !machine.mount_points.is_empty()) else {
+        return Ok(EmptyFileSystems::default());
+    };
+    let (mut fates, mut whole) = (BTreeMap::new(), None);
+    for step in steps {
+        let snapshot = snapshots.values().find(|snapshot| snapshot.id == step.snapshot);
+        let (StepWork::Files(files), Some(snapshot)) = (&mut step.work, snapshot) else { continue };
+        let scope = scope_of(context.indexed, snapshot)?;
+        let is_moved = files.from.is_some() || files.to != "/";
+        for (point, fate) in scope.mount_coverage(&state.storage) {
+            let fate = match is_moved {
+                false => fate,
+                true if Path::new(&files.to) == Path::new(&point) => MountCoverage::Saved,
+                true => continue,
+            };
+            fates.entry(point).and_modify(|best: &mut MountCoverage| *best = fate.min(*best)).or_insert(fate);
+        }
+        if scope.is_whole_machine() && !is_moved {
+            whole = Some(files);
+        }
+    }
+    let (Some(whole), mut empty) = (whole, EmptyFileSystems::default()) else {
+        return Ok(EmptyFileSystems::default());
+    };
+    for point in machine.mount_points.iter().chain(&nested_subvolumes(&state.storage)) {
+        let why = match fates.get(point.as_str()) {
+            None | Some(MountCoverage::Saved) => continue,
+            Some(MountCoverage::Excluded) => {
+                empty.warnings.push(format!("{point} comes back empty: the backup has excluded it"));
+                continue;
+            }
+            Some(MountCoverage::NotCrossed) => {
+                "it is a file system of its own, which the backup has left out"
+            }
+            Some(MountCoverage::Unmounted) => "it was not mounted during the backup",
+        };
+        empty.warnings.push(format!(
+            "{point} comes back empty: {why}; if another snapshot has it, add a component of kind files for that"
+        ));
+        empty.missing += 1;
+        whole.unfilled.push(point.clone());
+    }
+    Ok(empty)
+}

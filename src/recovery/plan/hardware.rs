@@ -1,0 +1,92 @@
+//! Inspects the target machine of a rebuild: its network interfaces, other disks, firmware and tools.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::Path;
+use std::time::Duration;
+
+use engine::base::monitor::Interrupt;
+use engine::sys::command::{ChildInput, Invocation};
+use engine::sys::disk;
+use machine::capture;
+use machine::parse::lsblk::parse_blkid;
+use machine::programs::PATH;
+use machine::rebuild::hardware::{TargetInterface, TargetMachine};
+use machine::rebuild::survivors::DeviceSignature;
+
+/// Generous, because a failing disk responds slowly.
+const TIME_LIMIT: Duration = Duration::from_secs(120);
+
+/// `nodes` are the device nodes of the disks to overwrite; empty if all targets are images.
+pub fn detect_hardware(nodes: BTreeMap<String, String>, interrupt: &Interrupt) -> TargetMachine {
+    let help = [("xfs", "mkfs.xfs 2>&1"), ("btrfs", "{ mkfs.btrfs -O list-all; mkfs.btrfs --help; } 2>&1")];
+    let mkfs_help = help.map(|(kind, script)| (kind.to_owned(), output(Invocation::shell(script)))).into();
+    if nodes.is_empty() {
+        return TargetMachine { mkfs_help, ..TargetMachine::default() };
+    }
+    let (overwritten, contents) =
+        signatures().into_iter().partition(|one| nodes.values().any(|node| *node == one.disk));
+    TargetMachine {
+        nodes,
+        interfaces: network_interfaces(interrupt),
+        signatures: contents,
+        overwritten,
+        has_secure_boot: capture::current_boot(interrupt).secure_boot == Some(true),
+        mkfs_help,
+    }
+}
+
+fn output(invocation: Invocation) -> String {
+    invocation
+        .variable("PATH", PATH)
+        .with_timeout(TIME_LIMIT)
+        .run(ChildInput::Nothing, None)
+        .map(|finished| finished.text())
+        .unwrap_or_default()
+}
+
+/// What the disks and their partitions hold.
+pub fn signatures() -> Vec<DeviceSignature> {
+    let mut all = Vec::new();
+    for disk in disk::disks().unwrap_or_default() {
+        let nodes = [&disk.name].into_iter().chain(&disk.partitions).map(|name| format!("/dev/{name}"));
+        let words = ["-c", "/dev/null", "-o", "export"].map(str::to_owned).into_iter().chain(nodes);
+        let found = parse_blkid(&output(Invocation::new("blkid", words))).into_values();
+        all.extend(found.filter_map(|mut tags| {
+            Some(DeviceSignature {
+                disk: disk.path.clone(),
+                serial: disk.serial.clone(),
+                uuid: tags.remove("UUID")?,
+            })
+        }));
+    }
+    all
+}
+
+/// The network interfaces in slot order. USB interfaces come last, because a server's management controller appears as
+/// one with an active link.
+pub fn network_interfaces(interrupt: &Interrupt) -> Vec<TargetInterface> {
+    let network = capture::network_summary(interrupt);
+    let interface = |dir: &Path| {
+        let read = |name: &str| fs::read_to_string(dir.join(name)).ok().map(|text| text.trim().to_owned());
+        let last = |path: &Path| Some(path.file_name()?.to_str()?.to_owned());
+        let device =
+            dir.join("device").canonicalize().ok().filter(|_| read("type").as_deref() == Some("1"))?;
+        let interface = TargetInterface {
+            name: last(dir)?,
+            mac: read("bonding_slave/perm_hwaddr").or_else(|| read("address"))?,
+            driver: device.join("driver").read_link().ok().and_then(|path| last(&path)),
+            has_link: read("carrier").map(|state| state == "1"),
+            subnets: network.subnets(&last(dir)?),
+        };
+        Some(((device.to_string_lossy().contains("/usb"), device, interface.name.clone()), interface))
+    };
+    let mut all: Vec<_> = fs::read_dir("/sys/class/net")
+        .into_iter()
+        .flatten()
+        .flatten()
+        .filter_map(|entry| interface(&entry.path()))
+        .collect();
+    all.sort_by(|(one, _), (other, _)| one.cmp(other));
+    all.into_iter().map(|(_, interface)| interface).collect()
+}

@@ -1,0 +1,331 @@
+//! Evaluates a recovery: compares the restored files, and turns the record of a plan's run into findings.
+
+use std::collections::BTreeMap;
+
+use engine::base::monitor::MonitorEvent;
+use engine::base::time::Timestamp;
+use engine::browse::browse_context::BrowseContext;
+use engine::repo::snapshot::attachment::dumps_in_instant;
+use engine::repo::snapshot::listing;
+use engine::repo::tree::live_servers::{DumpTarget, without_dump};
+use engine::restore::options::literal_pattern;
+use engine::restore::plan::owners::OwnerResolver;
+use engine::restore::repository::{RepositorySource, origin_of};
+use engine::sys::error::show_path;
+use engine::sys::parallel;
+use engine::sys::process;
+use engine::text::format::counted;
+use machine::action::task::{DumpTask, FailureCause, LoadTask};
+
+use crate::plan::apply::context::ApplyOptions;
+use crate::plan::apply::record::{PlanStepState, RunRecord, StepRecord};
+use crate::plan::apply::{self, apply};
+use crate::plan::artefact::{BuiltPlan, FilesStep, PlanStep, StepWork};
+use crate::plan::error::PlanError;
+use crate::plan::file::model::TargetKind;
+use crate::plan::files;
+use crate::rescue::compare::{CompareSummary, RestoredTree, compare};
+use crate::rescue::context::RescueContext;
+use crate::rescue::error::RescueError;
+use crate::rescue::project::steps::EXAMINE;
+use crate::rescue::record::{
+    FILES, FindingCause, JobRecovery, RecoveryFinding, RecoveryVerdict, dump_check_name,
+};
+use crate::rescue::state::DumpKey;
+
+/// Metadata that is never compared.
+pub const NEVER_COMPARED: &str = "access times, inode flags and hard links";
+
+/// Parts of a server database that are never compared with its dump.
+const NOT_COMPARED: &str = "views, functions, triggers and privileges";
+/// Appended when a database's rows were counted but not compared.
+const ONLY_COUNTED: &str = "(only its tables and row counts were compared)";
+
+pub fn data_age_seconds(rehearsal: &JobRecovery, now: Timestamp) -> u64 {
+    let oldest = rehearsal.snapshots.iter().map(|tested| tested.time.seconds).min();
+    oldest.map_or(0, |time| now.seconds.saturating_sub(time).max(0) as u64)
+}
+
+pub fn apply_plan(
+    context: &RescueContext<'_>,
+    plan: &BuiltPlan,
+    options: &ApplyOptions,
+) -> Result<RunRecord, RescueError> {
+    let run = apply::context::ApplyContext {
+        plan,
+        options,
+        indexed: context.indexed,
+        state_dir: context.scratch,
+        safeguards: context.safeguards,
+        operator: context.operator,
+        monitor: context.monitor,
+        interrupt: context.interrupt,
+        clock: context.clock,
+        host: context.host,
+    };
+    Ok(apply(&run, None)?)
+}
+
+/// Compares the files that `step` restored.
+pub fn compare_restored_files(
+    context: &RescueContext<'_>,
+    plan: &BuiltPlan,
+    (step, files): (&PlanStep, &FilesStep),
+    record: Option<&StepRecord>,
+    rehearsal: &mut JobRecovery,
+) -> Result<(), RescueError> {
+    context.monitor.event(MonitorEvent::Stage("comparing"));
+    let repository = context.indexed.repository();
+    let found = listing::find(repository.client(), repository.keyring(), &step.snapshot.to_string());
+    let snapshot = found.map_err(PlanError::Snapshot)?;
+    let root = &plan.content.target.root;
+    let mut options = files::options(root, files, context.scratch, context.indexed);
+    if plan.content.target.kind == TargetKind::RunningSystem {
+        let source = RepositorySource::new(context.indexed).map_err(PlanError::from)?;
+        let origin = origin_of(&snapshot).map_err(PlanError::from)?;
+        files::configure_owners(root, &source, &origin, &mut options).map_err(PlanError::Inspect)?;
+    }
+    let part = RestoredTree {
+        snapshot: &snapshot,
+        from: files.from.as_deref(),
+        paths: &files.paths,
+        root: files::directory(root, files),
+        exclude: &files.exclude,
+        sample: files.sample,
+        is_root: process::is_root(),
+        has_devices: files::supports_devices(root.as_ref()).map_err(PlanError::Inspect)?,
+        owners: OwnerResolver::new(&options.owners),
+        withheld: context.safeguards.trust_for_files(context.indexed, &snapshot, files).withheld(),
+    };
+    let (monitor, interrupt) = (context.monitor, context.interrupt);
+    let reading =
+        BrowseContext { repository: context.indexed, monitor, interrupt, threads: parallel::workers(0) };
+    let compared = compare(&reading, &part)?;
+    if let Some(why) = record.and_then(|record| record.why.as_deref()) {
+        let verdict =
+            if compared.different.count > 0 { RecoveryVerdict::Damage } else { RecoveryVerdict::Partial };
+        rehearsal.report(verdict, FILES, step.title.clone(), why);
+    }
+    // An excluded path that another step restores is compared by that step, so do not list it.
+    let others = plan.content.steps.iter().filter_map(|other| match &other.work {
+        StepWork::Files(files) if other.id != step.id => Some(files.paths.iter().chain(&files.from)),
+        _ => None,
+    });
+    let elsewhere: Vec<String> = others.flatten().map(|path| literal_pattern(&path.0)).collect();
+    let mut patterns: Vec<&str> = Vec::new();
+    for pattern in files.exclude.iter().map(String::as_str).filter(|it| *it != "/.lifeboat") {
+        if !patterns.contains(&pattern)
+            && !elsewhere.iter().any(|other| other == pattern.trim_end_matches("/*"))
+        {
+            patterns.push(pattern);
+        }
+    }
+    rehearsal.exclude(&patterns);
+    record_comparison(&part, compared, rehearsal);
+    Ok(())
+}
+
+/// Adds the result of a comparison.
+pub fn record_comparison(part: &RestoredTree<'_>, compared: CompareSummary, rehearsal: &mut JobRecovery) {
+    if !part.is_root {
+        rehearsal.not_compared.push("owners and extended attributes, which only root restores".into());
+    }
+    if part.is_root && !part.owners.restores_owners() {
+        rehearsal.not_compared.push("owners, which the plan does not restore".into());
+    }
+    rehearsal.register_check(FILES);
+    rehearsal.compared.files += compared.files;
+    rehearsal.compared.bytes += compared.bytes;
+    rehearsal.compared.entries += compared.entries;
+    if compared.refused_devices > 0 {
+        let left = counted(compared.refused_devices, "device node", "device nodes");
+        rehearsal.not_compared.push(format!("{left}, which cannot be created here"));
+    }
+    if compared.unsampled > 0 {
+        let left = counted(compared.unsampled, "file", "files");
+        rehearsal.not_compared.push(format!("{left} outside the sample, so the recovery time means nothing"));
+        rehearsal.is_sample = true;
+    }
+    let dumps = part.snapshot.attachments.iter().filter_map(|one| {
+        Some(DumpTarget { engine: one.engine()?, host: one.details.get("host").map(String::as_str) })
+    });
+    let is_instant = dumps_in_instant(&part.snapshot.attachments).is_some();
+    for server in
+        without_dump(&compared.live_servers, &dumps.collect::<Vec<_>>()).into_iter().filter(|_| !is_instant)
+    {
+        rehearsal.not_compared.push(format!(
+            "the database in {}: its files were copied while {} was running, so it may not start, and this \
+             snapshot has no dump for it",
+            show_path(&server.path),
+            server.family
+        ));
+    }
+    for (verdict, found) in
+        [(RecoveryVerdict::Damage, compared.different), (RecoveryVerdict::Partial, compared.incomplete)]
+    {
+        rehearsal.more_findings += found.count - found.named.len() as u64;
+        for (path, why) in found.named {
+            // A missing disk is listed by the snapshot, and found again by the comparison.
+            let finding = RecoveryFinding::of_path(verdict, &path, why);
+            if !rehearsal
+                .findings
+                .iter()
+                .any(|step_record| step_record.verdict == verdict && step_record.subject == finding.subject)
+            {
+                rehearsal.add_finding(finding);
+            }
+        }
+    }
+}
+
+pub fn record_times(record: &RunRecord, rehearsal: &mut JobRecovery) {
+    rehearsal.machine_seconds = record.machine_seconds;
+    rehearsal.waited_seconds = record.waited_seconds + record.warm_up_seconds;
+    rehearsal.rto_seconds = rehearsal.machine_seconds + rehearsal.waited_seconds;
+}
+
+/// Evaluates all steps except the file restores, and records the times.
+pub fn evaluate_run(plan: &BuiltPlan, record: &RunRecord, rehearsal: &mut JobRecovery) {
+    record_times(record, rehearsal);
+    for (step, step_record) in plan.content.steps.iter().zip(&record.steps) {
+        match &step.work {
+            _ if !rehearsal.uses(step.snapshot) || step.dump().is_some() => {}
+            StepWork::Files(_) => {}
+            // A drill turns these into the results of its project's databases.
+            StepWork::Action(action) if action.id == EXAMINE => {}
+            _ if step_record.is_done() => rehearsal.register_check(&step.id),
+            work => {
+                let has_failed =
+                    matches!(work, StepWork::Verify(_)) && step_record.state == PlanStepState::Failed;
+                let verdict = if has_failed { RecoveryVerdict::Damage } else { RecoveryVerdict::Partial };
+                let finding =
+                    RecoveryFinding::new(verdict, &step.id, &step.title, failure_reason(step_record));
+                rehearsal.add_finding(finding.not_checked(step_record.state != PlanStepState::Failed));
+            }
+        }
+    }
+    evaluate_dumps(plan, record, rehearsal);
+}
+
+pub fn evaluate_dumps(plan: &BuiltPlan, record: &RunRecord, rehearsal: &mut JobRecovery) {
+    for ((snapshot, dump), steps) in by_dump(plan, record) {
+        if rehearsal.uses(snapshot) {
+            if steps.iter().all(|one| one.record.is_done()) {
+                count_loaded(&dump, &steps, plan.content.target.kind == TargetKind::BareMetal, rehearsal);
+            } else {
+                report_failed_load(plan, &dump, &steps, rehearsal);
+            }
+        }
+    }
+}
+
+/// A step that works on a dump, with its result.
+pub struct DumpStepResult<'a> {
+    pub step: &'a PlanStep,
+    pub task: &'a LoadTask,
+    pub record: &'a StepRecord,
+}
+
+/// The steps of `plan` that work on each dump.
+pub fn by_dump<'a>(plan: &'a BuiltPlan, record: &'a RunRecord) -> BTreeMap<DumpKey, Vec<DumpStepResult<'a>>> {
+    let mut dumps: BTreeMap<DumpKey, Vec<DumpStepResult<'a>>> = BTreeMap::new();
+    for (step, record) in plan.content.steps.iter().zip(&record.steps) {
+        let Some(DumpTask { name, task }) = step.dump() else { continue };
+        dumps.entry((step.snapshot, name.clone())).or_default().push(DumpStepResult { step, task, record });
+    }
+    dumps
+}
+
+/// Reports the steps of `dump` that failed; the other unfinished ones are merely blocked by them.
+fn report_failed_load(
+    plan: &BuiltPlan,
+    dump: &str,
+    steps: &[DumpStepResult<'_>],
+    rehearsal: &mut JobRecovery,
+) {
+    let mut open: Vec<&DumpStepResult<'_>> =
+        steps.iter().filter(|one| one.record.state == PlanStepState::Failed).collect();
+    if open.is_empty() {
+        open.extend(steps.iter().find(|one| !one.record.is_done()));
+    }
+    rehearsal.not_compared.push(dump_check_name(dump));
+    // On a running system, a load may fail because of existing data, so only a failed comparison shows that
+    // the dump is damaged.
+    let is_real = plan.content.target.kind == TargetKind::RunningSystem;
+    for DumpStepResult { step, task, record } in open {
+        let has_not_run = record.state != PlanStepState::Failed
+            || **task == LoadTask::StartServer
+            || matches!(
+                record.cause,
+                Some(
+                    FailureCause::ClientTooOld | FailureCause::MissingExtension | FailureCause::NotInstalled
+                )
+            );
+        let is_environmental = has_not_run
+            || is_real && (!task.is_verification() || record.cause == Some(FailureCause::StatementsFailed));
+        let verdict = if is_environmental { RecoveryVerdict::Partial } else { RecoveryVerdict::Damage };
+        let snapshot = step.snapshot;
+        let problem = match task {
+            _ if record.cause == Some(FailureCause::Exists) => {
+                FindingCause::DatabaseExists { snapshot, absent: Vec::new() }
+            }
+            _ if record.cause == Some(FailureCause::NotInstalled) => FindingCause::NotInstalled,
+            LoadTask::Tablespaces => FindingCause::Tablespaces,
+            LoadTask::Load(name)
+            | LoadTask::Verify(name)
+            | LoadTask::Trial(name)
+            | LoadTask::Finalize(name)
+            | LoadTask::StoredPrograms(name) => {
+                FindingCause::Absent { snapshot, databases: vec![name.clone()] }
+            }
+            _ => FindingCause::Other,
+        };
+        let why = format!("{}: {}", step.title, failure_reason(record));
+        rehearsal.add_finding(
+            RecoveryFinding::of_dump(verdict, dump, why).with_cause(problem).not_checked(has_not_run),
+        );
+    }
+}
+
+/// Adds what was compared of `dump`, all of whose steps are done. In a rebuild, a dump that is loaded in one piece
+/// always becomes a file.
+fn count_loaded(dump: &str, steps: &[DumpStepResult<'_>], is_rebuild: bool, rehearsal: &mut JobRecovery) {
+    let check = dump_check_name(dump);
+    let has = |is: fn(&LoadTask) -> bool| steps.iter().any(|one| is(one.task));
+    let mut actions = steps.iter().filter_map(|one| match &one.step.work {
+        StepWork::Action(action) => Some((one.task, action)),
+        _ => None,
+    });
+    let reached = actions.clone().filter_map(|(_, action)| action.reaches.as_ref());
+    rehearsal.points_in_time.extend(reached.map(|what| format!("{dump} was recovered to {what}")));
+    if has(LoadTask::is_verification) {
+        rehearsal.compared.databases += 1;
+        let has_rows = actions.clone().any(|(_, action)| action.compares_contents());
+        rehearsal.compared.rows += actions.filter_map(|(_, action)| action.rows).sum::<u64>();
+        rehearsal.not_compared.push(describe_uncompared(&check, has_rows));
+    } else if has(|task| *task == LoadTask::LoadWhole)
+        && (is_rebuild
+            || has(|task| *task == LoadTask::StartServer)
+            || actions.any(|(_, action)| action.writes.is_some()))
+    {
+        // A database that becomes files is compared as it is loaded.
+        rehearsal.compared.databases += 1;
+    } else if has(|task| matches!(task, LoadTask::LoadWhole | LoadTask::Load(_))) {
+        rehearsal.not_compared.push(format!("{check}: it was loaded; its dump has no results to compare"));
+        return rehearsal.skip(check, "it only had to load");
+    }
+    rehearsal.register_check(&check);
+}
+
+/// Describes which parts of a database were not compared, prefixed with `check`.
+pub fn describe_uncompared(check: &str, has_rows: bool) -> String {
+    if has_rows {
+        format!("{check}: {NOT_COMPARED}")
+    } else {
+        format!("{check}: values in its rows, {NOT_COMPARED} {ONLY_COUNTED}")
+    }
+}
+
+fn failure_reason(step_record: &StepRecord) -> String {
+    step_record.why.clone().unwrap_or_else(|| step_record.state.to_string())
+}

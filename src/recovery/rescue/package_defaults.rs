@@ -1,0 +1,62 @@
+//! Adjusts the defaults of newly installed packages to match the lost machine.
+//!
+//! Restoring files only adds and overwrites. It neither disables a package's default site, nor initialises a database
+//! server in a relocated data directory.
+
+use std::path::{Path, PathBuf};
+
+use database::resident::ResidentServer;
+use engine::browse::browse_context::BrowseContext;
+use engine::browse::error::BrowseError;
+use engine::repo::snapshot::Snapshot;
+use engine::repo::tree::EntryKind;
+use machine::action::{CommandLine, PlanAction, RestoreStage};
+
+use crate::plan::file::model::ComponentSpec;
+use crate::rescue::servers::list_entries;
+
+const UNLINK: &str = r#"for link; do [ ! -L "$link" ] || rm -- "$link" || exit; done"#;
+
+/// The step for the running system that follows the files of `part`, if there is anything to adapt.
+pub fn adapt_defaults_step(
+    reading: &BrowseContext<'_>,
+    part: &Snapshot,
+) -> Result<Option<ComponentSpec>, BrowseError> {
+    let servers = part.attachments.iter().filter_map(|dump| ResidentServer::of(dump, "/"));
+    let mut calls: Vec<Vec<String>> = servers.map(|server| server.init_command()).collect();
+    let links = disabled_links(reading, part)?;
+    if !links.is_empty() {
+        let links = links.iter().map(|link| link.to_string_lossy().into_owned());
+        calls.insert(0, ["sh", "-c", UNLINK, "sh"].map(str::to_owned).into_iter().chain(links).collect());
+    }
+    let calls: Vec<CommandLine> = calls.into_iter().map(CommandLine::new).collect();
+    let title = "switch off the sites and modules that were off, and make missing database servers";
+    Ok((!calls.is_empty()).then(|| ComponentSpec {
+        snapshot: Some(part.id.to_string()),
+        action: Some(PlanAction::new("adapt", title, RestoreStage::Services, calls)),
+        ..ComponentSpec::new("command", None::<&str>)
+    }))
+}
+
+/// The links that would enable what `part` has in a folder such as /etc/nginx/sites-available, but not in `sites-enabled`.
+fn disabled_links(reading: &BrowseContext<'_>, part: &Snapshot) -> Result<Vec<PathBuf>, BrowseError> {
+    let folders = |path: &Path| -> Result<Vec<PathBuf>, BrowseError> {
+        let entries = list_entries(reading, part, path)?.into_iter();
+        Ok(entries.filter(|(_, kind)| *kind == EntryKind::Dir).map(|(path, _)| path).collect())
+    };
+    let (sources, mut links) = (part.source_paths(), Vec::new());
+    for program in folders("/etc".as_ref())? {
+        for enabled in folders(&program)? {
+            let is_whole = sources.iter().any(|source| enabled.starts_with(source));
+            let stem = enabled.to_str().and_then(|path| path.strip_suffix("-enabled")).filter(|_| is_whole);
+            let Some(stem) = stem else { continue };
+            let (on, all) = (
+                list_entries(reading, part, &enabled)?,
+                list_entries(reading, part, format!("{stem}-available").as_ref())?,
+            );
+            let possible = all.iter().filter_map(|(path, _)| Some(enabled.join(path.file_name()?)));
+            links.extend(possible.filter(|link| on.iter().all(|(path, _)| path != link)));
+        }
+    }
+    Ok(links)
+}

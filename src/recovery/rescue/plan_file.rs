@@ -1,0 +1,236 @@
+//! Composes the plan file of one host's rescue, with all its jobs in it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+
+use database::sqlite::torn_files;
+use database::{engines, resident};
+use engine::base::ids::SnapshotId;
+use engine::filter::EntryPatterns;
+use engine::repo::snapshot::Snapshot;
+use engine::repo::snapshot::attachment::{Attachment, KIND_SYSTEM};
+use engine::repo::wal::base::has_window;
+use engine::repo::wal::target::format_exact;
+use engine::restore::options::literal_pattern;
+use engine::sys::exact_path::bytes_of;
+use machine::script;
+
+use crate::plan::file::model::{ComponentSpec, PlanCommand, PlanFailurePolicy, PlanFile, TargetKind};
+use crate::plan::forecast::DamagedPath;
+use crate::plan::init::CONVERGE_EXCLUDES;
+use crate::rescue::components::SnapshotComponents;
+use crate::rescue::context::target_root;
+use crate::rescue::error::RescueError;
+use crate::rescue::state::{DumpKey, RescueState, RestoredDatabases};
+
+const MOUNTED: [&str; 5] = ["/dev", "/proc", "/run", "/sys", "/tmp"];
+
+/// Input for the plan file.
+pub struct RescuePlanInput<'a> {
+    pub rescue: &'a RescueState,
+    pub host: &'a str,
+    pub root: &'a Path,
+    /// Pairs of (component name suffix, snapshot trimmed to the parts to restore), oldest first.
+    pub parts: &'a [(String, &'a Snapshot)],
+    /// Patterns of files that must not be overwritten.
+    pub preserved: &'a [String],
+    /// Paths that are not restored from snapshots in which they are damaged.
+    pub lost: &'a [DamagedPath],
+    /// Dumps that are skipped because their databases are in use.
+    pub skipped_dumps: &'a BTreeSet<DumpKey>,
+    /// Databases that an earlier rescue has restored, of dumps that it did not finish.
+    pub restored: &'a RestoredDatabases,
+    /// Whether the snapshots include the machine's accounts, so that numeric owners stay valid.
+    pub brings_accounts: bool,
+    /// The step that follows the files of each snapshot that has one.
+    pub post_restore_steps: BTreeMap<SnapshotId, ComponentSpec>,
+}
+
+/// Whether `root` contains an installed system.
+pub fn has_system(root: &Path) -> bool {
+    ["etc/os-release", "usr/lib/os-release"].iter().any(|file| root.join(file).exists())
+}
+
+/// The newest snapshot with system state (packages, accounts and units); `None` unless the target has an
+/// installed system.
+fn system_snapshot<'a>(context: &RescuePlanInput<'a>) -> Option<&'a Snapshot> {
+    let has_state = |one: &&Snapshot| one.attachments.iter().any(|one| one.kind == KIND_SYSTEM);
+    context.parts.iter().rev().map(|(_, part)| *part).find(has_state).filter(|_| has_system(context.root))
+}
+
+/// The plan: accounts and packages, then the files of one snapshot after the other, then services, database
+/// servers and dumps.
+pub fn compose(context: &RescuePlanInput<'_>) -> Result<PlanFile, RescueError> {
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
+    let host: String = context.host.chars().map(|c| if is_plain(c) { c } else { '_' }).collect();
+    let root = Some(target_root(context.root)?);
+    let mut file = PlanFile::new(format!("rescue-{host}"), TargetKind::RunningSystem, root);
+    // A failure is reported, and does not stop the rest.
+    file.on_failure = Some(PlanFailurePolicy::Continue);
+    let of = |snapshot: &Snapshot, kind: &str, needs: Option<&str>| ComponentSpec {
+        snapshot: Some(snapshot.id.to_string()),
+        ..ComponentSpec::new(kind, needs)
+    };
+    let (machine, units) = (system_snapshot(context), server_units(context));
+    let server = |unit: &&str| format!("server-{unit}");
+    // The component that the next one waits for.
+    let mut before: Option<String> = None;
+    if let Some(machine) = machine {
+        file.component.insert("users".into(), of(machine, "users", None));
+        file.component.insert("packages".into(), of(machine, "packages", Some("users")));
+        before = Some("packages".into());
+    }
+    for (suffix, part) in context.parts {
+        let SnapshotComponents { files, dumps } = SnapshotComponents::of(part, suffix);
+        if let Some((name, mut files)) = files {
+            files.needs.extend(before.replace(name.clone()));
+            file.component.insert(name, apply_target_excludes(context, part, files));
+            if let Some(step) = context.post_restore_steps.get(&part.id).filter(|_| machine.is_some()) {
+                let name = format!("defaults{suffix}");
+                let needs = Vec::from_iter(before.replace(name.clone()));
+                file.component.insert(name, ComponentSpec { needs, ..step.clone() });
+            }
+        }
+        for (name, mut load, dump) in dumps {
+            load.needs = before.iter().cloned().chain(units.iter().map(server)).collect();
+            file.component.extend(configure_load(context, part, dump, load).map(|load| (name, load)));
+        }
+    }
+    if let Some(machine) = machine {
+        file.component.insert("services".into(), of(machine, "services", before.as_deref()));
+    }
+    if let Some(machine) = machine.filter(|_| context.root == Path::new("/")) {
+        // A point-in-time recovery leaves its cluster stopped.
+        let recovers = |load: &ComponentSpec| load.at.is_some();
+        let needs: Vec<String> =
+            file.component.iter().filter(|(_, one)| recovers(one)).map(|(name, _)| name.clone()).collect();
+        let mut dumps = context.parts.iter().flat_map(|(_, part)| &part.attachments);
+        let own = dumps.find(|dump| has_window(dump) && resident::directory(dump).is_some());
+        if let Some(daemon) = own
+            .and_then(|dump| engines::driver(dump.engine()?).server_control())
+            .filter(|_| !needs.is_empty())
+        {
+            let run =
+                Some(PlanCommand(["service", daemon.defaults().unit, "start"].map(str::to_owned).into()));
+            file.component.insert(
+                "recovered".into(),
+                ComponentSpec { run, repeat: true, needs, ..of(machine, "command", None) },
+            );
+        }
+    }
+    if let Some((_, newest)) = context.parts.last() {
+        for unit in &units {
+            let run = Some(start_server_command(context, unit));
+            let start = ComponentSpec { run, repeat: true, ..of(newest, "command", before.as_deref()) };
+            file.component.insert(server(unit), start);
+        }
+    }
+    Ok(file)
+}
+
+/// Removes the components of which every path is excluded, because restoring nothing is an error.
+pub fn drop_empty_components(file: &mut PlanFile) {
+    let is_idle = |one: &ComponentSpec| {
+        let rule = EntryPatterns::new(&one.exclude).unwrap_or_default();
+        !one.paths.is_empty()
+            && one.paths.iter().all(|path| path.parent().is_some() && rule.covers(bytes_of(path), 0, true))
+    };
+    while let Some(name) = file.component.iter().find(|(_, one)| is_idle(one)).map(|(name, _)| name.clone()) {
+        let inherited = file.component.remove(&name).map(|idle| idle.needs).unwrap_or_default();
+        for other in file.component.values_mut().filter(|other| other.needs.contains(&name)) {
+            other.needs.retain(|need| *need != name);
+            other.needs.extend(inherited.iter().cloned());
+        }
+    }
+}
+
+/// The database server units to start when restoring to `/`. Installing their packages does not start them.
+fn server_units<'a>(context: &RescuePlanInput<'a>) -> Vec<&'a str> {
+    let dumps = context.parts.iter().flat_map(|(_, part)| &part.attachments);
+    let mut units: Vec<&str> = dumps
+        .filter(|dump| !dump.details.contains_key("container"))
+        .filter_map(|dump| Some(engines::server(dump.engine())?.defaults().unit))
+        .filter(|_| context.root == Path::new("/"))
+        .collect();
+    units.sort_unstable();
+    units.dedup();
+    units
+}
+
+/// The command that starts the server of `unit` with the restored settings.
+fn start_server_command(context: &RescuePlanInput<'_>, unit: &str) -> PlanCommand {
+    let dumps = context.parts.iter().flat_map(|(_, part)| &part.attachments);
+    let own = dumps
+        .filter_map(|dump| Some((engines::server(dump.engine())?.defaults(), resident::directory(dump)?)));
+    let (servers, directories): (Vec<_>, Vec<_>) = own.filter(|(usual, _)| usual.unit == unit).unzip();
+    let words = match servers.first() {
+        Some(usual) => [
+            vec!["sh", "-c", script!("plan_file/server.sh"), "sh", unit, usual.is_table, usual.data_root],
+            directories,
+        ]
+        .concat(),
+        None => vec!["service", unit, "start"],
+    };
+    PlanCommand(words.into_iter().map(str::to_owned).collect())
+}
+
+/// Limits `files`, the component for the files of `part`, to what may be restored at this target.
+fn apply_target_excludes(
+    context: &RescuePlanInput<'_>,
+    part: &Snapshot,
+    mut files: ComponentSpec,
+) -> ComponentSpec {
+    let lost = context.lost.iter().filter(|(id, _)| *id == part.id);
+    files.exclude =
+        context.preserved.iter().cloned().chain(lost.map(|(_, path)| literal_pattern(path))).collect();
+    files.exclude.extend(torn_files(part));
+    if has_system(context.root) {
+        let kept = system_excludes(&part.source_paths());
+        // These directories are the running system's too: they are mounts, and their times keep changing.
+        let tops =
+            kept.iter().filter_map(|pattern| pattern.strip_suffix("/*")).filter(|top| MOUNTED.contains(top));
+        files.exclude.extend(tops.map(str::to_owned).collect::<Vec<_>>().into_iter().chain(kept));
+    }
+    if has_system(context.root) || !context.brings_accounts {
+        files.owners = None;
+    }
+    files
+}
+
+/// Completes `load`, the component for `dump`, with what earlier rescues did; `None` if it is not loaded.
+fn configure_load(
+    context: &RescuePlanInput<'_>,
+    part: &Snapshot,
+    dump: &Attachment,
+    mut load: ComponentSpec,
+) -> Option<ComponentSpec> {
+    let key = (part.id, dump.name.clone());
+    match dump.engine() {
+        // Replace the restored database file: it was copied while in use, so it may be inconsistent.
+        Some(engine) if engine.is_file() => load.method = Some("replace".into()),
+        _ if has_window(dump) => load.at = Some(context.rescue.before.map_or("latest".into(), format_exact)),
+        _ => load.resumes = context.rescue.loading.contains(&key),
+    }
+    load.restored = context.restored.get(&key).into_iter().flatten().cloned().collect();
+    (!context.skipped_dumps.contains(&key)).then_some(load)
+}
+
+/// Patterns of files that are left alone on a running system, except those that the job names itself.
+pub fn system_excludes(sources: &[PathBuf]) -> Vec<String> {
+    let is_named = |pattern: &str| {
+        // The patterns are built in, so they are valid.
+        let rule = EntryPatterns::new(&[pattern.to_owned()]).unwrap_or_default();
+        sources.iter().any(|source| rule.covers(bytes_of(source), 0, true))
+    };
+    CONVERGE_EXCLUDES
+        .iter()
+        .filter(|pattern| !is_named(pattern))
+        .map(|pattern| (*pattern).to_owned())
+        .collect()
+}
+
+/// Patterns that match the `directories` below `root`, expressed as snapshot paths.
+pub fn patterns_below<'a>(root: &Path, directories: impl Iterator<Item = &'a Path>) -> Vec<String> {
+    let inside = directories.filter_map(|path| path.strip_prefix(root).ok());
+    inside.filter(|path| *path != Path::new("")).map(literal_pattern).collect()
+}

@@ -1,0 +1,120 @@
+//! Decides what a rescue may do to a project, based on its state on this machine.
+//!
+//! Old files beside a newer database, or the reverse, are worse than either. So a project that has data here is either
+//! replaced whole, on request, or left alone. A marker file in the state directory distinguishes a rescue's own writes
+//! from such data.
+
+use std::path::{Path, PathBuf};
+
+use engine::base::ids::SnapshotId;
+use engine::sys::file::read_text;
+use machine::container::record::ProjectRecord;
+use machine::model::containers::Container;
+
+use crate::rescue::project::steps::to_argv;
+
+const MARKER_MAX_BYTES: u64 = 1 << 10;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ProjectMode {
+    /// It has no data here, or only what an unfinished rescue has written.
+    Restore,
+    /// Its containers are removed, and its data become those of the snapshot.
+    Replace,
+    /// An earlier rescue has started it from this snapshot, so it may have newer data. It is only kept running.
+    Keep,
+    /// It has other data here.
+    Refuse,
+}
+
+/// The file that says how far a rescue of one snapshot has got with its project.
+pub struct ProjectMarker {
+    file: PathBuf,
+    snapshot: SnapshotId,
+}
+
+impl ProjectMarker {
+    pub fn of(state_dir: &Path, project: &str, snapshot: SnapshotId) -> Self {
+        Self {
+            file: state_dir.join("projects").join(&blake3::hash(project.as_bytes()).to_hex()[..32]),
+            snapshot,
+        }
+    }
+
+    /// The path of another file of the project, with the name's `ending`.
+    pub fn sibling_path(&self, ending: &str) -> PathBuf {
+        self.file.with_extension(ending)
+    }
+
+    fn text(&self, next: ProjectMode) -> String {
+        let word = match next {
+            ProjectMode::Restore => "filling",
+            ProjectMode::Replace => "replacing",
+            ProjectMode::Keep | ProjectMode::Refuse => "started",
+        };
+        format!("{} {word}", self.snapshot)
+    }
+
+    /// The call that writes the marker, so that a repeated rescue continues in mode `next`.
+    pub fn call(&self, next: ProjectMode) -> Vec<String> {
+        to_argv(["mark", &self.file.to_string_lossy(), &self.text(next)])
+    }
+
+    fn read(&self) -> Option<ProjectMode> {
+        let text = read_text(&self.file, MARKER_MAX_BYTES).ok()?;
+        [ProjectMode::Restore, ProjectMode::Replace, ProjectMode::Keep]
+            .into_iter()
+            .find(|next| self.text(*next) == text.trim())
+    }
+}
+
+impl ProjectMode {
+    /// `present` are the project's containers on this machine.
+    pub fn decide(
+        marker: &ProjectMarker,
+        record: &ProjectRecord,
+        present: &[Container],
+        has_data: bool,
+        replaces: bool,
+    ) -> Self {
+        // A rescue starts the servers by itself, to load their dumps.
+        let is_server = |one: &Container| record.dumped.iter().any(|(name, _)| *name == one.name);
+        let serves = present.iter().any(|one| one.is_running && !is_server(one));
+        let is_here = has_data || present.iter().any(|one| one.is_running);
+        // After `compose down --volumes`, its directory may still hold newer files that are not its own.
+        let is_guest =
+            record.directory.as_ref().is_some_and(|path| record.is_shared_directory(&record.real_path(path)));
+        let has_neighbours = (replaces || is_guest) && record.compose_files.iter().any(|file| file.exists());
+        // What an earlier rescue has started may be gone again.
+        let marked = marker.read().filter(|marked| *marked != ProjectMode::Keep || is_here);
+        Self::of(marked, is_here || has_neighbours, serves, replaces)
+    }
+
+    fn of(marked: Option<Self>, is_here: bool, serves: bool, replaces: bool) -> Self {
+        match marked {
+            _ if !is_here => ProjectMode::Restore,
+            _ if replaces => ProjectMode::Replace,
+            // Somebody has started it since the rescue was interrupted.
+            Some(ProjectMode::Restore) if serves => ProjectMode::Keep,
+            Some(ProjectMode::Replace) if serves => ProjectMode::Refuse,
+            marked => marked.unwrap_or(ProjectMode::Refuse),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::ProjectMode::{self, Keep, Refuse, Replace, Restore};
+
+    #[test]
+    fn data_that_a_service_may_have_written_are_only_replaced_on_request() {
+        for marked in [None, Some(Restore), Some(Replace), Some(Keep)] {
+            assert_eq!(ProjectMode::of(marked, false, false, false), Restore);
+            assert_eq!(ProjectMode::of(marked, true, true, true), Replace);
+            assert!([Keep, Refuse].contains(&ProjectMode::of(marked, true, true, false)), "{marked:?}");
+        }
+        let unused = [None, Some(Restore), Some(Replace), Some(Keep)]
+            .map(|marked| ProjectMode::of(marked, true, false, false));
+        assert_eq!(unused, [Refuse, Restore, Replace, Keep]);
+    }
+}

@@ -1,0 +1,238 @@
+//! Handles dumps that earlier rescues have fully or partly loaded into servers.
+//!
+//! A database that was restored completely may be in use by now, so it is only compared. The rest of an unfinished dump
+//! is loaded. Any database still missing at the end is reported.
+
+use std::collections::BTreeSet;
+
+use database::error::LoadError;
+use database::load::{PresenceCheck, actions, presence_checks};
+use database::restore::LoadTarget;
+use engine::base::error_kind::chain;
+use engine::repo::snapshot::attachment::Attachment;
+use engine::repo::snapshot::{Snapshot, listing};
+use machine::action::PlanAction;
+use machine::action::task::{FailureCause, LoadTask};
+
+use crate::plan::apply::record::RunRecord;
+use crate::plan::artefact::BuiltPlan;
+use crate::plan::build::databases::read_manifest;
+use crate::plan::command_env::InheritedEnvironment;
+use crate::plan::error::PlanError;
+use crate::plan::files::reading;
+use crate::plan::load::{DumpLoader, LoadOutcome};
+use crate::rescue::context::RescueContext;
+use crate::rescue::error::RescueError;
+use crate::rescue::evaluate::{DumpStepResult, by_dump, describe_uncompared};
+use crate::rescue::record::{FindingCause, JobRecovery, RecoveryFinding, RecoveryVerdict, dump_check_name};
+use crate::rescue::state::{LoadedDumps, RestoredDatabases, loaded, partly_loaded};
+
+/// The databases of unfinished dumps in `snapshots` that need no loading: an earlier rescue has restored
+/// them, and they are not known to be gone.
+pub fn restored_databases(context: &RescueContext<'_>, snapshots: &[&Snapshot]) -> RestoredDatabases {
+    let mut restored = partly_loaded(context.scratch);
+    restored.retain(|(id, name), databases| {
+        let mut parts = snapshots.iter().filter(|snapshot| snapshot.id == *id);
+        let Some(server) = parts.find_map(|snapshot| TargetServer::of(context, snapshot, name)) else {
+            return false;
+        };
+        // The server may be one that the plan starts.
+        for (one, is_there) in server.presence().unwrap_or_default() {
+            if !is_there {
+                databases.remove(&one.database);
+            }
+        }
+        !databases.is_empty()
+    });
+    restored
+}
+
+/// Completes the results of `jobs` with the databases that the run of `plan` found or left in servers. Returns the
+/// dumps loaded so far.
+pub fn reconcile_loads(
+    context: &RescueContext<'_>,
+    (plan, record): (&BuiltPlan, &RunRecord),
+    restored: &RestoredDatabases,
+    jobs: &mut [JobRecovery],
+) -> Result<LoadedDumps, RescueError> {
+    let (whole, repository) = (loaded(context.scratch), context.indexed.repository());
+    let mut loads = LoadedDumps::default();
+    for (key, steps) in by_dump(plan, record) {
+        let (id, name) = &key;
+        let Some(begin) = steps.iter().find(|one| *one.task == LoadTask::Preflight) else { continue };
+        let Some(job) = jobs.iter_mut().find(|job| job.uses(*id)) else { continue };
+        let snapshot = listing::find(repository.client(), repository.keyring(), &id.to_string());
+        let snapshot = snapshot.map_err(PlanError::Snapshot)?;
+        let Some(server) = TargetServer::of(context, &snapshot, name) else { continue };
+        let before = restored.get(&key).cloned().unwrap_or_default();
+        if begin.record.cause == Some(FailureCause::Exists) && before.is_empty() && whole.contains(&key) {
+            job.findings.retain(|one| {
+                !(one.is_about(name) && matches!(one.problem, FindingCause::DatabaseExists { .. }))
+            });
+            job.not_compared.retain(|what| *what != dump_check_name(name));
+            server.compare(&before, true, job);
+        } else if begin.record.cause == Some(FailureCause::Exists) {
+            server.report_conflicts(&before, whole.iter().any(|(_, other)| other == name), job);
+        } else if begin.record.is_done() {
+            let is_done = steps.iter().all(|one| one.record.is_done());
+            if !before.is_empty() {
+                server.compare(&before, is_done && !steps.iter().any(|one| one.task.is_verification()), job);
+            }
+            // Default databases exist on every server, so their presence cannot prevent a second load.
+            if is_done
+                && presence_checks(server.dump, &LoadTarget::default())
+                    .iter()
+                    .any(|one| !one.is_default_database)
+            {
+                loads.complete.insert(key.clone());
+            } else {
+                loads.partial.insert(key.clone(), &before | &finished_databases(&steps));
+            }
+        }
+    }
+    if context.interrupt.is_set() { Err(PlanError::Interrupted.into()) } else { Ok(loads) }
+}
+
+/// The databases all of whose `steps` are done.
+fn finished_databases(steps: &[DumpStepResult<'_>]) -> BTreeSet<String> {
+    let of = |is_done: bool| -> BTreeSet<String> {
+        let own = steps.iter().filter(|one| one.record.is_done() == is_done);
+        own.filter_map(|one| one.task.database()).map(str::to_owned).collect()
+    };
+    &of(true) - &of(false)
+}
+
+/// The result of comparing loaded databases again.
+#[derive(Default)]
+struct RecheckResult {
+    /// Databases that the server does not have.
+    absent: Vec<String>,
+    lacks_table: bool,
+    differs: bool,
+    /// Whether the rows were compared rather than just counted.
+    has_rows: bool,
+    rows: u64,
+}
+
+/// The server that a dump is loaded into. Nothing here changes it.
+struct TargetServer<'a> {
+    context: &'a RescueContext<'a>,
+    snapshot: &'a Snapshot,
+    dump: &'a Attachment,
+}
+
+impl<'a> TargetServer<'a> {
+    fn of(context: &'a RescueContext<'a>, snapshot: &'a Snapshot, name: &str) -> Option<Self> {
+        Some(Self { context, snapshot, dump: snapshot.attachments.iter().find(|dump| dump.name == name)? })
+    }
+
+    fn run(&self, action: &PlanAction) -> Result<LoadOutcome, LoadError> {
+        let reading = reading(self.context.indexed, self.context.interrupt);
+        let loader = DumpLoader::new(reading, self.snapshot, self.context.safeguards);
+        loader.execute(action, &InheritedEnvironment::default())
+    }
+
+    /// Each database of the dump, and whether the server has it.
+    fn presence(&self) -> Result<Vec<(PresenceCheck, bool)>, String> {
+        let ask =
+            |one: PresenceCheck| self.run(&one.action).map(|found| (one, found == LoadOutcome::AlreadyDone));
+        presence_checks(self.dump, &LoadTarget::default())
+            .into_iter()
+            .map(ask)
+            .collect::<Result<_, _>>()
+            .map_err(|error| error.why)
+    }
+
+    /// Reports the existing databases that block the load, and those that are missing as a result.
+    fn report_conflicts(&self, restored: &BTreeSet<String>, is_known: bool, job: &mut JobRecovery) {
+        let Ok(all) = self.presence() else { return };
+        let names = |wanted: bool| -> Vec<String> {
+            let own =
+                all.iter().filter(|(one, _)| !one.is_default_database && !restored.contains(&one.database));
+            own.filter(|(_, is_there)| *is_there == wanted).map(|(one, _)| one.database.clone()).collect()
+        };
+        let (there, lacking) = (names(true).join(", "), names(false));
+        let mut why = format!(
+            "this dump was not loaded, because the server already has {there}, which may have newer data; \
+             nothing there was changed"
+        );
+        why.extend(is_known.then_some(" (an earlier rescue loaded a dump with this name)"));
+        why.extend((!lacking.is_empty()).then(|| format!("; the server lacks {}", lacking.join(", "))));
+        for finding in &mut job.findings {
+            if let FindingCause::DatabaseExists { snapshot, absent } = &mut finding.problem
+                && *snapshot == self.snapshot.id
+                && finding.what == self.dump.name
+            {
+                (finding.why, *absent) = (why.clone(), lacking.clone());
+            }
+        }
+    }
+
+    /// Compares the databases `only`, or all if that is empty, and adds the result to `job`. `is_all` says
+    /// that nothing else of the dump was compared in this run.
+    fn compare(&self, only: &BTreeSet<String>, is_all: bool, job: &mut JobRecovery) {
+        let check = dump_check_name(&self.dump.name);
+        let (why, problem) = match self.recheck(only) {
+            Err(why) => (format!("cannot be compared again: {why}"), FindingCause::Unconfirmed),
+            Ok(RecheckResult { absent: databases, .. }) if !databases.is_empty() => {
+                let verb = if databases.len() == 1 { "is" } else { "are" };
+                let why = format!("{} {verb} now missing", databases.join(", "));
+                (why, FindingCause::Absent { snapshot: self.snapshot.id, databases })
+            }
+            // Only the users know whether the table was dropped on purpose or lost.
+            Ok(again) if again.lacks_table => {
+                let why = "a table of the dump is now missing; the database is left unchanged";
+                (why.to_owned(), FindingCause::Unconfirmed)
+            }
+            // The databases were complete when loaded, so the differences are later changes.
+            Ok(again) if again.differs => return job.mark_in_use(check),
+            Ok(again) => {
+                job.not_compared.extend(is_all.then(|| describe_uncompared(&check, again.has_rows)));
+                job.compared.databases += u64::from(is_all);
+                job.compared.rows += again.rows;
+                let part = if only.is_empty() { "" } else { "a part of " };
+                let note = format!("{part}{check} of {} was loaded before, and compared again", job.name);
+                return self.context.operator.note(&note);
+            }
+        };
+        if !job.not_compared.contains(&check) {
+            job.not_compared.push(check);
+        }
+        let why = format!("it was loaded before, and {why}");
+        job.add_finding(
+            RecoveryFinding::of_dump(RecoveryVerdict::Partial, &self.dump.name, why).with_cause(problem),
+        );
+    }
+
+    fn recheck(&self, only: &BTreeSet<String>) -> Result<RecheckResult, String> {
+        let is_wanted = |one: &PresenceCheck| {
+            !one.is_default_database && (only.is_empty() || only.contains(&one.database))
+        };
+        let absent = self.presence()?.into_iter().filter(|(one, is_there)| !is_there && is_wanted(one));
+        let mut again = RecheckResult {
+            absent: absent.map(|(one, _)| one.database).collect(),
+            ..RecheckResult::default()
+        };
+        if !again.absent.is_empty() {
+            return Ok(again);
+        }
+        let reading = reading(self.context.indexed, self.context.interrupt);
+        let manifest = read_manifest(&reading, self.snapshot, self.dump).map_err(|error| chain(&error))?;
+        let (databases, snapshot) = (only.iter().cloned().collect(), self.snapshot.id.short());
+        let target = LoadTarget { resumes: true, databases, snapshot, ..LoadTarget::default() };
+        for action in actions(self.dump, manifest.as_ref(), &target).map_err(|error| chain(&error))? {
+            if !action.task().is_some_and(LoadTask::is_verification) {
+                continue;
+            }
+            again.has_rows |= action.compares_contents();
+            again.rows += action.rows.unwrap_or(0);
+            let Err(error) = self.run(&action) else { continue };
+            match error.cause {
+                Some(FailureCause::TableAbsent) => again.lacks_table = true,
+                Some(FailureCause::Differs) => again.differs = true,
+                _ => return Err(error.why),
+            }
+        }
+        Ok(again)
+    }
+}

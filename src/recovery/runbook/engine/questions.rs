@@ -1,0 +1,283 @@
+//! Asks people, waits for their answers, and escalates if none come.
+
+use std::time::Duration;
+
+use monitoring::notify::event::EventSeverity;
+use serde_json::{Value, json};
+
+use crate::runbook::engine::action::ActionResult;
+use crate::runbook::engine::scope::RunbookScope;
+use crate::runbook::engine::{INBOX_POLL_INTERVAL, RunbookEngine, StepFlow};
+use crate::runbook::error::RunbookError;
+use crate::runbook::expr::TextTemplate;
+use crate::runbook::model::{AnswerPolicy, DrillPolicy, EvidenceForm, OnTimeout, RunbookStep, StepAction};
+use crate::runbook::record::{
+    BY_TIME_OUT, OperatorAction, OperatorAnswer, OperatorQuestion, QuestionKind, RunMode, RunbookRecord,
+    StepEnd,
+};
+use crate::runbook::services::{OpenQuestion, RunMessage, SubmitResult};
+use crate::runbook::state::{QuestionState, duration_between};
+
+impl RunbookEngine<'_> {
+    /// Asks the step's question, unless already asked, and waits for the answer. If the message reached nobody,
+    /// escalates at once.
+    pub fn await_answer(
+        &self,
+        scope: &RunbookScope<'_>,
+        step: &RunbookStep,
+        path: &str,
+        (values, reached_nobody): (&Value, bool),
+    ) -> Result<ActionResult, RunbookError> {
+        let Some(asking) = step.action.answer_policy() else {
+            return Ok(ActionResult::failed_permanently("it asks nobody"));
+        };
+        if let Some(done) = self.record_question(step, path, values)? {
+            return Ok(done);
+        }
+        self.request_answer(step, path, asking, values);
+        loop {
+            let Some(asked) = self.question_state(path) else {
+                return Ok(ActionResult::failed_permanently("its question is missing"));
+            };
+            if let Some(done) = result_from_answers(&asked) {
+                return Ok(done);
+            }
+            if self.stop.is_set() {
+                return Ok(ActionResult::Unfinished(StepFlow::Stop));
+            }
+            if reached_nobody && !self.has_escalated(scope, step, asking, &asked) {
+                match self.handle_timeout(scope, step, path, asking, (&asked, "nobody was reached"))? {
+                    Some(done) => return Ok(done),
+                    None => continue,
+                }
+            }
+            if let Some(within) = asked.ask.within_ms.map(Duration::from_millis) {
+                let waited = duration_between(asked.since, self.context.clock.now());
+                if waited >= within {
+                    match self.handle_timeout(
+                        scope,
+                        step,
+                        path,
+                        asking,
+                        (&asked, "nobody answered in time"),
+                    )? {
+                        Some(done) => return Ok(done),
+                        None => continue,
+                    }
+                }
+                if self.context.waits_for_answers {
+                    self.log.wait((within - waited).min(INBOX_POLL_INTERVAL));
+                    continue;
+                }
+            }
+            if !self.context.waits_for_answers && !self.has_pending_answers() {
+                // The inbox thread may have recorded an answer since the check above.
+                return Ok(self
+                    .question_state(path)
+                    .as_ref()
+                    .and_then(result_from_answers)
+                    .unwrap_or(ActionResult::Unfinished(StepFlow::AwaitAnswer)));
+            }
+            self.log.wait(INBOX_POLL_INTERVAL);
+        }
+    }
+
+    /// Records the question of `step`, unless already recorded. Answers are valid only after this, so call it
+    /// before sending any message with a link. Returns the step's failure if the question cannot be rendered.
+    pub fn record_question(
+        &self,
+        step: &RunbookStep,
+        path: &str,
+        values: &Value,
+    ) -> Result<Option<ActionResult>, RunbookError> {
+        let Some(asking) = step.action.answer_policy().filter(|_| self.question_state(path).is_none()) else {
+            return Ok(None);
+        };
+        match render_question(step, asking, values) {
+            Ok(ask) => self.log.write(RunbookRecord::Asked { step: path.to_owned(), ask })?,
+            Err(why) => return Ok(Some(ActionResult::failed_permanently(why))),
+        }
+        Ok(None)
+    }
+
+    fn has_pending_answers(&self) -> bool {
+        !crate::runbook::answer::read_inbox(&self.context.inbox).is_empty()
+    }
+
+    fn question_state(&self, path: &str) -> Option<QuestionState> {
+        self.log.with_state(|state| state.steps.get(path).and_then(|known| known.asked.clone()))
+    }
+
+    /// Whether the escalation of `step` has finished and reached somebody.
+    fn has_escalated(
+        &self,
+        scope: &RunbookScope<'_>,
+        step: &RunbookStep,
+        asking: &AnswerPolicy,
+        asked: &QuestionState,
+    ) -> bool {
+        let Some(handler) = asking.escalate.as_ref().filter(|_| asked.escalated) else { return false };
+        let with = escalation_path(scope, &handler.name, step);
+        self.log.with_state(|state| {
+            let told = state.steps.get(&with).map(|known| known.output.get("told"));
+            state.ended(&with) == Some(StepEnd::Done)
+                && !told.flatten().and_then(Value::as_array).is_some_and(Vec::is_empty)
+        })
+    }
+
+    /// Handles an unanswered question by escalating or applying `on_timeout`. `why` is the failure text.
+    fn handle_timeout(
+        &self,
+        scope: &RunbookScope<'_>,
+        step: &RunbookStep,
+        path: &str,
+        asking: &AnswerPolicy,
+        (asked, why): (&QuestionState, &str),
+    ) -> Result<Option<ActionResult>, RunbookError> {
+        let handler = asking.escalate.as_ref().and_then(|name| scope.runbook.step(&name.name));
+        if let Some(handler) = handler.filter(|_| !asked.escalated) {
+            let with = escalation_path(scope, &handler.id, step);
+            let flow = self.step(scope, handler, with.clone())?;
+            if flow > StepFlow::RollBack {
+                return Ok(Some(ActionResult::Unfinished(flow)));
+            }
+            self.log.write(RunbookRecord::Escalated { step: path.to_owned(), with })?;
+            return Ok(None);
+        }
+        Ok(Some(match &asking.on_timeout {
+            OnTimeout::Fail => ActionResult::failed_permanently(why),
+            OnTimeout::Proceed => ActionResult::decided(Value::Null, BY_TIME_OUT),
+            OnTimeout::Choose(value) => ActionResult::decided(value.as_str(), BY_TIME_OUT),
+        }))
+    }
+
+    /// Notifies people that an answer is needed.
+    fn request_answer(&self, step: &RunbookStep, path: &str, asking: &AnswerPolicy, values: &Value) {
+        if asking.notify.is_empty() {
+            return;
+        }
+        let filled: Result<Vec<String>, _> = asking.notify.iter().map(|to| to.render(values)).collect();
+        let Some(asked) = self.question_state(path) else { return };
+        let told = filled.and_then(|to| {
+            let message = RunMessage {
+                // A question that is asked again gets a new id, so that its message is sent too.
+                id: self.message_id(path, &format!("asked-{}.{}", asked.first.seconds, asked.first.nanos)),
+                run: self.log.with_state(|state| state.header.run.clone()),
+                to,
+                title: step.title_with(values),
+                text: asked.ask.question.clone(),
+                severity: EventSeverity::Warning,
+                is_drill: false,
+                question: self.open_question(path),
+            };
+            self.submit(step, message, values)
+        });
+        if let Some(why) = told.map_or_else(Some, |told| told.unreached) {
+            self.context.watcher.note(&format!("step {path}: {why}"));
+        }
+    }
+
+    /// The question that `record_question` has recorded, for inclusion in a message.
+    pub fn open_question(&self, path: &str) -> Option<OpenQuestion> {
+        let run = self.log.with_state(|state| state.header.run.clone());
+        Some(OpenQuestion { run, step: path.to_owned(), ask: self.question_state(path)?.ask })
+    }
+
+    /// A deterministic message id, which stays the same when the run is resumed.
+    pub fn message_id(&self, path: &str, what: &str) -> String {
+        self.log.with_state(|state| format!("{}/{path}/{what}", state.header.run))
+    }
+
+    /// Submits a message. In a drill, it is marked, and may be redirected or suppressed.
+    pub fn submit(
+        &self,
+        step: &RunbookStep,
+        mut message: RunMessage,
+        values: &Value,
+    ) -> Result<SubmitResult, String> {
+        if self.log.with_state(|state| state.header.mode == RunMode::Drill) {
+            message.is_drill = true;
+            message.text = format!("This is a drill.\n\n{}", message.text);
+            match &step.drill {
+                DrillPolicy::Run => {}
+                DrillPolicy::Skip => return Ok(SubmitResult::default()),
+                DrillPolicy::Redirect(to) => {
+                    message.to = to.iter().map(|to| to.render(values)).collect::<Result<_, _>>()?;
+                }
+            }
+        }
+        self.context.services.notify(&message)
+    }
+}
+
+/// The path under which `handler` runs when it escalates `step`.
+fn escalation_path(scope: &RunbookScope<'_>, handler: &str, step: &RunbookStep) -> String {
+    format!("{}{handler}@{}", scope.prefix, step.id)
+}
+
+fn kind_of(action: &StepAction) -> QuestionKind {
+    match action {
+        StepAction::Approval(_) => QuestionKind::Approval,
+        StepAction::Manual(_) => QuestionKind::Manual,
+        StepAction::Choice(_) => QuestionKind::Choice,
+        _ => QuestionKind::Acknowledgement,
+    }
+}
+
+pub fn render_question(
+    step: &RunbookStep,
+    asking: &AnswerPolicy,
+    values: &Value,
+) -> Result<OperatorQuestion, String> {
+    let (template, quorum, options, evidence) = match &step.action {
+        StepAction::Approval(approval) => {
+            (&approval.question, approval.quorum, Vec::new(), EvidenceForm::None)
+        }
+        StepAction::Manual(manual) => (&manual.instruction, 1, Vec::new(), manual.evidence),
+        StepAction::Choice(choice) => (&choice.question, 1, choice.options.clone(), EvidenceForm::None),
+        StepAction::Notify(notify) => (&notify.message, 1, Vec::new(), EvidenceForm::None),
+        _ => return Err("it asks nobody".into()),
+    };
+    let text = |template: &TextTemplate| template.render(values);
+    Ok(OperatorQuestion {
+        kind: kind_of(&step.action),
+        question: text(template)?,
+        who: asking.who.iter().map(text).collect::<Result<_, String>>()?,
+        quorum,
+        options,
+        evidence,
+        within_ms: step.timeout.map(|time| u64::try_from(time.as_millis()).unwrap_or(u64::MAX)),
+    })
+}
+
+/// The step's result, if the answers so far are enough to decide it.
+fn result_from_answers(asked: &QuestionState) -> Option<ActionResult> {
+    let with = |deed: OperatorAction| asked.answers.iter().filter(move |answer| answer.deed == deed);
+    let told =
+        |answer: &OperatorAnswer| answer.note.as_ref().map(|note| format!(": {note}")).unwrap_or_default();
+    let refused = with(OperatorAction::Refuse).chain(with(OperatorAction::Fail)).next();
+    if let Some(answer) = refused {
+        return Some(ActionResult::Failed {
+            error: format!("{} {}{}", answer.by, answer.deed.past_tense(), told(answer)),
+            status: None,
+            by: Some(answer.by.clone()),
+            may_retry: false,
+        });
+    }
+    match asked.ask.kind {
+        QuestionKind::Approval => {
+            let names: Vec<&str> = with(OperatorAction::Approve).map(|answer| answer.by.as_str()).collect();
+            (names.len() >= asked.ask.quorum as usize)
+                .then(|| ActionResult::decided(json!(names), &names.join(", ")))
+        }
+        QuestionKind::Choice => with(OperatorAction::Choose)
+            .next()
+            .map(|answer| ActionResult::decided(json!(answer.value), &answer.by)),
+        QuestionKind::Manual | QuestionKind::Acknowledgement => {
+            with(OperatorAction::Ack).next().map(|answer| match &answer.file {
+                Some(file) => ActionResult::decided(json!(file), &answer.by),
+                None => ActionResult::decided(json!(answer.note), &answer.by),
+            })
+        }
+    }
+}

@@ -1,0 +1,57 @@
+//! Says what is missing after a step in which one of Lifeboat's own commands succeeded only in part.
+
+use engine::base::error_kind::ErrorKind;
+use engine::text::format::counted;
+use serde_json::Value;
+
+const BUILTIN_KINDS: [&str; 7] = ["recover", "backup", "restore", "rescue", "drill", "database", "plan"];
+/// Maximum unrestored entries listed by name.
+const NAMED_MAX: usize = 5;
+
+/// Why a step that counts as done was not a full success.
+pub struct PartialSuccess {
+    pub kind: ErrorKind,
+    pub why: String,
+}
+
+impl PartialSuccess {
+    /// Classifies a step of `step_kind` whose command exited with `status` and printed `output`.
+    pub fn of(step_kind: &str, status: Option<i64>, output: &Value) -> Option<Self> {
+        let status = status.filter(|_| BUILTIN_KINDS.contains(&step_kind))?;
+        let kind = ErrorKind::ALL.into_iter().find(|kind| i64::from(kind.exit_status()) == status)?;
+        let why = match (output["summary"].as_str(), kind, step_kind) {
+            (Some(summary), _, _) => summary.to_owned(),
+            (None, ErrorKind::Partial, "restore") => describe_unrestored(output),
+            (None, ErrorKind::Partial, other) if other != "backup" => "a part of it was not done".to_owned(),
+            _ => kind.meaning().to_owned(),
+        };
+        Some(Self { kind, why })
+    }
+
+    /// The reason, if some of the work was not done. A late or degraded step has completed its work.
+    pub fn incomplete_reason(self) -> Option<String> {
+        matches!(self.kind, ErrorKind::Partial | ErrorKind::Damage).then_some(self.why)
+    }
+}
+
+/// Describes what a `lifeboat.restore/1` result reports as not restored. For a long result, the journal keeps only the
+/// counts.
+fn describe_unrestored(restore: &Value) -> String {
+    let list = |name: &str| restore[name].as_array().cloned().unwrap_or_default();
+    let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+    let target = text(&restore["target"]);
+    let entries = [list("refusals"), list("incomplete")].concat();
+    let named = entries.iter().take(NAMED_MAX);
+    let mut missing: Vec<String> = named
+        .map(|entry| {
+            format!("{}{}: {}", target.trim_end_matches('/'), text(&entry["path"]), text(&entry["why"]))
+        })
+        .collect();
+    let count: u64 =
+        ["refused", "incomplete_count"].into_iter().filter_map(|name| restore[name].as_u64()).sum();
+    if count > missing.len() as u64 {
+        missing.push(format!("{} in all, missing or incomplete", counted(count, "entry", "entries")));
+    }
+    missing.extend(list("unmatched").iter().map(|pattern| format!("nothing matches {}", text(pattern))));
+    if missing.is_empty() { "not everything was restored".to_owned() } else { missing.join("; ") }
+}

@@ -1,0 +1,139 @@
+//! One authorised request: what it may read, which snapshot and path it means, and why it may fail.
+
+use std::cell::RefCell;
+use std::sync::Arc;
+
+use engine::base::error_kind::{ErrorKind, chain};
+use engine::base::hex;
+use engine::base::ids::SnapshotId;
+use engine::base::role::Role;
+use engine::browse::browse_context::{BrowseContext, root_of};
+use engine::browse::error::BrowseError;
+use engine::browse::path::SnapPath;
+use engine::browse::walk::look_up;
+use engine::repo::reloading::ReadFailure;
+use engine::repo::tree::{ChunkList, EntryKind, TreeEntry};
+use hyper::StatusCode;
+
+use crate::catalogue::{SiteCatalogue, SiteSnapshot};
+use crate::query::RequestParams;
+use crate::site::PortalSite;
+
+pub struct HtmlPage {
+    pub status: StatusCode,
+    pub title: String,
+    /// HTML.
+    pub body: String,
+}
+
+#[derive(Debug)]
+pub enum PortalError {
+    /// The same for what does not exist and what is not shared.
+    NotFound,
+    /// With a sentence for the visitor.
+    Message(StatusCode, &'static str),
+    /// With the path on the site that cannot be read, if that is known.
+    Unreadable(ReadFailure, Option<String>),
+}
+
+pub const BUSY: PortalError =
+    PortalError::Message(StatusCode::SERVICE_UNAVAILABLE, "The server is busy. Try again in a minute.");
+pub const NO_CONTENTS: &str = "Files cannot be downloaded here: this site was started with a maintainer's key, which \
+    reads names but not contents. Downloads need a restorer's key.";
+
+impl From<BrowseError> for PortalError {
+    fn from(error: BrowseError) -> Self {
+        let path = match &error {
+            BrowseError::Read { path, .. } | BrowseError::Length { path, .. } => Some(path.clone()),
+            _ => None,
+        };
+        match error.kind() {
+            ErrorKind::Usage => Self::NotFound,
+            kind => Self::Unreadable(ReadFailure::new(kind, chain(&error)), path),
+        }
+    }
+}
+
+/// A path in one snapshot.
+#[derive(Clone)]
+pub struct BrowseLocation<'a> {
+    pub shown: &'a SiteSnapshot,
+    pub path: SnapPath,
+}
+
+impl<'a> BrowseLocation<'a> {
+    pub fn at(&self, path: SnapPath) -> Self {
+        Self { shown: self.shown, path }
+    }
+
+    pub fn in_snapshot(&self, shown: &'a SiteSnapshot) -> Self {
+        Self { shown, path: self.path.clone() }
+    }
+
+    /// The address of `page` for this location, escaped for an HTML attribute.
+    pub fn href(&self, page: &str) -> String {
+        format!("{page}?s={}&amp;path={}", self.shown.snapshot.id, hex::percent_encode(&self.path.to_bytes()))
+    }
+}
+
+/// What a path in a snapshot resolves to.
+pub enum PathTarget {
+    Folder { tree: ChunkList, fault: Option<String> },
+    Other(Box<TreeEntry>),
+    Missing,
+}
+
+pub struct PageRequest<'a> {
+    pub site: &'a Arc<PortalSite>,
+    pub catalogue: &'a SiteCatalogue,
+    pub reading: BrowseContext<'a>,
+    pub query: &'a RequestParams,
+    /// Damage that was skipped while rendering the page.
+    pub damage: RefCell<Option<String>>,
+}
+
+pub fn snapshot_id(query: &RequestParams) -> Option<SnapshotId> {
+    hex::decode(query.text("s")).map(SnapshotId)
+}
+
+impl<'a> PageRequest<'a> {
+    pub fn location(&self) -> Result<BrowseLocation<'a>, PortalError> {
+        let shown =
+            snapshot_id(self.query).and_then(|id| self.catalogue.get(id)).ok_or(PortalError::NotFound)?;
+        Ok(BrowseLocation { shown, path: SnapPath::parse(self.query.bytes("path"))? })
+    }
+
+    pub fn resolve(&self, spot: &BrowseLocation<'_>) -> Result<PathTarget, BrowseError> {
+        let root = root_of(&spot.shown.snapshot)?;
+        Ok(match look_up(&self.reading, &root, &spot.path) {
+            Ok(None) => PathTarget::Folder { tree: root, fault: spot.shown.fault.clone() },
+            Ok(Some(TreeEntry { kind: EntryKind::Dir, chunks, fault, .. })) => {
+                PathTarget::Folder { tree: chunks, fault }
+            }
+            Ok(Some(entry)) => PathTarget::Other(Box::new(entry)),
+            Err(BrowseError::NotFound { .. } | BrowseError::NotDirectory { .. }) => PathTarget::Missing,
+            Err(error) => return Err(error),
+        })
+    }
+
+    /// The same path in the snapshots before and after.
+    pub fn neighbours(&self, spot: &BrowseLocation<'a>) -> [Option<BrowseLocation<'a>>; 2] {
+        let line = self.catalogue.timeline(spot.shown, &spot.path);
+        let own = line.iter().position(|one| one.snapshot.id == spot.shown.snapshot.id);
+        [-1, 1].map(|step| Some(spot.in_snapshot(line.get(own?.checked_add_signed(step)?)?)))
+    }
+
+    /// The last name of its path on the host; for `/`, the host's.
+    pub fn name_of(&self, spot: &BrowseLocation<'_>) -> Vec<u8> {
+        self.site
+            .host_path(&spot.path)
+            .names()
+            .last()
+            .cloned()
+            .unwrap_or_else(|| spot.shown.host.clone().into())
+    }
+
+    pub fn can_download(&self) -> bool {
+        self.reading.repository.repository().keyring().role() >= Role::Restorer
+    }
+}
