@@ -69,7 +69,7 @@ const GLOBAL_OPTIONS_FOOTER: &str = "`lifeboat help options` lists the options t
 
 /// The parser. The help of a command shows only its own options; the global ones have a separate page,
 /// because there are so many.
-pub fn parser() -> clap::Command {
+pub(crate) fn parser() -> clap::Command {
     let hidden = |arg: &clap::Arg| arg.get_help_heading() == Some(GLOBAL_HEADING);
     let root = with_footer(Cli::command()).mut_args(|arg| if hidden(&arg) { arg.hide(true) } else { arg });
     let template = help_template(&root);
@@ -116,7 +116,7 @@ fn parse_one_subcommand(typed: &[OsString], home: &HomeDir) -> Result<Cli, clap:
     )
 }
 
-pub fn parse(typed: Vec<OsString>, home: &HomeDir) -> Result<Cli, clap::Error> {
+pub(crate) fn parse(typed: Vec<OsString>, home: &HomeDir) -> Result<Cli, clap::Error> {
     match parse_one_subcommand(&typed, home) {
         // Help and errors need the whole parser, and so does a value that only looked like a command.
         Err(error) if error.kind() != clap::error::ErrorKind::DisplayVersion => {}

@@ -33,7 +33,7 @@ pub const GUIDES: &[Guide] = guides! {
 };
 
 /// The names of all guides, with a paragraph for each group.
-pub fn overview() -> String {
+pub(crate) fn overview() -> String {
     let line = |group: &[Guide]| {
         format!("{}: {}", group[0].group, Vec::from_iter(group.iter().map(|guide| guide.name)).join(", "))
     };
@@ -41,7 +41,7 @@ pub fn overview() -> String {
 }
 
 /// Converts `markdown` to the body of a manual page.
-pub fn roff(markdown: &str) -> String {
+pub(crate) fn roff(markdown: &str) -> String {
     let mut page = RoffWriter::default();
     for event in Parser::new_ext(markdown, Options::ENABLE_TABLES) {
         page.event(event);

@@ -16,7 +16,7 @@ const PAGES: [(&str, &str, &[SchemaField]); 3] = [
 ];
 
 /// Names and bodies of the pages.
-pub fn pages() -> impl Iterator<Item = (&'static str, String)> {
+pub(crate) fn pages() -> impl Iterator<Item = (&'static str, String)> {
     PAGES.iter().map(|(name, markdown, keys)| {
         (*name, guides::roff(markdown).replace(".PP\n{{keys}}\n", &all_keys(keys).render()))
     })

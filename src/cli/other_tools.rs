@@ -52,12 +52,16 @@ const COMMANDS: &[(&[&str], &str)] = &[
 ];
 
 /// What to use instead of `command`, such as `unlock` or `repair index`.
-pub fn suggestion(command: &str) -> Option<&'static str> {
+pub(crate) fn suggestion(command: &str) -> Option<&'static str> {
     COMMANDS.iter().find(|(names, _)| names.contains(&command)).map(|(_, pointer)| *pointer)
 }
 
 /// Replaces clap's suggestion with ours if the rejected argument is part of another tool's command.
-pub fn add_suggestion(mut error: clap::Error, typed: &[OsString], root: &clap::Command) -> clap::Error {
+pub(crate) fn add_suggestion(
+    mut error: clap::Error,
+    typed: &[OsString],
+    root: &clap::Command,
+) -> clap::Error {
     let refused = error.get(ContextKind::InvalidSubcommand).or_else(|| error.get(ContextKind::InvalidArg));
     let Some(ContextValue::String(refused)) = refused else { return error };
     let before = typed.iter().skip(1).filter_map(|word| word.to_str()).take_while(|word| word != refused);

@@ -6,7 +6,7 @@
 const INDENT: usize = 7;
 
 /// The page as text, with lines of at most `width` columns if the words allow it.
-pub fn to_plain_text(roff: &str, width: usize) -> String {
+pub(crate) fn to_plain_text(roff: &str, width: usize) -> String {
     let mut page = PlainTextWriter { width: width.max(40), ..PlainTextWriter::default() };
     for line in roff.lines() {
         page.line(line);

@@ -20,7 +20,7 @@ use support::schema::lints;
 use crate::cli::values::{DiffSide, parse_diff_side, parse_secret, parse_snapshot_path};
 
 /// Makes every argument that holds a path understand `~` and `$HOME`.
-pub fn with_home_expansion(command: Command, home: &HomeDir) -> Command {
+pub(crate) fn with_home_expansion(command: Command, home: &HomeDir) -> Command {
     command
         .mut_args(|arg| expand_home_in(arg, home.clone()))
         .mut_subcommands(|below| with_home_expansion(below, home))
@@ -65,7 +65,7 @@ fn expand_home_in(arg: Arg, home: HomeDir) -> Arg {
 }
 
 /// Warnings about the values of options.
-pub fn lint_options(matches: &ArgMatches) -> BTreeSet<String> {
+pub(crate) fn lint_options(matches: &ArgMatches) -> BTreeSet<String> {
     let mut found = matches.subcommand().map(|(_, below)| lint_options(below)).unwrap_or_default();
     let ids = matches.ids().map(clap::Id::as_str);
     for id in ids.filter(|id| matches.value_source(id) == Some(ValueSource::CommandLine)) {
@@ -82,7 +82,7 @@ pub fn lint_options(matches: &ArgMatches) -> BTreeSet<String> {
 }
 
 /// Warnings about the environment variables that name a writable location.
-pub fn lint_variables(environment: &ProcessEnvironment) -> Vec<String> {
+pub(crate) fn lint_variables(environment: &ProcessEnvironment) -> Vec<String> {
     let lint = |name: &str| {
         let path = environment.path(name)?;
         let path = path.to_str()?;

@@ -28,7 +28,7 @@ const RATE_WINDOW: Duration = Duration::from_secs(10);
 
 /// Displays events.
 #[derive(Debug)]
-pub struct ProgressLine {
+pub(crate) struct ProgressLine {
     options: ProgressOptions,
     state: Arc<ProgressState>,
     /// The thread that draws, until the display is finished.
@@ -72,7 +72,7 @@ struct DisplayState {
 }
 
 impl ProgressLine {
-    pub fn new(options: ProgressOptions) -> Self {
+    pub(crate) fn new(options: ProgressOptions) -> Self {
         let state = Arc::new(ProgressState::default());
         let drawer = options.draw.then(|| start_drawing(Arc::clone(&state))).flatten();
         Self { options, state, drawer: Mutex::new(drawer) }
@@ -148,7 +148,7 @@ impl Monitor for ProgressLine {
 }
 
 /// The terminal's width in columns, or 80 if unknown; `None` for a file or a pipe.
-pub fn width(is_terminal: bool, columns: Option<usize>) -> Option<usize> {
+pub(crate) fn width(is_terminal: bool, columns: Option<usize>) -> Option<usize> {
     // Nothing useful fits in fewer than 20 columns.
     is_terminal.then(|| columns.filter(|columns| *columns > 0).unwrap_or(80).max(20))
 }

@@ -38,7 +38,7 @@ impl Console for Terminal {
     }
 }
 
-pub fn output(global: &GlobalArgs, environment: &ProcessEnvironment) -> Output {
+pub(crate) fn output(global: &GlobalArgs, environment: &ProcessEnvironment) -> Output {
     let dumb = environment.get("TERM").is_some_and(|term| term == "dumb");
     let stderr_is_terminal = terminal::stderr_is_terminal();
     let colors = |is_terminal: bool| match global.color.unwrap_or(ColorWhen::Auto) {

@@ -10,10 +10,10 @@ use engine::repo::snapshot::choose::name::SnapshotName;
 use support::schema::values::parse_percent;
 
 /// The values that an option accepts, as (word, value, help text).
-pub type Choices<T> = [(&'static str, T, &'static str)];
+pub(crate) type Choices<T> = [(&'static str, T, &'static str)];
 
 /// A parser that accepts only `words`.
-pub fn one_of<T: Copy + Send + Sync + 'static>(
+pub(crate) fn one_of<T: Copy + Send + Sync + 'static>(
     words: &'static Choices<T>,
 ) -> impl TypedValueParser<Value = T> {
     // A value without help text is a deprecated alias, and is hidden.
@@ -35,7 +35,7 @@ pub enum PackSubset {
 }
 
 /// `n/m` or `P%`.
-pub fn parse_subset(text: &str) -> Result<PackSubset, String> {
+pub(crate) fn parse_subset(text: &str) -> Result<PackSubset, String> {
     const EXPECTED: &str = "a subset is a part such as 3/10, or a percentage such as 2.5%";
     if text.ends_with('%') {
         return parse_percent(text).map(PackSubset::Percent);
@@ -51,7 +51,7 @@ pub fn parse_subset(text: &str) -> Result<PackSubset, String> {
 }
 
 /// `SNAP[:PATH]`. Times contain colons too, so the path starts after the longest valid name of a snapshot.
-pub fn parse_snapshot_path(text: OsString) -> Result<SnapshotPath, String> {
+pub(crate) fn parse_snapshot_path(text: OsString) -> Result<SnapshotPath, String> {
     let bytes = text.as_bytes();
     let colons = bytes.iter().enumerate().filter(|(_, byte)| **byte == b':').map(|(at, _)| at);
     let ends: Vec<usize> = colons.chain([bytes.len()]).collect();
@@ -77,7 +77,7 @@ pub enum DiffSide {
 }
 
 /// `SNAP[:PATH]` or `live:[PATH]`.
-pub fn parse_diff_side(text: OsString) -> Result<DiffSide, String> {
+pub(crate) fn parse_diff_side(text: OsString) -> Result<DiffSide, String> {
     match text.as_bytes().strip_prefix(b"live:") {
         Some(b"") => Ok(DiffSide::Live(None)),
         Some(path) => Ok(DiffSide::Live(Some(PathBuf::from(OsString::from_vec(path.to_vec()))))),
@@ -86,7 +86,7 @@ pub fn parse_diff_side(text: OsString) -> Result<DiffSide, String> {
 }
 
 /// `NAME=FILE`.
-pub fn parse_secret(text: &str) -> Result<(String, PathBuf), String> {
+pub(crate) fn parse_secret(text: &str) -> Result<(String, PathBuf), String> {
     match text.split_once('=') {
         Some((name, file)) if !name.is_empty() && !file.is_empty() => {
             Ok((name.to_owned(), PathBuf::from(file)))
@@ -96,7 +96,7 @@ pub fn parse_secret(text: &str) -> Result<(String, PathBuf), String> {
 }
 
 /// A `--map-user` or `--map-group`: a name or a number in the snapshot, and one on this machine.
-pub fn parse_owner_map(text: &str) -> Result<(String, String), String> {
+pub(crate) fn parse_owner_map(text: &str) -> Result<(String, String), String> {
     match text.split_once(':') {
         Some((from, to)) if !from.is_empty() && !to.is_empty() && !to.contains(':') => {
             Ok((from.to_owned(), to.to_owned()))

@@ -68,7 +68,7 @@ pub struct ColdStorageArgs {
 
 impl ColdStorageArgs {
     /// Calls `work` with the warm-up options, or with `None` if `--warm-up` was not given.
-    pub fn with_warm_up<T>(
+    pub(crate) fn with_warm_up<T>(
         &self,
         choice: &RepositoryChoice,
         monitor: &dyn Monitor,
@@ -92,7 +92,7 @@ impl ColdStorageArgs {
 }
 
 /// Shows the cold packs of a plan, after the plan itself.
-pub fn show(context: &Context, plan: &RestorePlan) {
+pub(crate) fn show(context: &Context, plan: &RestorePlan) {
     let counts = ColdCounts::of(plan.cold());
     if counts.packs == 0 || context.output.json {
         return;
@@ -139,7 +139,7 @@ fn format_max_wait(wait: Duration) -> String {
 
 /// Warms up the plan's cold packs, if that was requested. Returns an outcome if there is nothing else to do
 /// now; fails if packs are cold and `--warm-up` was not given.
-pub fn run(
+pub(crate) fn run(
     args: &ColdStorageArgs,
     context: &Context,
     source: &dyn RestoreSource,

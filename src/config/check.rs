@@ -23,7 +23,7 @@ pub fn check(source: &str) -> Result<Settings, Vec<Diagnostic>> {
 }
 
 /// Like [`check`], for a file in the directory `base`.
-pub fn check_in(source: &str, base: Option<&Path>) -> Result<Settings, Vec<Diagnostic>> {
+pub(crate) fn check_in(source: &str, base: Option<&Path>) -> Result<Settings, Vec<Diagnostic>> {
     let (document, mut diagnostics) = parse(source, Settings::KEYS);
     let file = document.get_ref();
     if let Some(base) = base {

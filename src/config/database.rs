@@ -86,7 +86,7 @@ keys! {
 }
 
 impl DatabaseSettings {
-    pub fn paths(&mut self) -> impl Iterator<Item = &mut PathBuf> {
+    pub(crate) fn paths(&mut self) -> impl Iterator<Item = &mut PathBuf> {
         let files = self.password_file.iter_mut().chain(&mut self.credentials_file);
         files.chain(&mut self.socket).chain(&mut self.bin_dir).chain(&mut self.path)
     }
@@ -103,7 +103,7 @@ impl DatabaseSettings {
     }
 
     /// The first invalid setting, as (key, reason).
-    pub fn validation_error(&self) -> Option<(&'static str, String)> {
+    pub(crate) fn validation_error(&self) -> Option<(&'static str, String)> {
         let lacks =
             |key: &'static str| Some((key, format!("a {} database lacks the key `{key}`", self.engine)));
         let passwords =

@@ -7,7 +7,7 @@ use support::schema::ValueKind;
 use crate::retention::RetentionSettings;
 use crate::values::parse_host;
 
-pub const HOSTS: ValueKind = ValueKind::CheckedList("a list of host names, or \"*\"", |text| {
+pub(crate) const HOSTS: ValueKind = ValueKind::CheckedList("a list of host names, or \"*\"", |text| {
     if text == "*" { Ok(()) } else { parse_host(text).map(drop) }
 });
 

@@ -126,7 +126,7 @@ impl Settings {
     }
 
     /// Makes every path absolute: `~` and `$HOME` mean `home`, and other relative paths start at `base`.
-    pub fn resolve_paths(&mut self, base: &Path, home: &HomeDir) {
+    fn resolve_paths(&mut self, base: &Path, home: &HomeDir) {
         let resolve = |path: &mut PathBuf| *path = home.resolve_setting(path, base);
         self.defaults.cache_dir.iter_mut().for_each(resolve);
         self.defaults.state_dir.iter_mut().for_each(resolve);

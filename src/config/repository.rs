@@ -203,7 +203,7 @@ impl RepositorySettings {
 
 impl S3Settings {
     /// Returns `url` with this table's options appended.
-    pub fn append_to_url(&self, url: &str) -> String {
+    pub(crate) fn append_to_url(&self, url: &str) -> String {
         let path_style = self.path_style.map(|is_wanted| is_wanted.to_string());
         let ca_bundle = self.ca_bundle.as_ref().map(|path| path.to_string_lossy().into_owned());
         let request_payer = self.request_payer.map(|is_wanted| is_wanted.to_string());

@@ -13,7 +13,7 @@ use support::schema::values::parse_percent;
 
 use crate::values::{parse_tag, parse_time_zone};
 
-pub const TAGS: ValueKind =
+pub(crate) const TAGS: ValueKind =
     ValueKind::CheckedList("a list of tags, each one word, such as [\"nightly\"]", |text| {
         parse_tag(text).map(drop)
     });

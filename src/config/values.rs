@@ -29,7 +29,7 @@ pub fn parse_time(text: &str) -> Result<Timestamp, String> {
 }
 
 /// The same for a time to recover to, which must not be ambiguous.
-pub fn parse_unambiguous_time(text: &str) -> Result<Timestamp, String> {
+pub(crate) fn parse_unambiguous_time(text: &str) -> Result<Timestamp, String> {
     period::parse(text, SystemClock.now()).map(|moment| moment.first)
 }
 
@@ -61,7 +61,7 @@ pub fn parse_tag(text: &str) -> Result<String, String> {
     Ok(text.to_owned())
 }
 
-pub fn parse_time_zone(text: &str) -> Result<String, String> {
+pub(crate) fn parse_time_zone(text: &str) -> Result<String, String> {
     let unknown = || format!("no time zone is called {text}; they are named like Europe/Berlin");
     Zone::parse(text).map(|_| text.to_owned()).ok_or_else(unknown)
 }

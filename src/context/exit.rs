@@ -73,11 +73,11 @@ impl Failure {
         if self.names_job { self } else { Self { names_job: true, ..self.context(format!("job {name}")) } }
     }
 
-    pub fn soft_deleted_if(self, is_soft_deleted: bool) -> Self {
+    pub(crate) fn soft_deleted_if(self, is_soft_deleted: bool) -> Self {
         Self { is_soft_deleted, ..self }
     }
 
-    pub fn location_empty_if(self, is_location_empty: bool) -> Self {
+    pub(crate) fn location_empty_if(self, is_location_empty: bool) -> Self {
         Self { is_location_empty, ..self }
     }
 
@@ -150,7 +150,7 @@ impl Failure {
         if self.is_broken_pipe { 0 } else { self.kind.exit_status() }
     }
 
-    pub fn to_text(&self) -> String {
+    pub(crate) fn to_text(&self) -> String {
         format!("lifeboat: {}\n", self.message_with_hint())
     }
 

@@ -324,10 +324,10 @@ impl From<&SettingsError> for Failure {
 }
 
 /// The hint for a restore that needs packs in cold storage.
-pub const WARM_UP_HINT: &str = "--plan lists them; --warm-up requests them from cold storage (for a fee), waits, \
+const WARM_UP_HINT: &str = "--plan lists them; --warm-up requests them from cold storage (for a fee), waits, \
      and restores: --warm-up=bulk is the cheapest, --warm-up=expedited the fastest";
 
 /// The hint for `plan apply`.
-pub const WARM_UP_HINT_OF_PLAN: &str = "`plan show` lists them; --warm-up requests them from cold storage (for a \
+const WARM_UP_HINT_OF_PLAN: &str = "`plan show` lists them; --warm-up requests them from cold storage (for a \
      fee), waits, and continues: --warm-up=bulk is the cheapest, --warm-up=expedited the fastest. Nothing \
      is requested twice: simply repeat the command";

@@ -296,7 +296,7 @@ impl Context {
     }
 
     /// Sets the memory that the process may use from here on, and where large tables go.
-    pub fn limit_memory(&self) -> Result<(), Failure> {
+    fn limit_memory(&self) -> Result<(), Failure> {
         let requested = self.global.memory_limit.or(self.settings()?.defaults.memory_limit);
         MemoryBudget::new(requested.filter(|bytes| *bytes > 0).unwrap_or_else(memory::default_limit_bytes))
             .apply();

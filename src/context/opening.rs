@@ -44,7 +44,7 @@ const IDENTITY_MAX_BYTES: u64 = 1 << 20;
 
 /// Asks on the terminal, if there is one.
 #[derive(Clone, Copy, Debug)]
-pub struct TerminalPrompts;
+pub(crate) struct TerminalPrompts;
 
 impl KeyPrompts for TerminalPrompts {
     fn message(&self, text: &str) {
@@ -300,7 +300,7 @@ pub fn has_lost_records(context: &Context, repository: &Repository) -> Result<bo
 }
 
 /// The statuses of the repository's snapshots, at the time of `--as-of` if that is given.
-pub fn snapshot_statuses(context: &Context, repository: &Repository) -> Result<SnapshotStatuses, Failure> {
+fn snapshot_statuses(context: &Context, repository: &Repository) -> Result<SnapshotStatuses, Failure> {
     Ok(if context.global.as_of.is_some() {
         compute::historical(repository)
     } else {
@@ -309,7 +309,7 @@ pub fn snapshot_statuses(context: &Context, repository: &Repository) -> Result<S
 }
 
 /// Warns and returns true if the snapshot statuses include a loss that has not been accepted.
-pub fn warn_of_losses(context: &Context, statuses: &SnapshotStatuses) -> bool {
+fn warn_of_losses(context: &Context, statuses: &SnapshotStatuses) -> bool {
     warn_if_lost(context, statuses.unaccepted_losses().next().is_some())
 }
 
@@ -409,7 +409,7 @@ pub fn open_with(
 }
 
 /// Opens a repository whose config is lost. This needs an exported key, which contains the same data.
-pub fn without_config(
+pub(crate) fn without_config(
     context: &Context,
     choice: &RepositoryChoice,
     client: Client,

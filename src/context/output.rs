@@ -109,13 +109,13 @@ impl Output {
 
 /// Deduplicates warnings. An unusable cache or state directory is reported only once, whatever the cause.
 #[derive(Debug)]
-pub struct WarningFilter {
+pub(crate) struct WarningFilter {
     output: Output,
     reported: Mutex<HashSet<String>>,
 }
 
 impl WarningFilter {
-    pub fn new(output: Output) -> Self {
+    pub(crate) fn new(output: Output) -> Self {
         Self { output, reported: Mutex::default() }
     }
 }

@@ -26,10 +26,10 @@ pub fn password(settings: &DatabaseSettings) -> Result<Option<SecretText>, Failu
 
 /// The jobs' database passwords. Each is read when it is first needed, and only once.
 #[derive(Debug)]
-pub struct JobPasswords(Vec<(DatabaseSettings, OnceLock<Option<SecretText>>)>);
+pub(crate) struct JobPasswords(Vec<(DatabaseSettings, OnceLock<Option<SecretText>>)>);
 
 impl JobPasswords {
-    pub fn new<'a>(databases: impl Iterator<Item = &'a DatabaseSettings>) -> Self {
+    pub(crate) fn new<'a>(databases: impl Iterator<Item = &'a DatabaseSettings>) -> Self {
         Self(databases.map(|one| (one.clone(), OnceLock::new())).collect())
     }
 }

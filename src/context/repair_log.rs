@@ -42,7 +42,7 @@ fn disk_key(state: &Path, url: &str) -> String {
     canonical_location(url) + &rotation.disks.last().map(|disk| disk.id.suffix()).unwrap_or_default()
 }
 
-pub fn observer(context: &Context, choice: &RepositoryChoice) -> RepairObserver {
+pub(crate) fn observer(context: &Context, choice: &RepositoryChoice) -> RepairObserver {
     let (output, title, url) = (context.output, choice.title(), choice.url.clone());
     let state = context.state_dir().ok().filter(|_| choice.as_of.is_none());
     let (is_silent, count) = (context.lists_damage.get(), Mutex::new(0));

@@ -56,7 +56,7 @@ impl Context {
     }
 
     /// The name of the configured repository that has the store `url` among its replicas.
-    pub fn replicated_with(&self, url: &str) -> Option<&str> {
+    pub(crate) fn replicated_with(&self, url: &str) -> Option<&str> {
         let has_it =
             |choice: RepositoryChoice| choice.replicas.iter().any(|one| location::is_same(&one.url, url));
         let mut all = self.settings().ok()?.repository.iter();
@@ -222,7 +222,7 @@ impl Context {
     }
 
     /// How much parity new objects of `choice` get, if the variable or the configuration says so.
-    pub fn parity(&self, choice: &RepositoryChoice) -> Result<Option<ParityRatio>, Failure> {
+    pub(crate) fn parity(&self, choice: &RepositoryChoice) -> Result<Option<ParityRatio>, Failure> {
         let variable =
             self.environment.get("LIFEBOAT_PARITY").map(|text| text.to_string_lossy().into_owned());
         let mut all = self.settings()?.repository.iter();

@@ -43,7 +43,7 @@ pub fn load(context: &Context, location: &str) -> DiskRotation {
     context.state_dir().map(|state| load_from(&state, location)).unwrap_or_default()
 }
 
-pub fn load_from(state: &Path, location: &str) -> DiskRotation {
+pub(crate) fn load_from(state: &Path, location: &str) -> DiskRotation {
     read_json(&LocationPin::of(state, location).file(FILE), FILE_MAX_BYTES).unwrap_or_default()
 }
 
@@ -95,7 +95,7 @@ pub fn rotations(context: &Context, choice: &RepositoryChoice) -> Vec<RotationSt
 
 /// The replicas of `choice`, without the unmounted mirrors whose absence `swap_within` allows. Listings show later what
 /// they have missed.
-pub fn expected_replicas(context: &Context, choice: &RepositoryChoice) -> Vec<ReplicaSpec> {
+pub(crate) fn expected_replicas(context: &Context, choice: &RepositoryChoice) -> Vec<ReplicaSpec> {
     let is_excused = |spec: &ReplicaSpec| {
         let limit = context
             .settings_of(choice)?
@@ -217,7 +217,7 @@ pub fn unlabel(dir: &Path) -> Result<(), Failure> {
 }
 
 /// Copies to a reconnected disk the keys that changed in its absence, before any key is tried on it.
-pub fn sync_keys_to_disk(context: &Context, choice: &RepositoryChoice, client: &Client) {
+pub(crate) fn sync_keys_to_disk(context: &Context, choice: &RepositoryChoice, client: &Client) {
     let known = load(context, &client.location());
     // Over a network, reading the config again is only worthwhile if another disk is known.
     if !may_rotate(client)
@@ -297,7 +297,7 @@ pub fn keys_changed(context: &Context, repository: &Repository) {
 }
 
 /// Refuses a backup to a disk that was removed, and warns other commands if another disk has newer backups.
-pub fn check_connected_disk(
+pub(crate) fn check_connected_disk(
     context: &Context,
     (client, config): (&Client, &Config),
     is_backup: bool,
@@ -325,7 +325,7 @@ pub fn check_connected_disk(
 }
 
 /// The command that adds the disk at `location`.
-pub fn add_command(context: &Context, location: &str) -> String {
+pub(crate) fn add_command(context: &Context, location: &str) -> String {
     let all = context.settings().map(|settings| Vec::from_iter(&settings.repository)).unwrap_or_default();
     let config = context
         .global

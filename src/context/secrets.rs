@@ -59,7 +59,7 @@ pub struct OtherKeys {
 
 impl OtherKeys {
     /// The identity files and the passphrase, if any were given.
-    pub fn given(&self) -> Option<(Vec<PathBuf>, Option<PassphraseSource>)> {
+    pub(crate) fn given(&self) -> Option<(Vec<PathBuf>, Option<PassphraseSource>)> {
         let file = self.other_passphrase_file.clone().map(PassphraseSource::File);
         let command = || self.other_passphrase_command.clone().map(PassphraseSource::Command);
         let passphrase = file.or_else(command);
@@ -94,7 +94,7 @@ impl PassphraseSource {
     }
 
     /// Like `read`, for any secret; `kind` names the secret in messages, such as `password`.
-    pub fn read_as(&self, kind: &str, prompt: &str) -> Result<SecretText, Failure> {
+    pub(crate) fn read_as(&self, kind: &str, prompt: &str) -> Result<SecretText, Failure> {
         match self {
             Self::Text(passphrase) => from_variable(passphrase),
             Self::File(path) => read_file(path, kind),

@@ -468,7 +468,7 @@ pub fn expect_path(
 }
 
 /// Builds a hint that names the newest snapshot for which `has` is true.
-pub fn suggest_other(repository: &Repository, has: impl Fn(&Snapshot) -> bool) -> Option<String> {
+pub(crate) fn suggest_other(repository: &Repository, has: impl Fn(&Snapshot) -> bool) -> Option<String> {
     let snapshot_list = SnapshotList::read(repository.client(), repository.keyring()).ok()?;
     let found = snapshot_list.snapshots.iter().rfind(|snapshot| has(snapshot))?;
     Some(format!("{} has one; refer to it as {}", choose::describe(found), snapshot_list.name_of(found)))

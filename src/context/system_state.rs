@@ -134,7 +134,7 @@ fn of_snapshot(
     Ok((state?, what))
 }
 
-pub fn read(reading: &BrowseContext<'_>, snapshot: &Snapshot) -> Result<SystemState, Failure> {
+fn read(reading: &BrowseContext<'_>, snapshot: &Snapshot) -> Result<SystemState, Failure> {
     let id = snapshot.id.to_string();
     let Some(attached) = snapshot.attachments.iter().find(|one| one.kind == KIND_SYSTEM) else {
         let what = format!("snapshot {id} has no system state");

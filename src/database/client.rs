@@ -24,12 +24,12 @@ const QUERY_TIMEOUT: Duration = Duration::from_secs(300);
 const OUTPUT_MAX_BYTES: usize = 16 << 20;
 
 /// An error that names the failed operation.
-pub fn io_context(what: impl AsRef<str>) -> impl Fn(io::Error) -> ContributeError {
+pub(crate) fn io_context(what: impl AsRef<str>) -> impl Fn(io::Error) -> ContributeError {
     move |error| ContributeError(format!("{}: {error}", what.as_ref()))
 }
 
 impl ServerConnection {
-    pub fn invocation<A: Into<OsString>>(
+    pub(crate) fn invocation<A: Into<OsString>>(
         &self,
         program: &str,
         arguments: impl IntoIterator<Item = A>,
@@ -49,7 +49,7 @@ impl ServerConnection {
     }
 
     /// `invocation` as it is run: in the server's container, if it has one.
-    pub fn wrap_for_container(&self, invocation: Invocation) -> Invocation {
+    pub(crate) fn wrap_for_container(&self, invocation: Invocation) -> Invocation {
         match &self.container {
             Some(found) => found.exec.invocation(invocation),
             None => invocation,
@@ -65,7 +65,11 @@ pub struct DumpSource {
 
 impl DumpSource {
     /// Runs a program and returns its output; fails if the program does.
-    pub fn output_of(&self, mut invocation: Invocation, input: &str) -> Result<String, ContributeError> {
+    pub(crate) fn output_of(
+        &self,
+        mut invocation: Invocation,
+        input: &str,
+    ) -> Result<String, ContributeError> {
         let program = Path::new(&invocation.program).display().to_string();
         invocation.output_max_bytes = Some(OUTPUT_MAX_BYTES);
         invocation.time_limit = invocation.time_limit.or(Some(QUERY_TIMEOUT));
@@ -84,14 +88,17 @@ impl DumpSource {
     }
 
     /// The version of a program: the first line of `--version`.
-    pub fn version_of(&self, program: &str) -> Result<String, ContributeError> {
+    pub(crate) fn version_of(&self, program: &str) -> Result<String, ContributeError> {
         let invocation = self.spec.server.invocation(program, ["--version"]).with_timeout(VERSION_TIMEOUT);
         let text = self.output_of(invocation, "")?;
         Ok(text.lines().next().unwrap_or_default().trim().to_owned())
     }
 
     /// The first of `programs` that can be run, with its version.
-    pub fn first_available<'p>(&self, programs: &[&'p str]) -> Result<(&'p str, String), ContributeError> {
+    pub(crate) fn first_available<'p>(
+        &self,
+        programs: &[&'p str],
+    ) -> Result<(&'p str, String), ContributeError> {
         let mut first = None;
         for program in programs {
             match self.version_of(program) {
@@ -105,21 +112,24 @@ impl DumpSource {
     }
 
     /// Starts a program, subject to the dump's time limit.
-    pub fn start(&self, mut invocation: Invocation) -> Result<ChildSession, ContributeError> {
+    pub(crate) fn start(&self, mut invocation: Invocation) -> Result<ChildSession, ContributeError> {
         invocation.time_limit = self.spec.time_limit;
         ChildSession::start(&self.spec.server.wrap_for_container(invocation), &self.interrupt)
             .map_err(spawn_error)
     }
 
     /// Starts a program with its standard input closed.
-    pub fn start_without_stdin(&self, invocation: Invocation) -> Result<ChildSession, ContributeError> {
+    pub(crate) fn start_without_stdin(
+        &self,
+        invocation: Invocation,
+    ) -> Result<ChildSession, ContributeError> {
         let mut dialogue = self.start(invocation)?;
         dialogue.close_stdin();
         Ok(dialogue)
     }
 
     /// Streams the output of `invocation` into `sink`; fails if the program does.
-    pub fn stream(
+    pub(crate) fn stream(
         &self,
         invocation: Invocation,
         file: AttachedFile,
@@ -136,6 +146,6 @@ fn spawn_error(error: SysError) -> ContributeError {
 }
 
 /// An attachment's file, before its length is known.
-pub fn file(path: impl Into<String>, role: &str, subject: &str) -> AttachedFile {
+pub(crate) fn file(path: impl Into<String>, role: &str, subject: &str) -> AttachedFile {
     AttachedFile { path: path.into(), bytes: 0, role: role.into(), subject: subject.into() }
 }

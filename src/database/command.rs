@@ -76,7 +76,7 @@ impl LoadPlanner<'_> {
     }
 }
 
-pub struct CommandDriver;
+pub(crate) struct CommandDriver;
 
 impl DatabaseDriver for CommandDriver {
     fn dump(

@@ -38,7 +38,7 @@ impl LoadError {
 }
 
 /// The error of trying to `act` on `path`.
-pub fn cannot(act: &'static str, path: &Path) -> impl Fn(io::Error) -> LoadError + use<> {
+pub(crate) fn cannot(act: &'static str, path: &Path) -> impl Fn(io::Error) -> LoadError + use<> {
     let path = escape::path(path).to_string();
     move |error| LoadError::failed(format!("cannot {act} {path}: {error}"))
 }

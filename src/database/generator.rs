@@ -3,7 +3,7 @@
 use std::io::{self, Read};
 
 /// A reader of the text that a function appends to a buffer, call by call, until it returns false.
-pub struct GeneratorReader<F> {
+pub(crate) struct GeneratorReader<F> {
     produce: F,
     buffer: Vec<u8>,
     at: usize,
@@ -11,7 +11,7 @@ pub struct GeneratorReader<F> {
 }
 
 impl<F: FnMut(&mut Vec<u8>) -> io::Result<bool>> GeneratorReader<F> {
-    pub fn new(produce: F) -> Self {
+    pub(crate) fn new(produce: F) -> Self {
         Self { produce, buffer: Vec::new(), at: 0, has_ended: false }
     }
 }

@@ -15,7 +15,7 @@
 pub mod caveats;
 pub mod client;
 pub mod cluster;
-pub mod command;
+mod command;
 pub mod driver;
 pub mod engines;
 pub mod error;

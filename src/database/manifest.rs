@@ -11,8 +11,8 @@ use serde::{Deserialize, Serialize};
 use crate::client::{file, io_context};
 use crate::manifest::layout::ClusterLayout;
 
-pub const FILE: &str = "manifest.json";
-pub const SCHEMA: &str = "lifeboat.database/1";
+pub(crate) const FILE: &str = "manifest.json";
+const SCHEMA: &str = "lifeboat.database/1";
 /// The manifest's role among the attachment's files.
 pub const ROLE: &str = "manifest";
 /// The detail with the directories of tablespaces, one on each line.
@@ -55,14 +55,14 @@ pub struct DatabaseEntry {
 
 impl DatabaseEntry {
     /// The total row count of all tables, without the answer to the query `table_count`.
-    pub fn rows(&self, table_count: &str) -> u64 {
+    pub(crate) fn rows(&self, table_count: &str) -> u64 {
         let counts = self.expect.iter().filter(|(query, _)| *query != table_count);
         counts.filter_map(|(_, count)| count.parse().ok()).fold(0, u64::saturating_add)
     }
 }
 
 impl DumpManifest {
-    pub fn of(attachment: &Attachment) -> Self {
+    pub(crate) fn of(attachment: &Attachment) -> Self {
         Self {
             schema: SCHEMA.into(),
             engine: attachment.engine.clone().unwrap_or_default(),
@@ -73,7 +73,7 @@ impl DumpManifest {
         }
     }
 
-    pub fn put(&self, sink: &mut dyn AttachmentSink) -> Result<(), ContributeError> {
+    pub(crate) fn put(&self, sink: &mut dyn AttachmentSink) -> Result<(), ContributeError> {
         let mut text =
             serde_json::to_vec_pretty(self).map_err(|error| ContributeError(format!("{FILE}: {error}")))?;
         text.push(b'\n');

@@ -16,22 +16,22 @@
 mod account;
 mod catalogue;
 mod clients;
-pub mod compare;
-pub mod daemon;
+mod compare;
+pub(crate) mod daemon;
 mod definers;
-pub mod driver;
+mod driver;
 pub mod dump_filter;
 mod exact;
 mod grants;
-pub mod hazards;
+mod hazards;
 mod in_database;
-pub mod load;
+mod load;
 mod needed_users;
 mod parallel_load;
 mod privileges;
 mod schema;
 mod script;
-pub mod session;
+mod session;
 pub mod split;
 mod staging;
 mod stored_programs;
@@ -55,7 +55,7 @@ use crate::mysql::schema::MysqlSchema;
 use crate::mysql::script::unescaped;
 use crate::mysql::session::MysqlSession;
 use crate::mysql::split::{DumpMetadata, DumpSplitter};
-pub use crate::mysql::table::quoted;
+pub(crate) use crate::mysql::table::quoted;
 use crate::spec::{ServerConnection, file_name};
 
 /// Counts MySQL's tables in the current database, excluding the marker table created by a load.
@@ -382,12 +382,12 @@ fn fields(line: &str) -> Vec<String> {
 }
 
 /// Quotes `text` as an SQL literal.
-pub fn literal(text: &str) -> String {
+fn literal(text: &str) -> String {
     format!("'{}'", text.replace('\\', "\\\\").replace('\'', "''"))
 }
 
 /// The possible names of the dump program and of the client.
-pub fn tool_names(engine: DatabaseEngine) -> (&'static [&'static str], &'static [&'static str]) {
+fn tool_names(engine: DatabaseEngine) -> (&'static [&'static str], &'static [&'static str]) {
     match engine {
         DatabaseEngine::Mysql => (&["mysqldump"], &["mysql"]),
         _ => (&["mariadb-dump", "mysqldump"], &["mariadb", "mysql"]),
@@ -395,7 +395,7 @@ pub fn tool_names(engine: DatabaseEngine) -> (&'static [&'static str], &'static 
 }
 
 /// Builds an invocation of `program`, with the connection options before `arguments`.
-pub fn with_server(server: &ServerConnection, program: &str, arguments: &[&str]) -> Invocation {
+fn with_server(server: &ServerConnection, program: &str, arguments: &[&str]) -> Invocation {
     let mut words: Vec<String> = Vec::new();
     // `--defaults-extra-file` must be the first option.
     words.extend(
@@ -414,7 +414,7 @@ pub fn with_server(server: &ServerConnection, program: &str, arguments: &[&str])
 }
 
 /// Builds an invocation of the client that prints plain, tab-separated rows.
-pub fn client_of(server: &ServerConnection, client: &str) -> Invocation {
+fn client_of(server: &ServerConnection, client: &str) -> Invocation {
     with_server(server, client, &["--batch", "--skip-column-names", "--default-character-set=utf8mb4"])
 }
 

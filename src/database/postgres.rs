@@ -15,16 +15,16 @@
 //!
 //! Nothing is converted to another encoding, because not every byte survives the round trip.
 
-pub mod daemon;
-pub mod driver;
-pub mod load;
+pub(crate) mod daemon;
+pub(crate) mod driver;
+mod load;
 pub mod needed_roles;
 pub mod parallel_load;
 mod pooler;
 mod privileges;
-pub mod records;
-pub mod roles;
-pub mod session;
+mod records;
+mod roles;
+pub(crate) mod session;
 
 use std::io::Read as _;
 
@@ -453,7 +453,7 @@ fn split_globals(bytes: Vec<u8>, encoding: &str) -> [Vec<u8>; 2] {
 }
 
 /// The server's address as arguments for all PostgreSQL programs.
-pub fn connection(server: &ServerConnection) -> Vec<String> {
+pub(crate) fn connection(server: &ServerConnection) -> Vec<String> {
     let socket = server.socket.as_ref().map(|dir| dir.to_string_lossy().into_owned());
     let host = socket.or_else(|| server.host.clone());
     [
@@ -467,7 +467,7 @@ pub fn connection(server: &ServerConnection) -> Vec<String> {
 }
 
 /// Adds the variables in which libpq finds passwords.
-pub fn with_secrets(server: &ServerConnection, mut invocation: Invocation) -> Invocation {
+pub(crate) fn with_secrets(server: &ServerConnection, mut invocation: Invocation) -> Invocation {
     if let Some(file) = &server.credentials_file {
         invocation = invocation.variable("PGPASSFILE", file);
     }
@@ -478,7 +478,7 @@ pub fn with_secrets(server: &ServerConnection, mut invocation: Invocation) -> In
 }
 
 /// `psql` on `database`, quiet, unaligned, and stopping at the first error.
-pub fn psql(server: &ServerConnection, database: &str) -> Invocation {
+pub(crate) fn psql(server: &ServerConnection, database: &str) -> Invocation {
     let mut arguments: Vec<String> =
         ["--no-psqlrc", "--quiet", "--no-align", "--tuples-only", "--no-password", "--set=ON_ERROR_STOP=1"]
             .map(String::from)
@@ -489,7 +489,7 @@ pub fn psql(server: &ServerConnection, database: &str) -> Invocation {
 }
 
 /// Wraps `database` in a connection string, because a bare name containing `=` would be misparsed.
-pub fn conninfo(database: &str) -> String {
+fn conninfo(database: &str) -> String {
     format!("dbname='{}'", database.replace('\\', "\\\\").replace('\'', "\\'"))
 }
 

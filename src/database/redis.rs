@@ -10,7 +10,7 @@
 //!
 //! Each shard of a cluster is fetched from its primary, one after the other.
 
-pub mod load;
+mod load;
 pub mod rdb;
 
 use std::io::Read;
@@ -30,9 +30,9 @@ use crate::redis::rdb::RdbReader;
 use crate::restore::{LoadPlanner, LoadRequestError};
 use crate::spec::ServerConnection;
 
-pub const FILE: &str = "dump.rdb";
+const FILE: &str = "dump.rdb";
 /// The role of the files of a cluster's other shards.
-pub const SHARD: &str = "shard";
+const SHARD: &str = "shard";
 const CLIENTS: &[&str] = &["redis-cli", "valkey-cli"];
 /// Default time limit for BGSAVE.
 const SAVE_LIMIT: Duration = Duration::from_secs(3600);
@@ -264,7 +264,7 @@ fn pause(sink: &dyn AttachmentSink) -> Result<(), ContributeError> {
     if sink.is_interrupted() { Err(ContributeError("interrupted".into())) } else { Ok(()) }
 }
 
-pub fn invocation(server: &ServerConnection, client: &str, words: &[&str]) -> Invocation {
+fn invocation(server: &ServerConnection, client: &str, words: &[&str]) -> Invocation {
     let mut arguments: Vec<String> = Vec::new();
     let mut option = |flag: &str, value: Option<String>| {
         arguments.extend(value.into_iter().flat_map(|value| [flag.to_owned(), value]));
@@ -294,7 +294,7 @@ fn keys(text: &str) -> u64 {
     counts.sum()
 }
 
-pub struct RedisDriver;
+pub(crate) struct RedisDriver;
 
 impl DatabaseDriver for RedisDriver {
     fn dump(

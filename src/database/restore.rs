@@ -1,8 +1,8 @@
 //! The target of a load, and the helpers with which all engines build their load actions.
 
-pub mod files;
+pub(crate) mod files;
 
-pub mod request;
+mod request;
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -76,7 +76,7 @@ pub struct LoadTarget {
 #[error("{0}")]
 pub struct LoadRequestError(pub String);
 
-pub fn invalid_request<T>(what: impl Into<String>) -> Result<T, LoadRequestError> {
+pub(crate) fn invalid_request<T>(what: impl Into<String>) -> Result<T, LoadRequestError> {
     Err(LoadRequestError(what.into()))
 }
 
@@ -90,17 +90,17 @@ impl LoadTarget {
         Some(ContainerExec { account: self.run_as.clone().or(inside.account), ..inside })
     }
 
-    pub fn is_drill(&self) -> bool {
+    pub(crate) fn is_drill(&self) -> bool {
         self.is_temporary_server && !self.is_persistent
     }
 
-    pub fn in_container(&self, mut action: PlanAction) -> PlanAction {
+    pub(crate) fn in_container(&self, mut action: PlanAction) -> PlanAction {
         action.commands_mut().for_each(|command| command.container.clone_from(&self.container));
         action
     }
 
     /// Builds a command that runs `program` with the target's account and paths.
-    pub fn command<'w>(&self, program: &str, words: impl IntoIterator<Item = &'w str>) -> CommandLine {
+    pub(crate) fn command<'w>(&self, program: &str, words: impl IntoIterator<Item = &'w str>) -> CommandLine {
         let program = match &self.bin_dir {
             Some(dir) => format!("{}/{program}", dir.trim_end_matches('/')),
             None => program.to_owned(),
@@ -113,7 +113,7 @@ impl LoadTarget {
     }
 
     /// Whether that command would find `program` on this machine now.
-    pub fn has_program(&self, program: &str) -> bool {
+    pub(crate) fn has_program(&self, program: &str) -> bool {
         let dirs = self.bin_dir.as_deref().unwrap_or(PATH);
         self.container.is_none()
             && self.chroot.is_none()
@@ -121,7 +121,7 @@ impl LoadTarget {
     }
 
     /// A short shell script; `words` are its parameters, never inserted into its text.
-    pub fn script(&self, script: &str, words: &[&str]) -> CommandLine {
+    pub(crate) fn script(&self, script: &str, words: &[&str]) -> CommandLine {
         let mut command =
             CommandLine::new(["sh", "-c", script, "sh"].into_iter().chain(words.iter().copied()));
         command.chroot = self.chroot.clone();
@@ -129,7 +129,7 @@ impl LoadTarget {
     }
 
     /// Fails unless `command`, which reads no input, prints exactly `text`.
-    pub fn must_print(&self, command: &CommandLine, text: &str) -> CommandLine {
+    pub(crate) fn must_print(&self, command: &CommandLine, text: &str) -> CommandLine {
         let script = script!("restore/expect.sh");
         let words: Vec<&str> = std::iter::once(text).chain(command.argv.iter().map(String::as_str)).collect();
         let mut whole = self.script(script, &words);
@@ -138,7 +138,7 @@ impl LoadTarget {
     }
 
     /// `--flag=value` for each value that is set.
-    pub fn flags(&self, flags: &[(&str, &Option<String>)]) -> Vec<String> {
+    pub(crate) fn flags(&self, flags: &[(&str, &Option<String>)]) -> Vec<String> {
         let options_given =
             flags.iter().filter_map(|(flag, value)| Some(format!("{flag}={}", value.as_ref()?)));
         options_given.collect()
@@ -156,15 +156,15 @@ pub struct LoadPlanner<'a> {
 }
 
 impl LoadPlanner<'_> {
-    pub fn entry(&self, file: &str) -> StdinSource {
+    pub(crate) fn entry(&self, file: &str) -> StdinSource {
         StdinSource::Entry(format!("{}/{file}", self.attachment.path))
     }
 
-    pub fn files(&self, role: &str) -> impl Iterator<Item = &AttachedFile> {
+    pub(crate) fn files(&self, role: &str) -> impl Iterator<Item = &AttachedFile> {
         self.attachment.files.iter().filter(move |file| file.role == role)
     }
 
-    pub fn file(&self, role: &str) -> Result<&str, LoadRequestError> {
+    pub(crate) fn file(&self, role: &str) -> Result<&str, LoadRequestError> {
         match self.files(role).next() {
             Some(file) => Ok(&file.path),
             None => {
@@ -173,7 +173,7 @@ impl LoadPlanner<'_> {
         }
     }
 
-    pub fn action(
+    pub(crate) fn action(
         &self,
         task: LoadTask,
         title: String,
@@ -245,24 +245,29 @@ impl LoadPlanner<'_> {
     }
 
     /// True if only some databases or tables of the dump were asked for. The server's other accounts are then left alone.
-    pub fn is_selection(&self) -> bool {
+    pub(crate) fn is_selection(&self) -> bool {
         let LoadTarget { databases, rename, tables, .. } = self.target;
         !databases.is_empty() || rename.is_some() || !tables.is_empty()
     }
 
     /// The dump's own server, whose id is in the detail `name`.
-    pub fn origin(&self, name: &str) -> DumpOrigin {
+    pub(crate) fn origin(&self, name: &str) -> DumpOrigin {
         let is_assumed = !self.target.is_temporary_server && (self.connects_as_job() || self.target.replace);
         DumpOrigin { id: self.attachment.details.get(name).cloned(), is_assumed }
     }
 
     /// Whether several connections share the rows of `file`.
-    pub fn is_parallel(&self, file: &AttachedFile) -> bool {
+    pub(crate) fn is_parallel(&self, file: &AttachedFile) -> bool {
         self.target.jobs.map_or(file.bytes >= PARALLEL_MIN_BYTES, |jobs| jobs > 1)
     }
 
     /// The action that writes the dump to the file `path`.
-    pub fn write_file_action(&self, path: &str, title: String, commands: Vec<CommandLine>) -> PlanAction {
+    pub(crate) fn write_file_action(
+        &self,
+        path: &str,
+        title: String,
+        commands: Vec<CommandLine>,
+    ) -> PlanAction {
         let writes = self.target.chroot.is_none().then(|| path.to_owned());
         let inode = self.target.script(r#"echo "file $(stat -c %i -- "$1" 2> /dev/null)""#, &[path]);
         PlanAction {
@@ -273,24 +278,24 @@ impl LoadPlanner<'_> {
     }
 
     /// For the action that replaces live data, if the restore may.
-    pub fn overwrite(&self, generation: Option<CommandLine>) -> Option<OverwriteGuard> {
+    pub(crate) fn overwrite(&self, generation: Option<CommandLine>) -> Option<OverwriteGuard> {
         self.target.replace.then_some(OverwriteGuard { generation })
     }
 
     /// What the manifest says of the dump's `database`.
-    pub fn manifest_entry(&self, database: &str) -> Option<&DatabaseEntry> {
+    pub(crate) fn manifest_entry(&self, database: &str) -> Option<&DatabaseEntry> {
         self.manifest?.databases.iter().find(|one| one.name == database)
     }
 
     /// The manifest entry of `database`, if it has queries. They are about the whole database, so they do not apply to
     /// single tables.
-    pub fn expectations(&self, database: &str) -> Option<&DatabaseEntry> {
+    pub(crate) fn expectations(&self, database: &str) -> Option<&DatabaseEntry> {
         self.manifest_entry(database).filter(|one| !one.expect.is_empty() && self.target.tables.is_empty())
     }
 }
 
 /// The names of a database during its restore.
-pub struct StagingNames {
+pub(crate) struct StagingNames {
     /// The name in the dump, by which tasks and the manifest know the database.
     pub source: String,
     /// The name that it has in the end.
@@ -308,7 +313,7 @@ pub struct StagingNames {
 }
 
 impl LoadPlanner<'_> {
-    pub fn staging_names(&self, source: &str) -> StagingNames {
+    pub(crate) fn staging_names(&self, source: &str) -> StagingNames {
         let name = self.target.rename.as_deref().unwrap_or(source);
         let short = if name.len() <= STAGED_MAX_BYTES {
             name.to_owned()

@@ -122,7 +122,7 @@ impl DatabaseSpec {
     }
 
     /// True if the database `name` is to be dumped.
-    pub fn is_selected(&self, name: &str) -> bool {
+    pub(crate) fn is_selected(&self, name: &str) -> bool {
         let named = |list: &[String]| list.iter().any(|one| one == name);
         (self.databases.is_empty() || named(&self.databases)) && !named(&self.exclude) && !is_unfinished(name)
     }
@@ -130,18 +130,18 @@ impl DatabaseSpec {
 
 /// True for the temporary database names used by `restore`. Leftovers of an interrupted restore should not be
 /// backed up.
-pub fn is_unfinished(name: &str) -> bool {
+pub(crate) fn is_unfinished(name: &str) -> bool {
     is_temporary(name) || name.ends_with("_lifeboat_loading") || name.ends_with("_lifeboat_old")
 }
 
 /// True for the name of a loaded database or table that is not in place yet.
-pub fn is_temporary(name: &str) -> bool {
+pub(crate) fn is_temporary(name: &str) -> bool {
     let end = name.rsplit_once("_lifeboat_").map(|(_, end)| end.strip_prefix('x').unwrap_or(end));
     end.is_some_and(|end| end.len() == 8 && end.bytes().all(|byte| byte.is_ascii_hexdigit()))
 }
 
 /// Converts `name` to a file name, encoding unsafe characters as `%XX`.
-pub fn file_name(name: &str) -> String {
+pub(crate) fn file_name(name: &str) -> String {
     let mut text = String::new();
     for (index, byte) in name.bytes().enumerate() {
         match byte {

@@ -8,7 +8,7 @@
 //! local copy, not for compression and upload, and in WAL mode they do not wait at all. The integrity check
 //! runs on the copy, so it blocks nobody.
 
-pub mod load;
+mod load;
 
 pub mod busy;
 pub mod integrity;
@@ -39,9 +39,9 @@ use crate::restore::{LoadPlanner, LoadRequestError};
 use crate::spec::file_name;
 
 /// The role of an exact copy. Older snapshots have SQL text instead, with the role `dump`.
-pub const COPY_ROLE: &str = "copy";
+const COPY_ROLE: &str = "copy";
 /// Finds all damage that SQLite can recognise.
-pub const INTEGRITY_CHECK: &str = "PRAGMA integrity_check";
+const INTEGRITY_CHECK: &str = "PRAGMA integrity_check";
 /// Separates the integrity check's results from the database copy in the script's output.
 const MARK: &str = "--lifeboat-copy-follows--";
 
@@ -161,7 +161,7 @@ fn uri(path: &Path) -> OsString {
     format!("file:{}?mode=rw", percent_encode_except(path.as_os_str().as_bytes(), b"/._-")).into()
 }
 
-pub struct SqliteDriver;
+pub(crate) struct SqliteDriver;
 
 impl DatabaseDriver for SqliteDriver {
     fn dump(

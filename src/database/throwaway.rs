@@ -53,11 +53,11 @@ pub struct ThrowawayServer {
 }
 
 impl ThrowawayServer {
-    pub fn base(&self) -> String {
+    fn base(&self) -> String {
         format!("{}/{DATA}/{}", self.root.trim_end_matches('/'), self.name)
     }
 
-    pub fn directory(&self) -> String {
+    fn directory(&self) -> String {
         format!("{SOCKETS}/{}", self.name)
     }
 

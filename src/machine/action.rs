@@ -29,9 +29,9 @@ use engine::sys::quote;
 use serde::{Deserialize, Serialize};
 
 pub use self::disks::{
-    DiskBindings, DiskIdentity, DiskLocation, TargetDisk, UnboundDiskError, disk_placeholder, is_same_serial,
-    partition_placeholder,
+    DiskBindings, DiskIdentity, DiskLocation, TargetDisk, UnboundDiskError, is_same_serial,
 };
+pub(crate) use self::disks::{disk_placeholder, partition_placeholder};
 use crate::action::checksums::{DataFormat, DatabaseChecksums};
 use crate::action::dump_filter::DumpFilter;
 use crate::action::recovery::ClusterRecovery;

@@ -179,7 +179,7 @@ pub fn is_valid_name(text: &str) -> bool {
 
 impl Container {
     /// The mount that holds the container's file `inside`.
-    pub fn mount_of(&self, inside: &Path) -> Option<&ContainerMount> {
+    fn mount_of(&self, inside: &Path) -> Option<&ContainerMount> {
         self.mounts
             .iter()
             .filter(|mount| inside.starts_with(&mount.target))

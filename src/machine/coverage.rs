@@ -132,7 +132,7 @@ impl BackupScope {
     /// Data that is neither visible through a mount nor excluded: subvolumes of btrfs, as paths from the top of their
     /// file systems, and `/UUID=…` for a file system of which only directories are mounted, or that another mount
     /// covers.
-    pub fn hidden_paths(&self, storage: &StorageLayout) -> Vec<String> {
+    pub(crate) fn hidden_paths(&self, storage: &StorageLayout) -> Vec<String> {
         let mut paths = Vec::new();
         // A container is given directories of disks that are not its own.
         let is_root =

@@ -11,11 +11,11 @@
 pub mod accounts;
 pub mod boot;
 pub mod containers;
-pub mod host;
+pub(crate) mod host;
 pub mod network;
 pub mod packages;
-pub mod services;
-pub mod settings;
+pub(crate) mod services;
+pub(crate) mod settings;
 pub mod storage;
 
 use std::fmt;
@@ -36,7 +36,7 @@ use crate::model::services::{Schedules, ServiceInventory};
 use crate::model::settings::SystemSettings;
 use crate::model::storage::StorageLayout;
 
-pub const SCHEMA: &str = "lifeboat.system/1";
+pub(crate) const SCHEMA: &str = "lifeboat.system/1";
 /// The directory of a snapshot that contains the state.
 pub const DIRECTORY: &str = "/.lifeboat/system";
 /// The document's name below [`DIRECTORY`].
@@ -212,9 +212,9 @@ impl ModelError {
 pub struct SensitiveString(String);
 
 impl SensitiveString {
-    pub const REDACTED: &'static str = "(redacted)";
+    pub(crate) const REDACTED: &'static str = "(redacted)";
 
-    pub fn new(value: impl Into<String>) -> Self {
+    pub(crate) fn new(value: impl Into<String>) -> Self {
         Self(value.into())
     }
 
@@ -223,7 +223,7 @@ impl SensitiveString {
         (self.0 != Self::REDACTED).then_some(self.0.as_str())
     }
 
-    pub fn redact(&mut self) {
+    fn redact(&mut self) {
         self.0 = Self::REDACTED.to_owned();
     }
 }

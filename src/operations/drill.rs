@@ -1,7 +1,7 @@
 //! Runs a new drill: selects snapshots, test-restores them and stores the signed result.
 
-pub mod boot;
-pub mod fleet;
+mod boot;
+mod fleet;
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};

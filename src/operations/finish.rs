@@ -30,7 +30,7 @@ const FINDINGS_LISTED_MAX: usize = 20;
 pub type ShowRecord = fn(&RecoveryRecord, &Path, &Context) -> CommandResult;
 
 /// Records one job's result of the drill `id`, and raises its event.
-pub fn record_and_notify(one: &JobRecovery, id: &str, of_repository: &Activity, context: &Context) {
+pub(crate) fn record_and_notify(one: &JobRecovery, id: &str, of_repository: &Activity, context: &Context) {
     let own = selection::event_host(context);
     // A job without a backup has its host only in its name.
     let job = one.job.as_ref().and_then(|name| context.settings().ok()?.job.get(name));
@@ -88,7 +88,7 @@ pub fn record_and_notify(one: &JobRecovery, id: &str, of_repository: &Activity, 
 }
 
 /// The record of a drill or rescue on this machine, without its results.
-pub fn new_record(id: String, started: Timestamp, repository: &Repository) -> RecoveryRecord {
+pub(crate) fn new_record(id: String, started: Timestamp, repository: &Repository) -> RecoveryRecord {
     RecoveryRecord {
         schema: SCHEMA.into(),
         id,
@@ -103,7 +103,7 @@ pub fn new_record(id: String, started: Timestamp, repository: &Repository) -> Re
 }
 
 /// Signs `drill`, stores it on this machine and in the repository, and shows it.
-pub fn store_record(
+pub(crate) fn store_record(
     drill: &mut RecoveryRecord,
     repository: &Repository,
     state_dir: &Path,

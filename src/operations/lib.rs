@@ -8,7 +8,7 @@ pub mod database_server;
 pub mod drill;
 pub mod finish;
 pub mod forget;
-pub mod inventory;
+mod inventory;
 pub mod kit;
 pub mod notify;
 pub mod rescue;

@@ -1,13 +1,13 @@
 //! Begins or continues a rescue: into a directory, onto the running system, or onto new disks.
 
-pub mod advice;
-pub mod damaged;
-pub mod database_space;
-pub mod disks;
-pub mod hosts;
+mod advice;
+mod damaged;
+mod database_space;
+mod disks;
+mod hosts;
 mod pick;
-pub mod scope;
-pub mod show;
+mod scope;
+mod show;
 mod unhealthy;
 
 use std::path::{Path, PathBuf};

@@ -102,7 +102,7 @@ impl SiteSnapshot {
     }
 
     /// True if the backup was to save all of `path`.
-    pub fn covers(&self, path: &SnapPath) -> bool {
+    pub(crate) fn covers(&self, path: &SnapPath) -> bool {
         self.sources.iter().any(|source| path.below(source).is_some())
     }
 }

@@ -23,7 +23,7 @@ const CHOSEN_MAX: usize = 1000;
 /// Leaves room for what we add, and for the suffix that a browser adds to a partial download.
 const NAME_MAX_BYTES: usize = 210;
 
-pub struct Download {
+pub(crate) struct Download {
     pub file_name: String,
     /// What it is, for the log.
     pub subject: String,
@@ -37,7 +37,7 @@ enum DownloadBody {
 
 impl Download {
     /// The download that is asked for, or else a page that asks whether it is wanted in spite of its gaps.
-    pub fn prepare(visit: &PageRequest<'_>) -> Result<Result<Self, HtmlPage>, PortalError> {
+    pub(crate) fn prepare(visit: &PageRequest<'_>) -> Result<Result<Self, HtmlPage>, PortalError> {
         let spot = visit.location()?;
         if !visit.can_download() {
             return Err(PortalError::Message(StatusCode::FORBIDDEN, NO_CONTENTS));
@@ -71,14 +71,14 @@ impl Download {
     }
 
     /// `None` for an archive.
-    pub fn length_bytes(&self) -> Option<u64> {
+    pub(crate) fn length_bytes(&self) -> Option<u64> {
         match &self.contents {
             DownloadBody::File(entry) => Some(entry.size),
             DownloadBody::Archive(..) => None,
         }
     }
 
-    pub fn write(&self, reading: &BrowseContext<'_>, out: &mut dyn Write) -> Result<(), BrowseError> {
+    pub(crate) fn write(&self, reading: &BrowseContext<'_>, out: &mut dyn Write) -> Result<(), BrowseError> {
         match &self.contents {
             DownloadBody::File(entry) => write_file(reading, &entry.name, entry, out),
             DownloadBody::Archive(selection, format) => selection.write(reading, *format, out),

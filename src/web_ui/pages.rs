@@ -5,7 +5,7 @@ mod calendar;
 mod changes;
 mod folder;
 mod growth;
-pub mod layout;
+pub(crate) mod layout;
 mod search;
 mod start;
 mod versions;
@@ -17,7 +17,7 @@ use hyper::StatusCode;
 use crate::request::{HtmlPage, PageRequest, PortalError};
 use crate::site::PortalSite;
 
-pub fn page(name: &str, visit: &PageRequest<'_>) -> Result<HtmlPage, PortalError> {
+pub(crate) fn page(name: &str, visit: &PageRequest<'_>) -> Result<HtmlPage, PortalError> {
     match (name, &visit.site.options.share) {
         ("", None) => Ok(start::page(visit)),
         ("", Some(share)) => calendar::page(visit, &share.host),
@@ -31,7 +31,7 @@ pub fn page(name: &str, visit: &PageRequest<'_>) -> Result<HtmlPage, PortalError
     }
 }
 
-pub fn error_page(site: &PortalSite, error: &PortalError) -> HtmlPage {
+pub(crate) fn error_page(site: &PortalSite, error: &PortalError) -> HtmlPage {
     let (status, title, text) = match error {
         PortalError::NotFound => {
             (StatusCode::NOT_FOUND, "Not found", "There is no such page, snapshot or file here.".into())

@@ -6,11 +6,11 @@ use engine::base::hex::{percent_decode, percent_encode};
 const DOUBLE_ENCODED_SUFFIX: char = '_';
 
 #[derive(Clone, Debug, Default)]
-pub struct RequestParams(Vec<(String, Vec<u8>)>);
+pub(crate) struct RequestParams(Vec<(String, Vec<u8>)>);
 
 impl RequestParams {
     /// A value that is not properly encoded stands for itself.
-    pub fn parse(text: &str) -> Self {
+    pub(crate) fn parse(text: &str) -> Self {
         let decode = |value: &str| percent_decode(value).unwrap_or_else(|| value.into());
         let field = |field: &str| {
             let (name, value) = field.split_once('=')?;
@@ -23,29 +23,29 @@ impl RequestParams {
         Self(text.split('&').filter_map(field).collect())
     }
 
-    pub fn all(&self, name: &'static str) -> impl Iterator<Item = &[u8]> {
+    pub(crate) fn all(&self, name: &'static str) -> impl Iterator<Item = &[u8]> {
         self.0.iter().filter(move |field| field.0 == name).map(|field| &field.1[..])
     }
 
-    pub fn has(&self, name: &'static str) -> bool {
+    pub(crate) fn has(&self, name: &'static str) -> bool {
         self.all(name).next().is_some()
     }
 
     /// Empty if the field is missing.
-    pub fn bytes(&self, name: &'static str) -> &[u8] {
+    pub(crate) fn bytes(&self, name: &'static str) -> &[u8] {
         self.all(name).next().unwrap_or_default()
     }
 
-    pub fn text(&self, name: &'static str) -> &str {
+    pub(crate) fn text(&self, name: &'static str) -> &str {
         std::str::from_utf8(self.bytes(name)).unwrap_or_default()
     }
 }
 
 /// The attributes of an input that submits these bytes.
-pub fn field(name: &str, value: &[u8]) -> String {
+pub(crate) fn field(name: &str, value: &[u8]) -> String {
     format!("name=\"{name}{DOUBLE_ENCODED_SUFFIX}\" value=\"{}\"", percent_encode(value))
 }
 
-pub fn hidden(name: &str, value: &[u8]) -> String {
+pub(crate) fn hidden(name: &str, value: &[u8]) -> String {
     format!("<input type=\"hidden\" {}>", field(name, value))
 }

@@ -19,7 +19,7 @@ use crate::catalogue::{SiteCatalogue, SiteSnapshot};
 use crate::query::RequestParams;
 use crate::site::PortalSite;
 
-pub struct HtmlPage {
+pub(crate) struct HtmlPage {
     pub status: StatusCode,
     pub title: String,
     /// HTML.
@@ -27,7 +27,7 @@ pub struct HtmlPage {
 }
 
 #[derive(Debug)]
-pub enum PortalError {
+pub(crate) enum PortalError {
     /// The same for what does not exist and what is not shared.
     NotFound,
     /// With a sentence for the visitor.
@@ -36,9 +36,9 @@ pub enum PortalError {
     Unreadable(ReadFailure, Option<String>),
 }
 
-pub const BUSY: PortalError =
+pub(crate) const BUSY: PortalError =
     PortalError::Message(StatusCode::SERVICE_UNAVAILABLE, "The server is busy. Try again in a minute.");
-pub const NO_CONTENTS: &str = "Files cannot be downloaded here: this site was started with a maintainer's key, which \
+pub(crate) const NO_CONTENTS: &str = "Files cannot be downloaded here: this site was started with a maintainer's key, which \
     reads names but not contents. Downloads need a restorer's key.";
 
 impl From<BrowseError> for PortalError {
@@ -56,34 +56,34 @@ impl From<BrowseError> for PortalError {
 
 /// A path in one snapshot.
 #[derive(Clone)]
-pub struct BrowseLocation<'a> {
+pub(crate) struct BrowseLocation<'a> {
     pub shown: &'a SiteSnapshot,
     pub path: SnapPath,
 }
 
 impl<'a> BrowseLocation<'a> {
-    pub fn at(&self, path: SnapPath) -> Self {
+    pub(crate) fn at(&self, path: SnapPath) -> Self {
         Self { shown: self.shown, path }
     }
 
-    pub fn in_snapshot(&self, shown: &'a SiteSnapshot) -> Self {
+    pub(crate) fn in_snapshot(&self, shown: &'a SiteSnapshot) -> Self {
         Self { shown, path: self.path.clone() }
     }
 
     /// The address of `page` for this location, escaped for an HTML attribute.
-    pub fn href(&self, page: &str) -> String {
+    pub(crate) fn href(&self, page: &str) -> String {
         format!("{page}?s={}&amp;path={}", self.shown.snapshot.id, hex::percent_encode(&self.path.to_bytes()))
     }
 }
 
 /// What a path in a snapshot resolves to.
-pub enum PathTarget {
+pub(crate) enum PathTarget {
     Folder { tree: ChunkList, fault: Option<String> },
     Other(Box<TreeEntry>),
     Missing,
 }
 
-pub struct PageRequest<'a> {
+pub(crate) struct PageRequest<'a> {
     pub site: &'a Arc<PortalSite>,
     pub catalogue: &'a SiteCatalogue,
     pub reading: BrowseContext<'a>,
@@ -92,18 +92,18 @@ pub struct PageRequest<'a> {
     pub damage: RefCell<Option<String>>,
 }
 
-pub fn snapshot_id(query: &RequestParams) -> Option<SnapshotId> {
+pub(crate) fn snapshot_id(query: &RequestParams) -> Option<SnapshotId> {
     hex::decode(query.text("s")).map(SnapshotId)
 }
 
 impl<'a> PageRequest<'a> {
-    pub fn location(&self) -> Result<BrowseLocation<'a>, PortalError> {
+    pub(crate) fn location(&self) -> Result<BrowseLocation<'a>, PortalError> {
         let shown =
             snapshot_id(self.query).and_then(|id| self.catalogue.get(id)).ok_or(PortalError::NotFound)?;
         Ok(BrowseLocation { shown, path: SnapPath::parse(self.query.bytes("path"))? })
     }
 
-    pub fn resolve(&self, spot: &BrowseLocation<'_>) -> Result<PathTarget, BrowseError> {
+    pub(crate) fn resolve(&self, spot: &BrowseLocation<'_>) -> Result<PathTarget, BrowseError> {
         let root = root_of(&spot.shown.snapshot)?;
         Ok(match look_up(&self.reading, &root, &spot.path) {
             Ok(None) => PathTarget::Folder { tree: root, fault: spot.shown.fault.clone() },
@@ -117,14 +117,14 @@ impl<'a> PageRequest<'a> {
     }
 
     /// The same path in the snapshots before and after.
-    pub fn neighbours(&self, spot: &BrowseLocation<'a>) -> [Option<BrowseLocation<'a>>; 2] {
+    pub(crate) fn neighbours(&self, spot: &BrowseLocation<'a>) -> [Option<BrowseLocation<'a>>; 2] {
         let line = self.catalogue.timeline(spot.shown, &spot.path);
         let own = line.iter().position(|one| one.snapshot.id == spot.shown.snapshot.id);
         [-1, 1].map(|step| Some(spot.in_snapshot(line.get(own?.checked_add_signed(step)?)?)))
     }
 
     /// The last name of its path on the host; for `/`, the host's.
-    pub fn name_of(&self, spot: &BrowseLocation<'_>) -> Vec<u8> {
+    pub(crate) fn name_of(&self, spot: &BrowseLocation<'_>) -> Vec<u8> {
         self.site
             .host_path(&spot.path)
             .names()
@@ -133,7 +133,7 @@ impl<'a> PageRequest<'a> {
             .unwrap_or_else(|| spot.shown.host.clone().into())
     }
 
-    pub fn can_download(&self) -> bool {
+    pub(crate) fn can_download(&self) -> bool {
         self.reading.repository.repository().keyring().role() >= Role::Restorer
     }
 }

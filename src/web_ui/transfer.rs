@@ -36,11 +36,11 @@ struct TransferState {
 
 /// The downloads that are under way.
 #[derive(Default)]
-pub struct ActiveDownloads(Mutex<Vec<Weak<TransferState>>>);
+pub(crate) struct ActiveDownloads(Mutex<Vec<Weak<TransferState>>>);
 
 impl ActiveDownloads {
     /// `None` if no slot is free.
-    pub fn begin(&self) -> Option<(DownloadSender, StreamedBody)> {
+    pub(crate) fn begin(&self) -> Option<(DownloadSender, StreamedBody)> {
         let mut flows = lock(&self.0);
         flows.retain(|flow| flow.upgrade().is_some_and(|flow| !flow.must_yield.load(Ordering::Relaxed)));
         if flows.len() as u64
@@ -63,7 +63,7 @@ impl ActiveDownloads {
 }
 
 /// The reader's end. Dropping it aborts the download.
-pub struct DownloadSender {
+pub(crate) struct DownloadSender {
     /// `None` marks the end.
     send: UnboundedSender<Option<Bytes>>,
     /// Holds one unit for each piece on its way; unlike `send`, a thread can wait on it with a time limit.
@@ -73,14 +73,14 @@ pub struct DownloadSender {
 }
 
 impl DownloadSender {
-    pub fn send(&mut self, piece: Vec<u8>) -> io::Result<()> {
+    pub(crate) fn send(&mut self, piece: Vec<u8>) -> io::Result<()> {
         self.wait_for_room()?;
         self.sent_bytes += piece.len() as u64;
         self.send.send(Some(piece.into())).map_err(|_| closed())
     }
 
     /// Waits until the connection has taken everything.
-    pub fn finish(&mut self) -> io::Result<()> {
+    pub(crate) fn finish(&mut self) -> io::Result<()> {
         // The connection needs no end marker once it has the announced length.
         let _ = self.send.send(None);
         loop {
@@ -90,7 +90,7 @@ impl DownloadSender {
         }
     }
 
-    pub fn taken_bytes(&self) -> u64 {
+    fn taken_bytes(&self) -> u64 {
         self.flow.taken_bytes.load(Ordering::Acquire)
     }
 
@@ -115,7 +115,7 @@ fn closed() -> io::Error {
 }
 
 /// The connection's end.
-pub struct StreamedBody {
+pub(crate) struct StreamedBody {
     pieces: UnboundedReceiver<Option<Bytes>>,
     in_flight: Receiver<()>,
     flow: Weak<TransferState>,

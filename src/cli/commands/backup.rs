@@ -187,7 +187,7 @@ pub struct StreamArgs {
     pub program: Vec<OsString>,
 }
 
-pub fn run(args: &Args, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let request = args.request();
     let chosen = selected_jobs(&request, context)?;
     context.lint_settings();

@@ -37,7 +37,7 @@ pub struct Args {
     pub force: bool,
 }
 
-pub fn run(args: &Args, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     show(
         &restore_configuration(
             &request!(args => BootstrapRequest { url, host, fingerprint, force }),
@@ -53,7 +53,7 @@ fn list(title: &str, lines: &[String]) -> String {
     if lines.is_empty() { lines } else { format!("\n{title}\n{lines}") }
 }
 
-pub fn show(document: &BootstrapReport, context: &Context) -> CommandResult {
+pub(crate) fn show(document: &BootstrapReport, context: &Context) -> CommandResult {
     if context.output.json {
         context.output.document(document)?;
     } else {

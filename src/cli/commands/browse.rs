@@ -76,7 +76,7 @@ fn parse_share(text: OsString) -> Result<SharedFolder, String> {
     Ok(SharedFolder { host: String::from_utf8_lossy(&text[..colon]).into_owned(), path })
 }
 
-pub fn run(args: &Args, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     if !args.listen.ip().is_loopback() && !args.allow_unencrypted {
         let text =
             format!("on {}, the link and the files would cross the network unencrypted", args.listen.ip());

@@ -35,7 +35,7 @@ pub struct Args {
     pub filter: FilterArgs,
 }
 
-pub fn run(args: &Args, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let opened = BrowseSession::new(context, Role::Restorer, "reading files")?;
     let mut out = BufWriter::with_capacity(1 << 20, StatusAwareStdout::lock());
     let mut outcome = CommandOutcome::Done;

@@ -148,7 +148,7 @@ struct CheckOutput<'a> {
 }
 
 /// Runs the command, and sends notifications about the result.
-pub fn run(args: &Args, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let mut activity = Activity::of_repository("check", &context.repository(None)?);
     let checked = check_and_report(args, context, &mut activity);
     let result = notify_result(args, context, &activity, checked);
@@ -160,7 +160,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
 }
 
 /// Checks the repository for `repair`. Reads no packs, except, after a repair, those known to be damaged.
-pub fn check_for_repair(
+pub(crate) fn check_for_repair(
     context: &Context,
     repository: &Repository,
     is_plan: bool,
@@ -178,7 +178,7 @@ pub fn check_for_repair(
 }
 
 /// Records the final check of a repair like any other check, so that `status` and open alarms are updated.
-pub fn record(context: &Context, report: &CheckReport, remedy: &Remedy) -> CommandResult {
+pub(crate) fn record(context: &Context, report: &CheckReport, remedy: &Remedy) -> CommandResult {
     let mut activity = Activity::of_repository("check", &context.repository(None)?);
     fill_activity(&mut activity, report, ReadData::None, remedy);
     let outcome = report.failure().map_or(CommandOutcome::Done, CommandOutcome::Reported);

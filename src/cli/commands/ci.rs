@@ -38,7 +38,7 @@ pub enum CiSystem {
     Gitlab,
 }
 
-pub fn run(command: &CiCommand, context: &Context) -> CommandResult {
+pub(crate) fn run(command: &CiCommand, context: &Context) -> CommandResult {
     let CiCommand::Init { system } = command;
     let template = match system {
         CiSystem::Jenkins => include_str!("ci/Jenkinsfile"),

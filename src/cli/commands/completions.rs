@@ -20,7 +20,7 @@ pub struct Args {
 }
 
 /// `root` is the top-level clap command.
-pub fn run(args: &Args, context: &Context, mut root: clap::Command) -> CommandResult {
+pub(crate) fn run(args: &Args, context: &Context, mut root: clap::Command) -> CommandResult {
     let script = script(args.shell, &mut root);
     context.output.write(|out| out.write_all(&script))
 }

@@ -40,7 +40,7 @@ pub enum ConfigCommand {
     Publish,
 }
 
-pub fn run(command: &ConfigCommand, context: &Context) -> CommandResult {
+pub(crate) fn run(command: &ConfigCommand, context: &Context) -> CommandResult {
     let path = path(context)?;
     match command {
         ConfigCommand::Check => check(&path, context),

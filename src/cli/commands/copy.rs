@@ -117,7 +117,7 @@ struct CopyRow {
 }
 
 /// Runs the command, and sends notifications about the result.
-pub fn run(args: &Args, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     if args.dry_run {
         return copy(args, context);
     }

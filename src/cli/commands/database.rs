@@ -2,11 +2,11 @@
 
 mod available;
 mod destination;
-pub mod list;
+mod list;
 mod loading;
 mod point_in_time;
 mod report;
-pub mod restore;
+mod restore;
 
 use context::Context;
 use context::exit::CommandResult;
@@ -35,7 +35,7 @@ pub enum DatabaseCommand {
     Restore(Box<DatabaseRestoreArgs>),
 }
 
-pub fn run(command: &DatabaseCommand, context: &Context) -> CommandResult {
+pub(crate) fn run(command: &DatabaseCommand, context: &Context) -> CommandResult {
     match command {
         DatabaseCommand::List(args) => list::run(args, context),
         DatabaseCommand::Restore(args)

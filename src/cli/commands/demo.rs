@@ -94,7 +94,7 @@ struct Demo<'a> {
     comparisons: Vec<TreeComparison>,
 }
 
-pub fn run(args: &Args, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let interrupt = context.interrupt()?;
     let program = std::env::current_exe()
         .map_err(|error| Failure::new(ErrorKind::Failed, format!("cannot find this program: {error}")))?;

@@ -49,7 +49,7 @@ pub struct Args {
     pub filter: FilterArgs,
 }
 
-pub fn run(args: &Args, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let opened = BrowseSession::new(context, Role::Maintainer, "comparing snapshots")?;
     let DiffSide::Snapshot(old) = &args.old else {
         return Err(Failure::usage("the first side is a snapshot; the live tree is the second side"));

@@ -59,7 +59,7 @@ pub struct DiskAddArgs {
     pub copy: bool,
 }
 
-pub fn run(command: &DiskCommand, context: &Context) -> CommandResult {
+pub(crate) fn run(command: &DiskCommand, context: &Context) -> CommandResult {
     let choice = context.repository(None)?;
     context.expects_all_replicas.set(true);
     match command {

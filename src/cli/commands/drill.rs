@@ -197,7 +197,7 @@ pub struct DrillVerifyArgs {
     pub fingerprint: Option<String>,
 }
 
-pub fn run(args: &Args, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     args.run.trust.apply(context);
     let request = request!(args.run => DrillRequest {
         names, fleet, random, sample, dir, rto, rpo, without_replica, without_cache, tool_less, boot, check,

@@ -47,7 +47,7 @@ pub struct Args {
     pub output: Option<PathBuf>,
 }
 
-pub fn run(args: &Args, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     if args.output.is_none() && terminal::stdout_is_terminal() {
         return Err(Failure::usage("refusing to write an archive to a terminal")
             .hint("send it to a file or a program: lifeboat dump SNAP:PATH | tar t"));

@@ -98,7 +98,7 @@ pub enum FindType {
     Device,
 }
 
-pub fn run(args: &Args, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let opened = BrowseSession::new(context, Role::Maintainer, "looking for files")?;
     let chosen = opened.snapshots(&args.snapshot, &args.filter)?;
     let times: HashMap<String, String> =

@@ -92,7 +92,7 @@ fn parse_simulation(text: &str) -> Result<Duration, String> {
     }
 }
 
-pub fn run(args: &Args, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let args = &request!(args => ForgetOptions {
         names, host, fleet, force, imported, simulate, dry_run, prune, policy
     });
@@ -150,7 +150,7 @@ struct ForgetRow<'a> {
     why: &'a str,
 }
 
-pub fn show(context: &Context, plans: &[GroupPlan], count: usize, args: &ForgetOptions) -> CommandResult {
+fn show(context: &Context, plans: &[GroupPlan], count: usize, args: &ForgetOptions) -> CommandResult {
     let (output, is_dry_run) = (&context.output, !args.makes_changes());
     if output.json {
         let groups: Vec<_> = plans.iter().map(document).collect();

@@ -60,7 +60,7 @@ pub struct Args {
     pub filter: FilterArgs,
 }
 
-pub fn run(args: &Args, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let below = path_of(args.below.as_deref())?;
     let below = if below.is_root() { Vec::new() } else { below.to_bytes() };
     let opened = BrowseSession::new(context, Role::Maintainer, "counting")?;

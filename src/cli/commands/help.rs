@@ -22,7 +22,7 @@ pub struct Args {
     pub command: Vec<String>,
 }
 
-pub fn run(args: &Args, context: &Context, parser: clap::Command) -> CommandResult {
+pub(crate) fn run(args: &Args, context: &Context, parser: clap::Command) -> CommandResult {
     let mut shown = match args.command.as_slice() {
         [word] if word == "options" => options(),
         words => find(words, parser)?,

@@ -40,7 +40,7 @@ pub struct Args {
     pub filter: FilterArgs,
 }
 
-pub fn run(args: &Args, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let mut path = path_of(Some(&normalize_path(&args.file)))?;
     if path.is_root() {
         return Err(

@@ -141,7 +141,7 @@ pub struct RenameArgs {
     pub new: String,
 }
 
-pub fn run(command: &HostCommand, context: &Context) -> CommandResult {
+pub(crate) fn run(command: &HostCommand, context: &Context) -> CommandResult {
     let now = context.clock.now();
     match command {
         HostCommand::Add(args) => add::run(args, context),

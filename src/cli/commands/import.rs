@@ -1,7 +1,7 @@
 //! `lifeboat import`: makes snapshots of what other programs have saved.
 
 mod report;
-pub mod restic;
+mod restic;
 mod tar;
 
 use context::Context;
@@ -14,7 +14,7 @@ pub enum ImportCommand {
     Tar(tar::Args),
 }
 
-pub fn run(command: &ImportCommand, context: &Context) -> CommandResult {
+pub(crate) fn run(command: &ImportCommand, context: &Context) -> CommandResult {
     match command {
         ImportCommand::Restic(args) => restic::run(args, context),
         ImportCommand::Tar(args) => tar::run(args, context),

@@ -257,7 +257,7 @@ fn create(
     Ok(repository)
 }
 
-pub fn run(args: &Args, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let choice = context.repository(None)?;
     context.lint_settings();
     let mut recipients = read_recipients(&args.recipient)?;

@@ -163,13 +163,13 @@ pub struct KeyTrustArgs {
     pub fingerprint: String,
 }
 
-pub const ROLES: &Choices<Role> = &[
+pub(crate) const ROLES: &Choices<Role> = &[
     ("writer", Role::Writer, "Adds snapshots; cannot read old data, forget or prune"),
     ("maintainer", Role::Maintainer, "Sees names and structure, collects garbage; cannot read contents"),
     ("restorer", Role::Restorer, "Reads everything, manages keys"),
 ];
 
-pub fn run(command: &KeyCommand, context: &Context) -> CommandResult {
+pub(crate) fn run(command: &KeyCommand, context: &Context) -> CommandResult {
     match command {
         KeyCommand::List => show::list(context),
         KeyCommand::Add(args) => change::add(args, context),

@@ -142,7 +142,7 @@ pub struct SharesArgs {
     pub file: Option<PathBuf>,
 }
 
-pub fn run(command: &KitCommand, context: &Context) -> CommandResult {
+pub(crate) fn run(command: &KitCommand, context: &Context) -> CommandResult {
     match command {
         KitCommand::Create(args) => run_create(args, context),
         KitCommand::Open(args) => {

@@ -130,7 +130,7 @@ pub struct SweepArgs {
 }
 
 /// Runs the command, and sends notifications about the locks.
-pub fn run(command: &LockCommand, context: &Context) -> CommandResult {
+pub(crate) fn run(command: &LockCommand, context: &Context) -> CommandResult {
     match command {
         LockCommand::Status => status(context),
         LockCommand::Sweep(args) => sweep::run(args, context),
@@ -176,7 +176,7 @@ struct LockPolicyOutput {
     renew_below_seconds: u64,
 }
 
-pub fn status(context: &Context) -> CommandResult {
+fn status(context: &Context) -> CommandResult {
     let choice = context.repository(None)?;
     let places = locks::open_stores(context, &choice)?;
     let rows: Result<Vec<LockStatusRow>, StoreError> = places.iter().map(inspect_store).collect();

@@ -45,7 +45,7 @@ pub struct Args {
     pub filter: FilterArgs,
 }
 
-pub fn run(args: &Args, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let opened = BrowseSession::new(context, Role::Maintainer, "listing files")?;
     let (snapshot, path) = opened.resolve_path(&args.snapshot, &args.filter, "ls")?;
     let mut out = BufWriter::new(StatusAwareStdout::lock());

@@ -44,7 +44,7 @@ pub struct Args {
 }
 
 /// `root` is the top-level clap command.
-pub fn run(args: &Args, context: &Context, root: clap::Command) -> CommandResult {
+pub(crate) fn run(args: &Args, context: &Context, root: clap::Command) -> CommandResult {
     let pages = manual::pages(root);
     match &args.directory {
         Some(directory) => install(directory, &pages),

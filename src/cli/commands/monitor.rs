@@ -120,7 +120,7 @@ pub struct ZabbixArgs {
     pub user_parameter: bool,
 }
 
-pub fn run(command: &MonitorCommand, context: &Context) -> CommandResult {
+pub(crate) fn run(command: &MonitorCommand, context: &Context) -> CommandResult {
     match command {
         MonitorCommand::Prometheus(args) => prometheus(args, context),
         MonitorCommand::Nagios(args) => nagios(args, context),

@@ -63,7 +63,7 @@ pub struct Args {
     pub filter: FilterArgs,
 }
 
-pub fn run(args: &Args, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let interrupt = context.interrupt()?;
     let indexed = opening::with_role(context, None, Role::Restorer, "reading files")?
         .load_for_reading(OpenPurpose::Other)?;

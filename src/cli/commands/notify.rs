@@ -211,7 +211,7 @@ fn words(words: &'static [&'static str]) -> PossibleValuesParser {
     PossibleValuesParser::new(words)
 }
 
-pub fn run(command: &NotifyCommand, context: &Context) -> CommandResult {
+pub(crate) fn run(command: &NotifyCommand, context: &Context) -> CommandResult {
     match command {
         NotifyCommand::Test(args) => test::run(args, context),
         NotifyCommand::Outbox(args) => outbox::run(args, context),
@@ -252,7 +252,7 @@ fn flush(args: &FlushArgs, context: &Context) -> CommandResult {
 /// Maximum bytes read from standard input.
 const TEXT_MAX_BYTES: u64 = 64 << 10;
 
-pub fn send(args: &SendArgs, context: &Context) -> CommandResult {
+fn send(args: &SendArgs, context: &Context) -> CommandResult {
     let notifications = Notifications::open(context)?;
     let notifier = notifications.notifier()?;
     if let Some(name) = notifications.config.unknown_recipients(&args.to).first() {

@@ -255,7 +255,7 @@ pub struct PlanApplyArgs {
     pub cold: ColdStorageArgs,
 }
 
-pub fn run(command: &PlanSubcommand, context: &Context) -> CommandResult {
+pub(crate) fn run(command: &PlanSubcommand, context: &Context) -> CommandResult {
     match command {
         PlanSubcommand::Init(args) => init::run(args, context),
         PlanSubcommand::Build(args) => build::run(args, context),

@@ -39,7 +39,7 @@ pub struct Args {
     pub release: bool,
 }
 
-pub fn run(args: &Args, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     if let Some(until) = args.until.filter(|until| *until <= context.clock.now()) {
         return Err(Failure::usage(format!("--until {} is in the past", format::timestamp(until))));
     }

@@ -114,20 +114,24 @@ impl Args {
     }
 }
 
-pub fn run(args: &Args, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let role = if args.repack().is_some() { Role::Restorer } else { Role::Maintainer };
     prune_and_notify(args, context, None, || opening::for_modification(context, None, role, "deleting data"))
 }
 
 /// Prunes the open repository of `job`, after another command.
-pub fn run_in(context: &Context, job: Option<&JobSettings>, repository: &Repository) -> CommandResult {
+pub(crate) fn run_in(context: &Context, job: Option<&JobSettings>, repository: &Repository) -> CommandResult {
     prune_and_notify(&Args { patience: BACKUP_GRACE_PERIOD, ..Args::default() }, context, job, || {
         Ok(repository.clone())
     })
 }
 
 /// Shows what pruning the open repository would free once the snapshots `forgotten` are forgotten.
-pub fn dry_run_in(context: &Context, repository: &Repository, forgotten: &[SnapshotId]) -> CommandResult {
+pub(crate) fn dry_run_in(
+    context: &Context,
+    repository: &Repository,
+    forgotten: &[SnapshotId],
+) -> CommandResult {
     let args =
         Args { patience: BACKUP_GRACE_PERIOD, dry_run: true, assumed: forgotten.to_vec(), ..Args::default() };
     prune_repository(context, repository, &args, &mut RunMetrics::default())

@@ -79,12 +79,12 @@ pub struct Args {
     pub replica: Option<String>,
 }
 
-pub fn run(args: &Args, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let choice = context.repository(None).inspect_err(|_| context.output.note(RESTORE_HINT))?;
     run_on(args, choice, context)
 }
 
-pub fn run_on(args: &Args, choice: RepositoryChoice, context: &Context) -> CommandResult {
+pub(crate) fn run_on(args: &Args, choice: RepositoryChoice, context: &Context) -> CommandResult {
     let (choice, as_of) = (RepositoryChoice { as_of: None, ..choice }, context.global.as_of);
     if args.keys && as_of.is_none() {
         return Err(Failure::usage(

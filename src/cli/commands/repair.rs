@@ -86,7 +86,7 @@ pub struct Args {
     pub slot: Vec<String>,
 }
 
-pub fn run(args: &Args, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     context.lists_damage.set(true);
     let repository = opening::for_modification(context, None, Role::Restorer, "repairing")?;
     let mut copies = replica_copies::repair(context, &repository, args.dry_run);

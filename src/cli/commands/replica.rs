@@ -2,7 +2,7 @@
 
 mod legacy;
 mod remove;
-pub mod status;
+pub(crate) mod status;
 mod sync;
 
 use context::Context;
@@ -101,7 +101,7 @@ pub struct ReplicaRemoveArgs {
 }
 
 /// Runs the command, and sends notifications about the replicas.
-pub fn run(command: &ReplicaCommand, context: &Context) -> CommandResult {
+pub(crate) fn run(command: &ReplicaCommand, context: &Context) -> CommandResult {
     context.expects_all_replicas.set(context.environment.get("LIFEBOAT_TASK").is_none());
     let (kind, is_deep) = match command {
         ReplicaCommand::Status(args) | ReplicaCommand::Verify(args) => ("replica", args.deep),

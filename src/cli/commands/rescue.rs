@@ -126,7 +126,7 @@ pub struct Args {
     pub trust: TrustedArg,
 }
 
-pub fn run(args: &Args, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     args.trust.apply(context);
     let request = request!(args => RescueRequest {
         names, target, to_disk, card, then, size, wipe, secret, before, replace, dry_run, confirm, restart

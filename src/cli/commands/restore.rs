@@ -258,7 +258,7 @@ impl RestoreTrustArgs {
 }
 
 /// Runs the command, and sends notifications about the result.
-pub fn run(args: &Args, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     if OwnerResolver::new(&owner_policy(&args.owners)).needs_root() {
         return Err(Failure::usage("only root can restore files for another user or group")
             .hint("run as root, or leave out --map-user and --map-group"));

@@ -108,7 +108,7 @@ impl RewriteRow {
     }
 }
 
-pub fn run(args: &Args, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     opening::refuse_single_replica(context, None, "rewriting snapshots")?;
     let opened = BrowseSession::new(context, Role::Maintainer, "rewriting snapshots")?;
     let reading = opened.browse_context()?;

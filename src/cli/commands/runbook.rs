@@ -11,7 +11,7 @@ mod prepare;
 mod report;
 mod resume;
 mod status;
-pub mod view;
+mod view;
 
 use context::Context;
 use context::exit::CommandResult;
@@ -152,7 +152,7 @@ pub enum RunbookCommand {
     Serve(link::RunbookServeArgs),
 }
 
-pub fn run(command: &RunbookCommand, context: &Context) -> CommandResult {
+pub(crate) fn run(command: &RunbookCommand, context: &Context) -> CommandResult {
     match command {
         RunbookCommand::Init(args) => library::init(args, context),
         RunbookCommand::List(args) => library::list(args, context),

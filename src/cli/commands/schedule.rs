@@ -87,7 +87,7 @@ fn parse_scheduler(text: &str) -> Result<Scheduler, String> {
     }
 }
 
-pub fn run(command: &ScheduleCommand, context: &Context) -> CommandResult {
+pub(crate) fn run(command: &ScheduleCommand, context: &Context) -> CommandResult {
     let (args, act): (_, fn(&ScheduleOptions, &Context) -> CommandResult) = match command {
         ScheduleCommand::Install(args) => (args, install::install),
         ScheduleCommand::Print(args) => (args, print),

@@ -59,7 +59,7 @@ pub struct Args {
 /// A role, or `None` for unrestricted access.
 type ServeRole = Option<Role>;
 
-pub fn run(args: &Args) -> CommandResult {
+pub(crate) fn run(args: &Args) -> CommandResult {
     let roles: Option<Vec<Role>> = args.role.iter().copied().collect();
     let host = args.host.clone().unwrap_or_default();
     let grants = roles.iter().flatten().flat_map(|role| permissions::grants(*role, &host)).collect();

@@ -125,7 +125,7 @@ fn parse_window(text: &str) -> Result<String, String> {
     parse_duration(text).map(|_| text.to_owned())
 }
 
-pub fn run(args: &Args, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let mut request = request!(args => SetupOptions {
         sources, whole_machine, from_restic, restic_password_file, join, notify: args.tell.clone(), notify_as: args.tell_as.clone(), mail_server, schedule,
         kit, dump_databases, point_in_time, laptop, no_kit, yes, key, excludes, retention

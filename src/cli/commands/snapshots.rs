@@ -54,7 +54,7 @@ pub struct Args {
     pub last: Option<usize>,
 }
 
-pub fn run(args: &Args, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let repository = opening::repository(context, None, Role::Maintainer)?;
     let selected = selection::select(context, &repository, &args.snapshots, &args.filter)?;
     replicas::warn_of_gaps(context, repository.client());

@@ -30,7 +30,7 @@ pub struct Args {
     pub filter: FilterArgs,
 }
 
-pub fn run(args: &Args, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let opened = BrowseSession::new(context, Role::Maintainer, "counting")?;
     let chosen = opened.snapshots(&args.snapshots, &args.filter)?;
     let counted = stats::stats(&opened.browse_context()?, &chosen, &path_of(None)?)?;

@@ -37,13 +37,13 @@ pub struct Args {
 }
 
 /// The health that `status` and the monitors report, including installed tasks that will not start.
-pub fn health_report(context: &Context) -> Result<HealthReport, Failure> {
+pub(crate) fn health_report(context: &Context) -> Result<HealthReport, Failure> {
     let mut health = health::health_report(context, false)?;
     schedule::refresh(&mut health.problems, context);
     Ok(health)
 }
 
-pub fn run(args: &Args, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let refresh_failure = if args.refresh { health::refresh(context)? } else { None };
     let mut health = health_report(context)?;
     health.problems.extend(schedule::uninstalled(context));

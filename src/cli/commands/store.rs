@@ -108,7 +108,7 @@ pub struct PolicyArgs {
     pub time_based: bool,
 }
 
-pub fn run(command: &StoreCommand, context: &Context) -> CommandResult {
+pub(crate) fn run(command: &StoreCommand, context: &Context) -> CommandResult {
     match command {
         StoreCommand::Probe(args) => probe::run(args, context),
         StoreCommand::Policy(args) => policy::run(args, context),

@@ -1,6 +1,6 @@
 //! `lifeboat system`: the state of a machine apart from its files.
 
-pub mod capture;
+mod capture;
 
 use clap::ValueEnum;
 use clap::builder::{OsStringValueParser, TypedValueParser};
@@ -73,7 +73,7 @@ pub enum SystemReportFormat {
     Html,
 }
 
-pub fn run(command: &SystemCommand, context: &Context) -> CommandResult {
+pub(crate) fn run(command: &SystemCommand, context: &Context) -> CommandResult {
     match command {
         SystemCommand::Capture(args) => capture::capture_state(args, context),
         SystemCommand::Show(args) => show(args, context),
@@ -109,7 +109,7 @@ pub struct SystemShowArgs {
     pub format: SystemReportFormat,
 }
 
-pub fn show(args: &SystemShowArgs, context: &Context) -> CommandResult {
+fn show(args: &SystemShowArgs, context: &Context) -> CommandResult {
     let (mut state, what) = system_state::load(&args.state, &args.filter, context)?;
     state.redact();
     if context.output.json {

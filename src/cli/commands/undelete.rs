@@ -38,7 +38,7 @@ fn document(forgotten: &[&Snapshot], [back, undecided, too_late]: [&[SnapshotId]
     object! { schema: "lifeboat.undelete/1", forgotten, back, undecided, too_late }
 }
 
-pub fn run(args: &Args, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let repository =
         opening::for_modification(context, None, Role::Maintainer, "restoring forgotten snapshots")?;
     let (client, keyring) = (repository.client(), repository.keyring());

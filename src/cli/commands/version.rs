@@ -16,7 +16,7 @@ pub struct Args {}
 /// The repository formats that this build reads; it writes the last.
 const FORMATS: [u32; 1] = [1];
 
-pub fn run(_: &Args, context: &Context) -> CommandResult {
+pub(crate) fn run(_: &Args, context: &Context) -> CommandResult {
     let document = object! {
         schema: "lifeboat.version/1",
         version: env!("CARGO_PKG_VERSION"),

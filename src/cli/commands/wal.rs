@@ -1,6 +1,6 @@
 //! `lifeboat wal`: keeps the write-ahead log of PostgreSQL, for recoveries to a point in time.
 
-pub mod fetch;
+pub(crate) mod fetch;
 mod list;
 mod push;
 mod setup;
@@ -17,7 +17,7 @@ pub enum WalCommand {
     Fetch(fetch::Args),
 }
 
-pub fn run(command: &WalCommand, context: &Context) -> CommandResult {
+pub(crate) fn run(command: &WalCommand, context: &Context) -> CommandResult {
     match command {
         WalCommand::Setup(args) => setup::run(args, context),
         WalCommand::List(args) => list::run(args, context),

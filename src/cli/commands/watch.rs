@@ -100,7 +100,7 @@ fn recurring_goal_row(goal: &HealthGoal, now: Timestamp) -> Option<RecurringGoal
     })
 }
 
-pub fn run(args: &Args, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let notifications = Notifications::open(context)?;
     let has_channels = !notifications.config.channels.is_empty();
     if args.once || !has_channels {

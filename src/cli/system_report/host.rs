@@ -9,7 +9,7 @@ use machine::model::boot::Firmware;
 
 use crate::cli::system_report::{CellText, on_or_off, pairs, row, rows};
 
-pub fn host(state: &SystemState, report: &mut ReportDocument) {
+pub(crate) fn host(state: &SystemState, report: &mut ReportDocument) {
     let host = &state.host;
     let hardware = &host.hardware;
     let memory = (hardware.memory_bytes != 0).then(|| format::size(hardware.memory_bytes));
@@ -28,7 +28,7 @@ pub fn host(state: &SystemState, report: &mut ReportDocument) {
     pairs(report, "Host", facts);
 }
 
-pub fn boot(state: &SystemState, report: &mut ReportDocument) {
+pub(crate) fn boot(state: &SystemState, report: &mut ReportDocument) {
     let boot = &state.boot;
     let firmware = match boot.firmware {
         Firmware::Bios => "BIOS",
@@ -63,7 +63,7 @@ pub fn boot(state: &SystemState, report: &mut ReportDocument) {
     rows(report, "EFI boot entries", &["NUMBER", "ORDER", "ACTIVE", "LABEL", "PROGRAM"], entries);
 }
 
-pub fn network(state: &SystemState, report: &mut ReportDocument) {
+pub(crate) fn network(state: &SystemState, report: &mut ReportDocument) {
     let network = &state.network;
     let facts: &[(&str, &dyn CellText)] = &[
         ("set up by", &network.managers),
@@ -100,7 +100,7 @@ pub fn network(state: &SystemState, report: &mut ReportDocument) {
     }
 }
 
-pub fn settings(state: &SystemState, report: &mut ReportDocument) {
+pub(crate) fn settings(state: &SystemState, report: &mut ReportDocument) {
     let settings = &state.settings;
     let list = |map: &BTreeMap<String, String>| {
         map.iter().map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().join(" ")

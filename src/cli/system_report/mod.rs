@@ -41,14 +41,14 @@ pub enum SystemSection {
 
 impl SystemSection {
     /// True if `name` is this section's name in the state document.
-    pub fn has_name(self, name: &str) -> bool {
+    pub(crate) fn has_name(self, name: &str) -> bool {
         self.to_possible_value().is_some_and(|value| value.get_name() == name)
     }
 }
 
 type SectionWriter = fn(&SystemState, &mut ReportDocument);
 
-pub fn name(state: &SystemState) -> String {
+pub(crate) fn name(state: &SystemState) -> String {
     match state.host.name.as_str() {
         "" => "a machine without a name".to_owned(),
         name => name.to_owned(),
@@ -56,7 +56,7 @@ pub fn name(state: &SystemState) -> String {
 }
 
 /// Builds a report of `sections`; an empty list selects all sections except `Files`.
-pub fn report(state: &SystemState, title: String, sections: &[SystemSection]) -> ReportDocument {
+pub(crate) fn report(state: &SystemState, title: String, sections: &[SystemSection]) -> ReportDocument {
     let mut report = ReportDocument::new(title);
     let mut about = vec![("captured".to_owned(), format::timestamp(state.captured))];
     if state.root != "/" {

@@ -7,7 +7,7 @@ use machine::model::packages::{PackageManager, PackageStatus};
 
 use crate::cli::system_report::{CellText, on_or_off, pairs, row, rows};
 
-pub fn packages(state: &SystemState, report: &mut ReportDocument) {
+pub(crate) fn packages(state: &SystemState, report: &mut ReportDocument) {
     let packages = &state.packages;
     let manager = match packages.manager {
         PackageManager::Dpkg => "dpkg",
@@ -47,7 +47,7 @@ pub fn packages(state: &SystemState, report: &mut ReportDocument) {
 }
 
 /// Reports timers, and units that are enabled, masked, linked, or disabled despite their preset.
-pub fn services(state: &SystemState, report: &mut ReportDocument) {
+pub(crate) fn services(state: &SystemState, report: &mut ReportDocument) {
     let services = &state.services;
     let facts: &[(&str, &dyn CellText)] = &[
         ("manager", &services.manager),
@@ -70,7 +70,7 @@ pub fn services(state: &SystemState, report: &mut ReportDocument) {
     rows(report, "Timers", &["TIMER", "STARTS", "ENABLED"], timers);
 }
 
-pub fn schedules(state: &SystemState, report: &mut ReportDocument) {
+pub(crate) fn schedules(state: &SystemState, report: &mut ReportDocument) {
     let entries = state.schedules.crontabs.iter().flat_map(|table| {
         table.entries.iter().map(|one| row(&[&one.when, &one.user, &one.command, &table.path]))
     });
@@ -79,7 +79,7 @@ pub fn schedules(state: &SystemState, report: &mut ReportDocument) {
     rows(report, "Periodic scripts", &["SCRIPT"], scripts);
 }
 
-pub fn accounts(state: &SystemState, report: &mut ReportDocument) {
+pub(crate) fn accounts(state: &SystemState, report: &mut ReportDocument) {
     let users = state.accounts.users.iter().map(|user| {
         let password = match user.password {
             PasswordState::Unknown => "not read",
@@ -95,7 +95,7 @@ pub fn accounts(state: &SystemState, report: &mut ReportDocument) {
     rows(report, "Groups", &["GROUP", "GID", "MEMBERS"], groups);
 }
 
-pub fn containers(state: &SystemState, report: &mut ReportDocument) {
+pub(crate) fn containers(state: &SystemState, report: &mut ReportDocument) {
     for engine in &state.containers.engines {
         let heading = |what: &str| format!("{what} of {} {}", engine.name, engine.version.cell_text());
         let containers = engine.containers.iter().map(|one| {

@@ -13,7 +13,7 @@ const DEPTH_MAX: usize = 16;
 /// Maximum lines in the tree. A device that spans several others is repeated below each of them.
 const LINES_MAX: usize = 10_000;
 
-pub fn storage(state: &SystemState, report: &mut ReportDocument) {
+pub(crate) fn storage(state: &SystemState, report: &mut ReportDocument) {
     let storage = &state.storage;
     let mut lines = Vec::new();
     for device in storage.devices.iter().filter(|device| device.parents.is_empty()) {

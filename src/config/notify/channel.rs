@@ -70,7 +70,7 @@ pub struct ChannelSettings {
 
 impl ChannelSettings {
     /// All values that may name a file with a secret.
-    pub fn secrets(&mut self) -> impl Iterator<Item = &mut String> {
+    pub(crate) fn secrets(&mut self) -> impl Iterator<Item = &mut String> {
         let Self { url, key, token, password, topic, ack_topic, ack_token, proxy, .. } = self;
         [url, key, token, password, topic, ack_topic, ack_token, proxy].into_iter().flatten()
     }
@@ -197,7 +197,7 @@ const NTFY: &[SchemaField] = &[
 ];
 
 /// Syslog facility names, indexed by facility code.
-pub const FACILITIES: &[&str] = &[
+pub(crate) const FACILITIES: &[&str] = &[
     "kern", "user", "mail", "daemon", "auth", "syslog", "lpr", "news", "uucp", "cron", "authpriv", "ftp",
     "ntp", "audit", "alert", "clock", "local0", "local1", "local2", "local3", "local4", "local5", "local6",
     "local7",

@@ -10,7 +10,7 @@ use support::schema::diagnostic::Diagnostic;
 use toml::Spanned;
 use toml::de::DeTable;
 
-pub fn check(file: &DeTable<'_>, diagnostics: &mut Vec<Diagnostic>) {
+pub(crate) fn check(file: &DeTable<'_>, diagnostics: &mut Vec<Diagnostic>) {
     names(file, diagnostics);
     for (key, table) in named_tables(file, "channel") {
         login(key, table, diagnostics);

@@ -1,8 +1,8 @@
 //! Notification settings in `lifeboat.toml`: schema, validation, and conversion for the notifier.
 
-pub mod channel;
-pub mod check;
-pub mod model;
+pub(crate) mod channel;
+pub(crate) mod check;
+pub(crate) mod model;
 
 use std::path::PathBuf;
 use std::time::Duration;

@@ -12,15 +12,16 @@ use support::schema::ValueKind;
 
 const OUTCOMES: ValueKind = ValueKind::Words(EventOutcome::WORDS);
 const SEVERITY: ValueKind = ValueKind::Word(EventSeverity::WORDS);
-pub const AUDIENCE: ValueKind = ValueKind::Word(MessageAudience::WORDS);
+pub(crate) const AUDIENCE: ValueKind = ValueKind::Word(MessageAudience::WORDS);
 const RECIPIENTS: ValueKind = ValueKind::Names(&["contact", "group", "channel"]);
 const ZONE: ValueKind =
     ValueKind::Checked("a name of the IANA database, such as \"Europe/Berlin\"", |name| {
         Zone::parse(name).map(drop).ok_or(format!("there is no time zone `{name}`"))
     });
-pub const TIME_OF_DAY: ValueKind = ValueKind::Checked("hours and minutes, such as \"07:00\"", |text| {
-    parse_time_of_day(text).map(drop).ok_or(format!("`{text}` is not a time of day"))
-});
+pub(crate) const TIME_OF_DAY: ValueKind =
+    ValueKind::Checked("hours and minutes, such as \"07:00\"", |text| {
+        parse_time_of_day(text).map(drop).ok_or(format!("`{text}` is not a time of day"))
+    });
 const TIME: ValueKind = ValueKind::Checked("a date with a time, such as \"2026-01-05T09:00\"", |text| {
     Zone::default().parse_time(text).map(drop).ok_or(format!("`{text}` is not a time"))
 });
@@ -43,7 +44,7 @@ const PHONE_NUMBER: ValueKind =
     });
 
 /// One rule, or a list of them.
-pub const RULES: ValueKind = ValueKind::Rules(RuleSettings::KEYS);
+pub(crate) const RULES: ValueKind = ValueKind::Rules(RuleSettings::KEYS);
 
 keys! {
     /// `[notify]`.

@@ -20,7 +20,7 @@ use crate::postgres::psql;
 
 /// The directory in the data directory, and the command that the server runs from the data directory.
 pub const DIRECTORY: &str = "lifeboat";
-pub const COMMAND: &str = "sh lifeboat/push %p";
+const COMMAND: &str = "sh lifeboat/push %p";
 /// The files in it with the key, and with the addresses of the stores.
 pub const KEY_FILE: &str = "key";
 pub const ADDRESSES_FILE: &str = "lifeboat.toml";
@@ -29,10 +29,10 @@ pub const POSITION_QUERY: &str = "SELECT to_json(pg_current_wal_insert_lsn()::te
 pub const FOREIGN_WAL_MESSAGE: &str = "the repository has another server's WAL for this timeline, as after a clone or a rollback of the \
     machine; `lifeboat man point-in-time` says how to give this one a timeline of its own";
 /// How long a quiet server may keep a transaction out of the archive.
-pub const TIMEOUT: &str = "60s";
+const TIMEOUT: &str = "60s";
 
 /// Asks for an [`ArchiveSettings`].
-pub const QUERY: &str = "SELECT json_build_object('system', (SELECT system_identifier::text FROM pg_control_system()), \
+pub(crate) const QUERY: &str = "SELECT json_build_object('system', (SELECT system_identifier::text FROM pg_control_system()), \
     'directory', s->'data_directory', 'wal_level', s->'wal_level', 'mode', s->'archive_mode', \
     'command', s->'archive_command', 'library', s->'archive_library', \
     'timeout_seconds', (s->>'archive_timeout')::int, 'is_standby', pg_is_in_recovery(), \

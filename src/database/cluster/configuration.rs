@@ -19,19 +19,19 @@ const PATH_SETTINGS: [&str; 5] =
 const DIRECTORY_SETTINGS: [&str; 2] = ["log_directory", "stats_temp_directory"];
 
 /// Where files are read from. Both methods give `None` for a missing or unreadable path.
-pub trait ConfigReader {
+pub(crate) trait ConfigReader {
     fn read(&mut self, path: &Path) -> Option<Vec<u8>>;
     fn list(&mut self, directory: &Path) -> Option<Vec<String>>;
 }
 
 #[derive(Clone, Debug)]
-pub struct ClusterConfig {
+pub(crate) struct ClusterConfig {
     pub paths: ConfigurationPaths,
     pub files: BTreeMap<PathBuf, Vec<u8>>,
 }
 
 /// The name, in lower case, and the value of the setting or directive in `line`.
-pub fn setting(line: &[u8]) -> Option<(String, String)> {
+pub(crate) fn setting(line: &[u8]) -> Option<(String, String)> {
     let line = String::from_utf8_lossy(line);
     let line = line.trim_start();
     let (name, rest) = line.split_at(line.find(|c: char| !c.is_alphanumeric() && !"_.".contains(c))?);
@@ -55,12 +55,12 @@ pub fn line(name: &str, value: &str) -> String {
     format!("{name} = '{}'\n", value.replace('\\', "\\\\").replace('\'', "''").replace('\n', "\\n"))
 }
 
-pub fn lines(text: &[u8]) -> impl Iterator<Item = &[u8]> {
+pub(crate) fn lines(text: &[u8]) -> impl Iterator<Item = &[u8]> {
     text.split_inclusive(|byte| *byte == b'\n')
 }
 
 /// True if a copy of the cluster must not have this setting of the original.
-pub fn is_original_path_setting(name: &str, value: &str) -> bool {
+pub(crate) fn is_original_path_setting(name: &str, value: &str) -> bool {
     PATH_SETTINGS.contains(&name) || DIRECTORY_SETTINGS.contains(&name) && may_escape(value)
 }
 
@@ -69,7 +69,7 @@ fn may_escape(path: &str) -> bool {
 }
 
 /// Comments out the settings in `text` that match `is_unwanted`.
-pub fn comment_out(text: &[u8], is_unwanted: impl Fn(&str, &str) -> bool) -> Vec<u8> {
+pub(crate) fn comment_out(text: &[u8], is_unwanted: impl Fn(&str, &str) -> bool) -> Vec<u8> {
     let mut kept = Vec::new();
     for line in lines(text) {
         let is_unwanted = setting(line).is_some_and(|(name, value)| is_unwanted(&name, &value));
@@ -116,7 +116,7 @@ fn is_included(name: &str) -> bool {
 
 impl ClusterConfig {
     /// Reads the files at `paths` with all that they include, and the files `more`.
-    pub fn read(paths: ConfigurationPaths, more: Vec<PathBuf>, reader: &mut dyn ConfigReader) -> Self {
+    pub(crate) fn read(paths: ConfigurationPaths, more: Vec<PathBuf>, reader: &mut dyn ConfigReader) -> Self {
         let companions = DEBIAN_FILES.map(|name| beside(&paths.main, name));
         let mut waiting: Vec<PathBuf> = paths.by_setting().map(|(_, path)| path.to_owned()).into();
         let mut found = Self { paths, files: BTreeMap::new() };
@@ -148,7 +148,7 @@ impl ClusterConfig {
 
     /// The files that make a copy of the data directory `data` start by itself, by their paths in it. They refer to no
     /// path of the original. Included files from outside the data directory are inlined.
-    pub fn self_contained_files(&self, data: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    pub(crate) fn self_contained_files(&self, data: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
         let mut gathered = BTreeMap::new();
         let usual = ConfigurationPaths::default_in(data);
         for ((_, file), (_, place)) in self.paths.by_setting().into_iter().zip(usual.by_setting()) {

@@ -9,7 +9,7 @@ use crate::postgres::daemon::Postmaster;
 use crate::postgres::driver::PostgresDriver;
 use crate::restore::{LoadPlanner, LoadRequestError};
 
-pub struct BaseBackupDriver;
+pub(crate) struct BaseBackupDriver;
 
 impl DatabaseDriver for BaseBackupDriver {
     fn dump(

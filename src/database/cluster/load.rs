@@ -9,7 +9,7 @@ use crate::cluster::{DIRECTORY_ROLE, TAR_ROLE};
 use crate::restore::{LoadPlanner, LoadRequestError, invalid_request};
 
 impl LoadPlanner<'_> {
-    pub fn base_backup_actions(&self) -> Result<Vec<PlanAction>, LoadRequestError> {
+    pub(crate) fn base_backup_actions(&self) -> Result<Vec<PlanAction>, LoadRequestError> {
         let (target, request) = (self.target, &self.target.cluster);
         let is_tar = self.files(TAR_ROLE).next().is_some();
         let role = if is_tar { TAR_ROLE } else { DIRECTORY_ROLE };

@@ -9,14 +9,14 @@
 pub mod archiver;
 pub mod backlog;
 pub mod configuration;
-pub mod driver;
+pub(crate) mod driver;
 pub mod installer;
-pub mod load;
+mod load;
 pub mod recover;
 mod save;
 
 /// Roles of a base backup's files: the tar of `pg_basebackup`; the data directory or a tablespace; a file of the
 /// configuration.
-pub const TAR_ROLE: &str = "cluster";
-pub const DIRECTORY_ROLE: &str = "place";
+const TAR_ROLE: &str = "cluster";
+pub(crate) const DIRECTORY_ROLE: &str = "place";
 pub const CONFIG_ROLE: &str = "configuration";

@@ -8,10 +8,10 @@ use machine::container::exec::DatabaseContainer;
 use serde::{Deserialize, Serialize};
 
 /// The directories of a base backup that hold the data directory and the tablespaces.
-pub const DATA: &str = "data";
-pub const TABLESPACES: &str = "tablespaces";
+pub(crate) const DATA: &str = "data";
+pub(crate) const TABLESPACES: &str = "tablespaces";
 /// Base backups of any program leave out what begins with this, like the server's temporary files.
-pub const EXCLUDED_PREFIX: &str = "pgsql_tmp";
+pub(crate) const EXCLUDED_PREFIX: &str = "pgsql_tmp";
 
 /// All paths are as the server sees them. A base backup of an earlier release has only the data directory.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -58,14 +58,14 @@ pub struct ConfigurationPaths {
 
 impl ConfigurationPaths {
     /// Those of a server that is started with `-D directory`.
-    pub fn default_in(directory: &Path) -> Self {
+    pub(crate) fn default_in(directory: &Path) -> Self {
         let [main, hba, ident] =
             ["postgresql.conf", "pg_hba.conf", "pg_ident.conf"].map(|name| directory.join(name));
         Self { main, hba, ident, directories: Vec::new() }
     }
 
     /// Each of the three files with the setting that names it.
-    pub fn by_setting(&self) -> [(&'static str, &Path); 3] {
+    pub(crate) fn by_setting(&self) -> [(&'static str, &Path); 3] {
         [("config_file", &self.main), ("hba_file", &self.hba), ("ident_file", &self.ident)]
     }
 }
@@ -83,7 +83,7 @@ impl ClusterLayout {
     }
 
     /// The files for TLS that lie outside the data directory, each with its setting.
-    pub fn certificates(&self) -> impl Iterator<Item = (&str, PathBuf)> {
+    pub(crate) fn certificates(&self) -> impl Iterator<Item = (&str, PathBuf)> {
         let named = self
             .settings
             .iter()
@@ -103,12 +103,12 @@ impl ClusterLayout {
         remap_path(path, mounts.iter().map(|(inside, outside)| (outside, inside)))
     }
 
-    pub fn setting(&self, name: &str) -> Option<&str> {
+    pub(crate) fn setting(&self, name: &str) -> Option<&str> {
         self.settings.get(name).map(String::as_str).filter(|value| !value.is_empty())
     }
 
     /// The directories that a server of this cluster writes to, as this machine has them.
-    pub fn directories(&self) -> Vec<PathBuf> {
+    pub(crate) fn directories(&self) -> Vec<PathBuf> {
         let spaces = self.tablespaces.iter().map(|space| space.location.join(&self.version_directory));
         let all = [self.data.clone()].into_iter().chain(self.log.clone()).chain(spaces);
         all.filter(|path| path.is_absolute()).filter_map(|path| self.to_host_path(&path)).collect()
@@ -116,7 +116,7 @@ impl ClusterLayout {
 }
 
 /// Rewrites `path` by the pair in `moves` whose first directory is its longest prefix.
-pub fn remap_path<'a>(
+pub(crate) fn remap_path<'a>(
     path: &Path,
     moves: impl Iterator<Item = (&'a PathBuf, &'a PathBuf)>,
 ) -> Option<PathBuf> {

@@ -7,21 +7,21 @@ use crate::mysql::quoted;
 
 /// A user with its host, or a role of MariaDB, whose host is empty.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct MysqlAccount {
+pub(crate) struct MysqlAccount {
     pub user: String,
     pub host: String,
 }
 
 impl MysqlAccount {
     /// The account with which `text` begins, and what follows it.
-    pub fn parse_prefix(text: &str) -> Option<(Self, &str)> {
+    pub(crate) fn parse_prefix(text: &str) -> Option<(Self, &str)> {
         let (user, rest) = parse_name(text)?;
         let (host, rest) = rest.strip_prefix('@').map_or(Some((String::new(), rest)), parse_name)?;
         Some((Self { user, host: host.to_ascii_lowercase() }, rest))
     }
 
     /// The accounts of a list with commas, and what follows it.
-    pub fn parse_list(text: &str) -> Option<(Vec<Self>, &str)> {
+    pub(crate) fn parse_list(text: &str) -> Option<(Vec<Self>, &str)> {
         let (first, mut rest) = Self::parse_prefix(text)?;
         let mut all = vec![first];
         while let Some((next, after)) =
@@ -33,7 +33,7 @@ impl MysqlAccount {
         Some((all, rest))
     }
 
-    pub fn is_role(&self) -> bool {
+    pub(crate) fn is_role(&self) -> bool {
         self.host.is_empty()
     }
 }
@@ -63,7 +63,7 @@ fn parse_name(text: &str) -> Option<(String, &str)> {
 }
 
 /// A statement that grants privileges, or revokes them from a global grant.
-pub struct GrantStatement<'a> {
+pub(crate) struct GrantStatement<'a> {
     pub privileges: &'a str,
     /// `None` for all databases. Without an `object`, it is a pattern.
     pub database: Option<String>,
@@ -73,7 +73,7 @@ pub struct GrantStatement<'a> {
 }
 
 impl<'a> GrantStatement<'a> {
-    pub fn parse(line: &'a str) -> Option<Self> {
+    pub(crate) fn parse(line: &'a str) -> Option<Self> {
         let rest = line.strip_prefix("GRANT ").or_else(|| line.strip_prefix("REVOKE "))?;
         // The name of a column may contain the word.
         rest.match_indices(" ON ").find_map(|(at, word)| {
@@ -90,14 +90,14 @@ impl<'a> GrantStatement<'a> {
     }
 
     /// Whether it names `database`, and no other.
-    pub fn is_exactly_on(&self, database: &str) -> bool {
+    pub(crate) fn is_exactly_on(&self, database: &str) -> bool {
         let is_it =
             |name: &String| name == database || self.object.is_none() && name.replace("\\_", "_") == database;
         self.database.as_ref().is_some_and(is_it)
     }
 
     /// Whether its pattern has `database`, perhaps among others.
-    pub fn matches(&self, database: &str) -> bool {
+    pub(crate) fn matches(&self, database: &str) -> bool {
         self.object.is_none() && self.database.as_ref().is_some_and(|pattern| is_like(database, pattern))
     }
 }

@@ -4,7 +4,7 @@ use crate::mysql::literal;
 
 /// A condition that `column` is `name`. The catalogue compares without case and accents, and would take
 /// `Shop` for `shop` even where both exist.
-pub fn name_equals(column: &str, name: &str) -> String {
+pub(crate) fn name_equals(column: &str, name: &str) -> String {
     let name = literal(name);
     format!(
         "({column} = {name} AND (@@lower_case_table_names > 0 OR CAST({column} AS BINARY) = CAST({name} AS BINARY)))"
@@ -12,7 +12,7 @@ pub fn name_equals(column: &str, name: &str) -> String {
 }
 
 /// An SQL expression that quotes the value of `column` as an identifier.
-pub fn identifier(column: &str) -> String {
+pub(crate) fn identifier(column: &str) -> String {
     format!("CONCAT('`', REPLACE({column}, '`', '``'), '`')")
 }
 
@@ -20,7 +20,7 @@ pub fn identifier(column: &str) -> String {
 /// expression. These keys still reference the old table after it was renamed. The default rule is omitted, because
 /// MariaDB would record it as a different rule. The server would replace an index that it has made for a key, under the
 /// key's name, unless that index has been renamed once.
-pub fn foreign_keys(condition: &str, target: &str) -> String {
+pub(crate) fn foreign_keys(condition: &str, target: &str) -> String {
     let usual = "IF(@@version LIKE '%MariaDB%', 'RESTRICT', 'NO ACTION')";
     let list = |column: &str| format!("GROUP_CONCAT({} ORDER BY ordinal_position)", identifier(column));
     format!(

@@ -12,21 +12,21 @@ use crate::mysql::session::{self, MysqlSession};
 
 /// The first line of every load. It lifts rules that the data may be older than, and settings that would
 /// change it. Not every server has each setting or allows it, so errors in this line are ignored.
-pub const PERMISSIVE_SETTINGS: &str = "SET sql_mode = ''; SET autocommit = 1; SET max_statement_time = 0; \
+pub(crate) const PERMISSIVE_SETTINGS: &str = "SET sql_mode = ''; SET autocommit = 1; SET max_statement_time = 0; \
     SET check_constraint_checks = 0; SET innodb_strict_mode = 0; SET explicit_defaults_for_timestamp = 1; \
     SET system_versioning_alter_history = KEEP; SET sql_require_primary_key = 0; \
     SET sql_generate_invisible_primary_key = 0; SET restrict_fk_on_non_standard_key = 0;\n";
 /// The last statement of every load. Its answer shows that the client has come that far.
-pub const END: &str = "\nSELECT '--lifeboat-end--';\n";
+pub(crate) const END: &str = "\nSELECT '--lifeboat-end--';\n";
 /// Prefixes the rows of our own queries, among whatever else the client prints.
-pub const MARKER_PREFIX: &str = "--lifeboat-";
+pub(crate) const MARKER_PREFIX: &str = "--lifeboat-";
 const FORCE_OPTIONS: [&str; 6] =
     ["--force", "--binary-mode", "--comments", "--skip-reconnect", "--unbuffered", "--max-allowed-packet=1G"];
 const JOBS_MAX: usize = 8;
 const LINE_MAX_BYTES: usize = 400;
 
 #[derive(Clone, Copy)]
-pub struct ClientRunner<'a> {
+pub(crate) struct ClientRunner<'a> {
     /// With `--force`, it prints its errors among its rows.
     pub invocation: &'a Invocation,
     pub interrupt: &'a Interrupt,
@@ -39,22 +39,22 @@ impl ClientRunner<'_> {
         invocation
     }
 
-    pub fn batch<'r>(self, requests: impl IntoIterator<Item = &'r str>) -> io::Result<MysqlSession> {
+    pub(crate) fn batch<'r>(self, requests: impl IntoIterator<Item = &'r str>) -> io::Result<MysqlSession> {
         let client = ChildSession::start(&self.with(&session::OPTIONS), self.interrupt);
         MysqlSession::batch(client.map_err(|error| io::Error::other(chain(&error)))?, requests)
     }
 
     /// Fails at the first error.
-    pub fn query(self, statements: &str) -> io::Result<Vec<Vec<String>>> {
+    pub(crate) fn query(self, statements: &str) -> io::Result<Vec<Vec<String>>> {
         self.batch([statements])?.read_result()
     }
 
-    pub fn is_mariadb(self) -> io::Result<bool> {
+    pub(crate) fn is_mariadb(self) -> io::Result<bool> {
         Ok(self.query("SELECT @@version")?.concat().concat().contains("MariaDB"))
     }
 
     /// The number of connections to use. Half of an account's limit is left to its application.
-    pub fn connection_count(self, asked: Option<u16>) -> io::Result<usize> {
+    pub(crate) fn connection_count(self, asked: Option<u16>) -> io::Result<usize> {
         if asked == Some(1) {
             return Ok(1);
         }
@@ -66,7 +66,7 @@ impl ClientRunner<'_> {
     }
 
     /// Runs all of `sql`, whatever fails, and passes errors and marks to `each` as they come. Fails unless the end is reached.
-    pub fn run_forced(
+    pub(crate) fn run_forced(
         self,
         database: Option<&str>,
         sql: impl Read + Send,
@@ -96,7 +96,7 @@ impl ClientRunner<'_> {
     }
 
     /// The errors and marks of `force`.
-    pub fn forced_output(self, sql: &[u8]) -> io::Result<Vec<String>> {
+    pub(crate) fn forced_output(self, sql: &[u8]) -> io::Result<Vec<String>> {
         let mut lines = Vec::new();
         self.run_forced(None, sql, |line| lines.push(line.to_owned()))?;
         Ok(lines)
@@ -104,6 +104,6 @@ impl ClientRunner<'_> {
 }
 
 /// The server's number for the error in `line`.
-pub fn error_code(line: &str) -> Option<&str> {
+pub(crate) fn error_code(line: &str) -> Option<&str> {
     line.strip_prefix("ERROR ")?.split(' ').next().filter(|code| code.parse::<u32>().is_ok())
 }

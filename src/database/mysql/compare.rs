@@ -35,10 +35,10 @@ const BATCH_BYTES: usize = 32 << 10;
 const LARGE_STATEMENTS: usize = 4;
 
 /// The differences, if there are any, with the most serious cause.
-pub type CompareResult = Result<(), (FailureCause, String)>;
+pub(crate) type CompareResult = Result<(), (FailureCause, String)>;
 
 /// Compares `dump` with the loaded tables, or with the final ones if they have been moved into place.
-pub fn compare(
+pub(crate) fn compare(
     dump: impl BufRead,
     clients: ClientRunner<'_>,
     staging: &TableStaging,

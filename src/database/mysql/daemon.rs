@@ -24,7 +24,7 @@ const ROOT_LOGIN: &str = script!("daemon/root_login.sh");
 const START: &str = script!("daemon/start.sh");
 
 /// MySQL or MariaDB. Its client and its unit are named after the engine.
-pub struct MysqlDriver(pub DatabaseEngine);
+pub(crate) struct MysqlDriver(pub DatabaseEngine);
 
 impl ServerControl for MysqlDriver {
     fn defaults(&self) -> ServerDefaults {

@@ -9,10 +9,10 @@ use crate::mysql::clients::{ClientRunner, MARKER_PREFIX, error_code};
 use crate::mysql::quoted;
 
 /// How the server refuses a definer.
-pub const DEFINER_DENIED: &str = "ERROR 1227 ";
+pub(crate) const DEFINER_DENIED: &str = "ERROR 1227 ";
 
 /// Statements that fail with that error if the account may not use `clause`. They leave nothing behind.
-pub fn probe(clause: &[u8]) -> Vec<u8> {
+pub(crate) fn probe(clause: &[u8]) -> Vec<u8> {
     [
         b"CREATE OR REPLACE ",
         clause,
@@ -23,7 +23,7 @@ pub fn probe(clause: &[u8]) -> Vec<u8> {
 
 /// An error for each live program of MySQL's root that this account could not drop. A trigger goes with its table,
 /// unless that has to move to another database.
-pub fn undroppable(
+pub(crate) fn undroppable(
     clients: ClientRunner<'_>,
     scope: &LoadScope,
     moves_tables: bool,

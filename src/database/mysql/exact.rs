@@ -16,7 +16,7 @@ use crate::mysql::table::{ColumnDefinition, ColumnKind, TableDefinition, quoted}
 const STATEMENT_BYTES: usize = 512 << 10;
 
 /// A transaction that sees one moment of all databases.
-pub struct ConsistentRead {
+pub(crate) struct ConsistentRead {
     session: MysqlSession,
     /// Comments with the moment's position in the binary log, as the dump program writes them.
     position: String,
@@ -25,7 +25,7 @@ pub struct ConsistentRead {
 }
 
 impl ConsistentRead {
-    pub fn begin(mut session: MysqlSession, version: &str, has_log: bool) -> io::Result<Self> {
+    pub(crate) fn begin(mut session: MysqlSession, version: &str, has_log: bool) -> io::Result<Self> {
         let is_mariadb = version.contains("MariaDB");
         // Only MariaDB knows the position of a snapshot. MySQL's writers wait until it has been read.
         let locks = has_log && !is_mariadb;
@@ -46,7 +46,7 @@ impl ConsistentRead {
     }
 
     /// `definitions`, a dump without rows, with the rows of each table after its definition.
-    pub fn insert_rows(mut self, definitions: Vec<u8>) -> impl Read {
+    pub(crate) fn insert_rows(mut self, definitions: Vec<u8>) -> impl Read {
         let mut script = DumpReader::new(io::Cursor::new(definitions));
         let (mut database, mut rows) = (None::<String>, None::<RowStream>);
         GeneratorReader::new(move |out: &mut Vec<u8>| {

@@ -22,11 +22,15 @@ const SYSTEM_ACCOUNTS: [&str; 6] = [
     "azure_superuser",
 ];
 
-pub const MAY_NOT_CREATE: &str =
+pub(crate) const MAY_NOT_CREATE: &str =
     "the restoring account may not create users, so the dump's users and grants are not restored";
 
 /// Lines that contain one of `without` are left out. Returns a remark if this account may not create users.
-pub fn grant(dump: &[u8], without: &[String], clients: ClientRunner<'_>) -> io::Result<Option<String>> {
+pub(crate) fn grant(
+    dump: &[u8],
+    without: &[String],
+    clients: ClientRunner<'_>,
+) -> io::Result<Option<String>> {
     let text = String::from_utf8_lossy(dump);
     let lines: Vec<&str> =
         text.lines().filter(|line| !without.iter().any(|part| line.contains(part))).collect();

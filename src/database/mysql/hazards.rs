@@ -20,7 +20,7 @@ const NO_SUCH_TABLE: &str = "1146";
 
 /// Columns whose values the dump program changes, as `database.table (column)`.
 #[derive(Default)]
-pub struct LossyColumns {
+pub(crate) struct LossyColumns {
     /// Of type `FLOAT`.
     pub rounded: Vec<String>,
     /// In a character set that does not survive a round trip through UTF-8.
@@ -30,7 +30,7 @@ pub struct LossyColumns {
 }
 
 impl LossyColumns {
-    pub fn is_any(&self) -> bool {
+    pub(crate) fn is_any(&self) -> bool {
         self.has_transaction_history || !self.rounded.is_empty() || !self.converted.is_empty()
     }
 }
@@ -65,7 +65,7 @@ pub(super) fn record_ignored(
 }
 
 /// The tables of `database` that its backup has not dumped.
-pub fn omitted_tables<'a>(dump: &'a Attachment, database: &'a str) -> impl Iterator<Item = &'a str> {
+pub(crate) fn omitted_tables<'a>(dump: &'a Attachment, database: &'a str) -> impl Iterator<Item = &'a str> {
     let ignored = dump.details.get(&format!("{IGNORED}{database}")).into_iter().flat_map(|all| all.lines());
     dump.omissions
         .iter()

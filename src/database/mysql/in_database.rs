@@ -14,21 +14,21 @@ use crate::mysql::staging::{LOADED_MARKER, PLACED_MARKER, TEMPORARY_PATTERN, old
 use crate::mysql::{literal, quoted};
 use crate::spec::is_temporary;
 
-pub struct InDatabaseLoad<'a> {
+pub(crate) struct InDatabaseLoad<'a> {
     pub clients: ClientRunner<'a>,
     pub staging: &'a TableStaging,
 }
 
 impl InDatabaseLoad<'_> {
     /// Creates the database if it is missing, and removes what earlier attempts have left in it.
-    pub fn clear(&self) -> io::Result<()> {
+    pub(crate) fn clear(&self) -> io::Result<()> {
         self.clients.query(&format!("CREATE DATABASE IF NOT EXISTS {}", quoted(self.staging.database())))?;
         self.finish_swap()?;
         self.drop_all(&format!("table_name REGEXP {TEMPORARY_PATTERN}"))
     }
 
     /// `replaced` is the condition for the live tables that are replaced.
-    pub fn swap(&self, replaced: &str) -> io::Result<()> {
+    pub(crate) fn swap(&self, replaced: &str) -> io::Result<()> {
         let [loaded, placed] = [LOADED_MARKER, PLACED_MARKER].map(|marker| self.staging.name_of(marker));
         if self.tables("TRUE")?.contains(&loaded) {
             let new = self.pairs(&format!("SELECT name, text FROM {loaded} WHERE is_table"))?;

@@ -59,7 +59,7 @@ const PROBE_PRIVILEGES: &str = script!("load/way.sh");
 const REPORT: &str = script!("load/report.sh");
 
 impl LoadPlanner<'_> {
-    pub fn mysql_actions(&self) -> Result<Vec<PlanAction>, LoadRequestError> {
+    pub(crate) fn mysql_actions(&self) -> Result<Vec<PlanAction>, LoadRequestError> {
         let dumps = self.chosen_dumps()?;
         let stages: Vec<StagingNames> = dumps.iter().map(|file| self.staging_names(&file.subject)).collect();
         let mut actions = vec![self.mysql_preflight(&stages)];
@@ -266,7 +266,7 @@ impl LoadPlanner<'_> {
     }
 
     /// Prints 1 if the server has the database `name`.
-    pub fn mysql_has_database(&self, name: &str) -> CommandLine {
+    pub(crate) fn mysql_has_database(&self, name: &str) -> CommandLine {
         let query = "SELECT COUNT(*) > 0 FROM information_schema.schemata WHERE schema_name";
         self.mysql_client(None).with_stdin(format!("{query} = {};\n", literal(name)))
     }

@@ -16,7 +16,7 @@ use crate::mysql::clients::ClientRunner;
 use crate::mysql::{grants, quoted};
 
 /// The detail of a dump with the answer to [`server_id_query`].
-pub const SERVER_ID: &str = "server_id";
+pub(crate) const SERVER_ID: &str = "server_id";
 
 /// What a definer may use of its global privileges inside one database.
 const DATABASE_PRIVILEGES: [&str; 15] = [
@@ -39,7 +39,7 @@ const DATABASE_PRIVILEGES: [&str; 15] = [
 
 /// The query for an id that lasts as long as the data directory. MariaDB has no id, but knows when its tables were
 /// made.
-pub fn server_id_query(is_mariadb: bool) -> &'static str {
+pub(crate) fn server_id_query(is_mariadb: bool) -> &'static str {
     if is_mariadb {
         "SELECT UNIX_TIMESTAMP(MIN(create_time)) FROM information_schema.tables WHERE table_schema = 'mysql' AND engine <> 'CSV'"
     } else {
@@ -48,7 +48,7 @@ pub fn server_id_query(is_mariadb: bool) -> &'static str {
 }
 
 /// Restores what `scopes` need of `dump`, and returns remarks. `definers` has a `DEFINER=…` clause in each line.
-pub fn restore(
+pub(crate) fn restore(
     dump: &str,
     (scopes, definers): (&[LoadScope], &str),
     origin: &DumpOrigin,

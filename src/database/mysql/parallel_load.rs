@@ -30,7 +30,11 @@ struct ParallelLoader<'a> {
     begun: AtomicUsize,
 }
 
-pub fn load_tables(dump: impl BufRead, clients: ClientRunner<'_>, staging: &TableStaging) -> io::Result<()> {
+pub(crate) fn load_tables(
+    dump: impl BufRead,
+    clients: ClientRunner<'_>,
+    staging: &TableStaging,
+) -> io::Result<()> {
     let mut load = LoadStream::new(dump, staging, staging.is_within && clients.is_mariadb()?);
     let loader = ParallelLoader {
         clients,

@@ -10,7 +10,7 @@ const SYSTEM_DATABASES: [&str; 4] = ["information_schema", "mysql", "performance
 const LISTED_MAX: usize = 10;
 
 #[derive(Default)]
-pub struct MysqlSchema {
+pub(crate) struct MysqlSchema {
     pub name: String,
     /// A statement that sets the character set of the current database.
     pub character_set: String,
@@ -30,12 +30,12 @@ pub struct MysqlSchema {
 
 impl MysqlSchema {
     /// What the dump program must not see.
-    pub fn broken(&self) -> impl Iterator<Item = &String> {
+    pub(crate) fn broken(&self) -> impl Iterator<Item = &String> {
         self.broken_views.iter().chain(&self.unreadable).chain(&self.temporary)
     }
 
     /// What is not part of the dump of the tables.
-    pub fn left_out(&self) -> impl Iterator<Item = &String> {
+    pub(crate) fn left_out(&self) -> impl Iterator<Item = &String> {
         self.views.iter().chain(self.broken())
     }
 }

@@ -11,30 +11,30 @@ use memchr::{memchr, memchr2};
 use crate::mysql::table::{ColumnDefinition, TableDefinition, mask_quoted, parse_identifier};
 
 /// The line in a dump's head which says that its values are the stored bytes, not converted to UTF-8.
-pub const EXACT_MARKER: &str = "-- Lifeboat wrote the rows of this dump as they are stored.\n";
+pub(crate) const EXACT_MARKER: &str = "-- Lifeboat wrote the rows of this dump as they are stored.\n";
 /// How the dump of a table begins to load its history.
-pub const HISTORY_PREFIX: &str = "/*M!101100 SET @old_system_versioning_insert_history=";
+pub(crate) const HISTORY_PREFIX: &str = "/*M!101100 SET @old_system_versioning_insert_history=";
 const HEX_DIGITS: &[u8; 16] = b"0123456789ABCDEF";
 
-pub enum DumpItem {
+pub(crate) enum DumpItem {
     Table(TableDefinition),
     Insert,
     /// Any other line, or a routine with the lines around it.
     Line,
 }
 
-pub struct DumpReader<R> {
+pub(crate) struct DumpReader<R> {
     input: R,
     /// The text of the latest piece.
     pub text: Vec<u8>,
 }
 
 impl<R: BufRead> DumpReader<R> {
-    pub fn new(input: R) -> Self {
+    pub(crate) fn new(input: R) -> Self {
         Self { input, text: Vec::new() }
     }
 
-    pub fn advance(&mut self) -> io::Result<Option<DumpItem>> {
+    pub(crate) fn advance(&mut self) -> io::Result<Option<DumpItem>> {
         self.text.clear();
         if self.input.read_until(b'\n', &mut self.text)? == 0 {
             return Ok(None);
@@ -50,14 +50,17 @@ impl<R: BufRead> DumpReader<R> {
     }
 
     /// The name that follows `start` in the latest piece, and the rest, if the piece begins so.
-    pub fn name_after(&self, start: &str) -> Option<(String, &[u8])> {
+    pub(crate) fn name_after(&self, start: &str) -> Option<(String, &[u8])> {
         let rest = self.text.strip_prefix(start.as_bytes())?;
         parse_identifier(rest).map(|(name, len)| (name, &rest[len..]))
     }
 }
 
 /// If the line in `text` begins the definition of a table, adds the rest of it, and returns the table.
-pub fn definition(input: &mut impl BufRead, text: &mut Vec<u8>) -> io::Result<Option<TableDefinition>> {
+pub(crate) fn definition(
+    input: &mut impl BufRead,
+    text: &mut Vec<u8>,
+) -> io::Result<Option<TableDefinition>> {
     if !text.starts_with(b"CREATE TABLE ") {
         return Ok(None);
     }
@@ -79,13 +82,13 @@ fn complete_statement(
     Ok(())
 }
 
-pub fn parse_error(text: &[u8]) -> io::Error {
+pub(crate) fn parse_error(text: &[u8]) -> io::Error {
     let start = String::from_utf8_lossy(&text[..text.len().min(80)]);
     io::Error::other(format!("cannot understand this statement of the dump: {start:?}"))
 }
 
 /// An `INSERT` statement, whose rows are read one after the other.
-pub struct InsertStatement<'a> {
+pub(crate) struct InsertStatement<'a> {
     /// The statement up to and including `VALUES`.
     pub head: &'a [u8],
     /// `None` if the statement gives all columns without naming them.
@@ -94,7 +97,7 @@ pub struct InsertStatement<'a> {
 }
 
 impl<'a> InsertStatement<'a> {
-    pub fn parse(text: &'a [u8]) -> io::Result<Self> {
+    pub(crate) fn parse(text: &'a [u8]) -> io::Result<Self> {
         let parse = || {
             let mut at = text.iter().position(|byte| *byte == b'`')?;
             let (_, len) = parse_identifier(&text[at..])?;
@@ -117,7 +120,7 @@ impl<'a> InsertStatement<'a> {
     }
 
     /// The columns of `table` that the values of a row belong to.
-    pub fn columns(&self, table: &TableDefinition) -> Vec<ColumnDefinition> {
+    pub(crate) fn columns(&self, table: &TableDefinition) -> Vec<ColumnDefinition> {
         let find = |name: &String| {
             let defined = table.columns.iter().find(|column| column.name == *name);
             defined.cloned().unwrap_or_else(|| ColumnDefinition::implicit(name))
@@ -126,7 +129,7 @@ impl<'a> InsertStatement<'a> {
     }
 
     /// Puts the literals of the next row into `row`. Returns false after the last row.
-    pub fn next_row(&mut self, row: &mut Vec<&'a [u8]>) -> io::Result<bool> {
+    pub(crate) fn next_row(&mut self, row: &mut Vec<&'a [u8]>) -> io::Result<bool> {
         row.clear();
         let text = self.rest;
         let Some(open) = text.iter().position(|byte| *byte == b'(') else { return Ok(false) };
@@ -157,7 +160,7 @@ impl<'a> InsertStatement<'a> {
 }
 
 /// The bytes that `literal` stands for; `None` for NULL.
-pub fn value(literal: &[u8]) -> Option<Cow<'_, [u8]>> {
+pub(crate) fn value(literal: &[u8]) -> Option<Cow<'_, [u8]>> {
     if let Some(digits) = literal.strip_prefix(b"0x") {
         let nibble = |digit: u8| (digit & 15) + 9 * (digit >> 6);
         return Some(digits.chunks_exact(2).map(|pair| nibble(pair[0]) << 4 | nibble(pair[1])).collect());
@@ -170,7 +173,7 @@ pub fn value(literal: &[u8]) -> Option<Cow<'_, [u8]>> {
 }
 
 /// Undoes the escaping in a string of a dump, or in a value that the client prints.
-pub fn unescaped(text: &[u8]) -> Cow<'_, [u8]> {
+pub(crate) fn unescaped(text: &[u8]) -> Cow<'_, [u8]> {
     if memchr(b'\\', text).is_none() {
         return Cow::Borrowed(text);
     }
@@ -190,7 +193,7 @@ pub fn unescaped(text: &[u8]) -> Cow<'_, [u8]> {
 }
 
 /// Writes `bytes` as a string literal, as the dump program does.
-pub fn push_string(out: &mut Vec<u8>, bytes: &[u8]) {
+pub(crate) fn push_string(out: &mut Vec<u8>, bytes: &[u8]) {
     out.push(b'\'');
     for &byte in bytes {
         match byte {
@@ -206,7 +209,7 @@ pub fn push_string(out: &mut Vec<u8>, bytes: &[u8]) {
 }
 
 /// Writes `bytes` as a literal that the server stores without converting it.
-pub fn push_hex(out: &mut Vec<u8>, bytes: &[u8]) {
+pub(crate) fn push_hex(out: &mut Vec<u8>, bytes: &[u8]) {
     out.extend_from_slice(if bytes.is_empty() { b"''" } else { b"0x" });
     for byte in bytes {
         out.push(HEX_DIGITS[usize::from(byte >> 4)]);
@@ -216,7 +219,7 @@ pub fn push_hex(out: &mut Vec<u8>, bytes: &[u8]) {
 
 /// Corrects a line with which the dump program would do harm; `None` for any other line. Dumps are stored
 /// with these corrections, and older ones get them when they are loaded.
-pub fn corrected(line: &[u8]) -> Option<Vec<u8>> {
+pub(crate) fn corrected(line: &[u8]) -> Option<Vec<u8>> {
     const MODE: &[u8] = b"/*!40101 SET @OLD_SQL_MODE=@@SQL_MODE, SQL_MODE='NO_AUTO_VALUE_ON_ZERO";
     // The server's replicas would get the statement that moves the tables into place, but not the tables.
     if line.starts_with(b"SET @@SESSION.SQL_LOG_BIN") {

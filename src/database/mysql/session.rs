@@ -13,7 +13,7 @@ use crate::mysql::script::unescaped;
 use crate::mysql::table::{ColumnDefinition, ColumnKind, quoted};
 
 /// The options that a client needs for a session, after those for printing plain rows.
-pub const OPTIONS: [&str; 6] =
+pub(crate) const OPTIONS: [&str; 6] =
     ["--quick", "--unbuffered", "--skip-raw", "--skip-force", "--skip-reconnect", "--max-allowed-packet=1G"];
 /// Overrides the server's settings that would change or limit what is read.
 const SETTINGS: &str = "SET SESSION sql_mode = '', sql_select_limit = 18446744073709551615, \
@@ -22,11 +22,11 @@ const SETTINGS: &str = "SET SESSION sql_mode = '', sql_select_limit = 1844674407
 const END: &str = "--lifeboat-end--";
 
 /// The values of a row; `None` for NULL.
-pub type MysqlRow<'a> = Vec<Option<Cow<'a, [u8]>>>;
+pub(crate) type MysqlRow<'a> = Vec<Option<Cow<'a, [u8]>>>;
 
 /// The request for `columns` of the table `from`. Values are as they are stored if `is_exact`, and otherwise
 /// as the dump program gets them.
-pub fn select_statement(columns: &[ColumnDefinition], from: &str, is_exact: bool) -> String {
+pub(crate) fn select_statement(columns: &[ColumnDefinition], from: &str, is_exact: bool) -> String {
     let expression = |column: &ColumnDefinition| match (column.kind, quoted(&column.name)) {
         (ColumnKind::Float, name) if is_exact => format!(", {name} * 1e0"),
         (ColumnKind::Choice, name) if is_exact && !column.is_utf8() => format!(", CAST({name} AS UNSIGNED)"),
@@ -39,13 +39,13 @@ pub fn select_statement(columns: &[ColumnDefinition], from: &str, is_exact: bool
     format!("SET character_set_results = {results}; SELECT CONCAT('r'{nulls}){values} FROM {from}")
 }
 
-pub struct MysqlSession {
+pub(crate) struct MysqlSession {
     client: BufReader<ChildSession>,
     line: Vec<u8>,
 }
 
 impl MysqlSession {
-    pub fn open(client: ChildSession) -> io::Result<Self> {
+    pub(crate) fn open(client: ChildSession) -> io::Result<Self> {
         let mut session = Self::of(client);
         session.query(SETTINGS)?;
         Ok(session)
@@ -53,7 +53,10 @@ impl MysqlSession {
 
     /// Gives the client all its input at once; the answers to `requests` are then read one after the other.
     /// All but the last request must fit into a pipe together.
-    pub fn batch<'r>(client: ChildSession, requests: impl IntoIterator<Item = &'r str>) -> io::Result<Self> {
+    pub(crate) fn batch<'r>(
+        client: ChildSession,
+        requests: impl IntoIterator<Item = &'r str>,
+    ) -> io::Result<Self> {
         let mut session = Self::of(client);
         session.send(SETTINGS)?;
         requests.into_iter().try_for_each(|request| session.send(request))?;
@@ -67,13 +70,13 @@ impl MysqlSession {
     }
 
     /// Runs `statements`, and returns the rows that they print.
-    pub fn query(&mut self, statements: &str) -> io::Result<Vec<Vec<String>>> {
+    pub(crate) fn query(&mut self, statements: &str) -> io::Result<Vec<Vec<String>>> {
         self.send(statements)?;
         self.read_result()
     }
 
     /// The rows of the next answer.
-    pub fn read_result(&mut self) -> io::Result<Vec<Vec<String>>> {
+    pub(crate) fn read_result(&mut self) -> io::Result<Vec<Vec<String>>> {
         let mut rows = Vec::new();
         while self.next_line()? {
             let text = |field: &[u8]| String::from_utf8_lossy(&unescaped(field)).into_owned();
@@ -83,7 +86,7 @@ impl MysqlSession {
     }
 
     /// The next row of the answer to a [`select_statement`] of `width` columns; `None` after the last.
-    pub fn next_row(&mut self, width: usize) -> io::Result<Option<MysqlRow<'_>>> {
+    pub(crate) fn next_row(&mut self, width: usize) -> io::Result<Option<MysqlRow<'_>>> {
         if !self.next_line()? {
             return Ok(None);
         }
@@ -100,7 +103,7 @@ impl MysqlSession {
         Ok(Some(row))
     }
 
-    pub fn send(&mut self, statements: &str) -> io::Result<()> {
+    pub(crate) fn send(&mut self, statements: &str) -> io::Result<()> {
         self.client.get_mut().send(&format!("{statements}; SELECT '{END}';\n"))
     }
 

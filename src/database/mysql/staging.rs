@@ -7,11 +7,11 @@ use crate::mysql::literal;
 use crate::mysql::table::{mask_quoted, parse_identifier, quoted};
 
 /// The marker table. It exists once all of a dump has been read, and its comment has the errors of the load.
-pub const LOADED_MARKER: &str = "lifeboat_loaded";
+pub(crate) const LOADED_MARKER: &str = "lifeboat_loaded";
 /// Its name after the tables have been moved into place.
-pub const PLACED_MARKER: &str = "lifeboat_placed";
+pub(crate) const PLACED_MARKER: &str = "lifeboat_placed";
 /// `spec::is_temporary` as a pattern for `REGEXP`.
-pub const TEMPORARY_PATTERN: &str = "'_lifeboat_x?[0-9a-f]{8}$'";
+pub(crate) const TEMPORARY_PATTERN: &str = "'_lifeboat_x?[0-9a-f]{8}$'";
 
 /// A name for `name` that leaves room for the endings of constraints. Backups leave tables with such names out.
 fn temporary(name: &str, kind: &str, salt: &str) -> String {
@@ -21,12 +21,12 @@ fn temporary(name: &str, kind: &str, salt: &str) -> String {
 }
 
 /// The name of a replaced table until it is dropped.
-pub fn old_name(table: &str) -> String {
+pub(crate) fn old_name(table: &str) -> String {
     temporary(table, "x", "")
 }
 
 /// A row of the marker table, which says how something gets its real name.
-pub struct PendingRename {
+pub(crate) struct PendingRename {
     pub temporary: String,
     pub is_table: bool,
     /// A table's name, or the statement that adds a constraint anew.
@@ -34,13 +34,13 @@ pub struct PendingRename {
 }
 
 impl PendingRename {
-    pub fn values(&self) -> String {
+    pub(crate) fn values(&self) -> String {
         format!("{}, {}, x'{}'", literal(&self.temporary), self.is_table, hex::encode(&self.text))
     }
 }
 
 /// The names in SQL of what a load stages.
-pub trait StagedNames {
+pub(crate) trait StagedNames {
     fn database(&self) -> &str;
 
     fn name_of(&self, name: &str) -> String;

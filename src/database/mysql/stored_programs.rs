@@ -29,7 +29,7 @@ const BEFORE_OBJECTS: [&str; 11] = [
 ];
 
 /// The SQL that creates what `scope` includes of `dump`: everything, or the triggers and defaults of tables.
-pub fn prepared(dump: &[u8], scope: &LoadScope) -> Vec<u8> {
+pub(crate) fn prepared(dump: &[u8], scope: &LoadScope) -> Vec<u8> {
     let (mut out, mut dropping) = (Vec::new(), &b""[..]);
     for text in statements(dump) {
         let statement = SqlStatement::new(text);
@@ -53,7 +53,7 @@ pub fn prepared(dump: &[u8], scope: &LoadScope) -> Vec<u8> {
 
 /// The SQL that creates the routines of `dump`, and stand-ins for its views, where they are missing. The
 /// views of other databases can then refer to them, whichever database comes first.
-pub fn stand_ins(dump: &[u8]) -> Vec<u8> {
+pub(crate) fn stand_ins(dump: &[u8]) -> Vec<u8> {
     let is_wanted = |text: &&[u8]| {
         let statement = SqlStatement::new(text);
         let is_final_view = statement.begins(&["CREATE", "ALGORITHM"]);
@@ -68,7 +68,7 @@ pub fn stand_ins(dump: &[u8]) -> Vec<u8> {
 }
 
 /// `dump` without the statements that alter tables or the database.
-pub fn without_alterations(dump: &[u8]) -> Vec<u8> {
+pub(crate) fn without_alterations(dump: &[u8]) -> Vec<u8> {
     statements(dump)
         .into_iter()
         .filter(|text| !SqlStatement::new(text).begins(&["ALTER"]))
@@ -78,7 +78,7 @@ pub fn without_alterations(dump: &[u8]) -> Vec<u8> {
 }
 
 /// The message for the user if `prepared` disables events.
-pub fn disabled_events_remark(dump: &[u8], scope: &LoadScope) -> Option<String> {
+pub(crate) fn disabled_events_remark(dump: &[u8], scope: &LoadScope) -> Option<String> {
     let all = statements(dump).into_iter().map(SqlStatement::new);
     let events: Vec<String> =
         all.filter_map(|one| one.enable_keyword().and_then(|_| one.subject())).collect();
@@ -92,7 +92,7 @@ pub fn disabled_events_remark(dump: &[u8], scope: &LoadScope) -> Option<String> 
 }
 
 /// The `DEFINER=…` clauses in `dump`.
-pub fn definers(dump: &[u8]) -> BTreeSet<&[u8]> {
+pub(crate) fn definers(dump: &[u8]) -> BTreeSet<&[u8]> {
     statements(dump)
         .into_iter()
         .filter_map(|text| Some(text[SqlStatement::new(text).definer()?].trim_ascii()))
@@ -100,7 +100,7 @@ pub fn definers(dump: &[u8]) -> BTreeSet<&[u8]> {
 }
 
 /// `dump` without the clauses that are `unwanted`, so that whoever loads it becomes the definer.
-pub fn without_definers(dump: &[u8], unwanted: impl Fn(&[u8]) -> bool) -> Vec<u8> {
+pub(crate) fn without_definers(dump: &[u8], unwanted: impl Fn(&[u8]) -> bool) -> Vec<u8> {
     let without = |text: &[u8]| {
         let clause = SqlStatement::new(text)
             .definer()
@@ -112,7 +112,7 @@ pub fn without_definers(dump: &[u8], unwanted: impl Fn(&[u8]) -> bool) -> Vec<u8
 }
 
 /// The SQL that creates each program of `dump` under a temporary name and drops it, preserving line numbers.
-pub fn trial_sql(dump: &[u8], staging: &TableStaging) -> Vec<u8> {
+pub(crate) fn trial_sql(dump: &[u8], staging: &TableStaging) -> Vec<u8> {
     let tried = |text: &[u8]| {
         let statement = SqlStatement::new(text);
         if statement.begins(&["SET"]) || statement.begins(&["DELIMITER"]) {
@@ -126,7 +126,7 @@ pub fn trial_sql(dump: &[u8], staging: &TableStaging) -> Vec<u8> {
 }
 
 /// The grants on the chosen tables in `users`, a dump of users.
-pub fn grants(users: &[u8], scope: &LoadScope) -> Vec<u8> {
+pub(crate) fn grants(users: &[u8], scope: &LoadScope) -> Vec<u8> {
     let place = |table: &String| format!(" ON {}.{} TO ", quoted(&scope.from), quoted(table));
     let places: Vec<String> = scope.tables.iter().map(place).collect();
     let is_wanted = |line: &&[u8]| {
@@ -137,7 +137,7 @@ pub fn grants(users: &[u8], scope: &LoadScope) -> Vec<u8> {
 }
 
 /// The client's `error` with the name of what it could not create. The client has read `sql` from line `first` on.
-pub fn annotate_error(error: &str, sql: &[u8], first: usize) -> String {
+pub(crate) fn annotate_error(error: &str, sql: &[u8], first: usize) -> String {
     let with_name = || {
         let (place, why) = error.split_once(": ")?;
         let (wanted, mut line) = (place.split_once(" at line ")?.1.parse::<usize>().ok()?, first);

@@ -10,7 +10,7 @@ const INDIRECT_ENGINES: [&str; 6] = ["MRG_MYISAM", "FEDERATED", "CONNECT", "OQGR
 
 /// How the values of a column are written and compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ColumnKind {
+pub(crate) enum ColumnKind {
     /// Written without quotes, and printed exactly.
     Number,
     Double,
@@ -49,7 +49,7 @@ impl ColumnKind {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ColumnDefinition {
+pub(crate) struct ColumnDefinition {
     pub name: String,
     pub kind: ColumnKind,
     pub character_set: String,
@@ -63,7 +63,7 @@ pub struct ColumnDefinition {
 
 impl ColumnDefinition {
     /// A column that the server provides without defining it, such as `row_start`.
-    pub fn implicit(name: &str) -> Self {
+    pub(crate) fn implicit(name: &str) -> Self {
         Self {
             name: name.to_owned(),
             kind: ColumnKind::Other,
@@ -74,7 +74,7 @@ impl ColumnDefinition {
         }
     }
 
-    pub fn is_utf8(&self) -> bool {
+    pub(crate) fn is_utf8(&self) -> bool {
         matches!(self.character_set.as_str(), "utf8" | "utf8mb3" | "utf8mb4")
     }
 
@@ -107,7 +107,7 @@ impl ColumnDefinition {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TableDefinition {
+pub(crate) struct TableDefinition {
     pub name: String,
     pub columns: Vec<ColumnDefinition>,
     /// Empty if the dump does not name it.
@@ -116,7 +116,7 @@ pub struct TableDefinition {
 }
 
 impl TableDefinition {
-    pub fn parse(statement: &[u8]) -> Option<Self> {
+    pub(crate) fn parse(statement: &[u8]) -> Option<Self> {
         let bare = mask_quoted(statement);
         let (name, _) = parse_identifier(&statement[bare.find('`')?..])?;
         let open = bare.find('(')?;
@@ -148,17 +148,17 @@ impl TableDefinition {
     }
 
     /// True if the table shows rows that are stored elsewhere.
-    pub fn is_indirect(&self) -> bool {
+    pub(crate) fn is_indirect(&self) -> bool {
         is_indirect(&self.engine)
     }
 
     /// True if the history is ordered by transaction ids, which mean nothing to another server.
-    pub fn has_transaction_history(&self) -> bool {
+    pub(crate) fn has_transaction_history(&self) -> bool {
         self.columns.iter().any(|column| column.is_period && column.is_computed)
     }
 }
 
-pub fn is_indirect(engine: &str) -> bool {
+pub(crate) fn is_indirect(engine: &str) -> bool {
     INDIRECT_ENGINES.iter().any(|one| one.eq_ignore_ascii_case(engine))
 }
 
@@ -178,7 +178,7 @@ fn words(bare: &str) -> impl Iterator<Item = (usize, &str)> {
 }
 
 /// `text` with `_` in place of every byte that is quoted or not ASCII, so that keywords can be searched for.
-pub fn mask_quoted(text: &[u8]) -> String {
+pub(crate) fn mask_quoted(text: &[u8]) -> String {
     let (mut quote, mut is_escaped) = (None, false);
     let blank = |&byte: &u8| {
         let is_kept = match quote {
@@ -199,7 +199,7 @@ pub fn mask_quoted(text: &[u8]) -> String {
 }
 
 /// The identifier at the start of `text`, quoted or not, and the number of bytes that it takes.
-pub fn parse_identifier(text: &[u8]) -> Option<(String, usize)> {
+pub(crate) fn parse_identifier(text: &[u8]) -> Option<(String, usize)> {
     let Some(&quote) = text.first().filter(|first| matches!(first, b'`' | b'"')) else {
         let is_plain = |byte: &&u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'$' | 0x80..);
         let len = text.iter().take_while(is_plain).count();
@@ -217,7 +217,7 @@ pub fn parse_identifier(text: &[u8]) -> Option<(String, usize)> {
 }
 
 /// Quotes `name` as an identifier.
-pub fn quoted(name: &str) -> String {
+pub(crate) fn quoted(name: &str) -> String {
     format!("`{}`", name.replace('`', "``"))
 }
 

@@ -34,7 +34,10 @@ const LOCKING: [&str; 5] =
     ["LOCK TABLES ", "UNLOCK TABLES", "set autocommit=", "SET @OLD_AUTOCOMMIT=", "SET AUTOCOMMIT="];
 
 /// The SQL that loads the chosen tables of `dump` into the current database, over one connection.
-pub fn prepared<'a>(dump: impl BufRead + Send + 'a, staging: &'a TableStaging) -> impl Read + Send + 'a {
+pub(crate) fn prepared<'a>(
+    dump: impl BufRead + Send + 'a,
+    staging: &'a TableStaging,
+) -> impl Read + Send + 'a {
     let mut load = LoadStream::new(dump, staging, false);
     GeneratorReader::new(move |out: &mut Vec<u8>| {
         let goes_on = load.advance(out)?.is_some();
@@ -45,7 +48,7 @@ pub fn prepared<'a>(dump: impl BufRead + Send + 'a, staging: &'a TableStaging) -
 
 /// Which connections can take a statement.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum StatementRouting {
+pub(crate) enum StatementRouting {
     /// All need it: a setting from before the first table.
     All,
     First,
@@ -53,7 +56,7 @@ pub enum StatementRouting {
     Any,
 }
 
-pub struct LoadStream<'a, R> {
+pub(crate) struct LoadStream<'a, R> {
     script: DumpReader<R>,
     staging: &'a TableStaging,
     scope: &'a LoadScope,
@@ -72,7 +75,7 @@ pub struct LoadStream<'a, R> {
 }
 
 impl<'a, R: BufRead> LoadStream<'a, R> {
-    pub fn new(dump: R, staging: &'a TableStaging, is_mariadb: bool) -> Self {
+    pub(crate) fn new(dump: R, staging: &'a TableStaging, is_mariadb: bool) -> Self {
         let (script, scope) = (DumpReader::new(dump), &staging.scope);
         let (table, sequence, seen, analyses, renamings) = Default::default();
         Self {
@@ -91,7 +94,7 @@ impl<'a, R: BufRead> LoadStream<'a, R> {
     }
 
     /// Appends the next statements to `out`; `None` at the end.
-    pub fn advance(&mut self, out: &mut Vec<u8>) -> io::Result<Option<StatementRouting>> {
+    pub(crate) fn advance(&mut self, out: &mut Vec<u8>) -> io::Result<Option<StatementRouting>> {
         let Some(piece) = self.script.advance()? else {
             if let Some(name) = self.scope.tables.iter().find(|name| !self.seen.contains(*name)) {
                 let there = Vec::from_iter(self.seen.iter().map(String::as_str)).join(", ");
@@ -272,7 +275,7 @@ fn is_setting(line: &[u8]) -> bool {
 }
 
 /// The sequence and its next value, if the latest piece of `script` sets one.
-pub fn sequence_value<R: BufRead>(script: &DumpReader<R>) -> Option<(String, i128)> {
+pub(crate) fn sequence_value<R: BufRead>(script: &DumpReader<R>) -> Option<(String, i128)> {
     let (name, rest) = script.name_after("DO SETVAL(").or_else(|| script.name_after("SELECT SETVAL("))?;
     Some((name, String::from_utf8_lossy(rest).split(',').nth(1)?.trim().parse().ok()?))
 }

@@ -26,7 +26,7 @@ const MARKER_PREFIX: &str = "--lifeboat-has--";
 const MISSING_OBJECT_ERRORS: [&str; 5] = ["1054", "1146", "1305", "1356", "1449"];
 
 /// The trial within the live database. Its views see the live tables, so errors about missing objects are ignored.
-pub fn run_trial_in_live_database(
+pub(crate) fn run_trial_in_live_database(
     staging: &TableStaging,
     dump: &[u8],
     clients: ClientRunner<'_>,
@@ -39,7 +39,11 @@ pub fn run_trial_in_live_database(
     Ok(to_result(&real.chain(undroppable(clients, &staging.scope, false)?).collect::<Vec<_>>()))
 }
 
-pub fn run_trial(trial: &ProgramTrial, dump: &[u8], clients: ClientRunner<'_>) -> io::Result<CompareResult> {
+pub(crate) fn run_trial(
+    trial: &ProgramTrial,
+    dump: &[u8],
+    clients: ClientRunner<'_>,
+) -> io::Result<CompareResult> {
     let run = |sql: &[u8]| clients.forced_output(sql);
     let ProgramTrial { scope, staged, only_stand_ins } = trial;
     let found = run(state_queries(trial).as_bytes())?;

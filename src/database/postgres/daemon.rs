@@ -16,10 +16,11 @@ use crate::restore::LoadPlanner;
 const NEW_CLUSTER_DATABASES: usize = 3;
 
 /// What a dump of PostgreSQL records of its cluster, in the order in which `resident.sh` takes it.
-pub const CLUSTER_FACTS: [&str; 5] = ["superuser", "template_encoding", "collate", "ctype", "data_checksums"];
+pub(crate) const CLUSTER_FACTS: [&str; 5] =
+    ["superuser", "template_encoding", "collate", "ctype", "data_checksums"];
 
 /// The settings that a dump records because its extensions load only with them, in the order in which `start.sh` takes them.
-pub const LOAD_SETTINGS: [&str; 2] = ["shared_preload_libraries", "cron.database_name"];
+pub(crate) const LOAD_SETTINGS: [&str; 2] = ["shared_preload_libraries", "cron.database_name"];
 
 /// PostgreSQL's program directories, as the text before and after the major version.
 const BIN_DIR_PATTERNS: [(&str, &str); 2] = [("/usr/lib/postgresql/", "/bin"), ("/usr/pgsql-", "/bin")];
@@ -39,7 +40,7 @@ const START: &str = script!("daemon/start.sh");
 
 /// PostgreSQL's server, by the kind of backup that it is started for.
 #[derive(Clone, Copy)]
-pub enum Postmaster {
+pub(crate) enum Postmaster {
     Dump,
     BaseBackup,
 }

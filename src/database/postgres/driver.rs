@@ -16,7 +16,7 @@ use crate::postgres::load::DEFAULT_DATABASES;
 use crate::postgres::records::POSTGRES_TABLES;
 use crate::restore::{LoadPlanner, LoadRequestError};
 
-pub struct PostgresDriver;
+pub(crate) struct PostgresDriver;
 
 impl DatabaseDriver for PostgresDriver {
     fn dump(

@@ -32,7 +32,7 @@ use crate::restore::{LoadPlanner, LoadRequestError, StagingNames, invalid_reques
 
 /// The maintenance database, which always exists and is used for connecting.
 const MAINTENANCE_DATABASE: &str = "postgres";
-pub const DEFAULT_DATABASES: [&str; 2] = [MAINTENANCE_DATABASE, "template1"];
+pub(crate) const DEFAULT_DATABASES: [&str; 2] = [MAINTENANCE_DATABASE, "template1"];
 
 /// Up to this size of a dump, keeping the order of rows costs only seconds.
 const ORDERED_MAX_BYTES: u64 = 512 << 20;
@@ -74,12 +74,12 @@ const NONE_EXISTS: &str = script!("load/none_exists.sh");
 const TOO_OLD_TO_RENEW: &str = script!("load/too_old_to_renew.sh");
 
 /// True for a database that every server has.
-pub fn is_default_database(name: &str) -> bool {
+fn is_default_database(name: &str) -> bool {
     DEFAULT_DATABASES.contains(&name)
 }
 
 impl LoadPlanner<'_> {
-    pub fn postgres_actions(&self) -> Result<Vec<PlanAction>, LoadRequestError> {
+    pub(crate) fn postgres_actions(&self) -> Result<Vec<PlanAction>, LoadRequestError> {
         if let Some(name) = self.target.rename.as_deref().filter(|name| is_default_database(name)) {
             return invalid_request(format!(
                 "every server has a database {name}: choose another name with --as"
@@ -239,7 +239,7 @@ impl LoadPlanner<'_> {
     }
 
     /// Prints 1 if the server has the database `name` or, for one that is not swapped, anything in it.
-    pub fn postgres_has_database(&self, name: &str) -> CommandLine {
+    pub(crate) fn postgres_has_database(&self, name: &str) -> CommandLine {
         if is_default_database(name) {
             self.psql(name).with_stdin(has_objects())
         } else {

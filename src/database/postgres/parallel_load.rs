@@ -21,7 +21,7 @@ const HEADING: &str = "-- connections: ";
 const ENTRY: &[u8] = b"-- Data for Name: ";
 const END_OF_ROWS: &[u8] = b"\\.\n";
 /// Without this word, all parts of a table go to one connection, which keeps the order of its rows.
-pub const UNORDERED: &str = "unordered";
+pub(crate) const UNORDERED: &str = "unordered";
 /// Each connection holds one such part in memory.
 const PART_BYTES: usize = 8 << 20;
 const PIPE_BYTES: usize = 64 << 10;

@@ -21,7 +21,7 @@ use crate::manifest::DatabaseEntry;
 use crate::postgres::session::PsqlSession;
 
 /// Counts PostgreSQL's tables, excluding temporary tables and those owned by extensions.
-pub const POSTGRES_TABLES: &str = "SELECT count(*) FROM pg_class c \
+pub(crate) const POSTGRES_TABLES: &str = "SELECT count(*) FROM pg_class c \
     WHERE relkind IN ('r', 'p') AND relpersistence <> 't' \
     AND relnamespace::regnamespace::text NOT IN ('pg_catalog', 'information_schema') \
     AND NOT EXISTS (SELECT FROM pg_depend d WHERE d.objid = c.oid AND d.deptype = 'e')";
@@ -103,7 +103,7 @@ pub(super) fn dumps_all_rows(options: &[String]) -> bool {
 }
 
 /// The detail of a dump whose options leave out whole tables.
-pub const SELECTIVE: &str = "is_selective";
+pub(crate) const SELECTIVE: &str = "is_selective";
 
 pub(super) fn is_selective(options: &[String]) -> bool {
     let mut options = options.to_vec();
@@ -112,7 +112,7 @@ pub(super) fn is_selective(options: &[String]) -> bool {
 }
 
 /// Statements for `psql` that print a database's data as `contents::postgres` reads them; see the file.
-pub fn contents_query(again: bool, with_sequences: bool) -> String {
+pub(crate) fn contents_query(again: bool, with_sequences: bool) -> String {
     let lines: Vec<&str> =
         include_str!("contents.sql").lines().filter(|line| !line.starts_with("--")).collect();
     // Scripts that want less replace the first line.

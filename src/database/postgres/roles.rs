@@ -10,18 +10,18 @@
 const FOR_ALL: &str = "ALTER ROLE ALL SET ";
 
 /// Part of the warning for each existing role that differs from the dump.
-pub const ROLE_KEPT_WARNING: &str = "exists already, and keeps what it has";
+pub(crate) const ROLE_KEPT_WARNING: &str = "exists already, and keeps what it has";
 
 /// Roles with their memberships, and tablespaces, from the output of `pg_dumpall --globals-only`.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub struct PgGlobals {
+pub(crate) struct PgGlobals {
     pub roles: String,
     /// Kept separate from the roles, because a drill's server needs no tablespaces.
     pub tablespaces: String,
 }
 
 impl PgGlobals {
-    pub fn read(text: &str) -> Self {
+    pub(crate) fn read(text: &str) -> Self {
         let all = statements(text);
         let mut globals = Self::default();
         for statement in &all {
@@ -143,7 +143,7 @@ fn is_quoted(text: &str) -> bool {
 }
 
 /// Quotes `text` as an SQL literal.
-pub fn literal(text: &str) -> String {
+pub(crate) fn literal(text: &str) -> String {
     format!("'{}'", text.replace('\'', "''"))
 }
 

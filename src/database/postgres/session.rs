@@ -8,23 +8,23 @@ use crate::client::io_context;
 
 const END_MARKER: &str = "--lifeboat-end-of-answer--";
 
-pub struct PsqlSession {
+pub(crate) struct PsqlSession {
     pub(super) dialogue: ChildSession,
     database: String,
 }
 
 /// Quotes `text` as an SQL literal that works with any `standard_conforming_strings`.
-pub fn literal(text: &str) -> String {
+pub(crate) fn literal(text: &str) -> String {
     format!("E'{}'", text.replace('\\', "\\\\").replace('\'', "''"))
 }
 
 impl PsqlSession {
-    pub fn new(dialogue: ChildSession, database: &str) -> Self {
+    pub(crate) fn new(dialogue: ChildSession, database: &str) -> Self {
         Self { dialogue, database: database.to_owned() }
     }
 
     /// The result of `query`, line by line. An error ends the session.
-    pub fn query(&mut self, query: &str) -> Result<String, ContributeError> {
+    pub(crate) fn query(&mut self, query: &str) -> Result<String, ContributeError> {
         let failed = io_context(format!("database {:?}", self.database));
         self.dialogue.send(&format!("{query};\n\\echo {END_MARKER}\n")).map_err(&failed)?;
         let mut answer = Vec::new();
@@ -37,7 +37,7 @@ impl PsqlSession {
     }
 
     /// Like `ask`, but `None` if the server refuses the one statement `query`.
-    pub fn try_query(&mut self, query: &str) -> Result<Option<String>, ContributeError> {
+    pub(crate) fn try_query(&mut self, query: &str) -> Result<Option<String>, ContributeError> {
         let end = if query.ends_with("\\gexec") { "" } else { ";" };
         let answer = self
             .query(&format!("\\set ON_ERROR_STOP 0\n{query}{end}\n\\echo :ERROR\n\\set ON_ERROR_STOP 1\n"))?;
@@ -46,12 +46,12 @@ impl PsqlSession {
     }
 
     /// The result of `query`, which is one value of JSON.
-    pub fn query_json<T: DeserializeOwned>(&mut self, query: &str) -> Result<T, ContributeError> {
+    pub(crate) fn query_json<T: DeserializeOwned>(&mut self, query: &str) -> Result<T, ContributeError> {
         serde_json::from_str(&self.query(query)?)
             .map_err(|error| ContributeError(format!("unexpected answer from psql: {error}")))
     }
 
-    pub fn close(self) -> Result<(), ContributeError> {
+    pub(crate) fn close(self) -> Result<(), ContributeError> {
         let failed = io_context(format!("database {:?}", self.database));
         self.dialogue.finish().map_err(failed)
     }

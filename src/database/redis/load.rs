@@ -28,7 +28,7 @@ const CHECK_REDIS: &str = script!("load/check.sh");
 const PLACE_REDIS: &str = script!("load/place.sh");
 
 impl LoadPlanner<'_> {
-    pub fn redis_actions(&self) -> Result<Vec<PlanAction>, LoadRequestError> {
+    pub(crate) fn redis_actions(&self) -> Result<Vec<PlanAction>, LoadRequestError> {
         let target = self.target;
         let Some(path) = target.path.as_deref() else {
             return invalid_request(

@@ -11,7 +11,7 @@ const FAIL_IF_EXISTS: &str = script!("files/not_there.sh");
 
 impl LoadPlanner<'_> {
     /// Commands that fail if `path` exists; empty if it may be replaced.
-    pub fn fail_if_exists(&self, path: &str) -> Vec<CommandLine> {
+    pub(crate) fn fail_if_exists(&self, path: &str) -> Vec<CommandLine> {
         if self.target.replace {
             Vec::new()
         } else {
@@ -19,12 +19,12 @@ impl LoadPlanner<'_> {
         }
     }
 
-    pub fn as_owner(&self, command: CommandLine) -> CommandLine {
+    pub(crate) fn as_owner(&self, command: CommandLine) -> CommandLine {
         CommandLine { user: self.target.run_as.clone(), ..command }
     }
 }
 
 /// The temporary name of a file before it is moved to `path`.
-pub fn temporary_path(path: &str) -> String {
+pub(crate) fn temporary_path(path: &str) -> String {
     format!("{path}.lifeboat-restore")
 }

@@ -6,7 +6,7 @@ use crate::restore::{LoadPlanner, LoadRequestError, invalid_request};
 
 impl LoadPlanner<'_> {
     /// The dumps to load, for engines with one file per database. Exactly one for `rename` and `tables`.
-    pub fn chosen_dumps(&self) -> Result<Vec<&AttachedFile>, LoadRequestError> {
+    pub(crate) fn chosen_dumps(&self) -> Result<Vec<&AttachedFile>, LoadRequestError> {
         let (what, only) = (&self.attachment.name, &self.target.databases);
         let there: Vec<&str> = self.files("dump").map(|file| file.subject.as_str()).collect();
         if let Some(name) = only.iter().find(|name| !there.contains(&name.as_str())) {

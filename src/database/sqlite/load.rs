@@ -36,7 +36,7 @@ const TABLES_SQLITE: &str = script!("load/tables.sh");
 const SCHEMA_VERSION: &str = script!("load/schema_version.sh");
 
 impl LoadPlanner<'_> {
-    pub fn sqlite_actions(&self) -> Result<Vec<PlanAction>, LoadRequestError> {
+    pub(crate) fn sqlite_actions(&self) -> Result<Vec<PlanAction>, LoadRequestError> {
         let target = self.target;
         // Older snapshots have SQL text.
         let copy = self.files(COPY_ROLE).next();

@@ -39,7 +39,7 @@ impl ServerImage {
 }
 
 /// The name of the container that the sandbox at `root` has for the server of `dump`.
-pub fn container_of(root: &str, dump: &str) -> String {
+fn container_of(root: &str, dump: &str) -> String {
     format!("lifeboat-{}", hex::encode(&blake3::hash(format!("{root}/{dump}").as_bytes()).as_bytes()[..8]))
 }
 

@@ -44,7 +44,7 @@ use crate::sys::stat::FileKind;
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The parts of the pipeline that the assembler works with.
-pub struct AssemblerContext<'e, 'c> {
+pub(crate) struct AssemblerContext<'e, 'c> {
     pub options: &'e BackupOptions,
     pub walk: &'e SourceWalk<'e>,
     pub uploader: &'e PackUploader<'e>,

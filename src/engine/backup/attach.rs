@@ -18,14 +18,14 @@ use crate::repo::tree::TreeEntry;
 use crate::repo::tree::sqlite::dumped_files;
 
 #[derive(Debug, Default)]
-pub struct StoredAttachments {
+pub(crate) struct StoredAttachments {
     /// The entry of `/.lifeboat`; `None` if nothing was attached.
     pub entry: Option<TreeEntry>,
     pub records: Vec<Attachment>,
 }
 
 /// The backup that attachments are stored for.
-pub struct AttachContext<'a> {
+pub(crate) struct AttachContext<'a> {
     pub repository: &'a Repository,
     pub options: &'a BackupOptions,
     pub context: &'a BackupContext<'a>,
@@ -33,7 +33,7 @@ pub struct AttachContext<'a> {
 }
 
 /// Checks that the contributors' paths are valid and do not overlap.
-pub fn check(contributors: &[Box<dyn Contributor>]) -> Result<(), BackupError> {
+pub(crate) fn check(contributors: &[Box<dyn Contributor>]) -> Result<(), BackupError> {
     let attachments: Vec<Attachment> = contributors.iter().map(|one| one.attachment()).collect();
     for (index, attachment) in attachments.iter().enumerate() {
         let Attachment { kind, name, path, .. } = attachment;
@@ -55,7 +55,7 @@ pub fn check(contributors: &[Box<dyn Contributor>]) -> Result<(), BackupError> {
 }
 
 /// Stores the files of all `contributors`.
-pub fn store(
+pub(crate) fn store(
     feeder: &mut StreamFeeder<'_, '_>,
     contributors: &mut [Box<dyn Contributor>],
     backup: &AttachContext<'_>,

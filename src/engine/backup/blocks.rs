@@ -12,7 +12,7 @@ use crate::base::{buffer_pool, limits};
 use crate::pack::block::{BlockCompressor, ChecksummedChunk};
 use crate::repo::tree::ChunkList;
 
-pub struct BlockWriter<'s, 'a> {
+pub(crate) struct BlockWriter<'s, 'a> {
     pub uploader: &'s PackUploader<'a>,
     compressor: BlockCompressor,
     data: OpenBlock,
@@ -35,14 +35,14 @@ fn next_target(plain: usize, frame: usize) -> usize {
 
 impl<'s, 'a> BlockWriter<'s, 'a> {
     /// Creates a writer for one thread.
-    pub fn new(uploader: &'s PackUploader<'a>) -> Result<Self, BackupError> {
+    pub(crate) fn new(uploader: &'s PackUploader<'a>) -> Result<Self, BackupError> {
         let compressor = BlockCompressor::new(uploader.level).map_err(BackupError::Compress)?;
         let (data, meta, frame, sealed) = Default::default();
         Ok(Self { uploader, compressor, data, meta, frame, sealed })
     }
 
     /// Stores `plain` unless the repository has it; returns its id.
-    pub fn put(&mut self, kind: ChunkKind, plain: &[u8]) -> Result<ChunkId, BackupError> {
+    fn put(&mut self, kind: ChunkKind, plain: &[u8]) -> Result<ChunkId, BackupError> {
         assert!(plain.len() <= limits::CHUNK_MAX_BYTES);
         let chunk = self.sum(kind, plain);
         if self.uploader.claim(&chunk.id, plain.len()) {
@@ -52,7 +52,7 @@ impl<'s, 'a> BlockWriter<'s, 'a> {
     }
 
     /// Stores `plain`, whose id is known already, unless the repository has it.
-    pub fn put_as(&mut self, kind: ChunkKind, id: ChunkId, plain: &[u8]) -> Result<(), BackupError> {
+    pub(crate) fn put_as(&mut self, kind: ChunkKind, id: ChunkId, plain: &[u8]) -> Result<(), BackupError> {
         if !self.uploader.claim(&id, plain.len()) {
             return Ok(());
         }
@@ -81,7 +81,11 @@ impl<'s, 'a> BlockWriter<'s, 'a> {
 
     /// Stores the chunks of contents that lie in `piece` and end at `ends`, and returns their ids. If the new
     /// ones are enough for a block, they are compressed where they are.
-    pub fn put_piece(&mut self, mut piece: Vec<u8>, ends: &[usize]) -> Result<Vec<ChunkId>, BackupError> {
+    pub(crate) fn put_piece(
+        &mut self,
+        mut piece: Vec<u8>,
+        ends: &[usize],
+    ) -> Result<Vec<ChunkId>, BackupError> {
         let (mut ids, mut new) = (Vec::with_capacity(ends.len()), Vec::with_capacity(ends.len()));
         let (mut start, mut new_bytes) = (0, 0);
         for end in ends.iter().copied() {
@@ -110,14 +114,14 @@ impl<'s, 'a> BlockWriter<'s, 'a> {
     }
 
     /// Cuts `plain` into chunks, stores them, and returns their ids.
-    pub fn put_all(&mut self, kind: ChunkKind, plain: &[u8]) -> Result<Vec<ChunkId>, BackupError> {
+    pub(crate) fn put_all(&mut self, kind: ChunkKind, plain: &[u8]) -> Result<Vec<ChunkId>, BackupError> {
         let mut ids = Vec::new();
         self.put_complete_chunks(kind, plain, true, &mut ids)?;
         Ok(ids)
     }
 
     /// Like [`Self::put_all`], for a tree or a list that consists of `parts`; it is never whole in memory.
-    pub fn put_joined<'p>(
+    pub(crate) fn put_joined<'p>(
         &mut self,
         parts: impl Iterator<Item = &'p [u8]>,
     ) -> Result<Vec<ChunkId>, BackupError> {
@@ -148,7 +152,7 @@ impl<'s, 'a> BlockWriter<'s, 'a> {
     }
 
     /// Builds an entry's chunk list: inline if short, otherwise stored in separate chunks.
-    pub fn put_list(&mut self, ids: &[ChunkId]) -> Result<ChunkList, BackupError> {
+    pub(crate) fn put_list(&mut self, ids: &[ChunkId]) -> Result<ChunkList, BackupError> {
         if ids.len() <= limits::INLINE_CHUNKS_MAX {
             return Ok(ChunkList { ids: ids.to_vec(), indirect: false });
         }
@@ -156,7 +160,7 @@ impl<'s, 'a> BlockWriter<'s, 'a> {
     }
 
     /// Compresses the open blocks and passes them to the uploader. The writer remains usable.
-    pub fn flush(&mut self) -> Result<(), BackupError> {
+    pub(crate) fn flush(&mut self) -> Result<(), BackupError> {
         self.flush_block(ChunkKind::Data)?;
         self.flush_block(ChunkKind::Meta)
     }

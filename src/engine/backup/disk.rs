@@ -30,7 +30,7 @@ const ADVICE: &str = "let the job take a snapshot of it, or freeze it; see `life
 
 /// A device to read.
 #[derive(Debug)]
-pub struct DiskJob {
+pub(crate) struct DiskJob {
     /// The source, or the snapshot that stands in for it.
     pub path: PathBuf,
     /// True if the job's `freeze` holds while it is read.
@@ -38,7 +38,7 @@ pub struct DiskJob {
 }
 
 /// The fault for a source that is a symlink to a missing device, which would otherwise silently be saved as a link.
-pub fn missing_device_fault(source: &Path) -> Option<String> {
+pub(crate) fn missing_device_fault(source: &Path) -> Option<String> {
     let target = std::fs::read_link(source).ok().filter(|_| !source.exists())?;
     let is_of_devices = |path: &Path| path.starts_with("/dev") && !path.starts_with("/dev/shm");
     let shown = show_path(target.as_os_str().as_bytes());
@@ -47,7 +47,7 @@ pub fn missing_device_fault(source: &Path) -> Option<String> {
 }
 
 /// Passes the contents of the device, without its holes, to `take` until that returns false.
-pub fn read_disk(job: &DiskJob, take: &mut dyn FnMut(&[u8]) -> bool) -> SysResult<FileRead> {
+pub(crate) fn read_disk(job: &DiskJob, take: &mut dyn FnMut(&[u8]) -> bool) -> SysResult<FileRead> {
     let read_error = |why: &str| SysError::at("read", &job.path, io::Error::other(why.to_owned()));
     if !is_block_device(&job.path) {
         return Err(read_error("it is not a block device, or no longer"));

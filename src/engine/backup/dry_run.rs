@@ -16,7 +16,7 @@ use crate::sys::error::show_path;
 use crate::sys::stat::FileKind;
 
 /// Walks everything below `roots`, reports each entry to a callback, and returns the totals.
-pub fn dry_run(
+pub(crate) fn dry_run(
     walk: &SourceWalk<'_>,
     roots: RootNode,
     files_cache: Option<&FilesCache>,

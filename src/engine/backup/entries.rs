@@ -14,13 +14,13 @@ use crate::sys::stat::{FileKind, Stat};
 
 /// Names of users and groups that were written into tree entries.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct OwnerNames {
+pub(crate) struct OwnerNames {
     pub users: BTreeMap<u32, Option<String>>,
     pub groups: BTreeMap<u32, Option<String>>,
 }
 
 /// Creates entries; looks up each owner only once.
-pub struct EntryBuilder {
+pub(crate) struct EntryBuilder {
     with_atime: bool,
     owners: OwnerCache,
     names: OwnerNames,
@@ -30,7 +30,7 @@ pub struct EntryBuilder {
 
 impl EntryBuilder {
     /// Creates a builder; `with_atime` keeps access times.
-    pub fn new(with_atime: bool) -> Self {
+    pub(crate) fn new(with_atime: bool) -> Self {
         Self {
             with_atime,
             owners: OwnerCache::new(),
@@ -39,7 +39,7 @@ impl EntryBuilder {
         }
     }
 
-    pub fn names(&self) -> OwnerNames {
+    pub(crate) fn names(&self) -> OwnerNames {
         self.names.clone()
     }
 
@@ -53,7 +53,7 @@ impl EntryBuilder {
 
     /// An identifier shared by all hard links to a file; `None` if there is only one link. Device numbers can
     /// change at each boot, so the snapshot numbers file systems in the order it encounters them.
-    pub fn link_group(&mut self, stat: &Stat) -> Option<(u64, u64)> {
+    pub(crate) fn link_group(&mut self, stat: &Stat) -> Option<(u64, u64)> {
         if stat.nlink < 2 {
             return None;
         }
@@ -69,7 +69,7 @@ impl EntryBuilder {
     }
 
     /// The entry of a listed directory, without its chunks.
-    pub fn dir(&mut self, scanned: &SourceDir, name: &[u8]) -> TreeEntry {
+    pub(crate) fn dir(&mut self, scanned: &SourceDir, name: &[u8]) -> TreeEntry {
         let mut entry = self.make(name, &scanned.stat);
         entry.xattrs = scanned.xattrs.clone();
         entry.flags = scanned.flags;
@@ -78,11 +78,11 @@ impl EntryBuilder {
     }
 
     /// The entry of a directory whose contents are left out.
-    pub fn empty_dir(&mut self, listed: &StatEntry) -> TreeEntry {
+    pub(crate) fn empty_dir(&mut self, listed: &StatEntry) -> TreeEntry {
         self.make(&listed.name, &listed.stat)
     }
 
-    pub fn file(&mut self, name: &[u8], read: &FileRead) -> TreeEntry {
+    pub(crate) fn file(&mut self, name: &[u8], read: &FileRead) -> TreeEntry {
         let mut entry = self.make(name, &read.stat);
         if read.stat.kind == FileKind::BlockDev {
             (entry.kind, entry.device) = (FileKind::File, Some(read.stat.rdev));
@@ -99,7 +99,7 @@ impl EntryBuilder {
     }
 
     /// The entry of a link, pipe, socket or device.
-    pub fn special(&mut self, dir: &DirHandle, listed: &StatEntry) -> SysResult<TreeEntry> {
+    pub(crate) fn special(&mut self, dir: &DirHandle, listed: &StatEntry) -> SysResult<TreeEntry> {
         let mut entry = self.make(&listed.name, &listed.stat);
         match listed.stat.kind {
             FileKind::Symlink => entry.target = Some(dir.read_link_child(&listed.name)?),

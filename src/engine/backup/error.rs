@@ -87,7 +87,7 @@ impl From<ChainError> for BackupError {
 
 impl BackupError {
     /// Whether a garbage collection has invalidated the backup, which must then start over.
-    pub fn is_overtaken(&self) -> bool {
+    pub(crate) fn is_overtaken(&self) -> bool {
         matches!(self, BackupError::Session(SessionError::InvalidatedByPrune))
     }
 

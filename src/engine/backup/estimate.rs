@@ -23,7 +23,7 @@ const DELAY: Duration = Duration::from_millis(500);
 const OPEN_FILES_BUDGET: u64 = 16;
 
 /// Runs `back_up`, and reports the total of `roots` to `monitor` if it is computed in time.
-pub fn with_estimate<T>(
+pub(crate) fn with_estimate<T>(
     prepared: &PreparedSources,
     roots: &RootNode,
     monitor: &dyn Monitor,

@@ -28,7 +28,7 @@ use crate::sys::process;
 use crate::sys::stat::{FileKind, Stat};
 
 #[derive(Debug)]
-pub enum FeedError {
+pub(crate) enum FeedError {
     /// The stream cannot be read to its end.
     Content(io::Error),
     /// The backup cannot continue.
@@ -41,7 +41,7 @@ impl From<BackupError> for FeedError {
     }
 }
 
-pub struct StreamFeeder<'f, 'w> {
+pub(crate) struct StreamFeeder<'f, 'w> {
     uploader: &'f PackUploader<'w>,
     context: &'f BackupContext<'f>,
     tracker: &'f BackupTracker<'f>,
@@ -53,7 +53,7 @@ pub struct StreamFeeder<'f, 'w> {
 }
 
 /// Runs `body` with a feeder of `threads` workers, and returns its result once the workers have ended.
-pub fn with_feeder<T>(
+pub(crate) fn with_feeder<T>(
     uploader: &PackUploader<'_>,
     tracker: &BackupTracker<'_>,
     context: &BackupContext<'_>,
@@ -87,7 +87,12 @@ pub fn with_feeder<T>(
 impl StreamFeeder<'_, '_> {
     /// Stores all of `content` as a private file `name`, and returns its entry. `shown` is the name for the
     /// progress display.
-    pub fn file(&mut self, shown: &str, name: &str, content: &mut dyn Read) -> Result<TreeEntry, FeedError> {
+    pub(crate) fn file(
+        &mut self,
+        shown: &str,
+        name: &str,
+        content: &mut dyn Read,
+    ) -> Result<TreeEntry, FeedError> {
         self.feed(shown, None, &mut ReaderFill { content, buffer: vec![0; READ_BYTES] })?;
         let (_, read) = self.next_finished(true)?.ok_or(BackupError::Worker)?;
         Ok(self.builder.file(name.as_bytes(), &read))
@@ -95,7 +100,7 @@ impl StreamFeeder<'_, '_> {
 
     /// Reads all of `content` for a file with the metadata `stat`, and returns its length. [`StreamFeeder::next_finished`] has
     /// the result, which must be taken before any other method waits for the workers.
-    pub fn begin(
+    pub(crate) fn begin(
         &mut self,
         shown: &str,
         stat: &Stat,
@@ -105,7 +110,11 @@ impl StreamFeeder<'_, '_> {
     }
 
     /// Like [`StreamFeeder::begin`], for contents that an earlier backup has stored as `ids`; `None` if any is gone.
-    pub fn begin_known(&mut self, stat: &Stat, ids: &[ChunkId]) -> Result<Option<SlotId>, BackupError> {
+    pub(crate) fn begin_known(
+        &mut self,
+        stat: &Stat,
+        ids: &[ChunkId],
+    ) -> Result<Option<SlotId>, BackupError> {
         if !ids.iter().all(|id| self.uploader.has(id)) {
             return Ok(None);
         }
@@ -116,7 +125,7 @@ impl StreamFeeder<'_, '_> {
     }
 
     /// A file that the workers have finished; with `waits`, the next one.
-    pub fn next_finished(&self, waits: bool) -> Result<Option<(SlotId, Box<FileRead>)>, BackupError> {
+    pub(crate) fn next_finished(&self, waits: bool) -> Result<Option<(SlotId, Box<FileRead>)>, BackupError> {
         match if waits { Some(self.receive()?) } else { self.done.try_recv().ok() } {
             None => Ok(None),
             Some(WorkerResult::File(slot, Ok(read))) => Ok(Some((slot, read))),
@@ -126,7 +135,7 @@ impl StreamFeeder<'_, '_> {
     }
 
     /// The entry of a stored file, as yet without a name.
-    pub fn entry(&mut self, read: &FileRead) -> TreeEntry {
+    pub(crate) fn entry(&mut self, read: &FileRead) -> TreeEntry {
         self.builder.file(b"", read)
     }
 
@@ -173,7 +182,11 @@ impl StreamFeeder<'_, '_> {
     }
 
     /// Stores the tree of the directory `path` with these entries, and returns its chunks.
-    pub fn tree(&mut self, path: &[u8], mut entries: Vec<TreeEntry>) -> Result<ChunkList, BackupError> {
+    pub(crate) fn tree(
+        &mut self,
+        path: &[u8],
+        mut entries: Vec<TreeEntry>,
+    ) -> Result<ChunkList, BackupError> {
         entries.sort_by(|one, two| one.name.cmp(&two.name));
         let slots =
             DirSlots::of(entries.into_iter().map(|entry| slot(entry, self.context.clock.now())).collect());
@@ -188,7 +201,7 @@ impl StreamFeeder<'_, '_> {
     }
 
     /// The entry of a directory `name` whose tree is stored in `chunks`. Without `live` metadata it is private.
-    pub fn dir(&mut self, name: &[u8], live: Option<&Stat>, chunks: ChunkList) -> TreeEntry {
+    pub(crate) fn dir(&mut self, name: &[u8], live: Option<&Stat>, chunks: ChunkList) -> TreeEntry {
         self.tracker.count_dir();
         let read = live.map_or_else(|| file_read(self.context.clock.now(), 0), |stat| live_read(stat, 0));
         let mut entry = self.builder.file(name, &read);
@@ -220,7 +233,7 @@ impl ContentSource for ReaderFill<'_> {
 }
 
 /// Wraps `entry` for a directory being built; the next backup always reads it again.
-pub fn slot(entry: TreeEntry, now: Timestamp) -> EntrySlot<'static> {
+pub(crate) fn slot(entry: TreeEntry, now: Timestamp) -> EntrySlot<'static> {
     EntrySlot {
         name: entry.name.clone(),
         key: StatKey::of(&synthetic_stat(now, entry.size)),

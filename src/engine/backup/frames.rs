@@ -10,7 +10,7 @@ use crate::sources::scanned::SourceDir;
 use crate::sys::stat::Stat;
 
 /// A directory in progress.
-pub struct DirNode<'c> {
+pub(crate) struct DirNode<'c> {
     /// The directory's slot in its parent; `None` for `/`.
     pub parent: Option<SlotId>,
     pub path: Vec<u8>,
@@ -29,7 +29,7 @@ pub struct DirNode<'c> {
 }
 
 /// A directory that is being walked.
-pub struct AssemblerFrame<'c> {
+pub(crate) struct AssemblerFrame<'c> {
     pub node: u64,
     /// The entries not yet visited.
     pub scanned: SourceDir,
@@ -38,7 +38,7 @@ pub struct AssemblerFrame<'c> {
 }
 
 /// A file with several hard links.
-pub enum HardLinkState {
+pub(crate) enum HardLinkState {
     /// The file is being read through one link; these other links wait for the result.
     Waiting(Vec<(FileJob, Stat)>),
     /// The file was read, and this many of its links have not been seen yet.

@@ -11,7 +11,7 @@ use crate::sys::file::create_private_dir;
 use crate::sys::lock::{FileLock, FileLockError};
 
 /// A key shared by all backups of one job: a hash of the job name (or else the host) and the sources.
-pub fn job_key(options: &BackupOptions, names: &[String]) -> String {
+pub(crate) fn job_key(options: &BackupOptions, names: &[String]) -> String {
     let mut hasher = blake3::Hasher::new();
     match &options.job {
         Some(job) => hasher.update(b"job\0").update(job.as_bytes()),
@@ -25,7 +25,7 @@ pub fn job_key(options: &BackupOptions, names: &[String]) -> String {
 
 /// Locks the job `job` while the returned guard exists. If the state directory cannot be used there is no
 /// lock: two simultaneous runs do the same work twice but harm nothing.
-pub fn lock_job(state_dir: &Path, job: &str) -> Result<Option<FileLock>, BackupError> {
+pub(crate) fn lock_job(state_dir: &Path, job: &str) -> Result<Option<FileLock>, BackupError> {
     let dir = state_dir.join("locks");
     if create_private_dir(&dir).is_err() {
         return Ok(None);
@@ -37,12 +37,12 @@ pub fn lock_job(state_dir: &Path, job: &str) -> Result<Option<FileLock>, BackupE
 }
 
 /// The file that names the session of the job's running or interrupted backup.
-pub fn session_marker(state_dir: &Path, job: &str, disk: DiskId) -> PathBuf {
+pub(crate) fn session_marker(state_dir: &Path, job: &str, disk: DiskId) -> PathBuf {
     state_dir.join("locks").join(format!("{job}{}.session", disk.suffix()))
 }
 
 /// Merges this backup's owner names with the previous backup's, which copied lines may still use.
-pub fn merged_names(old: Option<FilesCacheHeader>, new: &OwnerNames) -> OwnerNames {
+pub(crate) fn merged_names(old: Option<FilesCacheHeader>, new: &OwnerNames) -> OwnerNames {
     let mut names = new.clone();
     if let Some(old) = old {
         for (uid, name) in old.users {

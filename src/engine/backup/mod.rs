@@ -13,18 +13,18 @@
 //! If the store has lost packs, the next backup stores their data again, provided that the sources still have
 //! it.
 
-pub mod assemble;
-pub mod attach;
-pub mod blocks;
+mod assemble;
+mod attach;
+pub(crate) mod blocks;
 mod disk;
-pub mod dry_run;
-pub mod entries;
+mod dry_run;
+mod entries;
 pub mod error;
 mod estimate;
-pub mod feeder;
+mod feeder;
 mod frames;
 pub mod guard;
-pub mod job;
+mod job;
 pub mod options;
 mod packs;
 mod pass;
@@ -35,15 +35,15 @@ pub mod prepare;
 mod read;
 pub mod report;
 pub mod restart;
-pub mod roots;
+mod roots;
 pub mod run;
 mod staging;
-pub mod stream;
-pub mod tracker;
-pub mod trees;
-pub mod unpublished;
-pub mod uploader;
-pub mod worker;
+mod stream;
+mod tracker;
+mod trees;
+pub(crate) mod unpublished;
+pub(crate) mod uploader;
+mod worker;
 
 use crate::base::monitor::{Interrupt, Monitor};
 use crate::base::time::Clock;

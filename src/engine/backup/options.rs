@@ -26,7 +26,7 @@ pub enum BackupSource {
 
 impl BackupSource {
     /// Whether the source can be read again.
-    pub fn can_be_repeated(&self) -> bool {
+    pub(crate) fn can_be_repeated(&self) -> bool {
         !matches!(self, BackupSource::Stdin { .. })
     }
 }
@@ -58,7 +58,7 @@ pub struct BackupOptions {
 
 impl BackupOptions {
     /// The options that affect the contents of trees. Changing them invalidates the files cache.
-    pub fn fingerprint(&self) -> String {
+    pub(crate) fn fingerprint(&self) -> String {
         format!("atime={}", self.with_atime)
     }
 }

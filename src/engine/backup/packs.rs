@@ -20,7 +20,7 @@ use crate::repo::open::Repository;
 use crate::store::draft::ObjectDraft;
 use crate::store::key::ObjectKey;
 
-pub struct OpenPack {
+pub(crate) struct OpenPack {
     contents: PackLayout,
     sealer: StreamSealer,
     target_bytes: usize,
@@ -35,20 +35,20 @@ struct SharedPack {
 }
 
 /// A reserved range in a pack, and the data to write there.
-pub struct PackPart<'a> {
+pub(crate) struct PackPart<'a> {
     portion: PieceBatch<'a>,
     shared: Arc<SharedPack>,
 }
 
 /// A pack to which nothing more is written.
-pub struct FinishedPack {
+pub(crate) struct FinishedPack {
     pub draft: ObjectDraft,
     pub row: PackRow,
     pub directory: PackDirectory,
 }
 
 impl OpenPack {
-    pub fn create(repository: &Repository, kind: ChunkKind) -> Result<Self, BackupError> {
+    pub(crate) fn create(repository: &Repository, kind: ChunkKind) -> Result<Self, BackupError> {
         let (name, held_bytes) = (new_name(kind), MemoryBudget::current().pack_bytes());
         let key =
             ObjectKey::new(pack_key(&name)).map_err(|source| BackupError::Pack { pack: name, source })?;
@@ -60,21 +60,21 @@ impl OpenPack {
         Ok(Self { contents: PackLayout::new(kind), sealer, target_bytes, shared })
     }
 
-    pub fn push<'a>(&mut self, frame: BlockFrame<'a>) -> PackPart<'a> {
+    pub(crate) fn push<'a>(&mut self, frame: BlockFrame<'a>) -> PackPart<'a> {
         self.contents.push(frame.bytes(), frame.rows);
         PackPart { portion: self.sealer.push(&frame.parts), shared: Arc::clone(&self.shared) }
     }
 
-    pub fn is_full(&self) -> bool {
+    pub(crate) fn is_full(&self) -> bool {
         self.contents.is_full(self.target_bytes)
     }
 
-    pub fn frame_bytes(&self) -> usize {
+    pub(crate) fn frame_bytes(&self) -> usize {
         self.contents.frame_bytes()
     }
 
     /// Closes the pack; the given empty buffer receives its directory and padding.
-    pub fn close(self, trailer: &mut Vec<u8>) -> PackPart<'_> {
+    pub(crate) fn close(self, trailer: &mut Vec<u8>) -> PackPart<'_> {
         let frame_bytes = self.frame_bytes();
         let directory = self.contents.finish(trailer);
         let sealed_len = sealed_len(frame_bytes + trailer.len()) as u64;
@@ -86,7 +86,7 @@ impl OpenPack {
 
 impl PackPart<'_> {
     /// Encrypts the part in `buffer`, and writes it. Returns the pack if this was its last part.
-    pub fn write(self, buffer: &mut Vec<u8>) -> Result<Option<FinishedPack>, BackupError> {
+    pub(crate) fn write(self, buffer: &mut Vec<u8>) -> Result<Option<FinishedPack>, BackupError> {
         let Self { portion, shared } = self;
         let written = portion.write(buffer, |offset, bytes| shared.draft.write_at(offset, bytes));
         written.map_err(|source| BackupError::Pack { pack: shared.name, source })?;

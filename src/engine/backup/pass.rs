@@ -38,7 +38,7 @@ pub(super) struct BackupPass<'p> {
 
 impl BackupPass<'_> {
     /// Returns the chunks of the root's tree. With `copies`, the writers are paused, and resume during the pass.
-    pub fn run(
+    pub(crate) fn run(
         &self,
         files_cache: &mut FilesCacheWriter,
         copies: Option<StagedCopies<'_>>,

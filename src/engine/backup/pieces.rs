@@ -14,9 +14,9 @@ use crate::base::{buffer_pool, limits};
 use crate::sys::spill_vec::SpillVec;
 
 /// The entry that a result belongs to: the directory's number, and the index of the entry in it.
-pub type SlotId = (u64, usize);
+pub(crate) type SlotId = (u64, usize);
 
-pub struct FilePiece {
+pub(crate) struct FilePiece {
     file: Arc<LargeFile>,
     number: usize,
     data: Vec<u8>,
@@ -41,7 +41,7 @@ struct PieceProgress {
     read: Option<Box<FileRead>>,
 }
 
-pub struct PieceSplitter<'k> {
+pub(crate) struct PieceSplitter<'k> {
     uploader: &'k PackUploader<'k>,
     /// The length at which `data` becomes a piece.
     target_bytes: usize,
@@ -53,20 +53,20 @@ pub struct PieceSplitter<'k> {
 }
 
 impl<'k> PieceSplitter<'k> {
-    pub fn new(uploader: &'k PackUploader<'k>, slot: SlotId) -> Self {
+    pub(crate) fn new(uploader: &'k PackUploader<'k>, slot: SlotId) -> Self {
         let file = Arc::new(LargeFile { slot, progress: Mutex::default() });
         let (target_bytes, data) = begin_piece(uploader);
         Self { uploader, target_bytes, file, number: 0, data, ends: Vec::new() }
     }
 
     /// Begins the file with chunks that are stored already.
-    pub fn with_known(self, ids: &[ChunkId]) -> Self {
+    pub(crate) fn with_known(self, ids: &[ChunkId]) -> Self {
         self.file.progress.lock().unwrap_or_else(PoisonError::into_inner).ids.extend_from_slice(ids);
         self
     }
 
     /// Adds more of the stream, and passes complete pieces to the callback.
-    pub fn push(&mut self, more: &[u8], emit: &mut dyn FnMut(FilePiece)) {
+    pub(crate) fn push(&mut self, more: &[u8], emit: &mut dyn FnMut(FilePiece)) {
         for part in more.chunks(READ_BYTES) {
             self.data.extend_from_slice(part);
             self.process_appended(emit);
@@ -74,12 +74,12 @@ impl<'k> PieceSplitter<'k> {
     }
 
     /// The end of the stream so far. Append at most `READ_BYTES`, then call [`PieceSplitter::process_appended`].
-    pub fn buffer(&mut self) -> &mut Vec<u8> {
+    pub(crate) fn buffer(&mut self) -> &mut Vec<u8> {
         &mut self.data
     }
 
     /// Passes a piece to the callback if one is complete.
-    pub fn process_appended(&mut self, emit: &mut dyn FnMut(FilePiece)) {
+    pub(crate) fn process_appended(&mut self, emit: &mut dyn FnMut(FilePiece)) {
         self.cut(false);
         if let Some(end) = self.ends.last().filter(|end| **end >= self.target_bytes) {
             let (target_bytes, mut next) = begin_piece(self.uploader);
@@ -105,7 +105,7 @@ impl<'k> PieceSplitter<'k> {
     }
 
     /// Returns the last piece, with the file's metadata `read`.
-    pub fn finish(mut self, read: Box<FileRead>) -> FilePiece {
+    pub(crate) fn finish(mut self, read: Box<FileRead>) -> FilePiece {
         self.cut(true);
         self.split_off(Vec::new(), Some(read))
     }
@@ -121,7 +121,7 @@ fn begin_piece(uploader: &PackUploader<'_>) -> (usize, Vec<u8>) {
 }
 
 /// Stores a piece. Returns the file's result once all its pieces are stored.
-pub fn store_piece(
+pub(crate) fn store_piece(
     piece: FilePiece,
     writer: &mut BlockWriter<'_, '_>,
 ) -> Result<Option<(SlotId, Box<FileRead>)>, BackupError> {

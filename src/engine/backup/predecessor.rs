@@ -17,7 +17,7 @@ const SAMPLE_SIZE: usize = 32;
 const TYPED_SOURCES_MAX: usize = 16;
 
 /// The files cache of an earlier backup.
-pub struct ParentCache {
+pub(crate) struct ParentCache {
     pub files_cache: FilesCache,
     /// False if that backup had other sources.
     pub is_exact: bool,
@@ -25,12 +25,12 @@ pub struct ParentCache {
     pub obsolete: Option<PathBuf>,
 }
 
-pub fn lineage(options: &BackupOptions, sources: usize) -> CacheLineage {
+pub(crate) fn lineage(options: &BackupOptions, sources: usize) -> CacheLineage {
     CacheLineage { host: options.host.clone(), job: options.job.clone(), sources }
 }
 
 /// The files cache at `path`, or else the best one beside it for a backup of `sources`.
-pub fn find(path: &Path, options: &BackupOptions, sources: &[PathBuf]) -> Option<ParentCache> {
+pub(crate) fn find(path: &Path, options: &BackupOptions, sources: &[PathBuf]) -> Option<ParentCache> {
     if let Some(catalogue) = FilesCache::open(path) {
         return Some(ParentCache { files_cache: catalogue, is_exact: true, obsolete: None });
     }

@@ -29,7 +29,7 @@ use crate::sys::meta::{flags, sparse, xattrs};
 use crate::sys::stat::Stat;
 
 /// Bytes that are read at once: few enough to stay in the processor's cache.
-pub const READ_BYTES: usize = 256 << 10;
+pub(crate) const READ_BYTES: usize = 256 << 10;
 /// How long writes through a memory mapping may go without updating the timestamp. A dirty page can change
 /// unnoticed until the kernel writes it back, after at most 35 seconds; this is twice that.
 const WRITEBACK_SECONDS: u64 = 70;
@@ -39,7 +39,7 @@ const OVERRUN_MAX_BYTES: u64 = 64 << 20;
 const JOURNAL_MAGIC: &[u8] = b"LPKSHHRH";
 
 #[derive(Debug)]
-pub struct FileRead {
+pub(crate) struct FileRead {
     /// Metadata from when the file was opened.
     pub stat: Stat,
     /// Whether only the ctime changed during the read. That may be a rename or chmod, or a write after which
@@ -73,7 +73,7 @@ pub struct FileRead {
 
 impl FileRead {
     /// A read of all `size` bytes, without attributes, holes or faults.
-    pub fn whole(stat: Stat, size: u64) -> Self {
+    pub(crate) fn whole(stat: Stat, size: u64) -> Self {
         Self {
             stat,
             is_touched: false,
@@ -95,12 +95,12 @@ impl FileRead {
     }
 
     /// True if the metadata will reveal a change: the reported length is right and the file is not mapped.
-    pub fn reveals_changes(&self) -> bool {
+    pub(crate) fn reveals_changes(&self) -> bool {
         self.size == self.stat.size && !self.is_mapped && !self.has_changed
     }
 
     /// Notes that the contents may mix two states of the file.
-    pub fn mark_changed(&mut self) {
+    pub(crate) fn mark_changed(&mut self) {
         self.has_changed = true;
         if !self.is_journal {
             self.fault.get_or_insert_with(|| "it changed while it was read".into());
@@ -109,7 +109,7 @@ impl FileRead {
 }
 
 /// Receives contents, which are read straight into its buffer.
-pub trait ContentSink {
+pub(crate) trait ContentSink {
     fn buffer(&mut self) -> &mut Vec<u8>;
 
     /// The buffer has grown by `len` bytes, which may be none. Returns whether to go on.
@@ -157,7 +157,7 @@ impl ContentSink for CountingSink<'_> {
 ///
 /// To save time, a file that seems idle gets a checksum only if `is_retry` is set. Without a checksum, growth
 /// counts as a change.
-pub fn read_file(
+pub(crate) fn read_file(
     folder: &WalkDir,
     name: &[u8],
     is_retry: bool,
@@ -229,7 +229,7 @@ pub fn read_file(
 
 /// Reads a small file that has not changed since it was `listed` onto `buffer`, with fewer system calls than
 /// [`read_file`]. `None` if anything about it is unusual; `buffer` may have grown then.
-pub fn read_small_unchanged(
+pub(crate) fn read_small_unchanged(
     folder: &WalkDir,
     name: &[u8],
     listed: &Stat,

@@ -13,7 +13,7 @@ use crate::sources::root::RootNode;
 use crate::sys::error::{SysError, show_path};
 
 #[derive(Debug, Default)]
-pub struct ResolvedSources {
+pub(crate) struct ResolvedSources {
     /// Sorted absolute paths, with symlinks in their parent directories resolved.
     pub paths: Vec<PathBuf>,
     /// The tree of these sources.
@@ -28,7 +28,7 @@ pub struct ResolvedSources {
 ///
 /// A source that is a link is stored as a link, unless its path ends with `/`. Tar, restic and borg do the
 /// same; otherwise a shell's `*` would follow each link it meets.
-pub fn resolve(sources: &[PathBuf]) -> Result<ResolvedSources, BackupError> {
+pub(crate) fn resolve(sources: &[PathBuf]) -> Result<ResolvedSources, BackupError> {
     let mut found = ResolvedSources::default();
     for source in sources {
         let path = match absolute(source) {

@@ -25,7 +25,7 @@ use crate::sys::stat::Stat;
 /// Free disk space that the copies must leave.
 const RESERVE_BYTES: u64 = 256 << 20;
 
-pub struct StagedCopies<'r> {
+pub(crate) struct StagedCopies<'r> {
     path: PathBuf,
     /// `None` if the directory cannot be made.
     folder: Option<Arc<WalkDir>>,
@@ -42,7 +42,7 @@ pub struct StagedCopies<'r> {
 }
 
 impl<'r> StagedCopies<'r> {
-    pub fn create(scratch: &Path, mapped: HashSet<u64>, resume: impl FnOnce() + 'r) -> Self {
+    pub(crate) fn create(scratch: &Path, mapped: HashSet<u64>, resume: impl FnOnce() + 'r) -> Self {
         let path = scratch.join("copies");
         let dir = create_private_dir(&path).and_then(|()| DirHandle::open_root(&path)).ok();
         let folder = dir.map(|dir| Arc::new(WalkDir::new(dir, &OpenDirLimit::for_fd_limit(u64::MAX))));
@@ -50,20 +50,20 @@ impl<'r> StagedCopies<'r> {
         Self { path, folder, mapped, resume: Some(Box::new(resume)), waiting, originals, in_place }
     }
 
-    pub fn is_paused(&self) -> bool {
+    pub(crate) fn is_paused(&self) -> bool {
         self.resume.is_some()
     }
 
-    pub fn is_mapped(&self, stat: &Stat) -> bool {
+    pub(crate) fn is_mapped(&self, stat: &Stat) -> bool {
         self.mapped.contains(&stat.ino)
     }
 
-    pub fn is_reading_in_place(&self) -> bool {
+    pub(crate) fn is_reading_in_place(&self) -> bool {
         !self.in_place.is_empty()
     }
 
     /// Copies the file of `job`, which is `size` bytes long. Returns the job if it has to be read now.
-    pub fn stage(&mut self, job: FileJob, size: u64) -> Option<FileJob> {
+    pub(crate) fn stage(&mut self, job: FileJob, size: u64) -> Option<FileJob> {
         if !self.is_paused() {
             return Some(job);
         }
@@ -112,7 +112,7 @@ impl<'r> StagedCopies<'r> {
     }
 
     /// Resumes the writers, and returns the deferred reads.
-    pub fn resume(&mut self) -> Vec<(FileJob, u64)> {
+    pub(crate) fn resume(&mut self) -> Vec<(FileJob, u64)> {
         if let Some(resume) = self.resume.take() {
             resume();
         }
@@ -120,7 +120,7 @@ impl<'r> StagedCopies<'r> {
     }
 
     /// Notes that the file of `slot` has been read. If that was a copy, `read` gets the original's metadata.
-    pub fn finish(&mut self, slot: SlotId, read: Option<&mut FileRead>) {
+    pub(crate) fn finish(&mut self, slot: SlotId, read: Option<&mut FileRead>) {
         self.in_place.remove(&slot);
         let Some(original) = self.originals.remove(&slot) else { return };
         // It is removed with its directory in any case.

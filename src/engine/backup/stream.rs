@@ -14,7 +14,7 @@ use crate::sys::child_session::{ChildSession, InterruptibleStdin};
 use crate::sys::command::Invocation;
 
 /// Checks that a stream can be stored under `name`.
-pub fn check_name(name: &str) -> Result<(), BackupError> {
+pub(crate) fn check_name(name: &str) -> Result<(), BackupError> {
     if is_name(name) {
         Ok(())
     } else {
@@ -25,7 +25,7 @@ pub fn check_name(name: &str) -> Result<(), BackupError> {
 }
 
 /// Stores the stream if the source is one, and returns its entry.
-pub fn store(
+pub(crate) fn store(
     feeder: &mut StreamFeeder<'_, '_>,
     options: &BackupOptions,
     interrupt: &Interrupt,

@@ -18,13 +18,13 @@ use crate::sys::error::{SysError, show_path};
 /// An alarm quotes this many faults.
 const FAULTS_KEPT: usize = 10;
 
-pub struct BackupTracker<'a> {
+pub(crate) struct BackupTracker<'a> {
     monitor: &'a dyn Monitor,
     state: Mutex<BackupSummary>,
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct BackupSummary {
+pub(crate) struct BackupSummary {
     pub statistics: SnapshotStats,
     /// Number of sources that could not be read completely.
     pub faults: u64,
@@ -48,7 +48,7 @@ pub struct BackupSummary {
 
 impl<'a> BackupTracker<'a> {
     /// Starts from zero; events go to `monitor` as well.
-    pub fn new(monitor: &'a dyn Monitor) -> Self {
+    pub(crate) fn new(monitor: &'a dyn Monitor) -> Self {
         Self { monitor, state: Mutex::default() }
     }
 
@@ -56,12 +56,12 @@ impl<'a> BackupTracker<'a> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub fn summary(&self) -> BackupSummary {
+    pub(crate) fn summary(&self) -> BackupSummary {
         self.state().clone()
     }
 
     /// Adds a warning that does not make the snapshot incomplete.
-    pub fn warn(&self, text: &str) {
+    pub(crate) fn warn(&self, text: &str) {
         let mut state = self.state();
         state.warning_count += 1;
         if state.warnings.len() < WARNINGS_KEPT {
@@ -72,11 +72,11 @@ impl<'a> BackupTracker<'a> {
     }
 
     /// Records a fault: `path` is incomplete in the snapshot.
-    pub fn fault(&self, path: &[u8], what: &str) {
+    pub(crate) fn fault(&self, path: &[u8], what: &str) {
         self.count_fault(&format!("{}: {what}", show_path(path)));
     }
 
-    pub fn record_inconsistency(&self, why: &str) {
+    pub(crate) fn record_inconsistency(&self, why: &str) {
         self.state().inconsistency = Some(why.to_owned());
         self.count_fault(why);
     }
@@ -92,21 +92,21 @@ impl<'a> BackupTracker<'a> {
     }
 
     /// Counts a file that kept changing while it was read.
-    pub fn count_changing(&self) {
+    pub(crate) fn count_changing(&self) {
         self.state().changing += 1;
     }
 
-    pub fn busy_journal(&self, path: &[u8]) {
+    pub(crate) fn busy_journal(&self, path: &[u8]) {
         let what = "journald was writing to it; the copy may lack its last entries";
         self.monitor.event(MonitorEvent::Detail(&format!("{}: {what}", show_path(path))));
     }
 
-    pub fn record_dumped(&self, files: Vec<Vec<u8>>) {
+    pub(crate) fn record_dumped(&self, files: Vec<Vec<u8>>) {
         self.state().dumped.extend(files);
     }
 
     /// Records that the file `path` was not read consistently: a fault, unless a dump covers it.
-    pub fn record_torn(&self, path: &[u8], what: &str) {
+    pub(crate) fn record_torn(&self, path: &[u8], what: &str) {
         if !self.state().dumped.iter().any(|dumped| dumped == path) {
             return self.fault(path, what);
         }
@@ -115,13 +115,13 @@ impl<'a> BackupTracker<'a> {
     }
 
     /// Records a fault for a missing source or mounted disk, so that restores can report it.
-    pub fn record_missing(&self, path: &[u8], what: &str) {
+    pub(crate) fn record_missing(&self, path: &[u8], what: &str) {
         self.state().missing.push(show_path(path));
         self.fault(path, what);
     }
 
     /// Records an unreadable entry. A vanished file is not a fault, as that is routine on a busy system.
-    pub fn unreadable(&self, path: &[u8], error: &SysError) {
+    pub(crate) fn unreadable(&self, path: &[u8], error: &SysError) {
         match error.io_kind() {
             io::ErrorKind::NotFound => self.vanished(path),
             _ => self.fault(path, &error.source.to_string()),
@@ -129,29 +129,29 @@ impl<'a> BackupTracker<'a> {
     }
 
     /// Records an entry that was there when its directory was listed, and was not found afterwards.
-    pub fn vanished(&self, path: &[u8]) {
+    pub(crate) fn vanished(&self, path: &[u8]) {
         self.state().statistics.vanished += 1;
         self.monitor.event(MonitorEvent::Detail(&format!("{} vanished before it was read", show_path(path))));
     }
 
     /// Records a directory that the snapshot also has under an earlier name.
-    pub fn renamed(&self, path: &[u8]) {
+    pub(crate) fn renamed(&self, path: &[u8]) {
         self.state().statistics.renamed_dirs += 1;
         let what = "was renamed while the backup ran; the snapshot has it under both names";
         self.monitor.event(MonitorEvent::Detail(&format!("{} {what}", show_path(path))));
     }
 
-    pub fn excluded(&self, path: &[u8], reason: &str) {
+    pub(crate) fn excluded(&self, path: &[u8], reason: &str) {
         self.state().statistics.excluded += 1;
         self.monitor.event(MonitorEvent::Detail(&format!("excluded {} ({reason})", show_path(path))));
     }
 
-    pub fn count_dir(&self) {
+    pub(crate) fn count_dir(&self) {
         self.state().statistics.dirs += 1;
     }
 
     /// Notes the directory `path` if a database server runs on it.
-    pub fn detect_database_server(&self, path: &[u8], scanned: &SourceDir) {
+    pub(crate) fn detect_database_server(&self, path: &[u8], scanned: &SourceDir) {
         let size_of = |name: &[u8]| {
             let at = scanned.entries.binary_search_by(|found| found.listed.name[..].cmp(name)).ok()?;
             Some(scanned.entries[at].listed.stat.size)
@@ -161,21 +161,21 @@ impl<'a> BackupTracker<'a> {
         }
     }
 
-    pub fn count_special(&self) {
+    pub(crate) fn count_special(&self) {
         self.state().statistics.specials += 1;
     }
 
-    pub fn add_size(&self, bytes: u64) {
+    pub(crate) fn add_size(&self, bytes: u64) {
         self.state().statistics.total_bytes += bytes;
     }
 
-    pub fn count_unmodified(&self, _dir: &[u8], listed: &StatEntry) {
+    pub(crate) fn count_unmodified(&self, _dir: &[u8], listed: &StatEntry) {
         self.state().statistics.files_unmodified += 1;
         self.monitor.event(MonitorEvent::Advance { files: 1, bytes: listed.stat.size });
     }
 
     /// Counts a file to be read; `known` if the previous backup had one of this name.
-    pub fn count_new_or_changed(&self, known: bool) {
+    pub(crate) fn count_new_or_changed(&self, known: bool) {
         let mut state = self.state();
         if known {
             state.statistics.files_changed += 1;
@@ -185,51 +185,51 @@ impl<'a> BackupTracker<'a> {
     }
 
     /// Reports the current path to the progress display.
-    pub fn set_current_path(&self, dir: &[u8], name: &[u8]) {
+    pub(crate) fn set_current_path(&self, dir: &[u8], name: &[u8]) {
         self.monitor.event(MonitorEvent::Current(&show_path(&join(dir, name))));
     }
 
     /// Recounts a changed file as unmodified, after reading showed that it matches the previous backup.
-    pub fn recount_unmodified(&self) {
+    pub(crate) fn recount_unmodified(&self) {
         let statistics = &mut self.state().statistics;
         statistics.files_changed -= 1;
         statistics.files_unmodified += 1;
     }
 
     /// Counts a changed file whose size and modification time do not show the change.
-    pub fn count_disguised(&self) {
+    pub(crate) fn count_disguised(&self) {
         self.state().statistics.files_disguised += 1;
     }
 
-    pub fn count_read(&self, bytes: u64) {
+    pub(crate) fn count_read(&self, bytes: u64) {
         self.state().statistics.read_bytes += bytes;
         self.monitor.event(MonitorEvent::Advance { files: 1, bytes: 0 });
     }
 
     /// Counts a file's length as progress, unless it is streamed, which shows its own.
-    pub fn advance(&self, bytes: u64) {
+    pub(crate) fn advance(&self, bytes: u64) {
         self.monitor.event(MonitorEvent::Advance { files: 0, bytes });
     }
 
     /// Counts the bytes of a server's file. The files themselves are not counted: they come and go by the
     /// thousand, which is no sign of an attack.
-    pub fn count_live(&self, bytes: u64, is_read: bool) {
+    pub(crate) fn count_live(&self, bytes: u64, is_read: bool) {
         self.add_size(bytes);
         if is_read { self.count_read(bytes) } else { self.advance(bytes) }
     }
 
-    pub fn mark_first_of_files(&self) {
+    pub(crate) fn mark_first_of_files(&self) {
         self.state().statistics.is_first_of_files = true;
     }
 
-    pub fn count_stream(&self, bytes: u64) {
+    pub(crate) fn count_stream(&self, bytes: u64) {
         let mut state = self.state();
         state.statistics.files_new += 1;
         state.statistics.total_bytes += bytes;
         state.statistics.read_bytes += bytes;
     }
 
-    pub fn set_store_counts(&self, counts: &UploadCounts) {
+    pub(crate) fn set_store_counts(&self, counts: &UploadCounts) {
         let mut state = self.state();
         state.statistics.new_bytes = counts.new_bytes.load(Ordering::Relaxed);
         state.statistics.stored_bytes = counts.stored_bytes.load(Ordering::Relaxed);
@@ -238,12 +238,12 @@ impl<'a> BackupTracker<'a> {
     }
 
     /// Keeps the owner names that were written into lines.
-    pub fn keep_names(&self, names: OwnerNames) {
+    pub(crate) fn keep_names(&self, names: OwnerNames) {
         self.state().names = names;
     }
 
     /// Adjusts this pass's counts, which are relative to the `earlier` pass, to be relative to the last backup.
-    pub fn add_earlier_pass(&self, earlier: &BackupSummary) {
+    pub(crate) fn add_earlier_pass(&self, earlier: &BackupSummary) {
         let state = &mut *self.state();
         let (own, first) = (&mut state.statistics, &earlier.statistics);
         let files = own.files_new + own.files_changed + own.files_unmodified;

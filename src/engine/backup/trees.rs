@@ -17,7 +17,7 @@ const ENCODE_EVERY: usize = 2048;
 
 /// State of one entry of a directory that is being backed up.
 #[derive(Debug)]
-pub enum EntryState<'c> {
+pub(crate) enum EntryState<'c> {
     /// A file that is still being read, or a directory that is not finished.
     Pending,
     /// The entry vanished before it was read.
@@ -33,7 +33,7 @@ pub enum EntryState<'c> {
 
 /// An entry with its name and the metadata that the next backup compares.
 #[derive(Debug)]
-pub struct EntrySlot<'c> {
+pub(crate) struct EntrySlot<'c> {
     pub name: Vec<u8>,
     pub key: StatKey,
     /// True if the next backup can rely on the metadata to notice a change.
@@ -44,7 +44,7 @@ pub struct EntrySlot<'c> {
 /// The entries of a directory, numbered in arrival order. Those of a large one are encoded while it is walked, so that
 /// only their lines take up memory.
 #[derive(Debug, Default)]
-pub struct DirSlots<'c> {
+pub(crate) struct DirSlots<'c> {
     lines: EncodedLines,
     /// The number of entries in `lines`, including those that produced no line.
     encoded: usize,
@@ -65,37 +65,37 @@ struct EncodedLines {
 
 impl<'c> DirSlots<'c> {
     /// Sorted entries, to which more may be added in any order.
-    pub fn of(open: Vec<EntrySlot<'c>>) -> Self {
+    pub(crate) fn of(open: Vec<EntrySlot<'c>>) -> Self {
         Self { open, is_unsorted: true, ..Self::default() }
     }
 
     /// The entries that are not encoded yet: all, if they began with [`DirSlots::of`].
-    pub fn open(&mut self) -> &mut [EntrySlot<'c>] {
+    pub(crate) fn open(&mut self) -> &mut [EntrySlot<'c>] {
         &mut self.open
     }
 
-    pub fn count(&self) -> usize {
+    pub(crate) fn count(&self) -> usize {
         self.encoded + self.open.len()
     }
 
     /// Adds an entry, and returns its number.
-    pub fn push(&mut self, slot: EntrySlot<'c>) -> usize {
+    pub(crate) fn push(&mut self, slot: EntrySlot<'c>) -> usize {
         self.open.push(slot);
         self.count() - 1
     }
 
     /// True every few thousand entries, when it is time for [`DirSlots::encode_finished`].
-    pub fn is_due(&self) -> bool {
+    pub(crate) fn is_due(&self) -> bool {
         !self.is_unsorted && self.count() > 0 && self.count().is_multiple_of(ENCODE_EVERY)
     }
 
     /// True if so many entries wait behind a pending one that no more should be added.
-    pub fn is_congested(&self) -> bool {
+    pub(crate) fn is_congested(&self) -> bool {
         self.open.len() >= 8 * ENCODE_EVERY
     }
 
     /// Encodes the entries before the first pending one. They can no longer be accessed.
-    pub fn encode_finished(&mut self) -> Result<(), TreeError> {
+    pub(crate) fn encode_finished(&mut self) -> Result<(), TreeError> {
         let count = self.open.iter().take_while(|slot| !matches!(slot.state, EntryState::Pending)).count();
         self.encoded += count;
         self.open.drain(..count).try_for_each(|slot| self.lines.add(slot))
@@ -148,7 +148,7 @@ impl EncodedLines {
 }
 
 #[derive(Debug)]
-pub struct TreeJob<'c> {
+pub(crate) struct TreeJob<'c> {
     pub node: u64,
     /// The directory's path, for messages.
     pub path: Vec<u8>,
@@ -158,7 +158,7 @@ pub struct TreeJob<'c> {
 }
 
 #[derive(Debug)]
-pub struct EncodedTree {
+pub(crate) struct EncodedTree {
     pub node: u64,
     pub chunks: ChunkList,
     pub record: DirPayload,
@@ -166,7 +166,7 @@ pub struct EncodedTree {
     pub faults: Vec<(Vec<u8>, String)>,
 }
 
-pub fn encode_tree(
+pub(crate) fn encode_tree(
     mut job: TreeJob<'_>,
     writer: &mut BlockWriter<'_, '_>,
 ) -> Result<EncodedTree, BackupError> {

@@ -30,7 +30,7 @@ const FOLDER: &str = "unpublished";
 const PACK_MIN_BYTES: u64 = 1 << 20;
 
 /// The records of one session's unpublished packs.
-pub struct PackJournal<'a> {
+pub(crate) struct PackJournal<'a> {
     repository: &'a Repository,
     session: &'a WriteSession,
     dir: PathBuf,
@@ -39,13 +39,13 @@ pub struct PackJournal<'a> {
 }
 
 impl<'a> PackJournal<'a> {
-    pub fn new(repository: &'a Repository, session: &'a WriteSession) -> Self {
+    pub(crate) fn new(repository: &'a Repository, session: &'a WriteSession) -> Self {
         let dir = repository.cache_dir().join(FOLDER).join(session.id().to_string());
         Self { repository, session, dir, lock: OnceLock::new() }
     }
 
     /// Records a pack that is about to be uploaded.
-    pub fn record(&self, pack: PackRow, directory: &PackDirectory) {
+    pub(crate) fn record(&self, pack: PackRow, directory: &PackDirectory) {
         let make = || DirBuilder::new().recursive(true).mode(0o700).create(&self.dir).ok();
         if pack.sealed_len < PACK_MIN_BYTES
             || self.lock.get_or_init(|| make().and_then(|()| locked(&self.dir))).is_none()
@@ -64,7 +64,7 @@ impl<'a> PackJournal<'a> {
     }
 
     /// Removes the record of a pack that a segment now describes.
-    pub fn published(&self, pack: &PackName) {
+    pub(crate) fn published(&self, pack: &PackName) {
         if self.lock.get().is_some() {
             let _ = fs::remove_file(self.dir.join(pack.to_string()));
         }
@@ -85,7 +85,7 @@ fn locked(dir: &Path) -> Option<File> {
 }
 
 /// Publishes the packs that dead sessions of this machine have stored. Call it before a session begins.
-pub fn publish(repository: &Repository, host: &str, now: Timestamp) {
+pub(crate) fn publish(repository: &Repository, host: &str, now: Timestamp) {
     let Ok(sessions) = fs::read_dir(repository.cache_dir().join(FOLDER)) else { return };
     for dir in sessions.flatten().map(|entry| entry.path()) {
         if let Some(_dead) = locked(&dir)

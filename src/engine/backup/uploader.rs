@@ -35,7 +35,7 @@ const PUBLISH_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Totals of a backup, counted by all threads.
 #[derive(Debug, Default)]
-pub struct UploadCounts {
+pub(crate) struct UploadCounts {
     pub new_chunks: AtomicU64,
     pub new_bytes: AtomicU64,
     pub stored_bytes: AtomicU64,
@@ -45,7 +45,7 @@ pub struct UploadCounts {
 }
 
 /// The part of the pipeline that all workers share.
-pub struct PackUploader<'a> {
+pub(crate) struct PackUploader<'a> {
     repository: &'a IndexedRepository,
     session: &'a WriteSession,
     clock: &'a dyn Clock,
@@ -78,7 +78,7 @@ struct DurablePacks {
 
 impl<'a> PackUploader<'a> {
     /// Creates the uploader for one session; `level` is the zstd level.
-    pub fn new(
+    pub(crate) fn new(
         repository: &'a IndexedRepository,
         session: &'a WriteSession,
         clock: &'a dyn Clock,
@@ -103,12 +103,12 @@ impl<'a> PackUploader<'a> {
         }
     }
 
-    pub fn chunker(&self) -> &Chunker {
+    pub(crate) fn chunker(&self) -> &Chunker {
         &self.chunker
     }
 
     /// True if a chunk is stored, or will be before the commit.
-    pub fn has(&self, id: &ChunkId) -> bool {
+    pub(crate) fn has(&self, id: &ChunkId) -> bool {
         self.claimed.contains(id) || self.repository.is_stored(id)
     }
 
@@ -117,7 +117,7 @@ impl<'a> PackUploader<'a> {
     }
 
     /// How much of a file's contents is best compressed together.
-    pub fn block_bytes(&self) -> usize {
+    pub(crate) fn block_bytes(&self) -> usize {
         self.block_bytes.load(Ordering::Relaxed)
     }
 
@@ -243,7 +243,7 @@ impl<'a> PackUploader<'a> {
     /// Publishes the durable packs after a failure, so that the next backup can reuse them. This may succeed
     /// even on a full disk, because unfinished packs are removed first. Errors are ignored, so that the
     /// original failure is the one reported.
-    pub fn salvage(&self) {
+    pub(crate) fn salvage(&self) {
         drop((self.pack(ChunkKind::Data).take(), self.pack(ChunkKind::Meta).take()));
         let uploads = std::mem::take(&mut *self.uploads());
         for upload in uploads {
@@ -259,12 +259,16 @@ impl<'a> PackUploader<'a> {
     }
 
     /// Makes everything durable and publishes it. Call it after every `BlockWriter` has been flushed.
-    pub fn finish(&self) -> Result<(), BackupError> {
+    pub(crate) fn finish(&self) -> Result<(), BackupError> {
         self.finish_with_progress(&NullMonitor, AfterUpload::Nothing)
     }
 
     /// Like `finish`, and reports upload progress to `monitor`.
-    pub fn finish_with_progress(&self, monitor: &dyn Monitor, next: AfterUpload) -> Result<(), BackupError> {
+    pub(crate) fn finish_with_progress(
+        &self,
+        monitor: &dyn Monitor,
+        next: AfterUpload,
+    ) -> Result<(), BackupError> {
         let kinds = [ChunkKind::Data, ChunkKind::Meta];
         let report = || {
             let open = kinds.iter().filter_map(|kind| self.pack(*kind).as_ref().map(OpenPack::frame_bytes));
@@ -298,7 +302,7 @@ impl<'a> PackUploader<'a> {
 
 /// What follows the last pack of a session.
 #[derive(Clone, Copy, Debug)]
-pub enum AfterUpload {
+pub(crate) enum AfterUpload {
     /// The first snapshot of these sources.
     FirstSnapshot,
     Snapshot,

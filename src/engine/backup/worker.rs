@@ -24,7 +24,7 @@ use crate::sys::error::{SysError, SysResult};
 use crate::sys::stat::Stat;
 
 /// Files up to this length are read in batches; longer ones are streamed.
-pub const SMALL_FILE_MAX_BYTES: u64 = 2 << 20;
+pub(crate) const SMALL_FILE_MAX_BYTES: u64 = 2 << 20;
 /// Size at which a file that seemed small is streamed after all, because it has grown.
 const GROWN_FILE_BYTES: usize = 8 << 20;
 
@@ -35,7 +35,7 @@ const READS_MAX: usize = 4;
 const RETRIED_MAX_BYTES: u64 = 128 << 20;
 
 #[derive(Debug)]
-pub struct FileJob {
+pub(crate) struct FileJob {
     pub slot: SlotId,
     pub dir: Arc<WalkDir>,
     pub name: Vec<u8>,
@@ -54,14 +54,14 @@ impl FileJob {
     }
 }
 
-pub enum WorkerJob<'c> {
+pub(crate) enum WorkerJob<'c> {
     Batch(Vec<FileJob>),
     Piece(FilePiece),
     /// A directory whose entries are all finished.
     Tree(Box<TreeJob<'c>>),
 }
 
-pub enum WorkerResult {
+pub(crate) enum WorkerResult {
     File(SlotId, Result<Box<FileRead>, SysError>),
     /// The files of a batch. One message for all, so that the assembler is not woken for each file.
     Batch(Vec<(SlotId, Result<Box<FileRead>, SysError>)>),
@@ -71,13 +71,13 @@ pub enum WorkerResult {
 }
 
 impl WorkerResult {
-    pub fn failure(self) -> Option<BackupError> {
+    pub(crate) fn failure(self) -> Option<BackupError> {
         if let WorkerResult::Failed(error) = self { Some(error) } else { None }
     }
 }
 
 /// A queue for pieces. It is short, because they are large.
-pub fn piece_queue<'c>(threads: usize) -> (Sender<WorkerJob<'c>>, Receiver<WorkerJob<'c>>) {
+pub(crate) fn piece_queue<'c>(threads: usize) -> (Sender<WorkerJob<'c>>, Receiver<WorkerJob<'c>>) {
     bounded(threads.div_ceil(2))
 }
 
@@ -99,7 +99,7 @@ fn next_job<'c>(queues: &mut Vec<Receiver<WorkerJob<'c>>>) -> Option<WorkerJob<'
 }
 
 /// Processes jobs until there are no more; run by each worker thread.
-pub fn work(
+pub(crate) fn work(
     uploader: &PackUploader<'_>,
     mut queues: Vec<Receiver<WorkerJob<'_>>>,
     done: &Sender<WorkerResult>,
@@ -235,7 +235,7 @@ fn stream_inline(
 }
 
 /// Reads and cuts large files one after another, and passes their pieces to the workers.
-pub fn read_large<'c>(
+pub(crate) fn read_large<'c>(
     uploader: &PackUploader<'_>,
     files: &Receiver<FileJob>,
     jobs: &Sender<WorkerJob<'c>>,

@@ -55,62 +55,62 @@ impl MemoryBudget {
     }
 
     /// Threads that compress or decompress, on a machine with `cpus` processors.
-    pub fn workers(self, cpus: usize) -> usize {
+    pub(crate) fn workers(self, cpus: usize) -> usize {
         self.share(4 * WORKER_BYTES, cpus).max(cpus.min(2))
     }
 
     /// Whether all workers can have the tables that the highest levels of zstd ask for.
-    pub fn has_room_for_large_tables(self, cpus: usize) -> bool {
+    pub(crate) fn has_room_for_large_tables(self, cpus: usize) -> bool {
         self.share(2 * LARGE_WORKER_BYTES, cpus) >= self.workers(cpus)
     }
 
     /// Chunks that wait to be put into blocks with their other versions.
-    pub fn regroup_bytes(self) -> usize {
+    pub(crate) fn regroup_bytes(self) -> usize {
         self.share(5, 128 << 20)
     }
 
     /// The size of a pack that is assembled in memory. Up to five exist at once.
-    pub fn pack_bytes(self) -> usize {
+    pub(crate) fn pack_bytes(self) -> usize {
         self.share(12, limits::PACK_TARGET_BYTES)
     }
 
     /// Chunks after which a writer publishes a segment, and can forget them.
-    pub fn segment_chunks(self) -> usize {
+    pub(crate) fn segment_chunks(self) -> usize {
         self.share(5 * UNPUBLISHED_CHUNK_BYTES, limits::SEGMENT_TARGET_CHUNKS)
     }
 
     /// The same for a backup, which holds the rows several times. `prune` merges its segments later.
-    pub fn backup_segment_chunks(self) -> usize {
+    pub(crate) fn backup_segment_chunks(self) -> usize {
         self.segment_chunks().min(limits::SEGMENT_TARGET_CHUNKS / 8)
     }
 
     /// Rows of the index that are sorted in memory, while it is read from the repository.
-    pub fn index_bytes(self) -> usize {
+    pub(crate) fn index_bytes(self) -> usize {
         self.share(8, 32 << 20)
     }
 
     /// File data in flight from a remote store.
-    pub fn fetch_bytes(self) -> usize {
+    pub(crate) fn fetch_bytes(self) -> usize {
         self.share(3, 128 << 20)
     }
 
     /// Decompressed blocks that may be needed again.
-    pub fn cache_bytes(self) -> usize {
+    pub(crate) fn cache_bytes(self) -> usize {
         self.share(4, 64 << 20)
     }
 
     /// Packs of trees that are read ahead from a remote store.
-    pub fn read_ahead_bytes(self) -> usize {
+    pub(crate) fn read_ahead_bytes(self) -> usize {
         self.share(4, 128 << 20)
     }
 
     /// Idle buffers in the pool.
-    pub fn buffer_pool_bytes(self) -> usize {
+    pub(crate) fn buffer_pool_bytes(self) -> usize {
         self.share(6, 128 << 20)
     }
 
     /// One table with a row for each file; a larger one spills to disk.
-    pub fn table_bytes(self) -> usize {
+    pub(crate) fn table_bytes(self) -> usize {
         self.share(24, usize::MAX)
     }
 }

@@ -12,7 +12,7 @@ use crate::base::budget::MemoryBudget;
 
 /// Smaller buffers are left to the allocator, which reuses them itself.
 const BUFFER_MIN_BYTES: usize = 1 << 20;
-pub const PAGE_BYTES: usize = 4096;
+const PAGE_BYTES: usize = 4096;
 /// Number of size classes per power of two. Rounding up makes similar buffers interchangeable.
 const CLASSES: usize = 4;
 
@@ -50,7 +50,7 @@ impl BufferPool {
 }
 
 /// An empty buffer with room for `bytes`.
-pub fn take(bytes: usize) -> Vec<u8> {
+pub(crate) fn take(bytes: usize) -> Vec<u8> {
     if bytes < BUFFER_MIN_BYTES {
         return Vec::with_capacity(bytes);
     }
@@ -64,7 +64,7 @@ fn size_class(bytes: usize) -> usize {
     bytes.checked_next_multiple_of(step).unwrap_or(bytes)
 }
 
-pub fn release(buffer: Vec<u8>) {
+pub(crate) fn release(buffer: Vec<u8>) {
     POOL.release(buffer);
 }
 
@@ -72,7 +72,7 @@ pub fn release(buffer: Vec<u8>) {
 ///
 /// Large allocations begin 16 bytes into a page. Some processors (AMD's Zen 3) copy several times slower if the
 /// destination's page offset is a few bytes above the source's, as in a copy from the page cache to such a buffer.
-pub fn align(buffer: &mut Vec<u8>, bytes: usize) -> usize {
+pub(crate) fn align(buffer: &mut Vec<u8>, bytes: usize) -> usize {
     buffer.clear();
     buffer.reserve(PAGE_BYTES + bytes);
     buffer.resize(buffer.as_ptr().addr().wrapping_neg() % PAGE_BYTES, 0);
@@ -80,7 +80,7 @@ pub fn align(buffer: &mut Vec<u8>, bytes: usize) -> usize {
 }
 
 /// Converts `buffer` to `Bytes`. The buffer returns to the pool when the last slice is dropped.
-pub fn into_bytes(buffer: Vec<u8>) -> Bytes {
+pub(crate) fn into_bytes(buffer: Vec<u8>) -> Bytes {
     if buffer.capacity() < BUFFER_MIN_BYTES {
         return Bytes::from(buffer);
     }

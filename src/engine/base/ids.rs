@@ -90,7 +90,7 @@ pub enum ChunkKind {
 
 impl ChunkKind {
     /// The kind's number in packs' directories and segments.
-    pub fn number(self) -> u8 {
+    pub(crate) fn number(self) -> u8 {
         match self {
             ChunkKind::Data => 0,
             ChunkKind::Meta => 1,

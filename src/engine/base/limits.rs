@@ -4,60 +4,60 @@
 //! format (docs/FORMAT.md); a writer's target may change with any release.
 
 /// Target stored size of a block, and the minimum target for its plaintext. benches/README.md has the figures.
-pub const BLOCK_TARGET_BYTES: usize = 1 << 20;
+pub(crate) const BLOCK_TARGET_BYTES: usize = 1 << 20;
 /// Target plaintext size of a block whose data compresses to a quarter or less.
-pub const BLOCK_TARGET_MAX_BYTES: usize = 4 << 20;
+pub(crate) const BLOCK_TARGET_MAX_BYTES: usize = 4 << 20;
 /// Maximum plaintext size of a block, with room for a nearly full block plus the largest chunk.
-pub const BLOCK_MAX_BYTES: usize = 16 << 20;
+pub(crate) const BLOCK_MAX_BYTES: usize = 16 << 20;
 /// The largest chunk a reader accepts.
-pub const CHUNK_MAX_BYTES: usize = 8 << 20;
+pub(crate) const CHUNK_MAX_BYTES: usize = 8 << 20;
 /// Target size of a pack, before padding, if memory allows.
-pub const PACK_TARGET_BYTES: usize = 32 << 20;
+pub(crate) const PACK_TARGET_BYTES: usize = 32 << 20;
 /// The largest pack a reader accepts.
-pub const PACK_MAX_BYTES: u64 = 1 << 30;
+pub(crate) const PACK_MAX_BYTES: u64 = 1 << 30;
 /// The unit in which disks fail.
-pub const SECTOR_BYTES: usize = 4096;
-pub const PACK_MAX_BLOCKS: usize = 1 << 20;
-pub const PACK_MAX_CHUNKS: usize = 1 << 24;
+pub(crate) const SECTOR_BYTES: usize = 4096;
+pub(crate) const PACK_MAX_BLOCKS: usize = 1 << 20;
+pub(crate) const PACK_MAX_CHUNKS: usize = 1 << 24;
 /// The hexadecimal digit that starts the name of every tree pack, and of no data pack. It lets a store keep
 /// tree packs immediately readable while moving data packs to an archive class.
 pub const META_PACK_DIGIT: char = '0';
 
-pub const PACK_DIRECTORY_MAX_BYTES: usize = 640 << 20;
+pub(crate) const PACK_DIRECTORY_MAX_BYTES: usize = 640 << 20;
 
 /// Chunks after which a writer publishes a segment, if memory allows.
-pub const SEGMENT_TARGET_CHUNKS: usize = 1 << 18;
+pub(crate) const SEGMENT_TARGET_CHUNKS: usize = 1 << 18;
 /// Largest segment object a reader accepts.
-pub const SEGMENT_MAX_BYTES: u64 = 1 << 30;
+pub(crate) const SEGMENT_MAX_BYTES: u64 = 1 << 30;
 
 /// Largest `config` object.
-pub const CONFIG_MAX_BYTES: u64 = 1 << 20;
+pub(crate) const CONFIG_MAX_BYTES: u64 = 1 << 20;
 pub const SLOT_MAX_BYTES: u64 = 1 << 20;
-pub const SLOTS_MAX: usize = 4096;
+pub(crate) const SLOTS_MAX: usize = 4096;
 pub const SNAPSHOT_MAX_BYTES: u64 = 64 << 20;
 /// Largest session, `gc/state` or evidence record.
 pub const RECORD_MAX_BYTES: u64 = 64 << 20;
 
 /// Longest name of a directory entry, in bytes (Linux's NAME_MAX is 255; other systems count differently).
 pub const NAME_MAX_BYTES: usize = 1024;
-pub const LINK_TARGET_MAX_BYTES: usize = 64 << 10;
+pub(crate) const LINK_TARGET_MAX_BYTES: usize = 64 << 10;
 /// Deepest tree below a snapshot's root.
-pub const TREE_DEPTH_MAX: usize = 4096;
+pub(crate) const TREE_DEPTH_MAX: usize = 4096;
 /// Longest line of a tree: one entry with its extended attributes and chunk list.
-pub const TREE_LINE_MAX_BYTES: usize = 64 << 20;
+pub(crate) const TREE_LINE_MAX_BYTES: usize = 64 << 20;
 /// Largest tree (one directory).
-pub const TREE_MAX_BYTES: u64 = 16 << 30;
+pub(crate) const TREE_MAX_BYTES: u64 = 16 << 30;
 /// Maximum omitted names listed in a tree. Beyond this, any name not in the tree counts as omitted.
-pub const OMITTED_NAMES_MAX: usize = 1 << 14;
+pub(crate) const OMITTED_NAMES_MAX: usize = 1 << 14;
 /// Maximum chunk ids inline in an entry; longer lists are stored separately.
-pub const INLINE_CHUNKS_MAX: usize = 1024;
+pub(crate) const INLINE_CHUNKS_MAX: usize = 1024;
 /// Maximum holes per entry; any further holes are stored as zeros.
-pub const HOLES_MAX: usize = 1 << 16;
+pub(crate) const HOLES_MAX: usize = 1 << 16;
 /// Shortest hole worth keeping, in bytes.
-pub const HOLE_MIN_BYTES: u64 = 4096;
+pub(crate) const HOLE_MIN_BYTES: u64 = 4096;
 
 /// Base-2 logarithm of the largest zstd window a reader accepts (128 MiB, zstd's own default bound).
-pub const ZSTD_WINDOW_LOG_MAX: u32 = 27;
+pub(crate) const ZSTD_WINDOW_LOG_MAX: u32 = 27;
 
 /// Longest host name used in object keys.
 pub const HOST_NAME_MAX_BYTES: usize = 255;
@@ -68,8 +68,8 @@ pub const SYSTEM_STATE_MAX_BYTES: u64 = 256 << 20;
 pub const SYSTEM_SECTION_MAX_BYTES: u64 = 8 << 20;
 
 /// Longest line of a run's journal: one event with a program's output.
-pub const JOURNAL_LINE_MAX_BYTES: usize = 4 << 20;
-pub const JOURNAL_MAX_BYTES: u64 = 1 << 30;
+pub(crate) const JOURNAL_LINE_MAX_BYTES: usize = 4 << 20;
+pub(crate) const JOURNAL_MAX_BYTES: u64 = 1 << 30;
 
 /// Maximum number of block devices, and of mounts, in a captured state.
 pub const SYSTEM_DEVICES_MAX: usize = 4096;
@@ -89,4 +89,4 @@ pub const LUKS_HEADER_MAX_BYTES: usize = 136 << 20;
 pub const SYSTEM_WARNINGS_MAX: usize = 100;
 
 /// Highest base-2 logarithm of scrypt's N that is accepted (4 GiB, as in stock age): headers are untrusted.
-pub const WORK_FACTOR_MAX: u8 = 22;
+pub(crate) const WORK_FACTOR_MAX: u8 = 22;

@@ -61,7 +61,7 @@ impl<K: Copy + Eq + Hash, V: Clone> Lru<K, V> {
         }
     }
 
-    pub fn remove(&mut self, key: &K) {
+    pub(crate) fn remove(&mut self, key: &K) {
         let Some(entry) = self.values.remove(key) else { return };
         self.by_use.remove(&entry.last_used);
         self.bytes -= entry.bytes;

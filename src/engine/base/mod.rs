@@ -3,7 +3,7 @@
 //! Nothing here does input or output, or knows a file format.
 
 pub mod budget;
-pub mod buffer_pool;
+pub(crate) mod buffer_pool;
 pub mod check;
 pub mod duration;
 pub mod error_kind;

@@ -100,7 +100,7 @@ impl Interrupt {
     }
 
     /// The flag itself, for a signal handler.
-    pub fn flag(&self) -> Arc<AtomicBool> {
+    pub(crate) fn flag(&self) -> Arc<AtomicBool> {
         Arc::clone(&self.0)
     }
 }

@@ -9,7 +9,7 @@ use chrono::{NaiveTime, TimeDelta, TimeZone, Timelike as _, Weekday};
 use crate::base::time::Timestamp;
 
 /// The accepted forms, for messages and help.
-pub const FORMS: &str = "2026-12-01, \"2026-12-01 06:00\", 2026-12-01T06:00:00Z, 14:06:59, yesterday, \"last tuesday\" or \"3 days ago\"";
+pub(crate) const FORMS: &str = "2026-12-01, \"2026-12-01 06:00\", 2026-12-01T06:00:00Z, 14:06:59, yesterday, \"last tuesday\" or \"3 days ago\"";
 
 /// The period that a user's text stands for: a day, a minute or a second.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -79,7 +79,7 @@ fn parse_with(
 }
 
 /// True if `text` is written as a day or a time on one, even one that this time zone skips or repeats.
-pub fn has_day(text: &str) -> bool {
+pub(crate) fn has_day(text: &str) -> bool {
     // Any value will do for the current time.
     let parsed = parse(text, Timestamp { seconds: 1 << 31, nanos: 0 });
     time_of_day(text.trim()).is_none() && !parsed.is_err_and(|why| why.ends_with(FORMS))
@@ -122,7 +122,7 @@ fn day_of(words: &[&str], today: NaiveDate) -> Option<NaiveDate> {
 }
 
 /// Seconds since 1970 at a local time; the first of two if clocks are set back.
-pub fn seconds_in(zone: &impl TimeZone, time: NaiveDateTime) -> Option<i64> {
+pub(crate) fn seconds_in(zone: &impl TimeZone, time: NaiveDateTime) -> Option<i64> {
     instants_in(zone, time).first().map(DateTime::timestamp)
 }
 

@@ -20,7 +20,7 @@ pub enum Role {
 }
 
 impl Role {
-    pub fn parse(text: &str) -> Option<Self> {
+    pub(crate) fn parse(text: &str) -> Option<Self> {
         match text {
             "writer" => Some(Role::Writer),
             "maintainer" => Some(Role::Maintainer),

@@ -51,7 +51,7 @@ impl SecretText {
     }
 
     /// Other passphrases that the same input may have produced when a key slot was created.
-    pub fn alternatives(&self) -> impl Iterator<Item = Self> {
+    pub(crate) fn alternatives(&self) -> impl Iterator<Item = Self> {
         self.legacy
             .as_ref()
             .map(|legacy| Self::new(legacy.as_str().to_owned()))

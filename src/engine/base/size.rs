@@ -35,7 +35,7 @@ pub fn parse(text: &str) -> Result<u64, String> {
 }
 
 /// A human-readable size: `512 B`, `1.5 GiB`.
-pub fn format_size(bytes: u64) -> String {
+pub(crate) fn format_size(bytes: u64) -> String {
     const UNITS: [&str; 6] = ["KiB", "MiB", "GiB", "TiB", "PiB", "EiB"];
     if bytes < 1024 {
         return format!("{bytes} B");

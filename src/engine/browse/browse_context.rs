@@ -33,7 +33,10 @@ impl BrowseContext<'_> {
     }
 
     /// `snapshots` in order. The packs of their roots, which have their other new trees too, are fetched ahead.
-    pub fn with_roots_ahead<'s>(&self, snapshots: &'s [Snapshot]) -> impl Iterator<Item = &'s Snapshot> {
+    pub(crate) fn with_roots_ahead<'s>(
+        &self,
+        snapshots: &'s [Snapshot],
+    ) -> impl Iterator<Item = &'s Snapshot> {
         snapshots.chunks(ROOTS_AHEAD).flat_map(|some| {
             let roots = first_roots(some);
             // A partial index has to look up their locations first. The read that needs a root reports what is wrong
@@ -46,7 +49,7 @@ impl BrowseContext<'_> {
     }
 
     /// Calls `take` for each id in `list`, in order. An indirect list is read one chunk at a time.
-    pub fn each_id(
+    pub(crate) fn each_id(
         &self,
         path: &[u8],
         list: &ChunkList,

@@ -104,7 +104,7 @@ pub fn write_file(
 }
 
 /// Warns if `entry` was not backed up completely.
-pub fn warn_of_fault(context: &BrowseContext<'_>, path: &[u8], entry: &TreeEntry) {
+pub(crate) fn warn_of_fault(context: &BrowseContext<'_>, path: &[u8], entry: &TreeEntry) {
     if let Some(fault) = &entry.fault {
         let text = format!("{}: it is incomplete in the snapshot: {fault}", show(path));
         context.monitor.event(MonitorEvent::Warning(&text));

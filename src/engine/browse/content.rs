@@ -9,7 +9,7 @@ static ZEROS: [u8; 64 << 10] = [0; 64 << 10];
 
 /// Writes the contents of one file in order: chunks as they arrive, with zeros for the holes between them.
 #[derive(Clone, Debug, Default)]
-pub struct ContentWriter {
+pub(crate) struct ContentWriter {
     size: u64,
     position: u64,
     holes: std::vec::IntoIter<(u64, u64)>,
@@ -17,26 +17,26 @@ pub struct ContentWriter {
 }
 
 #[derive(Debug)]
-pub enum ContentWriteError {
+pub(crate) enum ContentWriteError {
     /// The chunks are longer than the file.
     TooLong,
     Output(io::Error),
 }
 
 impl ContentWriter {
-    pub fn new(entry: &TreeEntry) -> Self {
+    pub(crate) fn new(entry: &TreeEntry) -> Self {
         let mut holes = entry.holes.clone().into_iter();
         let hole = holes.next();
         Self { size: entry.size, position: 0, holes, hole }
     }
 
     /// Remaining bytes.
-    pub fn remaining_bytes(&self) -> u64 {
+    fn remaining_bytes(&self) -> u64 {
         self.size.saturating_sub(self.position)
     }
 
     /// Writes the next `bytes` of content, and the holes before and between them.
-    pub fn write(&mut self, mut bytes: &[u8], out: &mut dyn Write) -> Result<(), ContentWriteError> {
+    pub(crate) fn write(&mut self, mut bytes: &[u8], out: &mut dyn Write) -> Result<(), ContentWriteError> {
         while !bytes.is_empty() {
             self.write_holes(out)?;
             let end = self.hole.map_or(self.size, |(start, _)| start);
@@ -54,7 +54,7 @@ impl ContentWriter {
     }
 
     /// Writes `len` zeros in place of a lost chunk.
-    pub fn write_lost(&mut self, len: u64, out: &mut dyn Write) -> Result<(), ContentWriteError> {
+    pub(crate) fn write_lost(&mut self, len: u64, out: &mut dyn Write) -> Result<(), ContentWriteError> {
         let mut left = len;
         while left > 0 {
             let now = left.min(ZEROS.len() as u64);
@@ -65,13 +65,13 @@ impl ContentWriter {
     }
 
     /// Writes the holes at the end; returns how many bytes of content are missing.
-    pub fn finish(&mut self, out: &mut dyn Write) -> Result<u64, ContentWriteError> {
+    pub(crate) fn finish(&mut self, out: &mut dyn Write) -> Result<u64, ContentWriteError> {
         self.write_holes(out)?;
         Ok(self.remaining_bytes())
     }
 
     /// Fills the rest with zeros.
-    pub fn fill(&mut self, out: &mut dyn Write) -> io::Result<()> {
+    pub(crate) fn fill(&mut self, out: &mut dyn Write) -> io::Result<()> {
         let left = self.remaining_bytes();
         self.position = self.size;
         write_zeros(left, out)
@@ -89,7 +89,7 @@ impl ContentWriter {
     }
 }
 
-pub fn write_zeros(len: u64, out: &mut dyn Write) -> io::Result<()> {
+pub(crate) fn write_zeros(len: u64, out: &mut dyn Write) -> io::Result<()> {
     let mut left = len;
     while left > 0 {
         let now = left.min(ZEROS.len() as u64);

@@ -164,7 +164,7 @@ pub(super) struct TreeDiffer<'a, 'r> {
 }
 
 impl<'a, 'r> TreeDiffer<'a, 'r> {
-    pub fn new(
+    pub(crate) fn new(
         context: BrowseContext<'r>,
         options: DiffOptions,
         visit: &'a mut dyn FnMut(DiffEntry) -> Result<(), BrowseError>,
@@ -173,16 +173,16 @@ impl<'a, 'r> TreeDiffer<'a, 'r> {
         Self { context, options, visit, live: None, without_attachments: false, levels: Vec::new(), summary }
     }
 
-    pub fn with_live(self, live: LiveTree<'r>, without_attachments: bool) -> Self {
+    pub(crate) fn with_live(self, live: LiveTree<'r>, without_attachments: bool) -> Self {
         Self { live: Some(live), without_attachments, ..self }
     }
 
-    pub fn finish(self) -> DiffSummary {
+    pub(crate) fn finish(self) -> DiffSummary {
         self.summary
     }
 
     /// Descends into the directories `old` and `new` at `path`.
-    pub fn push(
+    pub(crate) fn push(
         &mut self,
         path: Vec<u8>,
         old: Option<ChunkList>,
@@ -236,7 +236,7 @@ impl<'a, 'r> TreeDiffer<'a, 'r> {
     }
 
     /// Compares everything in the directories that were descended into.
-    pub fn run(&mut self) -> Result<(), BrowseError> {
+    pub(crate) fn run(&mut self) -> Result<(), BrowseError> {
         while let Some(level) = self.levels.last_mut() {
             let order = match (level.old.peek(), level.new.peek()) {
                 (None, None) => {
@@ -260,7 +260,7 @@ impl<'a, 'r> TreeDiffer<'a, 'r> {
     }
 
     /// Compares two entries with the same name.
-    pub fn compare_entries(
+    pub(crate) fn compare_entries(
         &mut self,
         path: &[u8],
         old: Option<TreeEntry>,

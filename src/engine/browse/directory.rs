@@ -24,11 +24,11 @@ const SMALL_CHUNKS_MAX: usize = 8;
 
 /// Identifies a part by its chunk and the next.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct PartId([u8; 16]);
+pub(crate) struct PartId([u8; 16]);
 
 impl PartId {
     /// The same, but only in the directory `path`.
-    pub fn in_directory(mut self, path: &[u8]) -> Self {
+    pub(crate) fn in_directory(mut self, path: &[u8]) -> Self {
         blake3::Hasher::new().update(&self.0).update(path).finalize_xof().fill(&mut self.0);
         self
     }
@@ -61,7 +61,7 @@ impl<'r> DirectoryReader<'r> {
     }
 
     /// The entry `name`, or else entries that may have been meant.
-    pub fn find_or_neighbours(self, name: &[u8]) -> Result<Vec<TreeEntry>, BrowseError> {
+    pub(crate) fn find_or_neighbours(self, name: &[u8]) -> Result<Vec<TreeEntry>, BrowseError> {
         match self.find(name)? {
             Some(entry) => Ok(vec![entry]),
             None if self.ids.len() > SMALL_CHUNKS_MAX => self.part(self.part_of(name)?, &mut |_| true),
@@ -91,7 +91,7 @@ impl<'r> DirectoryReader<'r> {
         Ok(found)
     }
 
-    pub fn entries(self) -> DirectoryCursor<'r> {
+    pub(crate) fn entries(self) -> DirectoryCursor<'r> {
         self.context.repository.fetch_trees_ahead(&self.ids);
         DirectoryCursor {
             directory: self,
@@ -201,7 +201,7 @@ fn line_len(text: &[u8]) -> Option<usize> {
 }
 
 /// The entries of a directory in order. The caller decides for each part whether it is read.
-pub struct DirectoryCursor<'r> {
+pub(crate) struct DirectoryCursor<'r> {
     directory: DirectoryReader<'r>,
     next_part: usize,
     /// The first of the parts that were skipped just before the next one.
@@ -212,17 +212,20 @@ pub struct DirectoryCursor<'r> {
 
 impl DirectoryCursor<'_> {
     /// The next part, once all entries before it are taken.
-    pub fn next_part(&self) -> Option<PartId> {
+    pub(crate) fn next_part(&self) -> Option<PartId> {
         (self.ready.len() == 0 && self.next_part < self.directory.ids.len())
             .then(|| self.directory.part_id(self.next_part))
     }
 
-    pub fn skip_part(&mut self) {
+    pub(crate) fn skip_part(&mut self) {
         self.next_part += 1;
     }
 
     /// Regular files that are not `wanted` may be left out.
-    pub fn read_part(&mut self, wanted: &mut dyn FnMut(FilePeek<'_>) -> bool) -> Result<(), BrowseError> {
+    pub(crate) fn read_part(
+        &mut self,
+        wanted: &mut dyn FnMut(FilePeek<'_>) -> bool,
+    ) -> Result<(), BrowseError> {
         let mut part = self.next_part;
         // A line that is longer than a chunk has begun in a part that was skipped.
         while part > self.unread && line_len(&self.directory.chunk(part)?).is_none() {
@@ -238,7 +241,7 @@ impl DirectoryCursor<'_> {
         Ok(())
     }
 
-    pub fn take(&mut self) -> Option<TreeEntry> {
+    pub(crate) fn take(&mut self) -> Option<TreeEntry> {
         self.ready.next()
     }
 
@@ -257,7 +260,7 @@ impl DirectoryCursor<'_> {
 }
 
 /// The entries of two versions of the directory `path`, without the parts that they share.
-pub fn differing_entries(
+pub(crate) fn differing_entries(
     context: &BrowseContext<'_>,
     path: &[u8],
     trees: [&ChunkList; 2],

@@ -13,14 +13,14 @@ use crate::index::rows::{ChunkLocation, filter_key};
 const KEPT_MAX: usize = 4 << 20;
 
 #[derive(Debug, Default)]
-pub struct DistinctCounter {
+pub(crate) struct DistinctCounter {
     kept: HashMap<u64, (u32, u32)>,
     level: u32,
     max: usize,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct DistinctTotals {
+pub(crate) struct DistinctTotals {
     pub chunks: u64,
     pub raw_bytes: u64,
     /// The chunks' share of the compressed frames.
@@ -30,12 +30,12 @@ pub struct DistinctTotals {
 }
 
 impl DistinctCounter {
-    pub fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Self { kept: HashMap::new(), level: 0, max: KEPT_MAX }
     }
 
     /// Counts a chunk, ignoring duplicates.
-    pub fn add(&mut self, id: &ChunkId, place: &ChunkLocation) {
+    pub(crate) fn add(&mut self, id: &ChunkId, place: &ChunkLocation) {
         let key = filter_key(&id.0);
         if key.trailing_zeros() < self.level {
             return;
@@ -49,7 +49,7 @@ impl DistinctCounter {
         }
     }
 
-    pub fn totals(&self) -> DistinctTotals {
+    pub(crate) fn totals(&self) -> DistinctTotals {
         let mut totals = DistinctTotals { is_estimate: self.level > 0, ..Default::default() };
         let scale = |number: u64| number.saturating_mul(1u64.checked_shl(self.level).unwrap_or(u64::MAX));
         for (raw, stored) in self.kept.values() {

@@ -44,7 +44,7 @@ pub(super) struct LiveEntry {
 impl LiveEntry {
     /// The entry at `place`, if there is one. A directory is listed through `ticket`; with `follows`, also
     /// one behind a link.
-    pub fn at(
+    pub(crate) fn at(
         context: &BrowseContext<'_>,
         place: &Path,
         follows: bool,
@@ -80,7 +80,11 @@ impl LiveEntry {
 impl LiveTree<'_> {
     /// The entries that a backup would take from a directory, sorted by name and without chunks. What cannot
     /// be read is left out with a warning, as a backup does.
-    pub fn list(&self, context: &BrowseContext<'_>, ticket: &ListingTicket) -> Vec<(TreeEntry, LiveEntry)> {
+    pub(crate) fn list(
+        &self,
+        context: &BrowseContext<'_>,
+        ticket: &ListingTicket,
+    ) -> Vec<(TreeEntry, LiveEntry)> {
         let listed = self.walk.take(ticket).and_then(|scanned| Ok((scanned.dir.open()?, scanned)));
         let Ok((dir, scanned)) = listed.inspect_err(|error| warn(context, error)) else { return Vec::new() };
         for (name, why) in &scanned.faults {
@@ -96,7 +100,7 @@ impl LiveTree<'_> {
     }
 
     /// True if the live file `name` differs from `old`, at `path` in the snapshot, or cannot be read.
-    pub fn differs(
+    pub(crate) fn differs(
         &mut self,
         context: &BrowseContext<'_>,
         (path, old): (&[u8], &TreeEntry),
@@ -169,7 +173,7 @@ pub fn has_contents_of(
 }
 
 /// Reports a system error as a warning, so that the comparison can continue.
-pub fn warn(context: &BrowseContext<'_>, error: &SysError) {
+pub(crate) fn warn(context: &BrowseContext<'_>, error: &SysError) {
     context.monitor.event(MonitorEvent::Warning(&format!("{error}: {}", error.source)));
 }
 

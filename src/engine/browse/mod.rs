@@ -7,11 +7,11 @@
 pub mod archive;
 pub mod browse_context;
 pub mod cat;
-pub mod content;
+mod content;
 pub mod diff;
 pub mod diff_live;
 pub mod directory;
-pub mod distinct;
+mod distinct;
 pub mod dump;
 pub mod error;
 pub mod find;
@@ -23,11 +23,11 @@ pub mod path;
 pub mod pipe;
 pub mod row;
 pub mod select;
-pub mod similar;
+mod similar;
 pub mod sizes;
 pub mod stats;
-pub mod stream;
-pub mod tar_header;
+pub(crate) mod stream;
+mod tar_header;
 pub mod walk;
 
 #[cfg(test)]

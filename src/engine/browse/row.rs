@@ -44,7 +44,7 @@ pub struct EntryRow {
 }
 
 impl EntryRow {
-    pub fn new(snapshot: Option<String>, path: &[u8], entry: &TreeEntry) -> Self {
+    pub(crate) fn new(snapshot: Option<String>, path: &[u8], entry: &TreeEntry) -> Self {
         let (text, path_base64) = encode_path(path);
         Self {
             schema: ROW_SCHEMA,

@@ -8,20 +8,20 @@ const SUGGESTIONS_MAX: usize = 3;
 
 /// Collects paths whose names resemble a search pattern.
 #[derive(Debug, Default)]
-pub struct SimilarPaths {
+pub(crate) struct SimilarPaths {
     typed: Vec<String>,
     found: Vec<(f64, String)>,
 }
 
 impl SimilarPaths {
     /// Uses only the patterns without wildcards, and only the last component of each.
-    pub fn new(patterns: &[String]) -> Self {
+    pub(crate) fn new(patterns: &[String]) -> Self {
         let literal = patterns.iter().filter(|pattern| !pattern.contains(['*', '?', '[', '{']));
         let name = |pattern: &String| normalize(pattern.rsplit('/').next().unwrap_or(pattern).as_bytes());
         Self { typed: literal.map(name).collect(), found: Vec::new() }
     }
 
-    pub fn consider(&mut self, path: &[u8], name: &[u8]) {
+    pub(crate) fn consider(&mut self, path: &[u8], name: &[u8]) {
         if self.typed.is_empty() {
             return;
         }
@@ -43,7 +43,7 @@ impl SimilarPaths {
     }
 
     /// The paths, the most similar first.
-    pub fn paths(&self) -> Vec<String> {
+    pub(crate) fn paths(&self) -> Vec<String> {
         self.found.iter().map(|(_, path)| path.clone()).collect()
     }
 }

@@ -31,7 +31,7 @@ const WINDOW_BYTES: u64 = 32 << 20;
 const FETCH_MAX_BYTES: u64 = 8 << 20;
 
 /// An item of the output, in the order of the input.
-pub enum StreamItem<T> {
+pub(crate) enum StreamItem<T> {
     /// A mark that the caller inserted.
     Mark(T),
     /// A chunk's plaintext, verified.
@@ -67,7 +67,7 @@ struct DecodeJob<T> {
 }
 
 /// Receives marks and chunk ids in order.
-pub struct ChunkFeeder<'a, T> {
+pub(crate) struct ChunkFeeder<'a, T> {
     repository: &'a IndexedRepository,
     batch: ReadBatch<T>,
     window: HashMap<WindowKey, Arc<SharedBlock>>,
@@ -79,13 +79,13 @@ pub struct ChunkFeeder<'a, T> {
 
 impl<T> ChunkFeeder<'_, T> {
     /// Adds a mark; returns false if the receiver is gone.
-    pub fn mark(&mut self, mark: T) -> bool {
+    pub(crate) fn mark(&mut self, mark: T) -> bool {
         self.batch.items.push(BatchItem::Mark(mark));
         self.flush_if_full()
     }
 
     /// Adds a chunk of a file's contents; returns false if the receiver is gone.
-    pub fn chunk(&mut self, id: ChunkId) -> bool {
+    pub(crate) fn chunk(&mut self, id: ChunkId) -> bool {
         match self.repository.locate(ChunkKind::Data, &id) {
             Ok(place) => {
                 let cell = self.cell(&place);
@@ -135,7 +135,7 @@ impl<T> ChunkFeeder<'_, T> {
 
 /// Runs `feed` alongside the workers, and passes the output to `consume` in order. If both fail, the error
 /// from `consume` is returned.
-pub fn run<T: Send>(
+pub(crate) fn run<T: Send>(
     context: &BrowseContext<'_>,
     feed: impl FnOnce(&mut ChunkFeeder<'_, T>) -> Result<(), BrowseError> + Send,
     mut consume: impl FnMut(StreamItem<T>) -> Result<(), BrowseError>,

@@ -23,7 +23,7 @@ const LARGE_NUMBER: u64 = 0o77_777_777_777;
 
 /// The blocks before a member's contents. `name` has no leading `/`; `link_to` is the name of the member
 /// that this one is a hard link to. Returns `None` for sockets, which tar does not support.
-pub fn member_header(name: &[u8], entry: &TreeEntry, link_to: Option<&[u8]>) -> Option<Vec<u8>> {
+pub(crate) fn member_header(name: &[u8], entry: &TreeEntry, link_to: Option<&[u8]>) -> Option<Vec<u8>> {
     let mut header = Header::new_ustar();
     let mut records = Vec::new();
     let kind = match (link_to, entry.kind) {
@@ -76,12 +76,12 @@ pub fn member_header(name: &[u8], entry: &TreeEntry, link_to: Option<&[u8]>) -> 
     Some(blocks)
 }
 
-pub fn end_blocks() -> [u8; 2 * TAR_BLOCK] {
+pub(crate) fn end_blocks() -> [u8; 2 * TAR_BLOCK] {
     [0; 2 * TAR_BLOCK]
 }
 
 /// Bytes of padding after contents of `len` bytes.
-pub fn padding_len(len: u64) -> u64 {
+pub(crate) fn padding_len(len: u64) -> u64 {
     len.wrapping_neg() % TAR_BLOCK as u64
 }
 

@@ -13,7 +13,7 @@ use crate::repo::tree::{ChunkList, EntryKind, FilePeek, TreeEntry};
 
 /// How the walk continues after an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum WalkControl {
+pub(crate) enum WalkControl {
     /// Continue, descending if the entry is a directory.
     Descend,
     /// Continue without descending.
@@ -21,7 +21,7 @@ pub enum WalkControl {
 }
 
 /// Receives the entries of a walk. Paths start with `/`.
-pub trait TreeVisitor {
+pub(crate) trait TreeVisitor {
     /// Called for each entry, parents first. May move fields out of a file's entry, but must leave a
     /// directory's chunks in place.
     fn entry(&mut self, path: &[u8], entry: &mut TreeEntry) -> Result<WalkControl, BrowseError>;
@@ -52,7 +52,7 @@ impl<F: FnMut(&[u8], &mut TreeEntry) -> Result<WalkControl, BrowseError>> TreeVi
 }
 
 /// A visitor that calls a closure, and records unreadable directories without stopping.
-pub struct TolerantVisitor<'a, F> {
+pub(crate) struct TolerantVisitor<'a, F> {
     /// Called for each entry.
     pub visit: F,
     pub unreadable: &'a mut UnreadableDirs,
@@ -94,14 +94,14 @@ impl UnreadableDirs {
     }
 
     /// Records `entry` if it is a directory that only looks empty, because its contents were lost.
-    pub fn add_if_lost(&mut self, snapshot: Option<&str>, path: &[u8], entry: &TreeEntry) {
+    pub(crate) fn add_if_lost(&mut self, snapshot: Option<&str>, path: &[u8], entry: &TreeEntry) {
         if entry.is_lost_directory() {
             self.add(snapshot, &BrowseError::Lost { path: show(path) });
         }
     }
 
     /// Records an unreadable directory. Pass the `snapshot` id when walking several snapshots.
-    pub fn add(&mut self, snapshot: Option<&str>, error: &BrowseError) {
+    pub(crate) fn add(&mut self, snapshot: Option<&str>, error: &BrowseError) {
         self.count += 1;
         if self.reasons.len() < Self::REASONS_MAX {
             let origin = snapshot.map(|id| format!("{}:", id.get(..8).unwrap_or(id))).unwrap_or_default();
@@ -175,7 +175,7 @@ fn find(
 }
 
 /// Calls `visitor` for the entry at `start` and everything below it; the root itself is not passed.
-pub fn walk(
+pub(crate) fn walk(
     context: &BrowseContext<'_>,
     root: &ChunkList,
     start: &SnapPath,
@@ -195,7 +195,7 @@ pub fn walk(
 }
 
 /// Calls `visitor` for everything below the directory `path`, whose tree is `list`.
-pub fn walk_below(
+pub(crate) fn walk_below(
     context: &BrowseContext<'_>,
     path: &mut Vec<u8>,
     list: &ChunkList,

@@ -14,7 +14,7 @@ use crate::base::limits;
 use crate::base::secret::Secret32;
 
 /// The name in `config` of the only algorithm in format version 1.
-pub const ALGORITHM: &str = "mincdc-hash4";
+const ALGORITHM: &str = "mincdc-hash4";
 
 /// Chunking parameters in `config`: fixed for the life of a repository.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -70,7 +70,7 @@ impl Chunker {
     }
 
     /// Maximum chunk size in bytes. Pass at least this much data to [`Chunker::first_len`].
-    pub fn max_bytes(&self) -> usize {
+    pub(crate) fn max_bytes(&self) -> usize {
         self.max_bytes
     }
 

@@ -9,7 +9,7 @@
 //! search it. Every eighth block is searched regardless, because samples do not reveal long-range repeats.
 //! Levels above the default always search.
 
-pub mod raw;
+pub(crate) mod raw;
 
 use std::io;
 
@@ -21,7 +21,7 @@ use crate::base::limits;
 use crate::sys::process;
 
 /// The default compression level; similar to that of comparable programs.
-pub const DEFAULT_LEVEL: i32 = 3;
+pub(crate) const DEFAULT_LEVEL: i32 = 3;
 /// Level for blocks with several versions of the same data. It resumes a long match after each change, and takes little
 /// time because most of such a block is repeats.
 const VERSIONS_LEVEL: i32 = 6;
@@ -140,7 +140,7 @@ impl Compressor {
     }
 
     /// A compressor for blocks whose repeats lie too far apart for samples to show them.
-    pub fn for_versions() -> Result<Self, CompressError> {
+    pub(crate) fn for_versions() -> Result<Self, CompressError> {
         Ok(Self { takes_samples: false, ..Self::new(VERSIONS_LEVEL)? })
     }
 
@@ -154,7 +154,7 @@ impl Compressor {
     }
 
     /// Like [`Self::compress`], but appends nothing and returns false if `block` looks incompressible.
-    pub fn try_compress(&mut self, block: &[u8], out: &mut Vec<u8>) -> Result<bool, CompressError> {
+    pub(crate) fn try_compress(&mut self, block: &[u8], out: &mut Vec<u8>) -> Result<bool, CompressError> {
         let (start, strategy) = (out.len(), self.choose_strategy(block)?);
         let context = match strategy {
             BlockStrategy::Level(_) => &mut self.context,
@@ -210,7 +210,7 @@ impl Compressor {
 
 /// Whether `frame` is exactly one frame of reasonable size whose window covers all its `raw_len` bytes
 /// (RFC 8878, `Single_Segment_Flag`). Stock `zstd` may refuse other frames that [`Decompressor`] accepts.
-pub fn is_self_contained(frame: &[u8], raw_len: usize) -> bool {
+pub(crate) fn is_self_contained(frame: &[u8], raw_len: usize) -> bool {
     matches!(frame, [0x28, 0xb5, 0x2f, 0xfd, descriptor, ..] if descriptor & 0x20 != 0)
         && frame.len() <= zstd_safe::compress_bound(raw_len)
         && zstd_safe::find_frame_compressed_size(frame) == Ok(frame.len())
@@ -261,14 +261,18 @@ impl Decompressor {
     }
 
     /// Decompresses the block in `frame`, which must have exactly `expected` bytes.
-    pub fn decompress(&mut self, frame: &[u8], expected: usize) -> Result<Vec<u8>, CompressError> {
+    pub(crate) fn decompress(&mut self, frame: &[u8], expected: usize) -> Result<Vec<u8>, CompressError> {
         let mut block = Vec::new();
         self.decompress_into(frame, expected, &mut block)?;
         Ok(block)
     }
 
     /// Decompresses a damaged frame as far as possible; the rest of the `expected` bytes are unspecified.
-    pub fn decompress_damaged(&mut self, frame: &[u8], expected: usize) -> Result<Vec<u8>, CompressError> {
+    pub(crate) fn decompress_damaged(
+        &mut self,
+        frame: &[u8],
+        expected: usize,
+    ) -> Result<Vec<u8>, CompressError> {
         let mut block = vec![0; within_limit(expected)?];
         // zstd has written what it decompressed before the error.
         let _ = self.0.decompress_to_buffer(frame, &mut block[..]);
@@ -276,7 +280,7 @@ impl Decompressor {
     }
 
     /// Decompresses `frame` into `room`, and returns the part that it has filled.
-    pub fn decompress_to_slice<'r>(
+    pub(crate) fn decompress_to_slice<'r>(
         &mut self,
         frame: &[u8],
         room: &'r mut [u8],
@@ -286,7 +290,7 @@ impl Decompressor {
     }
 
     /// Like [`Decompressor::decompress`], into a buffer that is reused.
-    pub fn decompress_into(
+    pub(crate) fn decompress_into(
         &mut self,
         frame: &[u8],
         expected: usize,
@@ -307,7 +311,7 @@ fn within_limit(bytes: usize) -> Result<usize, CompressError> {
 }
 
 /// Decompresses a whole zstd stream (all its frames) of at most `max_bytes` of plaintext.
-pub fn decompress_stream(stream: &[u8], max_bytes: usize) -> Result<Vec<u8>, CompressError> {
+pub(crate) fn decompress_stream(stream: &[u8], max_bytes: usize) -> Result<Vec<u8>, CompressError> {
     use std::io::Read as _;
     let mut decoder = zstd::stream::read::Decoder::new(stream).map_err(CompressError::Decompress)?;
     decoder.window_log_max(limits::ZSTD_WINDOW_LOG_MAX).map_err(CompressError::Decompress)?;
@@ -320,7 +324,7 @@ pub fn decompress_stream(stream: &[u8], max_bytes: usize) -> Result<Vec<u8>, Com
 }
 
 /// Decompresses what another program wrote, with any window that `zstd --long` makes: up to 2 GiB of memory.
-pub fn foreign_decoder(input: impl io::BufRead) -> io::Result<impl io::Read> {
+pub(crate) fn foreign_decoder(input: impl io::BufRead) -> io::Result<impl io::Read> {
     let mut decoder = zstd::stream::read::Decoder::with_buffer(input)?;
     decoder.window_log_max(31)?;
     Ok(decoder)

@@ -8,7 +8,7 @@ const BLOCK_HEADER_BYTES: usize = 3;
 const BLOCK_MAX_BYTES: usize = 128 << 10;
 
 /// The parts of the frame that holds `plain`, which is not empty. Its headers are written to `headers`.
-pub fn parts<'a>(plain: &'a [u8], headers: &'a mut Vec<u8>) -> Vec<&'a [u8]> {
+pub(crate) fn parts<'a>(plain: &'a [u8], headers: &'a mut Vec<u8>) -> Vec<&'a [u8]> {
     let blocks = plain.chunks(BLOCK_MAX_BYTES);
     headers.clear();
     headers.extend(MAGIC.into_iter().chain([DESCRIPTOR]).chain((plain.len() as u32).to_le_bytes()));

@@ -30,7 +30,7 @@ const SLOT_HEADER_MAX: usize = 16 << 10;
 
 /// The cost of trying to open a slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum UnlockCost {
+pub(crate) enum UnlockCost {
     /// Negligible: X25519 and unencrypted ssh keys.
     Negligible,
     /// May prompt the user or start a program: encrypted ssh keys and plugins.
@@ -41,7 +41,8 @@ pub enum UnlockCost {
 
 impl UnlockCost {
     /// All levels, cheapest first.
-    pub const ALL: [UnlockCost; 3] = [UnlockCost::Negligible, UnlockCost::Interactive, UnlockCost::Expensive];
+    pub(crate) const ALL: [UnlockCost; 3] =
+        [UnlockCost::Negligible, UnlockCost::Interactive, UnlockCost::Expensive];
 }
 
 enum Credential {
@@ -116,7 +117,7 @@ impl IdentitySet {
     }
 
     /// How many members are passphrases, and how many are not.
-    pub fn count(&self) -> (usize, usize) {
+    pub(crate) fn count(&self) -> (usize, usize) {
         let passphrases = self.members.iter().filter(|member| matches!(member, Credential::Passphrase(_)));
         let passphrases = passphrases.count();
         (passphrases, self.members.len() - passphrases)
@@ -136,7 +137,7 @@ impl IdentitySet {
     ///
     /// An error from one member (such as a wrong ssh passphrase or a missing plugin) is returned only if no
     /// other member opens the slot.
-    pub fn open_slot_at(
+    pub(crate) fn open_slot_at(
         &self,
         cost: UnlockCost,
         sealed: &[u8],
@@ -205,13 +206,13 @@ impl std::fmt::Debug for IdentitySet {
 
 /// The work factor (base-2 logarithm of scrypt's N) of a slot that is encrypted with a passphrase; `None` for
 /// any other slot. It is not verified, and only decides the order of attempts.
-pub fn passphrase_work_factor(sealed: &[u8]) -> Option<u8> {
+pub(crate) fn passphrase_work_factor(sealed: &[u8]) -> Option<u8> {
     work_factor_of(&header::stanzas(&sealed[..sealed.len().min(SLOT_HEADER_MAX)]))
 }
 
 /// A slot's recipient type, from the first stanza that is not grease: `passphrase`, `age`, `ssh-ed25519`,
 /// `ssh-rsa`, or a plugin's own tag. The header is not verified.
-pub fn recipient_kind(sealed: &[u8]) -> Option<String> {
+pub(crate) fn recipient_kind(sealed: &[u8]) -> Option<String> {
     let stanzas = header::stanzas(&sealed[..sealed.len().min(SLOT_HEADER_MAX)]);
     // Skip the dummy "grease" stanza, which age adds to make readers tolerate unknown stanzas.
     let tag = stanzas.iter().map(|words| words[0].as_str()).find(|tag| !tag.ends_with("-grease"))?;
@@ -298,7 +299,7 @@ fn open_identity_file(
 
 #[cfg(test)]
 impl IdentitySet {
-    pub fn identity(identity: Identity) -> Self {
+    pub(crate) fn identity(identity: Identity) -> Self {
         Self { members: vec![Credential::X25519(identity)] }
     }
 }

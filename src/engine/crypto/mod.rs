@@ -16,5 +16,5 @@ pub mod sealed;
 pub mod shares;
 pub mod sign;
 mod ssh;
-pub mod stream;
+pub(crate) mod stream;
 pub mod x25519;

@@ -20,17 +20,17 @@ pub(super) const PIECE_LEN: usize = 64 << 10;
 /// Bytes of a piece's tag.
 const TAG_LEN: usize = 16;
 /// Stored bytes of every piece but the last.
-pub const SEALED_PIECE_LEN: usize = PIECE_LEN + TAG_LEN;
+pub(crate) const SEALED_PIECE_LEN: usize = PIECE_LEN + TAG_LEN;
 /// Bytes of the nonce between header and payload.
-pub const NONCE_LEN: usize = 16;
+pub(crate) const NONCE_LEN: usize = 16;
 
 /// The key of one object's payload. Wiped when dropped.
 #[derive(Clone)]
-pub struct PayloadKey(Secret32);
+pub(crate) struct PayloadKey(Secret32);
 
 impl PayloadKey {
     /// HKDF-SHA-256 of the file key, salted with the payload's nonce.
-    pub fn derive(file_key: &[u8; 16], nonce: &[u8; NONCE_LEN]) -> Self {
+    pub(crate) fn derive(file_key: &[u8; 16], nonce: &[u8; NONCE_LEN]) -> Self {
         Self(hkdf_sha256(nonce, file_key, b"payload"))
     }
 
@@ -41,7 +41,7 @@ impl PayloadKey {
     }
 
     /// Encrypts `object` in place, and prepends `header`.
-    pub fn seal(&self, header: &[u8], object: &mut Vec<u8>) {
+    pub(crate) fn seal(&self, header: &[u8], object: &mut Vec<u8>) {
         let len = object.len();
         object.resize(header.len() + PayloadLayout::sealed_len(len), 0);
         let pieces = len.div_ceil(PIECE_LEN).max(1);
@@ -66,7 +66,7 @@ impl PayloadKey {
     }
 
     /// Decrypts the plaintext `range`. `sealed` must hold exactly the pieces that cover it.
-    pub fn open(
+    pub(crate) fn open(
         &self,
         layout: PayloadLayout,
         range: Range<u64>,
@@ -76,7 +76,7 @@ impl PayloadKey {
     }
 
     /// Like [`PayloadKey::open`], in the memory of `buffer`, which has the pieces from `start` on.
-    pub fn open_in_place(
+    pub(crate) fn open_in_place(
         &self,
         layout: PayloadLayout,
         range: Range<u64>,
@@ -88,7 +88,7 @@ impl PayloadKey {
 
     /// Like [`PayloadKey::open`], but without authentication: a damaged byte just yields a wrong plaintext
     /// byte. The caller must verify the result by other means.
-    pub fn open_damaged(
+    pub(crate) fn open_damaged(
         &self,
         layout: PayloadLayout,
         range: Range<u64>,
@@ -154,7 +154,7 @@ fn copy_of(sealed: &[u8]) -> Vec<u8> {
 
 /// The positions of a payload's pieces, derived from its length.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct PayloadLayout {
+pub(crate) struct PayloadLayout {
     pieces: u64,
     /// Length of the plaintext in bytes.
     pub plaintext_len: u64,
@@ -163,7 +163,7 @@ pub struct PayloadLayout {
 impl PayloadLayout {
     /// The layout of a payload of this many bytes (without header and nonce); `None` if the length is
     /// impossible.
-    pub fn of_sealed(payload_len: u64) -> Option<Self> {
+    pub(crate) fn of_sealed(payload_len: u64) -> Option<Self> {
         let pieces = payload_len.div_ceil(SEALED_PIECE_LEN as u64);
         let last_len = payload_len.checked_sub(pieces.checked_sub(1)? * SEALED_PIECE_LEN as u64)?;
         let last_is_valid = match pieces {
@@ -174,12 +174,12 @@ impl PayloadLayout {
     }
 
     /// Length of the payload for a plaintext of `plaintext_len` bytes, without header and nonce.
-    pub fn sealed_len(plaintext_len: usize) -> usize {
+    pub(crate) fn sealed_len(plaintext_len: usize) -> usize {
         plaintext_len + plaintext_len.div_ceil(PIECE_LEN).max(1) * TAG_LEN
     }
 
     /// The bytes of the payload that contain the pieces covering `plain`; none for an empty range.
-    pub fn sealed_range(&self, plain: Range<u64>) -> Result<Range<u64>, CryptoError> {
+    pub(crate) fn sealed_range(&self, plain: Range<u64>) -> Result<Range<u64>, CryptoError> {
         if plain.start > plain.end || plain.end > self.plaintext_len {
             let (start, end) = (plain.start, plain.end);
             return Err(CryptoError::Range { start, end, plaintext_len: self.plaintext_len });
@@ -205,7 +205,7 @@ fn nonce(piece: u64, last: bool) -> Nonce {
 }
 
 /// 32 bytes of HKDF-SHA-256 (RFC 5869).
-pub fn hkdf_sha256(salt: &[u8], key: &[u8], info: &[u8]) -> Secret32 {
+pub(crate) fn hkdf_sha256(salt: &[u8], key: &[u8], info: &[u8]) -> Secret32 {
     struct Bytes32;
     impl hkdf::KeyType for Bytes32 {
         fn len(&self) -> usize {

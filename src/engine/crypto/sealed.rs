@@ -14,9 +14,9 @@ use crate::crypto::payload::{PayloadKey, PayloadLayout};
 use crate::crypto::x25519::{Identity, Recipient};
 
 /// Length of header and nonce in every object from `seal`.
-pub const X25519_HEADER_LEN: usize = 184;
+pub(crate) const X25519_HEADER_LEN: usize = 184;
 /// Maximum bytes of an object that are searched for its header.
-pub const SEALED_HEADER_MAX: usize = 512;
+pub(crate) const SEALED_HEADER_MAX: usize = 512;
 
 /// Length of the object that `seal` creates from `plaintext_len` bytes.
 pub fn sealed_len(plaintext_len: usize) -> usize {
@@ -32,7 +32,7 @@ pub fn seal(recipient: &Recipient, plaintext: &[u8]) -> Result<Vec<u8>, CryptoEr
 }
 
 /// Encrypts `object` for one recipient, without reallocating if it has room for [`sealed_len`] bytes.
-pub fn seal_in_place(recipient: &Recipient, mut object: Vec<u8>) -> Result<Vec<u8>, CryptoError> {
+pub(crate) fn seal_in_place(recipient: &Recipient, mut object: Vec<u8>) -> Result<Vec<u8>, CryptoError> {
     let mut header = Vec::new();
     header::write_x25519(recipient, &mut header)?.seal(&header, &mut object);
     Ok(object)
@@ -40,7 +40,7 @@ pub fn seal_in_place(recipient: &Recipient, mut object: Vec<u8>) -> Result<Vec<u
 
 /// Like [`seal_in_place`], with a mark that anyone who has the secret `mark` can verify without decrypting the object.
 /// The mark is the payload's nonce: a keyed hash of the header, and so as unpredictable as a random one.
-pub fn seal_marked(
+pub(crate) fn seal_marked(
     recipient: &Recipient,
     mut object: Vec<u8>,
     mark: &[u8; 32],
@@ -51,7 +51,7 @@ pub fn seal_marked(
 }
 
 /// True if the object that begins with `start` was sealed with `mark`.
-pub fn is_marked(start: &[u8], mark: &[u8; 32]) -> bool {
+pub(crate) fn is_marked(start: &[u8], mark: &[u8; 32]) -> bool {
     let parts = start.get(..X25519_HEADER_LEN).and_then(<[u8]>::split_last_chunk);
     parts.is_some_and(|(text, nonce)| nonce_of(mark, text) == *nonce)
 }
@@ -69,21 +69,21 @@ pub fn open(identities: &[Identity], sealed: &[u8]) -> Result<Vec<u8>, CryptoErr
 }
 
 /// Like [`open`], in the object's own memory.
-pub fn open_owned(identities: &[Identity], sealed: Vec<u8>) -> Result<Vec<u8>, CryptoError> {
+pub(crate) fn open_owned(identities: &[Identity], sealed: Vec<u8>) -> Result<Vec<u8>, CryptoError> {
     let (header, sealed_len) = (open_header(identities, &sealed)?, sealed.len() as u64);
     header.open_in_place(0..header.plaintext_len(sealed_len)?, sealed_len, sealed, header.header_len)
 }
 
 /// An opened header, used to decrypt any range of its object. Cheap to clone; wiped when dropped.
 #[derive(Clone)]
-pub struct SealedHeader {
+pub(crate) struct SealedHeader {
     /// Bytes before the payload: header and nonce.
     pub header_len: usize,
     payload_key: PayloadKey,
 }
 
 /// Opens an object's header from its first `SEALED_HEADER_MAX` bytes, or all of them if it is shorter.
-pub fn open_header(identities: &[Identity], prefix: &[u8]) -> Result<SealedHeader, CryptoError> {
+pub(crate) fn open_header(identities: &[Identity], prefix: &[u8]) -> Result<SealedHeader, CryptoError> {
     if identities.is_empty() {
         return Err(CryptoError::NoIdentity);
     }
@@ -94,17 +94,17 @@ pub fn open_header(identities: &[Identity], prefix: &[u8]) -> Result<SealedHeade
 
 impl SealedHeader {
     /// Length of the plaintext of an object of `sealed_len` bytes.
-    pub fn plaintext_len(&self, sealed_len: u64) -> Result<u64, CryptoError> {
+    pub(crate) fn plaintext_len(&self, sealed_len: u64) -> Result<u64, CryptoError> {
         Ok(layout(self.header_len, sealed_len)?.plaintext_len)
     }
 
     /// The bytes of the object that contain the pieces covering `plain`.
-    pub fn sealed_range(&self, plain: Range<u64>, sealed_len: u64) -> Result<Range<u64>, CryptoError> {
+    pub(crate) fn sealed_range(&self, plain: Range<u64>, sealed_len: u64) -> Result<Range<u64>, CryptoError> {
         range_after_header(self.header_len, plain, sealed_len)
     }
 
     /// Decrypts the range `plain`. `pieces` must be exactly the bytes given by `sealed_range`.
-    pub fn open_range(
+    pub(crate) fn open_range(
         &self,
         plain: Range<u64>,
         sealed_len: u64,
@@ -114,7 +114,7 @@ impl SealedHeader {
     }
 
     /// Like [`SealedHeader::open_range`], in the memory of `buffer`, which has the pieces from `start` on.
-    pub fn open_in_place(
+    pub(crate) fn open_in_place(
         &self,
         plain: Range<u64>,
         sealed_len: u64,
@@ -126,7 +126,7 @@ impl SealedHeader {
 
     /// Like [`SealedHeader::open_range`], but damage yields wrong plaintext instead of an error. The caller
     /// must verify the result.
-    pub fn open_damaged(
+    pub(crate) fn open_damaged(
         &self,
         plain: Range<u64>,
         sealed_len: u64,
@@ -162,7 +162,7 @@ impl std::fmt::Debug for SealedHeader {
 /// The bytes that probably cover `plain` in an object made by `seal`, before its header has been read.
 ///
 /// The guess lets header and range be fetched together; `SealedHeader::sealed_range` is authoritative.
-pub fn expected_sealed_range(plain: Range<u64>, sealed_len: u64) -> Result<Range<u64>, CryptoError> {
+pub(crate) fn expected_sealed_range(plain: Range<u64>, sealed_len: u64) -> Result<Range<u64>, CryptoError> {
     range_after_header(X25519_HEADER_LEN, plain, sealed_len)
 }
 

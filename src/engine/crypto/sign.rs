@@ -15,7 +15,7 @@ use crate::crypto::derive::random_secret;
 use crate::crypto::error::CryptoError;
 
 /// Length of a signature in bytes.
-pub const SIGNATURE_LEN: usize = 64;
+pub(crate) const SIGNATURE_LEN: usize = 64;
 
 /// The private key of a signer: the repository's root, or a host. Wiped when dropped.
 #[derive(Clone)]
@@ -26,7 +26,7 @@ pub struct SigningKey {
 }
 
 impl SigningKey {
-    pub fn generate() -> Self {
+    pub(crate) fn generate() -> Self {
         Self::from_seed(random_secret())
     }
 
@@ -38,7 +38,7 @@ impl SigningKey {
     }
 
     /// The seed, for storing in a key slot.
-    pub fn seed(&self) -> &Secret32 {
+    pub(crate) fn seed(&self) -> &Secret32 {
         &self.seed
     }
 
@@ -80,7 +80,7 @@ hex_id!(PublicKey, 32, "not an Ed25519 public key (64 hexadecimal digits)");
 
 impl PublicKey {
     /// Whether `signature` was made by this key over `message` for `context`.
-    pub fn verify(
+    pub(crate) fn verify(
         &self,
         context: &str,
         message: &[u8],
@@ -110,7 +110,7 @@ pub fn signature_to_text(signature: &[u8; SIGNATURE_LEN]) -> String {
 }
 
 /// Parses a signature from JSON.
-pub fn signature_from_text(text: &str) -> Option<[u8; SIGNATURE_LEN]> {
+pub(crate) fn signature_from_text(text: &str) -> Option<[u8; SIGNATURE_LEN]> {
     // Longer text cannot be a signature, and decoding it would waste memory.
     if text.len() != 86 {
         return None;

@@ -27,7 +27,7 @@ pub(crate) struct SshIdentity {
 
 impl SshIdentity {
     /// Parses the text of a private key file.
-    pub fn parse(text: &str, name: &str, prompts: &Arc<dyn KeyPrompts>) -> Result<Self, CryptoError> {
+    pub(crate) fn parse(text: &str, name: &str, prompts: &Arc<dyn KeyPrompts>) -> Result<Self, CryptoError> {
         let refuse = |reason: &str| CryptoError::Identity { name: name.into(), reason: reason.into() };
         let begin = text.find("-----BEGIN").ok_or_else(|| refuse("it is not a private key"))?;
         let key = ssh::Identity::from_buffer(&text.as_bytes()[begin..], Some(name.into()))
@@ -58,17 +58,17 @@ impl SshIdentity {
     }
 
     /// Whether one of these stanzas is for this key.
-    pub fn is_addressed(&self, stanzas: &[Vec<String>]) -> bool {
+    pub(crate) fn is_addressed(&self, stanzas: &[Vec<String>]) -> bool {
         stanzas.iter().any(|words| words.len() >= 2 && words[..2] == self.stanza)
     }
 
     /// Whether using the key may prompt for a passphrase.
-    pub fn is_encrypted(&self) -> bool {
+    pub(crate) fn is_encrypted(&self) -> bool {
         matches!(self.key, ssh::Identity::Encrypted(_))
     }
 
     /// The decrypted key; asks for its passphrase if necessary.
-    pub fn unlock(&self) -> Result<ssh::Identity, CryptoError> {
+    pub(crate) fn unlock(&self) -> Result<ssh::Identity, CryptoError> {
         let ssh::Identity::Encrypted(encrypted) = &self.key else { return Ok(self.key.clone()) };
         let mut unlocked = self.unlocked.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(key) = unlocked.as_ref() {

@@ -15,7 +15,7 @@ use crate::crypto::x25519::Recipient;
 /// Encrypted bytes that are written at once: few enough to stay in the processor's cache.
 const WRITE_BYTES: usize = 4 * SEALED_PIECE_LEN;
 
-pub struct StreamSealer {
+pub(crate) struct StreamSealer {
     key: Arc<PayloadKey>,
     /// Written with the first non-empty batch.
     header: Vec<u8>,
@@ -26,7 +26,7 @@ pub struct StreamSealer {
 
 /// Whole pieces of an object, not yet encrypted.
 #[must_use = "an object is complete only once all its portions are written"]
-pub struct PieceBatch<'a> {
+pub(crate) struct PieceBatch<'a> {
     key: Arc<PayloadKey>,
     header: Vec<u8>,
     numbers: std::ops::Range<u64>,
@@ -37,14 +37,14 @@ pub struct PieceBatch<'a> {
 }
 
 impl StreamSealer {
-    pub fn create(recipient: &Recipient) -> Result<Self, CryptoError> {
+    pub(crate) fn create(recipient: &Recipient) -> Result<Self, CryptoError> {
         let mut header = Vec::new();
         let key = Arc::new(header::write_x25519(recipient, &mut header)?);
         Ok(Self { key, header, rest: Vec::new(), pieces: 0 })
     }
 
     /// Appends `parts`, and returns the pieces that are complete now.
-    pub fn push<'a>(&mut self, parts: &[&'a [u8]]) -> PieceBatch<'a> {
+    pub(crate) fn push<'a>(&mut self, parts: &[&'a [u8]]) -> PieceBatch<'a> {
         let len: usize = parts.iter().map(|part| part.len()).sum();
         let count = (self.rest.len() + len).saturating_sub(1) / PIECE_LEN;
         let mut room = (count * PIECE_LEN).saturating_sub(self.rest.len());
@@ -59,7 +59,7 @@ impl StreamSealer {
     }
 
     /// Ends the object with `plain`.
-    pub fn finish(mut self, plain: &[u8]) -> PieceBatch<'_> {
+    pub(crate) fn finish(mut self, plain: &[u8]) -> PieceBatch<'_> {
         let count = (self.rest.len() + plain.len()).div_ceil(PIECE_LEN).max(1);
         self.take(count, [plain].into(), true)
     }
@@ -75,7 +75,7 @@ impl StreamSealer {
 
 impl PieceBatch<'_> {
     /// Encrypts the pieces in `buffer`, and passes them to `write` with their offset in the object.
-    pub fn write<E>(
+    pub(crate) fn write<E>(
         self,
         buffer: &mut Vec<u8>,
         mut write: impl FnMut(u64, &[u8]) -> Result<(), E>,

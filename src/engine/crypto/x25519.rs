@@ -63,7 +63,7 @@ impl Identity {
 
     /// The identity whose bytes are SHA-256 of `context` and `seed`. Python's library lacks BLAKE3, and the
     /// restore script has to compute this too.
-    pub fn derive(context: &str, seed: &Secret32) -> Self {
+    pub(crate) fn derive(context: &str, seed: &Secret32) -> Self {
         let mut hash = digest::Context::new(&digest::SHA256);
         hash.update(context.as_bytes());
         hash.update(seed.expose());

@@ -21,7 +21,7 @@ pub(super) struct KernelFiles {
 }
 
 impl KernelFiles {
-    pub fn of_system() -> Self {
+    pub(crate) fn of_system() -> Self {
         let mounts = MountTable::read().unwrap_or_default();
         let devices = mounts
             .iter()
@@ -42,16 +42,16 @@ pub(super) struct BuiltinExcludes {
 impl BuiltinExcludes {
     /// The exclusions for `source`. The user named it, so its own file system is included even if it is a pseudo file
     /// system.
-    pub fn new(own: &[PathBuf], kernel: &KernelFiles, source: &Stat) -> Self {
+    pub(crate) fn new(own: &[PathBuf], kernel: &KernelFiles, source: &Stat) -> Self {
         let kernel_devices = kernel.devices.iter().copied().filter(|device| *device != source.dev).collect();
         Self { own: identities(own), kernel_devices, swap_files: kernel.swap_files.clone() }
     }
 
-    pub fn has_entries(&self) -> bool {
+    pub(crate) fn has_entries(&self) -> bool {
         !self.own.is_empty() || !self.swap_files.is_empty()
     }
 
-    pub fn evaluate(&self, stat: &Stat) -> Option<ExcludeReason> {
+    pub(crate) fn evaluate(&self, stat: &Stat) -> Option<ExcludeReason> {
         let identity = (stat.dev, stat.ino);
         match stat.kind {
             FileKind::Dir if self.own.contains(&identity) => Some(ExcludeReason::OwnData),
@@ -60,7 +60,7 @@ impl BuiltinExcludes {
         }
     }
 
-    pub fn is_on_pseudo_fs(&self, stat: &Stat) -> bool {
+    pub(crate) fn is_on_pseudo_fs(&self, stat: &Stat) -> bool {
         self.kernel_devices.contains(&stat.dev)
     }
 }

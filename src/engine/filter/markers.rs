@@ -17,8 +17,8 @@ use crate::sys::path::check_name;
 use crate::sys::stat::FileKind;
 
 /// The file with a directory's own rules.
-pub const IGNORE_FILE: &[u8] = b".lifeboatignore";
-pub const IGNORE_FILE_MAX_BYTES: u64 = 1 << 20;
+pub(crate) const IGNORE_FILE: &[u8] = b".lifeboatignore";
+pub(crate) const IGNORE_FILE_MAX_BYTES: u64 = 1 << 20;
 const IGNORE_RULES_MAX: usize = 10_000;
 /// Maximum bytes of wildcard patterns in an ignore file. Any user can write such a file, and each byte costs
 /// 1 KiB of memory once compiled.
@@ -36,7 +36,7 @@ pub(super) struct MarkerFile {
 
 impl MarkerFile {
     /// Parses `NAME` or `NAME:HEADER`.
-    pub fn parse(text: &str) -> Result<Self, FilterError> {
+    pub(crate) fn parse(text: &str) -> Result<Self, FilterError> {
         let (name, header) = text.split_once(':').unwrap_or((text, ""));
         check_name(name.as_bytes())
             .map_err(|error| FilterError::Mark { mark: text.to_owned(), problem: error.to_string() })?;
@@ -44,7 +44,7 @@ impl MarkerFile {
     }
 
     /// True if the directory has the marker file. If it is unreadable, warns and returns false.
-    pub fn is_in(&self, dir: &DirHandle, listing: &DirListing, warnings: &mut Vec<String>) -> bool {
+    pub(crate) fn is_in(&self, dir: &DirHandle, listing: &DirListing, warnings: &mut Vec<String>) -> bool {
         match find(listing, self.name.as_bytes()) {
             None => false,
             Some(_) if self.header.is_empty() => true,

@@ -33,13 +33,14 @@ use rustix::fs::StatxAttributes;
 use self::builtin::{BuiltinExcludes, KernelFiles};
 pub use self::lints::{PatternLint, lint_pattern};
 use self::markers::MarkerFile;
-pub use self::markers::{IGNORE_FILE, IGNORE_FILE_MAX_BYTES};
+pub(crate) use self::markers::{IGNORE_FILE, IGNORE_FILE_MAX_BYTES};
 pub use self::options::{FilterOptions, check_pattern, read_exclude_file};
 use self::pattern::FilterRule;
 pub use self::reason::{ExcludeReason, FilterError};
 use self::rules::{RuleLayer, RuleSet};
 pub use self::snapshot_rules::ExcludeRules;
-pub use self::spellings::{expand_home, printed_names, unicode_variants};
+pub use self::spellings::expand_home;
+pub(crate) use self::spellings::{printed_names, unicode_variants};
 pub use self::stored::EntryPatterns;
 use crate::sys::dir::{DirHandle, DirListing, StatEntry};
 use crate::sys::error::show_path;
@@ -93,7 +94,7 @@ pub struct DirFilter {
 
 /// Result of entering a directory.
 #[derive(Clone, Debug)]
-pub struct EnteredDir {
+pub(crate) struct EnteredDir {
     pub filter: DirFilter,
     /// If set, only the directory itself and the entry `ExcludeReason::tag` are kept.
     pub contents: Option<ExcludeReason>,
@@ -133,13 +134,13 @@ impl Filter {
     }
 
     /// Excludes the directories `own`, regardless of other rules.
-    pub fn excluding_own(mut self, own: impl IntoIterator<Item = PathBuf>) -> Self {
+    pub(crate) fn excluding_own(mut self, own: impl IntoIterator<Item = PathBuf>) -> Self {
         self.own_dirs.extend(own);
         self
     }
 
     /// The rules for a source with this absolute path.
-    pub fn root(&self, source_path: &[u8], source_stat: &Stat) -> DirFilter {
+    pub(crate) fn root(&self, source_path: &[u8], source_stat: &Stat) -> DirFilter {
         let below_top = source_path.strip_prefix(b"/").unwrap_or(source_path);
         let rules = if self.rules.rules.iter().any(|rule| rule.excludes_subtree(below_top)) {
             // Drop rules such as `/mnt/**` for a source below /mnt, because the user named it explicitly.
@@ -166,7 +167,7 @@ impl Filter {
     }
 
     /// Patterns of the job that have matched nothing so far, as the user wrote them.
-    pub fn unmatched(&self) -> Vec<String> {
+    pub(crate) fn unmatched(&self) -> Vec<String> {
         self.rules.unmatched(|_| true)
     }
 
@@ -200,7 +201,7 @@ impl DirFilter {
     }
 
     /// True if other file systems are left out.
-    pub fn is_one_file_system(&self) -> bool {
+    pub(crate) fn is_one_file_system(&self) -> bool {
         self.source.is_some()
     }
 
@@ -214,7 +215,7 @@ impl DirFilter {
     /// The reason, if any, to keep the directory `listed` without opening it: it is the mount point of
     /// another file system, which may be slow, endless or gone. `enter` would reach the same verdict, but
     /// only after opening it.
-    pub fn evaluate_before_open(&self, listed: &StatEntry) -> Option<ExcludeReason> {
+    pub(crate) fn evaluate_before_open(&self, listed: &StatEntry) -> Option<ExcludeReason> {
         // Opening an automount point would mount something.
         let is_trigger = listed.stat.attributes & StatxAttributes::AUTOMOUNT.bits() != 0;
         let is_other = self.is_other_file_system(&listed.stat) || self.source.is_some() && is_trigger;
@@ -225,7 +226,7 @@ impl DirFilter {
 
     /// The rules inside a directory that has just been opened and listed, and whether its contents are
     /// wanted at all. `path` is its full path, starting with the source's.
-    pub fn enter(&self, dir: &DirHandle, path: &[u8], listing: &DirListing) -> EnteredDir {
+    pub(crate) fn enter(&self, dir: &DirHandle, path: &[u8], listing: &DirListing) -> EnteredDir {
         let mut entered = EnteredDir { filter: self.clone(), contents: None, warnings: Vec::new() };
         entered.contents = self.evaluate_contents(dir, listing, &mut entered.warnings);
         if entered.contents.is_some() || !self.criteria.ignore_files {
@@ -253,7 +254,7 @@ impl DirFilter {
     }
 
     /// The reason, if all the contents of `dir` are excluded.
-    pub fn evaluate_contents(
+    pub(crate) fn evaluate_contents(
         &self,
         dir: &DirHandle,
         listing: &DirListing,
@@ -272,7 +273,7 @@ impl DirFilter {
 
     /// Why the entry `listed` of `dir` is left out; `None` if it is included. `path` is its full path.
     #[inline]
-    pub fn evaluate(&self, dir: &DirHandle, path: &[u8], listed: &StatEntry) -> Option<ExcludeReason> {
+    pub(crate) fn evaluate(&self, dir: &DirHandle, path: &[u8], listed: &StatEntry) -> Option<ExcludeReason> {
         if !self.can_exclude {
             return None;
         }

@@ -62,7 +62,7 @@ pub(super) struct FilterRule {
 
 impl FilterRule {
     /// Parses `text`, or says what is wrong with it.
-    pub fn parse(text: &str, origin: PatternOrigin, ignore_case: bool) -> Result<Self, String> {
+    pub(crate) fn parse(text: &str, origin: PatternOrigin, ignore_case: bool) -> Result<Self, String> {
         if text.len() > LINE_MAX_BYTES {
             return Err(format!("it is longer than {LINE_MAX_BYTES} bytes"));
         }
@@ -113,7 +113,7 @@ impl FilterRule {
     }
 
     /// The rule for the plain `name` that was written as `text`.
-    pub fn literal(
+    pub(crate) fn literal(
         name: &[u8],
         text: &str,
         origin: PatternOrigin,
@@ -138,38 +138,38 @@ impl FilterRule {
     }
 
     /// This rule as another spelling of `first`: a match of either counts for both.
-    pub fn as_variant_of(self, first: &Self) -> Self {
+    pub(crate) fn as_variant_of(self, first: &Self) -> Self {
         Self { matched: Arc::clone(&first.matched), ..self }
     }
 
     /// A copy of the rule for another spelling of its path.
-    pub fn variant(&self, text: &str, ignore_case: bool) -> Result<Self, String> {
+    pub(crate) fn variant(&self, text: &str, ignore_case: bool) -> Result<Self, String> {
         let other = Self::parse(text, self.origin.clone(), ignore_case)?;
         Ok(Self { text: self.text.clone(), matched: Arc::clone(&self.matched), ..other })
     }
 
     /// For a line of a file with blanks around it, the pattern without them, which applies as well. An
     /// exception has none: it would put files into the backup that the line as it stands keeps out.
-    pub fn trimmed(&self) -> Option<&str> {
+    pub(crate) fn trimmed(&self) -> Option<&str> {
         let bare = trim(&self.text);
         let is_padded = self.origin.line.is_some() && bare.len() < self.text.len();
         (is_padded && !is_blank_or_comment(bare) && !bare.starts_with('!') && is_valid(bare)).then_some(bare)
     }
 
     /// Records that the rule has matched something.
-    pub fn record_match(&self) {
+    pub(crate) fn record_match(&self) {
         // Check before storing, because a write would invalidate the cache line for all matching threads.
         if !self.has_matched() {
             self.matched.store(true, Ordering::Relaxed);
         }
     }
 
-    pub fn has_matched(&self) -> bool {
+    pub(crate) fn has_matched(&self) -> bool {
         self.matched.load(Ordering::Relaxed)
     }
 
     /// True if this is a `dir/**` exclusion that covers `path`, which is relative to the top.
-    pub fn excludes_subtree(&self, path: &[u8]) -> bool {
+    pub(crate) fn excludes_subtree(&self, path: &[u8]) -> bool {
         !self.re_includes
             && self.text.ends_with("/**")
             && self.glob.compile_matcher().is_match_candidate(&Candidate::from_bytes(path))

@@ -40,7 +40,7 @@ pub enum ExcludeReason {
 
 impl ExcludeReason {
     /// The only entry to keep from a directory whose contents are skipped for this reason.
-    pub fn tag(&self) -> Option<&[u8]> {
+    pub(crate) fn tag(&self) -> Option<&[u8]> {
         match self {
             ExcludeReason::CacheDir => Some(CACHE_TAG),
             ExcludeReason::MarkerFile(name) => Some(name.as_bytes()),
@@ -55,7 +55,7 @@ impl ExcludeReason {
     }
 
     /// True if the reason applies to everything in the same directory, as with the pattern `dir/*`.
-    pub fn covers_siblings(&self) -> bool {
+    pub(crate) fn covers_siblings(&self) -> bool {
         matches!(self, ExcludeReason::Pattern { pattern, .. } if pattern.ends_with("/*") || pattern.ends_with("/**"))
     }
 }

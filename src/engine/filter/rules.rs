@@ -18,7 +18,7 @@ pub(super) struct RuleSet {
 
 impl RuleSet {
     /// Compiles `rules`; the error contains the offending rule, or `None` if there are too many.
-    pub fn compile(rules: Vec<FilterRule>) -> Result<Self, (Option<Box<FilterRule>>, String)> {
+    pub(crate) fn compile(rules: Vec<FilterRule>) -> Result<Self, (Option<Box<FilterRule>>, String)> {
         let set = GlobSet::new(rules.iter().map(|rule| &rule.glob)).map_err(|error| {
             let culprit = rules.iter().find(|rule| GlobSet::new([&rule.glob]).is_err());
             (culprit.cloned().map(Box::new), error.kind().to_string())
@@ -27,12 +27,12 @@ impl RuleSet {
     }
 
     /// The last rule that matches `path`, which is relative to these patterns' base directory.
-    pub fn decide(&self, path: &[u8], is_dir: bool) -> Option<&FilterRule> {
+    pub(crate) fn decide(&self, path: &[u8], is_dir: bool) -> Option<&FilterRule> {
         self.last_match(path, is_dir).map(|index| &self.rules[index])
     }
 
     /// The index of the last rule that matches `path`.
-    pub fn last_match(&self, path: &[u8], is_dir: bool) -> Option<usize> {
+    pub(crate) fn last_match(&self, path: &[u8], is_dir: bool) -> Option<usize> {
         if self.rules.is_empty() {
             return None;
         }
@@ -42,7 +42,7 @@ impl RuleSet {
     }
 
     /// The indexes of all rules that match `path`, in order. They do not count as having matched.
-    pub fn matching(&self, path: &[u8], is_dir: bool) -> Vec<usize> {
+    pub(crate) fn matching(&self, path: &[u8], is_dir: bool) -> Vec<usize> {
         // Allocates only if something matches.
         let mut matches = Vec::new();
         self.set.matches_candidate_into(&Candidate::from_bytes(path), &mut matches);
@@ -55,14 +55,14 @@ impl RuleSet {
     }
 
     /// The `wanted` rules that have matched nothing so far, as the user wrote them.
-    pub fn unmatched(&self, wanted: impl Fn(&FilterRule) -> bool) -> Vec<String> {
+    pub(crate) fn unmatched(&self, wanted: impl Fn(&FilterRule) -> bool) -> Vec<String> {
         let unmatched = self.rules.iter().filter(|rule| !rule.has_matched() && wanted(rule));
         let mut texts: Vec<String> = unmatched.map(|rule| rule.text.to_string()).collect();
         texts.dedup();
         texts
     }
 
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.rules.is_empty()
     }
 }
@@ -80,14 +80,14 @@ pub(super) struct RuleLayer {
 
 impl RuleLayer {
     /// Adds `rules` for everything below the directory `dir`.
-    pub fn new(rules: Arc<RuleSet>, dir: &[u8], above: Option<Arc<RuleLayer>>) -> Arc<Self> {
+    pub(crate) fn new(rules: Arc<RuleSet>, dir: &[u8], above: Option<Arc<RuleLayer>>) -> Arc<Self> {
         let slash = usize::from(!dir.is_empty() && !dir.ends_with(b"/"));
         let depth = above.as_ref().map_or(0, |above| above.depth) + 1;
         Arc::new(Self { rules, strip_bytes: dir.len() + slash, above, depth })
     }
 
     /// The deciding rule of the deepest layer that has a match for `path`.
-    pub fn decide(&self, path: &[u8], is_dir: bool) -> Option<&FilterRule> {
+    pub(crate) fn decide(&self, path: &[u8], is_dir: bool) -> Option<&FilterRule> {
         let mut layer = self;
         loop {
             let relative = path.get(layer.strip_bytes..).unwrap_or_default();

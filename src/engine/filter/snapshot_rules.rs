@@ -72,12 +72,12 @@ impl ExcludeRules {
 
     /// Compiles the rules for a restore, without `one_file_system`: a restore never deletes on other file systems
     /// anyway.
-    pub fn compile(&self) -> Result<Filter, FilterError> {
+    pub(crate) fn compile(&self) -> Result<Filter, FilterError> {
         Self { one_file_system: false, ..self.clone() }.for_walk()
     }
 
     /// The rules for walking the sources as the backup did.
-    pub fn for_walk(&self) -> Result<Filter, FilterError> {
+    pub(crate) fn for_walk(&self) -> Result<Filter, FilterError> {
         let place: std::sync::Arc<str> = "the snapshot's rules".into();
         let parse = |pattern: &StoredPattern| {
             let origin = PatternOrigin { source: place.clone(), line: None };
@@ -108,7 +108,7 @@ impl Filter {
 
 impl DirFilter {
     /// Adds the rules from `contents`, the ignore file of the directory `path`.
-    pub fn with_ignore_file(self, path: &[u8], contents: &[u8], warnings: &mut Vec<String>) -> Self {
+    pub(crate) fn with_ignore_file(self, path: &[u8], contents: &[u8], warnings: &mut Vec<String>) -> Self {
         match markers::parse_ignore_file(contents, &markers::ignore_file_in(path), warnings) {
             Some(rules) => self.with_layer(path, rules, warnings),
             None => self,

@@ -20,7 +20,7 @@ pub fn expand_home(pattern: &str, home: &HomeDir) -> Option<String> {
 }
 
 /// The other Unicode normal forms of `pattern`: macOS decomposes accents, and other systems compose them.
-pub fn unicode_variants(pattern: &str) -> Vec<String> {
+pub(crate) fn unicode_variants(pattern: &str) -> Vec<String> {
     // In a class, a decomposed letter would be two choices.
     if pattern.is_ascii() || pattern.contains('[') {
         return Vec::new();
@@ -33,7 +33,7 @@ pub fn unicode_variants(pattern: &str) -> Vec<String> {
 /// The names or paths that Lifeboat may have printed as `text`.
 ///
 /// Listings leave a backslash as it is, and messages double it. Both escape characters that are unsafe for a terminal.
-pub fn printed_names(text: &str) -> Vec<Vec<u8>> {
+pub(crate) fn printed_names(text: &str) -> Vec<Vec<u8>> {
     let mut names = vec![text.as_bytes().to_vec(), unescaped(text, false), unescaped(text, true)];
     names.extend(unescape(text).map(|path| bytes_of(&path).to_vec()));
     names.sort();

@@ -22,7 +22,7 @@ impl EntryPatterns {
         Ok(Self(compile(rules.concat())?))
     }
 
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
@@ -42,7 +42,7 @@ impl EntryPatterns {
     }
 
     /// Patterns that have not matched anything so far, as the user wrote them.
-    pub fn unmatched(&self) -> Vec<String> {
+    pub(crate) fn unmatched(&self) -> Vec<String> {
         self.0.unmatched(|rule| !rule.text.starts_with('!'))
     }
 }

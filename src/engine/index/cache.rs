@@ -44,7 +44,7 @@ pub struct Index {
 impl Index {
     /// Opens the index, with its cache in `directory`. `trust` says whose packs can be relied on; `revoke`
     /// may narrow it later.
-    pub fn open(
+    pub(crate) fn open(
         segments: SegmentReader,
         directory: &Path,
         trust: PublisherTrust,
@@ -57,7 +57,7 @@ impl Index {
     }
 
     /// Like [`Self::open`], but has only those of the `listed` segments that are in the cache.
-    pub fn open_cached(
+    pub(crate) fn open_cached(
         segments: SegmentReader,
         listed: &SegmentListing,
         directory: &Path,
@@ -81,7 +81,7 @@ impl Index {
     }
 
     /// Adds those of the `listed` segments that are wanted.
-    pub fn load(
+    pub(crate) fn load(
         &self,
         listed: &SegmentListing,
         is_wanted: &dyn Fn(&SegmentName) -> bool,
@@ -132,25 +132,25 @@ impl Index {
     }
 
     /// Adds the segments published since the index was opened.
-    pub fn refresh(&self) -> Result<(), IndexError> {
+    pub(crate) fn refresh(&self) -> Result<(), IndexError> {
         self.fetch(self.segments.list()?, &|_| true, None).map(drop)
     }
 
-    pub fn rebuild(&self) -> Result<(), IndexError> {
+    pub(crate) fn rebuild(&self) -> Result<(), IndexError> {
         let runs = self.state().runs.clone();
         self.replace(&runs, None);
         self.refresh()
     }
 
     /// Adds the rows of the segment `name`, which this key has just published, to the index and the cache.
-    pub fn add_segment(&self, name: SegmentName, rows: &mut SegmentRows) {
+    pub(crate) fn add_segment(&self, name: SegmentName, rows: &mut SegmentRows) {
         rows.sort();
         let publisher = self.state().trust.own();
         self.add(&MergeSource::Rows(&[SegmentOrigin { name, publisher }], rows, &vec![0; rows.packs.len()]));
     }
 
     /// Adds the rows of packs that no segment describes.
-    pub fn add_undescribed(&self, rows: &mut SegmentRows) {
+    pub(crate) fn add_undescribed(&self, rows: &mut SegmentRows) {
         rows.sort();
         self.add(&MergeSource::Rows(&[], rows, &[]));
         self.state_mut().find_undescribed();
@@ -264,18 +264,18 @@ impl Index {
     }
 
     /// The best location of a chunk, preferring an intact pack to a suspect one.
-    pub fn find(&self, kind: ChunkKind, id: &ChunkId) -> Result<Option<BestLocation>, IndexError> {
+    pub(crate) fn find(&self, kind: ChunkKind, id: &ChunkId) -> Result<Option<BestLocation>, IndexError> {
         self.query(|state| state.find(kind, id))
     }
 
     /// The length of `id`, even if the packs that contained it are gone.
-    pub fn len_of(&self, id: &ChunkId) -> Option<u32> {
+    pub(crate) fn len_of(&self, id: &ChunkId) -> Option<u32> {
         let runs = self.state().runs.clone();
         let location = runs.iter().find_map(|run| run.find(id, &mut |_| true).ok().flatten());
         location.map(|location| location.len)
     }
 
-    pub fn locations(&self, id: &ChunkId) -> Result<Vec<ChunkLocation>, IndexError> {
+    pub(crate) fn locations(&self, id: &ChunkId) -> Result<Vec<ChunkLocation>, IndexError> {
         self.query(|state| {
             let mut locations = Vec::new();
             state.look_up(id, &mut |_, location| {
@@ -288,27 +288,31 @@ impl Index {
 
     /// True if a trusted publisher has stored `id` where every host can find it. Returns false if in doubt,
     /// so that the chunk is stored again.
-    pub fn contains(&self, id: &ChunkId) -> bool {
+    pub(crate) fn contains(&self, id: &ChunkId) -> bool {
         self.trusted_pack_of(id).is_some()
     }
 
     /// The pack for which [`Self::contains`] is true.
-    pub fn trusted_pack_of(&self, id: &ChunkId) -> Option<PackName> {
+    pub(crate) fn trusted_pack_of(&self, id: &ChunkId) -> Option<PackName> {
         self.query(|state| state.trusted_pack_of(id)).ok()?
     }
 
     /// Stops trusting everything that `keys` published.
-    pub fn revoke(&self, keys: impl IntoIterator<Item = [u8; 32]>) {
+    pub(crate) fn revoke(&self, keys: impl IntoIterator<Item = [u8; 32]>) {
         self.state_mut().trust.revoke(keys);
     }
 
-    pub fn exclude(&self, names: &[PackName]) {
+    pub(crate) fn exclude(&self, names: &[PackName]) {
         self.state_mut().excluded.extend(names);
     }
 
     /// Ignores the rows in the sorted `packs` that do not match a `stored` pack and its length. Returns the packs that
     /// have no row left.
-    pub fn exclude_missing(&self, packs: &[PackRow], stored: &HashMap<PackName, u64>) -> Vec<PackName> {
+    pub(crate) fn exclude_missing(
+        &self,
+        packs: &[PackRow],
+        stored: &HashMap<PackName, u64>,
+    ) -> Vec<PackName> {
         let is_mismatched =
             |pack: &&PackRow| stored.get(&pack.name).is_some_and(|len| *len != pack.sealed_len);
         self.state_mut().mismatched.extend(packs.iter().filter(is_mismatched));
@@ -318,7 +322,7 @@ impl Index {
     }
 
     /// Uses the ignored packs `names` again, but only as a last resort.
-    pub fn readmit(&self, names: &HashSet<PackName>) {
+    pub(crate) fn readmit(&self, names: &HashSet<PackName>) {
         let mut state = self.state_mut();
         state.excluded.retain(|name| !names.contains(name));
         state.mismatched.retain(|row| !names.contains(&row.name));
@@ -326,17 +330,17 @@ impl Index {
     }
 
     /// True if `pack` is known to be damaged, or no segment describes it.
-    pub fn is_suspect(&self, pack: &PackName) -> bool {
+    pub(crate) fn is_suspect(&self, pack: &PackName) -> bool {
         !self.state().is_good(pack)
     }
 
     /// Treats the packs `names` as damaged from now on.
-    pub fn mark_suspect(&self, names: impl IntoIterator<Item = PackName>) {
+    pub(crate) fn mark_suspect(&self, names: impl IntoIterator<Item = PackName>) {
         self.state_mut().suspect.extend(names);
     }
 
     /// Every pack in the index, including excluded ones, sorted by name.
-    pub fn packs(&self) -> Vec<PackRow> {
+    pub(crate) fn packs(&self) -> Vec<PackRow> {
         let state = self.state();
         let mut packs: Vec<PackRow> =
             state.runs.iter().flat_map(|run| &run.packs).map(|(pack, _)| *pack).collect();
@@ -346,29 +350,29 @@ impl Index {
     }
 
     /// All locations of all chunks in the current index. Verifies every row first.
-    pub fn all_locations(&self) -> Result<LocationTable, IndexError> {
+    pub(crate) fn all_locations(&self) -> Result<LocationTable, IndexError> {
         self.verify()?;
         Ok(LocationTable::new(self.state().runs.clone()))
     }
 
     /// Packs that a segment in the repository describes.
-    pub fn described(&self) -> HashSet<PackName> {
+    pub(crate) fn described(&self) -> HashSet<PackName> {
         self.state().described()
     }
 
     /// Packs that one of `segments` describes.
-    pub fn described_in(&self, segments: &HashSet<SegmentName>) -> HashSet<PackName> {
+    pub(crate) fn described_in(&self, segments: &HashSet<SegmentName>) -> HashSet<PackName> {
         self.state().described_by(|one| segments.contains(&one.name))
     }
 
     /// Packs described by a publisher that this key trusts.
-    pub fn trusted_packs(&self) -> HashSet<PackName> {
+    pub(crate) fn trusted_packs(&self) -> HashSet<PackName> {
         let state = self.state();
         state.described_by(|one| state.trust.trusts(&one.publisher))
     }
 
     /// Packs described both by a universally trusted publisher and by one that is not.
-    pub fn endorsed_packs(&self) -> HashSet<PackName> {
+    pub(crate) fn endorsed_packs(&self) -> HashSet<PackName> {
         let state = self.state();
         let others = state.described_by(|one| !state.trust.is_trusted_by_all(&one.publisher));
         if others.is_empty() {
@@ -380,7 +384,7 @@ impl Index {
 
     /// Packs that no universally trusted publisher describes. Empty if all publishers trust each other and
     /// none is revoked.
-    pub fn unshared_packs(&self) -> HashSet<PackName> {
+    pub(crate) fn unshared_packs(&self) -> HashSet<PackName> {
         let state = self.state();
         let mut publishers: HashSet<Publisher> = HashSet::new();
         for origin in state.runs.iter().flat_map(|run| &run.sources) {
@@ -395,12 +399,12 @@ impl Index {
     }
 
     /// Packs that are known to be damaged.
-    pub fn suspect_packs(&self) -> HashSet<PackName> {
+    pub(crate) fn suspect_packs(&self) -> HashSet<PackName> {
         self.state().suspect.clone()
     }
 
     /// Packs that no segment in the repository describes.
-    pub fn undescribed(&self) -> HashSet<PackName> {
+    pub(crate) fn undescribed(&self) -> HashSet<PackName> {
         self.state().undescribed.clone()
     }
 
@@ -413,19 +417,19 @@ impl Index {
         names
     }
 
-    pub fn segments(&self) -> HashSet<SegmentName> {
+    pub(crate) fn segments(&self) -> HashSet<SegmentName> {
         let state = self.state();
         let names = state.runs.iter().flat_map(|run| &run.sources).map(|origin| origin.name);
         names.filter(|name| state.present.contains(name)).collect()
     }
 
     /// Number of rows: one for each location of each chunk.
-    pub fn chunk_count(&self) -> u64 {
+    pub(crate) fn chunk_count(&self) -> u64 {
         self.state().runs.iter().map(|run| run.chunk_count as u64).sum()
     }
 
     /// Reads all rows and rebuilds broken runs. Call before [`Index::for_each`], which skips unreadable rows.
-    pub fn verify(&self) -> Result<(), IndexError> {
+    pub(crate) fn verify(&self) -> Result<(), IndexError> {
         self.query(|state| {
             let is_broken = |run: &&Arc<IndexRun>| run.rows().any(|row| row.is_err());
             state.runs.iter().find(is_broken).map_or(Ok(()), |run| Err(Arc::clone(run)))
@@ -444,13 +448,13 @@ impl Index {
     }
 
     /// The segments that could not be used when the index was opened.
-    pub fn damaged(&self) -> &[DamagedSegment] {
+    pub(crate) fn damaged(&self) -> &[DamagedSegment] {
         &self.damaged
     }
 }
 
 /// Indexed packs that are missing from the store, or whose stored length matches no segment.
-pub fn missing_packs(packs: &[PackRow], stored: &HashMap<PackName, u64>) -> Vec<PackName> {
+pub(crate) fn missing_packs(packs: &[PackRow], stored: &HashMap<PackName, u64>) -> Vec<PackName> {
     let same = packs.chunk_by(|one, next| one.name == next.name);
     let is_gone = |rows: &&[PackRow]| !rows.iter().any(|row| stored.get(&row.name) == Some(&row.sealed_len));
     same.filter(is_gone).map(|rows| rows[0].name).collect()

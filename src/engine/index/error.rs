@@ -13,7 +13,7 @@ pub enum IndexError {
 
 /// A segment that could not be used.
 #[derive(Debug)]
-pub struct DamagedSegment {
+pub(crate) struct DamagedSegment {
     pub name: SegmentName,
     pub error: SegmentError,
 }

@@ -32,35 +32,35 @@ const LARGE_BYTES: u64 = 4 << 20;
 const HUGE_BYTES: u64 = 128 << 20;
 
 #[derive(Clone, Copy, Debug)]
-pub struct ListedSegment {
+pub(crate) struct ListedSegment {
     pub bytes: u64,
     pub written: Option<Timestamp>,
 }
 
 impl ListedSegment {
     /// What fetching it costs.
-    pub fn cost_bytes(&self) -> u64 {
+    pub(crate) fn cost_bytes(&self) -> u64 {
         self.bytes.min(limits::SEGMENT_MAX_BYTES) + REQUEST_BYTES
     }
 }
 
-pub type SegmentListing = HashMap<SegmentName, ListedSegment>;
+pub(crate) type SegmentListing = HashMap<SegmentName, ListedSegment>;
 
 /// What fetching all of the index costs.
-pub fn cost_bytes(listed: &SegmentListing) -> u64 {
+pub(crate) fn cost_bytes(listed: &SegmentListing) -> u64 {
     listed.values().map(ListedSegment::cost_bytes).sum()
 }
 
 /// Whether a reader should fetch only what it needs of the index.
-pub fn is_large(listed: &SegmentListing) -> bool {
+pub(crate) fn is_large(listed: &SegmentListing) -> bool {
     cost_bytes(listed) >= LARGE_BYTES
 }
 
 /// Checks the signature of a segment, and returns who published its packs; the error says what is wrong.
-pub type VerifySegment = Box<dyn Fn(&Segment) -> Result<Publisher, String> + Send + Sync>;
+pub(crate) type VerifySegment = Box<dyn Fn(&Segment) -> Result<Publisher, String> + Send + Sync>;
 
 /// The segments of a repository, with the keys to read them.
-pub struct SegmentReader {
+pub(crate) struct SegmentReader {
     client: Client,
     identities: Vec<Identity>,
     verify: VerifySegment,
@@ -68,7 +68,7 @@ pub struct SegmentReader {
 
 /// Rows of several segments that will become one run.
 #[derive(Default)]
-pub struct SegmentBatch {
+pub(crate) struct SegmentBatch {
     pub origins: Vec<SegmentOrigin>,
     /// For each pack, the index in `origins` of the segment that describes it.
     pub sources: Vec<u32>,
@@ -81,11 +81,11 @@ type SegmentFetchResult = Result<Option<Result<(SegmentRows, Publisher), Segment
 
 impl SegmentReader {
     /// The segments in `client`, which one of `identities` can open.
-    pub fn new(client: Client, identities: Vec<Identity>, verify: VerifySegment) -> Self {
+    pub(crate) fn new(client: Client, identities: Vec<Identity>, verify: VerifySegment) -> Self {
         Self { client, identities, verify }
     }
 
-    pub fn list(&self) -> Result<SegmentListing, IndexError> {
+    pub(crate) fn list(&self) -> Result<SegmentListing, IndexError> {
         let listed = self.client.list(ObjectKind::Segment.prefix()).map_err(IndexError::Store)?;
         Ok(listed
             .iter()
@@ -101,7 +101,7 @@ impl SegmentReader {
     /// Reads the `listed` segments except those in `covered`, and passes them to `take` in batches. If a
     /// segment vanishes because it was merged, the listing is repeated. Returns the last listing and the
     /// damaged segments.
-    pub fn read(
+    pub(crate) fn read(
         &self,
         mut listed: SegmentListing,
         mut covered: HashSet<SegmentName>,

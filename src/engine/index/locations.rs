@@ -13,7 +13,7 @@ use crate::index::trust::Publisher;
 
 /// The runs of an index at one moment, with their rows numbered consecutively.
 #[derive(Debug, Default)]
-pub struct LocationTable {
+pub(crate) struct LocationTable {
     /// Each run, with the number of its first row.
     runs: Vec<(usize, Arc<IndexRun>)>,
     rows: usize,
@@ -31,7 +31,10 @@ impl LocationTable {
     }
 
     /// Visits every row. An error means that the cache was damaged in the meantime: try again later.
-    pub fn for_each(&self, visit: &mut dyn FnMut(usize, &ChunkId, &ChunkLocation)) -> Result<(), BrokenRun> {
+    pub(crate) fn for_each(
+        &self,
+        visit: &mut dyn FnMut(usize, &ChunkId, &ChunkLocation),
+    ) -> Result<(), BrokenRun> {
         for (first, run) in &self.runs {
             for (at, row) in run.rows().enumerate() {
                 let row = row?;
@@ -43,12 +46,12 @@ impl LocationTable {
         Ok(())
     }
 
-    pub fn rows(&self) -> usize {
+    pub(crate) fn rows(&self) -> usize {
         self.rows
     }
 
     /// Collects the locations of `id` in `found`, always in the same order.
-    pub fn find(&self, id: &ChunkId, found: &mut Vec<LocatedRow>) -> Result<(), BrokenRun> {
+    pub(crate) fn find(&self, id: &ChunkId, found: &mut Vec<LocatedRow>) -> Result<(), BrokenRun> {
         found.clear();
         for (first, run) in &self.runs {
             run.find_row(id, &mut |row, publisher, location| {
@@ -65,7 +68,7 @@ impl LocationTable {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub struct LocatedRow {
+pub(crate) struct LocatedRow {
     pub row: usize,
     /// The key that published the pack; `None` if only the pack's own directory describes it.
     pub publisher: Option<Publisher>,
@@ -74,25 +77,25 @@ pub struct LocatedRow {
 
 /// One bit per row, which several threads may set.
 #[derive(Debug, Default)]
-pub struct AtomicBitSet(Vec<AtomicU64>);
+pub(crate) struct AtomicBitSet(Vec<AtomicU64>);
 
 impl AtomicBitSet {
     /// `len` bits, all clear.
-    pub fn new(len: usize) -> Self {
+    pub(crate) fn new(len: usize) -> Self {
         Self((0..len.div_ceil(64)).map(|_| AtomicU64::new(0)).collect())
     }
 
     /// The bits as they are now.
-    pub fn copy(&self) -> Self {
+    pub(crate) fn copy(&self) -> Self {
         Self(self.0.iter().map(|word| AtomicU64::new(word.load(Ordering::Relaxed))).collect())
     }
 
-    pub fn is_set(&self, at: usize) -> bool {
+    pub(crate) fn is_set(&self, at: usize) -> bool {
         self.0[at / 64].load(Ordering::Relaxed) & (1 << (at % 64)) != 0
     }
 
     /// Sets a bit; returns true if it was clear. If several threads set it, only one gets true.
-    pub fn set(&self, at: usize) -> bool {
+    pub(crate) fn set(&self, at: usize) -> bool {
         let bit = 1 << (at % 64);
         self.0[at / 64].fetch_or(bit, Ordering::Relaxed) & bit == 0
     }

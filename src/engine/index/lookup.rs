@@ -4,7 +4,7 @@
 //! or to its segment, and verifies each chunk by its id. So any error in a table only causes a lookup miss.
 //! docs/FORMAT.md §22 has the layout.
 
-pub mod write;
+pub(crate) mod write;
 
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
@@ -63,7 +63,7 @@ fn part_key(key_prefix: &str, part: usize) -> String {
 
 /// A stored table.
 #[derive(Debug)]
-pub struct LookupTable {
+pub(crate) struct LookupTable {
     client: Client,
     identities: Vec<Identity>,
     /// The common prefix of its object keys.
@@ -74,12 +74,12 @@ pub struct LookupTable {
 
 impl LookupTable {
     /// The newest complete table in the store, if one can be read.
-    pub fn find(client: &Client, identities: &[Identity]) -> Option<Self> {
+    pub(crate) fn find(client: &Client, identities: &[Identity]) -> Option<Self> {
         Self::find_in(client, identities, &client.list(ObjectKind::Lookup.prefix()).ok()?)
     }
 
     /// Like [`Self::find`], for objects that are `listed` already.
-    pub fn find_in(client: &Client, identities: &[Identity], listed: &[ObjectMeta]) -> Option<Self> {
+    pub(crate) fn find_in(client: &Client, identities: &[Identity], listed: &[ObjectMeta]) -> Option<Self> {
         let mut heads: Vec<_> =
             listed.iter().filter(|meta| meta.key.as_str().ends_with(HEAD_SUFFIX)).collect();
         heads.sort_by_key(|meta| Reverse(meta.modified));
@@ -100,17 +100,17 @@ impl LookupTable {
     }
 
     /// The segments that the table was made from.
-    pub fn segments(&self) -> &HashSet<SegmentName> {
+    pub(crate) fn segments(&self) -> &HashSet<SegmentName> {
         &self.head.segments
     }
 
     /// Whether `key` is one of the table's objects.
-    pub fn owns(&self, key: &ObjectKey) -> bool {
+    pub(crate) fn owns(&self, key: &ObjectKey) -> bool {
         key.as_str().starts_with(&self.key_prefix)
     }
 
     /// The numbers of the packs that probably hold the chunk `id`.
-    pub fn packs_of(&mut self, id: &ChunkId) -> Vec<u32> {
+    pub(crate) fn packs_of(&mut self, id: &ChunkId) -> Vec<u32> {
         let prefix = prefix_of(id);
         let end = self.head.firsts.partition_point(|first| *first <= prefix);
         // Entries of one prefix may begin on the page before.
@@ -127,7 +127,7 @@ impl LookupTable {
     }
 
     /// The pack of this number, and the segment that described it.
-    pub fn pack(&mut self, number: u32) -> Option<(PackRow, SegmentName)> {
+    pub(crate) fn pack(&mut self, number: u32) -> Option<(PackRow, SegmentName)> {
         let page = self.page(number as usize / PAGE_PACKS)?;
         let (row, segment) =
             page.chunks_exact(PACK_BYTES).nth(number as usize % PAGE_PACKS)?.split_last_chunk()?;

@@ -4,18 +4,18 @@
 //! number of *runs*: segments merged as in a log-structured tree, and read from disk behind binary fuse
 //! filters. That takes about 11 bits of memory per chunk. Runs are only a cache: see `cache`.
 
-pub mod cache;
-pub mod error;
-pub mod fetch;
-pub mod locations;
-pub mod lookup;
+pub(crate) mod cache;
+pub(crate) mod error;
+pub(crate) mod fetch;
+pub(crate) mod locations;
+pub(crate) mod lookup;
 pub mod rows;
 pub mod run;
 pub mod run_writer;
 pub mod segment;
-pub mod session;
+pub(crate) mod session;
 pub(crate) mod state;
-pub mod trust;
+pub(crate) mod trust;
 
 #[cfg(test)]
 mod tests;

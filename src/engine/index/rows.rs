@@ -6,11 +6,11 @@ use crate::base::ids::{ChunkId, ChunkKind, PackName};
 use crate::base::limits;
 
 /// Bytes of a pack's row: name 16, kind 1, zero 7, sealed length 8.
-pub const PACK_ROW_BYTES: usize = 32;
+pub(crate) const PACK_ROW_BYTES: usize = 32;
 /// Bytes of a block's row: pack 4, offset 4, frame length 4, raw length 4.
-pub const BLOCK_ROW_BYTES: usize = 16;
+pub(crate) const BLOCK_ROW_BYTES: usize = 16;
 /// Bytes of a chunk's row: id 32, block 4, offset in the block 4, length 4.
-pub const CHUNK_ROW_BYTES: usize = 44;
+pub(crate) const CHUNK_ROW_BYTES: usize = 44;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct PackRow {
@@ -38,11 +38,11 @@ pub struct ChunkRow {
     pub len: u32,
 }
 
-pub const ROW_BYTES: usize = 56;
+pub(crate) const ROW_BYTES: usize = 56;
 
 /// A chunk together with its block, as runs store it: one read is enough to locate the chunk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct IndexRow {
+pub(crate) struct IndexRow {
     pub id: ChunkId,
     pub pack: u32,
     /// Offset of the block's frame in the pack's plaintext.
@@ -57,7 +57,7 @@ pub struct IndexRow {
 
 impl IndexRow {
     /// Combines a segment's block row and chunk row.
-    pub fn join(block: &BlockRow, chunk: &ChunkRow) -> Self {
+    pub(crate) fn join(block: &BlockRow, chunk: &ChunkRow) -> Self {
         Self {
             id: chunk.id,
             pack: block.pack,
@@ -70,7 +70,7 @@ impl IndexRow {
     }
 
     /// The chunk's location in `pack`; `None` if the offsets and lengths are inconsistent.
-    pub fn location(&self, pack: &PackRow) -> Option<ChunkLocation> {
+    pub(crate) fn location(&self, pack: &PackRow) -> Option<ChunkLocation> {
         let (offset, frame_len, raw_len) = (self.block_offset, self.frame_len, self.raw_len);
         let block = BlockRow { pack: self.pack, offset, frame_len, raw_len };
         ChunkLocation::join(
@@ -80,7 +80,7 @@ impl IndexRow {
         )
     }
 
-    pub fn encode(&self) -> [u8; ROW_BYTES] {
+    pub(crate) fn encode(&self) -> [u8; ROW_BYTES] {
         let mut row = [0; ROW_BYTES];
         let (id, rest) = row.split_at_mut(32);
         id.copy_from_slice(&self.id.0);
@@ -91,7 +91,7 @@ impl IndexRow {
         row
     }
 
-    pub fn decode(row: &[u8; ROW_BYTES]) -> Self {
+    pub(crate) fn decode(row: &[u8; ROW_BYTES]) -> Self {
         let mut id = [0; 32];
         id.copy_from_slice(&row[..32]);
         let number = |at: usize| u32::from_le_bytes([row[at], row[at + 1], row[at + 2], row[at + 3]]);
@@ -131,7 +131,7 @@ impl PackRow {
     }
 
     /// Decodes a row of exactly [`PACK_ROW_BYTES`]; `None` if it is invalid.
-    pub fn decode(row: &[u8]) -> Option<Self> {
+    pub(crate) fn decode(row: &[u8]) -> Option<Self> {
         Some(Self {
             name: PackName(row.get(..16)?.try_into().ok()?),
             kind: ChunkKind::from_number(*row.get(16)?)?,
@@ -148,7 +148,7 @@ impl BlockRow {
     }
 
     /// Decodes a row of exactly [`BLOCK_ROW_BYTES`]; `None` if it is truncated.
-    pub fn decode(row: &[u8]) -> Option<Self> {
+    pub(crate) fn decode(row: &[u8]) -> Option<Self> {
         Some(Self {
             pack: number(row, 0)?,
             offset: number(row, 4)?,
@@ -167,7 +167,7 @@ impl ChunkRow {
     }
 
     /// Decodes a row of exactly [`CHUNK_ROW_BYTES`]; `None` if it is truncated.
-    pub fn decode(row: &[u8]) -> Option<Self> {
+    pub(crate) fn decode(row: &[u8]) -> Option<Self> {
         Some(Self {
             id: ChunkId(row.get(..32)?.try_into().ok()?),
             block: number(row, 32)?,
@@ -179,18 +179,18 @@ impl ChunkRow {
 
 impl ChunkLocation {
     /// Where the compressed frame of the chunk's block lies in the plaintext of its pack.
-    pub fn frame(&self) -> Range<u64> {
+    pub(crate) fn frame(&self) -> Range<u64> {
         let start = u64::from(self.block_offset);
         start..start + u64::from(self.frame_len)
     }
 
     /// The chunk's share of its block's compressed frame, in bytes.
-    pub fn stored_share(&self) -> u64 {
+    pub(crate) fn stored_share(&self) -> u64 {
         u64::from(self.frame_len) * u64::from(self.len) / u64::from(self.raw_len.max(1))
     }
 
     /// Combines the rows; `None` if they contradict each other or exceed a limit.
-    pub fn join(pack: &PackRow, block: &BlockRow, chunk: &ChunkRow) -> Option<Self> {
+    pub(crate) fn join(pack: &PackRow, block: &BlockRow, chunk: &ChunkRow) -> Option<Self> {
         let end = chunk.offset.checked_add(chunk.len)?;
         let fits = end <= block.raw_len
             && block.raw_len as usize <= limits::BLOCK_MAX_BYTES
@@ -210,7 +210,7 @@ impl ChunkLocation {
 }
 
 /// The key of a chunk id in the filters: its first eight bytes.
-pub fn filter_key(id: &[u8; 32]) -> u64 {
+pub(crate) fn filter_key(id: &[u8; 32]) -> u64 {
     u64::from_be_bytes([id[0], id[1], id[2], id[3], id[4], id[5], id[6], id[7]])
 }
 

@@ -20,32 +20,32 @@ use crate::index::trust::{PUBLISHER_BYTES, Publisher, SegmentOrigin};
 use crate::sys::file::open_own;
 
 /// First bytes of a run; the last byte is the version.
-pub const MAGIC: &[u8; 8] = b"LBRUN\0\0\x03";
+pub(crate) const MAGIC: &[u8; 8] = b"LBRUN\0\0\x03";
 /// Bytes of the header: magic, four counts (sources, packs, chunks, bytes of filters), checksum.
-pub const HEADER_BYTES: usize = 8 + 4 * 8 + 32;
+pub(crate) const HEADER_BYTES: usize = 8 + 4 * 8 + 32;
 /// Bytes of a source: the segment's name, and who published its packs.
-pub const SOURCE_BYTES: usize = 16 + PUBLISHER_BYTES;
+pub(crate) const SOURCE_BYTES: usize = 16 + PUBLISHER_BYTES;
 /// Bytes of a pack: its row, and the number of the source that describes it.
-pub const PACK_BYTES: usize = PACK_ROW_BYTES + 4;
+const PACK_BYTES: usize = PACK_ROW_BYTES + 4;
 /// Rows that are read and verified together.
-pub const GROUP_ROWS: usize = 64;
+pub(crate) const GROUP_ROWS: usize = 64;
 /// Bytes of a group's entry: the first eight bytes of its first id, and the checksum of its rows.
-pub const GROUP_BYTES: usize = 16;
+const GROUP_BYTES: usize = 16;
 /// Maximum chunks per filter.
-pub const PART_CHUNKS: usize = 1 << 20;
+pub(crate) const PART_CHUNKS: usize = 1 << 20;
 /// Bytes of a part's entry: offset of its filter 8, length 8, descriptor 32.
-pub const PART_BYTES: usize = 48;
+const PART_BYTES: usize = 48;
 /// Bytes reserved for a filter's descriptor.
-pub const DESCRIPTOR_BYTES: usize = 32;
+pub(crate) const DESCRIPTOR_BYTES: usize = 32;
 /// Source number of packs that no segment describes; their rows came from their own directories.
-pub const NO_SOURCE: u32 = u32::MAX;
+pub(crate) const NO_SOURCE: u32 = u32::MAX;
 
 /// The file of a run was changed or truncated, or cannot be read any more.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BrokenRun;
 
 /// Where a run is stored.
-pub enum IndexRunStorage {
+pub(crate) enum IndexRunStorage {
     File(File, PathBuf),
     /// In memory, if the cache directory cannot be used.
     Memory(Vec<u8>),
@@ -100,7 +100,7 @@ impl IndexRun {
     }
 
     /// Reads and verifies everything but the rows.
-    pub fn load(storage: IndexRunStorage) -> Option<Self> {
+    pub(crate) fn load(storage: IndexRunStorage) -> Option<Self> {
         let mut head = [0; HEADER_BYTES];
         storage.read(0, &mut head).ok()?;
         let (counts, sum) = head.split_at(HEADER_BYTES - 32);
@@ -148,7 +148,7 @@ impl IndexRun {
     }
 
     /// The run's file, if it has one.
-    pub fn path(&self) -> Option<&Path> {
+    pub(crate) fn path(&self) -> Option<&Path> {
         match &self.storage {
             IndexRunStorage::File(_, path) => Some(path),
             IndexRunStorage::Memory(_) => None,
@@ -156,17 +156,17 @@ impl IndexRun {
     }
 
     /// The publisher of the pack in row `pack`, if a segment describes it.
-    pub fn publisher_of(&self, pack: u32) -> Option<&Publisher> {
+    fn publisher_of(&self, pack: u32) -> Option<&Publisher> {
         let source = self.packs.get(pack as usize)?.1;
         self.sources.get(source as usize).map(|origin| &origin.publisher)
     }
 
-    pub fn rows(&self) -> IndexRowIter<'_> {
+    pub(crate) fn rows(&self) -> IndexRowIter<'_> {
         IndexRowIter { run: self, group: 0, read: Vec::new(), at: 0 }
     }
 
     /// The chunk's location; `None` if the row is inconsistent.
-    pub fn location(&self, row: &IndexRow) -> Option<ChunkLocation> {
+    pub(crate) fn location(&self, row: &IndexRow) -> Option<ChunkLocation> {
         row.location(&self.packs.get(row.pack as usize)?.0)
     }
 
@@ -180,7 +180,7 @@ impl IndexRun {
     }
 
     /// Like [`IndexRun::find`], but also passes the row number and the pack's publisher to `accept`.
-    pub fn find_row(
+    pub(crate) fn find_row(
         &self,
         id: &ChunkId,
         accept: &mut dyn FnMut(usize, Option<&Publisher>, &ChunkLocation) -> bool,
@@ -240,7 +240,7 @@ impl IndexRun {
     }
 }
 
-pub fn group_checksum(rows: &[u8]) -> u64 {
+pub(crate) fn group_checksum(rows: &[u8]) -> u64 {
     checksum(CrcAlgorithm::Crc64Nvme, rows)
 }
 
@@ -262,7 +262,7 @@ fn decode_part(entry: &[u8], first: u64, filter_bytes: usize) -> Option<FilterPa
     Some(FilterPartition { first, filter: start..end, descriptor: entry[16..].try_into().ok()? })
 }
 
-pub struct IndexRowIter<'r> {
+pub(crate) struct IndexRowIter<'r> {
     run: &'r IndexRun,
     group: usize,
     read: Vec<u8>,

@@ -46,7 +46,7 @@ pub struct KeepFilter<'a> {
 
 impl MergeSource<'_> {
     /// The segments that this source was built from.
-    pub fn origins(&self) -> &[SegmentOrigin] {
+    pub(crate) fn origins(&self) -> &[SegmentOrigin] {
         match self {
             MergeSource::Rows(origins, ..) => origins,
             MergeSource::Run(run) => &run.sources,
@@ -75,7 +75,7 @@ impl MergeSource<'_> {
 }
 
 /// Merges `sources` into one run in `directory`, and opens it.
-pub fn write_run(
+pub(crate) fn write_run(
     directory: &Path,
     sources: &[MergeSource<'_>],
     keep: &KeepFilter<'_>,

@@ -23,7 +23,7 @@ const MAGIC: &[u8; 8] = b"LBSEG\0\0\x01";
 const SIGNATURE_BYTES: usize = 64;
 /// The zstd level for segments. Ids are incompressible, and the rest compresses well at any level.
 const LEVEL: i32 = 1;
-pub const SIGN_CONTEXT: &str = "segment";
+pub(crate) const SIGN_CONTEXT: &str = "segment";
 
 /// The publisher of a segment, and its place in the publisher's sequence.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -88,7 +88,7 @@ pub enum SegmentError {
 
 impl<C> SegmentHeader<C> {
     /// The header of a session's first segment, with no optional fields set.
-    pub fn first(session: SnapshotId, host: &str, certificate: C) -> Self {
+    pub(crate) fn first(session: SnapshotId, host: &str, certificate: C) -> Self {
         Self {
             session,
             host: host.to_owned(),
@@ -125,7 +125,7 @@ impl SegmentRows {
     }
 
     /// Adds the rows of another segment.
-    pub fn append(&mut self, other: SegmentRows) {
+    pub(crate) fn append(&mut self, other: SegmentRows) {
         let (packs, blocks) = (self.packs.len() as u32, self.blocks.len() as u32);
         self.packs.extend(other.packs);
         self.blocks.extend(other.blocks.into_iter().map(|row| BlockRow { pack: row.pack + packs, ..row }));
@@ -133,7 +133,7 @@ impl SegmentRows {
     }
 
     /// The location of the chunk `id`, once the chunks are sorted.
-    pub fn find(&self, id: &ChunkId) -> Option<ChunkLocation> {
+    pub(crate) fn find(&self, id: &ChunkId) -> Option<ChunkLocation> {
         let chunk = &self.chunks[self.chunks.binary_search_by_key(id, |chunk| chunk.id).ok()?];
         let block = self.blocks.get(chunk.block as usize)?;
         ChunkLocation::join(self.packs.get(block.pack as usize)?, block, chunk)
@@ -240,22 +240,22 @@ fn decode_rows(packs: &[u8], blocks: &[u8], chunks: &[u8]) -> Result<SegmentRows
 }
 
 /// A name for a segment of `session`. It ends like the session's id, and so like all snapshots of its host.
-pub fn new_name(session: &SnapshotId) -> SegmentName {
+pub(crate) fn new_name(session: &SnapshotId) -> SegmentName {
     let mut name = session.0;
     name[..12].copy_from_slice(&random_bytes::<12>());
     SegmentName(name)
 }
 
 /// Whether the name suggests that the host of `snapshot` has written the segment.
-pub fn is_of_host(name: &SegmentName, snapshot: &SnapshotId) -> bool {
+pub(crate) fn is_of_host(name: &SegmentName, snapshot: &SnapshotId) -> bool {
     name.0[12..] == snapshot.0[12..]
 }
 
-pub fn segment_key(name: &SegmentName) -> String {
+pub(crate) fn segment_key(name: &SegmentName) -> String {
     format!("{}{name}", ObjectKind::Segment.prefix())
 }
 
 /// Parses an object key; `None` if it is not a segment's.
-pub fn segment_name(key: &str) -> Option<SegmentName> {
+pub(crate) fn segment_name(key: &str) -> Option<SegmentName> {
     SegmentName::parse(key.strip_prefix(ObjectKind::Segment.prefix())?)
 }

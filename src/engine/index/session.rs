@@ -12,7 +12,7 @@ const SHARDS: usize = 64;
 
 /// Claimed chunks that are not in a run yet.
 #[derive(Debug)]
-pub struct SessionChunks {
+pub(crate) struct SessionChunks {
     shards: Vec<Mutex<HashSet<ChunkId>>>,
 }
 
@@ -24,16 +24,16 @@ impl Default for SessionChunks {
 
 impl SessionChunks {
     /// Claims `id`; returns true if the caller is the first and must store it.
-    pub fn claim(&self, id: &ChunkId) -> bool {
+    pub(crate) fn claim(&self, id: &ChunkId) -> bool {
         self.shard(id).insert(*id)
     }
 
-    pub fn contains(&self, id: &ChunkId) -> bool {
+    pub(crate) fn contains(&self, id: &ChunkId) -> bool {
         self.shard(id).contains(id)
     }
 
     /// Forgets `ids` once they are in a run.
-    pub fn release<'a>(&self, ids: impl IntoIterator<Item = &'a ChunkId>) {
+    pub(crate) fn release<'a>(&self, ids: impl IntoIterator<Item = &'a ChunkId>) {
         for id in ids {
             self.shard(id).remove(id);
         }

@@ -11,7 +11,7 @@ use crate::index::trust::{Publisher, PublisherTrust, SegmentOrigin};
 
 /// The runs, and the state of their packs.
 #[derive(Debug, Default)]
-pub struct IndexState {
+pub(crate) struct IndexState {
     /// The runs; the newest come last.
     pub runs: Vec<Arc<IndexRun>>,
     /// The segments in the repository.
@@ -30,7 +30,7 @@ pub struct IndexState {
 
 /// The best location of a chunk.
 #[derive(Clone, Copy, Debug)]
-pub struct BestLocation {
+pub(crate) struct BestLocation {
     pub location: ChunkLocation,
     /// True if segments disagree about the length of the chunk: only reading it shows which is right.
     pub is_disputed: bool,
@@ -38,7 +38,7 @@ pub struct BestLocation {
 
 impl IndexState {
     /// Offers each usable location of `id` to `accept` until it returns true; fails on a broken run.
-    pub fn look_up(
+    pub(crate) fn look_up(
         &self,
         id: &ChunkId,
         accept: &mut dyn FnMut(Option<&Publisher>, &ChunkLocation) -> bool,
@@ -61,7 +61,7 @@ impl IndexState {
     }
 
     /// The best location of chunk `id` of this kind, preferring intact packs to suspect ones.
-    pub fn find(&self, kind: ChunkKind, id: &ChunkId) -> Result<Option<BestLocation>, Arc<IndexRun>> {
+    pub(crate) fn find(&self, kind: ChunkKind, id: &ChunkId) -> Result<Option<BestLocation>, Arc<IndexRun>> {
         let mut best: Option<(bool, BestLocation)> = None;
         self.look_up(id, &mut |_, location| {
             if location.kind != kind {
@@ -81,7 +81,7 @@ impl IndexState {
     }
 
     /// An intact pack that every host can find, and in which a trusted publisher lists `id`.
-    pub fn trusted_pack_of(&self, id: &ChunkId) -> Result<Option<PackName>, Arc<IndexRun>> {
+    pub(crate) fn trusted_pack_of(&self, id: &ChunkId) -> Result<Option<PackName>, Arc<IndexRun>> {
         let mut last = None;
         let is_found = self.look_up(id, &mut |publisher, location| {
             last = Some(location.pack);
@@ -90,17 +90,17 @@ impl IndexState {
         Ok(last.filter(|_| is_found))
     }
 
-    pub fn is_good(&self, pack: &PackName) -> bool {
+    pub(crate) fn is_good(&self, pack: &PackName) -> bool {
         !self.suspect.contains(pack) && !self.undescribed.contains(pack)
     }
 
     /// Packs that a segment in the repository describes.
-    pub fn described(&self) -> HashSet<PackName> {
+    pub(crate) fn described(&self) -> HashSet<PackName> {
         self.described_by(|_| true)
     }
 
     /// Packs described by a segment that is in the repository and satisfies `fits`.
-    pub fn described_by(&self, fits: impl Fn(&SegmentOrigin) -> bool) -> HashSet<PackName> {
+    pub(crate) fn described_by(&self, fits: impl Fn(&SegmentOrigin) -> bool) -> HashSet<PackName> {
         let mut described = HashSet::new();
         for run in &self.runs {
             let sources = run.sources.iter();
@@ -113,7 +113,7 @@ impl IndexState {
     }
 
     /// Finds the packs that no segment describes.
-    pub fn find_undescribed(&mut self) {
+    pub(crate) fn find_undescribed(&mut self) {
         let described = self.described();
         let names = self.runs.iter().flat_map(|run| &run.packs).map(|(pack, _)| pack.name);
         self.undescribed = names.filter(|name| !described.contains(name)).collect();
@@ -121,7 +121,7 @@ impl IndexState {
 }
 
 /// Opens the usable runs of the cache, and removes the others.
-pub fn cached_runs(directory: &Path, present: &HashSet<SegmentName>) -> Vec<Arc<IndexRun>> {
+pub(crate) fn cached_runs(directory: &Path, present: &HashSet<SegmentName>) -> Vec<Arc<IndexRun>> {
     let mut found: Vec<(usize, IndexRun)> = Vec::new();
     let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
     for path in entries.map(|entry| entry.path()).filter(|path| path.extension() == Some("run".as_ref())) {

@@ -8,7 +8,7 @@ use std::collections::HashSet;
 
 use crate::base::ids::SegmentName;
 
-pub const PUBLISHER_BYTES: usize = 48;
+pub(crate) const PUBLISHER_BYTES: usize = 48;
 
 /// The key that published packs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -23,11 +23,11 @@ pub struct TrustGroup([u8; 16]);
 
 impl TrustGroup {
     /// The group of a key that no other key relies on.
-    pub const ALONE: TrustGroup = TrustGroup([0; 16]);
+    pub(crate) const ALONE: TrustGroup = TrustGroup([0; 16]);
     /// The group of restorer keys, which every key relies on.
-    pub const ALL: TrustGroup = TrustGroup([0xff; 16]);
+    pub(crate) const ALL: TrustGroup = TrustGroup([0xff; 16]);
 
-    pub fn of_group(name: &str) -> Self {
+    pub(crate) fn of_group(name: &str) -> Self {
         let mut group = [0; 16];
         group.copy_from_slice(&blake3::hash(name.as_bytes()).as_bytes()[..16]);
         Self(group)
@@ -35,7 +35,7 @@ impl TrustGroup {
 }
 
 impl Publisher {
-    pub fn encode(&self) -> [u8; PUBLISHER_BYTES] {
+    pub(crate) fn encode(&self) -> [u8; PUBLISHER_BYTES] {
         let mut bytes = [0; PUBLISHER_BYTES];
         let (key, group) = bytes.split_at_mut(32);
         key.copy_from_slice(&self.key);
@@ -44,7 +44,7 @@ impl Publisher {
     }
 
     /// Decodes the output of [`Publisher::encode`]; `None` if the length is wrong.
-    pub fn decode(bytes: &[u8]) -> Option<Self> {
+    pub(crate) fn decode(bytes: &[u8]) -> Option<Self> {
         let (key, group) = bytes.split_first_chunk::<32>()?;
         Some(Self { key: *key, trust_group: TrustGroup(group.try_into().ok()?) })
     }
@@ -59,40 +59,40 @@ pub struct SegmentOrigin {
 
 /// The publishers that one key relies on.
 #[derive(Clone, Debug, Default)]
-pub struct PublisherTrust {
+pub(crate) struct PublisherTrust {
     own: Publisher,
     revoked: HashSet<[u8; 32]>,
 }
 
 impl PublisherTrust {
     /// The initial trust settings for the key `own`, with nothing revoked.
-    pub fn of(own: Publisher) -> Self {
+    pub(crate) fn of(own: Publisher) -> Self {
         Self { own, revoked: HashSet::new() }
     }
 
-    pub fn own(&self) -> Publisher {
+    pub(crate) fn own(&self) -> Publisher {
         self.own
     }
 
     /// Stops trusting `keys`.
-    pub fn revoke(&mut self, keys: impl IntoIterator<Item = [u8; 32]>) {
+    pub(crate) fn revoke(&mut self, keys: impl IntoIterator<Item = [u8; 32]>) {
         self.revoked.extend(keys);
     }
 
     /// True if `publisher` is trusted when it claims that a chunk is stored.
-    pub fn trusts(&self, publisher: &Publisher) -> bool {
+    pub(crate) fn trusts(&self, publisher: &Publisher) -> bool {
         let is_trusted = publisher.key == self.own.key
             || publisher.trust_group == TrustGroup::ALL
             || (publisher.trust_group == self.own.trust_group && publisher.trust_group != TrustGroup::ALONE);
         is_trusted && !self.has_revoked(publisher)
     }
 
-    pub fn has_revoked(&self, publisher: &Publisher) -> bool {
+    pub(crate) fn has_revoked(&self, publisher: &Publisher) -> bool {
         self.revoked.contains(&publisher.key)
     }
 
     /// True if everybody can rely on `publisher`.
-    pub fn is_trusted_by_all(&self, publisher: &Publisher) -> bool {
+    pub(crate) fn is_trusted_by_all(&self, publisher: &Publisher) -> bool {
         publisher.trust_group == TrustGroup::ALL && !self.has_revoked(publisher)
     }
 }

@@ -3,22 +3,22 @@
 use std::sync::{Condvar, Mutex, PoisonError};
 
 /// A shared pool of bytes. A request larger than the pool waits for the whole pool.
-pub struct MemoryPool {
+pub(crate) struct MemoryPool {
     free_bytes: Mutex<u64>,
     freed: Condvar,
     total_bytes: u64,
 }
 
 /// A reservation, released when dropped.
-pub struct Reservation<'a>(&'a MemoryPool, u64);
+pub(crate) struct Reservation<'a>(&'a MemoryPool, u64);
 
 impl MemoryPool {
-    pub fn new(all: u64) -> Self {
+    pub(crate) fn new(all: u64) -> Self {
         Self { free_bytes: Mutex::new(all), freed: Condvar::new(), total_bytes: all }
     }
 
     /// Waits until `bytes` are free, and reserves them.
-    pub fn reserve(&self, bytes: u64) -> Reservation<'_> {
+    pub(crate) fn reserve(&self, bytes: u64) -> Reservation<'_> {
         let bytes = bytes.min(self.total_bytes);
         let mut left = self.free_bytes.lock().unwrap_or_else(PoisonError::into_inner);
         while *left < bytes {

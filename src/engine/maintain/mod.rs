@@ -3,12 +3,12 @@
 //!
 //! `check` describes damage by its consequences: the affected snapshots and files, and what to do about it.
 
-pub mod budget;
+mod budget;
 pub mod check;
 pub mod collect;
 pub mod lock;
 pub mod needs;
-pub mod pairs;
+mod pairs;
 pub mod recover;
 pub mod repair;
 pub mod replicas;

@@ -49,7 +49,7 @@ impl ObjectNeeds {
         Self { by_key: keys.iter().map(|key| (key.clone(), by_name(key))).collect(), permit: None }
     }
 
-    pub fn of(&self, key: &str) -> ObjectNeed {
+    pub(crate) fn of(&self, key: &str) -> ObjectNeed {
         self.by_key.get(key).copied().unwrap_or(ObjectNeed::Unknown)
     }
 
@@ -85,7 +85,7 @@ fn by_name(key: &str) -> ObjectNeed {
 }
 
 /// False if no state of the repository can make the object `key` needed.
-pub fn may_be_needed(key: &str) -> bool {
+pub(crate) fn may_be_needed(key: &str) -> bool {
     matches!(by_name(key), ObjectNeed::Needed | ObjectNeed::Unknown)
 }
 
@@ -131,7 +131,7 @@ pub fn classify_now(
 
 /// Like [`ObjectNeeds::without_key`], and also classifies the key slots among `keys`, which must be readable through
 /// `client`.
-pub fn classify_slots(
+pub(crate) fn classify_slots(
     client: &Client,
     config: &Config,
     keys: &BTreeSet<String>,
@@ -146,7 +146,7 @@ pub fn classify_slots(
 
 /// Classifies `keys`, which must be readable through `repository`. If it is a view of all versions in a bucket,
 /// `merged` has the segments that others have replaced. Reads every tree if there are packs or segments among the keys.
-pub fn classify(
+pub(crate) fn classify(
     repository: &Repository,
     kept: &RetainedSet,
     keys: &BTreeSet<String>,

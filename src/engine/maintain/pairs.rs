@@ -25,7 +25,7 @@ const READERS: usize = 16;
 
 /// The state of an object and its spare copy.
 #[derive(Debug)]
-pub enum PairState {
+pub(crate) enum PairState {
     Intact,
     /// One of the two is intact, and the other can be written from it.
     Repairable(SparePairState),
@@ -42,7 +42,7 @@ pub enum PairState {
 
 /// The consequence of losing both copies of an object.
 #[derive(Debug, PartialEq, Eq)]
-pub enum PairLoss {
+pub(crate) enum PairLoss {
     /// The config, which can be rebuilt from an unlocked key.
     Config,
     /// A decision, which may have undone a `forget`.
@@ -58,7 +58,7 @@ pub enum PairLoss {
 }
 
 /// The state of every object among `listed`, a listing of the whole repository, that should have a copy.
-pub fn inspect(
+pub(crate) fn inspect(
     repository: &Repository,
     listed: &[ObjectMeta],
 ) -> Result<Vec<(ObjectKey, PairState)>, DecisionError> {

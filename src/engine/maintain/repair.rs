@@ -189,7 +189,7 @@ fn salvage_chunks(
             Ok(_) => intact.push((id, place)),
             Err(error) if error.kind() == ErrorKind::Damage => drop(lost.insert(place.pack)),
             Err(ReadError::Fetch { source, .. }) if source.is_denied_or_cold() => {
-                drop(lost.insert(place.pack))
+                lost.insert(place.pack);
             }
             Err(error) => return Err(CollectError::Repack(error)),
         }

@@ -12,7 +12,7 @@
 pub mod groups;
 pub mod interval;
 mod machines;
-pub mod order;
+mod order;
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -28,9 +28,9 @@ use crate::text::zone::Zone;
 const NEWEST_KEPT: usize = 3;
 const PROTECTED: &str = "protected";
 /// One run may always forget this many snapshots, even if that exceeds the percentage limit.
-pub const FORGET_MIN: usize = 10;
+const FORGET_MIN: usize = 10;
 /// Default limit on the percentage of snapshots forgotten in one run.
-pub const FORGET_SHARE_PERCENT: f64 = 25.0;
+const FORGET_SHARE_PERCENT: f64 = 25.0;
 /// How long the limit holds a snapshot back before it goes ahead of newer ones.
 const HELD_BACK_SECONDS: i64 = 30 * 86_400;
 /// How many of those go ahead in one run, oldest first. Few, because a stolen key can forge any date, and so
@@ -51,7 +51,7 @@ pub enum RetentionPeriod {
 }
 
 impl RetentionPeriod {
-    pub fn as_str(self) -> &'static str {
+    fn as_str(self) -> &'static str {
         match self {
             RetentionPeriod::Hour => "hour",
             RetentionPeriod::Day => "day",
@@ -153,7 +153,7 @@ pub struct RetentionDecision {
 
 /// Applies `policy` to the snapshots of one job on one host, given oldest first; the result is in the same
 /// order. An empty policy forgets nothing.
-pub fn evaluate(
+fn evaluate(
     policy: &RetentionPolicy,
     snapshots: &[RetentionCandidate],
     protected: &HashSet<SnapshotId>,

@@ -27,7 +27,7 @@ use crate::store::{ObjectMeta, sidecar};
 
 /// The variants with bytes hold the verified object.
 #[derive(Debug)]
-pub enum SidecarState {
+pub(crate) enum SidecarState {
     Intact,
     /// It has no sidecar, or less parity than the setting asks for.
     Unprotected(Bytes),
@@ -46,13 +46,13 @@ pub enum SidecarState {
 
 /// The sizes of an object and its sidecar, according to a listing.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct SidecarSizes {
+pub(crate) struct SidecarSizes {
     pub object: Option<u64>,
     pub sidecar: Option<u64>,
 }
 
 /// The objects of all kinds that can have a sidecar, including those of which only the sidecar is left.
-pub fn inventory(listed: &[ObjectMeta]) -> BTreeMap<ObjectKey, SidecarSizes> {
+pub(crate) fn inventory(listed: &[ObjectMeta]) -> BTreeMap<ObjectKey, SidecarSizes> {
     let mut all: BTreeMap<ObjectKey, SidecarSizes> = BTreeMap::new();
     for meta in listed {
         if let Some(object) = sidecar::object_of(&meta.key) {
@@ -64,14 +64,14 @@ pub fn inventory(listed: &[ObjectMeta]) -> BTreeMap<ObjectKey, SidecarSizes> {
     all
 }
 
-pub struct SidecarInspector<'a> {
+pub(crate) struct SidecarInspector<'a> {
     indexed: &'a IndexedRepository,
     /// Segments may disagree about a pack.
     rows: HashMap<PackName, Vec<PackRow>>,
 }
 
 impl<'a> SidecarInspector<'a> {
-    pub fn new(indexed: &'a IndexedRepository) -> Self {
+    pub(crate) fn new(indexed: &'a IndexedRepository) -> Self {
         let mut rows: HashMap<PackName, Vec<PackRow>> = HashMap::new();
         indexed.index().packs().into_iter().for_each(|row| rows.entry(row.name).or_default().push(row));
         Self { indexed, rows }
@@ -100,13 +100,18 @@ impl<'a> SidecarInspector<'a> {
     }
 
     /// Whether `key` has no sidecar, or too small a one. The packs `going` are about to be deleted, and need none.
-    pub fn is_unprotected(&self, key: &ObjectKey, sizes: SidecarSizes, going: &HashSet<PackName>) -> bool {
+    pub(crate) fn is_unprotected(
+        &self,
+        key: &ObjectKey,
+        sizes: SidecarSizes,
+        going: &HashSet<PackName>,
+    ) -> bool {
         sizes.object.and_then(|size| self.layout(key, size)).map(ShardLayout::file_bytes) > sizes.sidecar
             && pack_name(key.as_str()).is_none_or(|name| !going.contains(&name))
     }
 
     /// Reads the object `key` and its sidecar.
-    pub fn inspect(&self, key: &ObjectKey) -> Result<SidecarState, StoreError> {
+    pub(crate) fn inspect(&self, key: &ObjectKey) -> Result<SidecarState, StoreError> {
         // Bytes may have been damaged in transit.
         let mut refetches = if self.client().is_remote() { REFETCHES_MAX } else { 1 };
         loop {

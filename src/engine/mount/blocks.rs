@@ -1,7 +1,7 @@
 //! The cache of decompressed blocks of file contents. A block enters it when somebody begins to fetch it, so
 //! that it is fetched once, whoever needs it meanwhile.
 
-pub mod read_ahead;
+pub(crate) mod read_ahead;
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
@@ -33,7 +33,7 @@ fn key_of(location: &ChunkLocation) -> BlockKey {
 }
 
 #[derive(Default)]
-pub struct CachedBlock {
+pub(crate) struct CachedBlock {
     data: OnceLock<Result<Bytes, Arc<ReadError>>>,
     /// Chunks that have matched their ids, with offset and length.
     verified: Mutex<Vec<(ChunkId, u32, u32)>>,
@@ -41,7 +41,7 @@ pub struct CachedBlock {
 }
 
 /// The obligation to fetch a block. If it is dropped first, waiting readers fetch their chunks themselves.
-pub struct FetchClaim {
+pub(crate) struct FetchClaim {
     blocks: Arc<MountBlockCache>,
     block: Arc<CachedBlock>,
     location: ChunkLocation,
@@ -58,9 +58,9 @@ impl Drop for FetchClaim {
 }
 
 /// Blocks that are fetched with one request.
-pub type ClaimedSpan = Vec<(ChunkLocation, FetchClaim)>;
+pub(crate) type ClaimedSpan = Vec<(ChunkLocation, FetchClaim)>;
 
-pub struct MountBlockCache {
+pub(crate) struct MountBlockCache {
     source: Arc<ReloadingRepository>,
     cache: Mutex<Lru<BlockKey, Arc<CachedBlock>>>,
     limit_bytes: u64,
@@ -69,7 +69,7 @@ pub struct MountBlockCache {
 }
 
 impl MountBlockCache {
-    pub fn new(source: Arc<ReloadingRepository>) -> Self {
+    pub(crate) fn new(source: Arc<ReloadingRepository>) -> Self {
         let most = if source.current().is_remote() { REMOTE_CACHE_BYTES } else { LOCAL_CACHE_BYTES };
         // Blocks in flight can take the same amount again.
         let limit_bytes = most.min(MemoryBudget::current().limit_bytes() / 4);
@@ -83,7 +83,11 @@ impl MountBlockCache {
 
     /// Returns the block at the given location. If it is neither cached nor being fetched, it is added to `claims`, and
     /// the caller must fetch it.
-    pub fn claim(self: &Arc<Self>, location: &ChunkLocation, claims: &mut ClaimedSpan) -> Arc<CachedBlock> {
+    pub(crate) fn claim(
+        self: &Arc<Self>,
+        location: &ChunkLocation,
+        claims: &mut ClaimedSpan,
+    ) -> Arc<CachedBlock> {
         let mut cache = lock(&self.cache);
         if let Some(block) = cache.get(&key_of(location)) {
             return block;
@@ -99,7 +103,7 @@ impl MountBlockCache {
     }
 
     /// Waits for `block`, and returns the chunk `id` in it, verified.
-    pub fn chunk(
+    pub(crate) fn chunk(
         &self,
         repository: &IndexedRepository,
         block: &CachedBlock,
@@ -132,7 +136,7 @@ impl MountBlockCache {
 }
 
 /// Fetches the blocks of `span`, and wakes those who wait for them.
-pub fn fetch(repository: &IndexedRepository, span: &ClaimedSpan) {
+pub(crate) fn fetch(repository: &IndexedRepository, span: &ClaimedSpan) {
     let read = repository.read_span(span).map_err(Arc::new);
     for (number, (_, claim)) in span.iter().enumerate() {
         claim

@@ -28,7 +28,7 @@ const KEPT_MIN_BYTES: u64 = 16 << 10;
 /// several at once, in any order.
 const NEAR_BYTES: u64 = 4 << 20;
 
-pub struct MountedFile {
+pub(crate) struct MountedFile {
     pub entry: TreeEntry,
     extents: Extents,
     /// The generation of the index that `extents` are from.
@@ -37,7 +37,7 @@ pub struct MountedFile {
     read_to: AtomicU64,
 }
 
-pub struct MountFileReader {
+pub(crate) struct MountFileReader {
     source: Arc<ReloadingRepository>,
     trees: Arc<MountTreeCache>,
     blocks: Arc<MountBlockCache>,
@@ -48,14 +48,14 @@ pub struct MountFileReader {
 }
 
 impl MountFileReader {
-    pub fn new(source: Arc<ReloadingRepository>, trees: Arc<MountTreeCache>) -> Self {
+    pub(crate) fn new(source: Arc<ReloadingRepository>, trees: Arc<MountTreeCache>) -> Self {
         let blocks = Arc::new(MountBlockCache::new(Arc::clone(&source)));
         let (ahead, cache) = (ReadAheadPool::start(&blocks, &trees), Mutex::new(Lru::new(CACHE_BYTES)));
         Self { source, trees, blocks, read_ahead: ahead, cache, opening_large: Mutex::default() }
     }
 
     /// The file at `index` in `dir`.
-    pub fn open(&self, dir: &MountedDir, index: u32) -> Result<Arc<MountedFile>, ReadFailure> {
+    pub(crate) fn open(&self, dir: &MountedDir, index: u32) -> Result<Arc<MountedFile>, ReadFailure> {
         self.source.read(|repository| self.open_in(repository, dir, index))
     }
 
@@ -89,7 +89,7 @@ impl MountFileReader {
     }
 
     /// The bytes in `range` of the file at `index` in `dir`; fewer only at its end.
-    pub fn read(
+    pub(crate) fn read(
         &self,
         dir: &Arc<MountedDir>,
         index: u32,

@@ -40,14 +40,14 @@ const READ_AHEAD_KIB: &str = "1024";
 const DOT_ENTRIES: u64 = 2;
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-pub struct FuseSession {
+pub(crate) struct FuseSession {
     point: PathBuf,
     unmounter: SessionUnmounter,
     ended: Receiver<io::Result<()>>,
 }
 
 impl FuseSession {
-    pub fn open(view: Arc<MountView>, point: &Path, allows_others: bool) -> SysResult<Self> {
+    pub(crate) fn open(view: Arc<MountView>, point: &Path, allows_others: bool) -> SysResult<Self> {
         // The message may be a line of fusermount3's.
         let failed =
             |error: io::Error| SysError::at("mount at", point, io::Error::other(error.to_string().trim()));
@@ -74,7 +74,7 @@ impl FuseSession {
         Ok(Self { point: real, unmounter, ended })
     }
 
-    pub fn serve(&mut self, interrupt: &Interrupt) -> SysResult<()> {
+    pub(crate) fn serve(&mut self, interrupt: &Interrupt) -> SysResult<()> {
         while !interrupt.is_set() {
             let ended = match self.ended.recv_timeout(POLL_INTERVAL) {
                 Err(RecvTimeoutError::Timeout) => continue,

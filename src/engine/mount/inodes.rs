@@ -8,21 +8,21 @@
 use std::collections::HashMap;
 
 /// The number of the mount point.
-pub const ROOT: u64 = 1;
+const ROOT: u64 = 1;
 
 /// Uniquely identifies an inode.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct InodeKey {
+pub(crate) struct InodeKey {
     /// The number that it gets unless that is taken.
     pub number: u64,
     check: u64,
 }
 
 impl InodeKey {
-    pub const ROOT: Self = Self { number: ROOT, check: 0 };
+    pub(crate) const ROOT: Self = Self { number: ROOT, check: 0 };
 
     /// The key of the child `name`.
-    pub fn child(self, name: &[u8]) -> Self {
+    pub(crate) fn child(self, name: &[u8]) -> Self {
         let mut hasher = blake3::Hasher::new();
         hasher.update(&self.number.to_le_bytes()).update(&self.check.to_le_bytes()).update(name);
         let hash = hasher.finalize();
@@ -32,12 +32,12 @@ impl InodeKey {
     }
 
     /// The key at `index` in the sequence of keys that begins with this one.
-    pub fn plus(self, index: u32) -> Self {
+    pub(crate) fn plus(self, index: u32) -> Self {
         Self { number: self.number + u64::from(index), check: self.check ^ u64::from(index) }
     }
 }
 
-pub struct InodeTable<N>(HashMap<u64, InodeSlot<N>>);
+pub(crate) struct InodeTable<N>(HashMap<u64, InodeSlot<N>>);
 
 struct InodeSlot<N> {
     node: N,
@@ -47,16 +47,16 @@ struct InodeSlot<N> {
 }
 
 impl<N: Clone> InodeTable<N> {
-    pub fn new(root: N) -> Self {
+    pub(crate) fn new(root: N) -> Self {
         Self(HashMap::from([(ROOT, InodeSlot { node: root, check: 0, lookups: 1 })]))
     }
 
-    pub fn get(&self, number: u64) -> Option<N> {
+    pub(crate) fn get(&self, number: u64) -> Option<N> {
         self.0.get(&number).map(|slot| slot.node.clone())
     }
 
     /// The number for `key`, which the kernel is about to be given. `node` is kept if the key is new.
-    pub fn acquire(&mut self, key: InodeKey, node: N) -> u64 {
+    pub(crate) fn acquire(&mut self, key: InodeKey, node: N) -> u64 {
         let mut number = key.number;
         while self.0.get(&number).is_some_and(|slot| slot.check != key.check) {
             number += 1;
@@ -65,7 +65,7 @@ impl<N: Clone> InodeTable<N> {
         number
     }
 
-    pub fn forget(&mut self, number: u64, lookups: u64) {
+    pub(crate) fn forget(&mut self, number: u64, lookups: u64) {
         let Some(slot) = self.0.get_mut(&number).filter(|_| number != ROOT) else { return };
         slot.lookups = slot.lookups.saturating_sub(lookups);
         if slot.lookups == 0 {

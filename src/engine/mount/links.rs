@@ -21,20 +21,20 @@ const FILES_MAX: usize = 3 << 20;
 /// And beyond this many directories: a few forged trees that share each other can hold any number.
 const DIRECTORIES_MAX: usize = 1 << 24;
 /// The link count reported for a hard-linked file until the real one is known.
-pub const UNKNOWN_LINK_COUNT: u32 = 2;
+pub(crate) const UNKNOWN_LINK_COUNT: u32 = 2;
 
-pub struct LinkCounter {
+pub(crate) struct LinkCounter {
     source: Arc<ReloadingRepository>,
     counting: BackgroundTask,
 }
 
 impl LinkCounter {
-    pub fn new(source: Arc<ReloadingRepository>) -> Self {
+    pub(crate) fn new(source: Arc<ReloadingRepository>) -> Self {
         Self { source, counting: BackgroundTask::default() }
     }
 
     /// How many names `entry` has below `top`; `None` while they are not counted yet.
-    pub fn of(&self, top: &Arc<MountRoot>, entry: &TreeEntry) -> Option<u32> {
+    pub(crate) fn of(&self, top: &Arc<MountRoot>, entry: &TreeEntry) -> Option<u32> {
         let Some(identity) = identity(entry) else { return Some(1) };
         if top.links.get().is_none() {
             let (source, top) = (Arc::clone(&self.source), Arc::clone(top));

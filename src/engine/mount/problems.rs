@@ -14,7 +14,7 @@ use crate::sys::parallel::lock;
 /// Maximum number of problems that are reported.
 const REPORTED_MAX: usize = 1000;
 
-pub struct ProblemReporter {
+pub(crate) struct ProblemReporter {
     repository: Repository,
     state: Mutex<ReportedProblems>,
 }
@@ -27,16 +27,16 @@ struct ReportedProblems {
 }
 
 impl ProblemReporter {
-    pub fn new(repository: Repository) -> Self {
+    pub(crate) fn new(repository: Repository) -> Self {
         Self { repository, state: Mutex::default() }
     }
 
-    pub fn worst(&self) -> Option<ErrorKind> {
+    pub(crate) fn worst(&self) -> Option<ErrorKind> {
         lock(&self.state).worst
     }
 
     /// Reports that `path` of `snapshot` cannot be read.
-    pub fn report_unreadable(&self, snapshot: SnapshotId, path: Vec<u8>, error: &ReadFailure) {
+    pub(crate) fn report_unreadable(&self, snapshot: SnapshotId, path: Vec<u8>, error: &ReadFailure) {
         let is_new =
             !lock(&self.state).reported.contains(&(snapshot, path.clone(), error.kind.exit_status()));
         if error.kind == ErrorKind::Interrupted || !is_new {
@@ -50,7 +50,7 @@ impl ProblemReporter {
     }
 
     /// Reports that somebody has read `path`, which the snapshot has only in part.
-    pub fn report_incomplete(&self, snapshot: SnapshotId, path: Vec<u8>, fault: &str) {
+    pub(crate) fn report_incomplete(&self, snapshot: SnapshotId, path: Vec<u8>, fault: &str) {
         self.report(snapshot, path, ErrorKind::Partial, &format!("is incomplete in the snapshot: {fault}"));
     }
 

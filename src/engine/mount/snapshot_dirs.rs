@@ -25,19 +25,19 @@ use crate::sys::clock::SystemClock;
 use crate::sys::parallel::lock;
 use crate::text::format;
 
-pub const LATEST: &str = "latest";
+pub(crate) const LATEST: &str = "latest";
 /// The directory of snapshots that were made without a job.
 const NO_JOB: &str = "no-job";
 const NAME_MAX_BYTES: usize = 240;
 /// The shortest time between two listings of a remote store.
 const REMOTE_REFRESH_INTERVAL: Duration = Duration::from_secs(3);
 /// How long a listing waits for the store.
-pub const REFRESH_TIMEOUT: Duration = Duration::from_secs(3);
+pub(crate) const REFRESH_TIMEOUT: Duration = Duration::from_secs(3);
 /// The same for `latest`, where nothing would show that the answer is outdated.
-pub const LATEST_REFRESH_TIMEOUT: Duration = Duration::from_secs(30);
+pub(crate) const LATEST_REFRESH_TIMEOUT: Duration = Duration::from_secs(30);
 
 #[derive(Clone)]
-pub enum SnapshotDirEntry {
+pub(crate) enum SnapshotDirEntry {
     /// A directory of hosts, jobs or snapshots, by its path.
     Dir(String),
     /// A link, by its target.
@@ -46,7 +46,7 @@ pub enum SnapshotDirEntry {
 }
 
 #[derive(Default)]
-pub struct SnapshotDir {
+pub(crate) struct SnapshotDir {
     /// The time of the newest snapshot below it.
     pub time: Timestamp,
     pub items: BTreeMap<String, (SnapshotDirEntry, Timestamp)>,
@@ -57,12 +57,12 @@ pub struct SnapshotDir {
 }
 
 impl SnapshotDir {
-    pub fn listed(&self) -> impl Iterator<Item = (&String, &(SnapshotDirEntry, Timestamp))> {
+    pub(crate) fn listed(&self) -> impl Iterator<Item = (&String, &(SnapshotDirEntry, Timestamp))> {
         self.items.iter().filter(|(name, _)| !self.unlisted.contains(*name))
     }
 }
 
-pub struct SnapshotDirs {
+pub(crate) struct SnapshotDirs {
     listing: Arc<SnapshotDirsState>,
     refresh_task: BackgroundTask,
 }
@@ -75,7 +75,10 @@ struct SnapshotDirsState {
 }
 
 impl SnapshotDirs {
-    pub fn open(source: Arc<ReloadingRepository>, filter: SnapshotFilter) -> Result<Self, ReadFailure> {
+    pub(crate) fn open(
+        source: Arc<ReloadingRepository>,
+        filter: SnapshotFilter,
+    ) -> Result<Self, ReadFailure> {
         let repository = source.repository().clone();
         let hosts: BTreeSet<String> =
             filter.hosts.iter().map(|host| name::strip_machine_suffix(host).to_owned()).collect();
@@ -96,12 +99,12 @@ impl SnapshotDirs {
     }
 
     /// The directory `path` as it was last seen; empty if it is gone. The top has the empty path.
-    pub fn get(&self, path: &str) -> Arc<SnapshotDir> {
+    pub(crate) fn get(&self, path: &str) -> Arc<SnapshotDir> {
         lock(&self.listing.dirs).get(path).cloned().unwrap_or_default()
     }
 
     /// Reads the directory `path` if it is not loaded yet, however long that takes. Returns false if that has failed.
-    pub fn load(&self, path: &str) -> bool {
+    pub(crate) fn load(&self, path: &str) -> bool {
         let Some(wanted) = self.get(path).to_load.clone() else { return true };
         self.listing.watch.extend_selection(wanted);
         let warn = |error: &ReadFailure| {
@@ -111,7 +114,7 @@ impl SnapshotDirs {
     }
 
     /// Looks for new and forgotten snapshots.
-    pub fn refresh(&self, timeout: Duration) {
+    pub(crate) fn refresh(&self, timeout: Duration) {
         let listing = Arc::clone(&self.listing);
         let pause =
             if listing.repository.client().is_remote() { REMOTE_REFRESH_INTERVAL } else { Duration::ZERO };

@@ -27,7 +27,7 @@ const OVERHEAD_BYTES: usize = 256;
 const SMALL_CHUNKS_MAX: usize = 16;
 
 /// The entries of one directory.
-pub struct CachedTree {
+pub(crate) struct CachedTree {
     text: Vec<u8>,
     lines: Vec<Range<usize>>,
 }
@@ -48,11 +48,11 @@ impl CachedTree {
         Ok(Self { text, lines })
     }
 
-    pub fn get(&self, index: u32) -> Option<TreeEntry> {
+    pub(crate) fn get(&self, index: u32) -> Option<TreeEntry> {
         self.decode(self.lines.get(index as usize)?)
     }
 
-    pub fn find(&self, name: &[u8]) -> Option<(u32, TreeEntry)> {
+    pub(crate) fn find(&self, name: &[u8]) -> Option<(u32, TreeEntry)> {
         let is_before = |line: &Range<usize>| self.decode(line).is_some_and(|entry| *entry.name < *name);
         let index = u32::try_from(self.lines.partition_point(is_before)).ok()?;
         self.get(index).filter(|entry| entry.name == name).map(|entry| (index, entry))
@@ -65,7 +65,7 @@ impl CachedTree {
 }
 
 /// What is mounted of one snapshot.
-pub struct MountRoot {
+pub(crate) struct MountRoot {
     pub snapshot: SnapshotId,
     /// The directory that everything else is in.
     pub entry: TreeEntry,
@@ -80,7 +80,7 @@ enum DirContents {
     Lost,
 }
 
-pub struct MountedDir {
+pub(crate) struct MountedDir {
     pub top: Arc<MountRoot>,
     /// The directory that this one is in, and its index there.
     pub parent: Option<(Arc<MountedDir>, u32)>,
@@ -92,14 +92,14 @@ pub struct MountedDir {
 
 impl MountedDir {
     /// The top of a mounted snapshot, which is the directory `entry`.
-    pub fn top(snapshot: SnapshotId, key: InodeKey, entry: TreeEntry) -> Arc<Self> {
+    pub(crate) fn top(snapshot: SnapshotId, key: InodeKey, entry: TreeEntry) -> Arc<Self> {
         let contents = contents_of(&entry);
         let top = Arc::new(MountRoot { snapshot, entry, links: OnceLock::new() });
         Arc::new(Self { top, parent: None, first: key.child(b"/"), name: Vec::new(), contents })
     }
 
     /// A synthetic top directory that contains only `entry`.
-    pub fn with_single_entry(
+    pub(crate) fn with_single_entry(
         snapshot: SnapshotId,
         key: InodeKey,
         entry: &TreeEntry,
@@ -114,18 +114,18 @@ impl MountedDir {
     }
 
     /// The directory `entry`, which is at `index` in this one.
-    pub fn child(self: &Arc<Self>, index: u32, entry: &TreeEntry) -> Arc<Self> {
+    pub(crate) fn child(self: &Arc<Self>, index: u32, entry: &TreeEntry) -> Arc<Self> {
         let (top, parent, key) = (Arc::clone(&self.top), Some((Arc::clone(self), index)), self.key_of(index));
         let (name, contents) = (entry.name.clone(), contents_of(entry));
         Arc::new(Self { top, parent, first: key.child(b"/"), name, contents })
     }
 
-    pub fn key_of(&self, index: u32) -> InodeKey {
+    pub(crate) fn key_of(&self, index: u32) -> InodeKey {
         self.first.plus(index)
     }
 
     /// The path below the top; empty for the top itself.
-    pub fn path(&self) -> Vec<u8> {
+    pub(crate) fn path(&self) -> Vec<u8> {
         let upward =
             std::iter::successors(Some(self), |dir| dir.parent.as_ref().map(|(parent, _)| &**parent));
         let names: Vec<&[u8]> = upward.map(|dir| &dir.name[..]).collect();
@@ -141,22 +141,22 @@ fn contents_of(entry: &TreeEntry) -> DirContents {
 }
 
 /// The entry of a directory that no snapshot describes. It belongs to the user who mounted.
-pub fn synthetic_dir(mtime: Timestamp) -> TreeEntry {
+pub(crate) fn synthetic_dir(mtime: Timestamp) -> TreeEntry {
     TreeEntry::minimal(b"", EntryKind::Dir, 0o755, process::own_ids(), mtime)
 }
 
-pub struct MountTreeCache {
+pub(crate) struct MountTreeCache {
     source: Arc<ReloadingRepository>,
     cache: Mutex<Lru<[u8; 16], Arc<CachedTree>>>,
     reading_large: Mutex<()>,
 }
 
 impl MountTreeCache {
-    pub fn new(source: Arc<ReloadingRepository>) -> Self {
+    pub(crate) fn new(source: Arc<ReloadingRepository>) -> Self {
         Self { source, cache: Mutex::new(Lru::new(CACHE_BYTES)), reading_large: Mutex::default() }
     }
 
-    pub fn of(&self, dir: &MountedDir) -> Result<Arc<CachedTree>, ReadFailure> {
+    pub(crate) fn of(&self, dir: &MountedDir) -> Result<Arc<CachedTree>, ReadFailure> {
         let (list, key) = match &dir.contents {
             DirContents::Stored(list, key) => (list, key),
             DirContents::Synthetic(tree) => return Ok(Arc::clone(tree)),
@@ -183,7 +183,7 @@ impl MountTreeCache {
     }
 
     /// The entry at `index` in `dir`.
-    pub fn entry(&self, dir: &MountedDir, index: u32) -> Result<TreeEntry, ReadFailure> {
+    pub(crate) fn entry(&self, dir: &MountedDir, index: u32) -> Result<TreeEntry, ReadFailure> {
         let entry = self.of(dir)?.get(index);
         entry.ok_or_else(|| ReadFailure::new(ErrorKind::Failed, "its directory has no such entry"))
     }

@@ -23,7 +23,7 @@ use crate::sys::parallel::lock;
 
 /// Why a request failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ViewError {
+pub(crate) enum ViewError {
     NotFound,
     /// The inode is unknown, or of the wrong type for the request.
     Invalid,
@@ -31,10 +31,10 @@ pub enum ViewError {
     Unreadable,
 }
 
-pub type ViewResult<T> = Result<T, ViewError>;
+pub(crate) type ViewResult<T> = Result<T, ViewError>;
 
 /// All that is known of an inode.
-pub struct InodeInfo {
+pub(crate) struct InodeInfo {
     pub number: u64,
     pub entry: TreeEntry,
     pub links: u32,
@@ -52,7 +52,7 @@ enum MountNode {
     Leaf(Arc<MountedDir>, u32, bool),
 }
 
-pub struct MountView {
+pub(crate) struct MountView {
     source: Arc<ReloadingRepository>,
     /// `None` if one snapshot is mounted.
     snapshot_dirs: Option<SnapshotDirs>,
@@ -64,7 +64,10 @@ pub struct MountView {
 }
 
 impl MountView {
-    pub fn open(source: Arc<ReloadingRepository>, contents: MountContents) -> Result<Self, ReadFailure> {
+    pub(crate) fn open(
+        source: Arc<ReloadingRepository>,
+        contents: MountContents,
+    ) -> Result<Self, ReadFailure> {
         let trees = Arc::new(MountTreeCache::new(Arc::clone(&source)));
         let (dirs, root) = match contents {
             MountContents::All(filter) => (
@@ -97,16 +100,16 @@ impl MountView {
         })
     }
 
-    pub fn outcome(&self) -> MountOutcome {
+    pub(crate) fn outcome(&self) -> MountOutcome {
         MountOutcome { worst_problem: self.problems.worst(), repository: self.source.current() }
     }
 
-    pub fn forget(&self, number: u64, lookups: u64) {
+    pub(crate) fn forget(&self, number: u64, lookups: u64) {
         lock(&self.inodes).forget(number, lookups);
     }
 
     /// Finds `name` in the directory `parent`. The inode is kept until it is forgotten.
-    pub fn look_up(&self, parent: u64, name: &[u8]) -> ViewResult<InodeInfo> {
+    pub(crate) fn look_up(&self, parent: u64, name: &[u8]) -> ViewResult<InodeInfo> {
         match (self.node(parent)?, &self.snapshot_dirs) {
             (MountNode::Dir(dir), _) => {
                 let (index, entry) = self.tree(&dir)?.find(name).ok_or(ViewError::NotFound)?;
@@ -129,7 +132,7 @@ impl MountView {
     }
 
     /// Fetches the directory `number`, however long that takes. Call it before [`Self::list`].
-    pub fn load(&self, number: u64) -> ViewResult<()> {
+    pub(crate) fn load(&self, number: u64) -> ViewResult<()> {
         match (self.node(number)?, &self.snapshot_dirs) {
             (MountNode::Dir(dir), _) => self.tree(&dir).map(drop),
             (MountNode::SnapshotDir(path), Some(dirs)) if !path.is_empty() && !dirs.load(&path) => {
@@ -142,7 +145,7 @@ impl MountView {
     /// Passes the entries of the directory `number` that come after the position `after` to `take`, with
     /// their positions, until it returns false. The first position is 1. Inodes that are taken count as
     /// looked up.
-    pub fn list(
+    pub(crate) fn list(
         &self,
         number: u64,
         after: u64,
@@ -190,7 +193,7 @@ impl MountView {
         Ok(())
     }
 
-    pub fn info(&self, number: u64) -> ViewResult<InodeInfo> {
+    pub(crate) fn info(&self, number: u64) -> ViewResult<InodeInfo> {
         let entry = self.entry(number)?;
         Ok(match self.node(number)? {
             MountNode::Leaf(dir, ..) | MountNode::Dir(dir) => self.info_in(&dir, number, entry),
@@ -200,7 +203,7 @@ impl MountView {
         })
     }
 
-    pub fn entry(&self, number: u64) -> ViewResult<TreeEntry> {
+    pub(crate) fn entry(&self, number: u64) -> ViewResult<TreeEntry> {
         let at = |dir: &MountedDir, index: u32| self.tree(dir)?.get(index).ok_or(ViewError::Invalid);
         match self.node(number)? {
             MountNode::Leaf(dir, index, _) => at(&dir, index),
@@ -216,7 +219,7 @@ impl MountView {
     }
 
     /// Names and values. Three of the four requests that `cp -a` causes for a small file ask for them.
-    pub fn xattrs(&self, number: u64) -> ViewResult<Vec<(Vec<u8>, Vec<u8>)>> {
+    pub(crate) fn xattrs(&self, number: u64) -> ViewResult<Vec<(Vec<u8>, Vec<u8>)>> {
         match self.node(number)? {
             MountNode::Leaf(.., false) => Ok(Vec::new()),
             _ => Ok(self.entry(number)?.xattrs),
@@ -224,7 +227,7 @@ impl MountView {
     }
 
     /// The bytes in `range` of the file `number`; fewer only at its end.
-    pub fn read(&self, number: u64, range: Range<u64>) -> ViewResult<Bytes> {
+    pub(crate) fn read(&self, number: u64, range: Range<u64>) -> ViewResult<Bytes> {
         let MountNode::Leaf(dir, index, _) = self.node(number)? else { return Err(ViewError::Invalid) };
         let (file, bytes) =
             self.files.read(&dir, index, range).map_err(|why| self.report_unreadable(&dir, index, &why))?;
@@ -235,7 +238,7 @@ impl MountView {
     }
 
     /// The offset of the first hole, or else the first data, at or after `offset`. The end counts as a hole.
-    pub fn seek(&self, number: u64, offset: u64, wants_hole: bool) -> ViewResult<Option<u64>> {
+    pub(crate) fn seek(&self, number: u64, offset: u64, wants_hole: bool) -> ViewResult<Option<u64>> {
         let MountNode::Leaf(dir, index, _) = self.node(number)? else { return Err(ViewError::Invalid) };
         let file = self.files.open(&dir, index).map_err(|why| self.report_unreadable(&dir, index, &why))?;
         let (holes, size) = (holes_of(&file.entry), file.entry.size);
@@ -309,7 +312,7 @@ impl MountView {
 }
 
 /// The holes that a reader may skip. Holes that stand for lost data are not reported, because reading them fails.
-pub fn holes_of(entry: &TreeEntry) -> &[(u64, u64)] {
+pub(crate) fn holes_of(entry: &TreeEntry) -> &[(u64, u64)] {
     if entry.has_lost_contents() { &[] } else { &entry.holes }
 }
 

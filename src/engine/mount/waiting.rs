@@ -10,15 +10,15 @@ use crate::sys::parallel::lock;
 use crate::sys::process;
 
 /// Each reply with the thread that waits for it, by the number of its request.
-pub struct WaitingReplies<R>(Mutex<HashMap<u64, (u32, R)>>);
+pub(crate) struct WaitingReplies<R>(Mutex<HashMap<u64, (u32, R)>>);
 
 impl<R> WaitingReplies<R> {
-    pub fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Self(Mutex::default())
     }
 
     /// Keeps `reply` during `work`, and returns it unless it was cancelled.
-    pub fn hold_during<T>(
+    pub(crate) fn hold_during<T>(
         &self,
         (request, reader): (u64, u32),
         reply: R,
@@ -30,7 +30,7 @@ impl<R> WaitingReplies<R> {
     }
 
     /// Cancels the reply to `request`, if its reader is being killed.
-    pub fn take_if_killed(&self, request: u64) -> Option<R> {
+    pub(crate) fn take_if_killed(&self, request: u64) -> Option<R> {
         let reader = lock(&self.0).get(&request)?.0;
         process::is_being_killed(reader).then(|| self.take(request))?
     }

@@ -13,14 +13,14 @@ use crate::compress::{CompressError, Compressor, Decompressor, raw};
 
 /// A chunk's id, length and checksum, kept until its block is verified.
 #[derive(Clone, Copy, Debug)]
-pub struct ChecksummedChunk {
+pub(crate) struct ChecksummedChunk {
     pub id: ChunkId,
     pub len: u32,
     checksum: u64,
 }
 
 impl ChecksummedChunk {
-    pub fn of(plain: &[u8], id_of: impl FnOnce(&[u8]) -> ChunkId) -> Self {
+    pub(crate) fn of(plain: &[u8], id_of: impl FnOnce(&[u8]) -> ChunkId) -> Self {
         let sum = XxHash3_64::oneshot(plain);
         let id = id_of(plain);
         let words = id.0.as_chunks().0.iter().map(|word| u64::from_le_bytes(*word));
@@ -32,30 +32,30 @@ impl ChecksummedChunk {
     }
 
     /// Fails unless the chunk still has the `id` that it had when it was read.
-    pub fn expect_id(self, id: &ChunkId) -> Result<Self, CompressError> {
+    pub(crate) fn expect_id(self, id: &ChunkId) -> Result<Self, CompressError> {
         if self.id == *id { Ok(self) } else { Err(CompressError::Altered) }
     }
 }
 
 /// Compresses and verifies blocks; one per thread.
-pub struct BlockCompressor {
+pub(crate) struct BlockCompressor {
     compressor: Compressor,
     decompressor: Decompressor,
 }
 
 impl BlockCompressor {
-    pub fn new(level: i32) -> Result<Self, CompressError> {
+    pub(crate) fn new(level: i32) -> Result<Self, CompressError> {
         Ok(Self { compressor: Compressor::new(level)?, decompressor: Decompressor::new()? })
     }
 
     /// See [`Compressor::for_versions`].
-    pub fn for_versions() -> Result<Self, CompressError> {
+    pub(crate) fn for_versions() -> Result<Self, CompressError> {
         Ok(Self { compressor: Compressor::for_versions()?, decompressor: Decompressor::new()? })
     }
 
     /// Appends the block `plain` to `out` as one frame, and returns the rows of its `chunks`. The frame is
     /// decompressed over `plain`, which takes no further memory.
-    pub fn compress(
+    pub(crate) fn compress(
         &mut self,
         plain: &mut [u8],
         chunks: &[ChecksummedChunk],
@@ -67,7 +67,7 @@ impl BlockCompressor {
     }
 
     /// Like [`Self::compress`], but does not copy an incompressible block. The scratch buffer may be overwritten.
-    pub fn frame<'a>(
+    pub(crate) fn frame<'a>(
         &mut self,
         plain: &'a mut [u8],
         chunks: &[ChecksummedChunk],
@@ -93,7 +93,7 @@ impl BlockCompressor {
 }
 
 /// A block, ready to be sealed.
-pub struct BlockFrame<'a> {
+pub(crate) struct BlockFrame<'a> {
     /// The frame is the concatenation of these slices.
     pub parts: Vec<&'a [u8]>,
     /// Its chunks, in order.
@@ -101,7 +101,7 @@ pub struct BlockFrame<'a> {
 }
 
 impl BlockFrame<'_> {
-    pub fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         self.parts.iter().map(|part| part.len()).sum()
     }
 }

@@ -50,7 +50,7 @@ pub struct PackDirectory {
 
 impl PackDirectory {
     /// The length of a directory's frame, including its header.
-    pub fn encoded_len(blocks: usize, chunks: usize) -> usize {
+    pub(crate) fn encoded_len(blocks: usize, chunks: usize) -> usize {
         FRAME_HEADER_BYTES + HEADER_BYTES + blocks * BLOCK_BYTES + chunks * CHUNK_BYTES
     }
 

@@ -6,7 +6,7 @@ use crate::base::ids::PackName;
 
 /// The order is that in which copies of a chunk are preferred.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum PackGrouping {
+pub(crate) enum PackGrouping {
     /// Its groups of versions are large enough.
     Closed,
     /// Later versions may be added to its groups.
@@ -24,7 +24,7 @@ impl PackGrouping {
         }
     }
 
-    pub fn of(name: &PackName) -> Self {
+    pub(crate) fn of(name: &PackName) -> Self {
         [Self::Closed, Self::Open]
             .into_iter()
             .find(|one| name.0.ends_with(one.suffix()))
@@ -32,7 +32,7 @@ impl PackGrouping {
     }
 
     /// Encodes this grouping in the random `name`.
-    pub fn mark(self, mut name: PackName) -> PackName {
+    pub(crate) fn mark(self, mut name: PackName) -> PackName {
         name.0[16 - self.suffix().len()..].copy_from_slice(self.suffix());
         name
     }

@@ -19,18 +19,18 @@ pub fn padded_len(len: u64) -> u64 {
 }
 
 /// The zeros that [`pad_after`] puts between `len` bytes and a trailer.
-pub fn padding_bytes(len: u64, trailer_bytes: usize) -> u64 {
+pub(crate) fn padding_bytes(len: u64, trailer_bytes: usize) -> u64 {
     let least = len + (SKIPPABLE_HEADER_BYTES + trailer_bytes) as u64;
     padded_len(least) - least
 }
 
 /// Appends a skippable frame that ends in `trailer` and brings `plain` to a Padmé length.
-pub fn pad_with_trailer(plain: &mut Vec<u8>, trailer: &[u8]) {
+pub(crate) fn pad_with_trailer(plain: &mut Vec<u8>, trailer: &[u8]) {
     pad_after(plain.len() as u64, plain, trailer);
 }
 
 /// Like [`pad_with_trailer`], for a plaintext of `len` bytes of which `out` has only the end.
-pub fn pad_after(len: u64, out: &mut Vec<u8>, trailer: &[u8]) {
+pub(crate) fn pad_after(len: u64, out: &mut Vec<u8>, trailer: &[u8]) {
     let zeros = padding_bytes(len, trailer.len()) as usize;
     out.extend_from_slice(&PADDING_MAGIC.to_le_bytes());
     out.extend_from_slice(&((zeros + trailer.len()) as u32).to_le_bytes());

@@ -58,13 +58,16 @@ impl PackReader {
     }
 
     /// The ciphertext range that covers the plaintext range `plain`.
-    pub fn sealed_range<E: std::error::Error>(&self, plain: Range<u64>) -> Result<Range<u64>, PackError<E>> {
+    pub(crate) fn sealed_range<E: std::error::Error>(
+        &self,
+        plain: Range<u64>,
+    ) -> Result<Range<u64>, PackError<E>> {
         self.header.sealed_range(plain, self.sealed_len).map_err(PackError::Crypto)
     }
 
     /// Decrypts the range `plain`. From `start` on, `fetched` is exactly its [`PackReader::sealed_range`]. Decrypts in
     /// place unless the buffer is shared.
-    pub fn open_range<E: std::error::Error>(
+    pub(crate) fn open_range<E: std::error::Error>(
         &self,
         plain: Range<u64>,
         fetched: bytes::Bytes,
@@ -79,7 +82,7 @@ impl PackReader {
     }
 
     /// Fetches and decrypts one range of the plaintext.
-    pub fn read_range<E: std::error::Error>(
+    pub(crate) fn read_range<E: std::error::Error>(
         &self,
         plain: Range<u64>,
         fetch: &mut impl FnMut(Range<u64>) -> Result<bytes::Bytes, E>,
@@ -105,7 +108,7 @@ impl PackReader {
     }
 
     /// Fetches one block and decompresses it.
-    pub fn read_block<E: std::error::Error>(
+    pub(crate) fn read_block<E: std::error::Error>(
         &self,
         frame: Range<u64>,
         raw_len: u32,
@@ -173,7 +176,7 @@ pub fn is_meta_name(name: &PackName) -> bool {
     name.0[0] < 0x10
 }
 
-pub fn pack_name(key: &str) -> Option<PackName> {
+pub(crate) fn pack_name(key: &str) -> Option<PackName> {
     let (prefix, name) = key.strip_prefix(ObjectKind::Pack.prefix())?.split_once('/')?;
     if !name.starts_with(prefix) || prefix.len() != 2 {
         return None;

@@ -19,19 +19,19 @@ const PADDING_PARTS: u64 = 256;
 
 /// What is in a pack so far, without the frames themselves.
 #[derive(Debug)]
-pub struct PackLayout {
+pub(crate) struct PackLayout {
     directory: PackDirectory,
     frame_bytes: usize,
     chunk_count: usize,
 }
 
 impl PackLayout {
-    pub fn new(kind: ChunkKind) -> Self {
+    pub(crate) fn new(kind: ChunkKind) -> Self {
         Self { directory: PackDirectory { kind, blocks: Vec::new() }, frame_bytes: 0, chunk_count: 0 }
     }
 
     /// Adds a block: the length of its zstd frame, and its chunks in order.
-    pub fn push(&mut self, frame_len: usize, chunks: Vec<(ChunkId, u32)>) {
+    pub(crate) fn push(&mut self, frame_len: usize, chunks: Vec<(ChunkId, u32)>) {
         let raw_len = chunks.iter().map(|(_, len)| len).sum();
         // A pack is finished long before it reaches 4 GiB (see `is_full`), so offsets fit.
         let (offset, frame_len) = (self.frame_bytes as u32, frame_len as u32);
@@ -42,7 +42,7 @@ impl PackLayout {
 
     /// Whether a pack that aims for `target_bytes` should end here. Once it reaches three quarters of that size, or
     /// half the maximum number of chunks, it ends as soon as little padding is needed.
-    pub fn is_full(&self, target_bytes: usize) -> bool {
+    pub(crate) fn is_full(&self, target_bytes: usize) -> bool {
         let directory_bytes = PackDirectory::encoded_len(self.directory.blocks.len(), self.chunk_count);
         let bytes = self.frame_bytes + directory_bytes;
         let needs_little_padding =
@@ -54,12 +54,12 @@ impl PackLayout {
     }
 
     /// Total size of the frames added so far.
-    pub fn frame_bytes(&self) -> usize {
+    pub(crate) fn frame_bytes(&self) -> usize {
         self.frame_bytes
     }
 
     /// Appends what follows the frames to `out`: the directory, the padding and the trailer.
-    pub fn finish(self, out: &mut Vec<u8>) -> PackDirectory {
+    pub(crate) fn finish(self, out: &mut Vec<u8>) -> PackDirectory {
         let directory_offset = self.frame_bytes as u64;
         let directory_len = self.directory.encode(out);
         let trailer = PackTrailer { directory_offset, directory_len };
@@ -103,12 +103,8 @@ impl PackWriter {
     }
 
     /// See [`PackLayout::is_full`].
-    pub fn is_full(&self, target_bytes: usize) -> bool {
+    pub(crate) fn is_full(&self, target_bytes: usize) -> bool {
         self.contents.is_full(target_bytes)
-    }
-
-    pub fn is_empty(&self) -> bool {
-        self.contents.directory.blocks.is_empty()
     }
 
     /// Adds the directory and padding, and encrypts the pack for `recipient`.
@@ -120,12 +116,12 @@ impl PackWriter {
 }
 
 /// Room for a pack that aims for `target_bytes`, with its last block and its padding.
-pub fn capacity_for(target_bytes: usize) -> usize {
+pub(crate) fn capacity_for(target_bytes: usize) -> usize {
     target_bytes + target_bytes / 16 + 2 * limits::BLOCK_TARGET_BYTES
 }
 
 /// A random name. Its first digit distinguishes packs of trees from packs of contents (`META_PACK_DIGIT`).
-pub fn new_name(kind: ChunkKind) -> PackName {
+pub(crate) fn new_name(kind: ChunkKind) -> PackName {
     loop {
         let name = PackName(random_bytes());
         if is_meta_name(&name) == (kind == ChunkKind::Meta) {

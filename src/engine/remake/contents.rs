@@ -16,7 +16,7 @@ use crate::text::format;
 const CUT_BYTES: usize = 4 << 20;
 
 /// A file that is being transferred.
-pub struct FileTransfer {
+pub(crate) struct FileTransfer {
     entry: TreeEntry,
     is_rechunked: bool,
     ids: Vec<ChunkId>,
@@ -29,24 +29,24 @@ pub struct FileTransfer {
 }
 
 /// Why no part of a file can be kept.
-pub struct UnusableFile(pub String);
+pub(crate) struct UnusableFile(pub String);
 
 impl FileTransfer {
-    pub fn new(entry: TreeEntry, is_rechunked: bool) -> Self {
+    pub(crate) fn new(entry: TreeEntry, is_rechunked: bool) -> Self {
         Self { entry, is_rechunked, ids: Vec::new(), buffer: Vec::new(), position: 0, lost: Vec::new() }
     }
 
-    pub fn name(&self) -> &[u8] {
+    pub(crate) fn name(&self) -> &[u8] {
         &self.entry.name
     }
 
     /// True if any part could not be read from the source.
-    pub fn is_incomplete(&self) -> bool {
+    pub(crate) fn is_incomplete(&self) -> bool {
         !self.lost.is_empty()
     }
 
     /// Adds the next chunk.
-    pub fn push(&mut self, chunk: Bytes, sink: &mut ChunkSink<'_>) {
+    pub(crate) fn push(&mut self, chunk: Bytes, sink: &mut ChunkSink<'_>) {
         self.position += chunk.len() as u64;
         if !self.is_rechunked {
             self.ids.push(sink.put(ChunkKind::Data, chunk));
@@ -59,19 +59,19 @@ impl FileTransfer {
     }
 
     /// Adds the next chunk by id, when the target repository already has it.
-    pub fn push_known(&mut self, id: ChunkId, len: u32) {
+    pub(crate) fn push_known(&mut self, id: ChunkId, len: u32) {
         self.position += u64::from(len);
         self.ids.push(id);
     }
 
     /// Records that the next `len` bytes are lost.
-    pub fn push_lost(&mut self, len: u32) {
+    pub(crate) fn push_lost(&mut self, len: u32) {
         self.lost.push((self.position, u64::from(len)));
         self.position += u64::from(len);
     }
 
     /// The entry for the new tree.
-    pub fn finish(mut self, sink: &mut ChunkSink<'_>) -> Result<TreeEntry, UnusableFile> {
+    pub(crate) fn finish(mut self, sink: &mut ChunkSink<'_>) -> Result<TreeEntry, UnusableFile> {
         self.ids.extend(sink.cut(ChunkKind::Data, &mut self.buffer, true));
         let expected = self.entry.content_bytes();
         if self.position != expected {

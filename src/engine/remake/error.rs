@@ -40,7 +40,7 @@ pub enum RemakeError {
 
 impl RemakeError {
     /// True if a garbage collection has invalidated the new snapshot, which must then be created again.
-    pub fn is_invalidated(&self) -> bool {
+    pub(crate) fn is_invalidated(&self) -> bool {
         matches!(self, RemakeError::Write(error) if error.is_overtaken())
     }
 

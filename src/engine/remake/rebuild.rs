@@ -49,7 +49,7 @@ impl LostEntries {
     }
 
     /// The first loss at, below or above the attachment's directory `path`.
-    pub fn of_attachment(&self, path: &str) -> Option<&LostEntry> {
+    pub(crate) fn of_attachment(&self, path: &str) -> Option<&LostEntry> {
         let path = PathBuf::from(show(path.as_bytes()));
         self.attached
             .iter()
@@ -78,7 +78,7 @@ pub(super) struct TreeRebuilder<'b, 's> {
 }
 
 impl<'b, 's> TreeRebuilder<'b, 's> {
-    pub fn new(
+    pub(crate) fn new(
         source: &'b IndexedRepository,
         sink: &'b mut ChunkSink<'s>,
         monitor: &'b dyn Monitor,
@@ -89,11 +89,11 @@ impl<'b, 's> TreeRebuilder<'b, 's> {
     }
 
     /// The root's tree, and the losses; `None` if the walk did not reach its end.
-    pub fn finish(self) -> Option<(ChunkList, LostEntries)> {
+    pub(crate) fn finish(self) -> Option<(ChunkList, LostEntries)> {
         Some((self.root?, self.losses))
     }
 
-    pub fn apply(&mut self, output: StreamItem<CopyEvent>) -> Result<(), RemakeError> {
+    pub(crate) fn apply(&mut self, output: StreamItem<CopyEvent>) -> Result<(), RemakeError> {
         match output {
             StreamItem::Mark(mark) => self.mark(mark)?,
             StreamItem::Chunk(chunk) => {

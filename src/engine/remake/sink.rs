@@ -18,7 +18,7 @@ use crate::repo::tree::ChunkList;
 type ChunkBatch = Vec<(ChunkKind, ChunkId, Bytes)>;
 
 /// Receives the chunks of one snapshot.
-pub struct ChunkSink<'s> {
+pub(crate) struct ChunkSink<'s> {
     session: &'s RemakeSession<'s>,
     batch: ChunkBatch,
     batch_bytes: usize,
@@ -26,7 +26,7 @@ pub struct ChunkSink<'s> {
 }
 
 /// Runs `body` with a sink backed by `threads` workers. Everything is stored when this returns.
-pub fn with_sink<T>(
+pub(crate) fn with_sink<T>(
     session: &RemakeSession<'_>,
     threads: usize,
     body: impl FnOnce(&mut ChunkSink<'_>) -> Result<T, RemakeError>,
@@ -68,7 +68,7 @@ fn store(session: &RemakeSession<'_>, queue: &Receiver<ChunkBatch>) -> Result<()
 
 impl ChunkSink<'_> {
     /// Stores `plain` unless the repository has it; returns its id.
-    pub fn put(&mut self, kind: ChunkKind, plain: Bytes) -> ChunkId {
+    pub(crate) fn put(&mut self, kind: ChunkKind, plain: Bytes) -> ChunkId {
         let id = self.session.indexed.id_of(kind, &plain);
         if !self.session.storer.has(&id) {
             self.batch_bytes += plain.len();
@@ -88,7 +88,7 @@ impl ChunkSink<'_> {
 
     /// Stores the complete chunks at the start of `data` and drains them. If `ended`, stores the remainder
     /// too.
-    pub fn cut(&mut self, kind: ChunkKind, data: &mut Vec<u8>, ended: bool) -> Vec<ChunkId> {
+    pub(crate) fn cut(&mut self, kind: ChunkKind, data: &mut Vec<u8>, ended: bool) -> Vec<ChunkId> {
         let (mut ids, mut start) = (Vec::new(), 0);
         while let Some(len) = self.session.storer.chunker().first_len(&data[start..], ended) {
             ids.push(self.put(kind, Bytes::copy_from_slice(&data[start..start + len])));
@@ -99,7 +99,7 @@ impl ChunkSink<'_> {
     }
 
     /// Builds an entry's chunk list: inline if short, otherwise stored in meta chunks.
-    pub fn list(&mut self, ids: Vec<ChunkId>) -> ChunkList {
+    pub(crate) fn list(&mut self, ids: Vec<ChunkId>) -> ChunkList {
         if ids.len() <= limits::INLINE_CHUNKS_MAX {
             return ChunkList { ids, indirect: false };
         }
@@ -107,7 +107,7 @@ impl ChunkSink<'_> {
         ChunkList { ids: self.cut(ChunkKind::Meta, &mut bytes, true), indirect: true }
     }
 
-    pub fn tree(&mut self, mut tree: Vec<u8>) -> ChunkList {
+    pub(crate) fn tree(&mut self, mut tree: Vec<u8>) -> ChunkList {
         let ids = self.cut(ChunkKind::Meta, &mut tree, true);
         self.list(ids)
     }

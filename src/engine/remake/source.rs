@@ -18,7 +18,7 @@ use crate::repo::tree::lookup::show;
 use crate::repo::tree::{ChunkList, EntryKind, OmittedEntries, TreeEntry};
 
 /// One step of the walk. The chunks of a file follow its `File` event.
-pub enum CopyEvent {
+pub(crate) enum CopyEvent {
     /// A directory begins; the root has no entry.
     Enter(Option<TreeEntry>, OmittedEntries),
     /// An entry that has no contents, or whose contents the target already has.
@@ -36,12 +36,12 @@ pub enum CopyEvent {
 
 /// The trees of a snapshot and of its copy.
 #[derive(Clone, Debug)]
-pub struct CopyReference {
+pub(crate) struct CopyReference {
     pub source: ChunkList,
     pub copy: ChunkList,
 }
 
-pub struct CopyWalker<'w> {
+pub(crate) struct CopyWalker<'w> {
     pub reading: &'w BrowseContext<'w>,
     pub session: &'w RemakeSession<'w>,
     pub reuse: Reuse<'w>,
@@ -49,7 +49,7 @@ pub struct CopyWalker<'w> {
 
 /// The parts of a snapshot that the new one can refer to without reading them.
 #[derive(Clone, Copy)]
-pub enum Reuse<'w> {
+pub(crate) enum Reuse<'w> {
     /// The repositories use different chunk ids.
     Nothing,
     /// The chunks that the target has.
@@ -79,7 +79,7 @@ impl CopyFrame {
 
 impl CopyWalker<'_> {
     /// Passes everything below `root` to `feeder`.
-    pub fn run(
+    pub(crate) fn run(
         &self,
         feeder: &mut ChunkFeeder<'_, CopyEvent>,
         root: &ChunkList,
@@ -192,7 +192,7 @@ impl CopyWalker<'_> {
 }
 
 /// The length of a chunk of contents; `None` if it is lost.
-pub fn readable_len(repository: &IndexedRepository, id: &ChunkId) -> Result<Option<u32>, ReadError> {
+pub(crate) fn readable_len(repository: &IndexedRepository, id: &ChunkId) -> Result<Option<u32>, ReadError> {
     let len = repository.locate(ChunkKind::Data, id).and_then(|place| {
         if repository.index().is_suspect(&place.pack) {
             repository.read_chunk(ChunkKind::Data, id)?;

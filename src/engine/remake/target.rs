@@ -21,7 +21,7 @@ use crate::repo::snapshot::session::{WriteSession, retry_until_valid};
 use crate::repo::status::protections;
 use crate::repo::validity::decisions::{Decisions, decide};
 
-pub struct RemakeTarget<'a> {
+pub(crate) struct RemakeTarget<'a> {
     repository: Repository,
     context: &'a RemakeContext<'a>,
     opened: Option<EpochIndex>,
@@ -38,7 +38,7 @@ struct EpochIndex {
 }
 
 /// The index and the writer for a new snapshot.
-pub struct RemakeSession<'t> {
+pub(crate) struct RemakeSession<'t> {
     pub indexed: &'t IndexedRepository,
     pub storer: &'t PackUploader<'t>,
     /// True if no pack is missing, so that everything that snapshots refer to exists.
@@ -48,12 +48,16 @@ pub struct RemakeSession<'t> {
 }
 
 impl<'a> RemakeTarget<'a> {
-    pub fn new(repository: Repository, context: &'a RemakeContext<'a>) -> Self {
+    pub(crate) fn new(repository: Repository, context: &'a RemakeContext<'a>) -> Self {
         Self { repository, context, opened: None, dates: None }
     }
 
     /// The `dating` of a snapshot made from `original` in `source`. Its new record will have a new date.
-    pub fn dating(&mut self, source: &Repository, original: &Snapshot) -> Result<DateClaims, RemakeError> {
+    pub(crate) fn dating(
+        &mut self,
+        source: &Repository,
+        original: &Snapshot,
+    ) -> Result<DateClaims, RemakeError> {
         let dates = match &mut self.dates {
             Some(dates) => dates,
             none => {
@@ -67,7 +71,7 @@ impl<'a> RemakeTarget<'a> {
 
     /// Commits the snapshot that `make` returns, if there is one, and returns it as it was stored. Its
     /// session determines its id, number and counts.
-    pub fn commit(
+    pub(crate) fn commit(
         &mut self,
         host: &str,
         mut make: impl FnMut(&RemakeSession<'_>) -> Result<Option<Snapshot>, RemakeError>,
@@ -118,7 +122,7 @@ impl<'a> RemakeTarget<'a> {
     }
 
     /// Forgets snapshots that new ones replace.
-    pub fn forget(&self, snapshots: Vec<SnapshotId>) -> Result<(), RemakeError> {
+    pub(crate) fn forget(&self, snapshots: Vec<SnapshotId>) -> Result<(), RemakeError> {
         if snapshots.is_empty() {
             return Ok(());
         }
@@ -129,7 +133,7 @@ impl<'a> RemakeTarget<'a> {
     }
 
     /// Gives a copy the same protection as its original.
-    pub fn protect(&self, snapshot: SnapshotId, until: Option<Timestamp>) -> Result<(), RemakeError> {
+    pub(crate) fn protect(&self, snapshot: SnapshotId, until: Option<Timestamp>) -> Result<(), RemakeError> {
         Ok(protections::protect(&self.repository, &[snapshot], until, self.context.clock.now())?)
     }
 

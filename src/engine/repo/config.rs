@@ -9,7 +9,7 @@ pub mod detect;
 pub mod disk;
 mod error;
 pub mod fingerprint;
-pub mod generations;
+pub(crate) mod generations;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -36,7 +36,7 @@ use crate::text::format;
 
 /// The format version that this release reads and writes.
 pub const FORMAT_VERSION: u32 = 1;
-pub const GENERATIONS_MAX: usize = 1000;
+pub(crate) const GENERATIONS_MAX: usize = 1000;
 const SIGN_CONTEXT: &str = "config";
 
 /// 32 public bytes, written in JSON as 64 hexadecimal digits.
@@ -85,7 +85,7 @@ pub struct PublicParams {
 
 impl PublicParams {
     /// The first difference between config and key slot. Only the config may have later generations.
-    pub fn first_mismatch(&self, slot: &PublicParams) -> Option<&'static str> {
+    pub(crate) fn first_mismatch(&self, slot: &PublicParams) -> Option<&'static str> {
         let known = self.generations.get(..slot.generations.len());
         match () {
             () if self.id != slot.id => Some("repository id"),
@@ -166,7 +166,7 @@ struct SignatureLine {
 
 impl Config {
     /// The object's bytes, signed by the root key.
-    pub fn encode(&self, root: &SigningKey) -> Vec<u8> {
+    pub(crate) fn encode(&self, root: &SigningKey) -> Vec<u8> {
         let body = ConfigJson {
             format: FORMAT_VERSION,
             created: self.created,
@@ -180,7 +180,7 @@ impl Config {
     }
 
     /// Reads and verifies the object's bytes; `location` is for messages.
-    pub fn decode(bytes: &[u8], location: &str) -> Result<Self, ConfigError> {
+    pub(crate) fn decode(bytes: &[u8], location: &str) -> Result<Self, ConfigError> {
         let damaged = |what: &'static str| ConfigError::Damaged { location: location.into(), what };
         let end = bytes.iter().position(|byte| *byte == b'\n').ok_or_else(|| damaged("it is cut short"))?;
         let (line, rest) = bytes.split_at(end + 1);
@@ -215,12 +215,12 @@ impl Config {
 
     /// True if the first release made the repository: see `early`. Every later `init` records this
     /// capability.
-    pub fn is_legacy(&self) -> bool {
+    pub(crate) fn is_legacy(&self) -> bool {
         !self.capabilities.contains_key(EXCLUSIVE_CREATE)
     }
 
     /// Records whether exactly one of several racing creates wins.
-    pub fn set_exclusive_create(&mut self, is_exclusive: bool) {
+    pub(crate) fn set_exclusive_create(&mut self, is_exclusive: bool) {
         self.capabilities.insert(EXCLUSIVE_CREATE.into(), is_exclusive.into());
     }
 
@@ -230,7 +230,7 @@ impl Config {
         LockPolicy::new(LockMode::parse(&lock.mode)?, Duration::from_secs(lock.seconds)).ok()
     }
 
-    pub fn set_lock_policy(&mut self, policy: LockPolicy) {
+    pub(crate) fn set_lock_policy(&mut self, policy: LockPolicy) {
         let lock = serde_json::json!({ "mode": policy.mode.as_str(), "seconds": policy.duration.as_secs() });
         self.capabilities.insert(LOCK.into(), lock);
     }
@@ -297,7 +297,7 @@ impl Config {
     }
 
     /// Why `site` has no config to load: there never was one, it was deleted or lost, or it is not ours.
-    pub fn missing_config_error(client: &Client, site: StoreContents) -> ConfigError {
+    pub(crate) fn missing_config_error(client: &Client, site: StoreContents) -> ConfigError {
         let location = client.location();
         match (site, client.deleted_at(&config_key())) {
             (StoreContents::Foreign(program), _) => ConfigError::Foreign { location, program },
@@ -317,7 +317,7 @@ impl Config {
     }
 
     /// Writes the config of a new repository. The repository exists from this point on.
-    pub fn create(&self, client: &Client, root: &SigningKey) -> Result<(), ConfigError> {
+    pub(crate) fn create(&self, client: &Client, root: &SigningKey) -> Result<(), ConfigError> {
         match spare::create(client, &config_key(), Bytes::from(self.encode(root))) {
             Ok(()) => Ok(()),
             Err(StoreError::AlreadyExists { .. }) => Err(ConfigError::Exists { location: client.location() }),
@@ -326,7 +326,7 @@ impl Config {
     }
 
     /// The current generation, for everything encrypted from now on.
-    pub fn current(&self) -> &KeyGeneration {
+    pub(crate) fn current(&self) -> &KeyGeneration {
         // Never empty: decoding checks `is_valid`, and `Keyring::create` makes the first generation.
         self.public.generations.last().expect("a config has a generation")
     }

@@ -65,7 +65,7 @@ pub fn create(
 }
 
 /// Recreates a lost config from the keys of `repository`. Needs a restorer's key.
-pub fn rebuild_config(repository: &Repository) -> Result<(), OpenError> {
+pub(crate) fn rebuild_config(repository: &Repository) -> Result<(), OpenError> {
     let (client, keyring) = (repository.client(), repository.keyring());
     let root = keyring.root("writing the config").map_err(|error| OpenError::Slot(error.into()))?;
     let mut config = repository.config().clone();

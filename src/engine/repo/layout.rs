@@ -4,12 +4,12 @@ use crate::base::limits;
 use crate::store::kind::ObjectKind;
 
 pub const CONFIG_KEY: &str = ObjectKind::Config.prefix();
-pub const KEYS_PREFIX: &str = ObjectKind::Slot.prefix();
-pub const DECISIONS_PREFIX: &str = ObjectKind::Decision.prefix();
+pub(crate) const KEYS_PREFIX: &str = ObjectKind::Slot.prefix();
+pub(crate) const DECISIONS_PREFIX: &str = ObjectKind::Decision.prefix();
 /// Notes about hosts; see `repo::hosts::notes`.
-pub const HOSTS_PREFIX: &str = ObjectKind::HostNote.prefix();
+pub(crate) const HOSTS_PREFIX: &str = ObjectKind::HostNote.prefix();
 /// Objects that `repair` has replaced; see `repo::objects::quarantine`.
-pub const QUARANTINE_PREFIX: &str = ObjectKind::Aside.prefix();
+pub(crate) const QUARANTINE_PREFIX: &str = ObjectKind::Aside.prefix();
 
 /// Sanitises a host name for use in an object key: invalid characters become `_`.
 pub fn host_for_key(name: &str) -> String {

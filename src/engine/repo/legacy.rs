@@ -29,22 +29,22 @@ use crate::store::kind::ObjectKind;
 
 /// Legacy writers read this record after they have announced their session, and stop if they cannot read a list that it
 /// names.
-pub const BARRIER_KEY: &str = "gc/state";
+const BARRIER_KEY: &str = "gc/state";
 /// The list that the barrier names, and that does not exist. Legacy writers print its name.
 const BARRIER_LIST: &str = "gc/a-newer-lifeboat-has-pruned-this-repository--upgrade-this-host";
 
 /// True for the barrier, and for what legacy writers left on stores without conditional writes.
-pub fn is_known(key: &str) -> bool {
+pub(crate) fn is_known(key: &str) -> bool {
     key == BARRIER_KEY || ObjectKind::of(key) == ObjectKind::EarlyClaim
 }
 
 /// The id of the session whose record a legacy writer stored as `key`.
-pub fn session_id(key: &str) -> Option<SnapshotId> {
+pub(crate) fn session_id(key: &str) -> Option<SnapshotId> {
     SnapshotId::parse(key.strip_prefix(SESSIONS_PREFIX)?)
 }
 
 /// Makes every backup of the first release fail from here on, if the repository may have such writers.
-pub fn block_legacy_writers(repository: &Repository) -> Result<(), StoreError> {
+pub(crate) fn block_legacy_writers(repository: &Repository) -> Result<(), StoreError> {
     let (client, keyring) = (repository.client(), repository.keyring());
     if !repository.config().is_legacy() && !keyring.is_legacy() {
         return Ok(());
@@ -64,7 +64,11 @@ pub fn block_legacy_writers(repository: &Repository) -> Result<(), StoreError> {
 }
 
 /// The certificate beside `slot`; `None` for a legacy slot, which has none.
-pub fn certificate(client: &Client, config: &Config, slot: &str) -> Result<Option<Certificate>, SlotError> {
+pub(crate) fn certificate(
+    client: &Client,
+    config: &Config,
+    slot: &str,
+) -> Result<Option<Certificate>, SlotError> {
     match stored_certificate(client, &config.public, slot)? {
         None if !config.is_legacy() => Err(missing_certificate(slot)),
         stored => Ok(stored),
@@ -72,7 +76,7 @@ pub fn certificate(client: &Client, config: &Config, slot: &str) -> Result<Optio
 }
 
 /// Stores a certificate with a recipient beside the legacy slot that a restorer's `keyring` comes from.
-pub fn certify_own_slot(client: &Client, keyring: &Keyring, config: &Config) -> Result<(), SlotError> {
+pub(crate) fn certify_own_slot(client: &Client, keyring: &Keyring, config: &Config) -> Result<(), SlotError> {
     let slot = keyring.origin();
     if !keyring.is_legacy() || stored_certificate(client, &config.public, slot)?.is_some() {
         return Ok(());

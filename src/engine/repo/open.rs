@@ -2,8 +2,8 @@
 //!
 //! Each stage is its own type, so a call that needs the index does not compile without one.
 
-pub mod cache;
-pub mod load_index;
+pub(crate) mod cache;
+pub(crate) mod load_index;
 pub mod pin;
 pub mod prefetch;
 pub mod stores;
@@ -176,7 +176,7 @@ impl Repository {
     }
 
     /// The repository's chunker, seeded by its dedup secret.
-    pub fn chunker(&self) -> Result<Chunker, ChunkerError> {
+    pub(crate) fn chunker(&self) -> Result<Chunker, ChunkerError> {
         let spec = &self.config.public.chunker;
         let number = |name: &str| spec.parameters.get(name).copied().unwrap_or(0);
         let params = ChunkerParams {
@@ -192,7 +192,7 @@ impl Repository {
         &self.paths.listener
     }
 
-    pub fn cache_dir(&self) -> PathBuf {
+    pub(crate) fn cache_dir(&self) -> PathBuf {
         let place = LocationPin::of(&self.paths.state, &self.client.location());
         self.paths.cache.join(format!("{}-{}{}", self.id(), place.short_hash(), self.config.disk().suffix()))
     }
@@ -203,7 +203,7 @@ impl Repository {
     }
 
     /// The [`Self::history_dir`] of each other disk that has been at this address.
-    pub fn other_history_dirs(&self) -> Vec<PathBuf> {
+    pub(crate) fn other_history_dirs(&self) -> Vec<PathBuf> {
         let start =
             format!("history-{}", LocationPin::of(&self.paths.state, &self.client.location()).short_hash());
         let entries = std::fs::read_dir(self.state_dir()).into_iter().flatten().flatten();
@@ -228,7 +228,7 @@ impl Repository {
     }
 
     /// This machine's identity, to be recorded in a snapshot taken at `now`.
-    pub fn machine(&self, now: Timestamp) -> Option<SnapshotMachine> {
+    pub(crate) fn machine(&self, now: Timestamp) -> Option<SnapshotMachine> {
         machines::this_machine(&self.paths.state, &self.state_dir(), now)
     }
 
@@ -237,7 +237,7 @@ impl Repository {
     }
 
     /// Fails if the repository was rolled back to before epoch `known`, which this machine has seen.
-    pub fn check_rollback(&self, known: u64, found: &Epoch) -> Result<(), EpochError> {
+    pub(crate) fn check_rollback(&self, known: u64, found: &Epoch) -> Result<(), EpochError> {
         // An undecided record is invisible while its replica is offline, which must not look like a rollback.
         if found.number >= known && epoch_store::is_undecided(&self.client, found) {
             return Ok(());
@@ -253,7 +253,7 @@ impl Repository {
     }
 
     /// The lengths of the packs' sidecars; none if they cannot be listed.
-    pub fn pack_sidecar_sizes(&self) -> HashMap<PackName, u64> {
+    pub(crate) fn pack_sidecar_sizes(&self) -> HashMap<PackName, u64> {
         let listed = self
             .client
             .list(&format!("{}{}", sidecar::PREFIX, ObjectKind::Pack.prefix()))

@@ -3,19 +3,19 @@
 //! Recent blocks are kept in memory, because chunks of the same block are usually needed together.
 
 mod cache;
-pub mod cold;
+mod cold;
 pub mod damage;
-pub mod extents;
+pub(crate) mod extents;
 mod headers;
 mod partial;
-pub mod presence;
+pub(crate) mod presence;
 mod read_ahead;
 mod reconstruct;
 pub mod repair_log;
 mod salvage;
 mod search;
 mod spans;
-pub mod verified;
+pub(crate) mod verified;
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -120,7 +120,7 @@ pub struct IndexedRepository {
 
 impl IndexedRepository {
     /// `damage` is the known damage from earlier checks.
-    pub fn new(repository: Repository, index: Index, damage: KnownDamage) -> Self {
+    pub(crate) fn new(repository: Repository, index: Index, damage: KnownDamage) -> Self {
         let key = |kind| repository.keyring().chunk_key(kind);
         let (data_key, meta_key) = (key(ChunkKind::Data), key(ChunkKind::Meta));
         let (headers, blocks) = (HeaderCache::new(), Mutex::default());
@@ -159,7 +159,7 @@ impl IndexedRepository {
     }
 
     /// Records that the block at `offset` of `pack` is damaged in all copies.
-    pub fn record_damage(&self, pack: PackName, offset: u32) {
+    pub(crate) fn record_damage(&self, pack: PackName, offset: u32) {
         self.damaged_blocks.lock().unwrap_or_else(PoisonError::into_inner).insert((pack, offset));
     }
 
@@ -178,7 +178,7 @@ impl IndexedRepository {
         (known != self.damage).then_some(known)
     }
 
-    pub fn identities(&self, kind: ChunkKind) -> Result<&[Identity], KeyError> {
+    pub(crate) fn identities(&self, kind: ChunkKind) -> Result<&[Identity], KeyError> {
         match kind {
             ChunkKind::Data => self.repository.keyring().data_identities("reading the contents of files"),
             ChunkKind::Meta => self.repository.keyring().meta_identities("reading the names of files"),
@@ -216,12 +216,12 @@ impl IndexedRepository {
         }
     }
 
-    pub fn verify(&self, kind: ChunkKind, id: &ChunkId, plain: &[u8]) -> bool {
+    pub(crate) fn verify(&self, kind: ChunkKind, id: &ChunkId, plain: &[u8]) -> bool {
         self.id_of(kind, plain) == *id
     }
 
     /// A reader for a pack of `sealed_len` bytes; its header is read at most once.
-    pub fn pack_reader(
+    pub(crate) fn pack_reader(
         &self,
         pack: &PackName,
         kind: ChunkKind,
@@ -238,19 +238,19 @@ impl IndexedRepository {
     }
 
     /// The directory stored in `pack` itself.
-    pub fn pack_directory(&self, pack: &PackRow) -> Result<PackDirectory, ReadError> {
+    pub(crate) fn pack_directory(&self, pack: &PackRow) -> Result<PackDirectory, ReadError> {
         let reader = self.pack_reader(&pack.name, pack.kind, pack.sealed_len)?;
         let directory = reader.read_directory(&mut |range| self.fetch(&pack.name, range));
         directory.map_err(|error| pack_error(pack.name, error))
     }
 
     /// Runs `read` with a larger header cache, for reads that revisit many packs.
-    pub fn with_large_header_cache(&self, read: impl FnOnce()) {
+    pub(crate) fn with_large_header_cache(&self, read: impl FnOnce()) {
         self.headers.enlarged(read);
     }
 
     /// The verified plaintext of one chunk, from any of its locations.
-    pub fn read_chunk(&self, kind: ChunkKind, id: &ChunkId) -> Result<Bytes, ReadError> {
+    pub(crate) fn read_chunk(&self, kind: ChunkKind, id: &ChunkId) -> Result<Bytes, ReadError> {
         let place = self.locate(kind, id)?;
         match self.read_at(id, &place) {
             Err(error) if error.kind() == ErrorKind::Damage => {
@@ -261,7 +261,7 @@ impl IndexedRepository {
     }
 
     /// Reads and verifies the copy of a chunk at `location`, without trying other packs.
-    pub fn read_at(&self, id: &ChunkId, location: &ChunkLocation) -> Result<Bytes, ReadError> {
+    pub(crate) fn read_at(&self, id: &ChunkId, location: &ChunkLocation) -> Result<Bytes, ReadError> {
         let start = location.offset as usize;
         let of = |block: Bytes| Some(block.slice(start..start + location.len as usize));
         let valid = |chunk: &Bytes| self.verify(location.kind, id, chunk);
@@ -301,7 +301,7 @@ impl IndexedRepository {
     /// Reads one plaintext range of a pack. If verification fails, refetches both the range and the header, because
     /// damage in the header's last bytes only shows when data is decrypted. If that fails too, tries the other replicas
     /// and the sidecar.
-    pub fn read_plain(
+    pub(crate) fn read_plain(
         &self,
         pack: &PackName,
         kind: ChunkKind,
@@ -347,7 +347,7 @@ impl IndexedRepository {
     }
 
     /// Reads the range from each copy, until `is_right` accepts one.
-    pub fn plain_from_copies(
+    pub(crate) fn plain_from_copies(
         &self,
         pack: &PackRow,
         plain: Range<u64>,
@@ -360,19 +360,19 @@ impl IndexedRepository {
     }
 
     /// The pack last fetched from another replica, if it is `pack`.
-    pub fn cached_repaired_pack(&self, pack: &PackName) -> Option<Bytes> {
+    fn cached_repaired_pack(&self, pack: &PackName) -> Option<Bytes> {
         let repaired_pack = self.repaired_pack.lock().unwrap_or_else(PoisonError::into_inner);
         repaired_pack.as_ref().filter(|(name, _)| name == pack).map(|(_, body)| body.clone())
     }
 
     /// Keeps a pack from another replica, and discards cached data of the damaged copy.
-    pub fn cache_repaired_pack(&self, pack: PackName, body: Bytes) {
+    fn cache_repaired_pack(&self, pack: PackName, body: Bytes) {
         *self.repaired_pack.lock().unwrap_or_else(PoisonError::into_inner) = Some((pack, body));
         self.headers.remove(&pack);
     }
 
     /// The block at `location`; its chunks are not verified yet.
-    pub fn read_block(&self, location: &ChunkLocation) -> Result<Bytes, ReadError> {
+    pub(crate) fn read_block(&self, location: &ChunkLocation) -> Result<Bytes, ReadError> {
         let key = (location.pack, location.block_offset);
         if let Some(block) = self.blocks.lock().unwrap_or_else(PoisonError::into_inner).get(&key)
             && block.len() == location.raw_len as usize
@@ -391,7 +391,7 @@ impl IndexedRepository {
     }
 
     /// Frees the cached blocks.
-    pub fn release_blocks(&self) {
+    pub(crate) fn release_blocks(&self) {
         *self.blocks.lock().unwrap_or_else(PoisonError::into_inner) = BlockCache::default();
     }
 
@@ -400,7 +400,7 @@ impl IndexedRepository {
     }
 
     /// Calls `take` with each id of `list` in order; an indirect list is read one chunk at a time.
-    pub fn each_id<E>(
+    pub(crate) fn each_id<E>(
         &self,
         list: &ChunkList,
         fail: impl Fn(ReadError) -> E,
@@ -410,7 +410,7 @@ impl IndexedRepository {
     }
 
     /// The ids of `list`, those of one chunk of an indirect list at a time.
-    pub fn id_parts<'s>(
+    pub(crate) fn id_parts<'s>(
         &'s self,
         list: &'s ChunkList,
     ) -> impl Iterator<Item = Result<Vec<ChunkId>, ReadError>> {
@@ -428,7 +428,7 @@ impl IndexedRepository {
     }
 
     /// The ids in `list`; an indirect list is read and expanded.
-    pub fn resolve(&self, list: &ChunkList) -> Result<Vec<ChunkId>, ReadError> {
+    pub(crate) fn resolve(&self, list: &ChunkList) -> Result<Vec<ChunkId>, ReadError> {
         let mut ids = Vec::new();
         for part in self.id_parts(list) {
             ids.extend(part?);
@@ -453,12 +453,12 @@ impl IndexedRepository {
     }
 
     /// The entries of a directory, sorted by name.
-    pub fn read_tree(&self, list: &ChunkList) -> Result<Vec<TreeEntry>, ReadError> {
+    pub(crate) fn read_tree(&self, list: &ChunkList) -> Result<Vec<TreeEntry>, ReadError> {
         tree::decode_tree(&self.read_tree_bytes(list)?).map_err(ReadError::Tree)
     }
 }
 
-pub fn pack_row(location: &ChunkLocation) -> PackRow {
+pub(crate) fn pack_row(location: &ChunkLocation) -> PackRow {
     PackRow { name: location.pack, kind: location.kind, sealed_len: location.pack_len }
 }
 
@@ -475,7 +475,7 @@ fn block_of(
 }
 
 /// Converts a `PackError`, separating store failures from damage.
-pub fn pack_error(pack: PackName, error: PackError<StoreError>) -> ReadError {
+pub(crate) fn pack_error(pack: PackName, error: PackError<StoreError>) -> ReadError {
     match error {
         PackError::Fetch(source) => ReadError::Fetch { pack, source },
         error => ReadError::Pack { pack, source: Box::new(error) },

@@ -33,7 +33,7 @@ impl ReadFailure {
         Self { kind, reason: why.into() }
     }
 
-    pub fn of(error: &ReadError) -> Self {
+    pub(crate) fn of(error: &ReadError) -> Self {
         Self::new(error.kind(), chain(error))
     }
 }
@@ -71,12 +71,12 @@ impl ReloadingRepository {
     }
 
     /// How often the index was loaded again.
-    pub fn generation(&self) -> u64 {
+    pub(crate) fn generation(&self) -> u64 {
         self.generation.load(Ordering::Acquire)
     }
 
     /// Loads the index again if the store has new segments.
-    pub fn reload(&self) -> Result<(), ReadFailure> {
+    pub(crate) fn reload(&self) -> Result<(), ReadFailure> {
         let mut known = lock(&self.segments);
         let listed = self.repository.client().list(ObjectKind::Segment.prefix()).map_err(ReadError::List)?;
         let listed: HashSet<_> = listed.iter().filter_map(|meta| segment_name(meta.key.as_str())).collect();

@@ -75,7 +75,7 @@ pub struct RemedyCommand {
 
 impl RemedyCommand {
     /// The command for a shell, for the repository `repo` if one is given.
-    pub fn command_line(&self, repo: Option<&str>) -> String {
+    fn command_line(&self, repo: Option<&str>) -> String {
         let choice = repo.into_iter().flat_map(|repo| ["--repo", repo]);
         self.command.iter().map(String::as_str).chain(choice).map(shell).collect::<Vec<_>>().join(" ")
     }

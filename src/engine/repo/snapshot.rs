@@ -1,18 +1,18 @@
 //! Snapshots: the records of backups. A backup commits only by creating its snapshot.
 
 pub mod attachment;
-pub mod chain;
+pub(crate) mod chain;
 pub mod choose;
 pub mod clock;
-pub mod dates;
+pub(crate) mod dates;
 pub mod engine;
 pub mod listing;
 pub mod local_heads;
 pub mod machines;
 pub mod mass_change;
-pub mod newest;
+pub(crate) mod newest;
 pub mod session;
-pub mod spares;
+pub(crate) mod spares;
 
 use std::cell::Cell;
 use std::collections::{HashMap, HashSet};
@@ -51,7 +51,7 @@ use crate::sys::parallel;
 const READERS: usize = 16;
 const BATCH_RECORDS: usize = 4096;
 pub const SCHEMA: &str = "lifeboat.snapshot/1";
-pub const SIGN_CONTEXT: &str = "snapshot";
+const SIGN_CONTEXT: &str = "snapshot";
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Snapshot {
@@ -197,14 +197,14 @@ impl Snapshot {
 
     /// The original of this snapshot, which is stored in `repository`. A snapshot is its own original if it
     /// is not a copy, or if its contents were rewritten.
-    pub fn original(&self, repository: RepositoryId) -> SnapshotOrigin {
+    pub(crate) fn original(&self, repository: RepositoryId) -> SnapshotOrigin {
         let own = SnapshotOrigin { repository, snapshot: self.id };
         self.trusted_origin().filter(|_| self.replaces.is_none()).unwrap_or(own)
     }
 
     /// The `origin`, unless a writer has signed it: a stolen key could pass anything off as a version of
     /// another host's snapshot.
-    pub fn trusted_origin(&self) -> Option<SnapshotOrigin> {
+    pub(crate) fn trusted_origin(&self) -> Option<SnapshotOrigin> {
         self.origin.filter(|_| self.signer.as_ref().is_none_or(|signer| signer.role >= Role::Maintainer))
     }
 
@@ -215,7 +215,7 @@ impl Snapshot {
     }
 
     /// True if a maintainer has made this snapshot from another one.
-    pub fn is_derived(&self) -> bool {
+    fn is_derived(&self) -> bool {
         let is_trusted = self.signer.as_ref().is_none_or(|signer| signer.role >= Role::Maintainer);
         is_trusted && (self.origin.is_some() || self.replaces.is_some())
     }
@@ -226,7 +226,7 @@ impl Snapshot {
     }
 
     /// True if this is a version of `other` in `repository` that lacks data which `other` refers to.
-    pub fn has_lost_more_than(&self, other: &Snapshot, repository: RepositoryId) -> bool {
+    pub(crate) fn has_lost_more_than(&self, other: &Snapshot, repository: RepositoryId) -> bool {
         let is_version =
             self.original(repository) == other.original(repository) || self.replaces == Some(other.id);
         is_version && self.is_incomplete_version() && self.faults > other.faults
@@ -410,12 +410,12 @@ pub enum SnapshotError {
 
 impl SnapshotError {
     /// Whether the store refuses to return the record, which may still be intact.
-    pub fn is_withheld(&self) -> bool {
+    pub(crate) fn is_withheld(&self) -> bool {
         matches!(self, SnapshotError::Store(error) if error.is_denied_or_cold())
     }
 
     /// Why one snapshot cannot be read, for a message that already names the snapshot.
-    pub fn reason(&self) -> String {
+    fn reason(&self) -> String {
         match self {
             SnapshotError::Damaged { what, .. } | SnapshotError::Unchecked { what, .. } => what.clone(),
             SnapshotError::Store(error) => match error.source() {

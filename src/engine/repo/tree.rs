@@ -10,7 +10,7 @@
 
 mod decoder;
 mod left_out;
-pub mod links;
+pub(crate) mod links;
 pub mod live_servers;
 pub mod lookup;
 pub mod sqlite;
@@ -24,7 +24,7 @@ use serde::{Deserialize, Serialize};
 use crate::base::ids::ChunkId;
 use crate::base::limits;
 use crate::base::time::Timestamp;
-pub use crate::repo::tree::decoder::TreeDecoder;
+pub(crate) use crate::repo::tree::decoder::TreeDecoder;
 pub use crate::repo::tree::left_out::OmittedEntries;
 use crate::sys::stat::{FileKind, Stat};
 
@@ -41,7 +41,7 @@ pub struct ChunkList {
 
 impl ChunkList {
     /// A 16-byte hash of the list and `path`. Pass an empty path to identify the list alone.
-    pub fn key(&self, path: &[u8]) -> [u8; 16] {
+    pub(crate) fn key(&self, path: &[u8]) -> [u8; 16] {
         let mut hasher = blake3::Hasher::new();
         hasher.update(&[u8::from(self.indirect)]).update(&(self.ids.len() as u64).to_le_bytes());
         for id in &self.ids {
@@ -161,11 +161,11 @@ impl<'de> Deserialize<'de> for Id64 {
     }
 }
 
-pub fn encode_id(id: &ChunkId) -> String {
+pub(crate) fn encode_id(id: &ChunkId) -> String {
     BASE64.encode(id.0)
 }
 
-pub fn parse_id(text: &str) -> Option<ChunkId> {
+pub(crate) fn parse_id(text: &str) -> Option<ChunkId> {
     decode_id(text.as_bytes())
 }
 
@@ -237,7 +237,7 @@ pub fn encode_entry(entry: &TreeEntry, tree: &mut Vec<u8>) -> Result<(), TreeErr
 }
 
 /// Decodes the entries of a whole tree, sorted and checked.
-pub fn decode_tree(tree: &[u8]) -> Result<Vec<TreeEntry>, TreeError> {
+pub(crate) fn decode_tree(tree: &[u8]) -> Result<Vec<TreeEntry>, TreeError> {
     decode_directory(tree).map(|(entries, _)| entries)
 }
 
@@ -260,28 +260,28 @@ pub fn entry_lines(tree: &[u8]) -> impl Iterator<Item = (usize, &[u8])> {
 
 /// The fields of a regular file's line that can be read without decoding the JSON.
 #[derive(Clone, Copy)]
-pub struct FilePeek<'a> {
+pub(crate) struct FilePeek<'a> {
     pub name: &'a [u8],
     rest: &'a [u8],
 }
 
 impl<'a> FilePeek<'a> {
     /// `None` for other kinds of entry, and for names with escapes.
-    pub fn of_line(line: &'a [u8]) -> Option<Self> {
+    pub(crate) fn of_line(line: &'a [u8]) -> Option<Self> {
         let rest = line.strip_prefix(br#"{"name":""#)?;
         let (name, rest) = rest.split_at(rest.iter().position(|byte| matches!(byte, b'"' | b'\\'))?);
         rest.starts_with(br#"","type":"file""#).then_some(Self { name, rest })
     }
 
     /// The chunk of a file that has just one, and no fault.
-    pub fn only_chunk(self) -> Option<ChunkId> {
+    pub(crate) fn only_chunk(self) -> Option<ChunkId> {
         let (before, text) = self.rest.strip_suffix(b"\"]}\n")?.split_last_chunk::<43>()?;
         before.ends_with(br#","chunks":[""#).then(|| decode_id(text))?
     }
 }
 
 /// What the tree that begins with `start` lacks.
-pub fn decode_left_out(start: &[u8]) -> Result<OmittedEntries, TreeError> {
+pub(crate) fn decode_left_out(start: &[u8]) -> Result<OmittedEntries, TreeError> {
     if !start.starts_with(left_out::LINE_PREFIX) {
         return Ok(OmittedEntries::default());
     }
@@ -289,7 +289,7 @@ pub fn decode_left_out(start: &[u8]) -> Result<OmittedEntries, TreeError> {
 }
 
 /// True if `line` is in this hard link group. A file name cannot match, because its quotes are escaped.
-pub fn is_in_group(line: &[u8], (system, inode): (u64, u64)) -> bool {
+pub(crate) fn is_in_group(line: &[u8], (system, inode): (u64, u64)) -> bool {
     let field = format!("\"hardlink\":[{system},{inode}]");
     line.windows(field.len()).any(|part| part == field.as_bytes())
 }
@@ -382,9 +382,9 @@ pub fn check_entry(entry: &TreeEntry) -> Result<(), &'static str> {
 }
 
 /// The `fault` of a directory whose tree was lost, and replaced with an empty one, begins with this.
-pub const LOST_DIRECTORY: &str = "everything in it is lost";
+pub(crate) const LOST_DIRECTORY: &str = "everything in it is lost";
 /// The `fault` of a file in which holes stand for lost data has a clause that begins with this.
-pub const LOST_CONTENTS: &str = "zeros replace";
+pub(crate) const LOST_CONTENTS: &str = "zeros replace";
 
 impl TreeEntry {
     /// True for a file that holds the contents of a block device.
@@ -392,17 +392,17 @@ impl TreeEntry {
         self.kind == EntryKind::File && self.device.is_some()
     }
 
-    pub fn has_lost_contents(&self) -> bool {
+    pub(crate) fn has_lost_contents(&self) -> bool {
         self.fault.as_ref().is_some_and(|fault| fault.split("; ").any(|part| part.starts_with(LOST_CONTENTS)))
     }
 
-    pub fn is_lost_directory(&self) -> bool {
+    pub(crate) fn is_lost_directory(&self) -> bool {
         self.kind == EntryKind::Dir
             && self.fault.as_ref().is_some_and(|fault| fault.starts_with(LOST_DIRECTORY))
     }
 
     /// An entry with the basic metadata of `stat`.
-    pub fn new(name: &[u8], stat: &Stat) -> Self {
+    pub(crate) fn new(name: &[u8], stat: &Stat) -> Self {
         Self::minimal(name, stat.kind, stat.mode12, (stat.uid, stat.gid), stat.mtime)
     }
 

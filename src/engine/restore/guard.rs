@@ -48,7 +48,7 @@ pub struct ProtectedPaths {
 
 /// For tests whose targets hold nothing of Lifeboat's.
 #[cfg(test)]
-pub static UNPROTECTED: ProtectedPaths = ProtectedPaths {
+pub(crate) static UNPROTECTED: ProtectedPaths = ProtectedPaths {
     stores: Vec::new(),
     other_stores: Vec::new(),
     local: Vec::new(),

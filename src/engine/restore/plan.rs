@@ -4,7 +4,7 @@ pub(super) mod case_folding;
 pub(super) mod directories;
 pub(super) mod extraneous;
 pub(super) mod hard_links;
-pub mod incomplete;
+mod incomplete;
 pub mod items;
 pub(super) mod leaf;
 pub(super) mod listing;
@@ -44,7 +44,7 @@ use crate::sys::exact_path::path_of;
 use crate::sys::spill_vec::SpillVec;
 
 /// The JSON schema's name.
-pub const SCHEMA: &str = "lifeboat.restore-plan/1";
+const SCHEMA: &str = "lifeboat.restore-plan/1";
 
 /// A planned restore. Serialises as `lifeboat.restore-plan/1`.
 #[derive(Debug)]

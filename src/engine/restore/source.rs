@@ -24,7 +24,7 @@ pub struct SourceError {
 }
 
 impl SourceError {
-    pub fn damage(what: impl Into<String>) -> Self {
+    pub(crate) fn damage(what: impl Into<String>) -> Self {
         Self { kind: ErrorKind::Damage, what: what.into(), source: None }
     }
 }

@@ -10,7 +10,7 @@ use crate::base::ids::SnapshotId;
 use crate::sys::error::show_path;
 
 /// The JSON schema's name.
-pub const SCHEMA: &str = "lifeboat.restore/1";
+pub(crate) const SCHEMA: &str = "lifeboat.restore/1";
 
 /// A file or directory that was not restored.
 #[derive(Clone, Debug, Serialize)]
@@ -110,7 +110,7 @@ pub struct IncompleteEntries {
 
 impl IncompleteEntries {
     /// Adds the entry at `path`, which is relative to the target and empty for the target itself.
-    pub fn add(&mut self, path: &[u8], why: String) {
+    pub(crate) fn add(&mut self, path: &[u8], why: String) {
         self.push(shown(path), why);
     }
 

@@ -58,26 +58,26 @@ pub enum ContentClass {
 
 /// The first and the last bytes of a file that is being read.
 #[derive(Debug, Default)]
-pub struct ContentSample {
+pub(crate) struct ContentSample {
     pub head: Vec<u8>,
     tail: Vec<u8>,
 }
 
 impl ContentSample {
-    pub fn feed(&mut self, bytes: &[u8]) {
+    pub(crate) fn feed(&mut self, bytes: &[u8]) {
         let (head, rest) = bytes.split_at(bytes.len().min(HEAD_BYTES - self.head.len()));
         self.head.extend_from_slice(head);
         self.tail.extend_from_slice(&rest[rest.len().saturating_sub(WINDOW_BYTES)..]);
         self.tail.drain(..self.tail.len().saturating_sub(WINDOW_BYTES));
     }
 
-    pub fn classify(&self) -> ContentClass {
+    pub(crate) fn classify(&self) -> ContentClass {
         ContentClass::of_ends(&self.head, &self.tail)
     }
 }
 
 impl ContentClass {
-    pub fn of_whole(contents: &[u8]) -> Self {
+    pub(crate) fn of_whole(contents: &[u8]) -> Self {
         let (head, rest) = contents.split_at(contents.len().min(HEAD_BYTES));
         Self::of_ends(head, &rest[rest.len().saturating_sub(WINDOW_BYTES)..])
     }
@@ -118,7 +118,7 @@ impl ContentClass {
         }
     }
 
-    pub fn from_number(number: u8) -> Self {
+    pub(crate) fn from_number(number: u8) -> Self {
         let all =
             [ContentClass::Blank, ContentClass::Readable, ContentClass::Binary, ContentClass::HighEntropy];
         all.into_iter().find(|one| *one as u8 == number).unwrap_or_default()

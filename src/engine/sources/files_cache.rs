@@ -20,7 +20,8 @@ use crate::base::ids::{ChunkId, PackName, SegmentName, SnapshotId};
 use crate::base::time::Timestamp;
 use crate::repo::tree::ChunkList;
 use crate::sources::content_class::ContentClass;
-pub use crate::sources::files_cache::writer::{DirPayload, DirRecordBuilder, FilesCacheWriter};
+pub use crate::sources::files_cache::writer::FilesCacheWriter;
+pub(crate) use crate::sources::files_cache::writer::{DirPayload, DirRecordBuilder};
 use crate::sys::file::MappedFile;
 use crate::sys::stat::{FileKind, Stat};
 
@@ -105,7 +106,7 @@ impl StatKey {
     const BYTES: usize = 1 + 4 * 4 + 8 * 2 + 12 * 2 + 8;
 
     /// Extracts the compared metadata from `stat`.
-    pub fn of(stat: &Stat) -> Self {
+    pub(crate) fn of(stat: &Stat) -> Self {
         let is_dir = stat.kind == FileKind::Dir;
         Self {
             kind: stat.kind as u8,
@@ -125,11 +126,11 @@ impl StatKey {
     }
 
     /// Whether the entry is a directory that is a mount point.
-    pub fn is_mount_root(&self) -> bool {
+    pub(crate) fn is_mount_root(&self) -> bool {
         self.kind == FileKind::Dir as u8 && self.nlink == 1
     }
 
-    pub fn ino(&self) -> u64 {
+    pub(crate) fn ino(&self) -> u64 {
         self.ino
     }
 
@@ -142,17 +143,17 @@ impl StatKey {
     }
 
     /// This key for contents that were read under `other`, with its change time and content class.
-    pub fn with_contents_of(self, other: &Self) -> Self {
+    pub(crate) fn with_contents_of(self, other: &Self) -> Self {
         Self { ctime: other.ctime, content_class: other.content_class, ..self }
     }
 
     /// Whether `other` is this file under another name: renaming changes nothing but the change time.
-    pub fn is_renamed(&self, other: &Self) -> bool {
+    pub(crate) fn is_renamed(&self, other: &Self) -> bool {
         self.matches(other, IgnoredMetadata { ignore_ctime: true, ignore_inode: false })
     }
 
     /// True if the keys are equal, apart from the ignored fields.
-    pub fn matches(&self, other: &Self, ignored: IgnoredMetadata) -> bool {
+    pub(crate) fn matches(&self, other: &Self, ignored: IgnoredMetadata) -> bool {
         let mut other = Self { content_class: self.content_class, ..*other };
         if ignored.ignore_ctime {
             other.ctime = self.ctime;
@@ -200,22 +201,22 @@ impl StatKey {
 }
 
 /// The directory of the files caches, given the repository's state directory.
-pub fn directory(state_dir: &Path) -> PathBuf {
+pub(crate) fn directory(state_dir: &Path) -> PathBuf {
     state_dir.join("catalogues")
 }
 
 /// The files cache of the job with this key.
-pub fn path_of(state_dir: &Path, job: &str) -> PathBuf {
+pub(crate) fn path_of(state_dir: &Path, job: &str) -> PathBuf {
     directory(state_dir).join(format!("{job}.cat"))
 }
 
 /// Whether `path` is named like a finished files cache.
-pub fn is_cache_file(path: &Path) -> bool {
+pub(crate) fn is_cache_file(path: &Path) -> bool {
     path.extension().is_some_and(|extension| extension == "cat")
 }
 
 /// Hash of a path, by which its record is found.
-pub fn path_hash(path: &[u8]) -> [u8; 16] {
+fn path_hash(path: &[u8]) -> [u8; 16] {
     let mut hash = [0; 16];
     hash.copy_from_slice(&blake3::hash(path).as_bytes()[..16]);
     hash
@@ -254,7 +255,7 @@ pub struct EntryRecord<'a> {
 
 impl FilesCache {
     /// Opens the files cache at `path`; `None` if there is no usable one.
-    pub fn open(path: &Path) -> Option<Self> {
+    pub(crate) fn open(path: &Path) -> Option<Self> {
         let map = MappedFile::open(path, u64::MAX).ok()?;
         let (rest, footer) = map.split_at_checked(map.len().checked_sub(FOOTER_BYTES)?)?;
         let number = |at: usize| {
@@ -297,7 +298,7 @@ impl FilesCache {
     }
 
     /// Where the entries of the directory `path` lie, for [`FilesCache::seek`].
-    pub fn entries_of(&self, path: &[u8]) -> Range<usize> {
+    pub(crate) fn entries_of(&self, path: &[u8]) -> Range<usize> {
         self.directory(path).map_or(0..0, |directory| {
             let start = directory.entries.as_ptr().addr() - self.map.as_ptr().addr();
             start..start + directory.entries.len()
@@ -305,7 +306,7 @@ impl FilesCache {
     }
 
     /// [`EntryRecords::seek`] among the entries at `rest`, for a caller that cannot keep a borrow.
-    pub fn seek(&self, rest: &mut Range<usize>, name: &[u8]) -> Option<EntryRecord<'_>> {
+    pub(crate) fn seek(&self, rest: &mut Range<usize>, name: &[u8]) -> Option<EntryRecord<'_>> {
         let mut entries = EntryRecords(self.map.get(rest.clone())?);
         let found = entries.seek(name);
         self.track_resident(rest.len() - entries.0.len());
@@ -320,7 +321,7 @@ impl FilesCache {
     }
 
     /// Gives back the memory of the records read so far; they stay valid.
-    pub fn release(&self) {
+    pub(crate) fn release(&self) {
         self.resident.store(0, Ordering::Relaxed);
         self.map.release();
     }

@@ -30,7 +30,7 @@ use crate::sys::stat::{FileKind, Stat};
 type XattrValues = Vec<(Vec<u8>, Vec<u8>)>;
 
 /// The extended attributes that could be read, and a fault if there are others.
-pub fn xattrs_and_fault(read: io::Result<xattrs::Xattrs>) -> (XattrValues, Option<String>) {
+pub(crate) fn xattrs_and_fault(read: io::Result<xattrs::Xattrs>) -> (XattrValues, Option<String>) {
     match read {
         Ok(found) => {
             let fault = found.unreadable.first().map(|(name, error)| unreadable_attribute(name, error));
@@ -99,7 +99,7 @@ impl SourceWalk<'_> {
     }
 
     /// Lists a directory again, by the same rules.
-    pub fn list_again(&self, dir_path: &SharedPath, filter: &Arc<DirFilter>) -> SysResult<SourceDir> {
+    pub(crate) fn list_again(&self, dir_path: &SharedPath, filter: &Arc<DirFilter>) -> SysResult<SourceDir> {
         self.list_inside(reopen(dir_path)?, &dir_path.path(), filter, NestedSources::new())
     }
 

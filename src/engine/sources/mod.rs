@@ -6,9 +6,9 @@
 pub mod content_class;
 pub mod files_cache;
 pub mod list;
-pub mod open_dirs;
+pub(crate) mod open_dirs;
 pub mod path_list;
-pub mod root;
-pub mod scanned;
-pub mod unchanged;
-pub mod walk;
+pub(crate) mod root;
+pub(crate) mod scanned;
+pub(crate) mod unchanged;
+pub(crate) mod walk;

@@ -17,26 +17,26 @@ use crate::sys::path::SharedPath;
 
 /// Counts the open directories, and limits how many may stay open.
 #[derive(Debug)]
-pub struct OpenDirLimit {
+pub(crate) struct OpenDirLimit {
     count: AtomicUsize,
     max: usize,
 }
 
 impl OpenDirLimit {
     /// The limit for a process that may have `descriptors` files open.
-    pub fn for_fd_limit(descriptors: u64) -> Arc<Self> {
+    pub(crate) fn for_fd_limit(descriptors: u64) -> Arc<Self> {
         // The rest is for files, the store, and short-lived uses in other threads.
         let max = usize::try_from(descriptors / 4).unwrap_or(usize::MAX);
         Arc::new(Self { count: AtomicUsize::new(0), max })
     }
 
-    pub fn max(&self) -> usize {
+    pub(crate) fn max(&self) -> usize {
         self.max
     }
 }
 
 #[derive(Debug)]
-pub struct WalkDir {
+pub(crate) struct WalkDir {
     dir_path: SharedPath,
     handle: Mutex<Option<DirHandle>>,
     limit: Arc<OpenDirLimit>,
@@ -44,13 +44,13 @@ pub struct WalkDir {
 
 impl WalkDir {
     /// Wraps the open directory `dir` and counts it in `all`.
-    pub fn new(dir: DirHandle, all: &Arc<OpenDirLimit>) -> Self {
+    pub(crate) fn new(dir: DirHandle, all: &Arc<OpenDirLimit>) -> Self {
         all.count.fetch_add(1, Ordering::Relaxed);
         Self { dir_path: dir.dir_path().clone(), handle: Mutex::new(Some(dir)), limit: Arc::clone(all) }
     }
 
     /// The path of `name` in this directory, as it is on this machine.
-    pub fn path_of(&self, name: &[u8]) -> PathBuf {
+    pub(crate) fn path_of(&self, name: &[u8]) -> PathBuf {
         PathBuf::from(OsString::from_vec(self.dir_path.path_of(name)))
     }
 
@@ -60,19 +60,19 @@ impl WalkDir {
     }
 
     /// The open directory; reopens it if it was closed.
-    pub fn open(&self) -> SysResult<DirHandle> {
+    pub(crate) fn open(&self) -> SysResult<DirHandle> {
         if let Some(dir) = &*self.lock() {
             return Ok(dir.clone());
         }
         reopen(&self.dir_path)
     }
 
-    pub fn dir_path(&self) -> &SharedPath {
+    pub(crate) fn dir_path(&self) -> &SharedPath {
         &self.dir_path
     }
 
     /// Closes the descriptor if too many are open. Call it when the directory will not be needed for a while.
-    pub fn close_if_over_limit(&self) {
+    pub(crate) fn close_if_over_limit(&self) {
         if self.limit.count.load(Ordering::Relaxed) > self.limit.max && self.lock().take().is_some() {
             self.limit.count.fetch_sub(1, Ordering::Relaxed);
         }
@@ -88,7 +88,7 @@ impl Drop for WalkDir {
 }
 
 /// Reopens the directory at the given path, without following symlinks below its root.
-pub fn reopen(dir_path: &SharedPath) -> SysResult<DirHandle> {
+pub(crate) fn reopen(dir_path: &SharedPath) -> SysResult<DirHandle> {
     let root = Path::new(OsStr::from_bytes(dir_path.root_path()));
     with_fd_retry(|| DirHandle::open_root(root)?.reopen(dir_path))
 }

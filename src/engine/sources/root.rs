@@ -18,13 +18,13 @@ pub struct RootNode {
 
 impl RootNode {
     /// The node of `path`, created if it is missing.
-    pub fn at(&mut self, path: &Path) -> &mut Self {
+    pub(crate) fn at(&mut self, path: &Path) -> &mut Self {
         let names = path.as_os_str().as_bytes().split(|byte| *byte == b'/').filter(|name| !name.is_empty());
         names.fold(self, |node, name| node.children.entry(name.to_vec()).or_default())
     }
 
     /// The paths of all sources. Call this on the root node.
-    pub fn sources(&self) -> Vec<PathBuf> {
+    pub(crate) fn sources(&self) -> Vec<PathBuf> {
         let mut found = Vec::new();
         let mut open = vec![(PathBuf::from("/"), self)];
         while let Some((path, node)) = open.pop() {

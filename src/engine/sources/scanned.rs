@@ -19,7 +19,7 @@ pub(super) const SLACK_MAX: usize = 8192;
 pub(super) type NestedSources = BTreeMap<Vec<u8>, RootNode>;
 
 #[derive(Debug)]
-pub struct SourceDir {
+pub(crate) struct SourceDir {
     pub dir: Arc<WalkDir>,
     /// The directory's own metadata, read before it was listed.
     pub stat: Stat,
@@ -53,7 +53,7 @@ pub struct SourceDir {
 
 /// An entry to back up.
 #[derive(Debug)]
-pub struct WalkEntry {
+pub(crate) struct WalkEntry {
     pub listed: StatEntry,
     pub action: WalkAction,
     /// True if the user named this entry as a source.
@@ -62,7 +62,7 @@ pub struct WalkEntry {
 
 /// How an entry is backed up. The rare cases are boxed, for a directory may have millions of entries.
 #[derive(Debug)]
-pub enum WalkAction {
+pub(crate) enum WalkAction {
     /// Not a directory.
     BackUp,
     /// A directory, to be listed through this ticket.
@@ -75,7 +75,7 @@ pub enum WalkAction {
 
 impl SourceDir {
     /// Takes the next entry. A long listing is shrunk as it is consumed.
-    pub fn next_entry(&mut self) -> Option<WalkEntry> {
+    pub(crate) fn next_entry(&mut self) -> Option<WalkEntry> {
         if self.entries.capacity() - self.entries.len() > SLACK_MAX.max(self.entries.len() / 4) {
             self.entries.shrink_to_fit();
         }
@@ -83,7 +83,7 @@ impl SourceDir {
     }
 
     /// Everything in the directory that will not be in the snapshot.
-    pub fn left_out(&self) -> OmittedEntries {
+    pub(crate) fn left_out(&self) -> OmittedEntries {
         let unread = self.faults.iter().map(|(name, _)| name.clone()).collect();
         if self.is_ancestor_only
             || self.incomplete_reason.is_some()
@@ -100,7 +100,7 @@ impl SourceDir {
     }
 
     /// True if the directory is completely empty, without even excluded entries.
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.entries.is_empty()
             && self.excluded.is_empty()
             && self.faults.is_empty()
@@ -115,7 +115,7 @@ impl SourceDir {
 }
 
 /// A pending directory listing, which any thread may produce.
-pub struct ListingTicket {
+pub(crate) struct ListingTicket {
     state: Mutex<ListingState>,
     changed: Condvar,
 }

@@ -17,7 +17,7 @@ use crate::sys::stat::Stat;
 type CacheCursors = Vec<Range<usize>>;
 
 /// Compares files with the files caches of all jobs on this machine.
-pub struct UnchangedFiles {
+pub(crate) struct UnchangedFiles {
     directory: PathBuf,
     /// Opened on the first query.
     caches: Option<Vec<FilesCache>>,
@@ -27,13 +27,13 @@ pub struct UnchangedFiles {
 
 impl UnchangedFiles {
     /// `state_dir` is the repository's.
-    pub fn new(state_dir: &Path) -> Self {
+    pub(crate) fn new(state_dir: &Path) -> Self {
         Self { directory: files_cache::directory(state_dir), caches: None, open: Vec::new() }
     }
 
     /// Whether the file `stat` in `dir` is known to have the contents and extended attributes of `entry`, which is at
     /// `path` in a snapshot. Call it in walk order.
-    pub fn matches(&mut self, path: &[u8], entry: &TreeEntry, dir: &DirHandle, stat: &Stat) -> bool {
+    pub(crate) fn matches(&mut self, path: &[u8], entry: &TreeEntry, dir: &DirHandle, stat: &Stat) -> bool {
         let key = StatKey::of(stat);
         let parent = &path[..path.iter().rposition(|byte| *byte == b'/').unwrap_or(0)];
         let records = self.records(parent).filter_map(|(catalogue, rest)| catalogue.seek(rest, &entry.name));

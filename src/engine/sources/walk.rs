@@ -24,7 +24,7 @@ const DIRS_AHEAD_MAX: usize = 256;
 const ENTRIES_AHEAD_MAX: usize = 1 << 13;
 
 /// The walk's state, shared by its threads.
-pub struct SourceWalk<'a> {
+pub(crate) struct SourceWalk<'a> {
     filter: &'a Filter,
     stack: Mutex<Vec<Arc<ListingTicket>>>,
     wake: Condvar,
@@ -43,7 +43,7 @@ pub type Redirects = Vec<(PathBuf, PathBuf)>;
 
 impl<'a> SourceWalk<'a> {
     /// Creates a walk with the rules of `filter`, for a process that may have `descriptors` files open.
-    pub fn new(filter: &'a Filter, descriptors: u64) -> Self {
+    pub(crate) fn new(filter: &'a Filter, descriptors: u64) -> Self {
         Self {
             filter,
             stack: Mutex::default(),
@@ -58,17 +58,17 @@ impl<'a> SourceWalk<'a> {
         }
     }
 
-    pub fn filter(&self) -> &Filter {
+    pub(crate) fn filter(&self) -> &Filter {
         self.filter
     }
 
     /// Applies `redirects`, for example to read from a file system snapshot.
-    pub fn redirected(self, redirects: &'a Redirects) -> Self {
+    pub(crate) fn redirected(self, redirects: &'a Redirects) -> Self {
         Self { redirects, ..self }
     }
 
     /// The device to read for the source at `path`, if that is a block device or a link to one.
-    pub fn disk(&self, path: &[u8], kind: FileKind) -> Option<PathBuf> {
+    pub(crate) fn disk(&self, path: &[u8], kind: FileKind) -> Option<PathBuf> {
         let source = Path::new(std::ffi::OsStr::from_bytes(path));
         let is_disk = matches!(kind, FileKind::BlockDev | FileKind::Symlink) && is_block_device(source);
         is_disk.then(|| self.redirect(path))
@@ -93,22 +93,22 @@ impl<'a> SourceWalk<'a> {
     }
 
     /// With `reserves`, leaves out a real `/.lifeboat`, because attachments are stored there.
-    pub fn reserving_attachment_dir(self, reserves: bool) -> Self {
+    pub(crate) fn reserving_attachment_dir(self, reserves: bool) -> Self {
         Self { reserves_attachment_dir: reserves, ..self }
     }
 
     /// The ticket of `/`, with the sources below it.
-    pub fn start(&self, root: RootNode) -> Arc<ListingTicket> {
+    pub(crate) fn start(&self, root: RootNode) -> Arc<ListingTicket> {
         self.start_at(b"/", root)
     }
 
     /// The ticket of the directory `path`, for a walk that begins there.
-    pub fn start_at(&self, path: &[u8], root: RootNode) -> Arc<ListingTicket> {
+    pub(crate) fn start_at(&self, path: &[u8], root: RootNode) -> Arc<ListingTicket> {
         ListingTicket::new(WalkDirKind::Root(root), path.to_vec())
     }
 
     /// Lists directories ahead until the walk is stopped; run by each helper thread.
-    pub fn run_helper(&self) {
+    pub(crate) fn run_helper(&self) {
         while let Some(ticket) = self.next_ticket() {
             if let Some(request) = ticket.begin() {
                 let result = self.list(*request);
@@ -123,7 +123,7 @@ impl<'a> SourceWalk<'a> {
     }
 
     /// Stops the helper threads.
-    pub fn stop(&self) {
+    pub(crate) fn stop(&self) {
         self.stopped.store(true, Ordering::Release);
         let _stack = self.stack.lock().unwrap_or_else(PoisonError::into_inner);
         self.wake.notify_all();
@@ -163,7 +163,7 @@ impl<'a> SourceWalk<'a> {
     }
 
     /// Returns the listing for `ticket`, producing it on this thread if no helper has started on it.
-    pub fn take(&self, ticket: &ListingTicket) -> SysResult<SourceDir> {
+    pub(crate) fn take(&self, ticket: &ListingTicket) -> SysResult<SourceDir> {
         if let Some(request) = ticket.begin() {
             let result = self.list(*request);
             ticket.close();

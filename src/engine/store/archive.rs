@@ -43,7 +43,7 @@ impl ArchiveClass {
         }
     }
 
-    pub fn parse(name: &str) -> Option<Self> {
+    pub(crate) fn parse(name: &str) -> Option<Self> {
         let all = [Self::Glacier, Self::DeepArchive, Self::ArchiveAccess, Self::DeepArchiveAccess];
         all.into_iter().find(|class| class.as_str() == name)
     }
@@ -64,7 +64,7 @@ impl ArchiveClass {
     }
 
     /// True if a copy expires after the requested days. Intelligent-Tiering moves objects automatically.
-    pub fn has_expiry(self) -> bool {
+    pub(crate) fn has_expiry(self) -> bool {
         matches!(self, ArchiveClass::Glacier | ArchiveClass::DeepArchive)
     }
 }
@@ -143,7 +143,7 @@ pub struct BillingTerms {
 
 /// Whether each of `keys` can be read now. Sends no request for objects known to be readable. A missing
 /// object counts as warm: it cannot be warmed up, and the reader will report it.
-pub async fn archive_statuses(
+pub(crate) async fn archive_statuses(
     store: Arc<dyn Store>,
     keys: Vec<ObjectKey>,
 ) -> Result<Vec<ArchiveStatus>, StoreError> {
@@ -162,7 +162,7 @@ pub async fn archive_statuses(
     run_concurrently(&store, keys, ask).await
 }
 
-pub async fn warm_up_all(
+pub(crate) async fn warm_up_all(
     store: Arc<dyn Store>,
     keys: Vec<ObjectKey>,
     how: WarmUpRequest,

@@ -24,14 +24,14 @@ type FolderVersions = BTreeMap<ObjectKey, StoredVersion>;
 
 /// One version of an object, and the store that has it. An unversioned store has just one.
 #[derive(Clone, Debug)]
-pub struct StoredVersion {
+pub(crate) struct StoredVersion {
     pub store: Arc<dyn Store>,
     pub version: ObjectVersion,
 }
 
 /// A read-only view of a store at a past time, or of chosen versions.
 #[derive(Clone, Debug)]
-pub struct AsOfStore {
+pub(crate) struct AsOfStore {
     inner: Arc<dyn Store>,
     /// `None` if the versions were chosen explicitly; they are then all cached under the empty prefix.
     time: Option<Timestamp>,
@@ -41,7 +41,7 @@ pub struct AsOfStore {
 
 impl AsOfStore {
     /// A view of `inner` at `time` (`shown` in messages); `Unsupported` if `inner` keeps no versions.
-    pub fn new(inner: Arc<dyn Store>, time: Timestamp, shown: String) -> Result<Self, StoreError> {
+    pub(crate) fn new(inner: Arc<dyn Store>, time: Timestamp, shown: String) -> Result<Self, StoreError> {
         if inner.vault().is_none() {
             return Err(StoreError::Unsupported {
                 location: inner.location(),
@@ -52,7 +52,7 @@ impl AsOfStore {
     }
 
     /// A view of the `chosen` versions, under the location of `inner`.
-    pub fn from_versions(inner: Arc<dyn Store>, chosen: impl Iterator<Item = StoredVersion>) -> Self {
+    pub(crate) fn from_versions(inner: Arc<dyn Store>, chosen: impl Iterator<Item = StoredVersion>) -> Self {
         let all: FolderVersions = chosen.map(|held| (held.version.key.clone(), held)).collect();
         let folders = HashMap::from([(String::new(), Arc::new(OnceCell::from(all)))]);
         Self {
@@ -108,7 +108,7 @@ fn first_level(text: &str) -> &str {
 }
 
 /// Groups a listing that is sorted by key into the versions of each key.
-pub fn by_key(versions: &[ObjectVersion]) -> impl Iterator<Item = &[ObjectVersion]> {
+pub(crate) fn by_key(versions: &[ObjectVersion]) -> impl Iterator<Item = &[ObjectVersion]> {
     versions.chunk_by(|left, right| left.key == right.key)
 }
 

@@ -13,20 +13,20 @@ const BURST: Duration = Duration::from_secs(1);
 
 /// A token bucket that may be overdrawn by one body. Its rate may change from one body to the next.
 #[derive(Debug)]
-pub struct Bandwidth {
+pub(crate) struct Bandwidth {
     clock: Arc<dyn AsyncClock>,
     /// When the bucket will no longer be overdrawn.
     paid_at: Mutex<Duration>,
 }
 
 impl Bandwidth {
-    pub fn new(clock: Arc<dyn AsyncClock>) -> Self {
+    pub(crate) fn new(clock: Arc<dyn AsyncClock>) -> Self {
         let paid_at = Mutex::new(clock.now());
         Self { clock, paid_at }
     }
 
     /// Takes `bytes` from the bucket and waits until any earlier overdraft has cleared.
-    pub async fn take(&self, bytes: u64, bytes_per_second: u64) {
+    pub(crate) async fn take(&self, bytes: u64, bytes_per_second: u64) {
         let wait = self.charge(bytes, bytes_per_second);
         if !wait.is_zero() {
             self.clock.sleep(wait).await;
@@ -34,7 +34,7 @@ impl Bandwidth {
     }
 
     /// Charges `bytes` without waiting; returns the time until any earlier overdraft clears.
-    pub fn charge(&self, bytes: u64, bytes_per_second: u64) -> Duration {
+    pub(crate) fn charge(&self, bytes: u64, bytes_per_second: u64) -> Duration {
         let now = self.clock.now();
         let cost = Duration::try_from_secs_f64(bytes as f64 / bytes_per_second.max(1) as f64);
         let mut paid_at = self.paid_at.lock().unwrap_or_else(PoisonError::into_inner);

@@ -115,7 +115,7 @@ impl Client {
         Client { parity_ratio: Some(share), repair_tracker: RepairTracker::new(observer), ..self }
     }
 
-    pub fn repair_tracker(&self) -> &RepairTracker {
+    pub(crate) fn repair_tracker(&self) -> &RepairTracker {
         &self.repair_tracker
     }
 
@@ -128,7 +128,7 @@ impl Client {
     }
 
     /// Makes `create` check whether a contested key exists first, for stores that may overwrite it.
-    pub fn check_before_create(&self) {
+    pub(crate) fn check_before_create(&self) {
         self.checks_before_create.store(true, Ordering::Relaxed);
     }
 
@@ -138,7 +138,7 @@ impl Client {
     }
 
     /// Creates an object only; the caller writes its sidecar.
-    pub fn create_without_sidecar(&self, key: &ObjectKey, body: Bytes) -> Result<(), StoreError> {
+    pub(crate) fn create_without_sidecar(&self, key: &ObjectKey, body: Bytes) -> Result<(), StoreError> {
         if self.checks_before_create.load(Ordering::Relaxed) && key.is_contested() && self.stat(key).is_ok() {
             return Err(StoreError::AlreadyExists { location: self.location(), key: key.to_string() });
         }
@@ -147,7 +147,7 @@ impl Client {
     }
 
     /// Tests whether the store refuses to create `key` again, so that racing creates have one winner.
-    pub fn has_exclusive_create(&self, key: &ObjectKey, body: &Bytes) -> Result<bool, StoreError> {
+    pub(crate) fn has_exclusive_create(&self, key: &ObjectKey, body: &Bytes) -> Result<bool, StoreError> {
         let is_lax = || self.backends().iter().any(|backend| backend.lacks_exclusive_create());
         if is_lax() {
             return Ok(false);
@@ -170,7 +170,7 @@ impl Client {
     }
 
     /// Starts `read` now, if the store is a bucket: over SSH, another connection costs more than it saves.
-    pub fn prefetch(&self, read: PrefetchRequest) {
+    pub(crate) fn prefetch(&self, read: PrefetchRequest) {
         if self.store.vault().is_some() {
             self.start(read);
         }
@@ -228,7 +228,7 @@ impl Client {
     }
 
     /// Like [`Client::list`], but omits objects held by fewer replicas than the write quorum.
-    pub fn list_stored(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError> {
+    pub(crate) fn list_stored(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError> {
         match self.with_replicas(|set| set.list_stored(prefix)) {
             Some(listed) => listed,
             None => self.list(prefix),
@@ -270,7 +270,7 @@ impl Client {
     }
 
     /// Like `with_replicas`, but returns `None` after an interrupt, for work that does not check for it.
-    pub fn with_replicas_interruptible<'a, T, F: Future<Output = T> + 'a>(
+    pub(crate) fn with_replicas_interruptible<'a, T, F: Future<Output = T> + 'a>(
         &'a self,
         work: impl FnOnce(&'a Arc<ReplicaSet>) -> F,
     ) -> Option<T> {
@@ -286,12 +286,12 @@ impl Client {
     }
 
     /// True if the replicas had not chosen a body for the contested `key` when it was last read.
-    pub fn is_undecided(&self, key: &ObjectKey) -> bool {
+    pub(crate) fn is_undecided(&self, key: &ObjectKey) -> bool {
         self.store.replicas().is_some_and(|replicas| replicas.set().is_undecided(key))
     }
 
     /// Notes that a copy of `key` does not verify, so that another replica is asked next time.
-    pub fn mark_suspect(&self, key: &ObjectKey) {
+    pub(crate) fn mark_suspect(&self, key: &ObjectKey) {
         if let Some(replicas) = self.store.replicas() {
             replicas.set().mark_suspect(key);
         }
@@ -314,7 +314,7 @@ impl Client {
     }
 
     /// Locks new objects as the repository's config says, wherever objects can be locked.
-    pub fn set_recorded_lock(&self, policy: LockPolicy) {
+    pub(crate) fn set_recorded_lock(&self, policy: LockPolicy) {
         for backend in self.backends() {
             if let Some(vault) = backend.vault() {
                 vault.set_recorded_lock(policy);
@@ -330,7 +330,7 @@ impl Client {
     }
 
     /// Whether any underlying store has a lock policy but left the object `key` unlocked.
-    pub fn is_lock_missing(&self, key: &ObjectKey) -> Result<bool, StoreError> {
+    pub(crate) fn is_lock_missing(&self, key: &ObjectKey) -> Result<bool, StoreError> {
         for backend in self.backends() {
             if let Some(vault) = backend.vault().filter(|vault| vault.policy().is_some())
                 && self.block_on(vault.retention(key, None))?.is_none()
@@ -343,7 +343,7 @@ impl Client {
 
     /// Whether any underlying store has a lock policy or, according to its last listing, may have `key` in an archive
     /// class. Sends no request.
-    pub fn is_archived_or_renewed(&self, key: &ObjectKey) -> bool {
+    pub(crate) fn is_archived_or_renewed(&self, key: &ObjectKey) -> bool {
         self.backends().iter().any(|backend| {
             backend.archive().is_some_and(|archive| archive.may_be_cold(key))
                 || backend.vault().is_some_and(|vault| vault.policy().is_some())
@@ -351,12 +351,12 @@ impl Client {
     }
 
     /// Whether any underlying store has billing terms for the pack `key` that satisfy `matters`. Sends no request.
-    pub fn has_billing_terms(&self, key: &ObjectKey, matters: impl Fn(BillingTerms) -> bool) -> bool {
+    pub(crate) fn has_billing_terms(&self, key: &ObjectKey, matters: impl Fn(BillingTerms) -> bool) -> bool {
         self.backends().iter().filter_map(|backend| backend.archive()?.billing_terms(key)).any(matters)
     }
 
     /// An underlying directory that `bytes` more would fill, if there is one.
-    pub fn too_full_for(&self, bytes: u64) -> Option<String> {
+    pub(crate) fn too_full_for(&self, bytes: u64) -> Option<String> {
         self.backends()
             .iter()
             .map(|backend| backend.location())
@@ -364,14 +364,14 @@ impl Client {
     }
 
     /// Whether any underlying store says that `key` is locked at `now`.
-    pub fn is_locked(&self, key: &ObjectKey, now: Timestamp) -> bool {
+    pub(crate) fn is_locked(&self, key: &ObjectKey, now: Timestamp) -> bool {
         let retention =
             |backend: &Arc<dyn Store>| self.block_on(backend.vault()?.retention(key, None)).ok()?;
         self.backends().iter().filter_map(retention).any(|retention| retention.until > now)
     }
 
     /// When `key` was deleted, if a versioned bucket still holds it; `None` otherwise or if unknown.
-    pub fn deleted_at(&self, key: &ObjectKey) -> Option<Timestamp> {
+    pub(crate) fn deleted_at(&self, key: &ObjectKey) -> Option<Timestamp> {
         self.backends().iter().find_map(|backend| {
             let versions = self.block_on(backend.vault()?.versions(key.as_str())).ok()?;
             let newest = versions.first().filter(|newest| newest.is_marker)?;
@@ -522,7 +522,7 @@ impl PendingCreate {
         }
     }
 
-    pub fn is_done(&mut self) -> bool {
+    pub(crate) fn is_done(&mut self) -> bool {
         self.done = self.poll_outcome(Duration::ZERO);
         self.done.is_some()
     }

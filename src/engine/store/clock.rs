@@ -6,9 +6,9 @@ use std::pin::{Pin, pin};
 use std::task::Poll;
 use std::time::{Duration, Instant};
 
-pub type Sleep = Pin<Box<dyn Future<Output = ()> + Send>>;
+pub(crate) type Sleep = Pin<Box<dyn Future<Output = ()> + Send>>;
 
-pub trait AsyncClock: Send + Sync + fmt::Debug {
+pub(crate) trait AsyncClock: Send + Sync + fmt::Debug {
     /// The time since a fixed moment.
     fn now(&self) -> Duration;
 
@@ -17,7 +17,7 @@ pub trait AsyncClock: Send + Sync + fmt::Debug {
 
 /// The machine's clock. Sleeping needs a tokio runtime, which every client has.
 #[derive(Debug)]
-pub struct RealClock(pub Instant);
+pub(crate) struct RealClock(pub Instant);
 
 impl AsyncClock for RealClock {
     fn now(&self) -> Duration {
@@ -30,7 +30,7 @@ impl AsyncClock for RealClock {
 }
 
 /// The result of `work`, or `None` if it takes longer than `limit`; it is then dropped.
-pub async fn with_timeout<T>(
+pub(crate) async fn with_timeout<T>(
     clock: &dyn AsyncClock,
     limit: Duration,
     work: impl Future<Output = T>,

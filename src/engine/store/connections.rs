@@ -19,7 +19,7 @@ const INITIAL_LIMIT: usize = 4;
 const HOLD_MAX: Duration = Duration::from_secs(120);
 
 #[derive(Debug)]
-pub struct ConcurrencyLimiter {
+pub(crate) struct ConcurrencyLimiter {
     max: usize,
     clock: Arc<dyn AsyncClock>,
     counters: Arc<StoreCounters>,
@@ -42,13 +42,13 @@ struct LimiterState {
 
 /// One concurrency slot, released on drop.
 #[derive(Debug)]
-pub struct ConnectionPermit<'a> {
+pub(crate) struct ConnectionPermit<'a> {
     connections: &'a ConcurrencyLimiter,
     began: Duration,
 }
 
 impl ConcurrencyLimiter {
-    pub fn new(max: usize, clock: Arc<dyn AsyncClock>, counters: Arc<StoreCounters>) -> Self {
+    pub(crate) fn new(max: usize, clock: Arc<dyn AsyncClock>, counters: Arc<StoreCounters>) -> Self {
         let max = max.max(1);
         let limit = INITIAL_LIMIT.min(max);
         let state = LimiterState {
@@ -63,7 +63,7 @@ impl ConcurrencyLimiter {
     }
 
     /// Waits for a free slot and for the end of any pause that the store requested.
-    pub async fn acquire(&self) -> ConnectionPermit<'_> {
+    pub(crate) async fn acquire(&self) -> ConnectionPermit<'_> {
         loop {
             let mut freed = pin!(self.freed.notified());
             // Registers before checking, so that no release is missed in between.
@@ -117,7 +117,7 @@ impl ConcurrencyLimiter {
 
 impl ConnectionPermit<'_> {
     /// Releases the slot and adjusts the limit according to `result`.
-    pub fn release<T>(self, result: &Result<T, StoreError>) {
+    pub(crate) fn release<T>(self, result: &Result<T, StoreError>) {
         match result {
             Err(StoreError::Throttled { with_partial_body: after, .. }) => {
                 let hold = after.unwrap_or_default().min(HOLD_MAX);

@@ -25,7 +25,7 @@ pub trait ObjectSpool: Send + Sync + fmt::Debug {
 
 /// Any thread may write to a draft, and each byte is written once.
 #[derive(Debug)]
-pub struct ObjectDraft {
+pub(crate) struct ObjectDraft {
     key: ObjectKey,
     body: DraftBody,
     written_bytes: AtomicU64,
@@ -39,7 +39,7 @@ enum DraftBody {
 
 impl ObjectDraft {
     /// Begins the object `key`. If it must wait in memory, room for `expected_bytes` is set aside.
-    pub fn begin(client: &Client, key: ObjectKey, expected_bytes: usize) -> Self {
+    pub(crate) fn begin(client: &Client, key: ObjectKey, expected_bytes: usize) -> Self {
         let spool = client.store().blocking().and_then(|store| store.create_spool(&key));
         // Untouched memory costs nothing.
         let body = spool.map_or_else(
@@ -49,11 +49,11 @@ impl ObjectDraft {
         Self { key, body, written_bytes: AtomicU64::new(0) }
     }
 
-    pub fn is_in_memory(&self) -> bool {
+    pub(crate) fn is_in_memory(&self) -> bool {
         matches!(self.body, DraftBody::Memory(_))
     }
 
-    pub fn write_at(&self, offset: u64, bytes: &[u8]) -> Result<(), StoreError> {
+    pub(crate) fn write_at(&self, offset: u64, bytes: &[u8]) -> Result<(), StoreError> {
         match &self.body {
             DraftBody::Spool(spool) => spool.write_at(offset, bytes)?,
             DraftBody::Memory(body) => {
@@ -71,7 +71,7 @@ impl ObjectDraft {
     }
 
     /// Starts creating the object. Refuses unless all its `len` bytes were written: a thread may have failed.
-    pub fn create_in_background(self, client: &Client, len: u64) -> Result<PendingCreate, StoreError> {
+    pub(crate) fn create_in_background(self, client: &Client, len: u64) -> Result<PendingCreate, StoreError> {
         if self.written_bytes.into_inner() != len {
             let (location, key) = (client.location(), self.key.to_string());
             let source = io::Error::other("a part of it could not be written");

@@ -203,12 +203,12 @@ fn describe(location: &str, key: &str, action: &str, why: io::ErrorKind) -> Stri
 }
 
 /// The message for a listing that finds a symlink where a directory should be.
-pub const SYMLINK_HINT: &str = "it is a symbolic link, and links in a repository are not followed; put the directory \
+pub(crate) const SYMLINK_HINT: &str = "it is a symbolic link, and links in a repository are not followed; put the directory \
                         back, or mount it there with `mount --bind`";
 
 impl StoreError {
     /// The error for a listing that found a symlink at `key`.
-    pub fn symlink(location: &str, key: &str) -> Self {
+    pub(crate) fn symlink(location: &str, key: &str) -> Self {
         StoreError::Refused { location: location.to_owned(), key: key.to_owned(), why: SYMLINK_HINT }
     }
 
@@ -228,7 +228,7 @@ impl StoreError {
     }
 
     /// Whether the error affects only this object, so that others can probably be read.
-    pub fn affects_one_object(&self) -> bool {
+    pub(crate) fn affects_one_object(&self) -> bool {
         match self {
             StoreError::NotFound { .. }
             | StoreError::ShortRead { .. }
@@ -253,7 +253,7 @@ impl StoreError {
     }
 
     /// Whether the read was denied or the object is in cold storage. Neither implies damage.
-    pub fn is_denied_or_cold(&self) -> bool {
+    pub(crate) fn is_denied_or_cold(&self) -> bool {
         matches!(self, StoreError::Denied { .. } | StoreError::Cold { .. })
     }
 
@@ -288,7 +288,7 @@ impl StoreError {
     }
 
     /// Attaches the bytes received so far to a transient read error, so that the read can be resumed.
-    pub fn with_partial_body(self, received: Bytes, announced_bytes: u64) -> Self {
+    pub(crate) fn with_partial_body(self, received: Bytes, announced_bytes: u64) -> Self {
         let is_part = !received.is_empty() && (received.len() as u64) < announced_bytes;
         if is_part && self.is_transient() {
             StoreError::PartialRead(Box::new(PartialRead { cause: self, received, announced_bytes }))
@@ -302,7 +302,7 @@ impl StoreError {
     }
 
     /// The variant for an operating system error in `action` on `key`.
-    pub fn from_io(location: &str, key: &str, action: &'static str, source: io::Error) -> Self {
+    pub(crate) fn from_io(location: &str, key: &str, action: &'static str, source: io::Error) -> Self {
         let (location, key) = (location.to_owned(), key.to_owned());
         match source.raw_os_error().map(Errno::from_raw_os_error) {
             Some(Errno::NOENT) => StoreError::NotFound { location, key },

@@ -9,9 +9,9 @@ use crate::store::error::StoreError;
 use crate::store::kind::ObjectKind;
 
 /// Maximum key length in bytes (the S3 limit).
-pub const KEY_MAX_BYTES: usize = 1024;
+const KEY_MAX_BYTES: usize = 1024;
 /// Maximum key segment length in bytes (the limit on Linux file systems).
-pub const SEGMENT_MAX_BYTES: usize = 255;
+const SEGMENT_MAX_BYTES: usize = 255;
 /// No key may start with this segment: backends keep unfinished writes there.
 pub const RESERVED_SEGMENT: &str = "tmp";
 
@@ -40,17 +40,17 @@ impl ObjectKey {
     }
 
     /// Whether this names an object or a folder of a repository.
-    pub fn is_in_repository(&self) -> bool {
+    pub(crate) fn is_in_repository(&self) -> bool {
         ObjectKind::is_top_level_name(self.0.split('/').next().unwrap_or_default())
     }
 
     /// Whether several hosts may try to create this key, so that one of them has to win.
-    pub fn is_contested(&self) -> bool {
+    pub(crate) fn is_contested(&self) -> bool {
         self.kind().properties().is_contested
     }
 
     /// True for metadata files that file managers and NAS devices create, such as `.DS_Store`. Listings omit them.
-    pub fn is_junk(&self) -> bool {
+    pub(crate) fn is_junk(&self) -> bool {
         let (folder, name) = self.split();
         is_junk_file(name) || folder.split('/').any(is_junk_folder)
     }
@@ -80,7 +80,7 @@ pub fn is_junk_file(name: &str) -> bool {
 }
 
 /// Like [`is_junk_file`], without the names that a host could have.
-pub fn is_junk_folder(name: &str) -> bool {
+pub(crate) fn is_junk_folder(name: &str) -> bool {
     const NAMES: &str = ".DS_Store .AppleDouble .AppleDB .AppleDesktop .localized .fseventsd .Spotlight-V100 \
         .TemporaryItems .DocumentRevisions-V100 .VolumeIcon.icns .apdisk .metadata_never_index __MACOSX \
         .directory .hidden .stfolder .stignore .dropbox @eaDir @Recycle @Recently-Snapshot";

@@ -61,9 +61,9 @@ kinds! {
 }
 
 /// The key suffix of a spare copy that is stored next to its original.
-pub const SPARE_SUFFIX: &str = ".spare";
+pub(crate) const SPARE_SUFFIX: &str = ".spare";
 /// The config's spare copy is stored with the key slots, so that whoever may write keys can write it.
-pub const CONFIG_SPARE: &str = "keys/config.spare";
+pub(crate) const CONFIG_SPARE: &str = "keys/config.spare";
 
 /// Whether Object Lock covers a kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -191,14 +191,14 @@ impl ObjectKind {
     }
 
     /// The kinds that Object Lock covers. Listing their folders finds each object once.
-    pub fn locked() -> impl Iterator<Item = Self> {
+    pub(crate) fn locked() -> impl Iterator<Item = Self> {
         let is_listed =
             |kind: &Self| *kind != Self::Generation && kind.properties().locking != LockCoverage::Never;
         Self::ALL.iter().copied().filter(is_listed)
     }
 
     /// Whether `name`, at the top of a store, is a part of a repository.
-    pub fn is_top_level_name(name: &str) -> bool {
+    pub(crate) fn is_top_level_name(name: &str) -> bool {
         !name.is_empty() && Self::ALL.iter().any(|kind| kind.top_level_name() == name)
     }
 }

@@ -6,34 +6,34 @@
 
 pub mod archive;
 pub mod as_of;
-pub mod bandwidth;
+mod bandwidth;
 pub mod client;
-pub mod clock;
-pub mod connections;
+pub(crate) mod clock;
+mod connections;
 #[doc(hidden)]
 pub mod contract;
 pub mod counters;
 pub mod directory;
-pub mod draft;
+pub(crate) mod draft;
 pub mod error;
 pub mod key;
 pub mod kind;
 pub mod location;
-pub mod object_cache;
-pub mod operation;
+mod object_cache;
+pub(crate) mod operation;
 pub mod options;
-pub mod parallelism;
+mod parallelism;
 pub mod permissions;
-pub mod prefetch;
+pub(crate) mod prefetch;
 pub mod probe;
-pub mod random;
-pub mod read_repair;
+pub(crate) mod random;
+pub(crate) mod read_repair;
 pub mod refetch;
 pub mod remote;
 pub mod replicas;
-pub mod reserve;
+mod reserve;
 pub mod s3;
-pub mod salvage;
+mod salvage;
 pub mod serve;
 pub mod sftp;
 pub mod sidecar;
@@ -71,7 +71,7 @@ use crate::store::ssh::address::{SshAddress, SshProtocol};
 use crate::store::vault::Vault;
 
 /// S3 accepts 1,000 keys, but some servers delete them one by one before they answer.
-pub const DELETE_BATCH_MAX: usize = 250;
+pub(crate) const DELETE_BATCH_MAX: usize = 250;
 
 pub type StoreFuture<'a, T> = Pin<Box<dyn Future<Output = Result<T, StoreError>> + Send + 'a>>;
 
@@ -307,7 +307,7 @@ fn open_ssh(address: SshAddress, create: bool, tuning: &StoreOptions) -> Arc<dyn
 }
 
 /// The store that `url` names as it was at `time`, read-only. Messages show the time as `shown`.
-pub fn open_as_of(
+pub(crate) fn open_as_of(
     url: &str,
     time: Timestamp,
     shown: &str,
@@ -324,18 +324,18 @@ pub fn open_as_of(
 
 #[cfg(test)]
 #[path = "tests/delay.rs"]
-pub mod delay;
+mod delay;
 #[cfg(test)]
 #[path = "tests/faulty.rs"]
-pub mod faulty;
+pub(crate) mod faulty;
 #[cfg(test)]
 #[path = "tests/inline.rs"]
-pub mod inline;
+pub(crate) mod inline;
 #[cfg(test)]
 #[path = "tests/memory.rs"]
-pub mod memory;
+pub(crate) mod memory;
 #[cfg(test)]
 #[path = "tests/recording.rs"]
-pub mod recording;
+pub(crate) mod recording;
 #[cfg(test)]
 mod tests;

@@ -13,7 +13,7 @@ use crate::store::kind::ObjectKind;
 const MAX_BYTES: usize = 32 << 20;
 
 #[derive(Clone, Debug, Default)]
-pub struct ObjectCache(Arc<Mutex<CachedObjects>>);
+pub(crate) struct ObjectCache(Arc<Mutex<CachedObjects>>);
 
 #[derive(Debug, Default)]
 struct CachedObjects {
@@ -24,16 +24,16 @@ struct CachedObjects {
 }
 
 impl ObjectCache {
-    pub fn of_kinds(kinds: &'static [ObjectKind]) -> Self {
+    pub(crate) fn of_kinds(kinds: &'static [ObjectKind]) -> Self {
         Self(Arc::new(Mutex::new(CachedObjects { only: Some(kinds), ..CachedObjects::default() })))
     }
 
-    pub fn get(&self, key: &ObjectKey) -> Option<Bytes> {
+    pub(crate) fn get(&self, key: &ObjectKey) -> Option<Bytes> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).objects.get(key).cloned()
     }
 
     /// Caches a verified `body`, if there is enough room.
-    pub fn insert(&self, key: &ObjectKey, body: &Bytes) {
+    pub(crate) fn insert(&self, key: &ObjectKey, body: &Bytes) {
         let mut cached = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if cached.bytes + body.len() <= MAX_BYTES
             && cached.only.is_none_or(|kinds| kinds.contains(&key.kind()))

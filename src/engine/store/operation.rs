@@ -1,7 +1,7 @@
 //! Names the store operations, so that wrappers can count and select them.
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub enum StoreOperation {
+pub(crate) enum StoreOperation {
     Create,
     Put,
     Get,
@@ -12,7 +12,7 @@ pub enum StoreOperation {
 }
 
 impl StoreOperation {
-    pub fn as_str(self) -> &'static str {
+    pub(crate) fn as_str(self) -> &'static str {
         match self {
             StoreOperation::Create => "create",
             StoreOperation::Put => "write",
@@ -26,7 +26,7 @@ impl StoreOperation {
 
 #[cfg(test)]
 impl StoreOperation {
-    pub const ALL: [StoreOperation; 7] = [
+    pub(crate) const ALL: [StoreOperation; 7] = [
         StoreOperation::Create,
         StoreOperation::Put,
         StoreOperation::Get,

@@ -72,12 +72,12 @@ impl Default for StoreOptions {
 }
 
 impl StoreOptions {
-    pub fn limits_bandwidth(&self) -> bool {
+    pub(crate) fn limits_bandwidth(&self) -> bool {
         self.upload_bytes_per_second.or(self.download_bytes_per_second).is_some() || self.schedule.is_some()
     }
 
     /// The limits that apply now.
-    pub fn rates(&self) -> RateLimits {
+    pub(crate) fn rates(&self) -> RateLimits {
         let timed = self.schedule.as_ref().map(|timetable| (timetable.0)()).unwrap_or_default();
         let limit = |timed: Option<u64>, usual: Option<u64>| timed.or(usual).filter(|rate| *rate > 0);
         RateLimits {

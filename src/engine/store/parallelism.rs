@@ -27,7 +27,7 @@ impl Client {
     }
 
     /// See [`crate::store::Store::folders`].
-    pub fn folders(&self, prefix: &str) -> Option<Result<BTreeSet<String>, StoreError>> {
+    pub(crate) fn folders(&self, prefix: &str) -> Option<Result<BTreeSet<String>, StoreError>> {
         Some(self.block_on(self.store().folders(prefix)?))
     }
 

@@ -29,7 +29,7 @@ pub struct ObjectGrant {
 }
 
 impl ObjectGrant {
-    pub fn allows(&self, action: ObjectAction, key: &str) -> bool {
+    pub(crate) fn allows(&self, action: ObjectAction, key: &str) -> bool {
         let matches = |pattern: &String| match pattern.strip_suffix('*') {
             Some(start) => key.starts_with(start),
             None => key == pattern,

@@ -20,7 +20,7 @@ use crate::store::{ObjectMeta, Store};
 const AGE_MAX: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum PrefetchRequest {
+pub(crate) enum PrefetchRequest {
     /// An object of at most so many bytes.
     Get(ObjectKey, u64),
     Stat(ObjectKey),

@@ -9,7 +9,7 @@ use crate::store::key::ObjectKey;
 use crate::store::replicas::is_definite_response;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct RepairedObject {
+pub(crate) struct RepairedObject {
     pub body: Bytes,
     /// Whether every replica is known to have the good copy now; if not, a damaged one may remain.
     pub is_everywhere: bool,
@@ -35,7 +35,7 @@ impl Client {
     /// replica's vote on a contested key is unknown. `None` if there is only one store, or no good copy.
     ///
     /// Once there is a good copy, slow replicas are skipped, and their copies queued.
-    pub fn read_repair(
+    pub(crate) fn read_repair(
         &self,
         key: &ObjectKey,
         max_bytes: u64,
@@ -45,7 +45,7 @@ impl Client {
     }
 
     /// Like [`Client::read_repair`], for repairing the copies themselves: slow replicas are not skipped.
-    pub fn repair_copies(
+    pub(crate) fn repair_copies(
         &self,
         key: &ObjectKey,
         max_bytes: u64,
@@ -116,7 +116,12 @@ impl Client {
     }
 
     /// Passes each readable copy of `key` to a callback, until it returns true.
-    pub fn for_each_copy(&self, key: &ObjectKey, max_bytes: u64, mut visit: impl FnMut(Bytes) -> bool) {
+    pub(crate) fn for_each_copy(
+        &self,
+        key: &ObjectKey,
+        max_bytes: u64,
+        mut visit: impl FnMut(Bytes) -> bool,
+    ) {
         let count = self.store().replicas().map_or(0, |replicas| replicas.set().members().len());
         for at in 0..count {
             if let Some(Ok(body)) = self.with_replicas(|set| set.read_copy(at, key, max_bytes))

@@ -15,33 +15,33 @@ use crate::store::kind::ObjectKind;
 use crate::store::object_cache::ObjectCache;
 
 /// Maximum refetches. If one read in ten arrives damaged, only one in ten thousand fails every time.
-pub const REFETCHES_MAX: u32 = 3;
+pub(crate) const REFETCHES_MAX: u32 = 3;
 
 /// Maximum rereads of an unverifiable object to get two consecutive reads that agree.
 const REREADS_MAX: u32 = 8;
 
 impl Client {
     /// A client whose [`get_verified`] caches small objects.
-    pub fn with_cache(&self) -> Client {
+    pub(crate) fn with_cache(&self) -> Client {
         let mut client = self.clone();
         client.cache.get_or_insert_default();
         client
     }
 
     /// Like [`Client::with_cache`], for objects of these `kinds` alone.
-    pub fn with_cache_for(&self, kinds: &'static [ObjectKind]) -> Client {
+    pub(crate) fn with_cache_for(&self, kinds: &'static [ObjectKind]) -> Client {
         let mut client = self.clone();
         client.cache = Some(ObjectCache::of_kinds(kinds));
         client
     }
 
     /// The object `key`, if it is cached.
-    pub fn cached(&self, key: &ObjectKey) -> Option<Bytes> {
+    pub(crate) fn cached(&self, key: &ObjectKey) -> Option<Bytes> {
         self.cache.as_ref()?.get(key)
     }
 
     /// Caches a verified `body`, if this client has a cache.
-    pub fn add_to_cache(&self, key: &ObjectKey, body: &Bytes) {
+    pub(crate) fn add_to_cache(&self, key: &ObjectKey, body: &Bytes) {
         if let Some(cache) = self.cache.as_ref().filter(|_| !self.is_undecided(key)) {
             cache.insert(key, body);
         }
@@ -49,7 +49,7 @@ impl Client {
 }
 
 /// Runs `read`, retrying errors that `is_damage` classifies as failed verification.
-pub fn with_refetch<T, E>(
+pub(crate) fn with_refetch<T, E>(
     is_damage: impl Fn(&E) -> bool,
     mut read: impl FnMut() -> Result<T, E>,
 ) -> Result<T, E> {
@@ -112,7 +112,7 @@ pub fn get_verified<T, E>(
 }
 
 /// Reads the whole object until two consecutive reads agree, for callers that cannot verify it.
-pub fn get_stable(client: &Client, key: &ObjectKey, max_bytes: u64) -> Result<Bytes, StoreError> {
+pub(crate) fn get_stable(client: &Client, key: &ObjectKey, max_bytes: u64) -> Result<Bytes, StoreError> {
     let mut before = client.get_bounded(key, max_bytes)?;
     for _ in 0..REREADS_MAX {
         let now = client.get_bounded(key, max_bytes)?;

@@ -48,7 +48,7 @@ const LISTING_FACTOR: u32 = 10;
 const SILENCE_MAX: Duration = Duration::from_secs(3);
 
 #[derive(Debug)]
-pub struct RemoteStore {
+pub(crate) struct RemoteStore {
     inner: Arc<dyn Store>,
     tuning: StoreOptions,
     clock: Arc<dyn AsyncClock>,
@@ -82,12 +82,7 @@ enum ReadBack {
 }
 
 impl RemoteStore {
-    pub fn new(
-        inner: Arc<dyn Store>,
-        tuning: StoreOptions,
-        clock: Arc<dyn AsyncClock>,
-        random: Random,
-    ) -> Self {
+    fn new(inner: Arc<dyn Store>, tuning: StoreOptions, clock: Arc<dyn AsyncClock>, random: Random) -> Self {
         let counters = Arc::clone(&tuning.counters);
         Self {
             inner,
@@ -371,7 +366,7 @@ pub fn wrap(backend: Arc<dyn Store>, tuning: &StoreOptions) -> Arc<dyn Store> {
 
 /// Like [`wrap`], with another clock and seed.
 #[cfg(test)]
-pub fn wrap_with(
+pub(crate) fn wrap_with(
     backend: Arc<dyn Store>,
     tuning: &StoreOptions,
     clock: Arc<dyn AsyncClock>,

@@ -18,9 +18,9 @@ use crate::sys::space;
 use crate::sys::target::shared::SharingPolicy;
 use crate::sys::target::{TargetDir, TargetRoot};
 
-pub const NAME: &str = "reserve";
+pub(crate) const NAME: &str = "reserve";
 /// Enough for the lists of 30,000 packs.
-pub const BYTES: usize = 1 << 20;
+pub(crate) const BYTES: usize = 1 << 20;
 /// Free space needed to create the reserve, as a multiple of its size, so it does not refill the disk.
 const FREE_SPACE_FACTOR: u64 = 4;
 /// The directory in `tmp/` that holds the empty placeholder directories.
@@ -32,19 +32,19 @@ const PLACEHOLDERS_MAX: u64 = 64;
 
 /// How much of the reserve is made even if that fills the disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ReserveMinimum {
+pub(crate) enum ReserveMinimum {
     Nothing,
     ForOnePrune,
     All,
 }
 
 /// Whether `key` may use the reserve: true for records that must be written before anything is deleted.
-pub fn is_usable_by(key: &ObjectKey) -> bool {
+pub(crate) fn is_usable_by(key: &ObjectKey) -> bool {
     key.kind().properties().may_use_reserve
 }
 
 /// Deletes the reserve, if there is one.
-pub fn release(root: &TargetRoot) {
+pub(crate) fn release(root: &TargetRoot) {
     let _ = root.dir(&[RESERVED_SEGMENT.as_bytes()]).and_then(|tmp| tmp.unlink(NAME.as_bytes()));
     if let Ok(placeholders) = root.dir(&[RESERVED_SEGMENT.as_bytes(), PLACEHOLDER_DIR]) {
         // Highest first, so that the remaining numbers are contiguous.
@@ -56,18 +56,18 @@ pub fn release(root: &TargetRoot) {
 
 /// Whether the reserve is recreated at once after `key` has used it: the `prune` that follows a `forget` may be hours
 /// away, and other programs may share the disk.
-pub fn must_refill_after(key: &ObjectKey) -> bool {
+pub(crate) fn must_refill_after(key: &ObjectKey) -> bool {
     key.kind() == ObjectKind::Decision
 }
 
 /// Whether `key` announces a backup, which would use up whatever space the reserve has left free.
-pub fn must_fill_before(key: &ObjectKey) -> bool {
+pub(crate) fn must_fill_before(key: &ObjectKey) -> bool {
     key.kind() == ObjectKind::Session
 }
 
 /// Creates what is missing of the reserve, if there is ample room or the given minimum requires it. The store works
 /// without it, so failures are ignored.
-pub fn fill(root: &TargetRoot, location: &str, sharing: &SharingPolicy, minimum: ReserveMinimum) {
+pub(crate) fn fill(root: &TargetRoot, location: &str, sharing: &SharingPolicy, minimum: ReserveMinimum) {
     let Ok(tmp) = root.dir(&[RESERVED_SEGMENT.as_bytes()]) else { return };
     let is_ample = space::free(Path::new(location)).is_ok_and(|free| {
         free.bytes >= FREE_SPACE_FACTOR * BYTES as u64 + 2 * PLACEHOLDERS_MAX * free.block_bytes
@@ -105,7 +105,7 @@ fn create_reserve_file(tmp: &TargetDir, sharing: &SharingPolicy) {
 }
 
 /// Whether the directory `location` can take `bytes`, and still leave room to make the reserve. True if unknown.
-pub fn leaves_room(location: &Path, bytes: u64) -> bool {
+pub(crate) fn leaves_room(location: &Path, bytes: u64) -> bool {
     !space::free(location)
         .is_ok_and(|free| free.bytes < bytes.saturating_add(FREE_SPACE_FACTOR * BYTES as u64))
 }

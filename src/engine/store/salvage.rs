@@ -15,7 +15,12 @@ const STEPS_BYTES: [u64; 3] = [1 << 20, 64 << 10, SECTOR_BYTES as u64];
 
 impl Client {
     /// Fills `buffer` from `offset` in the object `key`, with zeros for all that is missing or unreadable.
-    pub fn salvage_range(&self, key: &ObjectKey, offset: u64, buffer: &mut [u8]) -> Result<(), StoreError> {
+    pub(crate) fn salvage_range(
+        &self,
+        key: &ObjectKey,
+        offset: u64,
+        buffer: &mut [u8],
+    ) -> Result<(), StoreError> {
         buffer.fill(0);
         self.read_around_errors(key, offset, buffer).map(drop)
     }
@@ -65,7 +70,11 @@ impl Client {
 
     /// The object `key`, with zeros for unreadable sectors; `None` if it is missing. One that is too long is cut off a
     /// byte after `max_bytes`, so that it cannot appear intact.
-    pub fn salvage_object(&self, key: &ObjectKey, max_bytes: u64) -> Result<Option<Bytes>, StoreError> {
+    pub(crate) fn salvage_object(
+        &self,
+        key: &ObjectKey,
+        max_bytes: u64,
+    ) -> Result<Option<Bytes>, StoreError> {
         match self.get_bounded(key, max_bytes) {
             Ok(body) => Ok(Some(body)),
             Err(StoreError::NotFound { .. }) => Ok(None),

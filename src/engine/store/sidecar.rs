@@ -8,7 +8,7 @@
 
 pub mod file;
 pub mod layout;
-pub mod patch;
+pub(crate) mod patch;
 pub mod ratio;
 mod read;
 mod reed_solomon;
@@ -26,19 +26,19 @@ pub const REFUSAL_HINT: &str = "update Lifeboat on the server, or renew the buck
     store policy`; then run `lifeboat repair`";
 
 /// The key of the sidecar of `object`; `None` if its kind has none.
-pub fn key_of(object: &ObjectKey) -> Option<ObjectKey> {
+pub(crate) fn key_of(object: &ObjectKey) -> Option<ObjectKey> {
     object.kind().properties().sidecar.and_then(|_| ObjectKey::new(format!("{PREFIX}{object}")).ok())
 }
 
 /// The object that the sidecar `key` belongs to; `None` if `key` is not a sidecar.
-pub fn object_of(key: &ObjectKey) -> Option<ObjectKey> {
+pub(crate) fn object_of(key: &ObjectKey) -> Option<ObjectKey> {
     ObjectKey::new(key.as_str().strip_prefix(PREFIX)?)
         .ok()
         .filter(|object| object.kind().properties().sidecar.is_some())
 }
 
 /// What the sidecar of `object` should hold. The name of a pack shows whether it has trees.
-pub fn kind_for(object: &ObjectKey) -> Option<SidecarKind> {
+pub(crate) fn kind_for(object: &ObjectKey) -> Option<SidecarKind> {
     let has_trees = object.kind() == ObjectKind::Pack && object.split().1.starts_with(META_PACK_DIGIT);
     if has_trees { Some(SidecarKind::Spare) } else { object.kind().properties().sidecar }
 }

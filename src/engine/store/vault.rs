@@ -43,7 +43,7 @@ impl LockMode {
     }
 
     /// Parses a mode name, ignoring case.
-    pub fn parse(word: &str) -> Option<Self> {
+    pub(crate) fn parse(word: &str) -> Option<Self> {
         let is = |mode: &LockMode| word.eq_ignore_ascii_case(mode.as_str());
         [LockMode::Governance, LockMode::Compliance].into_iter().find(is)
     }
@@ -63,7 +63,7 @@ pub struct LockPolicy {
 
 impl LockPolicy {
     /// A policy that renews locks halfway through `duration`. Fails if `duration` is out of range.
-    pub fn new(mode: LockMode, duration: Duration) -> Result<Self, String> {
+    pub(crate) fn new(mode: LockMode, duration: Duration) -> Result<Self, String> {
         if duration.is_zero() || duration > DURATION_MAX {
             return Err("`lock-for` must be more than 0 and at most 100 years".into());
         }
@@ -78,7 +78,7 @@ impl LockPolicy {
     }
 
     /// The retention of an object written or renewed at `now`: in whole seconds, rounded up.
-    pub fn retention_at(&self, now: Timestamp) -> ObjectRetention {
+    pub(crate) fn retention_at(&self, now: Timestamp) -> ObjectRetention {
         let whole = i64::from(self.duration.subsec_nanos() > 0 || now.nanos > 0);
         let length = i64::try_from(self.duration.as_secs()).unwrap_or(i64::MAX);
         let seconds = now.seconds.saturating_add(length).saturating_add(whole);
@@ -172,7 +172,7 @@ pub trait Vault: Send + Sync + fmt::Debug {
 }
 
 /// Lets a wrapper forward a request to the vault of `store`; `Unsupported` if there is no vault.
-pub fn with_vault<'a, T: Send + 'a>(
+pub(crate) fn with_vault<'a, T: Send + 'a>(
     store: &'a dyn Store,
     ask: impl FnOnce(&'a dyn Vault) -> StoreFuture<'a, T>,
 ) -> StoreFuture<'a, T> {

@@ -22,24 +22,24 @@ pub fn is_block_device(path: &Path) -> bool {
 }
 
 /// Memory for [`BlockDevice::read_direct`].
-pub struct AlignedBuffer {
+pub(crate) struct AlignedBuffer {
     bytes: Vec<u8>,
     start: usize,
 }
 
 impl AlignedBuffer {
-    pub fn new(len: usize) -> Self {
+    pub(crate) fn new(len: usize) -> Self {
         let bytes = vec![0; len.next_multiple_of(ALIGNMENT_BYTES) + ALIGNMENT_BYTES];
         Self { start: bytes.as_ptr().addr().wrapping_neg() % ALIGNMENT_BYTES, bytes }
     }
 
-    pub fn get(&self, len: usize) -> &[u8] {
+    pub(crate) fn get(&self, len: usize) -> &[u8] {
         &self.bytes[self.start..][..len]
     }
 }
 
 #[derive(Debug)]
-pub struct BlockDevice {
+pub(crate) struct BlockDevice {
     file: File,
     /// The device as the kernel describes it, with the path of its node.
     pub disk: DiskInfo,
@@ -49,13 +49,13 @@ pub struct BlockDevice {
 impl BlockDevice {
     /// Opens it for [`Self::read_direct`]. The device's page cache would not help, and may be stale: it misses later
     /// writes by a mounted file system.
-    pub fn open_direct(path: &Path) -> SysResult<Self> {
+    pub(crate) fn open_direct(path: &Path) -> SysResult<Self> {
         Self::open(path, OpenOptions::new().read(true).custom_flags(libc::O_DIRECT))
     }
 
     /// Opens it for writing. This fails as busy while anything on it is mounted, used as swap or part of an
     /// array or volume, in any namespace; and while it is open, none of that can begin.
-    pub fn open_exclusive(path: &Path) -> SysResult<Self> {
+    pub(crate) fn open_exclusive(path: &Path) -> SysResult<Self> {
         Self::open(path, OpenOptions::new().read(true).write(true).custom_flags(libc::O_EXCL))
     }
 
@@ -75,20 +75,20 @@ impl BlockDevice {
     }
 
     /// Reads `len` bytes at `offset`, both multiples of the sector size.
-    pub fn read_direct(&self, offset: u64, len: usize, into: &mut AlignedBuffer) -> SysResult<()> {
+    pub(crate) fn read_direct(&self, offset: u64, len: usize, into: &mut AlignedBuffer) -> SysResult<()> {
         self.read(offset, &mut into.bytes[into.start..][..len])
     }
 
-    pub fn read(&self, offset: u64, into: &mut [u8]) -> SysResult<()> {
+    pub(crate) fn read(&self, offset: u64, into: &mut [u8]) -> SysResult<()> {
         self.file.read_exact_at(into, offset).map_err(self.failed("read"))
     }
 
-    pub fn write(&self, offset: u64, bytes: &[u8]) -> SysResult<()> {
+    pub(crate) fn write(&self, offset: u64, bytes: &[u8]) -> SysResult<()> {
         self.file.write_all_at(bytes, offset).map_err(self.failed("write"))
     }
 
     /// Makes `range` read as zeros. A thin volume gets the space back, if it can promise zeros for it.
-    pub fn write_zeros(&self, range: Range<u64>) -> SysResult<()> {
+    pub(crate) fn write_zeros(&self, range: Range<u64>) -> SysResult<()> {
         static ZEROS: [u8; 1 << 20] = [0; 1 << 20];
         let punch = FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE;
         if rustix::fs::fallocate(&self.file, punch, range.start, range.end - range.start).is_ok() {
@@ -99,7 +99,7 @@ impl BlockDevice {
     }
 
     /// Flushes all writes to the device and drops the page cache, so that the next read comes from the device.
-    pub fn sync(&self) -> SysResult<()> {
+    pub(crate) fn sync(&self) -> SysResult<()> {
         self.file.sync_all().map_err(self.failed("sync"))?;
         let dropped = rustix::fs::fadvise(&self.file, 0, None, Advice::DontNeed);
         dropped.map_err(|error| self.failed("drop the cache of")(error.into()))
@@ -107,7 +107,7 @@ impl BlockDevice {
 
     /// The sectors that this machine has written and discarded on the device so far; `None` if the kernel does not
     /// report them.
-    pub fn changed_sectors(&self) -> Option<u64> {
+    pub(crate) fn changed_sectors(&self) -> Option<u64> {
         // What others have written may still be in the page cache. A read-only device has nothing to sync.
         let _ = self.file.sync_all();
         let counts = fs::read_to_string(sys_directory(self.stat.rdev).join("stat")).ok()?;
@@ -117,7 +117,7 @@ impl BlockDevice {
     }
 
     /// The other processes that have the device open for writing, as far as we may see them.
-    pub fn writers(&self) -> Vec<String> {
+    pub(crate) fn writers(&self) -> Vec<String> {
         let number = rustix::fs::makedev(self.stat.rdev.0, self.stat.rdev.1);
         // A descriptor's link has the mode in which it was opened.
         let writes = |descriptor: PathBuf| {

@@ -5,8 +5,8 @@
 //! unknown type guarantees nothing. The handling of a specific name or timestamp is observed, in `names` and `times`.
 //! Detection writes nothing, and costs one system call per directory.
 
-pub mod names;
-pub mod times;
+pub(crate) mod names;
+pub(crate) mod times;
 
 use std::fs::File;
 use std::io;
@@ -19,7 +19,7 @@ const BTRFS: u32 = 0x9123_683e;
 
 /// The guarantees that one file system gives.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct FsCapabilities(FsFamily);
+pub(crate) struct FsCapabilities(FsFamily);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum FsFamily {
@@ -35,7 +35,7 @@ enum FsFamily {
 
 impl FsCapabilities {
     /// The capabilities of the file system that holds the open file or directory.
-    pub fn of(file: impl AsFd) -> Self {
+    pub(crate) fn of(file: impl AsFd) -> Self {
         Self::of_type(type_of(file))
     }
 
@@ -54,45 +54,45 @@ impl FsCapabilities {
     }
 
     /// Whether a file with the same inode number and change time as before is guaranteed to be unchanged.
-    pub fn tracks_changes(self) -> bool {
+    pub(crate) fn tracks_changes(self) -> bool {
         self.0 == FsFamily::Native
     }
 
     /// Whether two names with one inode number are sure to be one file.
-    pub fn has_real_inodes(self) -> bool {
+    pub(crate) fn has_real_inodes(self) -> bool {
         self.0 != FsFamily::Fuse
     }
 
     /// Whether modes, owners and times are stored as they are set, unless the call fails.
-    pub fn keeps_metadata(self) -> bool {
+    pub(crate) fn keeps_metadata(self) -> bool {
         self.0 == FsFamily::Native
     }
 
     /// Whether names that differ in more than their case are sure to be different entries.
-    pub fn has_distinct_names(self) -> bool {
+    pub(crate) fn has_distinct_names(self) -> bool {
         self.0 == FsFamily::Native
     }
 
     /// Whether an unnamed file (`O_TMPFILE`) can be written in any order, and linked into place.
-    pub fn supports_tmpfile(self) -> bool {
+    pub(crate) fn supports_tmpfile(self) -> bool {
         self.0 == FsFamily::Native
     }
 
     /// Whether a write may seem to succeed, and fail only when that very file is synced or closed. Syncing
     /// the whole file system does not report it; [`sync_file`] does.
-    pub fn reports_errors_late(self) -> bool {
+    pub(crate) fn reports_errors_late(self) -> bool {
         matches!(self.0, FsFamily::Fuse | FsFamily::Network)
     }
 
     /// Whether `error`, from making a hard link, only means that the file system does not support them. Some FUSE
     /// libraries, such as rclone's, return an I/O error.
-    pub fn lacks_links(self, error: Errno) -> bool {
+    pub(crate) fn lacks_links(self, error: Errno) -> bool {
         error == Errno::PERM || is_unsupported(error) || (error == Errno::IO && self.0 == FsFamily::Fuse)
     }
 
     /// Whether `error`, from setting the mode or owner of a file that we are allowed to change, only means that the
     /// file system does not support modes or owners.
-    pub fn lacks_permissions(self, error: &io::Error) -> bool {
+    pub(crate) fn lacks_permissions(self, error: &io::Error) -> bool {
         let is_refusal = |errno| errno == Errno::PERM || is_unsupported(errno);
         !self.keeps_metadata() && Errno::from_io_error(error).is_some_and(is_refusal)
     }
@@ -104,21 +104,21 @@ fn type_of(file: impl AsFd) -> u32 {
     rustix::fs::fstatfs(file).map_or(0, |found| found.f_type as u32)
 }
 
-pub fn is_on_btrfs(file: impl AsFd) -> bool {
+pub(crate) fn is_on_btrfs(file: impl AsFd) -> bool {
     type_of(file) == BTRFS
 }
 
-pub fn is_in_memory(file: impl AsFd) -> bool {
+pub(crate) fn is_in_memory(file: impl AsFd) -> bool {
     type_of(file) == TMPFS
 }
 
 /// Whether `error` is one of those that file systems return for an unsupported operation.
-pub fn is_unsupported(error: Errno) -> bool {
+pub(crate) fn is_unsupported(error: Errno) -> bool {
     matches!(error, Errno::INVAL | Errno::NOSYS | Errno::OPNOTSUPP | Errno::NOTTY)
 }
 
 /// Makes what was written to `file` durable, and returns any deferred write error.
-pub fn sync_file(file: &File) -> io::Result<()> {
+pub(crate) fn sync_file(file: &File) -> io::Result<()> {
     sync(file)?;
     // Some file systems report errors only at `close`, whose result `File` ignores. Closing a duplicate descriptor
     // reports them too.
@@ -131,7 +131,7 @@ pub fn sync_file(file: &File) -> io::Result<()> {
 }
 
 /// Makes the changes in a directory durable. Succeeds if the file system cannot sync directories.
-pub fn sync_directory(directory: impl AsFd) -> io::Result<()> {
+pub(crate) fn sync_directory(directory: impl AsFd) -> io::Result<()> {
     sync(directory)
 }
 

@@ -24,7 +24,7 @@ pub(super) const OUTPUT_GRACE: Duration = Duration::from_secs(1);
 
 /// Environment variables holding repository and store credentials. User programs, such as hooks and dumps, do
 /// not inherit them, because they could leak into logs or child processes.
-pub const SECRET_VARIABLES: &[&str] = &[
+pub(crate) const SECRET_VARIABLES: &[&str] = &[
     "LIFEBOAT_PASSPHRASE",
     "LIFEBOAT_PASSPHRASE_COMMAND",
     "AWS_ACCESS_KEY_ID",

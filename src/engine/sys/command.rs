@@ -24,7 +24,7 @@ use crate::sys::error::{SysError, SysResult};
 use crate::sys::quote;
 
 /// Default maximum bytes of standard output to keep.
-pub const OUTPUT_MAX_BYTES: usize = 1 << 20;
+const OUTPUT_MAX_BYTES: usize = 1 << 20;
 /// The time between SIGTERM and SIGKILL.
 const GRACE: Duration = Duration::from_secs(5);
 /// Minimum and maximum interval for polling a running program.

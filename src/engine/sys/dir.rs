@@ -47,7 +47,7 @@ pub struct DirName {
 
 /// An entry with its metadata.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct StatEntry {
+pub(crate) struct StatEntry {
     pub name: Vec<u8>,
     /// Metadata at the time of the scan.
     pub stat: Stat,
@@ -55,7 +55,7 @@ pub struct StatEntry {
 
 /// The result of scanning a directory.
 #[derive(Debug, Default)]
-pub struct DirListing {
+pub(crate) struct DirListing {
     /// Entries that could be examined, sorted by name.
     pub entries: Vec<StatEntry>,
     /// Entries that could not be examined, sorted by name.
@@ -64,7 +64,7 @@ pub struct DirListing {
 
 /// An entry that could not be examined.
 #[derive(Debug)]
-pub struct StatFailure {
+pub(crate) struct StatFailure {
     pub name: Vec<u8>,
     /// The file type, if the directory entry provides it.
     pub kind: Option<FileKind>,
@@ -83,7 +83,7 @@ impl DirHandle {
     }
 
     /// Opens an ancestor of the user's directory. Lookups work even without read permission.
-    pub fn open_ancestor(path: &Path) -> SysResult<Self> {
+    pub(crate) fn open_ancestor(path: &Path) -> SysResult<Self> {
         match Self::open_root(path) {
             Err(error) if error.is_denied() => {
                 let bytes = path.as_os_str().as_bytes();
@@ -125,13 +125,13 @@ impl DirHandle {
     }
 
     /// Reopens the directory at the given path; this handle must be the root below which it was found.
-    pub fn reopen(&self, dir_path: &SharedPath) -> SysResult<Self> {
+    pub(crate) fn reopen(&self, dir_path: &SharedPath) -> SysResult<Self> {
         let fd = open::below(self.as_fd(), &dir_path.names())
             .map_err(|error| SysError::new("open the directory", dir_path.path(), error))?;
         Ok(Self::from_fd(fd, dir_path.clone()))
     }
 
-    pub fn dir_path(&self) -> &SharedPath {
+    pub(crate) fn dir_path(&self) -> &SharedPath {
         &self.0.path
     }
 
@@ -150,13 +150,13 @@ impl DirHandle {
     }
 
     /// The capabilities of this directory's file system.
-    pub fn capabilities(&self) -> FsCapabilities {
+    pub(crate) fn capabilities(&self) -> FsCapabilities {
         *self.0.capabilities.get_or_init(|| FsCapabilities::of(self))
     }
 
     /// Whether inode number and change time reveal every change of the entry `stat` in this directory. A bind-mounted
     /// file is on another file system, whose capabilities are unknown.
-    pub fn tracks_changes_of(&self, stat: &Stat) -> bool {
+    pub(crate) fn tracks_changes_of(&self, stat: &Stat) -> bool {
         self.capabilities().tracks_changes() && !stat.is_mount_root()
     }
 
@@ -204,7 +204,7 @@ impl DirHandle {
 
     /// Opens `name` for reading, without following a link or waiting for a pipe's writer. If the system
     /// allows it, the access time is preserved. The entry may be of any kind.
-    pub fn open_file_child(&self, name: &[u8]) -> SysResult<File> {
+    pub(crate) fn open_file_child(&self, name: &[u8]) -> SysResult<File> {
         check_name(name).and_then(|()| self.open_file(name)).map_err(|error| self.error("open", name, error))
     }
 
@@ -249,7 +249,7 @@ impl DirHandle {
             .map_err(|error| self.error("read the link", name, error))
     }
 
-    pub fn error(&self, op: &'static str, name: &[u8], source: impl Into<io::Error>) -> SysError {
+    pub(crate) fn error(&self, op: &'static str, name: &[u8], source: impl Into<io::Error>) -> SysError {
         SysError::new(op, self.0.path.path_of(name), source)
     }
 }
@@ -261,7 +261,7 @@ impl AsFd for DirHandle {
 }
 
 /// Reads the directory, and examines every entry.
-pub fn scan(dir: &DirHandle) -> SysResult<DirListing> {
+pub(crate) fn scan(dir: &DirHandle) -> SysResult<DirListing> {
     let mut names = dir.read_names()?;
     // A directory that changes while it is read may list a name twice.
     names.dedup_by(|a, b| a.name == b.name);

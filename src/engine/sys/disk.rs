@@ -121,7 +121,7 @@ impl DiskInfo {
     }
 
     /// The visible mounts of the disk, of its partitions, and of the devices stacked on them.
-    pub fn mounts(&self) -> Vec<MountEntry> {
+    pub(crate) fn mounts(&self) -> Vec<MountEntry> {
         let (class, mut devices) = (Path::new("/sys/class/block"), Vec::new());
         collect_stacked(class, &self.name, false, &mut devices);
         let numbers: Vec<String> =

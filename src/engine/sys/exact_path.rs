@@ -40,12 +40,12 @@ pub fn path_of(bytes: impl Into<Vec<u8>>) -> PathBuf {
 }
 
 /// `path` in the `escaped:` form, which can be printed and typed.
-pub fn escape(path: &Path) -> String {
+pub(crate) fn escape(path: &Path) -> String {
     format!("{ESCAPED}{}", show_path(bytes_of(path)))
 }
 
 /// The path in `text`, if that has the `escaped:` form.
-pub fn unescape(text: &str) -> Option<PathBuf> {
+pub(crate) fn unescape(text: &str) -> Option<PathBuf> {
     text.strip_prefix(ESCAPED).map(parse_escaped)
 }
 

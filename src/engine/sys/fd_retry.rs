@@ -11,7 +11,7 @@ const WAIT_MAX: Duration = Duration::from_secs(60);
 const PAUSE: Duration = Duration::from_millis(5);
 
 /// Calls `open`, retrying while the system has no free descriptor.
-pub fn with_fd_retry<T>(mut open: impl FnMut() -> SysResult<T>) -> SysResult<T> {
+pub(crate) fn with_fd_retry<T>(mut open: impl FnMut() -> SysResult<T>) -> SysResult<T> {
     let mut waited = Duration::ZERO;
     loop {
         match open() {

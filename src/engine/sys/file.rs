@@ -20,7 +20,7 @@ use crate::sys::error::{SysError, SysResult, show_path};
 const MEMORY_MAX_BYTES: u64 = 512 << 20;
 
 /// Whether `file` is a regular one that begins with the given bytes.
-pub fn begins_with(file: &Path, magic: &[u8]) -> bool {
+pub(crate) fn begins_with(file: &Path, magic: &[u8]) -> bool {
     let mut start = vec![0; magic.len()];
     // Opening a pipe would wait for a writer.
     file.is_file()
@@ -40,7 +40,7 @@ pub fn atomic_write_with(path: &Path, fill: impl FnOnce(&mut File) -> io::Result
 }
 
 /// Replaces a file without syncing. Only for files that can be recreated after a power cut.
-pub fn atomic_replace(path: &Path, fill: impl FnOnce(&mut File) -> io::Result<()>) -> SysResult<()> {
+pub(crate) fn atomic_replace(path: &Path, fill: impl FnOnce(&mut File) -> io::Result<()>) -> SysResult<()> {
     let (mut file, temp_path) = create_temp_file(path).map_err(|error| SysError::at("write", path, error))?;
     fill(&mut file).and_then(|()| fs::rename(&temp_path, path)).map_err(|error| {
         // Best-effort clean-up; the original error is reported.
@@ -166,7 +166,7 @@ fn is_trusted(uid: u32) -> bool {
 }
 
 /// Opens one of our own files. It must be regular, owned by us or root, and not writable by others.
-pub fn open_own(path: &Path) -> SysResult<File> {
+pub(crate) fn open_own(path: &Path) -> SysResult<File> {
     open_trusted(path).map_err(|error| SysError::at("open", path, error))
 }
 
@@ -247,14 +247,14 @@ pub fn remove_if_present(path: &Path) -> SysResult<()> {
 /// The copy has no name, so nobody can truncate the mapped file, which would kill the process, or change its
 /// contents after they were checked. If there is no space for a copy, the bytes are kept in memory.
 #[derive(Debug)]
-pub enum MappedFile {
+pub(crate) enum MappedFile {
     File(Mmap),
     Memory(Vec<u8>),
 }
 
 impl MappedFile {
     /// Copies and maps `path`; an error if it exceeds `max_bytes`, or [`open_own`] refuses it.
-    pub fn open(path: &Path, max_bytes: u64) -> SysResult<Self> {
+    pub(crate) fn open(path: &Path, max_bytes: u64) -> SysResult<Self> {
         Self::map(path, max_bytes).map_err(|error| SysError::at("map", path, error))
     }
 
@@ -280,7 +280,7 @@ impl MappedFile {
     }
 
     /// Releases the pages read so far; they are faulted in again on the next access.
-    pub fn release(&self) {
+    pub(crate) fn release(&self) {
         if let Self::File(map) = self {
             // SAFETY: the mapping is shared and read-only, so its bytes come from the copy again, unchanged.
             let _ = unsafe { map.unchecked_advise(UncheckedAdvice::DontNeed) };

@@ -7,22 +7,22 @@ use std::arch::x86_64::{
 };
 use std::mem::transmute;
 
-pub type GaloisLane = [u8; 64];
+pub(crate) type GaloisLane = [u8; 64];
 
 /// A factor's products with each value of each of a number's four nibbles: their low bytes, and their high bytes.
-pub type ProductTables = [[[u8; 16]; 4]; 2];
+pub(crate) type ProductTables = [[[u8; 16]; 4]; 2];
 
 /// Proof that the processor has AVX2.
 #[derive(Clone, Copy, Debug)]
-pub struct Avx2(());
+pub(crate) struct Avx2(());
 
 impl Avx2 {
-    pub fn detect() -> Option<Self> {
+    pub(crate) fn detect() -> Option<Self> {
         is_x86_feature_detected!("avx2").then_some(Self(()))
     }
 
     /// Adds `lower` to `upper`, and the product of `upper` to `lower`: in this order if `IS_INVERSE`, or else in the other.
-    pub fn butterflies<const IS_INVERSE: bool>(
+    pub(crate) fn butterflies<const IS_INVERSE: bool>(
         self,
         lower: &mut [GaloisLane],
         upper: &mut [GaloisLane],
@@ -32,7 +32,7 @@ impl Avx2 {
         unsafe { butterflies::<IS_INVERSE>(lower, upper, factor) }
     }
 
-    pub fn add(self, total: &mut [GaloisLane], more: &[GaloisLane]) {
+    pub(crate) fn add(self, total: &mut [GaloisLane], more: &[GaloisLane]) {
         // SAFETY: the processor has AVX2.
         unsafe { add(total, more) }
     }

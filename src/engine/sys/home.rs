@@ -21,7 +21,7 @@ impl HomeDir {
     }
 
     /// The directory that the first name of a path stands for, if it is `~`, `~USER`, `$HOME` or `${HOME}`.
-    pub fn lookup(&self, first: &str) -> Option<PathBuf> {
+    pub(crate) fn lookup(&self, first: &str) -> Option<PathBuf> {
         let of = |user: &str| account(user).filter(|it| !it.home.is_empty()).map(|it| PathBuf::from(it.home));
         match first {
             "~" | "$HOME" | "${HOME}" => {

@@ -110,7 +110,7 @@ impl HttpResponse {
     }
 
     /// The first header called `name`, which must be in lower case.
-    pub fn header(&self, name: &str) -> Option<&str> {
+    fn header(&self, name: &str) -> Option<&str> {
         self.headers.iter().find(|(other, _)| other == name).map(|(_, value)| value.as_str())
     }
 
@@ -314,7 +314,7 @@ fn read_response(response: Response<Body>, max_bytes: usize) -> HttpResponse {
 }
 
 /// Scheme, host and port of a URL, which are the parts that are not secret.
-pub fn origin_of(url: &str) -> String {
+fn origin_of(url: &str) -> String {
     let uri: Option<Uri> = url.parse().ok();
     let parts = uri.as_ref().and_then(|uri| Some((uri.scheme_str()?, uri.authority()?)));
     match parts {
@@ -408,6 +408,6 @@ impl Resolver for DnsResolver {
 }
 
 #[cfg(test)]
-pub mod fixture;
+mod fixture;
 #[cfg(test)]
 mod tests;

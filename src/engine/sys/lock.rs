@@ -47,7 +47,7 @@ impl FileLockError {
 }
 
 /// Opens a file that is there to be locked, and creates it if necessary. A link is refused.
-pub fn open(path: &Path) -> io::Result<File> {
+pub(crate) fn open(path: &Path) -> io::Result<File> {
     let mut options = OpenOptions::new();
     options.read(true).write(true).create(true).truncate(false);
     options.mode(0o600).custom_flags(libc::O_NOFOLLOW).open(path)

@@ -39,7 +39,7 @@ pub const PSEUDO_FS_TYPES: [&str; 21] = [
 ];
 
 /// The files that the kernel swaps to.
-pub fn swap_files() -> Vec<PathBuf> {
+pub(crate) fn swap_files() -> Vec<PathBuf> {
     let file = |line: &[u8]| {
         let mut words = line.split(u8::is_ascii_whitespace).filter(|word| !word.is_empty());
         let (name, kind) = (words.next()?, words.next()?);
@@ -120,12 +120,12 @@ impl MountTable {
     }
 
     /// The mount points of `device`, given as `major:minor`.
-    pub fn points_of<'m>(&'m self, device: &str) -> impl Iterator<Item = &'m Path> {
+    pub(crate) fn points_of<'m>(&'m self, device: &str) -> impl Iterator<Item = &'m Path> {
         self.0.iter().filter(move |mount| mount.device == device).map(|mount| mount.point.as_path())
     }
 
     /// The paths outside `directory` at which part of its contents is also mounted.
-    pub fn outside_aliases(&self, directory: &Path) -> Vec<PathBuf> {
+    pub(crate) fn outside_aliases(&self, directory: &Path) -> Vec<PathBuf> {
         let Ok(directory) = fs::canonicalize(directory) else { return Vec::new() };
         let mut parts = Vec::new();
         for own in &self.0 {
@@ -152,12 +152,12 @@ impl MountTable {
         parts
     }
 
-    pub fn iter(&self) -> impl Iterator<Item = &MountEntry> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &MountEntry> {
         self.0.iter()
     }
 
     /// Where snapshots are mounted.
-    pub fn snapshot_mount_points(&self) -> impl Iterator<Item = &Path> {
+    pub(crate) fn snapshot_mount_points(&self) -> impl Iterator<Item = &Path> {
         let own = self.iter().filter(|mount| mount.source == OWN_SOURCE && mount.is_fuse());
         own.map(|mount| mount.point.as_path())
     }
@@ -175,19 +175,19 @@ fn joined(top: &Path, below: &Path) -> PathBuf {
 impl MountEntry {
     /// Syncs the mounted file system. Ignores a vanished mount or another user's private FUSE mount, since we
     /// have written nothing there.
-    pub fn sync(&self) -> SysResult<()> {
+    pub(crate) fn sync(&self) -> SysResult<()> {
         match sync_file_system(&self.point) {
             Err(error) if error.is_not_found() || error.is_denied() && self.is_fuse() => Ok(()),
             synced => synced,
         }
     }
 
-    pub fn is_pseudo_fs(&self) -> bool {
+    pub(crate) fn is_pseudo_fs(&self) -> bool {
         PSEUDO_FS_TYPES.contains(&self.kind.as_str())
     }
 
     /// The device number, as `stat` has it.
-    pub fn device_number(&self) -> Option<u64> {
+    pub(crate) fn device_number(&self) -> Option<u64> {
         let (major, minor) = self.device.split_once(':')?;
         Some(rustix::fs::makedev(major.parse().ok()?, minor.parse().ok()?))
     }

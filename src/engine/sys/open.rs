@@ -18,7 +18,7 @@ const OPEN_DIR: OFlags = OFlags::RDONLY.union(OFlags::DIRECTORY).union(OFlags::C
 
 /// Opens the directory `name` in `dir` without following a link, and preserves its access time if allowed.
 /// For a link, the error is `LOOP`.
-pub fn child(dir: BorrowedFd<'_>, name: &[u8]) -> io::Result<OwnedFd> {
+pub(crate) fn child(dir: BorrowedFd<'_>, name: &[u8]) -> io::Result<OwnedFd> {
     let flags = OPEN_DIR | OFlags::NOFOLLOW;
     let opened = match rustix::fs::openat(dir, name, flags | OFlags::NOATIME, Mode::empty()) {
         Err(Errno::PERM) => rustix::fs::openat(dir, name, flags, Mode::empty()),
@@ -33,7 +33,7 @@ pub fn child(dir: BorrowedFd<'_>, name: &[u8]) -> io::Result<OwnedFd> {
 
 /// Opens the directory at the path `names` below `dir`, without following links: with many names per call if
 /// the kernel has `openat2`, otherwise with one.
-pub fn below(dir: BorrowedFd<'_>, names: &[&[u8]]) -> io::Result<OwnedFd> {
+pub(crate) fn below(dir: BorrowedFd<'_>, names: &[&[u8]]) -> io::Result<OwnedFd> {
     names.iter().try_for_each(|name| check_name(name))?;
     let mut reached: Option<OwnedFd> = None;
     let mut left = names;
@@ -88,7 +88,7 @@ fn join_step(names: &[&[u8]]) -> (Vec<u8>, usize) {
 }
 
 /// Opens a directory by a path of any length, in steps that the kernel accepts.
-pub fn long_path(path: &[u8]) -> io::Result<OwnedFd> {
+pub(crate) fn long_path(path: &[u8]) -> io::Result<OwnedFd> {
     if path.len() <= STEP_MAX_BYTES {
         return Ok(rustix::fs::openat(CWD, path, OPEN_DIR, Mode::empty())?);
     }
@@ -104,19 +104,19 @@ pub fn long_path(path: &[u8]) -> io::Result<OwnedFd> {
 }
 
 /// Opens a directory only for looking up names in it.
-pub fn for_lookup(path: &[u8]) -> io::Result<OwnedFd> {
+pub(crate) fn for_lookup(path: &[u8]) -> io::Result<OwnedFd> {
     let flags = OFlags::PATH | OFlags::DIRECTORY | OFlags::CLOEXEC;
     Ok(rustix::fs::openat(CWD, path, flags, Mode::empty())?)
 }
 
 /// Opens `step` below `dir`, following links. Only for paths that the user named.
-pub fn step_into(dir: &OwnedFd, step: &[u8]) -> Result<OwnedFd, Errno> {
+pub(crate) fn step_into(dir: &OwnedFd, step: &[u8]) -> Result<OwnedFd, Errno> {
     let flags = OFlags::PATH | OFlags::DIRECTORY | OFlags::CLOEXEC;
     rustix::fs::openat(dir, step, flags, Mode::empty())
 }
 
 /// Reopens a lookup-only (`O_PATH`) directory for reading.
-pub fn for_reading(dir: &OwnedFd) -> io::Result<OwnedFd> {
+pub(crate) fn for_reading(dir: &OwnedFd) -> io::Result<OwnedFd> {
     Ok(rustix::fs::openat(dir, c".", OPEN_DIR, Mode::empty())?)
 }
 

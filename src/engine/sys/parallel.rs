@@ -15,7 +15,7 @@ pub fn workers(requested: usize) -> usize {
 
 /// Calls `act` for all of `0..count` until a call returns false. Each worker takes `step` consecutive numbers
 /// at a time. `start` creates each worker's own state.
-pub fn for_each<S>(
+pub(crate) fn for_each<S>(
     workers: usize,
     count: usize,
     step: usize,

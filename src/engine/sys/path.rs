@@ -10,7 +10,7 @@ use std::sync::Arc;
 use crate::sys::error::show_path;
 
 /// Rejects invalid names of directory entries: empty ones, `.`, `..`, and those with a `/` or a NUL.
-pub fn check_name(name: &[u8]) -> io::Result<()> {
+pub(crate) fn check_name(name: &[u8]) -> io::Result<()> {
     let wrong = match name {
         b"" => "the name is empty",
         b"." | b".." => "the name is `.` or `..`",
@@ -22,12 +22,12 @@ pub fn check_name(name: &[u8]) -> io::Result<()> {
 }
 
 /// The names in `path`, without empty ones and `.`.
-pub fn names_in(path: &[u8]) -> impl DoubleEndedIterator<Item = &[u8]> {
+pub(crate) fn names_in(path: &[u8]) -> impl DoubleEndedIterator<Item = &[u8]> {
     path.split(|byte| *byte == b'/').filter(|name| !name.is_empty() && *name != b".")
 }
 
 /// `names`, each with a `/` before it; empty if there are none.
-pub fn join(names: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Vec<u8> {
+pub(crate) fn join(names: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Vec<u8> {
     let mut path = Vec::new();
     for name in names {
         path.push(b'/');
@@ -37,13 +37,13 @@ pub fn join(names: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Vec<u8> {
 }
 
 /// Like [`join`], but `/` if there are no names.
-pub fn absolute(names: &[impl AsRef<[u8]>]) -> Vec<u8> {
+pub(crate) fn absolute(names: &[impl AsRef<[u8]>]) -> Vec<u8> {
     if names.is_empty() { b"/".to_vec() } else { join(names) }
 }
 
 /// A root as the user named it, and the names below it.
 #[derive(Clone)]
-pub struct SharedPath(Arc<PathNode>);
+pub(crate) struct SharedPath(Arc<PathNode>);
 
 struct PathNode {
     parent: Option<SharedPath>,
@@ -54,21 +54,21 @@ struct PathNode {
 
 impl SharedPath {
     /// A root, with its path as given.
-    pub fn root(path: &[u8]) -> Self {
+    pub(crate) fn root(path: &[u8]) -> Self {
         Self(Arc::new(PathNode { parent: None, name: path.into(), depth: 0 }))
     }
 
-    pub fn child(&self, name: &[u8]) -> Self {
+    pub(crate) fn child(&self, name: &[u8]) -> Self {
         let depth = self.0.depth.saturating_add(1);
         Self(Arc::new(PathNode { parent: Some(self.clone()), name: name.into(), depth }))
     }
 
     /// The last name; for a root, its whole path.
-    pub fn name(&self) -> &[u8] {
+    pub(crate) fn name(&self) -> &[u8] {
         &self.0.name
     }
 
-    pub fn root_path(&self) -> &[u8] {
+    pub(crate) fn root_path(&self) -> &[u8] {
         let mut node = &self.0;
         while let Some(parent) = &node.parent {
             node = &parent.0;
@@ -77,7 +77,7 @@ impl SharedPath {
     }
 
     /// The names below the root, topmost first.
-    pub fn names(&self) -> Vec<&[u8]> {
+    pub(crate) fn names(&self) -> Vec<&[u8]> {
         let mut names = Vec::with_capacity(self.0.depth);
         let mut node = &self.0;
         while let Some(parent) = &node.parent {
@@ -89,7 +89,7 @@ impl SharedPath {
     }
 
     /// The whole path's bytes: the root's path, then the names, joined by `/`.
-    pub fn path(&self) -> Vec<u8> {
+    pub(crate) fn path(&self) -> Vec<u8> {
         let mut path = self.root_path().to_vec();
         for name in self.names() {
             if path.last().is_some_and(|last| *last != b'/') {
@@ -100,7 +100,7 @@ impl SharedPath {
         path
     }
 
-    pub fn path_of(&self, name: &[u8]) -> Vec<u8> {
+    pub(crate) fn path_of(&self, name: &[u8]) -> Vec<u8> {
         let mut path = self.path();
         if path.last().is_some_and(|last| *last != b'/') {
             path.push(b'/');

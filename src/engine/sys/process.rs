@@ -37,7 +37,7 @@ pub fn is_alive(pid: u32) -> bool {
 
 /// Whether the thread `id` will end as soon as its system call returns. The kernel turns a fatal signal into a
 /// pending SIGKILL for every thread, unless it dumps core.
-pub fn is_being_killed(id: u32) -> bool {
+pub(crate) fn is_being_killed(id: u32) -> bool {
     let status = fs::read_to_string(format!("/proc/{id}/status")).unwrap_or_default();
     let pending =
         status.lines().find_map(|line| u128::from_str_radix(line.strip_prefix("SigPnd:")?.trim(), 16).ok());
@@ -59,7 +59,7 @@ pub struct ProcessIdentity {
 
 impl ProcessIdentity {
     /// This process; `None` without /proc.
-    pub fn current() -> Option<Self> {
+    pub(crate) fn current() -> Option<Self> {
         let system = fs::read_to_string("/etc/machine-id").ok().filter(|text| text.trim().len() == 32);
         let machine = system.map(|system| blake3::hash(format!("{system} {}", host_name()).as_bytes()));
         Some(Self {
@@ -72,7 +72,7 @@ impl ProcessIdentity {
     }
 
     /// True only if it ran on this machine, and is known to have ended.
-    pub fn has_ended(&self) -> bool {
+    pub(crate) fn has_ended(&self) -> bool {
         let Some(own) = Self::current() else { return false };
         if own.boot != self.boot {
             return !own.machine.is_empty() && own.machine == self.machine;
@@ -104,7 +104,7 @@ pub fn cpus() -> usize {
 }
 
 /// Names this thread for tools such as `top`, if the system lets it.
-pub fn name_thread(name: &std::ffi::CStr) {
+pub(crate) fn name_thread(name: &std::ffi::CStr) {
     let _ = rustix::thread::set_name(name);
 }
 
@@ -129,7 +129,7 @@ pub fn cpu_seconds() -> f64 {
 }
 
 /// Raises the limit of open files for this process as far as the system allows; returns the new limit.
-pub fn raise_open_files_limit() -> u64 {
+pub(crate) fn raise_open_files_limit() -> u64 {
     let present = rustix::process::getrlimit(Resource::Nofile);
     let raised = Rlimit { current: present.maximum, maximum: present.maximum };
     match rustix::process::setrlimit(Resource::Nofile, raised) {

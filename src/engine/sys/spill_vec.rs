@@ -51,11 +51,11 @@ struct SpillFile {
 }
 
 impl<T: Copy> SpillVec<T> {
-    pub fn push(&mut self, row: T) {
+    pub(crate) fn push(&mut self, row: T) {
         self.extend_from_slice(&[row]);
     }
 
-    pub fn extend_from_slice(&mut self, rows: &[T]) {
+    pub(crate) fn extend_from_slice(&mut self, rows: &[T]) {
         let (len, capacity) = (self.len() + rows.len(), self.capacity());
         if len > capacity {
             let capacity = len.max(capacity * 2);
@@ -72,7 +72,7 @@ impl<T: Copy> SpillVec<T> {
         mapping.len = len;
     }
 
-    pub fn truncate(&mut self, len: usize) {
+    pub(crate) fn truncate(&mut self, len: usize) {
         match &mut self.file {
             Some(mapping) => mapping.len = mapping.len.min(len),
             None => self.memory.truncate(len),

@@ -27,7 +27,7 @@ pub enum FileKind {
 
 impl FileKind {
     /// Converts the system's file type; `None` for types that Linux does not have.
-    pub fn from_type(file_type: FileType) -> Option<Self> {
+    pub(crate) fn from_type(file_type: FileType) -> Option<Self> {
         match file_type {
             FileType::RegularFile => Some(FileKind::File),
             FileType::Directory => Some(FileKind::Dir),
@@ -78,7 +78,7 @@ impl Stat {
     }
 
     /// Metadata of the entry at `path`; for a link, of the link itself. Never triggers an automount.
-    pub fn of_path(path: &[u8]) -> io::Result<Self> {
+    pub(crate) fn of_path(path: &[u8]) -> io::Result<Self> {
         Self::of_child(rustix::fs::CWD, path)
     }
 
@@ -158,12 +158,12 @@ impl Stat {
     }
 
     /// Whether this is a mount point. Always false before Linux 5.8, which does not report it.
-    pub fn is_mount_root(&self) -> bool {
+    pub(crate) fn is_mount_root(&self) -> bool {
         self.attributes & StatxAttributes::MOUNT_ROOT.bits() != 0
     }
 
     /// Whether the file occupies less space than its length, and so may have holes.
-    pub fn may_have_holes(&self) -> bool {
+    pub(crate) fn may_have_holes(&self) -> bool {
         self.kind == FileKind::File && self.blocks512.saturating_mul(512) < self.size
     }
 }

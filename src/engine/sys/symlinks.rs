@@ -35,7 +35,7 @@ enum ResolveStep {
 }
 
 /// Opens the directory `names` below `target`, following links by the rule above.
-pub fn follow(target: &DirHandle, names: &[&[u8]]) -> SysResult<DirHandle> {
+pub(crate) fn follow(target: &DirHandle, names: &[&[u8]]) -> SysResult<DirHandle> {
     let dir_path = names.iter().fold(target.dir_path().clone(), |dir_path, name| dir_path.child(name));
     let opened = SymlinkResolver::new(target).and_then(|resolver| resolver.walk(names));
     let fd = opened.map_err(|error| SysError::new("open the directory", dir_path.path(), error))?;

@@ -63,7 +63,7 @@ pub fn chat(raw: &str) -> String {
 }
 
 /// One line, with Markdown's special characters escaped.
-pub fn markdown(raw: &str) -> String {
+pub(crate) fn markdown(raw: &str) -> String {
     let mut shown = String::with_capacity(raw.len());
     for c in text(&raw.replace(['\n', '\t'], " ")).chars() {
         if "\\`*_[]<>#|!".contains(c) {

@@ -33,7 +33,7 @@ pub fn counted(number: u64, one: &str, many: &str) -> String {
 }
 
 /// More paths than this are counted instead of listed.
-pub const PATHS_LISTED_MAX: usize = 8;
+pub(crate) const PATHS_LISTED_MAX: usize = 8;
 
 /// A list of paths for one line: `/etc /home`, or `1,500 paths below /srv/data`.
 pub fn paths(paths: &[String]) -> String {

@@ -8,7 +8,7 @@ pub mod figure;
 pub mod format;
 pub mod html;
 pub mod report;
-pub mod similar;
+pub(crate) mod similar;
 pub mod style;
 pub mod table;
 pub mod window;

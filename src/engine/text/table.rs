@@ -9,7 +9,7 @@ use crate::text::escape;
 use crate::text::style::Style;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Align {
+pub(crate) enum Align {
     Left,
     Right,
 }

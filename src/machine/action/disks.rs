@@ -69,7 +69,7 @@ impl DiskIdentity {
     }
 
     /// True if either identity matches the other. Used for disks in a plan, where both may be incomplete.
-    pub fn may_match(&self, other: &DiskIdentity) -> bool {
+    pub(crate) fn may_match(&self, other: &DiskIdentity) -> bool {
         self.identifies(other) || other.identifies(self)
     }
 
@@ -109,12 +109,12 @@ pub fn is_same_serial(one: &str, other: &str) -> bool {
     plain(one) == plain(other)
 }
 
-pub fn disk_placeholder(name: &str) -> String {
+pub(crate) fn disk_placeholder(name: &str) -> String {
     format!("%{{{name}}}")
 }
 
 /// The placeholder for partition `number` of the target disk `name`.
-pub fn partition_placeholder(name: &str, number: u32) -> String {
+pub(crate) fn partition_placeholder(name: &str, number: u32) -> String {
     format!("%{{{name}:{number}}}")
 }
 
@@ -140,7 +140,7 @@ impl DiskBindings {
     }
 
     /// Replaces disk placeholders in `word` with device nodes. Leaves others, like curl's `%{http_code}`.
-    pub fn resolve(&self, word: &str) -> Result<String, UnboundDiskError> {
+    pub(crate) fn resolve(&self, word: &str) -> Result<String, UnboundDiskError> {
         let mut resolved = String::with_capacity(word.len());
         let mut rest = word;
         while let Some(at) = rest.find("%{") {

@@ -106,7 +106,7 @@ pub enum DumpFilter {
 
 impl DumpFilter {
     /// Describes the filter, for display in a plan.
-    pub fn title(&self) -> &'static str {
+    pub(crate) fn title(&self) -> &'static str {
         match self {
             DumpFilter::Load(TableStaging { is_within: true, .. }) | DumpFilter::TrialWithin(_) => {
                 "under temporary names"

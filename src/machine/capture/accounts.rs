@@ -4,7 +4,7 @@ use crate::capture::probe::SystemProbe;
 use crate::model::accounts::Accounts;
 use crate::parse::accounts;
 
-pub fn collect(probe: &mut SystemProbe) -> Accounts {
+pub(crate) fn collect(probe: &mut SystemProbe) -> Accounts {
     let passwd = probe.file("/etc/passwd").unwrap_or_default();
     let group = probe.file("/etc/group").unwrap_or_default();
     let shadow = probe.secret_file("/etc/shadow");

@@ -12,7 +12,7 @@ const EFI_DIRECTORIES: [&str; 3] = ["/boot/efi", "/efi", "/boot"];
 /// The EFI variable whose last byte is 1 if Secure Boot is enabled.
 const SECURE_BOOT: &str = "/sys/firmware/efi/efivars/SecureBoot-8be4df61-93ca-11d2-aa0d-00e098032b8c";
 
-pub fn collect(probe: &mut SystemProbe) -> BootConfig {
+pub(crate) fn collect(probe: &mut SystemProbe) -> BootConfig {
     let mut boot =
         BootConfig { kernels: kernels(probe), initramfs: initramfs(probe), ..BootConfig::default() };
     if probe.is_live() {
@@ -25,7 +25,7 @@ pub fn collect(probe: &mut SystemProbe) -> BootConfig {
 }
 
 /// Adds data from other sections: package versions, and the disks with GRUB in their first sector.
-pub fn finish(boot: &mut BootConfig, packages: &Packages, grub_disks: Vec<String>) {
+pub(crate) fn finish(boot: &mut BootConfig, packages: &Packages, grub_disks: Vec<String>) {
     let version = |names: &[&str]| {
         let found = packages.installed.iter().find(|package| names.contains(&package.name.as_str()));
         found.map(|package| package.version.clone())

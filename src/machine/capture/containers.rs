@@ -7,7 +7,7 @@ use crate::parse::{containers, text};
 /// Maximum items per inspect command, because command lines are limited in length.
 const BATCH: usize = 200;
 
-pub fn collect(probe: &mut SystemProbe) -> ContainerInventory {
+pub(crate) fn collect(probe: &mut SystemProbe) -> ContainerInventory {
     let mut found = ContainerInventory::default();
     if !probe.is_live() {
         return found;

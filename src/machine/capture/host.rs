@@ -4,7 +4,7 @@ use crate::capture::probe::SystemProbe;
 use crate::model::host::{CapturedHost, HardwareInfo};
 use crate::parse::{names, text};
 
-pub fn collect(probe: &mut SystemProbe) -> CapturedHost {
+pub(crate) fn collect(probe: &mut SystemProbe) -> CapturedHost {
     let os = probe.file("/etc/os-release").or_else(|| probe.file("/usr/lib/os-release"));
     let mut host = CapturedHost {
         name: probe.file("/etc/hostname").and_then(|name| first_line(&name)).unwrap_or_default(),

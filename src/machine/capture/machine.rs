@@ -20,7 +20,7 @@ use engine::sys::rooted::{FilePrefix, RootedDir};
 const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ProgramCall {
+pub(crate) struct ProgramCall {
     /// The file name under which the output is kept, such as `lsblk.json`.
     pub name: String,
     pub program: String,
@@ -28,14 +28,14 @@ pub struct ProgramCall {
 }
 
 impl ProgramCall {
-    pub fn display(&self) -> String {
+    pub(crate) fn display(&self) -> String {
         let words = std::iter::once(&self.program).chain(&self.arguments);
         words.map(String::as_str).collect::<Vec<_>>().join(" ")
     }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum CallOutcome {
+pub(crate) enum CallOutcome {
     NotInstalled,
     Ran {
         output: Vec<u8>,
@@ -48,7 +48,7 @@ pub enum CallOutcome {
     },
 }
 
-pub trait MachineAccess: Send + Sync {
+pub(crate) trait MachineAccess: Send + Sync {
     /// The directory that is treated as `/`, as the user named it.
     fn root(&self) -> &str;
 
@@ -70,14 +70,14 @@ pub trait MachineAccess: Send + Sync {
 }
 
 #[derive(Debug)]
-pub struct RealMachine {
+pub(crate) struct RealMachine {
     root: String,
     files: RootedDir,
     is_live: bool,
 }
 
 impl RealMachine {
-    pub fn open(root: &Path) -> SysResult<Self> {
+    pub(crate) fn open(root: &Path) -> SysResult<Self> {
         let files = RootedDir::open(root)?;
         let is_live = files.is_own_root();
         // With the real root, `/proc` and `/dev` are accessed in the usual way.

@@ -10,10 +10,10 @@ mod boot;
 mod containers;
 pub mod contribute;
 mod host;
-pub mod machine;
+mod machine;
 mod network;
 mod packages;
-pub mod probe;
+mod probe;
 mod schedules;
 mod services;
 mod settings;
@@ -157,7 +157,7 @@ fn collect_live<T: Default>(collect: impl FnOnce(&mut SystemProbe) -> T, interru
     collect(&mut SystemProbe::new(Arc::new(machine), interrupt.clone(), Instant::now() + TIME_LIMIT))
 }
 
-pub fn capture_machine(
+fn capture_machine(
     machine: Arc<dyn MachineAccess>,
     options: &CaptureOptions,
     interrupt: &Interrupt,

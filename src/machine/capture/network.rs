@@ -24,7 +24,7 @@ const FIREWALLS: [(&str, &str); 5] = [
     ("/etc/nftables.d", ""),
 ];
 
-pub fn collect(probe: &mut SystemProbe) -> NetworkState {
+pub(crate) fn collect(probe: &mut SystemProbe) -> NetworkState {
     let mut network = NetworkState::default();
     for (tree, is_secret, manager) in CONFIG_DIRECTORIES {
         let files = probe.capture_tree(tree, is_secret);
@@ -45,7 +45,7 @@ pub fn collect(probe: &mut SystemProbe) -> NetworkState {
     network
 }
 
-pub fn collect_summary(probe: &mut SystemProbe) -> NetworkState {
+pub(crate) fn collect_summary(probe: &mut SystemProbe) -> NetworkState {
     let mut network = NetworkState::default();
     read_kernel(probe, &mut network);
     network

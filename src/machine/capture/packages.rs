@@ -4,7 +4,7 @@ use crate::capture::probe::{SystemProbe, raw_file_path};
 use crate::model::packages::{Package, PackageManager, Packages, RepositoryKey};
 use crate::parse::{apt, dnf, dpkg, rpm, text};
 
-pub fn collect(probe: &mut SystemProbe) -> Packages {
+pub(crate) fn collect(probe: &mut SystemProbe) -> Packages {
     let mut packages = if probe.exists("/var/lib/dpkg/status") {
         debian(probe)
     } else if ["/var/lib/rpm", "/usr/lib/sysimage/rpm"].iter().any(|path| probe.is_dir(path)) {

@@ -24,7 +24,7 @@ pub struct CapturedFile {
 }
 
 /// Runs programs and reads files for one collector, and keeps their output.
-pub struct SystemProbe {
+pub(crate) struct SystemProbe {
     machine: Arc<dyn MachineAccess>,
     interrupt: Interrupt,
     deadline: Instant,
@@ -40,7 +40,7 @@ pub struct SystemProbe {
 
 impl SystemProbe {
     /// Creates a probe of `machine` that works until `deadline`.
-    pub fn new(machine: Arc<dyn MachineAccess>, interrupt: Interrupt, deadline: Instant) -> Self {
+    pub(crate) fn new(machine: Arc<dyn MachineAccess>, interrupt: Interrupt, deadline: Instant) -> Self {
         Self {
             machine,
             interrupt,
@@ -54,28 +54,28 @@ impl SystemProbe {
     }
 
     /// True if programs may ask the kernel about this system.
-    pub fn is_live(&self) -> bool {
+    pub(crate) fn is_live(&self) -> bool {
         self.machine.is_live()
     }
 
     /// The directory that is treated as `/`.
-    pub fn root(&self) -> String {
+    pub(crate) fn root(&self) -> String {
         self.machine.root().to_owned()
     }
 
-    pub fn warn(&mut self, text: impl Into<String>) {
+    pub(crate) fn warn(&mut self, text: impl Into<String>) {
         if self.warnings.len() < limits::SYSTEM_WARNINGS_MAX {
             self.warnings.push(text.into());
         }
     }
 
     /// Runs a program and keeps its output as `outputs/NAME`; `None` if there is no program or no output.
-    pub fn run(&mut self, name: &str, program: &str, arguments: &[&str]) -> Option<String> {
+    pub(crate) fn run(&mut self, name: &str, program: &str, arguments: &[&str]) -> Option<String> {
         self.run_allowing(name, program, arguments, &[])
     }
 
     /// Like [`Self::run`], but the `allowed` exit statuses also count as success.
-    pub fn run_allowing(
+    pub(crate) fn run_allowing(
         &mut self,
         name: &str,
         program: &str,
@@ -86,7 +86,7 @@ impl SystemProbe {
     }
 
     /// Like [`Self::run`], for a program whose output contains secrets.
-    pub fn run_secret(&mut self, name: &str, program: &str, arguments: &[&str]) -> Option<String> {
+    pub(crate) fn run_secret(&mut self, name: &str, program: &str, arguments: &[&str]) -> Option<String> {
         self.run_with(name, program, arguments, &[], true)
     }
 
@@ -134,12 +134,12 @@ impl SystemProbe {
     }
 
     /// Reads a file as text and keeps it as `files/PATH`.
-    pub fn file(&mut self, path: &str) -> Option<String> {
+    pub(crate) fn file(&mut self, path: &str) -> Option<String> {
         self.read(path, false)
     }
 
     /// Like [`Self::file`], for a file that contains secrets.
-    pub fn secret_file(&mut self, path: &str) -> Option<String> {
+    pub(crate) fn secret_file(&mut self, path: &str) -> Option<String> {
         self.read(path, true)
     }
 
@@ -169,14 +169,14 @@ impl SystemProbe {
     }
 
     /// Reads and trims a small kernel file without keeping it; `None` if it is missing or empty.
-    pub fn peek(&self, path: &str) -> Option<String> {
+    pub(crate) fn peek(&self, path: &str) -> Option<String> {
         let read = self.machine.read(path, 1 << 16, false).ok()?;
         let text = String::from_utf8_lossy(&read.bytes).trim_matches(['\n', ' ', '\0']).to_owned();
         (!text.is_empty()).then_some(text)
     }
 
     /// The first `count` bytes of a device or file.
-    pub fn read_prefix(&mut self, path: &str, count: usize) -> Option<Vec<u8>> {
+    pub(crate) fn read_prefix(&mut self, path: &str, count: usize) -> Option<Vec<u8>> {
         match self.machine.read(path, count, true) {
             Ok(read) => Some(read.bytes),
             Err(error) => {
@@ -187,7 +187,7 @@ impl SystemProbe {
     }
 
     /// The names in a directory, sorted; empty if it does not exist.
-    pub fn list(&mut self, path: &str) -> Vec<String> {
+    pub(crate) fn list(&mut self, path: &str) -> Vec<String> {
         match self.machine.list(path) {
             Ok(names) => names,
             Err(error) => {
@@ -197,20 +197,20 @@ impl SystemProbe {
         }
     }
 
-    pub fn link(&self, path: &str) -> Option<String> {
+    pub(crate) fn link(&self, path: &str) -> Option<String> {
         self.machine.read_link(path).ok()
     }
 
-    pub fn exists(&self, path: &str) -> bool {
+    pub(crate) fn exists(&self, path: &str) -> bool {
         self.machine.exists(path)
     }
 
-    pub fn is_dir(&self, path: &str) -> bool {
+    pub(crate) fn is_dir(&self, path: &str) -> bool {
         self.machine.is_dir(path)
     }
 
     /// Reads and keeps the files in `directory` that `wanted` accepts. Returns sorted paths with contents.
-    pub fn files(&mut self, directory: &str, wanted: impl Fn(&str) -> bool) -> Vec<(String, String)> {
+    pub(crate) fn files(&mut self, directory: &str, wanted: impl Fn(&str) -> bool) -> Vec<(String, String)> {
         let mut found = Vec::new();
         for name in self.list(directory).into_iter().filter(|name| wanted(name)) {
             let path = format!("{directory}/{name}");
@@ -224,7 +224,7 @@ impl SystemProbe {
     }
 
     /// Keeps every file below a directory, without following links; returns their paths, sorted.
-    pub fn capture_tree(&mut self, directory: &str, is_secret: bool) -> Vec<String> {
+    pub(crate) fn capture_tree(&mut self, directory: &str, is_secret: bool) -> Vec<String> {
         let mut found = Vec::new();
         let mut open = vec![(directory.to_owned(), 0)];
         while let Some((directory, depth)) = open.pop() {
@@ -245,7 +245,7 @@ impl SystemProbe {
     }
 
     /// Keeps data that is neither a program's output nor a whole file.
-    pub fn attach(&mut self, path: &str, source: &str, bytes: Vec<u8>, is_secret: bool) {
+    pub(crate) fn attach(&mut self, path: &str, source: &str, bytes: Vec<u8>, is_secret: bool) {
         let read = FilePrefix { bytes, ..FilePrefix::default() };
         self.keep(path.to_owned(), source.to_owned(), read, is_secret);
     }
@@ -277,13 +277,13 @@ impl SystemProbe {
 }
 
 /// The path under which a captured file is kept. It cannot escape `files/`.
-pub fn raw_file_path(path: &str) -> String {
+pub(crate) fn raw_file_path(path: &str) -> String {
     let names = path.split('/').filter(|name| !matches!(*name, "" | "." | ".."));
     format!("files/{}", names.collect::<Vec<_>>().join("/"))
 }
 
 /// Makes a valid file name from any text.
-pub fn safe_name(name: &str) -> String {
+pub(crate) fn safe_name(name: &str) -> String {
     let plain = |c: char| if c.is_ascii_alphanumeric() || "._-+@".contains(c) { c } else { '_' };
     let name: String = name.chars().map(plain).take(200).collect();
     if name.trim_matches('.').is_empty() { "_".to_owned() } else { name }

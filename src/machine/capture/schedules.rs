@@ -7,7 +7,7 @@ use crate::parse::cron;
 /// Directories of users' crontabs: Debian, SUSE, Red Hat.
 const SPOOLS: [&str; 3] = ["/var/spool/cron/crontabs", "/var/spool/cron/tabs", "/var/spool/cron"];
 
-pub fn collect(probe: &mut SystemProbe) -> Schedules {
+pub(crate) fn collect(probe: &mut SystemProbe) -> Schedules {
     let mut schedules = Schedules::default();
     for path in ["/etc/crontab", "/etc/anacrontab"] {
         let Some(file) = probe.file(path) else { continue };

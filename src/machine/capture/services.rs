@@ -6,7 +6,7 @@ use crate::capture::probe::SystemProbe;
 use crate::model::services::{ServiceInventory, ServiceUnit};
 use crate::parse::systemd;
 
-pub fn collect(probe: &mut SystemProbe) -> ServiceInventory {
+pub(crate) fn collect(probe: &mut SystemProbe) -> ServiceInventory {
     let manager = manager(probe);
     let mut services = match manager {
         Some("systemd") => systemd(probe),

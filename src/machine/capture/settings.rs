@@ -9,7 +9,7 @@ use crate::parse::{settings, text};
 /// Directories of configuration files; a file hides those with the same name in later directories.
 const DROP_IN_ROOTS: [&str; 4] = ["/etc", "/run", "/usr/local/lib", "/usr/lib"];
 
-pub fn collect(probe: &mut SystemProbe) -> SystemSettings {
+pub(crate) fn collect(probe: &mut SystemProbe) -> SystemSettings {
     let generated = probe.file("/etc/locale.gen").map(|file| settings::parse_locale_gen(&file));
     SystemSettings {
         locale: assignments(probe, &["/etc/locale.conf", "/etc/default/locale"]),

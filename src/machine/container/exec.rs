@@ -37,7 +37,7 @@ pub struct ContainerExec {
 impl ContainerExec {
     /// Wraps a command whose output matters, and drains any input that it leaves unread. Otherwise podman may drop the
     /// end of the output, and still exit with 0.
-    pub const DRAIN_STDIN: [&str; 4] = ["sh", "-c", r#""$@" && cat > /dev/null"#, "sh"];
+    pub(crate) const DRAIN_STDIN: [&str; 4] = ["sh", "-c", r#""$@" && cat > /dev/null"#, "sh"];
 
     /// The running container `name`, with what its runtime knows of it.
     pub fn find(name: &str, account: Option<String>) -> Result<(Self, Container), ContainerError> {
@@ -62,7 +62,7 @@ impl ContainerExec {
     }
 
     /// What a dump records of its container.
-    pub fn dump_details(&self, found: &Container) -> Vec<(&'static str, String)> {
+    fn dump_details(&self, found: &Container) -> Vec<(&'static str, String)> {
         let always = [
             ("container", self.name.clone()),
             ("runtime", self.runtime.program().to_owned()),
@@ -98,7 +98,7 @@ impl ContainerExec {
     }
 
     /// The `exec` arguments that precede a load command, which has `variables` and perhaps a password.
-    pub fn load_argv(&self, variables: impl Iterator<Item = String>) -> Vec<String> {
+    pub(crate) fn load_argv(&self, variables: impl Iterator<Item = String>) -> Vec<String> {
         self.exec_argv(variables.chain(PASSWORD_VARIABLES.map(str::to_owned)))
     }
 }

@@ -40,10 +40,10 @@ pub fn supervisor(record: &ProjectRecord) -> Option<String> {
 }
 
 /// Each process of `containers`, as its directory in `/proc`.
-pub struct ContainerProcesses<'c>(Vec<(&'c Container, PathBuf)>);
+pub(crate) struct ContainerProcesses<'c>(Vec<(&'c Container, PathBuf)>);
 
 impl<'c> ContainerProcesses<'c> {
-    pub fn of(containers: &'c [Container]) -> Self {
+    pub(crate) fn of(containers: &'c [Container]) -> Self {
         let all = fs::read_dir("/proc").into_iter().flatten().flatten().map(|entry| entry.path());
         let own = |process: PathBuf| {
             let id = container_id(&process)?;
@@ -54,7 +54,7 @@ impl<'c> ContainerProcesses<'c> {
 
     /// The inodes of the files that are mapped for writing. Their devices are left out, because btrfs and overlays give
     /// other numbers here than to `stat`.
-    pub fn mapped_inodes(&self) -> HashSet<u64> {
+    pub(crate) fn mapped_inodes(&self) -> HashSet<u64> {
         let mut inodes = HashSet::new();
         for (_, process) in &self.0 {
             let maps = fs::read(process.join("maps")).unwrap_or_default();
@@ -64,7 +64,7 @@ impl<'c> ContainerProcesses<'c> {
     }
 
     /// The mounts, as paths of this machine, in which a database is open for writing. Downloads and logs do not count.
-    pub fn database_mounts(&self) -> BTreeSet<PathBuf> {
+    pub(crate) fn database_mounts(&self) -> BTreeSet<PathBuf> {
         let mut written = BTreeSet::new();
         for (container, process) in &self.0 {
             let links = fs::read_dir(process.join("fd")).into_iter().flatten().flatten();
@@ -80,7 +80,7 @@ impl<'c> ContainerProcesses<'c> {
     }
 
     /// The cgroup freezer file of `container`, if this process may write to it.
-    pub fn freezer(&self, container: &Container) -> Option<PathBuf> {
+    pub(crate) fn freezer(&self, container: &Container) -> Option<PathBuf> {
         let (_, process) = self.0.iter().find(|(one, _)| one.id == container.id)?;
         let groups = fs::read_to_string(process.join("cgroup")).ok()?;
         let mut files = groups.lines().filter_map(|line| freezer_in(line, &container.id));

@@ -15,7 +15,7 @@ const FILE_MAX_BYTES: u64 = 4 << 20;
 const FREE_FORM_KEYS: [&str; 5] = ["environment", "labels", "args", "options", "driver_opts"];
 
 #[derive(Debug, Default)]
-pub struct ComposeReferences {
+pub(crate) struct ComposeReferences {
     pub files: BTreeSet<PathBuf>,
     /// Compose files that cannot be read, and names with a variable that no `.env` sets.
     pub unresolved: BTreeSet<String>,
@@ -28,7 +28,7 @@ pub struct ComposeReferences {
 
 impl ComposeReferences {
     /// Adds the references in the compose file `file`, whose paths are relative to `directory`.
-    pub fn add(&mut self, file: &Path, directory: &Path) {
+    pub(crate) fn add(&mut self, file: &Path, directory: &Path) {
         let text = read_text(file, FILE_MAX_BYTES).ok();
         let Some(documents) = text.and_then(|text| YamlLoader::load_from_str(&text).ok()) else {
             self.unresolved.insert(file.display().to_string());

@@ -12,7 +12,7 @@ use crate::model::SensitiveString;
 const SHOWN_MAX_CHARS: usize = 200;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum FlatItem {
+pub(crate) enum FlatItem {
     /// A list item as a whole. Its fields also have their own entries below its path.
     Whole(Value),
     /// A plain value, or a list of them.
@@ -22,7 +22,7 @@ pub enum FlatItem {
 }
 
 impl FlatItem {
-    pub fn to_display_string(&self) -> String {
+    pub(crate) fn to_display_string(&self) -> String {
         let text = match self {
             FlatItem::Whole(value) => summary(value),
             FlatItem::Leaf(value) => text(value),
@@ -33,7 +33,7 @@ impl FlatItem {
 }
 
 /// All items by path. The path of a list item ends with `]`; the paths of its fields start with it.
-pub fn flatten(state: &Value) -> BTreeMap<String, FlatItem> {
+pub(crate) fn flatten(state: &Value) -> BTreeMap<String, FlatItem> {
     let mut items = BTreeMap::new();
     for (name, value) in state.as_object().into_iter().flatten() {
         add(name, name, value, &mut items);

@@ -113,7 +113,7 @@ const LIVE_ONLY: [&str; 28] = [
 ];
 
 /// The path without bracketed keys: `accounts.users.shell` for `accounts.users[root].shell`.
-pub fn without_keys(path: &str) -> String {
+pub(crate) fn without_keys(path: &str) -> String {
     let mut depth = 0usize;
     let mut plain = String::with_capacity(path.len());
     for c in path.chars() {
@@ -127,12 +127,12 @@ pub fn without_keys(path: &str) -> String {
     plain
 }
 
-pub fn is_below(path: &str, stem: &str) -> bool {
+pub(crate) fn is_below(path: &str, stem: &str) -> bool {
     path.strip_prefix(stem).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
 }
 
 /// The key of an item in the list `plain`; `None` if it has none.
-pub fn key(plain: &str, item: &Value) -> Option<String> {
+pub(crate) fn key(plain: &str, item: &Value) -> Option<String> {
     let fields = LISTS.iter().find(|(list, _)| *list == plain).map_or(&["name"][..], |(_, fields)| *fields);
     let texts = fields.iter().filter_map(|field| match item.get(field)? {
         Value::String(text) => Some(text.clone()),
@@ -145,31 +145,31 @@ pub fn key(plain: &str, item: &Value) -> Option<String> {
 }
 
 /// True if the keys of the object at `plain` come from the machine.
-pub fn is_map(plain: &str) -> bool {
+pub(crate) fn is_map(plain: &str) -> bool {
     MAPS.contains(&plain) || matches!(plain, "settings.locale" | "settings.keyboard")
 }
 
 /// True if the list at `plain` is an unordered set of names.
-pub fn is_set(plain: &str) -> bool {
+pub(crate) fn is_set(plain: &str) -> bool {
     SETS.contains(&plain)
 }
 
 /// True if the value at `plain` must not be shown.
-pub fn is_sensitive(plain: &str) -> bool {
+pub(crate) fn is_sensitive(plain: &str) -> bool {
     plain.ends_with(".password_hash") || plain == "containers.engines.containers.environment"
 }
 
-pub fn is_ignored(plain: &str) -> bool {
+pub(crate) fn is_ignored(plain: &str) -> bool {
     IGNORED.iter().any(|(stem, _)| is_below(plain, stem))
 }
 
 /// True if `plain` only exists for a running system.
-pub fn needs_running_system(plain: &str) -> bool {
+pub(crate) fn needs_running_system(plain: &str) -> bool {
     LIVE_ONLY.iter().any(|stem| is_below(plain, stem))
 }
 
 /// Strips the volatile parts of a value: the counters and dates in iptables-save output.
-pub fn normalize(plain: &str, value: &Value) -> Value {
+pub(crate) fn normalize(plain: &str, value: &Value) -> Value {
     let text = match (plain, value) {
         ("network.firewall.iptables" | "network.firewall.ip6tables", Value::String(text)) => text,
         _ => return value.clone(),

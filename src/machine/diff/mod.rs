@@ -6,8 +6,8 @@
 //! not be captured on one side, the difference is reported as unknown, not as removed.
 
 mod flatten;
-pub mod keys;
-pub mod severity;
+mod keys;
+mod severity;
 #[cfg(test)]
 mod tests;
 
@@ -20,7 +20,7 @@ use crate::model::storage::content::DeviceContent;
 use crate::model::storage::{DeviceKind, PhysicalDisk, StorageDevice};
 use crate::model::{CollectorOutcome, ModelError, SystemState};
 
-pub const SCHEMA: &str = "lifeboat.system-diff/1";
+const SCHEMA: &str = "lifeboat.system-diff/1";
 
 /// The kind of a change from the first state to the second.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]

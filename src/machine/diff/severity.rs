@@ -141,7 +141,7 @@ const RULES: &[SeverityRule] = &[
 ];
 
 /// The severity and meaning of a change at `plain`, a path without bracketed keys.
-pub fn classify(
+pub(crate) fn classify(
     plain: &str,
     kind: StateChangeKind,
     old: Option<&str>,

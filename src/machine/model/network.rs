@@ -137,7 +137,7 @@ pub struct Firewall {
 
 impl InterfaceAddress {
     /// The network that it is in, such as `192.0.2.0/24`; `None` unless the address has global scope.
-    pub fn subnet(&self) -> Option<String> {
+    fn subnet(&self) -> Option<String> {
         let start = match self.address.parse().ok().filter(|_| self.scope == "global")? {
             IpAddr::V4(one) => IpAddr::V4((one.to_bits() & !u32::MAX.unbounded_shr(self.prefix)).into()),
             IpAddr::V6(one) => IpAddr::V6((one.to_bits() & !u128::MAX.unbounded_shr(self.prefix)).into()),

@@ -11,7 +11,7 @@
 
 pub mod content;
 pub mod mounts;
-pub mod settle;
+pub(crate) mod settle;
 
 use serde::{Deserialize, Serialize};
 
@@ -200,7 +200,7 @@ pub struct LoopDevice {
 
 impl StorageDevice {
     /// The UUID of what it holds, unless that is a partition table.
-    pub fn uuid(&self) -> Option<&str> {
+    pub(crate) fn uuid(&self) -> Option<&str> {
         match self.content.as_ref()? {
             DeviceContent::FileSystem(fs) => fs.uuid.as_deref(),
             DeviceContent::Swap(swap) => swap.uuid.as_deref(),
@@ -212,13 +212,13 @@ impl StorageDevice {
         }
     }
 
-    pub fn is_efi_partition(&self) -> bool {
+    pub(crate) fn is_efi_partition(&self) -> bool {
         let types = ["c12a7328-f81f-11d2-ba4b-00a0c93ec93b", "ef"];
         matches!(&self.kind, DeviceKind::Partition(part) if types.contains(&part.partition_type.to_lowercase().as_str()))
     }
 
     /// The nodes by which a job may have named it.
-    pub fn nodes(&self) -> Vec<String> {
+    pub(crate) fn nodes(&self) -> Vec<String> {
         let mut nodes = vec![self.name.clone()];
         if let DeviceKind::Volume(volume) = &self.kind {
             nodes.push(format!("/dev/{}/{}", volume.group, volume.name));
@@ -226,13 +226,13 @@ impl StorageDevice {
         nodes
     }
 
-    pub fn is_thin_pool(&self) -> bool {
+    pub(crate) fn is_thin_pool(&self) -> bool {
         matches!(&self.kind, DeviceKind::Volume(volume) if volume.segment_type == "thin-pool")
     }
 
     /// Whether it is an internal LVM device that only exposes a volume's contents: a mirror leg, a thin pool, or the
     /// device below a snapshot.
-    pub fn is_lvm_internal(&self) -> bool {
+    fn is_lvm_internal(&self) -> bool {
         self.is_thin_pool() || matches!(&self.kind, DeviceKind::Other { name } if name == "lvm")
     }
 
@@ -254,7 +254,7 @@ impl StorageLayout {
     }
 
     /// The device `key` and, if it belongs to a multi-device btrfs, the other members. A mount names any one of them.
-    pub fn members(&self, key: &str) -> Vec<&StorageDevice> {
+    pub(crate) fn members(&self, key: &str) -> Vec<&StorageDevice> {
         fn pool(device: &StorageDevice) -> Option<&str> {
             let is_btrfs =
                 matches!(&device.content, Some(DeviceContent::FileSystem(fs)) if fs.fs_type == "btrfs");

@@ -6,7 +6,7 @@ use crate::model::SensitiveString;
 use crate::model::accounts::{PasswordAgeing, PasswordState, SubordinateRange, UnixGroup, UnixUser};
 
 /// Parses `passwd`, merging in `shadow` if available.
-pub fn parse_users(passwd: &str, shadow: Option<&str>) -> Vec<UnixUser> {
+pub(crate) fn parse_users(passwd: &str, shadow: Option<&str>) -> Vec<UnixUser> {
     let shadow = by_name(shadow);
     let user = |line: &str| {
         let fields: Vec<&str> = line.split(':').collect();
@@ -72,7 +72,7 @@ fn password_state(hash: &str) -> PasswordState {
 }
 
 /// Parses `group`, merging in `gshadow` if available.
-pub fn parse_groups(group: &str, gshadow: Option<&str>) -> Vec<UnixGroup> {
+pub(crate) fn parse_groups(group: &str, gshadow: Option<&str>) -> Vec<UnixGroup> {
     let gshadow = by_name(gshadow);
     let list = |field: &str| -> Vec<String> {
         field.split(',').filter(|name| !name.is_empty()).map(str::to_owned).collect()
@@ -96,7 +96,7 @@ pub fn parse_groups(group: &str, gshadow: Option<&str>) -> Vec<UnixGroup> {
     group.lines().filter_map(read).collect()
 }
 
-pub fn parse_ranges(file: &str) -> Vec<SubordinateRange> {
+pub(crate) fn parse_ranges(file: &str) -> Vec<SubordinateRange> {
     let range = |line: &str| {
         let mut fields = line.trim().split(':');
         Some(SubordinateRange {

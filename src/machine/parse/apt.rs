@@ -4,7 +4,7 @@ use crate::model::packages::PackageRepository;
 use crate::parse::text::{self, without_credentials};
 
 /// Reads a file with one repository per line.
-pub fn parse_list(file: &str, path: &str) -> Vec<PackageRepository> {
+pub(crate) fn parse_list(file: &str, path: &str) -> Vec<PackageRepository> {
     let mut found = Vec::new();
     for line in text::lines(file, "") {
         let (line, is_enabled) = match line.strip_prefix('#') {
@@ -61,7 +61,7 @@ fn one_line(kind: &str, rest: &str, path: &str, is_enabled: bool) -> Option<Pack
     Some(repository)
 }
 
-pub fn parse_sources(file: &str, path: &str) -> Vec<PackageRepository> {
+pub(crate) fn parse_sources(file: &str, path: &str) -> Vec<PackageRepository> {
     let mut found = Vec::new();
     let without_comments: Vec<&str> = file.lines().filter(|line| !line.starts_with('#')).collect();
     for stanza in without_comments.join("\n").split("\n\n") {

@@ -3,7 +3,7 @@
 use crate::model::storage::content::{FileSystem, Subvolume};
 
 /// Adds metadata from the superblock to `system`.
-pub fn read_super(dump: &str, system: &mut FileSystem) {
+pub(crate) fn read_super(dump: &str, system: &mut FileSystem) {
     let number = |key: &str| {
         let line = dump.lines().find(|line| line.split_whitespace().next() == Some(key))?;
         line.split_whitespace().nth(1)?.parse::<u64>().ok()
@@ -43,7 +43,7 @@ pub fn read_super(dump: &str, system: &mut FileSystem) {
 }
 
 /// Reads lines such as `ID 256 gen 10 top level 5 path @home`; parents come before children.
-pub fn parse_subvolumes(list: &str, default: &str, read_only: &str) -> Vec<Subvolume> {
+pub(crate) fn parse_subvolumes(list: &str, default: &str, read_only: &str) -> Vec<Subvolume> {
     let default = default.split_whitespace().nth(1).and_then(|id| id.parse::<u64>().ok());
     let fixed: Vec<u64> = read_only.lines().filter_map(|line| Some(entry(line)?.0)).collect();
     let mut subvolumes: Vec<Subvolume> = list
@@ -67,7 +67,7 @@ fn entry(line: &str) -> Option<(u64, String)> {
 }
 
 /// Reads the profile of each kind from lines such as `Data, RAID1: total=…`.
-pub fn read_profiles(df: &str, system: &mut FileSystem) {
+pub(crate) fn read_profiles(df: &str, system: &mut FileSystem) {
     for line in df.lines() {
         let Some((kind, rest)) = line.split_once(", ") else { continue };
         let Some((profile, _)) = rest.split_once(':') else { continue };

@@ -35,7 +35,7 @@ fn sorted(mut list: Vec<String>) -> Vec<String> {
     list
 }
 
-pub fn parse_containers(output: &str) -> Option<Vec<Container>> {
+pub(crate) fn parse_containers(output: &str) -> Option<Vec<Container>> {
     json::list(output, container)
 }
 
@@ -143,7 +143,7 @@ fn ports(bindings: &Value) -> Vec<String> {
     sorted(ports)
 }
 
-pub fn parse_images(output: &str) -> Option<Vec<ContainerImage>> {
+pub(crate) fn parse_images(output: &str) -> Option<Vec<ContainerImage>> {
     let mut images = json::list(output, |item| {
         Some(ContainerImage {
             id: digest(json::text(item, "Id")?),
@@ -157,7 +157,7 @@ pub fn parse_images(output: &str) -> Option<Vec<ContainerImage>> {
     Some(images)
 }
 
-pub fn parse_volumes(output: &str) -> Option<Vec<ContainerVolume>> {
+pub(crate) fn parse_volumes(output: &str) -> Option<Vec<ContainerVolume>> {
     json::list(output, |item| {
         Some(ContainerVolume {
             name: json::text(item, "Name")?,
@@ -170,7 +170,7 @@ pub fn parse_volumes(output: &str) -> Option<Vec<ContainerVolume>> {
 }
 
 /// Reads `network inspect`; leaves out the default networks of every engine.
-pub fn parse_networks(output: &str) -> Option<Vec<ContainerNetwork>> {
+pub(crate) fn parse_networks(output: &str) -> Option<Vec<ContainerNetwork>> {
     json::list(output, |item| {
         // Docker capitalises field names; podman does not.
         let either = |one: &str, two: &str| json::text(item, one).or_else(|| json::text(item, two));

@@ -4,7 +4,7 @@ use crate::model::services::{CronEntry, CrontabFile};
 use crate::parse::text;
 
 /// Parses a crontab. `user` is the owner of a per-user crontab, whose lines have no user field.
-pub fn parse(file: &str, path: &str, user: Option<&str>) -> CrontabFile {
+pub(crate) fn parse(file: &str, path: &str, user: Option<&str>) -> CrontabFile {
     let mut table =
         CrontabFile { path: path.to_owned(), user: user.map(str::to_owned), ..CrontabFile::default() };
     for line in text::lines(file, "#") {

@@ -3,7 +3,7 @@
 use crate::model::packages::{Package, PackageRepository};
 use crate::parse::{dpkg, text};
 
-pub fn parse_repo(file: &str, path: &str) -> Vec<PackageRepository> {
+pub(crate) fn parse_repo(file: &str, path: &str) -> Vec<PackageRepository> {
     let mut found = Vec::new();
     for (id, settings) in text::ini(file) {
         if id == "main" {
@@ -36,7 +36,7 @@ pub fn parse_repo(file: &str, path: &str) -> Vec<PackageRepository> {
 }
 
 /// Reads a file of `/etc/dnf/modules.d`: enabled streams, as `name:stream`.
-pub fn parse_module(file: &str) -> Vec<String> {
+pub(crate) fn parse_module(file: &str) -> Vec<String> {
     let mut streams = Vec::new();
     for (name, settings) in text::ini(file) {
         let get = |key: &str| text::setting(&settings, key).unwrap_or("");
@@ -47,7 +47,7 @@ pub fn parse_module(file: &str) -> Vec<String> {
     streams
 }
 
-pub fn parse_pacman(file: &str, path: &str) -> Vec<PackageRepository> {
+pub(crate) fn parse_pacman(file: &str, path: &str) -> Vec<PackageRepository> {
     let mut found = Vec::new();
     let mut level = String::new();
     for (id, settings) in text::ini(file) {
@@ -71,7 +71,7 @@ pub fn parse_pacman(file: &str, path: &str) -> Vec<PackageRepository> {
 }
 
 /// Reads the `desc` of a package in pacman's local database.
-pub fn parse_desc(file: &str) -> Option<Package> {
+pub(crate) fn parse_desc(file: &str) -> Option<Package> {
     let field = |name: &str| {
         let mut lines = file.lines().skip_while(|line| line.trim() != name);
         lines.nth(1).and_then(text::non_empty)
@@ -88,7 +88,7 @@ pub fn parse_desc(file: &str) -> Option<Package> {
 }
 
 /// Marks packages that `IgnorePkg` in `pacman.conf` keeps at their version.
-pub fn mark_held(packages: &mut [Package], file: &str) {
+pub(crate) fn mark_held(packages: &mut [Package], file: &str) {
     let sections = text::ini(file);
     let options = sections.iter().filter(|(id, _)| id == "options").flat_map(|(_, settings)| settings);
     let ignored: Vec<&str> = options

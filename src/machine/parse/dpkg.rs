@@ -6,10 +6,10 @@ use crate::model::packages::{Package, PackageStatus};
 use crate::parse::text;
 
 /// The format for `dpkg-query -W -f`: want, error, state, name, version, architecture.
-pub const FORMAT: &str = "${db:Status-Abbrev}\t${Package}\t${Version}\t${Architecture}\n";
+pub(crate) const FORMAT: &str = "${db:Status-Abbrev}\t${Package}\t${Version}\t${Architecture}\n";
 
 /// Reads the output; a line is `ii \tname\tversion\tarchitecture`.
-pub fn parse(output: &str) -> Vec<Package> {
+pub(crate) fn parse(output: &str) -> Vec<Package> {
     let package = |line: &str| {
         let words: Vec<&str> = line.split('\t').collect();
         let [status, name, version, architecture] = words.as_slice() else { return None };
@@ -36,7 +36,7 @@ pub fn parse(output: &str) -> Vec<Package> {
 }
 
 /// Reads `/var/lib/dpkg/status` directly, if dpkg is not available.
-pub fn parse_status(file: &str) -> Vec<Package> {
+pub(crate) fn parse_status(file: &str) -> Vec<Package> {
     let stanza = |stanza: &str| {
         let field = |name: &str| {
             let line = stanza.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':'))?;
@@ -66,7 +66,7 @@ pub fn parse_status(file: &str) -> Vec<Package> {
 }
 
 /// Marks packages as manually installed unless apt's `extended_states` lists them as automatic.
-pub fn mark_manual(packages: &mut [Package], extended_states: &str) {
+pub(crate) fn mark_manual(packages: &mut [Package], extended_states: &str) {
     let mut automatic = BTreeSet::new();
     for stanza in extended_states.split("\n\n") {
         let field = |name: &str| {
@@ -87,7 +87,7 @@ pub fn mark_manual(packages: &mut [Package], extended_states: &str) {
     }
 }
 
-pub fn sort(packages: &mut [Package]) {
+pub(crate) fn sort(packages: &mut [Package]) {
     packages.sort_by(|left, right| {
         let key =
             |package: &Package| (package.name.clone(), package.architecture.clone(), package.version.clone());

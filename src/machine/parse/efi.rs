@@ -4,7 +4,7 @@ use crate::model::boot::{EfiBoot, EfiEntry};
 use crate::parse::text;
 
 /// Reads the output; `None` if it is not valid, as on a machine without UEFI.
-pub fn parse(output: &str) -> Option<EfiBoot> {
+pub(crate) fn parse(output: &str) -> Option<EfiBoot> {
     let mut boot = EfiBoot::default();
     for line in output.lines() {
         match line.split_once(": ") {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::model::storage::content::FileSystem;
 
 /// Adds metadata from the superblock to `system`.
-pub fn read(dump: &str, system: &mut FileSystem) {
+pub(crate) fn read(dump: &str, system: &mut FileSystem) {
     let fields: BTreeMap<&str, &str> = dump
         .lines()
         .filter_map(|line| line.split_once(':'))

@@ -3,7 +3,7 @@
 use crate::model::storage::content::FileSystem;
 
 /// Adds metadata from `sector` to `system`, if it is a valid boot sector.
-pub fn read(sector: &[u8], system: &mut FileSystem) {
+pub(crate) fn read(sector: &[u8], system: &mut FileSystem) {
     let Some(sector) = sector.get(..512).filter(|sector| sector[510..] == [0x55, 0xaa]) else { return };
     let word = |at: usize| u32::from(u16::from_le_bytes([sector[at], sector[at + 1]]));
     let long = |at: usize| u32::from_le_bytes([sector[at], sector[at + 1], sector[at + 2], sector[at + 3]]);

@@ -7,7 +7,7 @@ use serde_json::Value;
 use crate::model::network::{InterfaceAddress, NetworkInterface, NetworkRoute, RoutingRule};
 use crate::parse::json;
 
-pub fn parse_addresses(output: &str) -> Option<Vec<NetworkInterface>> {
+pub(crate) fn parse_addresses(output: &str) -> Option<Vec<NetworkInterface>> {
     json::list(output, interface)
 }
 
@@ -64,7 +64,7 @@ fn address(item: &Value) -> Option<InterfaceAddress> {
 }
 
 /// Reads `ip -j -4|-6 route show table all`; leaves out the kernel's own tables.
-pub fn parse_routes(output: &str, family: &str) -> Option<Vec<NetworkRoute>> {
+pub(crate) fn parse_routes(output: &str, family: &str) -> Option<Vec<NetworkRoute>> {
     json::list(output, |item| {
         let table = json::text(item, "table").unwrap_or_else(|| "main".into());
         let hop = |hop: &Value| {
@@ -90,7 +90,7 @@ pub fn parse_routes(output: &str, family: &str) -> Option<Vec<NetworkRoute>> {
 }
 
 /// Reads `ip -j -4|-6 rule show`.
-pub fn parse_rules(output: &str, family: &str) -> Option<Vec<RoutingRule>> {
+pub(crate) fn parse_rules(output: &str, family: &str) -> Option<Vec<RoutingRule>> {
     let mut rules = json::list(output, |item| {
         let fields = item.as_object()?.iter().filter(|(key, _)| *key != "priority");
         let fields = fields.map(|(key, value)| (key.clone(), json::value_to_string(value)));

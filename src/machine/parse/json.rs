@@ -3,18 +3,18 @@
 use serde_json::Value;
 
 /// Parses JSON; `None` if it is invalid or nested too deeply.
-pub fn read(text: &str) -> Option<Value> {
+pub(crate) fn read(text: &str) -> Option<Value> {
     // serde_json refuses more than 128 levels, which protects the stack.
     serde_json::from_str(text).ok()
 }
 
 /// Parses a JSON array with `item`, skipping the elements it rejects. `None` if `text` is not an array.
-pub fn list<T>(text: &str, item: impl FnMut(&Value) -> Option<T>) -> Option<Vec<T>> {
+pub(crate) fn list<T>(text: &str, item: impl FnMut(&Value) -> Option<T>) -> Option<Vec<T>> {
     Some(read(text)?.as_array()?.iter().filter_map(item).collect())
 }
 
 /// A string, number or boolean field as trimmed text. `None` if it is missing, null or empty.
-pub fn text(value: &Value, name: &str) -> Option<String> {
+pub(crate) fn text(value: &Value, name: &str) -> Option<String> {
     let text = match value.get(name)? {
         Value::String(text) => text.trim().to_owned(),
         Value::Number(number) => number.to_string(),
@@ -24,7 +24,7 @@ pub fn text(value: &Value, name: &str) -> Option<String> {
     (!text.is_empty()).then_some(text)
 }
 
-pub fn number(value: &Value, name: &str) -> Option<u64> {
+pub(crate) fn number(value: &Value, name: &str) -> Option<u64> {
     match value.get(name)? {
         Value::Number(number) => number.as_u64(),
         Value::String(text) => text.trim().parse().ok(),
@@ -32,12 +32,12 @@ pub fn number(value: &Value, name: &str) -> Option<u64> {
     }
 }
 
-pub fn number_u32(value: &Value, name: &str) -> Option<u32> {
+pub(crate) fn number_u32(value: &Value, name: &str) -> Option<u32> {
     number(value, name).and_then(|number| u32::try_from(number).ok())
 }
 
 /// A field as a boolean; false if it is missing.
-pub fn flag(value: &Value, name: &str) -> bool {
+pub(crate) fn flag(value: &Value, name: &str) -> bool {
     match value.get(name) {
         Some(Value::Bool(flag)) => *flag,
         Some(Value::Number(number)) => number.as_u64().is_some_and(|number| number != 0),
@@ -47,23 +47,23 @@ pub fn flag(value: &Value, name: &str) -> bool {
 }
 
 /// The array in the field `name`, or in `value` itself if `name` is empty. Empty if there is no array.
-pub fn items<'a>(value: &'a Value, name: &str) -> &'a [Value] {
+pub(crate) fn items<'a>(value: &'a Value, name: &str) -> &'a [Value] {
     let list = if name.is_empty() { Some(value) } else { value.get(name) };
     list.and_then(Value::as_array).map(Vec::as_slice).unwrap_or_default()
 }
 
-pub fn texts(value: &Value, name: &str) -> Vec<String> {
+pub(crate) fn texts(value: &Value, name: &str) -> Vec<String> {
     items(value, name).iter().filter_map(|item| item.as_str().map(str::to_owned)).collect()
 }
 
 /// The object in the field `name`, with its values converted to strings.
-pub fn map(value: &Value, name: &str) -> std::collections::BTreeMap<String, String> {
+pub(crate) fn map(value: &Value, name: &str) -> std::collections::BTreeMap<String, String> {
     let Some(fields) = value.get(name).and_then(Value::as_object) else { return Default::default() };
     fields.iter().map(|(key, value)| (key.clone(), value_to_string(value))).collect()
 }
 
 /// Converts a value to text: strings unchanged, anything else as compact JSON.
-pub fn value_to_string(value: &Value) -> String {
+pub(crate) fn value_to_string(value: &Value) -> String {
     match value {
         Value::String(text) => text.clone(),
         other => other.to_string(),

@@ -10,7 +10,7 @@ use crate::parse::json;
 
 /// A block device as the kernel describes it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct LsblkDevice {
+pub(crate) struct LsblkDevice {
     /// The kernel's name, such as `sda1` or `dm-0`.
     pub kname: String,
     /// The usual name, such as `vg-root` for `dm-0`.
@@ -26,21 +26,21 @@ pub struct LsblkDevice {
 }
 
 impl LsblkDevice {
-    pub fn column(&self, name: &str) -> Option<String> {
+    pub(crate) fn column(&self, name: &str) -> Option<String> {
         self.columns.get(name).cloned()
     }
 
-    pub fn number(&self, name: &str) -> Option<u64> {
+    pub(crate) fn number(&self, name: &str) -> Option<u64> {
         self.columns.get(name)?.parse().ok()
     }
 
-    pub fn flag(&self, name: &str) -> bool {
+    pub(crate) fn flag(&self, name: &str) -> bool {
         self.columns.get(name).is_some_and(|value| value == "true" || value == "1")
     }
 }
 
 /// Reads `lsblk -J -b -O`: each device once, parents before children.
-pub fn parse(text: &str) -> Option<Vec<LsblkDevice>> {
+pub(crate) fn parse(text: &str) -> Option<Vec<LsblkDevice>> {
     let value = json::read(text)?;
     value.get("blockdevices")?;
     let mut blocks = Vec::new();

@@ -3,7 +3,7 @@
 use crate::model::storage::content::{Luks, LuksSlot};
 use crate::parse::text;
 
-pub fn parse(dump: &str) -> Option<Luks> {
+pub(crate) fn parse(dump: &str) -> Option<Luks> {
     let version = field(dump, "Version")?.parse().ok()?;
     let mut luks = Luks { version, uuid: field(dump, "UUID")?, ..Luks::default() };
     match version {
@@ -14,7 +14,7 @@ pub fn parse(dump: &str) -> Option<Luks> {
 }
 
 /// The size of the header and its key slots, all of which is needed to decrypt the data.
-pub fn header_bytes(dump: &str) -> Option<u64> {
+pub(crate) fn header_bytes(dump: &str) -> Option<u64> {
     let bytes = |name: &str| field(dump, name)?.split_whitespace().next()?.parse::<u64>().ok();
     match field(dump, "Version")?.as_str() {
         "1" => bytes("Payload offset")?.checked_mul(512),

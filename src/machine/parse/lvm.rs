@@ -6,9 +6,9 @@ use crate::model::storage::LogicalVolume;
 use crate::model::storage::content::{PhysicalVolume, VolumeGroup};
 use crate::parse::json;
 
-pub const PV_COLUMNS: &str = "pv_name,pv_uuid,vg_name,pe_start,pv_size,pv_free";
-pub const VG_COLUMNS: &str = "vg_name,vg_uuid,vg_extent_size,vg_size,vg_free,vg_tags";
-pub const LV_COLUMNS: &str = "vg_name,lv_name,lv_uuid,lv_path,lv_attr,lv_size,segtype,pool_lv,origin,stripes,\
+pub(crate) const PV_COLUMNS: &str = "pv_name,pv_uuid,vg_name,pe_start,pv_size,pv_free";
+pub(crate) const VG_COLUMNS: &str = "vg_name,vg_uuid,vg_extent_size,vg_size,vg_free,vg_tags";
+pub(crate) const LV_COLUMNS: &str = "vg_name,lv_name,lv_uuid,lv_path,lv_attr,lv_size,segtype,pool_lv,origin,stripes,\
                               stripe_size,lv_tags,data_percent,lv_metadata_size";
 
 /// The rows of a report: `{"report":[{"pv":[…]}]}`.
@@ -27,7 +27,7 @@ fn tags(row: &Value, name: &str) -> Vec<String> {
 }
 
 /// Physical volumes, each with its node.
-pub fn parse_pvs(text: &str) -> Option<Vec<(String, PhysicalVolume)>> {
+pub(crate) fn parse_pvs(text: &str) -> Option<Vec<(String, PhysicalVolume)>> {
     let value = json::read(text)?;
     let volumes = rows(&value, "pv").filter_map(|row| {
         let volume = PhysicalVolume {
@@ -43,7 +43,7 @@ pub fn parse_pvs(text: &str) -> Option<Vec<(String, PhysicalVolume)>> {
 }
 
 /// Volume groups, without their devices and backups, sorted by name.
-pub fn parse_vgs(text: &str) -> Option<Vec<VolumeGroup>> {
+pub(crate) fn parse_vgs(text: &str) -> Option<Vec<VolumeGroup>> {
     let value = json::read(text)?;
     let groups = rows(&value, "vg").filter_map(|row| {
         Some(VolumeGroup {
@@ -63,7 +63,7 @@ pub fn parse_vgs(text: &str) -> Option<Vec<VolumeGroup>> {
 
 /// A logical volume with its device node and size.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct LvsEntry {
+pub(crate) struct LvsEntry {
     /// The device node, such as `/dev/vg/root`; empty if there is none.
     pub node: String,
     pub size_bytes: u64,
@@ -71,7 +71,7 @@ pub struct LvsEntry {
 }
 
 /// Logical volumes in the order listed. Only the first row of a multi-segment volume is used.
-pub fn parse_lvs(text: &str) -> Option<Vec<LvsEntry>> {
+pub(crate) fn parse_lvs(text: &str) -> Option<Vec<LvsEntry>> {
     let value = json::read(text)?;
     let mut listed: Vec<LvsEntry> = Vec::new();
     for row in rows(&value, "lv") {
@@ -107,7 +107,7 @@ pub fn parse_lvs(text: &str) -> Option<Vec<LvsEntry>> {
 }
 
 /// The device-mapper name of a volume: `vg-a` and `root` become `vg--a-root`.
-pub fn mapper_name(group: &str, volume: &str) -> String {
+pub(crate) fn mapper_name(group: &str, volume: &str) -> String {
     format!("{}-{}", group.replace('-', "--"), volume.replace('-', "--"))
 }
 

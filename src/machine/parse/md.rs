@@ -6,7 +6,7 @@ use crate::model::storage::{Raid, RaidMember};
 use crate::parse::text;
 
 /// Reads the variables of `--export` and the table of `--detail`; members are identified by node.
-pub fn parse(export: &str, detail: &str) -> Option<Raid> {
+pub(crate) fn parse(export: &str, detail: &str) -> Option<Raid> {
     let variables: BTreeMap<String, String> = text::assignments(export).into_iter().collect();
     let get = |key: &str| variables.get(key).cloned().filter(|value| !value.is_empty());
     let fields: BTreeMap<String, String> = detail
@@ -71,7 +71,7 @@ fn members(variables: &BTreeMap<String, String>, detail: &str) -> Vec<RaidMember
 }
 
 /// The array's UUID in mdadm's format, from any form with 32 hexadecimal digits.
-pub fn uuid(any: &str) -> Option<String> {
+pub(crate) fn uuid(any: &str) -> Option<String> {
     let digits: String = any.chars().filter(char::is_ascii_hexdigit).collect();
     let groups = || (0..4).map(|group| digits[group * 8..group * 8 + 8].to_ascii_lowercase());
     (digits.len() == 32).then(|| groups().collect::<Vec<_>>().join(":"))

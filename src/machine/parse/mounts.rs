@@ -15,7 +15,7 @@ fn is_kept(mount: &CapturedMount) -> bool {
     !mounts::PSEUDO_FS_TYPES.contains(&kind) && !["autofs", "ramfs"].contains(&kind) && mount.is_recorded()
 }
 
-pub fn parse_findmnt(output: &str) -> Option<Vec<CapturedMount>> {
+pub(crate) fn parse_findmnt(output: &str) -> Option<Vec<CapturedMount>> {
     let value = json::read(output)?;
     value.get("filesystems")?;
     let mut mounts = Vec::new();
@@ -52,7 +52,7 @@ fn gather(value: &Value, name: &str, mounts: &mut Vec<CapturedMount>) {
     }
 }
 
-pub fn parse_mountinfo(file: &str) -> Vec<CapturedMount> {
+pub(crate) fn parse_mountinfo(file: &str) -> Vec<CapturedMount> {
     let mount = |line: &str| {
         let (head, tail) = line.split_once(" - ")?;
         let head: Vec<&str> = head.split(' ').collect();
@@ -78,7 +78,7 @@ pub fn parse_mountinfo(file: &str) -> Vec<CapturedMount> {
     file.lines().filter_map(mount).filter(is_kept).take(limits::SYSTEM_DEVICES_MAX).collect()
 }
 
-pub fn parse_fstab(file: &str) -> Vec<FstabEntry> {
+pub(crate) fn parse_fstab(file: &str) -> Vec<FstabEntry> {
     let entry = |line: &str| {
         let mut words = line.split_whitespace();
         let entry = FstabEntry {
@@ -95,7 +95,7 @@ pub fn parse_fstab(file: &str) -> Vec<FstabEntry> {
     text::lines(file, "#").filter_map(entry).collect()
 }
 
-pub fn parse_crypttab(file: &str) -> Vec<CrypttabEntry> {
+pub(crate) fn parse_crypttab(file: &str) -> Vec<CrypttabEntry> {
     let entry = |line: &str| {
         let mut words = line.split_whitespace();
         Some(CrypttabEntry {
@@ -109,7 +109,7 @@ pub fn parse_crypttab(file: &str) -> Vec<CrypttabEntry> {
     text::lines(file, "#").filter_map(entry).collect()
 }
 
-pub fn parse_swaps(file: &str) -> Vec<Swap> {
+pub(crate) fn parse_swaps(file: &str) -> Vec<Swap> {
     let swap = |line: &str| {
         let words: Vec<&str> = line.split_whitespace().collect();
         let [name, kind, kibibytes, _, priority] = words.as_slice() else { return None };
@@ -125,7 +125,7 @@ pub fn parse_swaps(file: &str) -> Vec<Swap> {
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct FsUsage {
+pub(crate) struct FsUsage {
     pub size_bytes: u64,
     pub used_bytes: u64,
     /// Number of inodes; 0 if they are created as needed.
@@ -134,7 +134,7 @@ pub struct FsUsage {
 }
 
 /// Reads `df --output=size,used,itotal,iused,target -B1`, by mount point.
-pub fn parse_df(output: &str) -> BTreeMap<String, FsUsage> {
+pub(crate) fn parse_df(output: &str) -> BTreeMap<String, FsUsage> {
     let row = |line: &str| {
         let mut rest = line.trim_start();
         let mut number = || {

@@ -16,12 +16,12 @@ pub fn parse_os_release(file: &str) -> OperatingSystem {
 }
 
 /// Parses a machine id of 32 hexadecimal digits. Anything else, such as `uninitialized`, is ignored.
-pub fn parse_machine_id(file: &str) -> Option<String> {
+pub(crate) fn parse_machine_id(file: &str) -> Option<String> {
     let id = file.trim();
     (id.len() == 32 && id.chars().all(|c| c.is_ascii_hexdigit())).then(|| id.to_ascii_lowercase())
 }
 
-pub fn parse_hosts(file: &str) -> Vec<HostsEntry> {
+pub(crate) fn parse_hosts(file: &str) -> Vec<HostsEntry> {
     let entry = |line: &str| {
         let line = line.split('#').next().unwrap_or(line);
         let mut words = line.split_whitespace().map(str::to_owned);
@@ -32,7 +32,7 @@ pub fn parse_hosts(file: &str) -> Vec<HostsEntry> {
 }
 
 /// Adds the settings in `resolv.conf` to `dns`. The last `search` or `domain` line wins.
-pub fn read_resolv_conf(file: &str, dns: &mut Dns) {
+pub(crate) fn read_resolv_conf(file: &str, dns: &mut Dns) {
     for line in text::lines(file, "#;") {
         let mut words = line.split_whitespace();
         let key = words.next().unwrap_or_default();
@@ -47,7 +47,7 @@ pub fn read_resolv_conf(file: &str, dns: &mut Dns) {
 }
 
 /// Parses the `hosts:` line of `nsswitch.conf`.
-pub fn parse_host_sources(file: &str) -> Vec<String> {
+pub(crate) fn parse_host_sources(file: &str) -> Vec<String> {
     let line = text::lines(file, "#").find_map(|line| line.strip_prefix("hosts:"));
     line.unwrap_or("").split_whitespace().map(str::to_owned).collect()
 }

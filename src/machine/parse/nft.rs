@@ -6,7 +6,7 @@ use crate::parse::json;
 
 /// One line per object, in the ruleset's order, without handles, counters and entries that programs add at
 /// run time (dynamic sets); `None` if it is not a ruleset.
-pub fn parse(output: &str) -> Option<Vec<String>> {
+pub(crate) fn parse(output: &str) -> Option<Vec<String>> {
     let value = json::read(output)?;
     value.get("nftables")?;
     let mut lines = Vec::new();

@@ -6,10 +6,10 @@ use crate::model::packages::{Package, PackageStatus};
 use crate::parse::{dpkg, text};
 
 /// The format for `rpm -qa --qf`: name, epoch, version, release, architecture, origin.
-pub const FORMAT: &str = "%{NAME}\t%{EPOCHNUM}\t%{VERSION}\t%{RELEASE}\t%{ARCH}\t%{VENDOR}\n";
+pub(crate) const FORMAT: &str = "%{NAME}\t%{EPOCHNUM}\t%{VERSION}\t%{RELEASE}\t%{ARCH}\t%{VENDOR}\n";
 
 /// Reads the output; also returns the keys in rpm's database, as `gpg-pubkey` with their version.
-pub fn parse(output: &str) -> (Vec<Package>, Vec<String>) {
+pub(crate) fn parse(output: &str) -> (Vec<Package>, Vec<String>) {
     let mut keys = Vec::new();
     let mut packages = Vec::new();
     for line in output.lines() {
@@ -35,7 +35,7 @@ pub fn parse(output: &str) -> (Vec<Package>, Vec<String>) {
 }
 
 /// Marks the manually installed packages, which are listed as `name` or `name.arch`.
-pub fn mark_manual(packages: &mut [Package], user_installed: &str) {
+pub(crate) fn mark_manual(packages: &mut [Package], user_installed: &str) {
     let names: BTreeSet<&str> = text::lines(user_installed, "#").collect();
     if names.is_empty() {
         return;
@@ -47,7 +47,7 @@ pub fn mark_manual(packages: &mut [Package], user_installed: &str) {
 }
 
 /// Marks packages that dnf's `versionlock.list` (or its TOML successor) or zypper's `locks` hold.
-pub fn mark_held(packages: &mut [Package], locks: &str) {
+pub(crate) fn mark_held(packages: &mut [Package], locks: &str) {
     let mut held = BTreeSet::new();
     for line in text::lines(locks, "#!") {
         // dnf 5: `name = "bash"`; zypper: `solvable_name: bash`; dnf 4: `bash-0:5.1.8-6.el9.*`.

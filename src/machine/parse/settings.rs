@@ -6,7 +6,7 @@ use crate::model::settings::{KernelModules, Sysctl};
 use crate::parse::text;
 
 /// Adds the parameters of one file to `found`; later values replace earlier ones.
-pub fn read_sysctl(file: &str, path: &str, found: &mut BTreeMap<String, Sysctl>) {
+pub(crate) fn read_sysctl(file: &str, path: &str, found: &mut BTreeMap<String, Sysctl>) {
     for line in text::lines(file, "#;") {
         let Some((key, value)) = line.split_once('=') else { continue };
         let key = dotted(key.trim().trim_start_matches('-'));
@@ -31,7 +31,7 @@ fn dotted(key: &str) -> String {
     }
 }
 
-pub fn parse_running(output: &str) -> BTreeMap<String, String> {
+pub(crate) fn parse_running(output: &str) -> BTreeMap<String, String> {
     let pair = |line: &str| {
         let (key, value) = line.split_once(" =")?;
         Some((key.trim().to_owned(), value.split_whitespace().collect::<Vec<_>>().join(" ")))
@@ -40,7 +40,7 @@ pub fn parse_running(output: &str) -> BTreeMap<String, String> {
 }
 
 /// Reads `/proc/modules` or `lsmod`: names, sorted.
-pub fn parse_loaded(file: &str) -> Vec<String> {
+pub(crate) fn parse_loaded(file: &str) -> Vec<String> {
     let name = |line: &str| line.split_whitespace().next().map(str::to_owned);
     let mut names: Vec<String> = file.lines().filter_map(name).filter(|name| name != "Module").collect();
     names.sort_unstable();
@@ -48,7 +48,7 @@ pub fn parse_loaded(file: &str) -> Vec<String> {
 }
 
 /// Adds the module names listed in a `modules-load.d` file.
-pub fn read_at_boot(file: &str, modules: &mut KernelModules) {
+pub(crate) fn read_at_boot(file: &str, modules: &mut KernelModules) {
     for line in text::lines(file, "#;") {
         let name = line.split_whitespace().next().unwrap_or_default().to_owned();
         if !modules.at_boot.contains(&name) {
@@ -58,7 +58,7 @@ pub fn read_at_boot(file: &str, modules: &mut KernelModules) {
 }
 
 /// Adds the settings of a `modprobe.d` file.
-pub fn read_modprobe(file: &str, modules: &mut KernelModules) {
+pub(crate) fn read_modprobe(file: &str, modules: &mut KernelModules) {
     for line in text::lines(file, "#") {
         let words: Vec<&str> = line.split_whitespace().collect();
         match words.as_slice() {
@@ -78,12 +78,12 @@ pub fn read_modprobe(file: &str, modules: &mut KernelModules) {
     modules.blacklisted.dedup();
 }
 
-pub fn parse_locale_gen(file: &str) -> Vec<String> {
+pub(crate) fn parse_locale_gen(file: &str) -> Vec<String> {
     text::lines(file, "#").map(|line| line.split_whitespace().collect::<Vec<_>>().join(" ")).collect()
 }
 
 /// The time zone for a link such as `/usr/share/zoneinfo/Europe/Berlin`.
-pub fn parse_time_zone(link: &str) -> Option<String> {
+pub(crate) fn parse_time_zone(link: &str) -> Option<String> {
     let zone = link.split_once("zoneinfo/")?.1;
     text::non_empty(zone.trim_start_matches("posix/").trim_start_matches("right/"))
 }

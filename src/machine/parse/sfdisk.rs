@@ -6,7 +6,7 @@ use crate::parse::text;
 
 /// A partition with its device node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct SfdiskPartition {
+pub(crate) struct SfdiskPartition {
     /// The device node, such as `/dev/sda1`.
     pub node: String,
     pub size_bytes: u64,
@@ -14,7 +14,7 @@ pub struct SfdiskPartition {
 }
 
 /// Parses a dump. `sector_bytes` is the fallback for sfdisk versions that omit the sector size.
-pub fn parse(dump: &str, sector_bytes: u32) -> Option<(PartitionTable, Vec<SfdiskPartition>)> {
+pub(crate) fn parse(dump: &str, sector_bytes: u32) -> Option<(PartitionTable, Vec<SfdiskPartition>)> {
     let mut table = PartitionTable { sector_bytes, dump: Some(dump.to_owned()), ..PartitionTable::default() };
     let mut device = String::new();
     let mut partitions = Vec::new();
@@ -97,7 +97,7 @@ fn fields(rest: &str) -> Vec<(String, String)> {
 }
 
 /// Decodes the `\xNN` escapes that sfdisk prints for quotes and for each byte of a non-ASCII character.
-pub fn unescape(name: &str) -> String {
+pub(crate) fn unescape(name: &str) -> String {
     let mut pieces = name.split("\\x");
     let mut bytes = Vec::from(pieces.next().unwrap_or_default());
     for piece in pieces {

@@ -8,7 +8,7 @@ use crate::model::services::{ServiceUnit, TimerUnit};
 use crate::parse::json;
 
 /// Reads `systemctl list-unit-files`, with or without `-o json` (which needs version 246).
-pub fn parse_unit_files(output: &str) -> Vec<ServiceUnit> {
+pub(crate) fn parse_unit_files(output: &str) -> Vec<ServiceUnit> {
     let unit = |item: &Value| {
         Some(ServiceUnit {
             name: json::text(item, "unit_file")?,
@@ -38,7 +38,7 @@ fn row(line: &str) -> Option<ServiceUnit> {
 }
 
 /// Reads the state of each unit from `systemctl list-units --all`: `active`, `inactive`, `failed`…
-pub fn parse_units(output: &str) -> BTreeMap<String, String> {
+pub(crate) fn parse_units(output: &str) -> BTreeMap<String, String> {
     if let Some(value) = json::read(output) {
         let state = |item| Some((json::text(item, "unit")?, json::text(item, "active")?));
         return json::items(&value, "").iter().filter_map(state).collect();
@@ -53,7 +53,7 @@ pub fn parse_units(output: &str) -> BTreeMap<String, String> {
 }
 
 /// Reads timers and their units from `systemctl list-timers --all`.
-pub fn parse_timers(output: &str) -> Vec<TimerUnit> {
+pub(crate) fn parse_timers(output: &str) -> Vec<TimerUnit> {
     let timer = |item: &Value| {
         let activates = json::text(item, "activates").unwrap_or_default();
         Some(TimerUnit { name: json::text(item, "unit")?, activates, is_enabled: false })

@@ -1,14 +1,14 @@
 //! Small formats that many files share: shell `KEY=value`, `key: value`, INI, quoted words.
 
 /// Trimmed lines, skipping blank lines and lines that start with any character in `comment`.
-pub fn lines<'a>(text: &'a str, comment: &'a str) -> impl Iterator<Item = &'a str> {
+pub(crate) fn lines<'a>(text: &'a str, comment: &'a str) -> impl Iterator<Item = &'a str> {
     text.lines()
         .map(str::trim)
         .filter(move |line| !line.is_empty() && !line.starts_with(|c| comment.contains(c)))
 }
 
 /// `KEY=value` as in os-release and /etc/default, in order; quotes and backslashes are decoded.
-pub fn assignments(text: &str) -> Vec<(String, String)> {
+pub(crate) fn assignments(text: &str) -> Vec<(String, String)> {
     let mut found = Vec::new();
     for line in lines(text, "#;") {
         let line = line.strip_prefix("export ").unwrap_or(line);
@@ -22,13 +22,13 @@ pub fn assignments(text: &str) -> Vec<(String, String)> {
 }
 
 /// The last value assigned to `key`.
-pub fn assignment(text: &str, key: &str) -> Option<String> {
+pub(crate) fn assignment(text: &str, key: &str) -> Option<String> {
     let found = assignments(text).into_iter().rev().find(|(name, _)| name == key);
     found.map(|(_, value)| value).filter(|value| !value.is_empty())
 }
 
 /// Unquotes a value as a shell would: removes quotes, escapes (except in '…') and a trailing comment.
-pub fn unquote(value: &str) -> String {
+pub(crate) fn unquote(value: &str) -> String {
     let mut text = String::with_capacity(value.len());
     let mut quote = None;
     let mut characters = value.chars();
@@ -48,10 +48,10 @@ pub fn unquote(value: &str) -> String {
 }
 
 /// One section of an INI file: its name and its settings, in order.
-pub type IniSection = (String, Vec<(String, String)>);
+pub(crate) type IniSection = (String, Vec<(String, String)>);
 
 /// Parses an INI file into sections, in order. An indented line continues the previous value.
-pub fn ini(text: &str) -> Vec<IniSection> {
+pub(crate) fn ini(text: &str) -> Vec<IniSection> {
     let mut sections: Vec<IniSection> = Vec::new();
     for line in text.lines() {
         let trimmed = line.trim();
@@ -76,22 +76,22 @@ pub fn ini(text: &str) -> Vec<IniSection> {
 }
 
 /// The last value of `key` in a section's settings.
-pub fn setting<'a>(settings: &'a [(String, String)], key: &str) -> Option<&'a str> {
+pub(crate) fn setting<'a>(settings: &'a [(String, String)], key: &str) -> Option<&'a str> {
     settings.iter().rev().find(|(name, _)| name == key).map(|(_, value)| value.as_str())
 }
 
 /// `text`, trimmed; `None` if the result is empty.
-pub fn non_empty(text: &str) -> Option<String> {
+pub(crate) fn non_empty(text: &str) -> Option<String> {
     let text = text.trim();
     (!text.is_empty()).then(|| text.to_owned())
 }
 
-pub fn is_yes(value: &str) -> bool {
+pub(crate) fn is_yes(value: &str) -> bool {
     matches!(value.trim().to_ascii_lowercase().as_str(), "1" | "yes" | "true" | "on" | "enabled")
 }
 
 /// A URL without user and password: `https://user:pass@host/` becomes `https://host/`.
-pub fn without_credentials(url: &str) -> String {
+pub(crate) fn without_credentials(url: &str) -> String {
     let Some((scheme, rest)) = url.split_once("://") else { return url.to_owned() };
     let end = rest.find(['/', '?', '#']).unwrap_or(rest.len());
     match rest[..end].rfind('@') {

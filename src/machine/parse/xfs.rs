@@ -3,7 +3,7 @@
 use crate::model::storage::content::FileSystem;
 
 /// Adds metadata from the superblock to `system`.
-pub fn read(info: &str, system: &mut FileSystem) {
+pub(crate) fn read(info: &str, system: &mut FileSystem) {
     let mut section = String::new();
     let mut found: Vec<(String, String)> = Vec::new();
     for line in info.lines() {

@@ -43,7 +43,7 @@ pub fn root_blocker(storage: &StorageLayout) -> Option<RebuildError> {
 }
 
 /// Why no rebuild could be planned even on disks like the machine's own. `None` too if `/` is on no disk.
-pub fn rebuild_blocker(state: &SystemState) -> Option<RebuildError> {
+pub(crate) fn rebuild_blocker(state: &SystemState) -> Option<RebuildError> {
     let storage = &state.storage;
     if let Some(blocker) = root_blocker(storage) {
         return Some(blocker);

@@ -58,7 +58,7 @@ fn features(device: &StorageDevice) -> &[String] {
 }
 
 impl RebuildExpectations {
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         *self == Self::default()
     }
 }

@@ -22,7 +22,7 @@ const FIRST_LOGICAL: u32 = 5;
 
 impl DeviceStack<'_> {
     /// Places the partitions, and computes the new size of every device.
-    pub fn compute_sizes(&mut self) -> Result<(), RebuildError> {
+    pub(crate) fn compute_sizes(&mut self) -> Result<(), RebuildError> {
         for device in &self.storage().devices {
             if !self.is_rebuilt(&device.key) {
                 continue;

@@ -18,7 +18,7 @@ pub(super) struct PartitionExtent {
 }
 
 impl PartitionExtent {
-    pub fn end_bytes(self) -> u64 {
+    pub(crate) fn end_bytes(self) -> u64 {
         self.start_bytes.saturating_add(self.size_bytes)
     }
 }
@@ -43,7 +43,10 @@ pub(super) struct DeviceStack<'a> {
 
 impl<'a> DeviceStack<'a> {
     /// Decides which devices are rebuilt.
-    pub fn new(request: &BareMetalRequest<'a>, warnings: &mut Vec<String>) -> Result<Self, RebuildError> {
+    pub(crate) fn new(
+        request: &BareMetalRequest<'a>,
+        warnings: &mut Vec<String>,
+    ) -> Result<Self, RebuildError> {
         let mut stack = DeviceStack {
             state: request.state,
             options: request.options,
@@ -63,26 +66,26 @@ impl<'a> DeviceStack<'a> {
         Ok(stack)
     }
 
-    pub fn storage(&self) -> &'a StorageLayout {
+    pub(crate) fn storage(&self) -> &'a StorageLayout {
         &self.state.storage
     }
 
     /// The devices that are rebuilt, parents first.
-    pub fn devices(&self) -> impl Iterator<Item = &'a StorageDevice> + '_ {
+    pub(crate) fn devices(&self) -> impl Iterator<Item = &'a StorageDevice> + '_ {
         self.storage().devices.iter().filter(|device| self.is_rebuilt(&device.key))
     }
 
     /// True if the device `key` is rebuilt.
-    pub fn is_rebuilt(&self, key: &str) -> bool {
+    pub(crate) fn is_rebuilt(&self, key: &str) -> bool {
         self.rebuilt.contains(key)
     }
 
-    pub fn has_survived(&self, key: &str) -> bool {
+    pub(crate) fn has_survived(&self, key: &str) -> bool {
         self.survivors.contains_key(key)
     }
 
     /// The largest sectors among the new disks below the device `key`.
-    pub fn sector_bytes(&self, key: &str) -> u32 {
+    pub(crate) fn sector_bytes(&self, key: &str) -> u32 {
         let disks = self.storage().disks_below(key);
         disks
             .iter()
@@ -91,7 +94,7 @@ impl<'a> DeviceStack<'a> {
     }
 
     /// The rebuilt volumes of `group`.
-    pub fn volumes(&self, group: &str) -> Vec<(&'a StorageDevice, &'a LogicalVolume)> {
+    pub(crate) fn volumes(&self, group: &str) -> Vec<(&'a StorageDevice, &'a LogicalVolume)> {
         let own = |device: &'a StorageDevice| match &device.kind {
             DeviceKind::Volume(volume) if volume.group == group => Some((device, volume)),
             _ => None,
@@ -100,16 +103,16 @@ impl<'a> DeviceStack<'a> {
     }
 
     /// True if the machine will run on other hardware than that which rebuilds it.
-    pub fn targets_only_images(&self) -> bool {
+    pub(crate) fn targets_only_images(&self) -> bool {
         self.mapping.values().all(|mapped| matches!(mapped.to.place, DiskLocation::Image { .. }))
     }
 
-    pub fn size(&self, key: &str) -> u64 {
+    pub(crate) fn size(&self, key: &str) -> u64 {
         self.sizes.get(key).copied().unwrap_or(0)
     }
 
     /// The device's node while the machine is rebuilt.
-    pub fn node(&self, device: &StorageDevice) -> String {
+    pub(crate) fn node(&self, device: &StorageDevice) -> String {
         match &device.kind {
             DeviceKind::Disk(_) | DeviceKind::Loop(_) | DeviceKind::Multipath { .. } => self
                 .mapping
@@ -129,7 +132,7 @@ impl<'a> DeviceStack<'a> {
     }
 
     /// The id of the action that makes the node of the device available.
-    pub fn ready_action_id(&self, key: &str) -> String {
+    pub(crate) fn ready_action_id(&self, key: &str) -> String {
         let Some(device) = self.storage().device(key) else { return String::new() };
         let target =
             |key: &str| self.mapping.get(key).map(|mapped| mapped.to.name.clone()).unwrap_or_default();
@@ -145,7 +148,7 @@ impl<'a> DeviceStack<'a> {
     }
 
     /// The names of the target disks that underlie the device `key`.
-    pub fn targets(&self, key: &str) -> Vec<String> {
+    pub(crate) fn targets(&self, key: &str) -> Vec<String> {
         let mut names: Vec<String> = Vec::new();
         for below in self.storage().disks_below(key) {
             if let Some(mapped) = self.mapping.get(below.as_str())
@@ -158,7 +161,7 @@ impl<'a> DeviceStack<'a> {
     }
 
     /// The shortest mount point of a device's contents, from fstab and from the captured mounts.
-    pub fn mounted_at(&self, key: &str) -> Option<&'a str> {
+    pub(crate) fn mounted_at(&self, key: &str) -> Option<&'a str> {
         let storage = self.storage();
         let members = storage.members(key);
         let is_own = |named: &Option<String>| members.iter().any(|one| named.as_ref() == Some(&one.key));
@@ -169,11 +172,11 @@ impl<'a> DeviceStack<'a> {
     }
 
     /// A device's display name: its mount point, or else its captured name.
-    pub fn title(&self, device: &'a StorageDevice) -> &'a str {
+    pub(crate) fn title(&self, device: &'a StorageDevice) -> &'a str {
         self.mounted_at(&device.key).unwrap_or(&device.name)
     }
 
-    pub fn holds_root(&self, key: &str) -> bool {
+    pub(crate) fn holds_root(&self, key: &str) -> bool {
         let mut open = vec![key];
         let mut seen = BTreeSet::new();
         while let Some(key) = open.pop() {

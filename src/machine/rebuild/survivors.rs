@@ -17,7 +17,7 @@ pub struct DeviceSignature {
 }
 
 impl DeviceSignature {
-    pub fn matches(&self, device: &StorageDevice) -> bool {
+    pub(crate) fn matches(&self, device: &StorageDevice) -> bool {
         // mdadm and blkid group the digits differently.
         let digits = |uuid: &str| uuid.to_lowercase().replace(['-', ':'], "");
         device.uuid().is_some_and(|own| digits(own) == digits(&self.uuid))

@@ -28,7 +28,7 @@ use serde::{Deserialize, Serialize};
 
 const COMMAND_LIMIT: Duration = Duration::from_secs(600);
 const RECORD_MAX_BYTES: u64 = 1 << 20;
-pub const NAME: &str = "lifeboat";
+const NAME: &str = "lifeboat";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SnapshotMethod {

@@ -19,7 +19,7 @@ impl AcknowledgedProblems {
         Self(read_json(&state.join(FILE), FILE_MAX_BYTES).unwrap_or_default())
     }
 
-    pub fn has(&self, occurrence: &str) -> bool {
+    pub(crate) fn has(&self, occurrence: &str) -> bool {
         self.0.contains(&hash(occurrence))
     }
 

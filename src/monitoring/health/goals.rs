@@ -26,7 +26,7 @@ impl HealthGoal {
     }
 
     /// The event for a missed goal, or for one that is met again.
-    pub fn event(&self, now: Timestamp) -> NotifyEvent {
+    pub(crate) fn event(&self, now: Timestamp) -> NotifyEvent {
         let HealthGoal { kind, name, host, is_missed, .. } = self;
         let (outcome, how) = if *is_missed {
             (EventOutcome::Missed, "misses its objective")
@@ -50,18 +50,18 @@ impl HealthGoal {
     }
 
     /// True if the goal concerns a job rather than its repository.
-    pub fn is_for_job(&self) -> bool {
+    pub(crate) fn is_for_job(&self) -> bool {
         matches!(self.kind.as_str(), "backup" | "drill" | "recovery" | "wal")
     }
 }
 
 /// The name of `job` for use in a message.
-pub fn subject(job: &str) -> &str {
+pub(crate) fn subject(job: &str) -> &str {
     if job == NO_JOB { "its data" } else { job }
 }
 
 /// The command to run on another host to back up its job.
-pub fn remote_command(job: &JobHealth) -> String {
+pub(crate) fn remote_command(job: &JobHealth) -> String {
     let command = match job.backed_up {
         _ if job.job != NO_JOB => backup_command(&job.job),
         Some(_) => "lifeboat backup PATH".into(),
@@ -139,7 +139,7 @@ impl RecurringTask<'_> {
 }
 
 /// The goal that the machine `here` does a task of this `kind` for `name` at least once in `every`.
-pub fn recurring_goal(
+pub(crate) fn recurring_goal(
     (kind, name): (&str, &str),
     every: Duration,
     record: Option<&TaskHistory>,
@@ -208,7 +208,7 @@ pub fn goals(job: &JobHealth, repository: &RepositoryHealth, here: &str, now: Ti
 }
 
 /// The goal that the view of other hosts is recent. `since` is when this machine began to watch them.
-pub fn view_goal(
+pub(crate) fn view_goal(
     repository: &RepositoryHealth,
     since: Timestamp,
     here: &str,
@@ -244,7 +244,7 @@ fn recovery_goal(job: &JobHealth, here: &str) -> Option<HealthGoal> {
 }
 
 /// The goals that the objectives of `job` set for its repository.
-pub fn repository_goals(
+pub(crate) fn repository_goals(
     job: &JobHealth,
     repository: &RepositoryHealth,
     here: &str,

@@ -116,7 +116,7 @@ impl ExpectedJob {
 }
 
 /// What this machine's configuration says about other hosts.
-pub struct HostListRules<'a> {
+pub(crate) struct HostListRules<'a> {
     pub policies: &'a [FleetPolicy],
     /// The objectives of this machine's jobs. They apply to jobs of the same name on hosts that have reported none.
     pub local_objectives: BTreeMap<&'a str, &'a Objectives>,
@@ -125,7 +125,7 @@ pub struct HostListRules<'a> {
 
 impl HostListRules<'_> {
     /// Every job in the repository view, by host and name.
-    pub fn host_list(&self, view: &RepositoryView, now: Timestamp) -> Vec<ExpectedJob> {
+    pub(crate) fn host_list(&self, view: &RepositoryView, now: Timestamp) -> Vec<ExpectedJob> {
         let mut hosts: BTreeMap<&str, (Option<&HostInfo>, Vec<&SnapshotSeries>)> = BTreeMap::new();
         for series in view.series.iter().chain(&view.manual) {
             hosts.entry(host_name(&series.host)).or_default().1.push(series);

@@ -259,7 +259,7 @@ impl HealthInputs {
         policies.flat_map(of_policy).chain([view]).flatten().collect()
     }
 
-    pub fn repository(&self, name: &str) -> RepositoryHealth {
+    fn repository(&self, name: &str) -> RepositoryHealth {
         let last = |kind| self.record(kind, name).and_then(|record| record.last.as_ref());
         let jobs = self.jobs.iter().filter(|job| job.repository == name);
         let backups = jobs.filter_map(|job| self.record("backup", &job.name)?.last.as_ref());

@@ -52,7 +52,7 @@ kinds! {
 
 impl ProblemKind {
     /// The kind of a missed objective for a task, named as in events.
-    pub fn of_missed(task: &str) -> Self {
+    pub(crate) fn of_missed(task: &str) -> Self {
         match task {
             "backup" => ProblemKind::BackupOverdue,
             "check" => ProblemKind::CheckOverdue,
@@ -67,7 +67,7 @@ impl ProblemKind {
     }
 
     /// The kind of a task's failure.
-    pub fn of_failed(task: &str) -> Self {
+    pub(crate) fn of_failed(task: &str) -> Self {
         match task {
             "backup" => ProblemKind::BackupFailed,
             "check" => ProblemKind::CheckFailed,
@@ -80,7 +80,7 @@ impl ProblemKind {
     }
 
     /// What resolves such a problem, as a clause that follows "until".
-    pub fn resolved_when(self) -> &'static str {
+    pub(crate) fn resolved_when(self) -> &'static str {
         match self {
             ProblemKind::BackupOverdue | ProblemKind::BackupFailed => "a backup succeeds",
             ProblemKind::MassChange => "somebody acknowledges it",
@@ -109,7 +109,7 @@ impl ProblemKind {
     }
 
     /// Whether the subject of such a problem may be a job.
-    pub fn is_for_job(self) -> bool {
+    pub(crate) fn is_for_job(self) -> bool {
         let of_backups = [
             ProblemKind::BackupOverdue,
             ProblemKind::BackupFailed,

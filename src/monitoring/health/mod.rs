@@ -16,7 +16,7 @@
 //! Left out: reading the configuration and querying the repository (`oversight::health`).
 
 pub mod acknowledged;
-pub mod alarms;
+mod alarms;
 pub mod change;
 pub mod digest;
 pub mod exposure;
@@ -28,7 +28,7 @@ pub mod monitor;
 pub mod objectives;
 pub mod overview;
 pub mod page;
-pub mod problems;
+mod problems;
 pub mod record;
 pub mod report;
 pub mod reported;
@@ -41,4 +41,4 @@ pub mod wear;
 
 #[cfg(test)]
 #[path = "../../engine/repo/snapshot/choose/fixture.rs"]
-pub mod snapshots;
+mod snapshots;

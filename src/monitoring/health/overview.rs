@@ -23,7 +23,7 @@ pub struct HostHealth<'a> {
 }
 
 impl HostHealth<'_> {
-    pub fn tone(&self) -> Tone {
+    pub(crate) fn tone(&self) -> Tone {
         match self.problems.first() {
             Some(problem) if problem.is_critical => Tone::Bad,
             Some(_) => Tone::Warn,
@@ -34,27 +34,27 @@ impl HostHealth<'_> {
 }
 
 /// Maps problems to their jobs and hosts.
-pub struct ProblemSubjects<'a> {
+pub(crate) struct ProblemSubjects<'a> {
     here: &'a str,
     jobs: BTreeMap<String, &'a JobHealth>,
 }
 
 impl<'a> ProblemSubjects<'a> {
-    pub fn of(health: &'a HealthReport) -> Self {
+    pub(crate) fn of(health: &'a HealthReport) -> Self {
         Self { here: &health.host, jobs: health.jobs.iter().map(|job| (job.title(), job)).collect() }
     }
 
-    pub fn job(&self, problem: &HealthProblem) -> Option<&'a JobHealth> {
+    pub(crate) fn job(&self, problem: &HealthProblem) -> Option<&'a JobHealth> {
         self.jobs.get(&problem.about).copied().filter(|_| problem.kind.is_for_job())
     }
 
     /// The host of the problem's job. Repository problems belong to this machine, which monitors them.
-    pub fn host(&self, problem: &'a HealthProblem) -> &'a str {
+    pub(crate) fn host(&self, problem: &'a HealthProblem) -> &'a str {
         problem.host.as_deref().or(self.job(problem).map(|job| job.host.as_str())).unwrap_or(self.here)
     }
 
     /// The problem's subject, prefixed with its host.
-    pub fn title(&self, problem: &'a HealthProblem) -> String {
+    pub(crate) fn title(&self, problem: &'a HealthProblem) -> String {
         let about = &problem.about;
         if problem.host.is_some() { about.clone() } else { format!("{}/{about}", self.host(problem)) }
     }
@@ -89,7 +89,7 @@ pub fn hosts(health: &HealthReport) -> Vec<HostHealth<'_>> {
 }
 
 /// The verdict on all hosts, in a few words.
-pub fn verdict(health: &HealthReport, hosts: &[HostHealth<'_>]) -> (Tone, String) {
+pub(crate) fn verdict(health: &HealthReport, hosts: &[HostHealth<'_>]) -> (Tone, String) {
     let count = |tone: Tone| hosts.iter().filter(|host| host.tone() == tone).count();
     let some = |count: usize, one: &str, many: &str| match hosts {
         [only] => format!("{} {one}", only.name),
@@ -110,7 +110,7 @@ pub fn verdict(health: &HealthReport, hosts: &[HostHealth<'_>]) -> (Tone, String
 }
 
 /// The hosts of this `tone`: `db1, web2 and 3 more`; `None` if there are none.
-pub fn names(hosts: &[HostHealth<'_>], tone: Tone) -> Option<String> {
+pub(crate) fn names(hosts: &[HostHealth<'_>], tone: Tone) -> Option<String> {
     let all: Vec<&str> = hosts.iter().filter(|host| host.tone() == tone).map(|host| host.name).collect();
     let (named, others) = all.split_at(all.len().min(NAMED_MAX));
     let more = if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };

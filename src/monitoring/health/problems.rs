@@ -20,7 +20,7 @@ const VIEW_FRESH_SECONDS: i64 = 86_400;
 
 impl HealthReport {
     /// All problems, missed objectives first.
-    pub fn find_problems(&self, inputs: &HealthInputs) -> Vec<HealthProblem> {
+    pub(crate) fn find_problems(&self, inputs: &HealthInputs) -> Vec<HealthProblem> {
         let missed: Vec<&HealthGoal> = self.goals().into_iter().filter(|goal| goal.is_missed).collect();
         let mut problems: Vec<HealthProblem> =
             missed.iter().map(|goal| self.missed_goal_problem(goal, inputs)).collect();
@@ -250,7 +250,7 @@ impl JobHealth {
 
 impl TaskRun {
     /// Describes this run's failure, if any: `the last backup, 3 h ago, failed: no space`.
-    pub fn describe_failure(&self, noun: &str, now: Timestamp) -> Option<String> {
+    pub(crate) fn describe_failure(&self, noun: &str, now: Timestamp) -> Option<String> {
         let how = match self.outcome {
             EventOutcome::Degraded => "did not reach all replicas",
             EventOutcome::Partial => "was incomplete",

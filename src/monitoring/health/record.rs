@@ -127,7 +127,7 @@ pub struct TaskRun {
 
 impl TaskRun {
     /// True if the run succeeded, at least in part.
-    pub fn is_done(&self) -> bool {
+    fn is_done(&self) -> bool {
         matches!(self.outcome, EventOutcome::Ok | EventOutcome::Degraded | EventOutcome::Partial)
     }
 }
@@ -190,7 +190,7 @@ impl TaskHistory {
     }
 
     /// When the last backup began that lacked no source. A few unreadable files do not count as a lack.
-    pub fn last_complete_at(&self) -> Option<Timestamp> {
+    pub(crate) fn last_complete_at(&self) -> Option<Timestamp> {
         let whole = self.done.as_ref().filter(|done| !done.figures.lacks_source);
         whole.map(|done| done.began).or(self.whole_before)
     }
@@ -203,7 +203,7 @@ impl TaskHistory {
     }
 
     /// The time since which every pack has been read at least once; `None` if some never were.
-    pub fn all_read_since(&self) -> Option<Timestamp> {
+    pub(crate) fn all_read_since(&self) -> Option<Timestamp> {
         let all = self.read.iter().filter_map(|((_, parts), _)| {
             let read = self.read.iter().filter(|((_, others), _)| others == parts).map(|(_, time)| *time);
             (read.clone().count() == *parts as usize).then(|| read.min())?
@@ -211,7 +211,7 @@ impl TaskHistory {
         all.max()
     }
 
-    pub fn add(&mut self, attempt: TaskRun) {
+    pub(crate) fn add(&mut self, attempt: TaskRun) {
         self.add_to_day(&attempt);
         if let Some(part) = attempt.figures.read_part.filter(|_| attempt.outcome == EventOutcome::Ok) {
             self.read.retain(|(one, _)| *one != part);

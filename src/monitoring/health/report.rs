@@ -136,7 +136,7 @@ pub struct RepositoryHealth {
 
 impl RepositoryHealth {
     /// The number of replicas that are up and have every object.
-    pub fn complete_replicas(&self) -> Option<u64> {
+    pub(crate) fn complete_replicas(&self) -> Option<u64> {
         let replicas = self.replicas.as_ref()?;
         let complete = replicas.iter().filter(|one| one.is_up && one.missing_objects == 0).count() as u64;
         Some(if replicas.is_empty() { 1 } else { complete })
@@ -161,7 +161,7 @@ pub struct DiskHealth {
 }
 
 impl DiskHealth {
-    pub fn state(&self) -> String {
+    pub(crate) fn state(&self) -> String {
         let words = [
             (self.is_in_use, "connected last"),
             (!self.is_in_use, "away"),
@@ -283,12 +283,12 @@ impl HealthProblem {
     }
 
     /// Allows the problem to be acknowledged. The acknowledgement holds as long as its text stays the same.
-    pub fn acknowledgeable(self) -> Self {
+    pub(crate) fn acknowledgeable(self) -> Self {
         Self { occasion: Some(self.text.clone()), ..self }
     }
 
     /// The command that acknowledges the problem, if that is allowed.
-    pub fn ack_command(&self) -> Option<String> {
+    pub(crate) fn ack_command(&self) -> Option<String> {
         self.occasion.as_ref().map(|_| format!("lifeboat notify ack {}", shell(&self.about)))
     }
 }
@@ -334,7 +334,7 @@ impl HealthReport {
         strictest.into_values().collect()
     }
 
-    pub fn repository(&self, name: &str) -> Option<&RepositoryHealth> {
+    pub(crate) fn repository(&self, name: &str) -> Option<&RepositoryHealth> {
         self.repositories.iter().find(|one| one.repository == name)
     }
 

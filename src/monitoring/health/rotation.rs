@@ -110,7 +110,7 @@ impl DiskRotation {
 
     /// The start time of the newest available backup of `HOST/JOB`; `known` is the time according to runs and queries.
     /// A query sees only the connected disk, and a run may have gone to one that is lost.
-    pub fn backed_up(&self, job: &str, known: Option<Timestamp>, now: Timestamp) -> Option<Timestamp> {
+    pub(crate) fn backed_up(&self, job: &str, known: Option<Timestamp>, now: Timestamp) -> Option<Timestamp> {
         let newest = |is_removed: bool| {
             let disks = self.disks.iter().filter(|disk| disk.is_removed == is_removed);
             disks.filter_map(|disk| disk.newest.get(job).copied()).filter(|time| *time <= now).max()
@@ -167,7 +167,7 @@ impl RotationStatus {
     }
 
     /// Reports damage that checking another disk would hide, unless it is already reported; otherwise an overdue swap.
-    pub fn problem(&self, is_damage_reported: bool, now: Timestamp) -> Option<HealthProblem> {
+    pub(crate) fn problem(&self, is_damage_reported: bool, now: Timestamp) -> Option<HealthProblem> {
         let Self { rotation, repository, .. } = self;
         let (text, command) = match rotation.in_use().find(|disk| disk.is_damaged && !is_damage_reported) {
             Some(disk) => (

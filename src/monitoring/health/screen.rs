@@ -86,7 +86,7 @@ fn remarks(health: &HealthReport, width: usize) -> String {
 }
 
 /// A sentence that says where the data came from and how old it is.
-pub fn data_source(health: &HealthReport) -> String {
+pub(crate) fn data_source(health: &HealthReport) -> String {
     let oldest = health.repositories.iter().map(|one| one.asked).min().flatten();
     match oldest {
         Some(asked) if (0..=1).contains(&(health.time.seconds - asked.seconds)) => {
@@ -155,7 +155,7 @@ pub fn retention_cell(job: &JobHealth) -> String {
 }
 
 /// A job's table cells, shared by the terminal screen and the HTML page.
-pub fn cells_of(job: &JobHealth, health: &HealthReport) -> [String; 6] {
+pub(crate) fn cells_of(job: &JobHealth, health: &HealthReport) -> [String; 6] {
     let since = |time: Option<Timestamp>| time.map_or("never".to_owned(), |time| ago(time, health.time));
     let backup = match job.objectives.rpo {
         Some(rpo) if job.backed_up.is_some() => {

@@ -28,7 +28,7 @@ use crate::health::kind::ProblemKind;
 use crate::health::report::{HealthGoal, HealthProblem, JobHealth, WalHealth, ago, format_span};
 
 /// The kind of goals and events.
-pub const KIND: &str = "wal";
+const KIND: &str = "wal";
 const DIRECTORY: &str = "logs";
 const FILE_MAX_BYTES: u64 = 16 << 20;
 /// How long a finished segment may wait, unless an objective says otherwise.
@@ -61,7 +61,7 @@ impl WalStatusRecord {
         state.join(DIRECTORY).join(&blake3::hash(self.key().join("\0").as_bytes()).to_hex()[..32])
     }
 
-    pub fn save(&self, state: &Path) -> Result<(), SysError> {
+    fn save(&self, state: &Path) -> Result<(), SysError> {
         write_json(&self.file(state), self)
     }
 
@@ -93,12 +93,12 @@ impl WalStatusRecord {
 }
 
 impl WalHealth {
-    pub fn belongs_to(&self, job: &JobHealth) -> bool {
+    pub(crate) fn belongs_to(&self, job: &JobHealth) -> bool {
         (&self.repository, &self.host, &self.job) == (&job.repository, &job.host, &job.job)
     }
 
     /// The goal that recovery to the present is possible, as seen from the machine `here`.
-    pub fn goal(&self, job: &JobHealth, here: &str) -> HealthGoal {
+    pub(crate) fn goal(&self, job: &JobHealth, here: &str) -> HealthGoal {
         let limit = job.objectives.log_lag.unwrap_or(LAG_DEFAULT).as_secs();
         let (name, lag) = (&self.name, self.lag_seconds.unwrap_or(0));
         let (text, command) = if let Some(fault) = self.archiver_fault.as_ref().filter(|_| !self.is_broken) {
@@ -129,7 +129,7 @@ impl WalHealth {
 
     /// Reports two timelines in use, or a gap before a newer base backup. Such a gap eventually drops out of the
     /// recovery window.
-    pub fn problem(&self, job: &JobHealth) -> Option<HealthProblem> {
+    pub(crate) fn problem(&self, job: &JobHealth) -> Option<HealthProblem> {
         let (name, own) = (&self.name, self.timeline);
         let text = match (self.rival_timeline, self.gaps.first().filter(|_| !self.is_broken)) {
             (Some(other), _) => format!(
@@ -147,7 +147,7 @@ impl WalHealth {
     }
 
     /// One sentence about window, gaps and lag.
-    pub fn summary(&self, now: Timestamp) -> String {
+    pub(crate) fn summary(&self, now: Timestamp) -> String {
         let whose = format!("{}/{}/{}", self.host, self.job, self.name);
         let window = match self.from.zip(self.until) {
             Some((from, until)) => {

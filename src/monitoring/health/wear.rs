@@ -47,7 +47,7 @@ impl StoredRepairLog {
         write_json(&path(state, &self.place), self)
     }
 
-    pub fn problem(&self) -> Option<HealthProblem> {
+    pub(crate) fn problem(&self) -> Option<HealthProblem> {
         let count = format::counted(self.wear.len() as u64, "object has", "objects have");
         let text =
             format!("{} may be failing: {count} needed mending", self.disk.as_deref().unwrap_or("its disk"));

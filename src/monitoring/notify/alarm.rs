@@ -31,7 +31,7 @@ impl OverdueTask<'_> {
     }
 
     /// The subject: `web1: no successful backup of home since Tuesday 02:17 (31 h; the limit is 26 h)`.
-    pub fn title(&self, now: Timestamp) -> String {
+    pub(crate) fn title(&self, now: Timestamp) -> String {
         let OverdueTask { host, name, noun, last, limit } = self;
         let allowed = limit.map(|limit| {
             let limit = format_age(i64::try_from(limit.as_secs()).unwrap_or(i64::MAX));

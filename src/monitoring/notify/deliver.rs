@@ -467,7 +467,7 @@ fn is_alive(claim: &DeliveryClaim, now: Timestamp) -> bool {
 #[cfg(test)]
 impl Notifier<'_> {
     /// Like `deliver`, but on this thread only, so that a test may crash in it.
-    pub fn deliver_on_this_thread(&self, budget: Duration) -> Result<(), NotifyError> {
+    pub(crate) fn deliver_on_this_thread(&self, budget: Duration) -> Result<(), NotifyError> {
         let result = Mutex::new(DeliveryStats::default());
         for items in self.due_by_channel()?.into_values() {
             for item in items {

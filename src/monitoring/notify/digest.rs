@@ -8,7 +8,7 @@ use crate::notify::event::{AlertAction, EventId, NotifyEvent};
 use crate::notify::notifier::Notifier;
 
 /// The kind of the event.
-pub const KIND: &str = "digest";
+pub(crate) const KIND: &str = "digest";
 
 impl Notifier<'_> {
     /// Queues today's digest if it is due and new; `make` composes it, given the unresolved alarms.

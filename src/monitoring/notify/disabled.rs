@@ -39,7 +39,7 @@ pub struct DisabledChannels {
 
 impl DisabledChannels {
     /// The disabled channels recorded in the state directory `state`.
-    pub fn of(state: &Path) -> Self {
+    pub(crate) fn of(state: &Path) -> Self {
         Self { dir: state.join("notify").join("disabled") }
     }
 
@@ -48,7 +48,7 @@ impl DisabledChannels {
     }
 
     /// Disables a channel. The record is durable when this returns.
-    pub fn put(&self, disabled: &DisabledChannel) -> Result<(), NotifyError> {
+    pub(crate) fn put(&self, disabled: &DisabledChannel) -> Result<(), NotifyError> {
         Ok(write_json(&self.path(&disabled.channel), disabled)?)
     }
 
@@ -94,7 +94,7 @@ impl DisabledChannels {
 }
 
 /// A hash of a webhook's configuration and address; `None` for other channels or an unreadable address.
-pub fn fingerprint(channel: &NotifyChannel, secrets: &dyn SecretResolver) -> Option<String> {
+pub(crate) fn fingerprint(channel: &NotifyChannel, secrets: &dyn SecretResolver) -> Option<String> {
     let ChannelKind::Webhook { url, .. } = &channel.kind else { return None };
     let address = secrets.read(url).ok()?;
     let mut hasher = blake3::Hasher::new_derive_key(CONTEXT);

@@ -107,7 +107,13 @@ pub struct Delivery {
 
 impl Delivery {
     /// A delivery that will be due at `due`.
-    pub fn new(contact: Option<&str>, action: AlertAction, channels: &[String], now: i64, due: i64) -> Self {
+    pub(crate) fn new(
+        contact: Option<&str>,
+        action: AlertAction,
+        channels: &[String],
+        now: i64,
+        due: i64,
+    ) -> Self {
         let hop = |name: &String| RouteHop { channel: name.clone(), ..RouteHop::default() };
         Self {
             contact: contact.map(str::to_owned),
@@ -218,7 +224,7 @@ const CLOCK_TOLERANCE_SECONDS: i64 = 3600;
 const DUE_MAX_SECONDS: i64 = 31 * 86_400;
 
 /// The only version of the format.
-pub const VERSION: u32 = 1;
+pub(crate) const VERSION: u32 = 1;
 
 impl OutboxEntry {
     /// An entry without recipients.
@@ -244,12 +250,12 @@ impl OutboxEntry {
     }
 
     /// The idempotency key of a delivery: unique to its message, and unchanged across retries.
-    pub fn message_key(&self, delivery: usize) -> String {
+    pub(crate) fn message_key(&self, delivery: usize) -> String {
         format!("{}.{delivery}", self.event.id)
     }
 
     /// Describes who else was notified of the problem, before or together with delivery `index`.
-    pub fn describe_other_recipients(&self, index: usize) -> String {
+    pub(crate) fn describe_other_recipients(&self, index: usize) -> String {
         let own = &self.deliveries[index];
         if own.action != AlertAction::Trigger {
             return String::new();
@@ -274,7 +280,7 @@ impl OutboxEntry {
     }
 
     /// Corrects times written while the clock was ahead, which would delay messages; true if there were any.
-    pub fn correct_clock(&mut self, now: Timestamp) -> bool {
+    pub(crate) fn correct_clock(&mut self, now: Timestamp) -> bool {
         let mut is_changed = false;
         for time in [&mut self.event.time, &mut self.last] {
             if time.seconds > now.seconds + CLOCK_TOLERANCE_SECONDS {
@@ -294,7 +300,7 @@ impl OutboxEntry {
         is_changed
     }
 
-    pub fn is_pending(&self) -> bool {
+    pub(crate) fn is_pending(&self) -> bool {
         self.deliveries.iter().any(|one| one.state == DeliveryState::Pending) || self.next_step().is_some()
     }
 

@@ -36,7 +36,7 @@ impl Notifier<'_> {
     }
 
     /// Runs every escalation step that is due, and returns how many ran.
-    pub fn escalate(&self) -> Result<usize, NotifyError> {
+    fn escalate(&self) -> Result<usize, NotifyError> {
         let now = self.now().seconds;
         let mut count = 0;
         for entry in self.outbox.list()?.entries {
@@ -108,7 +108,7 @@ impl Notifier<'_> {
     }
 
     /// Acknowledges an event for somebody who has its token; `false` if the token is wrong.
-    pub fn acknowledge_with_token(
+    pub(crate) fn acknowledge_with_token(
         &self,
         id: &EventId,
         token: &str,

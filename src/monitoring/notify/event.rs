@@ -22,7 +22,7 @@ pub enum EventSeverity {
 
 impl EventSeverity {
     /// All severities, least urgent first.
-    pub const ALL: [EventSeverity; 4] =
+    const ALL: [EventSeverity; 4] =
         [EventSeverity::Info, EventSeverity::Warning, EventSeverity::Error, EventSeverity::Critical];
     pub const WORDS: &'static [&'static str] = &["info", "warning", "error", "critical"];
 
@@ -79,7 +79,7 @@ impl EventOutcome {
     }
 
     /// The default severity of this outcome.
-    pub fn severity(self) -> EventSeverity {
+    fn severity(self) -> EventSeverity {
         match self {
             EventOutcome::Started | EventOutcome::Ok | EventOutcome::Notice => EventSeverity::Info,
             EventOutcome::Degraded | EventOutcome::Partial => EventSeverity::Warning,
@@ -124,12 +124,12 @@ impl EventId {
     }
 
     /// The id of an event that must be sent only once, however often the same occurrence is detected.
-    pub fn of(occasion: &str) -> Self {
+    pub(crate) fn of(occasion: &str) -> Self {
         Self(blake3::hash(occasion.as_bytes()).to_hex()[..12].to_owned())
     }
 
     /// Returns `text` if it is an id or an id prefix.
-    pub fn parse_prefix(text: &str) -> Option<&str> {
+    pub(crate) fn parse_prefix(text: &str) -> Option<&str> {
         let fits = (1..=12).contains(&text.len());
         (fits && text.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'))).then_some(text)
     }
@@ -183,7 +183,7 @@ pub struct NotifyEvent {
 }
 
 /// The key in `details` that names the last good snapshot before a mass change.
-pub const LAST_GOOD_SNAPSHOT: &str = "sound_snapshot";
+pub(crate) const LAST_GOOD_SNAPSHOT: &str = "sound_snapshot";
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AnswerLink {
@@ -224,7 +224,7 @@ impl NotifyEvent {
         }
     }
 
-    pub fn is_problem(&self) -> bool {
+    pub(crate) fn is_problem(&self) -> bool {
         self.outcome.is_bad() || self.is_lasting
     }
 
@@ -254,7 +254,7 @@ impl NotifyEvent {
 
 #[cfg(test)]
 impl NotifyEvent {
-    pub fn with_detail(mut self, name: &str, value: impl fmt::Display) -> Self {
+    pub(crate) fn with_detail(mut self, name: &str, value: impl fmt::Display) -> Self {
         self.details.insert(name.to_owned(), value.to_string());
         self
     }

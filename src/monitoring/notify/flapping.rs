@@ -16,12 +16,12 @@ use crate::notify::route::seconds;
 const RECURRENCES_MIN: u32 = 2;
 
 impl OutboxEntry {
-    pub fn is_flapping(&self) -> bool {
+    pub(crate) fn is_flapping(&self) -> bool {
         self.returns >= RECURRENCES_MIN
     }
 
     /// Whether this entry is a resolution that is still held back.
-    pub fn is_held_resolution(&self, now: i64) -> bool {
+    fn is_held_resolution(&self, now: i64) -> bool {
         self.calm_at.is_some_and(|calm| now < calm)
     }
 }

@@ -18,13 +18,13 @@ pub mod alarm;
 pub mod channel;
 mod check_state;
 pub mod deliver;
-pub mod digest;
+pub(crate) mod digest;
 pub mod disabled;
 pub mod entry;
 pub mod error;
-pub mod escalate;
+mod escalate;
 pub mod event;
-pub mod flapping;
+mod flapping;
 pub mod model;
 pub mod notifier;
 pub mod outbox;
@@ -36,6 +36,6 @@ pub mod template;
 mod fixture;
 #[cfg(test)]
 #[path = "../../engine/sys/http/fixture.rs"]
-pub mod http_fixture;
+mod http_fixture;
 #[cfg(test)]
 mod tests;

@@ -191,7 +191,7 @@ pub enum ChannelKind {
 
 impl ChannelKind {
     /// Whether duplicates are harmless, because the receiver recognises them by their key.
-    pub fn deduplicates(&self) -> bool {
+    pub(crate) fn deduplicates(&self) -> bool {
         matches!(
             self,
             Self::Email { .. }
@@ -205,7 +205,7 @@ impl ChannelKind {
     }
 
     /// The minimum interval between messages. Slack: <https://docs.slack.dev/apis/web-api/rate-limits>.
-    pub fn min_interval(&self) -> Duration {
+    pub(crate) fn min_interval(&self) -> Duration {
         match self {
             Self::Slack { .. } => Duration::from_secs(1),
             _ => Duration::ZERO,

@@ -43,7 +43,7 @@ impl Outbox {
     }
 
     /// Locks out other processes that change entries.
-    pub fn lock(&self) -> Result<FileLock, NotifyError> {
+    pub(crate) fn lock(&self) -> Result<FileLock, NotifyError> {
         acquire_waiting(&self.dir.join("lock")).map_err(NotifyError::Lock)
     }
 
@@ -52,7 +52,7 @@ impl Outbox {
     }
 
     /// Writes an entry, new or changed. It is durable when this returns.
-    pub fn save(&self, entry: &OutboxEntry) -> Result<(), NotifyError> {
+    pub(crate) fn save(&self, entry: &OutboxEntry) -> Result<(), NotifyError> {
         let mut bytes = serde_json::to_vec_pretty(entry).map_err(|error| NotifyError::Damaged {
             path: self.path(&entry.event.id),
             why: error.to_string(),
@@ -107,7 +107,7 @@ impl Outbox {
         Ok(found)
     }
 
-    pub fn find(&self, prefix: &str) -> Result<OutboxEntry, NotifyError> {
+    pub(crate) fn find(&self, prefix: &str) -> Result<OutboxEntry, NotifyError> {
         let wanted = EventId::parse_prefix(prefix).ok_or_else(|| NotifyError::NoEvent(prefix.to_owned()))?;
         let entries = self.list()?.entries;
         let mut fitting = entries.into_iter().filter(|entry| entry.event.id.as_str().starts_with(wanted));
@@ -118,13 +118,13 @@ impl Outbox {
         }
     }
 
-    pub fn remove(&self, id: &EventId) -> Result<(), NotifyError> {
+    fn remove(&self, id: &EventId) -> Result<(), NotifyError> {
         remove_if_present(&self.path(id))?;
         Ok(sync_dir(&self.dir)?)
     }
 
     /// Corrects times that were written while the clock was ahead.
-    pub fn correct_clock(&self, now: Timestamp) -> Result<(), NotifyError> {
+    pub(crate) fn correct_clock(&self, now: Timestamp) -> Result<(), NotifyError> {
         let _lock = self.lock()?;
         for mut entry in self.list()?.entries {
             if entry.correct_clock(now) {
@@ -135,7 +135,7 @@ impl Outbox {
     }
 
     /// Removes finished entries older than `keep_seconds`, and the oldest if there are too many.
-    pub fn remove_expired(&self, now: i64, keep_seconds: i64) -> Result<(), NotifyError> {
+    pub(crate) fn remove_expired(&self, now: i64, keep_seconds: i64) -> Result<(), NotifyError> {
         let _lock = self.lock()?;
         let entries = self.list()?.entries;
         let mut excess = entries.len().saturating_sub(ENTRIES_MAX);

@@ -47,7 +47,7 @@ impl QuietHours {
 }
 
 /// The earliest Unix time, at or after `now`, when a message of this severity may be sent.
-pub fn not_before(windows: &[QuietHours], zone: Zone, severity: EventSeverity, now: i64) -> i64 {
+pub(crate) fn not_before(windows: &[QuietHours], zone: Zone, severity: EventSeverity, now: i64) -> i64 {
     let mut at = now;
     for _ in 0..WINDOWS_MAX {
         let ends =

@@ -17,7 +17,7 @@ const STEPS_MAX: usize = 1000;
 
 /// The parts of an event that decide who is notified, and when.
 #[derive(Clone, Copy, Debug)]
-pub struct RoutingKey {
+pub(crate) struct RoutingKey {
     /// Whether the event reports a problem, resolves one, or neither.
     pub action: AlertAction,
     pub severity: EventSeverity,
@@ -27,7 +27,7 @@ pub struct RoutingKey {
 
 /// A list of deliveries without duplicate recipients.
 #[derive(Debug, Default)]
-pub struct DeliveryPlan {
+pub(crate) struct DeliveryPlan {
     pub deliveries: Vec<Delivery>,
     pub escalations: Vec<EscalationState>,
     seen: BTreeSet<String>,
@@ -35,13 +35,13 @@ pub struct DeliveryPlan {
 
 impl DeliveryPlan {
     /// An empty plan that skips anyone who is already a recipient in `deliveries`.
-    pub fn skipping_recipients(deliveries: &[Delivery]) -> Self {
+    pub(crate) fn skipping_recipients(deliveries: &[Delivery]) -> Self {
         let seen = deliveries.iter().map(|one| one.recipient().to_owned()).collect();
         Self { seen, ..Self::default() }
     }
 
     /// Adds the recipients that `name` refers to. An unknown name is ignored.
-    pub fn add(&mut self, config: &NotifyConfig, name: &str, routing_key: RoutingKey) {
+    pub(crate) fn add(&mut self, config: &NotifyConfig, name: &str, routing_key: RoutingKey) {
         match config.find(name) {
             Some(NamedRecipient::Contact(contact)) => self.contact(name, contact, routing_key),
             Some(NamedRecipient::Channel(_)) => self.channel(name, routing_key),
@@ -101,7 +101,12 @@ impl DeliveryPlan {
     }
 
     /// Adds the first step of an escalation, and keeps the others for later.
-    pub fn escalation(&mut self, config: &NotifyConfig, escalation: &Escalation, routing_key: RoutingKey) {
+    pub(crate) fn escalation(
+        &mut self,
+        config: &NotifyConfig,
+        escalation: &Escalation,
+        routing_key: RoutingKey,
+    ) {
         let rounds = usize::try_from(escalation.repeat).unwrap_or(0) + 1;
         let all = escalation.steps.iter().cycle().take(escalation.steps.len() * rounds);
         let mut steps = all.take(STEPS_MAX);

@@ -9,7 +9,7 @@ use crate::notify::event::{AlertAction, NotifyEvent};
 use crate::notify::model::{MessageAudience, MessageTemplate};
 
 /// Valid placeholder names, in addition to `details.NAME`.
-pub const PLACEHOLDERS: &[&str] =
+const PLACEHOLDERS: &[&str] =
     &["title", "text", "kind", "outcome", "severity", "job", "host", "key", "id", "time", "details", "began"];
 
 /// The text of one message.

@@ -15,7 +15,7 @@ use machine::container::exec::{ContainerExec, DatabaseContainer};
 
 use crate::backup::dumps::JobDump;
 
-pub fn dumps(job: &JobSettings, context: &Context) -> Result<Vec<JobDump>, Failure> {
+pub(crate) fn dumps(job: &JobSettings, context: &Context) -> Result<Vec<JobDump>, Failure> {
     let dump = |settings: &DatabaseSettings| -> Result<JobDump, Failure> {
         let engine = engine(settings)?;
         // The dump is optional if the database's files are backed up too: in a paused project, or with

@@ -6,7 +6,7 @@ use engine::repo::snapshot::attachment::{
     Attachment, AttachmentSink, ContributeError, Contributor, Necessity,
 };
 
-pub enum JobDump {
+pub(crate) enum JobDump {
     Ready(Box<DatabaseSpec>),
     /// A database that is not required, and whose password or account is missing. The backup goes on.
     Unreachable {

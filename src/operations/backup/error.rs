@@ -11,7 +11,7 @@ use machine::freeze::FreezeError;
 use machine::volume::VolumeError;
 
 #[derive(Debug, thiserror::Error)]
-pub enum JobError {
+pub(crate) enum JobError {
     #[error("job {name} is already running ({})", describe_holder(*pid))]
     Busy { name: String, pid: Option<u32> },
     #[error(transparent)]
@@ -34,7 +34,7 @@ pub enum JobError {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Hook {
+pub(crate) enum Hook {
     Before,
     After,
     OnFailure,
@@ -51,7 +51,7 @@ impl fmt::Display for Hook {
 }
 
 impl JobError {
-    pub fn kind(&self) -> ErrorKind {
+    fn kind(&self) -> ErrorKind {
         match self {
             JobError::Busy { .. } => ErrorKind::Busy,
             JobError::Lock(error) => error.kind(),

@@ -44,7 +44,7 @@ pub(super) fn with_hooks(
 }
 
 /// Runs the `on_failure` hooks of `job`; returns `failure` with any hook errors appended.
-pub fn run_on_failure(job @ (_, settings): NamedJob<'_>, failure: Failure) -> Failure {
+pub(crate) fn run_on_failure(job @ (_, settings): NamedJob<'_>, failure: Failure) -> Failure {
     let variables = result_variables(Err(&failure));
     let failures =
         settings.hooks.on_failure.iter().map(|script| run(job, Hook::OnFailure, script, &variables, None));

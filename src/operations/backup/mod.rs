@@ -7,15 +7,15 @@
 
 mod covered;
 pub mod databases;
-pub mod dumps;
-pub mod error;
-pub mod hooks;
+mod dumps;
+mod error;
+mod hooks;
 mod pause;
-pub mod post_backup;
+mod post_backup;
 mod project;
 mod quiesce;
 pub mod request;
 pub mod run;
-pub mod spec;
+mod spec;
 pub mod supervise;
 pub mod task;

@@ -27,14 +27,14 @@ pub(super) struct ProjectPause {
 
 impl ProjectPause {
     /// The pause that `work` asks for, if any.
-    pub fn of(work: &BackupSpec, interrupt: &Interrupt) -> Option<Self> {
+    pub(crate) fn of(work: &BackupSpec, interrupt: &Interrupt) -> Option<Self> {
         let (spec, record) = (work.project.as_ref()?, work.project_record.as_ref()?.record.clone());
         let (project, script, interrupt) = (spec.name.clone(), spec.script.clone(), interrupt.clone());
         Some(Self { project, record, limit: spec.pause?, script, interrupt, paused: None })
     }
 
     /// The containers are listed again, because the backup may have begun hours ago.
-    pub fn prepare(&self) -> Result<(WriterContainers, FreezeSpec), String> {
+    pub(crate) fn prepare(&self) -> Result<(WriterContainers, FreezeSpec), String> {
         let writers = ComposeProject::find(&self.project).map_err(|error| error.0)?.writers(&self.record);
         let spec = writers.prepare(&self.script, self.limit).map_err(|error| chain(&error))?;
         Ok((writers, spec))

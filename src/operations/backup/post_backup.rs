@@ -33,7 +33,7 @@ pub struct JobOutcome {
 
 impl JobOutcome {
     /// Why the job exits with a non-zero status, if it does.
-    pub fn error_kind(&self) -> Option<ErrorKind> {
+    pub(crate) fn error_kind(&self) -> Option<ErrorKind> {
         if self.report.faults > 0 || self.has_disk_problem {
             Some(ErrorKind::Partial)
         } else if !self.unlocked.iter().all(LockFailures::is_for_old_policy) {

@@ -32,7 +32,7 @@ pub(super) struct HeldVolumes<'r> {
 }
 
 impl VolumeRunners {
-    pub fn new(backup_spec: &BackupSpec, interrupt: &Interrupt) -> Self {
+    pub(crate) fn new(backup_spec: &BackupSpec, interrupt: &Interrupt) -> Self {
         let name = backup_spec.options.job.clone().unwrap_or_default();
         let variables = vec![("LIFEBOAT_JOB".to_owned(), name.clone())];
         let maker = ProcessToolRunner { variables: variables.clone(), interrupt: Some(interrupt.clone()) };
@@ -97,7 +97,7 @@ pub(super) fn quiesce_sources<'r>(
 
 impl HeldVolumes<'_> {
     /// Removes the volume snapshots. A failure is only a warning, because the next run cleans up.
-    pub fn release(self, output: &Output) {
+    pub(crate) fn release(self, output: &Output) {
         if let Some(Err(error)) = self.made.map(VolumeSnapshots::remove) {
             let why = chain(&error);
             output.warn(&format!("a file system snapshot could not be removed, and still uses space: {why}"));

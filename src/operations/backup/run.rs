@@ -45,7 +45,7 @@ pub type ShowResult<'a> = &'a dyn Fn(&JobOutcome) -> CommandResult;
 
 /// Takes the lock of the job `name`, in the state directory. Of two runs, one might stop an application that the
 /// other is about to start.
-pub fn lock_job(name: &str, state: &Path) -> Result<FileLock, JobError> {
+pub(crate) fn lock_job(name: &str, state: &Path) -> Result<FileLock, JobError> {
     let directory = state.join("jobs");
     create_private_dir(&directory)?;
     let file = blake3::hash(name.as_bytes()).to_hex()[..32].to_owned();
@@ -99,7 +99,7 @@ impl<'a> JobRun<'a> {
     }
 
     /// Makes the snapshot, and does what follows it.
-    pub fn back_up(&self, show: ShowResult<'_>) -> Result<JobOutcome, Failure> {
+    pub(crate) fn back_up(&self, show: ShowResult<'_>) -> Result<JobOutcome, Failure> {
         if let Some((name, _)) = self.job.filter(|(_, job)| job.compose.is_some())
             && resume_leftovers(&script_of(&self.context.state_dir()?, name))
         {

@@ -17,7 +17,7 @@ use machine::volume::SnapshotMethod;
 use crate::backup::dumps::JobDump;
 
 /// What goes into the snapshot.
-pub struct BackupSpec {
+pub(crate) struct BackupSpec {
     pub options: BackupOptions,
     pub project: Option<ProjectSpec>,
     /// The discovered details of that project, once its paths are among the sources.
@@ -35,7 +35,7 @@ pub struct BackupSpec {
 
 /// A compose project.
 #[derive(Clone, Debug)]
-pub struct ProjectSpec {
+pub(crate) struct ProjectSpec {
     pub name: String,
     /// The job's databases, in the project or not.
     pub databases: Vec<DatabaseSettings>,
@@ -49,7 +49,7 @@ pub struct ProjectSpec {
 
 /// Where the snapshot goes.
 #[derive(Clone, Debug)]
-pub struct JobDestination {
+pub(crate) struct JobDestination {
     pub repository: Repository,
     /// Its name in this machine's records.
     pub title: String,

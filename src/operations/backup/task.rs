@@ -79,7 +79,7 @@ pub fn selected_jobs<'a>(
 }
 
 /// What `job` backs up; without one, the paths or the stream of the command line.
-pub fn backup_spec(
+pub(crate) fn backup_spec(
     request: &BackupRequest,
     context: &Context,
     job: Option<NamedJob<'_>>,

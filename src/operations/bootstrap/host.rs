@@ -15,7 +15,7 @@ const CHOOSE_HINT: &str =
     "choose the configuration for this machine; `rescue` can restore every host with any of them";
 
 /// Picks the lost host: `named`, else the only candidate, else this machine, else the user is asked.
-pub fn choose_lost_host(
+pub(crate) fn choose_lost_host(
     named: Option<&str>,
     repository: &Repository,
     context: &Context,

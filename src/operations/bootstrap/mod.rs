@@ -3,9 +3,9 @@
 //! It needs a repository's address and a key, and ends with the commands to type next. Anything that cannot
 //! be restored is reported and does not stop the rest: the data can be restored without any configuration.
 
-pub mod host;
-pub mod next_steps;
-pub mod retarget;
+mod host;
+mod next_steps;
+mod retarget;
 
 use std::path::{Path, PathBuf};
 
@@ -120,7 +120,7 @@ fn open(request: &BootstrapRequest, context: &Context) -> Result<(String, Reposi
 }
 
 /// Where to write the configuration: the file in use, or else the first default location.
-pub fn destination(context: &Context) -> Result<PathBuf, Failure> {
+pub(crate) fn destination(context: &Context) -> Result<PathBuf, Failure> {
     let used = config::locate(context.global.config.as_deref(), &context.environment);
     let path = used.or_else(|| config::search_paths(&context.environment).into_iter().next());
     let path = path
@@ -161,7 +161,7 @@ fn fetch(
 
 /// Points this machine's configuration at the repository `url` again, after a rescue has overwritten it with
 /// the lost machine's.
-pub fn keep_repository_url(url: &str, context: &Context) -> Result<(), Failure> {
+pub(crate) fn keep_repository_url(url: &str, context: &Context) -> Result<(), Failure> {
     let path = destination(context)?;
     let Ok(mut text) = config::read(&path) else { return Ok(()) };
     if let Some(old) = retarget::point_at_repository(&mut text, (url, None), &path, &context.environment) {

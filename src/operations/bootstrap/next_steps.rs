@@ -16,7 +16,7 @@ use recovery::rescue::disks::is_full_system;
 const TARGET: &str = "restored";
 
 /// Returns the command that restores the jobs in `settings` (or all hosts), and the hosts it omits.
-pub fn commands(
+pub(crate) fn commands(
     snapshot_list: &SnapshotList,
     host: Option<&str>,
     settings: &Settings,
@@ -48,14 +48,14 @@ pub fn commands(
 }
 
 /// The command that makes this machine replace `host`. It is kept out of `commands`, because scripts run all of those.
-pub fn take_over(snapshot_list: &SnapshotList, host: &str, options: &str) -> Option<String> {
+pub(crate) fn take_over(snapshot_list: &SnapshotList, host: &str, options: &str) -> Option<String> {
     let lost = snapshot_list.snapshots.iter().rfind(|one| host_for_key(host) == host_for_key(&one.host))?;
     let program = environment::command_line_args().next().unwrap_or("lifeboat".into());
     Some(format!("{} rescue {} --target / --take-over{options}", shell(&program), shell(&lost.host)))
 }
 
 /// Lists the configured secrets and files that this machine lacks, each with its purpose.
-pub fn missing_secrets(settings: &Settings) -> Vec<String> {
+pub(crate) fn missing_secrets(settings: &Settings) -> Vec<String> {
     let line = |(source, purpose): &(SecretSource, SecretPurpose)| {
         let what = match (purpose, source) {
             (_, SecretSource::File(path)) if path.exists() => return None,

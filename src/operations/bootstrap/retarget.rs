@@ -12,7 +12,7 @@ use toml::de::DeTable;
 /// Edits `text`, the configuration to be written to `path`, to open the repository at `url` with the
 /// passphrase in `file`, if given. Does nothing if it is unclear which configured repository `url` refers to.
 /// Returns the repository's old address if it has moved.
-pub fn point_at_repository(
+pub(crate) fn point_at_repository(
     text: &mut String,
     (url, file): (&str, Option<&Path>),
     path: &Path,

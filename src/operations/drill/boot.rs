@@ -26,7 +26,7 @@ use recovery::rescue::record::{JobRecovery, RecoveryFinding, RecoveryVerdict};
 use crate::drill::DrillRequest;
 
 /// Starts each machine and each set of disks that the jobs of `newest` have saved.
-pub fn run_boot_drills(
+pub(crate) fn run_boot_drills(
     request: &DrillRequest,
     rescue_context: &rescue::context::RescueContext<'_>,
     context: &Context,

@@ -20,10 +20,14 @@ use crate::status::health;
 
 /// The jobs of other hosts, each with whether a table `[fleet.NAME]` covers it.
 #[derive(Default)]
-pub struct FleetDrillJobs(Vec<(ExpectedJob, bool)>);
+pub(crate) struct FleetDrillJobs(Vec<(ExpectedJob, bool)>);
 
 impl FleetDrillJobs {
-    pub fn read(context: &Context, repository: &Repository, list: &SnapshotList) -> Result<Self, Failure> {
+    pub(crate) fn read(
+        context: &Context,
+        repository: &Repository,
+        list: &SnapshotList,
+    ) -> Result<Self, Failure> {
         let name = context.repository(None)?.title();
         let seen = match health::quick_view(repository, &name, list) {
             Ok(seen) => seen,
@@ -57,7 +61,7 @@ impl FleetDrillJobs {
     }
 
     /// Whether `snapshot` is of a job that is retired or paused. Such a one is drilled only if its host is named.
-    pub fn is_inactive(&self, snapshot: &Snapshot) -> bool {
+    pub(crate) fn is_inactive(&self, snapshot: &Snapshot) -> bool {
         let of_host = || self.0.iter().filter(|(entry, _)| host_name(&entry.host) == snapshot.host);
         match self.find(&host_of(snapshot), snapshot.job.as_deref()) {
             Some((entry, _)) => entry.mute.is_some(),
@@ -65,12 +69,17 @@ impl FleetDrillJobs {
         }
     }
 
-    pub fn covers(&self, snapshot: &Snapshot) -> bool {
+    pub(crate) fn covers(&self, snapshot: &Snapshot) -> bool {
         self.find(&host_of(snapshot), snapshot.job.as_deref()).is_some_and(|(_, is_covered)| *is_covered)
     }
 
     /// Adjusts `missing` to the host list: removes paused and retired jobs, and adds jobs that never ran.
-    pub fn adjust_missing(&self, missing: &mut Vec<MissingJob>, request: &DrillRequest, now: Timestamp) {
+    pub(crate) fn adjust_missing(
+        &self,
+        missing: &mut Vec<MissingJob>,
+        request: &DrillRequest,
+        now: Timestamp,
+    ) {
         let is_inactive = |(host, job): &MissingJob| {
             self.find(host, job.job.as_deref()).is_some_and(|(entry, _)| entry.mute.is_some())
         };
@@ -94,7 +103,7 @@ impl FleetDrillJobs {
     }
 
     /// The objectives of another host's job, and whether it is paused or retired.
-    pub fn objectives(&self, rehearsal: &JobRecovery) -> Option<(Objectives, bool)> {
+    pub(crate) fn objectives(&self, rehearsal: &JobRecovery) -> Option<(Objectives, bool)> {
         let (host, job) = (&rehearsal.snapshots.first()?.host, rehearsal.job.as_deref());
         // The result's name identifies the machine if several share a host name.
         let of_machine = self.0.iter().find(|(entry, _)| title(&entry.host, &entry.job) == rehearsal.name);

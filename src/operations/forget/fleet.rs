@@ -17,7 +17,7 @@ use monitoring::health::view::NO_JOB;
 use crate::status::health;
 
 /// The jobs of other hosts in one repository.
-pub struct FleetRetention {
+pub(crate) struct FleetRetention {
     repository: String,
     inputs: HealthInputs,
     entries: Vec<ExpectedJob>,
@@ -25,7 +25,7 @@ pub struct FleetRetention {
 
 impl FleetRetention {
     /// `None` if all `groups` are this machine's, which saves a lone machine the requests.
-    pub fn read(
+    pub(crate) fn read(
         context: &Context,
         (repository, job): (&Repository, Option<&JobSettings>),
         groups: &[SnapshotGroup],
@@ -48,19 +48,19 @@ impl FleetRetention {
     }
 
     /// Whether the group's job has ended permanently, so that its snapshots stay as they are.
-    pub fn has_ended(&self, group: &SnapshotGroup) -> bool {
+    pub(crate) fn has_ended(&self, group: &SnapshotGroup) -> bool {
         self.entry(group)
             .and_then(|entry| entry.mute.as_ref())
             .is_some_and(|rest| rest.state != MuteKind::Paused)
     }
 
     /// The age at which the group's job is overdue, by its own objective.
-    pub fn overdue_after(&self, group: &SnapshotGroup) -> Option<Duration> {
+    pub(crate) fn overdue_after(&self, group: &SnapshotGroup) -> Option<Duration> {
         self.entry(group).filter(|entry| group.job.is_some() || entry.job == NO_JOB)?.objectives.rpo
     }
 
     /// The policy of the table `[fleet.NAME]` that applies to `group`.
-    pub fn retention<'a>(
+    pub(crate) fn retention<'a>(
         &self,
         group: &SnapshotGroup,
         context: &'a Context,
@@ -74,7 +74,7 @@ impl FleetRetention {
     }
 
     /// Warns of the jobs that no policy covers, apart from those that are reported elsewhere.
-    pub fn warn_uncovered(&self, reported: &BTreeSet<&str>, context: &Context) {
+    pub(crate) fn warn_uncovered(&self, reported: &BTreeSet<&str>, context: &Context) {
         let grows = |entry: &&ExpectedJob| {
             entry.series.is_some() && entry.mute.is_none() && entry.retention.is_none()
         };

@@ -1,8 +1,8 @@
 //! Applies the policies of jobs and of a fleet to their snapshots. `maintain::retention` evaluates each group.
 
-pub mod fleet;
+mod fleet;
 pub mod plan;
-pub mod skipped;
+mod skipped;
 
 use std::collections::HashSet;
 use std::time::Duration;

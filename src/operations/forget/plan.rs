@@ -127,13 +127,13 @@ pub struct GroupPlan {
 }
 
 impl GroupPlan {
-    pub fn forgotten(&self) -> impl Iterator<Item = SnapshotId> {
+    pub(crate) fn forgotten(&self) -> impl Iterator<Item = SnapshotId> {
         self.verdicts.iter().filter(|verdict| verdict.is_forgotten).map(|verdict| verdict.id)
     }
 }
 
 #[derive(Default)]
-pub struct ForgetPlan {
+pub(crate) struct ForgetPlan {
     pub groups: Vec<GroupPlan>,
     /// The groups of configured jobs that belong to other machines, and that no policy here covers.
     pub skipped: Vec<SnapshotGroup>,
@@ -177,7 +177,7 @@ fn choose_policy<'a>(
 }
 
 /// Decides which of the selected snapshots to keep and which to forget.
-pub fn plan(
+pub(crate) fn plan(
     request: &ForgetOptions,
     scope: &ForgetScope<'_>,
     repository: &Repository,

@@ -19,7 +19,7 @@ use crate::notify::{self, Activity};
 
 /// Returns false if the job lacks `retention_hosts`, and either skipped a writer or skipped every host. No snapshots
 /// are added under this machine's `former` names.
-pub fn report(
+pub(crate) fn report(
     (name, job): NamedJob<'_>,
     plans: &[GroupPlan],
     (skipped, former): (&[SnapshotGroup], &[String]),
@@ -65,7 +65,7 @@ pub fn report(
 
 /// Returns false if a policy found cloned hosts that cannot be distinguished, and so keeps more snapshots than
 /// configured.
-pub fn report_clones(
+pub(crate) fn report_clones(
     plans: &[GroupPlan],
     job: Option<&JobSettings>,
     notifies: bool,

@@ -16,7 +16,7 @@ use machine::model::storage::mounts::{CapturedMount, MountClass};
 use crate::inventory::{DataSource, Inventory};
 
 /// What one job saves.
-pub struct JobScope {
+pub(crate) struct JobScope {
     pub name: String,
     pub files: BackupScope,
     /// Its project, by name or directory.
@@ -27,7 +27,7 @@ pub struct JobScope {
 }
 
 /// A server as a job names it.
-pub struct DumpedServer {
+pub(crate) struct DumpedServer {
     pub engine: DatabaseEngine,
     pub container: Option<String>,
     pub host: Option<String>,
@@ -39,7 +39,7 @@ pub struct DumpedServer {
 
 impl DumpedServer {
     /// Whether this names the server `running`. Settings that the job omits match any value.
-    pub fn matches(&self, running: &RunningServer) -> bool {
+    pub(crate) fn matches(&self, running: &RunningServer) -> bool {
         let (server, family) = (&running.server, ServerFamily::of_engine(self.engine));
         let is_here =
             |host: &String| ["localhost", "127.", "::1", "/"].iter().any(|here| host.starts_with(here));
@@ -58,7 +58,7 @@ impl DumpedServer {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum BackupCoverage {
+pub(crate) enum BackupCoverage {
     /// By this job.
     Saved(String),
     Excluded,
@@ -69,7 +69,7 @@ pub enum BackupCoverage {
 }
 
 impl BackupCoverage {
-    pub fn describe(&self) -> String {
+    pub(crate) fn describe(&self) -> String {
         match self {
             BackupCoverage::Saved(job) => format!("saved by {job}"),
             BackupCoverage::Excluded => "excluded".into(),
@@ -81,14 +81,14 @@ impl BackupCoverage {
 }
 
 /// The jobs of a machine, and the directories of its repositories.
-pub struct JobScopes {
+pub(crate) struct JobScopes {
     pub jobs: Vec<JobScope>,
     pub stores: Vec<PathBuf>,
 }
 
 impl JobScopes {
     /// Each relevant data source, with its coverage.
-    pub fn evaluate<'i>(&self, inventory: &'i Inventory) -> Vec<(&'i DataSource, BackupCoverage)> {
+    pub(crate) fn evaluate<'i>(&self, inventory: &'i Inventory) -> Vec<(&'i DataSource, BackupCoverage)> {
         let sources = || self.jobs.iter().flat_map(|job| &job.files.sources);
         let is_store = |data_source: &DataSource| matches!(data_source, DataSource::FileSystem(mount) if has_only_stores(mount.target.as_ref(), &self.stores));
         let data_sources = inventory
@@ -99,7 +99,7 @@ impl JobScopes {
     }
 
     /// The titles of the data sources that are not covered, each with a line about it.
-    pub fn missing(&self, inventory: &Inventory) -> Vec<(String, String)> {
+    pub(crate) fn missing(&self, inventory: &Inventory) -> Vec<(String, String)> {
         let line = |(data_source, coverage): (&DataSource, BackupCoverage)| {
             let BackupCoverage::Missing(remark) = coverage else { return None };
             let words: Vec<String> =
@@ -111,7 +111,7 @@ impl JobScopes {
     }
 
     /// A sentence for each dump whose server is gone: its socket is dead, or its container has another name now.
-    pub fn stale_dumps(&self, inventory: &Inventory) -> Vec<String> {
+    pub(crate) fn stale_dumps(&self, inventory: &Inventory) -> Vec<String> {
         let of = |data_source: &DataSource| {
             let DataSource::Server(running) = data_source else { return None };
             let record = project_of(running, inventory)?;
@@ -141,7 +141,7 @@ impl JobScopes {
         lines
     }
 
-    pub fn coverage(&self, data_source: &DataSource, inventory: &Inventory) -> BackupCoverage {
+    fn coverage(&self, data_source: &DataSource, inventory: &Inventory) -> BackupCoverage {
         match data_source {
             DataSource::FileSystem(mount) => self.of_file_system(mount, inventory),
             DataSource::Device(device) => {
@@ -206,7 +206,7 @@ impl JobScopes {
     }
 
     /// The coverage of the directory `path`, as plain files.
-    pub fn of_path(&self, path: &Path, inventory: &Inventory) -> BackupCoverage {
+    pub(crate) fn of_path(&self, path: &Path, inventory: &Inventory) -> BackupCoverage {
         let point = mount_of(path, inventory);
         let fate = |job: &JobScope| {
             let source = job.files.sources.iter().filter(|source| path.starts_with(source)).max()?;
@@ -287,7 +287,7 @@ fn is_dead(socket: &Path) -> bool {
 }
 
 /// The project in which the server `running` runs.
-pub fn project_of<'i>(running: &RunningServer, inventory: &'i Inventory) -> Option<&'i ProjectRecord> {
+pub(crate) fn project_of<'i>(running: &RunningServer, inventory: &'i Inventory) -> Option<&'i ProjectRecord> {
     let id = &running.server.container.as_ref()?.container.id;
     inventory.data_sources.iter().find_map(|data_source| match data_source {
         DataSource::Project(record) if record.containers.iter().any(|one| one.id == *id) => Some(&**record),

@@ -4,7 +4,7 @@
 //! of is shown rather than passed over. `coverage` compares that list with the jobs. `setup`, backups, `status` and rescues
 //! all go through both.
 
-pub mod coverage;
+pub(crate) mod coverage;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -31,7 +31,7 @@ const TEMPORARY: [&str; 3] = ["/tmp", "/var/tmp", "/dev/shm"];
 const DOCKER_CONTAINERS: &str = "/var/lib/docker/containers";
 
 /// Something that holds data.
-pub enum DataSource {
+pub(crate) enum DataSource {
     FileSystem(CapturedMount),
     /// A partition or volume that is not mounted.
     Device(Box<StorageDevice>),
@@ -46,7 +46,7 @@ pub enum DataSource {
     Container(String),
 }
 
-pub struct Inventory {
+pub(crate) struct Inventory {
     pub storage: StorageLayout,
     pub data_sources: Vec<DataSource>,
     /// The directories in which the runtimes keep their volumes.
@@ -56,7 +56,7 @@ pub struct Inventory {
 }
 
 /// Lists everything that holds data. Users other than root get only what they own.
-pub fn list(interrupt: &Interrupt) -> Inventory {
+pub(crate) fn list(interrupt: &Interrupt) -> Inventory {
     let storage = capture::storage_summary(interrupt);
     let is_own = |mount: &&CapturedMount| process::is_root() || is_owned(Path::new(&mount.target));
     let mut data_sources: Vec<DataSource> =
@@ -190,7 +190,7 @@ fn runtime_data_sources(runtime: ContainerRuntime, not_checked: &mut Vec<CheckRe
 
 impl DataSource {
     /// The display name, which is stable for as long as the data source exists.
-    pub fn title(&self) -> String {
+    pub(crate) fn title(&self) -> String {
         match self {
             DataSource::FileSystem(mount) => mount.target.clone(),
             DataSource::Device(device) => device.name.clone(),
@@ -213,7 +213,7 @@ impl DataSource {
     }
 
     /// A few more words on what it is.
-    pub fn detail(&self) -> String {
+    pub(crate) fn detail(&self) -> String {
         match self {
             DataSource::FileSystem(mount) => mount.fs_type.clone(),
             DataSource::Device(device) => format!("{}, not mounted", format::size(device.size_bytes)),
@@ -229,7 +229,7 @@ impl DataSource {
     }
 
     /// The directory by which it is known.
-    pub fn directory(&self) -> Option<&Path> {
+    pub(crate) fn directory(&self) -> Option<&Path> {
         match self {
             DataSource::FileSystem(mount) => Some(Path::new(&mount.target)),
             DataSource::Server(running) => running.directory.as_deref(),
@@ -240,7 +240,7 @@ impl DataSource {
     }
 
     /// Whether it is worth reporting to a user who backs up `sources`.
-    pub fn is_relevant<'s>(&self, mut sources: impl Iterator<Item = &'s PathBuf>) -> bool {
+    fn is_relevant<'s>(&self, mut sources: impl Iterator<Item = &'s PathBuf>) -> bool {
         if matches!(self, DataSource::Server(running) if running.server.container.is_some()) {
             return true;
         }

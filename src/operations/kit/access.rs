@@ -38,7 +38,7 @@ type SshPrivateKeys = BTreeMap<String, String>;
 
 /// The connection details for the stores of `choice`, and the encrypted SSH login keys. Without the kit's `passphrase`,
 /// the keys of the previous kit are reused. Anything missing is added to `left_out`.
-pub fn collect(
+pub(crate) fn collect(
     choice: &RepositoryChoice,
     passphrase: Option<&SecretText>,
     before: Option<&KitArchive>,
@@ -236,7 +236,7 @@ fn accepted_keys(address: &SshAddress, tuning: &SshOptions) -> SshPrivateKeys {
 }
 
 /// Saves the logins of the kit in `dir` below `~/.ssh/lifeboat`, where every later command finds them.
-pub fn install(
+pub(crate) fn install(
     dir: &Path,
     manifest: &KitManifest,
     passphrase: &SecretText,

@@ -40,7 +40,7 @@ const TOOLS: [&str; 7] =
 
 /// What an image was made from.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct BootImageRecord {
+pub(crate) struct BootImageRecord {
     /// The time of the kit in it.
     made: Timestamp,
     tools: BTreeSet<String>,
@@ -50,7 +50,11 @@ pub struct BootImageRecord {
 
 impl BootImageRecord {
     /// Why the image is out of date, if it is. `made` is the time of the newest kit.
-    pub fn outdated_reason(&self, made: Option<Timestamp>, interrupt: &Interrupt) -> Option<&'static str> {
+    pub(crate) fn outdated_reason(
+        &self,
+        made: Option<Timestamp>,
+        interrupt: &Interrupt,
+    ) -> Option<&'static str> {
         let has_moved = || {
             let now = fixed_addresses(interrupt);
             !now.is_empty() && self.address.as_ref().is_none_or(|then| !now.contains(then))
@@ -120,14 +124,14 @@ fn failure(error: BootImageError) -> Failure {
 }
 
 /// An image that is about to be written.
-pub struct KitImage {
+pub(crate) struct KitImage {
     pub path: PathBuf,
     maker: RescueSystemBuilder,
 }
 
 impl KitImage {
     /// Checks the preconditions, before a key slot is created for the kit.
-    pub fn prepare(archive: &Path, context: &Context) -> Result<Self, Failure> {
+    pub(crate) fn prepare(archive: &Path, context: &Context) -> Result<Self, Failure> {
         let path = archive.with_extension("iso");
         if path.exists() && !boot_image::is_image(&path) {
             return Err(Failure::usage(format!(
@@ -142,7 +146,7 @@ impl KitImage {
         Ok(Self { path, maker: RescueSystemBuilder::find(&programs).map_err(failure)? })
     }
 
-    pub fn write(&self, kit: &KitArchive, context: &Context) -> Result<BootImageRecord, Failure> {
+    pub(crate) fn write(&self, kit: &KitArchive, context: &Context) -> Result<BootImageRecord, Failure> {
         // It takes some hundred megabytes, and /tmp may be in memory.
         let place = context
             .environment

@@ -7,7 +7,7 @@ use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 
 /// The private keys that log in, as JSON sealed with the kit's passphrase.
-pub const SSH_KEYS: &str = "ssh-keys.age";
+pub(crate) const SSH_KEYS: &str = "ssh-keys.age";
 
 /// How to connect to the store at `url`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -40,7 +40,7 @@ pub struct SshServer {
 
 impl StoreConnection {
     /// Rows for the kit's page.
-    pub fn facts(&self) -> Vec<(String, String)> {
+    pub(crate) fn facts(&self) -> Vec<(String, String)> {
         let mut facts: Vec<(&str, String)> =
             self.mounted.iter().map(|what| ("Mounted", what.clone())).collect();
         for (number, server) in self.servers.iter().enumerate() {

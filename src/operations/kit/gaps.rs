@@ -29,7 +29,7 @@ pub struct KitLimitation {
 }
 
 /// The limitations of a kit that has this configuration.
-pub fn limitations(settings: &Settings) -> Vec<KitLimitation> {
+pub(crate) fn limitations(settings: &Settings) -> Vec<KitLimitation> {
     let limit = |(source, purpose)| {
         let (kind, what) = match purpose {
             SecretPurpose::Channel(name) => ("notify", format!("notify through the channel {name}")),
@@ -46,7 +46,7 @@ pub fn limitations(settings: &Settings) -> Vec<KitLimitation> {
 
 /// The jobs of `settings`, as (host, job), that use the kit's repository but have no backup there. `own` is the host
 /// whose configuration it is.
-pub fn jobs_without_backup(
+pub(crate) fn jobs_without_backup(
     kit: &KitManifest,
     (own, settings): (&str, &Settings),
     saved: &[BackedUpJob],
@@ -71,7 +71,7 @@ pub fn jobs_without_backup(
 }
 
 /// A message for each file in the kit's `site` directory that opening the kit did not restore.
-pub fn unrestored_files(site: &Path, written: &[PathBuf]) -> Vec<String> {
+pub(crate) fn unrestored_files(site: &Path, written: &[PathBuf]) -> Vec<String> {
     let names: BTreeSet<_> = written.iter().filter_map(|path| path.file_name()).collect();
     let dirs = [site.to_owned(), site.join(RUNBOOKS)];
     let files = dirs.iter().flat_map(|dir| fs::read_dir(dir).into_iter().flatten().flatten());

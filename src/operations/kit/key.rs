@@ -27,7 +27,7 @@ const SHARE_LEN: usize = 48;
 
 /// The passphrase that opens a kit, and its key slot.
 #[derive(Default)]
-pub struct KitKey {
+pub(crate) struct KitKey {
     /// `None` if the key is reused from an earlier kit whose archive did not contain the passphrase.
     pub passphrase: Option<SecretText>,
     pub slot: String,
@@ -42,7 +42,7 @@ pub struct KitKey {
 impl KitKey {
     /// Picks the key, in order of preference: as requested by `args`, from the kit being updated, the `typed`
     /// passphrase, or a new passphrase.
-    pub fn make(
+    pub(crate) fn make(
         args: &KitKeyArgs,
         before: Option<&KitArchive>,
         typed: Option<SecretText>,
@@ -96,7 +96,7 @@ impl KitKey {
     }
 
     /// Removes the newly added slot after creating the kit has failed.
-    pub fn roll_back(&self, repository: &Repository, failure: Failure) -> Failure {
+    pub(crate) fn roll_back(&self, repository: &Repository, failure: Failure) -> Failure {
         if !self.is_new {
             return failure;
         }
@@ -108,7 +108,7 @@ impl KitKey {
 }
 
 /// The repository's passphrase, unless identity files are given. Cached in `choice` to prompt only once.
-pub fn repository_passphrase(choice: &mut RepositoryChoice) -> Result<Option<SecretText>, Failure> {
+pub(crate) fn repository_passphrase(choice: &mut RepositoryChoice) -> Result<Option<SecretText>, Failure> {
     if !choice.identity_files.is_empty() {
         return Ok(None);
     }
@@ -119,7 +119,7 @@ pub fn repository_passphrase(choice: &mut RepositoryChoice) -> Result<Option<Sec
 }
 
 /// The passphrase of the kit unpacked in `dir`, taken from the options, the kit, shares or the terminal.
-pub fn kit_passphrase(
+pub(crate) fn kit_passphrase(
     dir: &Path,
     sharing: Option<ShareThreshold>,
     shares_file: Option<&Path>,

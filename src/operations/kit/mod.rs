@@ -1,15 +1,15 @@
 //! The recovery kit. This file defines the archive format; `record` keeps local records of the kits that this machine has
 //! made.
 
-pub mod access;
+mod access;
 mod bootable;
-pub mod connection;
+mod connection;
 pub mod create;
 pub mod gaps;
 pub mod key;
 pub mod open;
-pub mod page;
-pub mod programs;
+mod page;
+mod programs;
 mod record;
 pub mod test;
 
@@ -26,22 +26,21 @@ use engine::sys::error::SysError;
 use engine::text::escape;
 use serde::{Deserialize, Serialize};
 
-pub use self::record::{
-    AffectedKit, KitRecord, after_passwd, after_removal, check_access_keys, check_key_slots, problems,
-};
+pub use self::record::{AffectedKit, after_passwd, after_removal, check_key_slots};
+pub(crate) use self::record::{KitRecord, check_access_keys, problems};
 use crate::kit::connection::{SSH_KEYS, StoreConnection};
 
-pub const FOLDER: &str = "lifeboat-kit";
+pub(crate) const FOLDER: &str = "lifeboat-kit";
 /// The files in the kit: the program, the manifest, a passphrase, access keys, and the configuration.
-pub const PROGRAM: &str = "lifeboat";
-pub const MANIFEST: &str = "kit.json";
-pub const PASSPHRASE: &str = "passphrase";
-pub const CREDENTIALS: &str = "aws-credentials.age";
-pub const SITE: &str = "site";
+pub(crate) const PROGRAM: &str = "lifeboat";
+pub(crate) const MANIFEST: &str = "kit.json";
+const PASSPHRASE: &str = "passphrase";
+const CREDENTIALS: &str = "aws-credentials.age";
+const SITE: &str = "site";
 
-pub const SCHEMA: &str = "lifeboat.kit/1";
+const SCHEMA: &str = "lifeboat.kit/1";
 /// Maximum size of a kit file that is read into memory.
-pub const FILE_MAX_BYTES: u64 = 1 << 20;
+const FILE_MAX_BYTES: u64 = 1 << 20;
 
 /// How many shares there are, and how many are needed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -72,7 +71,7 @@ pub struct KitManifest {
 }
 
 impl KitManifest {
-    pub fn is_for(&self, repository: &RepositorySettings) -> bool {
+    fn is_for(&self, repository: &RepositorySettings) -> bool {
         let place =
             |url: &str| directory_of(url).unwrap_or_else(|| url.split('?').next().unwrap_or(url).into());
         self.urls.iter().any(|url| place(url) == place(&repository.url))
@@ -80,7 +79,7 @@ impl KitManifest {
 
     /// The jobs that use a different repository from the kit's, as (job, repository) pairs. Empty if the
     /// kit's repository is not configured here, which means that the kit belongs to another site.
-    pub fn jobs_elsewhere<'a>(&self, settings: &'a Settings) -> Vec<(&'a str, &'a str)> {
+    fn jobs_elsewhere<'a>(&self, settings: &'a Settings) -> Vec<(&'a str, &'a str)> {
         let is_its = |one: &RepositorySettings| self.is_for(one);
         if !settings.repository.values().any(is_its) {
             return Vec::new();
@@ -92,7 +91,7 @@ impl KitManifest {
 }
 
 /// The warning that a kit does not cover `job`, with the command to create one that does.
-pub fn not_covered(job: &str, repository: &str) -> String {
+fn not_covered(job: &str, repository: &str) -> String {
     let (name, file) = (escape::shell(repository), escape::shell(&format!("{FOLDER}-{repository}.tar")));
     format!(
         "job {job} is in the repository {name}, which needs its own kit: `lifeboat kit create --repo {name} \
@@ -101,18 +100,18 @@ pub fn not_covered(job: &str, repository: &str) -> String {
 }
 
 /// Whether `file` is, or was, a part of an unpacked kit.
-pub fn is_unpacked(file: &Path) -> bool {
+pub(crate) fn is_unpacked(file: &Path) -> bool {
     file.parent().is_some_and(|dir| dir.ends_with(FOLDER) || dir.join(MANIFEST).exists())
 }
 
 /// Whether the repository's only available key is the passphrase file left by `kit open`.
-pub fn is_only_key(repository: &RepositorySettings) -> bool {
+pub(crate) fn is_only_key(repository: &RepositorySettings) -> bool {
     repository.passphrase_file.as_deref().is_some_and(is_unpacked)
         && !repository.identity_file.iter().any(|file| file.exists())
 }
 
 /// A kit's archive, without the program and the configuration.
-pub struct KitArchive {
+pub(crate) struct KitArchive {
     pub manifest: KitManifest,
     pub passphrase: Option<Vec<u8>>,
     pub credentials: Option<Vec<u8>>,
@@ -125,12 +124,12 @@ pub struct KitArchive {
 impl KitArchive {
     /// Whether the kit works only with the passphrase that it was made with: it contains that, or its shares
     /// are printed, or it has secrets that are sealed with it.
-    pub fn is_passphrase_bound(&self) -> bool {
+    fn is_passphrase_bound(&self) -> bool {
         self.passphrase.is_some() || self.manifest.sharing.is_some() || self.has_sealed
     }
 
     /// Reads the archive at `path`; `None` if there is no file.
-    pub fn read(path: &Path) -> Result<Option<Self>, Failure> {
+    pub(crate) fn read(path: &Path) -> Result<Option<Self>, Failure> {
         let file = match File::open(path) {
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(None),
             file => file.map_err(|error| SysError::at("read", path, error))?,

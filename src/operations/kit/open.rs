@@ -139,7 +139,7 @@ fn default_dir() -> PathBuf {
 }
 
 /// The manifest of the kit in `dir`. With `--repo` it may be missing, so the printed page alone suffices.
-pub fn manifest(dir: &Path, context: &Context) -> Result<KitManifest, Failure> {
+pub(crate) fn manifest(dir: &Path, context: &Context) -> Result<KitManifest, Failure> {
     let path = dir.join(MANIFEST);
     let urls = context.global.repo.clone().map(|url| vec![url]);
     if !path.exists() {
@@ -155,7 +155,7 @@ pub fn manifest(dir: &Path, context: &Context) -> Result<KitManifest, Failure> {
 }
 
 /// Runs `work` against the repository's first reachable store, using the kit's passphrase.
-pub fn with_first_reachable<T>(
+pub(crate) fn with_first_reachable<T>(
     manifest: &KitManifest,
     dir: &Path,
     context: &Context,

@@ -23,7 +23,7 @@ const BLANK: &str = "........................................";
 const CODE_PIXELS: u32 = 200;
 
 /// The damage that a stolen kit can do, and how to prevent it.
-pub fn risk(key: &KitKey) -> String {
+pub(crate) fn risk(key: &KitKey) -> String {
     let learns =
         "Whoever finds the kit learns where the backups are, and reads the configuration and contacts";
     match (key.is_inside, key.sharing) {
@@ -43,19 +43,19 @@ pub fn risk(key: &KitKey) -> String {
 }
 
 /// True if the file at `path` is the page of a kit.
-pub fn is_kit_page(path: &Path) -> bool {
+pub(crate) fn is_kit_page(path: &Path) -> bool {
     let text = read_bounded(path, FILE_MAX_BYTES).unwrap_or_default();
     String::from_utf8_lossy(&text).contains(&format!("{FOLDER}/{PROGRAM} kit open"))
 }
 
 /// True if the file at `path` is the page of a kit, but not for the repository with this `fingerprint`.
-pub fn is_for_other_repository(path: &Path, fingerprint: &str) -> bool {
+pub(crate) fn is_for_other_repository(path: &Path, fingerprint: &str) -> bool {
     let text = read_bounded(path, FILE_MAX_BYTES).unwrap_or_default();
     is_kit_page(path) && !String::from_utf8_lossy(&text).contains(fingerprint)
 }
 
 /// The page with a sheet for each share.
-pub fn page(manifest: &KitManifest, archive: &str, key: &KitKey, context: &Context) -> ReportDocument {
+pub(crate) fn page(manifest: &KitManifest, archive: &str, key: &KitKey, context: &Context) -> ReportDocument {
     let mut report = without_shares(manifest, archive, key, context);
     for (index, share) in key.shares.iter().enumerate() {
         add_share(&mut report, manifest, (index + 1, share));
@@ -63,7 +63,7 @@ pub fn page(manifest: &KitManifest, archive: &str, key: &KitKey, context: &Conte
     report
 }
 
-pub fn without_shares(
+pub(crate) fn without_shares(
     manifest: &KitManifest,
     archive: &str,
     key: &KitKey,

@@ -18,15 +18,15 @@ const PROGRAM_MAX_BYTES: u64 = 512 << 20;
 /// ELF `e_machine` values, with the names that `uname -m` prints.
 const PROCESSORS: [(u8, &str); 2] = [(62, "x86_64"), (183, "aarch64")];
 
-pub type ForeignExecutables = BTreeMap<&'static str, Vec<u8>>;
+pub(crate) type ForeignExecutables = BTreeMap<&'static str, Vec<u8>>;
 
 /// Where the program for `processor` lies in the archive.
-pub fn path_of(processor: &str) -> String {
+pub(crate) fn path_of(processor: &str) -> String {
     format!("{FOLDER}/{PROGRAM}-{processor}")
 }
 
 /// The `given` executables, plus those for further architectures from the previous kit.
-pub fn gather(given: &[PathBuf], before: Option<&Path>) -> Result<ForeignExecutables, Failure> {
+pub(crate) fn gather(given: &[PathBuf], before: Option<&Path>) -> Result<ForeignExecutables, Failure> {
     let kept = before.map(|kit| read_from_kit(kit).map_err(|error| SysError::at("read", kit, error)));
     let mut programs = kept.transpose()?.unwrap_or_default();
     for path in given {

@@ -28,7 +28,7 @@ const EARLIER: &str = "kits";
 const EARLIER_MAX: usize = 100;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct KitRecord {
+pub(crate) struct KitRecord {
     pub archive: PathBuf,
     /// The repository's name in the configuration, or its address if it has none.
     pub repository: String,
@@ -61,7 +61,7 @@ pub struct KitRecord {
 /// The access keys in a kit. A kit may have dedicated keys, so keys count as retired only if this machine once used
 /// them.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct AccessKeyRecord {
+pub(crate) struct AccessKeyRecord {
     /// A hash of their ids.
     pub ids: String,
     pub were_used: bool,
@@ -69,7 +69,7 @@ pub struct AccessKeyRecord {
 }
 
 /// A hash of the ids of the long-term access keys with which this process opens `choice`; `None` if there are none.
-pub fn access_ids(choice: &RepositoryChoice, client: &Client) -> Option<String> {
+pub(crate) fn access_ids(choice: &RepositoryChoice, client: &Client) -> Option<String> {
     let keys = choice
         .urls()
         .filter_map(|url| location::parse(url).ok()?.access_key(&choice.store_options, client).ok()??.lines);
@@ -78,7 +78,7 @@ pub fn access_ids(choice: &RepositoryChoice, client: &Client) -> Option<String> 
 }
 
 /// Records whether this machine still uses the access keys of its kits for `choice`.
-pub fn check_access_keys(context: &Context, choice: &RepositoryChoice, client: &Client) {
+pub(crate) fn check_access_keys(context: &Context, choice: &RepositoryChoice, client: &Client) {
     let location = client.location();
     if KitRecord::all(context).iter().any(|record| record.location == location && record.access.is_some())
         && let Some(ids) = access_ids(choice, client)
@@ -122,7 +122,7 @@ fn update(context: &Context, change: impl FnMut(&mut KitRecord)) {
 
 impl KitRecord {
     /// The record of the last kit.
-    pub fn read(context: &Context) -> Option<Self> {
+    pub(crate) fn read(context: &Context) -> Option<Self> {
         load(LAST, context)
     }
 
@@ -137,7 +137,7 @@ impl KitRecord {
     }
 
     /// The record of the kit with this manifest, if this machine has made it.
-    pub fn of(manifest: &KitManifest, context: &Context) -> Option<Self> {
+    pub(crate) fn of(manifest: &KitManifest, context: &Context) -> Option<Self> {
         let is_it = |one: &Self| match one.made {
             Some(made) => made == manifest.made,
             None => {
@@ -148,7 +148,7 @@ impl KitRecord {
     }
 
     /// Saves the record of a kit that was just made.
-    pub fn save(&self, context: &Context) -> Result<(), Failure> {
+    pub(crate) fn save(&self, context: &Context) -> Result<(), Failure> {
         let mut records = Self::all(context);
         records.retain(|one| one.archive != self.archive);
         records.push(self.clone());
@@ -156,7 +156,7 @@ impl KitRecord {
     }
 
     /// Records that the kit has opened the repository, with `slot` if that is known.
-    pub fn record_success(&self, slot: Option<&str>, lacks_files: bool, context: &Context) {
+    pub(crate) fn record_success(&self, slot: Option<&str>, lacks_files: bool, context: &Context) {
         self.amend(context, |record| {
             record.slot = slot.unwrap_or(&self.slot).to_owned();
             (record.has_lost_key, record.has_failed, record.lacks_files) = (false, false, lacks_files);
@@ -164,7 +164,7 @@ impl KitRecord {
         });
     }
 
-    pub fn record_failure(&self, context: &Context) {
+    pub(crate) fn record_failure(&self, context: &Context) {
         self.amend(context, |record| record.has_failed = true);
     }
 
@@ -177,7 +177,7 @@ impl KitRecord {
     }
 
     /// Why the kit is out of date, if it is.
-    pub fn outdated_reason(&self, context: &Context) -> Option<&'static str> {
+    pub(crate) fn outdated_reason(&self, context: &Context) -> Option<&'static str> {
         if self.has_lost_key {
             return Some("the kit's key no longer opens the repository");
         }
@@ -194,14 +194,14 @@ impl KitRecord {
     }
 
     /// Whether the configuration, the runbooks or the plans have changed since the kit was made.
-    pub fn is_outdated(&self, context: &Context) -> bool {
+    pub(crate) fn is_outdated(&self, context: &Context) -> bool {
         let path = config::locate(context.global.config.as_deref(), &context.environment);
         let files = path.and_then(|path| SiteFiles::read(&path, context).ok());
         files.is_some_and(|files| self.digest != Some(files.digest(&self.repository)))
     }
 
     /// The command that recreates the kit.
-    pub fn renewal_command(&self, context: &Context) -> String {
+    pub(crate) fn renewal_command(&self, context: &Context) -> String {
         let bootable = if self.image.is_some() { " --bootable" } else { "" };
         let command = format!(
             "lifeboat kit create{bootable} --output {}",
@@ -235,7 +235,7 @@ fn newest_per_repository(context: &Context) -> Vec<KitRecord> {
 }
 
 /// The problems that `status` shows for kits that are out of date.
-pub fn problems(context: &Context) -> Vec<HealthProblem> {
+pub(crate) fn problems(context: &Context) -> Vec<HealthProblem> {
     let problem = |record: &KitRecord| {
         let of_image = || record.image.as_ref()?.outdated_reason(record.made, context.interrupt_flag());
         // Unreadable files are not fixed by renewing the kit, so suggest another test for those.

@@ -94,7 +94,7 @@ pub fn test(
 
 /// Opens a kit that this program has just made, in an empty environment. The kit's copy of the program is not run,
 /// because hardened machines mount the temporary directory noexec.
-pub fn test_open(archive: &Path, passphrase: &SecretText, context: &Context) -> Result<(), Failure> {
+pub(crate) fn test_open(archive: &Path, passphrase: &SecretText, context: &Context) -> Result<(), Failure> {
     let (scratch, own) = (ScratchDir::create(None, "kit", context)?, environment::current_exe()?);
     let (dir, home) = (scratch.path.join(FOLDER), scratch.path.join("home"));
     let unpack = || {

@@ -48,7 +48,7 @@ pub struct Activity {
 }
 
 impl Activity {
-    pub fn begin(kind: &'static str, name: &str) -> Self {
+    pub(crate) fn begin(kind: &'static str, name: &str) -> Self {
         Self {
             kind,
             name: name.to_owned(),
@@ -65,7 +65,7 @@ impl Activity {
         Self { repository: choice.name.clone(), ..Self::begin(kind, &choice.title()) }
     }
 
-    pub fn key(&self, host: &str) -> String {
+    pub(crate) fn key(&self, host: &str) -> String {
         let subject = self.key_subject.as_ref().unwrap_or(&self.name);
         if self.is_host_independent {
             format!("{}/{subject}", self.kind)
@@ -80,7 +80,7 @@ impl Activity {
         if is_of_paths { format!("{}/", self.name) } else { self.name.clone() }
     }
 
-    pub fn record(&self, context: &Context) -> Option<TaskHistory> {
+    pub(crate) fn record(&self, context: &Context) -> Option<TaskHistory> {
         TaskHistoryStore::open(&context.state_dir().ok()?).load(self.kind, &self.record_key())
     }
 

@@ -80,7 +80,7 @@ pub struct Notifications {
 }
 
 /// A short id for the configuration file. Several configurations may share a state directory.
-pub fn config_id(context: &Context) -> String {
+pub(crate) fn config_id(context: &Context) -> String {
     let path = locate(context.global.config.as_deref(), &context.environment)
         .and_then(|path| path.canonicalize().ok());
     blake3::hash(bytes_of(&path.unwrap_or_default())).to_hex()[..16].to_owned()
@@ -105,7 +105,7 @@ impl Notifications {
 }
 
 /// Every rule that may apply: the job's, the repository's and the global rules.
-pub fn rules(
+pub(crate) fn rules(
     context: &Context,
     notifications: &Notifications,
     job: Option<&String>,

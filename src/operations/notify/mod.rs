@@ -7,7 +7,7 @@ mod activity;
 mod configured;
 pub mod contacts;
 pub mod runbook_events;
-pub mod triage;
+pub(crate) mod triage;
 
 use std::cell::Cell;
 use std::time::Duration;
@@ -32,7 +32,8 @@ use monitoring::notify::notifier::RaiseResult;
 use support::schedule::postpone::is_laptop;
 
 pub use self::activity::Activity;
-pub use self::configured::{CliSecrets, Notifications, config_id, rules};
+pub use self::configured::{CliSecrets, Notifications};
+pub(crate) use self::configured::{config_id, rules};
 use crate::notify::activity::event;
 
 /// Maximum time a command waits for its start notification to be delivered.
@@ -41,7 +42,7 @@ const START_TIMEOUT: Duration = Duration::from_secs(3);
 const BACKLOG_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Raises events from threads that cannot read the configuration: everything needed is read in advance.
-pub struct EventSender {
+pub(crate) struct EventSender {
     notifications: Notifications,
     rules: Vec<NotifyRule>,
     host: String,
@@ -49,7 +50,7 @@ pub struct EventSender {
 
 impl EventSender {
     /// A sender for events of `activity`; `None` if no rule asks for any.
-    pub fn open(context: &Context, activity: &Activity) -> Result<Option<Self>, Failure> {
+    fn open(context: &Context, activity: &Activity) -> Result<Option<Self>, Failure> {
         let notifications = Notifications::open(context)?;
         let rules = rules(context, &notifications, activity.job.as_ref(), activity.repository.as_ref())?;
         let has_listeners = !notifications.config.channels.is_empty() && !rules.is_empty();
@@ -57,23 +58,18 @@ impl EventSender {
     }
 
     /// True if the activity has a problem that was reported and is not yet resolved.
-    pub fn is_open(&self, activity: &Activity) -> Result<bool, Failure> {
+    fn is_open(&self, activity: &Activity) -> Result<bool, Failure> {
         let key = activity.key(&self.host);
         Ok(self.open_keys()?.contains(&key))
     }
 
     /// The keys of all unresolved problems.
-    pub fn open_keys(&self) -> Result<Vec<String>, Failure> {
+    fn open_keys(&self) -> Result<Vec<String>, Failure> {
         let found = self.notifications.notifier()?.outbox.list()?;
         Ok(found.entries.into_iter().filter(OutboxEntry::is_open).map(|entry| entry.event.key).collect())
     }
 
-    pub fn raise(
-        &self,
-        activity: &Activity,
-        outcome: EventOutcome,
-        text: &str,
-    ) -> Result<RaiseResult, Failure> {
+    fn raise(&self, activity: &Activity, outcome: EventOutcome, text: &str) -> Result<RaiseResult, Failure> {
         let rules: Vec<&NotifyRule> = self.rules.iter().collect();
         let raised = self.notifications.notifier()?.raise(event(&self.host, activity, outcome, text), &rules);
         raised.map_err(Failure::from)
@@ -200,7 +196,7 @@ fn report_failed_backup(context: &Context, activity: &Activity, text: &str) {
 }
 
 /// Records a result and its metrics.
-pub fn record_result(
+pub(crate) fn record_result(
     context: &Context,
     activity: &Activity,
     outcome: EventOutcome,
@@ -231,12 +227,12 @@ pub fn record_result(
 }
 
 /// The last run that was recorded for the subject of `activity`.
-pub fn last_attempt(context: &Context, activity: &Activity) -> Option<TaskRun> {
+pub(crate) fn last_attempt(context: &Context, activity: &Activity) -> Option<TaskRun> {
     TaskHistoryStore::open(&context.state_dir().ok()?).load(activity.kind, &activity.record_key())?.last
 }
 
 /// Raises an event for a command.
-pub fn notify(context: &Context, activity: &Activity, outcome: EventOutcome, text: &str) {
+pub(crate) fn notify(context: &Context, activity: &Activity, outcome: EventOutcome, text: &str) {
     update_failures(context, activity, outcome, text);
     await_delivery(context, raise(context, activity, outcome, text));
 }
@@ -343,6 +339,6 @@ pub fn warn(context: &Context, delivered: &DeliveryStats) {
     }
 }
 
-pub fn report_failure(context: &Context, failure: &Failure) {
+pub(crate) fn report_failure(context: &Context, failure: &Failure) {
     context.output.warning(&format!("notifications cannot be sent: {}", failure.message()));
 }

@@ -32,7 +32,7 @@ pub(super) fn is_scheduled(context: &Context) -> bool {
 }
 
 /// Whether somebody is at the terminal. Always false for runbooks, which must notify others anyway.
-pub fn is_interactive(context: &Context, activity: &Activity) -> bool {
+pub(crate) fn is_interactive(context: &Context, activity: &Activity) -> bool {
     terminal::is_interactive() && !is_scheduled(context) && !activity.is_host_independent
 }
 

@@ -45,7 +45,7 @@ const READ_MAX_BYTES: u64 = 64 << 20;
 const NOT_RESTORED_DIR: &str = "/var/tmp/not-restored";
 
 /// Adds commands for starting missing servers to the record of `job`.
-pub fn annotate(job: &mut JobRecovery, snapshot_list: &SnapshotList) {
+pub(crate) fn annotate(job: &mut JobRecovery, snapshot_list: &SnapshotList) {
     let own: Vec<&Snapshot> = snapshot_list.snapshots.iter().filter(|one| job.uses(one.id)).collect();
     for dump in own.into_iter().flat_map(|one| &one.attachments) {
         for finding in job.findings.iter_mut().filter(|finding| finding.is_about(&dump.name)) {
@@ -59,7 +59,7 @@ pub fn annotate(job: &mut JobRecovery, snapshot_list: &SnapshotList) {
 }
 
 /// Prints commands for everything that could not be restored or compared completely.
-pub fn print_next_steps(
+pub(crate) fn print_next_steps(
     drill: &RecoveryRecord,
     before: Option<Timestamp>,
     snapshot_list: &SnapshotList,
@@ -122,7 +122,7 @@ pub fn print_next_steps(
 }
 
 /// Says what to do once a rebuilt machine has started.
-pub fn after_rebuild(
+pub(crate) fn after_rebuild(
     drill: &RecoveryRecord,
     before: Option<Timestamp>,
     snapshot_list: &SnapshotList,
@@ -247,7 +247,7 @@ fn print_advice(
 }
 
 /// Whether a host's files or databases were restored to the running system, whose services may not have picked them up.
-pub fn needs_restart(drill: &RecoveryRecord, names: &[String]) -> bool {
+pub(crate) fn needs_restart(drill: &RecoveryRecord, names: &[String]) -> bool {
     let is_whole =
         |job: &JobRecovery| names.is_empty() || job.snapshots.iter().any(|one| names.contains(&one.host));
     let has_restored = |job: &JobRecovery| job.compared.files + job.compared.databases > 0;

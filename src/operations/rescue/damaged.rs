@@ -15,10 +15,10 @@ use recovery::rescue::record::{FILES, JobRecovery, RecoveryVerdict};
 use crate::rescue::scope::RescueScope;
 
 /// A snapshot that cannot be restored, with the reason.
-pub type UnrestorableSnapshot = (Snapshot, String);
+pub(crate) type UnrestorableSnapshot = (Snapshot, String);
 
 /// Removes unrestorable snapshots from the rescue's scope, and returns the ones that belong to the requested jobs.
-pub fn remove_unrestorable(
+pub(crate) fn remove_unrestorable(
     scope: &mut RescueScope,
     context: &Context,
     indexed: &IndexedRepository,
@@ -34,7 +34,11 @@ pub fn remove_unrestorable(
 }
 
 /// Adds a finding for each damaged snapshot to the job results.
-pub fn add_findings(hosts: &mut Vec<HostRescue>, damaged: &[UnrestorableSnapshot], scope: &RescueScope) {
+pub(crate) fn add_findings(
+    hosts: &mut Vec<HostRescue>,
+    damaged: &[UnrestorableSnapshot],
+    scope: &RescueScope,
+) {
     for (one, why) in damaged {
         let nothing = empty_result(one);
         let what = format!("snapshot {}", describe(one));

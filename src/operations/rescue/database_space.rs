@@ -20,7 +20,7 @@ use recovery::rescue::state::{DumpKey, dump_key_of, loaded};
 use crate::rescue::show::space;
 
 /// Reports, per file system, the space that the databases need and the space left after restoring files.
-pub fn report_space(
+pub(crate) fn report_space(
     plans: &[&BuiltPlan],
     snapshot_list: &SnapshotList,
     context: &Context,

@@ -26,13 +26,13 @@ use crate::rescue::scope::RescueScope;
 use crate::rescue::{RescueRequest, damaged, hosts, pick, show};
 
 /// The plan of `rescue`, if its run has begun and is not over.
-pub fn unfinished_plan(rescue: &RescueState, state_dir: &Path) -> Option<BuiltPlan> {
+pub(crate) fn unfinished_plan(rescue: &RescueState, state_dir: &Path) -> Option<BuiltPlan> {
     let run = interrupted_runs(state_dir).into_iter().find(|run| rescue.plans.contains(&run.plan))?;
     saved::find(state_dir, Path::new(&run.plan)).ok()
 }
 
 /// Returns the record, on which the caller must call `conclude`; `None` for a dry run.
-pub fn rebuild(
+pub(crate) fn rebuild(
     request: &RescueRequest,
     (scope, rescue): (&mut RescueScope, &mut RescueState),
     context: &Context,

@@ -51,7 +51,7 @@ use crate::rescue::{damaged, database_space, show};
 const EXIT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Calls `act` with the context for building and running a rescue's plans.
-pub fn with_rescue_context<T>(
+pub(crate) fn with_rescue_context<T>(
     context: &Context,
     indexed: &IndexedRepository,
     secrets: &[(String, PathBuf)],
@@ -76,7 +76,7 @@ pub fn with_rescue_context<T>(
 }
 
 /// Prevents other rescues on this machine until the lock is dropped.
-pub fn lock(state_dir: &Path) -> Result<FileLock, Failure> {
+pub(crate) fn lock(state_dir: &Path) -> Result<FileLock, Failure> {
     create_private_dir(state_dir)?;
     FileLock::acquire(&state_dir.join("rescue.lock")).map_err(|error| {
         let failure = Failure::of(error.kind(), &error);
@@ -87,7 +87,7 @@ pub fn lock(state_dir: &Path) -> Result<FileLock, Failure> {
     })
 }
 
-pub fn begin(scope: &RescueScope) -> RescueState {
+pub(crate) fn begin(scope: &RescueScope) -> RescueState {
     let began = SystemClock.now();
     let time: String = format::utc(began).chars().filter(|c| !"-:".contains(*c)).collect();
     RescueState {
@@ -111,7 +111,7 @@ pub fn begin(scope: &RescueScope) -> RescueState {
 }
 
 /// Waits for an interrupted session's processes to exit, then abandons its plans, which are rebuilt.
-pub fn end_session(rescue: &RescueState, state_dir: &Path) -> Result<(), Failure> {
+pub(crate) fn end_session(rescue: &RescueState, state_dir: &Path) -> Result<(), Failure> {
     let begun = Instant::now();
     for plan in &rescue.plans {
         let mark = [format!("{PLAN_VARIABLE}={plan}")];
@@ -136,7 +136,7 @@ pub fn end_session(rescue: &RescueState, state_dir: &Path) -> Result<(), Failure
 }
 
 /// The jobs that were asked for. Machines that share a host name are kept apart, because their paths may collide.
-pub fn by_host<'a>(
+pub(crate) fn by_host<'a>(
     scope: &'a RescueScope,
     context: &Context,
     indexed: &IndexedRepository,
@@ -150,7 +150,7 @@ pub fn by_host<'a>(
 }
 
 /// Builds and shows a plan for each host. Fails if there is not enough space for all of them.
-pub fn prepare(
+pub(crate) fn prepare(
     scope: &mut RescueScope,
     rescue: &mut RescueState,
     context: &Context,
@@ -204,7 +204,7 @@ pub fn prepare(
 }
 
 /// Data that the machine of `jobs` had at its last backup, but that no job covered.
-pub fn not_backed_up(jobs: &[JobToRestore<'_>], root: &Path) -> Vec<String> {
+pub(crate) fn not_backed_up(jobs: &[JobToRestore<'_>], root: &Path) -> Vec<String> {
     let states = jobs.iter().flat_map(|job| &job.newest.attachments).filter(|one| one.kind == KIND_SYSTEM);
     match states.max_by_key(|state| state.time) {
         Some(state) => {
@@ -246,7 +246,7 @@ fn warn_of_stopped_servers(
 }
 
 /// Fails if any destination lacks the space that the plans need in total.
-pub fn ensure_space(plans: &[&BuiltPlan]) -> Result<(), Failure> {
+pub(crate) fn ensure_space(plans: &[&BuiltPlan]) -> Result<(), Failure> {
     for space in show::space(plans) {
         if !space.fits {
             let error = DrillError::NoSpace { name: "the rescue".to_owned(), space };
@@ -258,7 +258,7 @@ pub fn ensure_space(plans: &[&BuiltPlan]) -> Result<(), Failure> {
 }
 
 /// Runs the plans of `hosts` and returns the record, on which the caller must call `conclude`.
-pub fn execute(
+pub(crate) fn execute(
     rescue: &mut RescueState,
     (mut hosts, is_new): (Vec<HostRescue>, bool),
     confirmed: &[String],
@@ -300,7 +300,7 @@ pub fn execute(
     Ok(record(rescue, hosts, context, indexed))
 }
 
-pub fn record(
+pub(crate) fn record(
     rescue: &RescueState,
     hosts: Vec<HostRescue>,
     context: &Context,

@@ -72,7 +72,7 @@ fn names_of(disk: &DiskInfo) -> impl Iterator<Item = &str> {
 }
 
 /// A disk that holds something may be picked too: the plan asks for its name again before it is overwritten.
-pub fn disks(state: &SystemState, context: &Context) -> Result<Vec<DiskSpec>, Failure> {
+pub(crate) fn disks(state: &SystemState, context: &Context) -> Result<Vec<DiskSpec>, Failure> {
     let (storage, here, mut free) = (&state.storage, hardware::signatures(), list_writable_disks(context)?);
     let survivors = survivors::find(storage, &here, |disk| mount_points(storage, disk).contains("/"));
     let mut named = Vec::new();
@@ -105,7 +105,7 @@ pub fn disks(state: &SystemState, context: &Context) -> Result<Vec<DiskSpec>, Fa
 
 /// Prompts for interface mappings and adds them to `chosen` if several interfaces have a link, since the right one is
 /// then uncertain.
-pub fn interfaces(
+pub(crate) fn interfaces(
     state: &SystemState,
     here: &[TargetInterface],
     chosen: &mut Vec<InterfaceSpec>,

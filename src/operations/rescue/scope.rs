@@ -37,7 +37,7 @@ use crate::rescue::{RescueRequest, unhealthy};
 use crate::status::health;
 
 /// The scope and target of a rescue, from the arguments or the prompts.
-pub struct RescueScope {
+pub(crate) struct RescueScope {
     pub snapshot_list: SnapshotList,
     /// Jobs without a backup.
     pub missing: Vec<MissingJob>,
@@ -51,13 +51,13 @@ pub struct RescueScope {
 
 impl RescueScope {
     /// Whether the job of `snapshot` is to be restored.
-    pub fn wants(&self, snapshot: &Snapshot) -> bool {
+    pub(crate) fn wants(&self, snapshot: &Snapshot) -> bool {
         self.names.is_empty() || self.names.iter().any(|name| is_selected(name, snapshot))
     }
 }
 
 /// Prompts for anything missing from `request`. A resumed rescue (`begun`) keeps its answers and snapshots.
-pub fn resolve_scope(
+pub(crate) fn resolve_scope(
     request: &RescueRequest,
     begun: Option<&RescueState>,
     context: &Context,

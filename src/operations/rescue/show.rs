@@ -19,7 +19,7 @@ use recovery::rescue::host::HostRescue;
 use recovery::rescue::record::{FindingCause, JobRecovery, RecoveryVerdict, RestoredSnapshot};
 
 /// The space needed by all plans combined, and the space available, per destination.
-pub fn space(plans: &[&BuiltPlan]) -> Vec<SpaceRequirement> {
+pub(crate) fn space(plans: &[&BuiltPlan]) -> Vec<SpaceRequirement> {
     let mut places: BTreeMap<&str, SpaceRequirement> = BTreeMap::new();
     for space in plans.iter().flat_map(|plan| &plan.forecast.space) {
         places.entry(&space.place).and_modify(|all| all.add(space)).or_insert_with(|| space.clone());
@@ -28,7 +28,7 @@ pub fn space(plans: &[&BuiltPlan]) -> Vec<SpaceRequirement> {
 }
 
 /// Prints the jobs with their age and size, what they overwrite or delete, and the free space.
-pub fn plan(
+pub(crate) fn plan(
     target: &str,
     hosts: &[HostRescue],
     plans: &[&BuiltPlan],
@@ -84,7 +84,7 @@ pub fn plan(
 
 /// Prints the old and new hardware side by side. No cell is shortened: a rescue's console is narrow, and every digit
 /// counts.
-pub fn hardware(comparison: &HardwareComparison, context: &Context) -> Result<(), Failure> {
+pub(crate) fn hardware(comparison: &HardwareComparison, context: &Context) -> Result<(), Failure> {
     let mut table = TextTable::from_header("PART  OLD  NEW");
     comparison
         .rows

@@ -21,7 +21,7 @@ const CLOCK_AHEAD_MAX_SECONDS: i64 = 300;
 const UPGRADE_AGE_MAX_SECONDS: i64 = 7 * 24 * 60 * 60;
 
 /// Warns of each of the `newest` snapshots whose project was broken. Fails if the rescue `replaces` what is here.
-pub fn offer_healthy(
+pub(crate) fn offer_healthy(
     newest: &[&Snapshot],
     list: &SnapshotList,
     replaces: bool,

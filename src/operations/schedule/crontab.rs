@@ -9,14 +9,14 @@ use engine::sys::command::{ChildInput, Invocation};
 use support::schedule::files::{GENERATED_HEADER, program_of};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct UserCrontab {
+pub(crate) struct UserCrontab {
     /// Each line, with the task that it was written for.
     lines: Vec<(Option<String>, Vec<u8>)>,
 }
 
 impl UserCrontab {
     /// Fails if the crontab's contents cannot be determined, because writing replaces all of it.
-    pub fn read() -> Result<Self, Failure> {
+    pub(crate) fn read() -> Result<Self, Failure> {
         let why = match Command::new("crontab").arg("-l").env("LC_ALL", "C").output() {
             Ok(listed) if listed.status.success() => return Ok(Self::parse(&listed.stdout)),
             Ok(listed) => String::from_utf8_lossy(&listed.stderr).trim().to_owned(),
@@ -57,7 +57,7 @@ impl UserCrontab {
     }
 
     /// The names of the tasks that it starts.
-    pub fn tasks(&self) -> Vec<String> {
+    pub(crate) fn tasks(&self) -> Vec<String> {
         let mut tasks: Vec<String> = self.lines.iter().filter_map(|(task, _)| task.clone()).collect();
         tasks.sort();
         tasks.dedup();
@@ -65,30 +65,30 @@ impl UserCrontab {
     }
 
     /// The lines that were written for `task`.
-    pub fn text_of(&self, task: &str) -> String {
+    pub(crate) fn text_of(&self, task: &str) -> String {
         let own = self.lines.iter().filter(|(own, _)| own.as_deref() == Some(task));
         own.map(|(_, line)| String::from_utf8_lossy(line)).collect()
     }
 
     /// Whether it has every line of `text`, comments aside.
-    pub fn has(&self, text: &str) -> bool {
+    pub(crate) fn has(&self, text: &str) -> bool {
         let mut wanted = text.split_inclusive('\n').filter(|line| !line.starts_with('#'));
         wanted.all(|line| self.lines.iter().any(|(_, own)| own == line.as_bytes()))
     }
 
-    pub fn remove(&mut self, is_chosen: impl Fn(&str) -> bool) {
+    pub(crate) fn remove(&mut self, is_chosen: impl Fn(&str) -> bool) {
         self.lines.retain(|(task, _)| !task.as_deref().is_some_and(&is_chosen));
     }
 
     /// Makes `text` the lines of `task`. They go to the end, because their variables hold for all later lines.
-    pub fn set(&mut self, task: &str, text: &str) {
+    pub(crate) fn set(&mut self, task: &str, text: &str) {
         if self.text_of(task) != text {
             self.remove(|own| own == task);
             self.lines.extend(Self::parse(text.as_bytes()).lines);
         }
     }
 
-    pub fn write(&self) -> Result<(), Failure> {
+    pub(crate) fn write(&self) -> Result<(), Failure> {
         let text: Vec<u8> = self.lines.iter().flat_map(|(_, line)| line).copied().collect();
         let finished = Invocation::new("crontab", ["-"]).run(ChildInput::Bytes(&text), None)?;
         if finished.is_success() {

@@ -13,18 +13,18 @@ fn dir(context: &Context) -> Option<PathBuf> {
     Some(context.state_dir().ok()?.join("scheduled"))
 }
 
-pub fn has(task: &str, context: &Context) -> bool {
+pub(crate) fn has(task: &str, context: &Context) -> bool {
     dir(context).is_some_and(|dir| dir.join(task).exists())
 }
 
-pub fn record(task: &str, context: &Context) {
+pub(crate) fn record(task: &str, context: &Context) {
     if let Some(dir) = dir(context).filter(|dir| !has(task, context) && create_private_dir(dir).is_ok()) {
         let _ = fs::write(dir.join(task), "");
     }
 }
 
 /// Forgets the tasks that are `chosen`, and returns their names.
-pub fn forget(chosen: impl Fn(&str) -> bool, context: &Context) -> Vec<String> {
+pub(crate) fn forget(chosen: impl Fn(&str) -> bool, context: &Context) -> Vec<String> {
     let files = dir(context).and_then(|dir| fs::read_dir(dir).ok()).into_iter().flatten().flatten();
     let removed = files.filter_map(|file| {
         let task = file.file_name().into_string().ok().filter(|task| chosen(task))?;

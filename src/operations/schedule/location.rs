@@ -66,7 +66,7 @@ impl ScheduleLocation {
     }
 
     /// The `ScheduleLocation` of this machine's other scheduler, if Lifeboat has files installed there.
-    pub fn other(&self) -> Option<Self> {
+    pub(crate) fn other(&self) -> Option<Self> {
         let (dir, scheduler, is_live) = match self.scheduler {
             Scheduler::Systemd => (CRON_FILES, Scheduler::Cron, true),
             Scheduler::Cron => (UNITS, Scheduler::Systemd, runs_systemd()),
@@ -76,17 +76,17 @@ impl ScheduleLocation {
     }
 
     /// Whether the runs belong in the user's crontab.
-    pub fn is_crontab(&self) -> bool {
+    pub(crate) fn is_crontab(&self) -> bool {
         self.is_live && self.scheduler == Scheduler::Cron && !self.is_root
     }
 
     /// Whether any task is installed, whatever its state.
-    pub fn has_any(&self) -> bool {
+    pub(crate) fn has_any(&self) -> bool {
         !self.texts().is_empty() || self.other().is_some()
     }
 
     /// The name of the task and the text of each installed file, or of its lines in the crontab.
-    pub fn texts(&self) -> Vec<(String, String)> {
+    pub(crate) fn texts(&self) -> Vec<(String, String)> {
         if self.is_crontab() {
             let crontab = crontab();
             return crontab.tasks().into_iter().map(|task| (task.clone(), crontab.text_of(&task))).collect();
@@ -98,13 +98,13 @@ impl ScheduleLocation {
     }
 
     /// True if cron ignores the file at `path`, because somebody besides root could change it.
-    pub fn is_refused(&self, path: &Path) -> bool {
+    pub(crate) fn is_refused(&self, path: &Path) -> bool {
         let is_open = |file: fs::Metadata| file.uid() != 0 || file.mode() & 0o022 != 0;
         self.is_live && self.scheduler == Scheduler::Cron && path.metadata().is_ok_and(is_open)
     }
 
     /// Fails if the installed files belong to another configuration that still exists.
-    pub fn expect_ours(&self, context: &Context) -> Result<(), Failure> {
+    pub(crate) fn expect_ours(&self, context: &Context) -> Result<(), Failure> {
         let ours = config::locate(context.global.config.as_deref(), &context.environment);
         let Some(ours) = ours.map(|path| path.canonicalize().unwrap_or(path)) else { return Ok(()) };
         let read = |(_, text): (String, String)| configuration_of(&text)?.canonicalize().ok();
@@ -132,7 +132,11 @@ impl ScheduleLocation {
         files.map_err(|unfit| Failure::usage(unfit.to_string()).hint("rename it, or name a link to it"))
     }
 
-    pub fn installation(&self, task: &ScheduledTask, context: &Context) -> Result<Installation, Failure> {
+    pub(crate) fn installation(
+        &self,
+        task: &ScheduledTask,
+        context: &Context,
+    ) -> Result<Installation, Failure> {
         let program = environment::current_exe()?;
         let config = config::locate(context.global.config.as_deref(), &context.environment)
             .and_then(|path| std::path::absolute(path).ok());
@@ -194,12 +198,16 @@ impl ScheduleLocation {
     }
 
     /// Whether the task was installed on this machine, and something other than Lifeboat has deleted it.
-    pub fn was_deleted(&self, task: &ScheduledTask, context: &Context) -> bool {
+    pub(crate) fn was_deleted(&self, task: &ScheduledTask, context: &Context) -> bool {
         self.is_live && installed::has(&task.name, context) && !self.has(task, context)
     }
 
     /// Records which of the `tasks` are installed, so that their deletion is detected.
-    pub fn record_installed<'t>(&self, tasks: impl Iterator<Item = &'t ScheduledTask>, context: &Context) {
+    pub(crate) fn record_installed<'t>(
+        &self,
+        tasks: impl Iterator<Item = &'t ScheduledTask>,
+        context: &Context,
+    ) {
         if self.is_live && self.expect_ours(context).is_ok() {
             let new = tasks.filter(|task| !installed::has(&task.name, context) && self.has(task, context));
             new.for_each(|task| installed::record(&task.name, context));
@@ -207,7 +215,7 @@ impl ScheduleLocation {
     }
 
     /// Forgets that the `chosen` tasks were installed, and ends their alarms.
-    pub fn forget(&self, chosen: impl Fn(&str) -> bool, context: &Context) {
+    pub(crate) fn forget(&self, chosen: impl Fn(&str) -> bool, context: &Context) {
         let names = installed::forget(|task| self.is_live && chosen(task), context);
         for task in names.iter().filter(|_| context.settings().is_ok()) {
             notify::resolve(context, &Activity::begin("schedule", task), None);
@@ -215,7 +223,7 @@ impl ScheduleLocation {
     }
 
     /// Unit file lines that load Lifeboat's keys from systemd's credential stores.
-    pub fn credentials(&self) -> Vec<String> {
+    pub(crate) fn credentials(&self) -> Vec<String> {
         let is_systems = self.is_root && self.scheduler == Scheduler::Systemd;
         let places = CREDENTIALS.into_iter().filter(|_| is_systems);
         let lines = places.flat_map(|(key, dir)| {
@@ -256,7 +264,7 @@ impl ScheduleLocation {
     }
 
     /// False if systemd does not answer, as when a user's command runs outside a login session.
-    pub fn is_reachable(&self) -> bool {
+    pub(crate) fn is_reachable(&self) -> bool {
         self.systemctl(&["show", "--property=Version"]).is_ok()
     }
 
@@ -266,13 +274,13 @@ impl ScheduleLocation {
         self.is_live && program.is_some_and(|program| matches!(program.try_exists(), Ok(false)))
     }
 
-    pub fn is_active(&self, task: &ScheduledTask) -> bool {
+    pub(crate) fn is_active(&self, task: &ScheduledTask) -> bool {
         let timer = format!("lifeboat-{}.timer", task.name);
         let is_so = |question: &str| self.systemctl(&[question, &timer]).is_ok();
         !self.lacks_cron() && is_so("is-enabled") && is_so("is-active")
     }
 
-    pub fn lacks_cron(&self) -> bool {
+    pub(crate) fn lacks_cron(&self) -> bool {
         // With hidepid, a user sees none of root's processes.
         self.is_live
             && self.scheduler == Scheduler::Cron
@@ -281,7 +289,7 @@ impl ScheduleLocation {
     }
 
     /// The files that Lifeboat wrote, each with its task name.
-    pub fn own_files(&self) -> Vec<(PathBuf, String)> {
+    pub(crate) fn own_files(&self) -> Vec<(PathBuf, String)> {
         let files = fs::read_dir(&self.dir).into_iter().flatten().flatten();
         let own = files.filter_map(|file| {
             let name = file.file_name().into_string().ok()?;
@@ -296,7 +304,7 @@ impl ScheduleLocation {
     }
 
     /// Runs `systemctl`. Does nothing for cron, which needs no reload.
-    pub fn systemctl(&self, words: &[&str]) -> Result<(), Failure> {
+    pub(crate) fn systemctl(&self, words: &[&str]) -> Result<(), Failure> {
         if !self.is_live || self.scheduler == Scheduler::Cron {
             return Ok(());
         }
@@ -314,7 +322,7 @@ impl ScheduleLocation {
     }
 
     /// Removes files, after stopping their timers.
-    pub fn remove_files(&self, files: &[(PathBuf, String)], context: &Context) -> Result<(), Failure> {
+    pub(crate) fn remove_files(&self, files: &[(PathBuf, String)], context: &Context) -> Result<(), Failure> {
         for (path, task) in files {
             if let Some(timer) =
                 path.file_name().and_then(|name| name.to_str()).filter(|name| name.ends_with(".timer"))

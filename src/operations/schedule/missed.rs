@@ -25,7 +25,7 @@ pub(super) struct ScheduleHistory {
 }
 
 impl ScheduleHistory {
-    pub fn read(context: &Context) -> Result<Self, Failure> {
+    pub(crate) fn read(context: &Context) -> Result<Self, Failure> {
         let (state, now) = (context.state_dir()?, context.clock.now());
         Ok(Self {
             records: TaskHistoryStore::open(&state).as_of(now),
@@ -48,7 +48,7 @@ impl ScheduleHistory {
     }
 
     /// For how long `task` has been overdue by its schedule; negative if it is not.
-    pub fn lag_seconds(&self, task: &ScheduledTask) -> i64 {
+    pub(crate) fn lag_seconds(&self, task: &ScheduledTask) -> i64 {
         let set_up = self.records.iter().map(|record| record.known_since).min();
         let done =
             self.records_of(task).filter_map(TaskHistory::done_at).max().or(set_up).unwrap_or(self.now);
@@ -56,7 +56,7 @@ impl ScheduleHistory {
     }
 
     /// Whether `task` is a backup that is overdue, but still within the grace period after a boot or resume.
-    pub fn is_catching_up(&self, task: &ScheduledTask, context: &Context) -> bool {
+    pub(crate) fn is_catching_up(&self, task: &ScheduledTask, context: &Context) -> bool {
         let Some((job, state)) = task.job().zip(context.state_dir().ok()) else { return false };
         let (lag, is_running) =
             (self.lag_seconds(task), TaskHistoryStore::open(&state).is_running("backup", job));
@@ -64,7 +64,7 @@ impl ScheduleHistory {
     }
 
     /// Starts `task` in the background, if it was missed and its scheduler will not start it.
-    pub fn run_if_missed(
+    pub(crate) fn run_if_missed(
         &self,
         task: &ScheduledTask,
         location: &ScheduleLocation,

@@ -2,16 +2,16 @@
 //!
 //! `schedule`, in a lower layer, has the calendars and the text of the units.
 
-pub mod crontab;
+mod crontab;
 pub mod install;
-pub mod installed;
-pub mod last_valid;
+mod installed;
+mod last_valid;
 pub mod location;
 mod missed;
-pub mod needs;
+mod needs;
 pub mod start;
 pub mod tasks;
-pub mod trial;
+pub(crate) mod trial;
 
 use std::path::{Component, Path, PathBuf};
 
@@ -85,14 +85,14 @@ pub fn select_tasks(
 }
 
 /// Whether every task is installed as configured and active, with no orphaned tasks.
-pub fn is_installed(context: &Context) -> Result<bool, Failure> {
+pub(crate) fn is_installed(context: &Context) -> Result<bool, Failure> {
     let (location, tasks) = (ScheduleLocation::new(&ScheduleOptions::default(), context)?, tasks(context)?);
     let is_there = |task: &ScheduledTask| matches!(location.state(task, context), Ok("yes"));
     Ok(tasks.iter().all(is_there) && location.orphans(&tasks, context).is_empty())
 }
 
 /// Whether any task is installed, whatever its state.
-pub fn has_any(context: &Context) -> bool {
+pub(crate) fn has_any(context: &Context) -> bool {
     ScheduleLocation::new(&ScheduleOptions::default(), context).is_ok_and(|location| location.has_any())
 }
 

@@ -14,7 +14,7 @@ use support::schedule::files::ScheduledTask;
 use crate::kit;
 
 /// Fails if the keys that the configuration names for a task are not on this machine.
-pub fn expect_keys(tasks: &[&ScheduledTask], context: &Context) -> Result<(), Failure> {
+pub(crate) fn expect_keys(tasks: &[&ScheduledTask], context: &Context) -> Result<(), Failure> {
     let repositories = &context.settings()?.repository;
     let Some(task) = tasks.iter().find(|task| repositories[&task.repository].are_key_files_missing()) else {
         return Ok(());
@@ -25,7 +25,11 @@ pub fn expect_keys(tasks: &[&ScheduledTask], context: &Context) -> Result<(), Fa
 }
 
 /// Warns about things a scheduled run may lack. Not errors: a drop-in or an instance role may supply them.
-pub fn warn(tasks: &[&ScheduledTask], has_credentials: bool, context: &Context) -> Result<(), Failure> {
+pub(crate) fn warn(
+    tasks: &[&ScheduledTask],
+    has_credentials: bool,
+    context: &Context,
+) -> Result<(), Failure> {
     let has_file =
         context.environment.path("HOME").is_some_and(|home| home.join(".aws/credentials").exists());
     let is_in_shell = !has_file && environment::named("AWS_ACCESS_KEY_ID").is_some();

@@ -209,7 +209,7 @@ fn task(
 }
 
 /// Escapes `name` for use in both cron and systemd file names.
-pub fn escape_name(name: &str) -> String {
+pub(crate) fn escape_name(name: &str) -> String {
     let escape_byte = |byte: u8| match byte {
         b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'_' => char::from(byte).to_string(),
         byte => format!("_{byte:02x}"),

@@ -18,13 +18,13 @@ use crate::schedule::{ScheduleOptions, lingers};
 
 /// The result of the trial runs, from best to worst.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum TrialOutcome {
+pub(crate) enum TrialOutcome {
     Complete,
     Partial,
     Postponed,
 }
 
-pub fn run(context: &Context) -> Result<TrialOutcome, Failure> {
+pub(crate) fn run(context: &Context) -> Result<TrialOutcome, Failure> {
     let marker = context.state_dir()?.join(SCHEDULE_TRIAL_MARKER);
     atomic_write(&marker, b"")?;
     let trial = run_each(context);

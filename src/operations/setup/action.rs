@@ -7,13 +7,13 @@ use zeroize::Zeroizing;
 
 /// The file that opens the repository on this machine.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub enum LocalKeyFile {
+pub(crate) enum LocalKeyFile {
     Identity(PathBuf),
     Passphrase(PathBuf),
 }
 
 impl LocalKeyFile {
-    pub fn path(&self) -> &PathBuf {
+    pub(crate) fn path(&self) -> &PathBuf {
         match self {
             LocalKeyFile::Identity(path) | LocalKeyFile::Passphrase(path) => path,
         }
@@ -21,14 +21,14 @@ impl LocalKeyFile {
 }
 
 #[derive(Clone)]
-pub struct SetupStep {
+pub(crate) struct SetupStep {
     /// The action, phrased to follow "cannot" in error messages.
     pub description: String,
     pub action: SetupAction,
 }
 
 #[derive(Clone)]
-pub enum SetupAction {
+pub(crate) enum SetupAction {
     /// Creates an age identity in this file.
     CreateKey(PathBuf),
     /// Creates a repository at this URL, with the given key or else the configured key.

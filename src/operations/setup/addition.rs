@@ -18,7 +18,7 @@ use crate::setup::whole_machine::DiskSelection;
 use crate::setup::{SetupOptions, rules};
 use crate::status::inventory::{ReportedUncovered, jobs};
 
-pub struct ConfigAddition {
+pub(crate) struct ConfigAddition {
     pub path: PathBuf,
     /// The whole configuration, with the proposal.
     pub text: String,
@@ -27,7 +27,7 @@ pub struct ConfigAddition {
 
 impl ConfigAddition {
     /// `None` if there is nothing to add to the configuration at `path`, which `context` has.
-    pub fn find(
+    pub(crate) fn find(
         request: &SetupOptions,
         path: &Path,
         inventory: &Inventory,

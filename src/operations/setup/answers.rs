@@ -38,9 +38,9 @@ const MACHINE: &str = "machine";
 const DEFAULT_SCHEDULE: &str = "daily 02:17";
 /// The RPO of a laptop: it may be offline for a week and both weekends.
 const LAPTOP_RPO_HOURS: u64 = 12 * 24;
-pub const NEVER: &str = "never";
+pub(crate) const NEVER: &str = "never";
 
-pub struct SetupAnswers {
+pub(crate) struct SetupAnswers {
     /// The path of the configuration to write.
     pub path: PathBuf,
     pub url: String,
@@ -63,7 +63,7 @@ pub struct SetupAnswers {
 
 impl SetupAnswers {
     /// Asks for everything that is not given as an option; with --yes, uses the defaults.
-    pub fn ask(
+    pub(crate) fn ask(
         request: &SetupOptions,
         invitation: Option<&JoinFile>,
         restic: Option<&ResticMigration>,
@@ -209,16 +209,16 @@ impl SetupAnswers {
     }
 
     /// What the new configuration saves.
-    pub fn jobs(&self, context: &Context) -> Result<JobScopes, Failure> {
+    pub(crate) fn jobs(&self, context: &Context) -> Result<JobScopes, Failure> {
         Ok(jobs(&config::parse(&self.configuration(), &self.path, &context.environment)?, context))
     }
 
     /// A source on the same file system as the repository, if there is one.
-    pub fn source_beside_repository(&self) -> Option<&PathBuf> {
+    pub(crate) fn source_beside_repository(&self) -> Option<&PathBuf> {
         source_beside(&self.url, self.sources.iter())
     }
 
-    pub fn has_recipients(&self) -> bool {
+    pub(crate) fn has_recipients(&self) -> bool {
         !matches!(self.recipients, NotifyTarget::Nobody)
     }
 
@@ -232,7 +232,7 @@ impl SetupAnswers {
     }
 
     /// A sentence about the schedule and its alarm.
-    pub fn schedule_summary(&self) -> Option<String> {
+    pub(crate) fn schedule_summary(&self) -> Option<String> {
         let check = match self.recipients {
             NotifyTarget::Hook { kind: "healthchecks", .. } => {
                 " Give the check that period, and a grace time of 2 hours or more."
@@ -243,12 +243,12 @@ impl SetupAnswers {
         Some(format!("Backups run {}, and are overdue after {}{whose}.{check}", self.schedule, self.rpo()?))
     }
 
-    pub fn is_scheduled(&self) -> bool {
+    pub(crate) fn is_scheduled(&self) -> bool {
         self.schedule != NEVER
     }
 
     /// The file with the webhook's URL, which is a secret and does not belong in the configuration.
-    pub fn hook(&self) -> Option<(PathBuf, String)> {
+    pub(crate) fn hook(&self) -> Option<(PathBuf, String)> {
         match &self.recipients {
             NotifyTarget::Hook { url, .. } => Some((self.path.with_file_name(HOOK_FILE), url.clone())),
             _ => None,
@@ -256,7 +256,7 @@ impl SetupAnswers {
     }
 
     /// The text of lifeboat.toml.
-    pub fn configuration(&self) -> String {
+    pub(crate) fn configuration(&self) -> String {
         let path = |path: &PathBuf| quoted(&path.to_string_lossy());
         let sources: Vec<String> = self.sources.iter().map(path).collect();
         let host =
@@ -320,7 +320,10 @@ impl SetupAnswers {
 }
 
 /// One of `sources` that has data on the same file system as the repository at `url`.
-pub fn source_beside<'a>(url: &str, mut sources: impl Iterator<Item = &'a PathBuf>) -> Option<&'a PathBuf> {
+pub(crate) fn source_beside<'a>(
+    url: &str,
+    mut sources: impl Iterator<Item = &'a PathBuf>,
+) -> Option<&'a PathBuf> {
     let device = |path: &Path| path.ancestors().find_map(|path| Some(path.metadata().ok()?.dev()));
     let stores = [directory_of(url)?];
     let repository = device(&stores[0])?;
@@ -328,7 +331,7 @@ pub fn source_beside<'a>(url: &str, mut sources: impl Iterator<Item = &'a PathBu
 }
 
 /// The webhook's secret file and its new contents, if the file is missing and --tell gives a URL.
-pub fn replacement_hook(request: &SetupOptions, settings: &Settings) -> Option<(PathBuf, String)> {
+pub(crate) fn replacement_hook(request: &SetupOptions, settings: &Settings) -> Option<(PathBuf, String)> {
     let Ok(NotifyTarget::Hook { url, .. }) = NotifyTarget::parse(request.notify.as_ref()?) else {
         return None;
     };
@@ -338,7 +341,7 @@ pub fn replacement_hook(request: &SetupOptions, settings: &Settings) -> Option<(
 }
 
 /// Refuses options that differ from the existing configuration at `path`, instead of ignoring them.
-pub fn refuse_changes(request: &SetupOptions, path: &Path, context: &Context) -> Result<(), Failure> {
+pub(crate) fn refuse_changes(request: &SetupOptions, path: &Path, context: &Context) -> Result<(), Failure> {
     let settings = context.settings()?;
     let jobs = || settings.job.values();
     let sources = checked_sources(&request.sources, context)?;

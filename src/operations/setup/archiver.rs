@@ -116,7 +116,7 @@ pub fn install(
 }
 
 /// The shell command that lets the group `gid` write to the repositories `dirs`.
-pub fn sharing_command(gid: u32, dirs: &[PathBuf]) -> String {
+pub(crate) fn sharing_command(gid: u32, dirs: &[PathBuf]) -> String {
     let words = dirs.iter().map(quote::for_display).collect::<Vec<_>>().join(" ");
     format!("chgrp -R {gid} {words} && chmod -R g+rwX {words} && find {words} -type d -exec chmod g+s {{}} +")
 }

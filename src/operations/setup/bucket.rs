@@ -31,7 +31,7 @@ fn options(url: &str) -> Option<S3Options> {
 }
 
 /// Adds the options that only the shell's variables supply to the URL of a bucket.
-pub fn with_shell_options(url: String) -> String {
+pub(crate) fn with_shell_options(url: String) -> String {
     let Some(given) = options(&url) else { return url };
     let endpoint = variable("AWS_ENDPOINT_URL_S3").or_else(|| variable("AWS_ENDPOINT_URL"));
     let region = variable("AWS_REGION").or_else(|| variable("AWS_DEFAULT_REGION"));
@@ -62,7 +62,7 @@ fn scheduled_buckets(settings: &Settings) -> Vec<(&String, &String)> {
 }
 
 /// A credentials file with the shell's long-term access key, if a bucket needs the key and no file exists.
-pub fn credentials(new_url: Option<&String>, context: &Context) -> Option<(PathBuf, String)> {
+pub(crate) fn credentials(new_url: Option<&String>, context: &Context) -> Option<(PathBuf, String)> {
     let configured = scheduled_buckets(context.settings().ok()?).into_iter().map(|(_, url)| url);
     let mut urls = configured.chain(new_url);
     let is_needed = urls.any(|url| options(url).is_some_and(|options| options.profile.is_none()));
@@ -83,7 +83,7 @@ pub fn credentials(new_url: Option<&String>, context: &Context) -> Option<(PathB
 }
 
 /// Fails unless the repositories of scheduled jobs can be opened without the shell's AWS variables.
-pub fn expect_access(context: &Context) -> Result<(), Failure> {
+pub(crate) fn expect_access(context: &Context) -> Result<(), Failure> {
     let names = environment::names();
     let variables: Vec<OsString> =
         names.filter(|name| name.as_encoded_bytes().starts_with(b"AWS_")).collect();
@@ -108,7 +108,7 @@ pub fn expect_access(context: &Context) -> Result<(), Failure> {
 }
 
 /// Finds out what an attacker could do with this machine's access keys, for `status`.
-pub fn probe_permissions(context: &Context) -> Result<(), Failure> {
+pub(crate) fn probe_permissions(context: &Context) -> Result<(), Failure> {
     for (name, _) in key::repositories_in_use(context.settings()?) {
         let choice = context.other_repository(name, &OtherKeys::default())?;
         if host_report::has_key(&choice) && choice.urls().any(|url| options(url).is_some()) {

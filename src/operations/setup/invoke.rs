@@ -17,7 +17,7 @@ pub(super) const OVERRIDING_VARIABLES: [&str; 5] = [
 ];
 
 /// Runs this program with only the configuration, as a timer does.
-pub fn run_self(
+pub(crate) fn run_self(
     arguments: Vec<OsString>,
     input: ChildInput<'_>,
     inherits_output: bool,
@@ -27,7 +27,7 @@ pub fn run_self(
     Ok(invocation.run(input, Some(context.interrupt()?))?)
 }
 
-pub fn invocation(arguments: Vec<OsString>, context: &Context) -> Result<Invocation, Failure> {
+pub(crate) fn invocation(arguments: Vec<OsString>, context: &Context) -> Result<Invocation, Failure> {
     let program = environment::current_exe()?;
     let mut invocation = Invocation::new(program, arguments);
     let variables = [

@@ -25,7 +25,7 @@ const KEY_MAX_BYTES: u64 = 4096;
 
 /// What this machine's key allows.
 #[derive(Clone, Debug)]
-pub struct KeyPermissions {
+pub(crate) struct KeyPermissions {
     pub role: Role,
     /// The host that it must back up as, if it is bound to one.
     pub host: Option<String>,
@@ -33,14 +33,14 @@ pub struct KeyPermissions {
 
 impl KeyPermissions {
     /// The permissions of the key that creates a repository.
-    pub const ALL: Self = Self { role: Role::Restorer, host: None };
+    const ALL: Self = Self { role: Role::Restorer, host: None };
 
     fn of(keyring: &Keyring) -> Self {
         Self { role: keyring.role(), host: Some(keyring.host().to_owned()).filter(|host| host != ANY_HOST) }
     }
 }
 
-pub fn key_file(configuration: &Path) -> PathBuf {
+pub(crate) fn key_file(configuration: &Path) -> PathBuf {
     configuration.with_file_name(KEY_FILE)
 }
 
@@ -57,7 +57,11 @@ fn choice(url: &str, key: &LocalKeyFile, context: &Context) -> Result<Repository
 }
 
 /// The permissions that `key` has in the repository at `url`, or will have once both are made.
-pub fn permissions(url: &str, key: &LocalKeyFile, context: &Context) -> Result<KeyPermissions, Failure> {
+pub(crate) fn permissions(
+    url: &str,
+    key: &LocalKeyFile,
+    context: &Context,
+) -> Result<KeyPermissions, Failure> {
     let choice = choice(url, key, context)?;
     // The search for missing steps reports what is wrong with the location.
     if !key.path().exists() || !matches!(opening::store_and_config(context, &choice), Ok((_, Ok(_)))) {
@@ -67,7 +71,7 @@ pub fn permissions(url: &str, key: &LocalKeyFile, context: &Context) -> Result<K
 }
 
 /// The permissions of the invited host. Fails unless the repository at `url` is the right one, and its key opens it.
-pub fn check_invitation(
+pub(crate) fn check_invitation(
     invitation: &JoinFile,
     url: &str,
     key: &LocalKeyFile,
@@ -115,7 +119,11 @@ pub fn check_invitation(
 
 /// Refuses to join with the existing configuration at `path`, unless it was made for that host and repository.
 /// Returns the step that replaces its key, if the invitation has another.
-pub fn rejoin(invitation: &JoinFile, path: &Path, context: &Context) -> Result<Option<SetupStep>, Failure> {
+pub(crate) fn rejoin(
+    invitation: &JoinFile,
+    path: &Path,
+    context: &Context,
+) -> Result<Option<SetupStep>, Failure> {
     let (settings, file) = (context.settings()?, key_file(path));
     let is_pinned =
         |pinned: &String| fingerprint::digits(pinned) == fingerprint::digits(&invitation.fingerprint);
@@ -136,7 +144,7 @@ pub fn rejoin(invitation: &JoinFile, path: &Path, context: &Context) -> Result<O
 }
 
 /// The step that writes the invitation's key beside `configuration`, unless it is there.
-pub fn write_key(invitation: &JoinFile, configuration: &Path) -> Option<SetupStep> {
+pub(crate) fn write_key(invitation: &JoinFile, configuration: &Path) -> Option<SetupStep> {
     let (file, key) = (key_file(configuration), invitation.identity()?.to_secret_text());
     if read_text(&file, KEY_MAX_BYTES).is_ok_and(|text| text.trim() == key.expose()) {
         return None;
@@ -149,7 +157,7 @@ pub fn write_key(invitation: &JoinFile, configuration: &Path) -> Option<SetupSte
 }
 
 /// Whether the configured key of a job's repository is known to be too weak for restoring and for a kit.
-pub fn cannot_restore(context: &Context) -> bool {
+pub(crate) fn cannot_restore(context: &Context) -> bool {
     let Ok(settings) = context.settings() else { return false };
     let is_weak = |name: &str| {
         let choice =

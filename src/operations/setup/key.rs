@@ -34,14 +34,16 @@ use crate::setup::rules::quoted;
 pub(super) const IDENTITY_MAX_BYTES: u64 = 1 << 20;
 
 /// The repositories that jobs are backed up to.
-pub fn repositories_in_use(settings: &Settings) -> impl Iterator<Item = (&String, &RepositorySettings)> {
+pub(crate) fn repositories_in_use(
+    settings: &Settings,
+) -> impl Iterator<Item = (&String, &RepositorySettings)> {
     settings.repository.iter().filter(move |(name, _)| {
         settings.job.values().any(|job| settings.repository_of(job) == Some(name.as_str()))
     })
 }
 
 /// A step for each lost key, skipping the `new` repositories, which do not exist yet.
-pub fn missing_steps(new: &[&String], context: &Context) -> Result<Vec<SetupStep>, Failure> {
+pub(crate) fn missing_steps(new: &[&String], context: &Context) -> Result<Vec<SetupStep>, Failure> {
     let mut lost: BTreeMap<LocalKeyFile, Vec<String>> = BTreeMap::new();
     for (name, repository) in repositories_in_use(context.settings()?) {
         let needs_kit = kit::is_only_key(repository);
@@ -67,7 +69,7 @@ pub fn missing_steps(new: &[&String], context: &Context) -> Result<Vec<SetupStep
 }
 
 /// Opens the repositories `names` with any available key, and sets up `key` to open them from now on.
-pub fn replace(key: &LocalKeyFile, names: &[String], context: &Context) -> Result<(), Failure> {
+pub(crate) fn replace(key: &LocalKeyFile, names: &[String], context: &Context) -> Result<(), Failure> {
     let of = |name: &String| {
         let global = GlobalArgs { repo: Some(name.clone()), ..context.global.clone() };
         context.with_global_args(global)

@@ -23,7 +23,7 @@ use crate::status::inventory::{ReportedUncovered, jobs};
 
 /// The step that creates the kit; `None` if the last kit is valid, up to date and matches the options.
 /// With `will_change`, the configuration is about to get more jobs.
-pub fn missing_step(
+pub(crate) fn missing_step(
     request: &SetupOptions,
     answers: Option<&SetupAnswers>,
     will_change: bool,
@@ -106,7 +106,7 @@ fn fallback_dir(context: &Context) -> Result<PathBuf, Failure> {
 }
 
 /// Makes that directory, if the given command writes there, and excludes it from every backup.
-pub fn prepare_output_dir(arguments: &[OsString], context: &Context) -> Result<(), Failure> {
+pub(crate) fn prepare_output_dir(arguments: &[OsString], context: &Context) -> Result<(), Failure> {
     let fallback = fallback_dir(context)?;
     if arguments.iter().any(|word| Path::new(word).starts_with(&fallback)) {
         create_private_dir(&fallback)?;

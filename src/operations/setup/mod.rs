@@ -4,26 +4,26 @@
 //! a separate process, with the displayed arguments and only the configuration, as the timers will run it.
 //! After a failure nothing has to be undone: the next run continues with the steps that are still missing.
 
-pub mod action;
-pub mod addition;
-pub mod answers;
+mod action;
+mod addition;
+mod answers;
 pub mod archiver;
-pub mod bucket;
-pub mod invoke;
-pub mod join;
+mod bucket;
+mod invoke;
+mod join;
 pub mod key;
-pub mod kit;
+mod kit;
 pub mod point_in_time;
 pub mod prompt;
-pub mod propose;
-pub mod replacement;
-pub mod restic;
-pub mod rules;
+mod propose;
+mod replacement;
+mod restic;
+mod rules;
 pub mod standby;
-pub mod steps;
+mod steps;
 pub mod take_over;
-pub mod test_restore;
-pub mod whole_machine;
+mod test_restore;
+mod whole_machine;
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};

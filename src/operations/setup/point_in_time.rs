@@ -28,7 +28,7 @@ pub fn needs_archiving(database: &DatabaseSettings) -> bool {
 }
 
 /// Runs the step for the databases of the job `name`. A server that has never archived is restarted.
-pub fn enable_archiving(name: &str, context: &Context) -> Result<(), Failure> {
+pub(crate) fn enable_archiving(name: &str, context: &Context) -> Result<(), Failure> {
     let Some(job) = context.settings()?.job.get(name) else { return Ok(()) };
     let stores: Vec<PathBuf> =
         context.repository(Some(job))?.urls().filter_map(directory_of).map(absolute).collect();

@@ -10,14 +10,14 @@ use monitoring::notify::channel::url::{channel_type, is_ping_url};
 pub const HOOK_TYPES: [&str; 5] = ["webhook", "healthchecks", "slack", "discord", "teams"];
 
 /// Who is notified of failures.
-pub enum NotifyTarget {
+pub(crate) enum NotifyTarget {
     Nobody,
     Mail { address: String, server: String },
     Hook { url: String, kind: &'static str },
 }
 
 impl NotifyTarget {
-    pub fn parse(text: &str) -> Result<Self, Failure> {
+    pub(crate) fn parse(text: &str) -> Result<Self, Failure> {
         match text {
             "nobody" => Ok(NotifyTarget::Nobody),
             _ if text.starts_with("https://") || text.starts_with("http://") => {
@@ -30,14 +30,14 @@ impl NotifyTarget {
 }
 
 /// Prompts at the terminal, or uses the defaults with `--yes`.
-pub struct SetupPrompter<'a> {
+pub(crate) struct SetupPrompter<'a> {
     pub uses_defaults: bool,
     pub context: &'a Context,
 }
 
 impl SetupPrompter<'_> {
     /// The type of channel for `url`. A wrong guess does harm: a heartbeat service takes any request for a success.
-    pub fn hook_type(&self, url: &str, given: Option<&str>) -> Result<&'static str, Failure> {
+    pub(crate) fn hook_type(&self, url: &str, given: Option<&str>) -> Result<&'static str, Failure> {
         let given = given.or(channel_type(url));
         if given.is_none() && url.contains("/api/push/") {
             return Err(Failure::usage(
@@ -60,7 +60,7 @@ _ => "the address of --tell is assumed to be a ping address of Healthchecks; --t
     }
 
     /// Parses the `given` option, or else asks until the answer is valid.
-    pub fn ask<T>(
+    pub(crate) fn ask<T>(
         &self,
         given: Option<&str>,
         question: &str,

@@ -25,14 +25,14 @@ use crate::setup::rules::quoted;
 use crate::setup::{SetupOptions, rules};
 
 /// The job that saves the sources.
-pub const FILES_JOB: &str = "files";
+pub(crate) const FILES_JOB: &str = "files";
 /// From this size on, loading a dump takes minutes.
 const LARGE_CLUSTER_BYTES: u64 = 10 << 30;
 const DEFAULT_WINDOW: &str = "14d";
 
 /// TOML tables to append to a configuration.
 #[derive(Default)]
-pub struct JobProposal {
+pub(crate) struct JobProposal {
     pub text: String,
     /// The jobs that it adds, or adds to.
     pub jobs: BTreeSet<String>,
@@ -41,7 +41,7 @@ pub struct JobProposal {
 }
 
 /// What a proposal starts from.
-pub struct JobProposer<'a> {
+pub(crate) struct JobProposer<'a> {
     pub request: &'a SetupOptions,
     pub inventory: &'a Inventory,
     /// The jobs that there are.
@@ -56,7 +56,7 @@ pub struct JobProposer<'a> {
 }
 
 impl JobProposer<'_> {
-    pub fn propose(&self) -> Result<JobProposal, Failure> {
+    pub(crate) fn propose(&self) -> Result<JobProposal, Failure> {
         let coverages = self.jobs.evaluate(self.inventory);
         let open = || {
             coverages
@@ -306,7 +306,7 @@ fn database_table(
 }
 
 /// One row for each data source of `inventory`; empty if there is none.
-pub fn coverage_table(jobs: &JobScopes, inventory: &Inventory, context: &Context) -> String {
+pub(crate) fn coverage_table(jobs: &JobScopes, inventory: &Inventory, context: &Context) -> String {
     let (mut table, coverages) =
         (TextTable::from_header("HOLDS DATA  WHAT  BACKUP"), jobs.evaluate(inventory));
     for (data_source, coverage) in &coverages {

@@ -23,7 +23,7 @@ use engine::text::escape;
 const FILES_MAX: usize = 100_000;
 
 /// Fails if a source has fewer than half as many files as in this host's newest snapshot of the job.
-pub fn expect_restored(name: &str, context: &Context) -> Result<(), Failure> {
+pub(crate) fn expect_restored(name: &str, context: &Context) -> Result<(), Failure> {
     let settings = context.settings()?;
     let Some(job) = settings.job.get(name).filter(|job| !job.sources.is_empty()) else { return Ok(()) };
     let host = job.host.clone().map_or_else(|| own_host(context), Ok)?;

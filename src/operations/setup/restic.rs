@@ -1,7 +1,7 @@
 //! Takes over from restic: finds out from its snapshots what this machine backs up, and imports them.
 
 mod gaps;
-pub mod patterns;
+pub(crate) mod patterns;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::os::unix::fs::MetadataExt as _;
@@ -22,14 +22,14 @@ use crate::setup::SetupOptions;
 use crate::setup::action::{SetupAction, SetupStep};
 
 /// File in the state directory, with restic's address, until the import has succeeded.
-pub const UNFINISHED: &str = "unfinished-import";
+pub(crate) const UNFINISHED: &str = "unfinished-import";
 /// Paths that restic has not saved for this long, while it saved others, count as abandoned. Monthly jobs still count.
 const ABANDONED_AFTER_SECONDS: i64 = 35 * 86_400;
 /// The most paths that one warning names.
 const LISTED_MAX: usize = 10;
 const NAME_SOURCES_HINT: &str = "name what to back up, as in `lifeboat setup /etc /home --from-restic …`";
 
-pub struct ResticMigration {
+pub(crate) struct ResticMigration {
     url: String,
     password: Zeroizing<Vec<u8>>,
     listing: ResticSnapshots,
@@ -37,14 +37,14 @@ pub struct ResticMigration {
 
 /// What restic backs up on this machine.
 #[derive(Default)]
-pub struct ResticSelection {
+pub(crate) struct ResticSelection {
     pub sources: Vec<PathBuf>,
     pub excludes: Vec<String>,
 }
 
 impl ResticMigration {
     /// Opens the repository of `--from-restic`, or that of an import which an earlier run has not finished.
-    pub fn open(request: &SetupOptions, context: &Context) -> Result<Option<Self>, Failure> {
+    pub(crate) fn open(request: &SetupOptions, context: &Context) -> Result<Option<Self>, Failure> {
         let marker = context.state_dir()?.join(UNFINISHED);
         let Some(from) = request.from_restic.clone().or_else(|| read_text(&marker, 1 << 16).ok()) else {
             return Ok(None);
@@ -71,7 +71,7 @@ impl ResticMigration {
     }
 
     /// A location next to restic's repository; `None` if that takes up a whole bucket, account or disk.
-    pub fn sibling_location(&self) -> Option<String> {
+    pub(crate) fn sibling_location(&self) -> Option<String> {
         let (location, options) = self.url.split_at(self.url.find('?').unwrap_or(self.url.len()));
         let location = location.trim_end_matches('/');
         let (_, name) = match location.split_once("://") {
@@ -84,7 +84,7 @@ impl ResticMigration {
         (!["", "~", ".", ".."].contains(&name) && !is_disk).then(|| format!("{location}-lifeboat{options}"))
     }
 
-    pub fn step(&self) -> SetupStep {
+    pub(crate) fn step(&self) -> SetupStep {
         let count = format::counted(self.listing.snapshots.len() as u64, "snapshot", "snapshots");
         SetupStep {
             description: format!("import {count} of restic"),
@@ -94,7 +94,7 @@ impl ResticMigration {
 
     /// The sources and excludes of this machine's recent snapshots. If sources were `named`, only the excludes are
     /// returned.
-    pub fn selection(&self, named: bool, context: &Context) -> Result<ResticSelection, Failure> {
+    pub(crate) fn selection(&self, named: bool, context: &Context) -> Result<ResticSelection, Failure> {
         let own = match self.own_snapshots(context) {
             Err(_) if named => Vec::new(),
             own => own?,
@@ -141,7 +141,7 @@ impl ResticMigration {
 
     /// Warns of what restic saves and the jobs do not. Returns false if that is a whole source, and the user has not
     /// `named` others.
-    pub fn is_taken_over(&self, named: bool, context: &Context) -> Result<bool, Failure> {
+    pub(crate) fn is_taken_over(&self, named: bool, context: &Context) -> Result<bool, Failure> {
         let (recent, _) = last_of_each(&self.own_snapshots(context).unwrap_or_default());
         let has_files = gaps::check_files(&recent, context)?;
         Ok((gaps::check_sources(&recent, context)? || named) && has_files)

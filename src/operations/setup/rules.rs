@@ -17,12 +17,12 @@ const ITEMS_IN_A_LINE: usize = 6;
 const DEFAULT_RETENTION: &str = "retention = { keep_daily = 14, keep_weekly = 8, keep_monthly = 12 }\n";
 
 /// Quotes a string for TOML, which accepts JSON's escapes, and needs one more.
-pub fn quoted(text: &str) -> String {
+pub(crate) fn quoted(text: &str) -> String {
     serde_json::Value::from(text).to_string().replace('\u{7f}', "\\u007f")
 }
 
 /// `given`, with absolute paths, once its patterns and files are known to be usable.
-pub fn checked(given: &ExcludeArgs, context: &Context) -> Result<ExcludeArgs, Failure> {
+pub(crate) fn checked(given: &ExcludeArgs, context: &Context) -> Result<ExcludeArgs, Failure> {
     let mut checked = given.clone();
     for pattern in given.exclude.iter().chain(&given.iexclude) {
         check_pattern(pattern).map_err(|error| Failure::of(ErrorKind::Usage, &error))?;
@@ -35,13 +35,13 @@ pub fn checked(given: &ExcludeArgs, context: &Context) -> Result<ExcludeArgs, Fa
 }
 
 /// The patterns of `given`, which `checked` has returned.
-pub fn compiled(given: &ExcludeArgs, context: &Context) -> Result<ExcludeRules, Failure> {
+pub(crate) fn compiled(given: &ExcludeArgs, context: &Context) -> Result<ExcludeRules, Failure> {
     let ExcludeArgs { exclude, iexclude, exclude_file: exclude_files, .. } = given.clone();
     let job = JobSettings { exclude, iexclude, exclude_files, ..JobSettings::default() };
     job.rules(&context.environment.home()).map_err(Failure::usage)
 }
 
-pub fn exclude_lines(given: &ExcludeArgs) -> String {
+pub(crate) fn exclude_lines(given: &ExcludeArgs) -> String {
     let keys = [
         ("exclude", json!(given.exclude)),
         ("iexclude", json!(given.iexclude)),
@@ -57,7 +57,7 @@ pub fn exclude_lines(given: &ExcludeArgs) -> String {
 }
 
 /// Whether `job` leaves out all that `given` does.
-pub fn has_excludes(job: &JobSettings, given: &ExcludeArgs) -> bool {
+pub(crate) fn has_excludes(job: &JobSettings, given: &ExcludeArgs) -> bool {
     let lists = [
         (job.exclude.clone(), given.exclude.clone()),
         (job.iexclude.clone(), given.iexclude.clone()),
@@ -75,7 +75,7 @@ pub fn has_excludes(job: &JobSettings, given: &ExcludeArgs) -> bool {
         && given.exclude_larger_than.is_none_or(|bytes| job.exclude_larger_than == Some(bytes))
 }
 
-pub fn retention_line(given: &RetentionSettings) -> Result<String, Failure> {
+pub(crate) fn retention_line(given: &RetentionSettings) -> Result<String, Failure> {
     if *given == RetentionSettings::default() {
         return Ok(DEFAULT_RETENTION.into());
     }

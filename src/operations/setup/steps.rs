@@ -45,7 +45,7 @@ const UNTESTED_SCHEDULE: &str = "untried-schedule";
 const PARTIAL_STATUSES: [i32; 2] = [3, 6];
 
 /// All missing steps, in order. `context` has the existing configuration, or an empty one.
-pub fn missing_steps(
+pub(crate) fn missing_steps(
     request: &SetupOptions,
     (answers, addition): (Option<&SetupAnswers>, Option<&ConfigAddition>),
     restic: Option<&ResticMigration>,
@@ -269,7 +269,7 @@ fn has_repository(url: &str, context: &Context) -> Result<bool, Failure> {
 
 impl SetupStep {
     /// Runs the step. Returns false after a partial success, which the step has already reported.
-    pub fn run(&self, passphrase: Option<&SecretText>, context: &Context) -> Result<bool, Failure> {
+    pub(crate) fn run(&self, passphrase: Option<&SecretText>, context: &Context) -> Result<bool, Failure> {
         match &self.action {
             SetupAction::CreateKey(path) => {
                 path.parent().map_or(Ok(()), create_private_dir)?;

@@ -37,11 +37,11 @@ fn marker_path(state: &Path) -> PathBuf {
 }
 
 /// Whether a restore was compared on this machine before.
-pub fn is_done(state: &Path) -> bool {
+pub(crate) fn is_done(state: &Path) -> bool {
     marker_path(state).exists()
 }
 
-pub fn compare(context: &Context) -> Result<(), Failure> {
+pub(crate) fn compare(context: &Context) -> Result<(), Failure> {
     let (state, settings) = (context.state_dir()?, context.settings()?);
     let (mut read, mut same, mut same_prefix) = (0, 0, 0);
     for (name, job) in &settings.job {
@@ -134,7 +134,7 @@ fn is_same(file: &str, source: Option<Vec<u8>>, restored_bytes: &[u8], began: i6
     Ok(is_same)
 }
 
-pub fn expect_success(finished: CommandOutput, verb: &str) -> Result<CommandOutput, Failure> {
+pub(crate) fn expect_success(finished: CommandOutput, verb: &str) -> Result<CommandOutput, Failure> {
     if finished.is_success() {
         Ok(finished)
     } else {

@@ -36,7 +36,7 @@ const DOCKER_VOLUMES: &str = "/var/lib/docker/volumes";
 ///
 /// Each local file system is named, and no other is entered: so shares stay out, and a disk that is added later makes
 /// the backup partial until somebody has decided about it.
-pub fn whole_machine_sources(
+pub(crate) fn whole_machine_sources(
     url: &str,
     inventory: &Inventory,
     rules: &mut ExcludeArgs,
@@ -76,7 +76,7 @@ pub fn whole_machine_sources(
 }
 
 /// Whether this machine could be rebuilt on empty disks, as far as its root decides that. Each backup checks the rest.
-pub fn check_root(storage: &StorageLayout) -> Option<CheckRecord> {
+pub(crate) fn check_root(storage: &StorageLayout) -> Option<CheckRecord> {
     let root = storage.mounts.iter().rfind(|mount| mount.target == "/");
     let result = match root_blocker(storage) {
         _ if root.is_some_and(|root| root.device.is_some()) || is_container(Path::new("/")) => return None,
@@ -88,7 +88,7 @@ pub fn check_root(storage: &StorageLayout) -> Option<CheckRecord> {
 
 /// Whether the job saves the system's state. If the user has only named paths, it is omitted where it would make
 /// backups partial.
-pub fn saves_state(is_whole: bool, inventory: &Inventory, context: &Context) -> bool {
+pub(crate) fn saves_state(is_whole: bool, inventory: &Inventory, context: &Context) -> bool {
     let is_root = context.environment.is_root;
     if is_root && !is_whole && lacks_disks(&inventory.storage, Path::new("/")) {
         context.output.note(
@@ -101,14 +101,14 @@ pub fn saves_state(is_whole: bool, inventory: &Inventory, context: &Context) -> 
 
 /// What the job of the whole machine does with file systems other than the root.
 #[derive(Default)]
-pub struct DiskSelection {
+pub(crate) struct DiskSelection {
     pub sources: Vec<PathBuf>,
     pub exclude: Vec<String>,
 }
 
 impl DiskSelection {
     /// Classifies the given mount points that `rules` do not match, for a repository at `url`.
-    pub fn classify(
+    pub(crate) fn classify(
         coverages: BTreeMap<String, MountCoverage>,
         rules: &ExcludeRules,
         url: &str,
@@ -162,7 +162,7 @@ impl DiskSelection {
 }
 
 /// Adds to `rules` what can be made or downloaded again, as far as it lies in `sources`.
-pub fn exclude_caches(sources: &[PathBuf], inventory: &Inventory, rules: &mut ExcludeArgs) {
+pub(crate) fn exclude_caches(sources: &[PathBuf], inventory: &Inventory, rules: &mut ExcludeArgs) {
     let is_inside = |path: &Path| sources.iter().any(|source| path.starts_with(source) && path != source);
     let mut exclude = vec![".cache/".to_owned()];
     let packages =

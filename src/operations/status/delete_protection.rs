@@ -23,7 +23,7 @@ const FILE: &str = "powers";
 
 /// Tests in each bucket of `choice` whether this machine's access key can replace and delete objects, and records the
 /// result.
-pub fn probe_buckets(
+pub(crate) fn probe_buckets(
     context: &Context,
     choice: &RepositoryChoice,
     repository: &Repository,
@@ -50,7 +50,7 @@ pub fn probe_buckets(
 }
 
 /// With replicas, the weakest store counts. `None` while a server that has not answered could change the result.
-pub fn evaluate(state: &Path, repository: &Repository) -> Option<DeleteProtection> {
+pub(crate) fn evaluate(state: &Path, repository: &Repository) -> Option<DeleteProtection> {
     let servers = repository.client().servers();
     let guards: Vec<Option<DeleteProtection>> =
         servers.iter().map(|(location, server)| evaluate_store(state, location, server.as_ref())).collect();

@@ -11,14 +11,14 @@ use monitoring::health::host_list::FleetPolicy;
 use monitoring::health::objectives::Objectives;
 
 /// Whether `choice` is the configured repository `name`, however it was named. Without a name, any is.
-pub fn is_same_repository(settings: &Settings, name: Option<&str>, choice: &RepositoryChoice) -> bool {
+pub(crate) fn is_same_repository(settings: &Settings, name: Option<&str>, choice: &RepositoryChoice) -> bool {
     let Some(own) = name.and_then(|name| settings.repository.get(name)) else { return true };
     choice.name.as_deref() == name || own.url == choice.url || location::is_same(&own.url, &choice.url)
 }
 
 /// The title that records use for the configured repository `name`. An option or variable changes the title only if it
 /// names the same location.
-pub fn title_of(context: &Context, name: Option<&str>) -> Result<String, Failure> {
+pub(crate) fn title_of(context: &Context, name: Option<&str>) -> Result<String, Failure> {
     let job = JobSettings { repository: name.map(str::to_owned), ..JobSettings::default() };
     let settings = context.settings()?;
     // If no repository can be chosen, the commands that use it report that.
@@ -60,7 +60,7 @@ pub fn policies(context: &Context) -> Result<Vec<FleetPolicy>, Failure> {
 
 /// The titles of the repositories that `watch` queries: those of jobs and fleets, and the default one. Others hold
 /// copies, and may be offline.
-pub fn watched(context: &Context) -> Result<Vec<String>, Failure> {
+pub(crate) fn watched(context: &Context) -> Result<Vec<String>, Failure> {
     let (settings, any) = (context.settings()?, JobSettings::default());
     let of_jobs = settings.job.values().chain([&any]).map(|job| settings.repository_of(job));
     let names = of_jobs.chain(settings.fleet.values().map(|fleet| settings.repository_of_fleet(fleet)));

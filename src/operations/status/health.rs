@@ -215,7 +215,7 @@ fn jobs(context: &Context) -> Result<Vec<ConfiguredJob>, Failure> {
 }
 
 /// Channels that cannot send because a secret file is missing, as on a recovered machine.
-pub fn missing_secret_problems(settings: &Settings) -> Vec<HealthProblem> {
+pub(crate) fn missing_secret_problems(settings: &Settings) -> Vec<HealthProblem> {
     let problem = |(channel, file): (String, PathBuf)| {
         let path = shell(&file.to_string_lossy());
         let command = if file.ends_with(HOOK_FILE) {
@@ -332,7 +332,7 @@ pub fn sync_watched(context: &Context) -> Result<(), Failure> {
 }
 
 /// Whether this machine has a policy for other hosts of the repository `title`, or has seen any there.
-pub fn has_other_hosts(inputs: &HealthInputs, title: &str) -> bool {
+pub(crate) fn has_other_hosts(inputs: &HealthInputs, title: &str) -> bool {
     let view = inputs.views.iter().filter(|view| view.repository == title);
     inputs.policies.iter().any(|policy| policy.repository == title)
         || view.flat_map(|view| inputs.host_list(view)).any(|entry| !inputs.is_own(&entry))
@@ -377,7 +377,7 @@ fn query_view_with(
 }
 
 /// Like [`query_view`], but reads no further records if `list` has left some out. Its counts are then too low.
-pub fn quick_view(
+pub(crate) fn quick_view(
     repository: &Repository,
     title: &str,
     list: &SnapshotList,

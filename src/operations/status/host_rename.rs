@@ -22,12 +22,12 @@ fn file(repository: &Repository) -> PathBuf {
 }
 
 /// The host names under which this machine has run jobs, newest first.
-pub fn names(repository: &Repository) -> Vec<String> {
+pub(crate) fn names(repository: &Repository) -> Vec<String> {
     read_json(&file(repository), FILE_MAX_BYTES).unwrap_or_default()
 }
 
 /// Records that this machine runs the jobs of `host`.
-pub fn remember(repository: &Repository, host: &str) {
+pub(crate) fn remember(repository: &Repository, host: &str) {
     let all: Vec<String> = [host.to_owned()].into_iter().chain(names(repository)).take(NAMES_MAX).collect();
     // If this fails, a former name stays overdue until `host retire`.
     let _ = write_json(&file(repository), &all);

@@ -50,12 +50,12 @@ pub enum RepositoryAccess {
 }
 
 /// Whether `choice` opens without a prompt.
-pub fn has_key(choice: &RepositoryChoice) -> bool {
+pub(crate) fn has_key(choice: &RepositoryChoice) -> bool {
     !choice.identity_files.is_empty() || !matches!(choice.passphrase, None | Some(PassphraseSource::Terminal))
 }
 
 /// `choice` with few retries and no retry notices, for work that the next run repeats anyway.
-pub fn fail_fast(choice: &RepositoryChoice) -> RepositoryChoice {
+pub(crate) fn fail_fast(choice: &RepositoryChoice) -> RepositoryChoice {
     let mut quick = replicas::with_short_timeout(choice);
     quick.store_options.attempts = quick.store_options.attempts.min(3);
     quick.store_options.retry_deadline = quick.store_options.retry_deadline.min(Duration::from_secs(30));
@@ -64,7 +64,7 @@ pub fn fail_fast(choice: &RepositoryChoice) -> RepositoryChoice {
 }
 
 /// Reports the status of `job` after a backup, which was made for the host `typed` if `--host` was given.
-pub fn after_backup(
+pub(crate) fn after_backup(
     context: &Context,
     job: NamedJob<'_>,
     typed: Option<&String>,
@@ -125,7 +125,7 @@ fn lacks_quorum(repository: &Repository) -> bool {
 }
 
 /// Reports all jobs that belong in `repository`, so that a killed backup or a changed objective is known too.
-pub fn report_all(
+pub(crate) fn report_all(
     context: &Context,
     choice: &RepositoryChoice,
     repository: &Repository,
@@ -243,7 +243,7 @@ fn dropped_jobs(before: &[JobReport], job_reports: &[JobReport], now: Timestamp)
 }
 
 /// Records what an attacker could do with the key that has opened `repository`, if that key is kept here.
-pub fn record_exposure(context: &Context, choice: &RepositoryChoice, repository: &Repository) {
+pub(crate) fn record_exposure(context: &Context, choice: &RepositoryChoice, repository: &Repository) {
     let configured = context.settings().ok().and_then(|all| all.repository.get(choice.name.as_ref()?));
     let is_kept = configured.is_some_and(|own| match (choice.identity_files.first(), &choice.passphrase) {
         (Some(file), _) => own.identity_file.contains(file),

@@ -22,7 +22,7 @@ const FILE_MAX_BYTES: u64 = 1 << 20;
 
 /// The titles of the inventory items that no job covers and that were already reported.
 #[derive(Default, PartialEq, Serialize, Deserialize)]
-pub struct ReportedUncovered {
+pub(crate) struct ReportedUncovered {
     /// Those that `setup` has shown.
     pub accepted: BTreeSet<String>,
     /// Those that `status` has reported since.
@@ -34,11 +34,11 @@ impl ReportedUncovered {
         Ok(context.state_dir()?.join(FILE_NAME))
     }
 
-    pub fn read(context: &Context) -> Option<Self> {
+    pub(crate) fn read(context: &Context) -> Option<Self> {
         read_json(&Self::path(context).ok()?, FILE_MAX_BYTES)
     }
 
-    pub fn write(&self, context: &Context) -> Result<(), Failure> {
+    pub(crate) fn write(&self, context: &Context) -> Result<(), Failure> {
         if Self::read(context).as_ref() == Some(self) {
             return Ok(());
         }
@@ -48,7 +48,7 @@ impl ReportedUncovered {
 }
 
 /// What the jobs of `settings` save.
-pub fn jobs(settings: &Settings, context: &Context) -> JobScopes {
+pub(crate) fn jobs(settings: &Settings, context: &Context) -> JobScopes {
     let scope = |(name, job): (&String, &JobSettings)| {
         let sources =
             job.sources.iter().flat_map(|source| [Some(source.clone()), source.canonicalize().ok()]);
@@ -69,7 +69,7 @@ pub fn jobs(settings: &Settings, context: &Context) -> JobScopes {
     JobScopes { jobs: settings.job.iter().map(scope).collect(), stores: stores.collect() }
 }
 
-pub fn server(database: &DatabaseSettings) -> Option<DumpedServer> {
+pub(crate) fn server(database: &DatabaseSettings) -> Option<DumpedServer> {
     let DatabaseSettings { container, host, socket, port, path, .. } = database.clone();
     Some(DumpedServer { engine: database.engine()?, container, host, socket, port, path })
 }

@@ -2,11 +2,11 @@
 //! them.
 
 pub mod alarms;
-pub mod delete_protection;
+pub(crate) mod delete_protection;
 pub mod fleet;
 pub mod health;
-pub mod host_rename;
-pub mod host_report;
+pub(crate) mod host_rename;
+pub(crate) mod host_report;
 pub mod inventory;
 pub mod rotation;
 pub mod wal;

@@ -48,7 +48,7 @@ pub fn update_records(
 }
 
 /// The current WAL status of all databases, except local ones that no longer have `point_in_time`.
-pub fn wal_health(context: &Context) -> Result<Vec<WalHealth>, Failure> {
+pub(crate) fn wal_health(context: &Context) -> Result<Vec<WalHealth>, Failure> {
     let jobs = &context.settings()?.job;
     let is_wanted = |record: &WalStatusRecord| {
         let mut databases = jobs.get(&record.health.job).into_iter().flat_map(|job| &job.database);

@@ -36,7 +36,7 @@ impl InitrdOverlay {
     }
 
     /// Writes `initrd`, followed by these files, to `whole`.
-    pub fn append(&self, initrd: &Path, whole: &Path) -> SysResult<()> {
+    pub(crate) fn append(&self, initrd: &Path, whole: &Path) -> SysResult<()> {
         let mut end = Self::default();
         end.add("TRAILER!!!", 0, b"");
         atomic_write_with(whole, |file| {

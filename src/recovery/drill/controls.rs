@@ -13,7 +13,7 @@ enum ControlCondition {
     InTime,
 }
 
-pub struct ComplianceControl {
+pub(crate) struct ComplianceControl {
     pub name: &'static str,
     pub requirement: &'static str,
     /// The parts of the report that show it.
@@ -21,7 +21,7 @@ pub struct ComplianceControl {
     needs: &'static [ControlCondition],
 }
 
-pub const CONTROLS: [ComplianceControl; 4] = [
+pub(crate) const CONTROLS: [ComplianceControl; 4] = [
     ComplianceControl {
         name: "SOC 2 A1.3",
         requirement: "recovery procedures are tested, and backups are complete and whole",
@@ -84,7 +84,7 @@ impl ControlCondition {
 
 impl ComplianceControl {
     /// Why `drill` is no evidence for this control; empty if it is.
-    pub fn unmet(&self, drill: &RecoveryRecord) -> Vec<String> {
+    pub(crate) fn unmet(&self, drill: &RecoveryRecord) -> Vec<String> {
         let all = drill.rehearsals.len();
         let why = |condition: &ControlCondition| match drill
             .rehearsals

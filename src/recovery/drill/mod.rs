@@ -6,7 +6,7 @@
 //! verify and `report` renders as text. `scratch` cleans up, even after a run that was killed.
 
 pub mod boot;
-pub mod controls;
+mod controls;
 pub mod due;
 pub mod error;
 pub mod evidence;

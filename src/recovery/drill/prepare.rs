@@ -107,7 +107,7 @@ pub fn of_snapshot(
 }
 
 /// Records the sources and attachments that the backup failed to store, which no comparison would notice.
-pub fn report_gaps(snapshot: &Snapshot, recovery: &mut JobRecovery) {
+pub(crate) fn report_gaps(snapshot: &Snapshot, recovery: &mut JobRecovery) {
     for source in snapshot.missing_paths() {
         recovery.add_finding(RecoveryFinding::of_path(
             RecoveryVerdict::Partial,

@@ -4,7 +4,7 @@
 //! which have the settings and extensions of the original. If the files are a point-in-time copy, the services start on
 //! those first, as in a rescue, and the dumps are tried afterwards.
 
-pub mod databases;
+pub(crate) mod databases;
 mod isolated;
 
 use std::path::PathBuf;
@@ -38,7 +38,7 @@ const EXAMINE_INSIDE: &str = include_str!("project/examine.sh");
 const EXAMINE_OUTSIDE: &str = include_str!("project/examine_outside.sh");
 
 /// Adds the start of `record`, the project of `snapshot`, to the drill's `file`. Returns the checks for its databases.
-pub fn add(
+pub(crate) fn add(
     context: &RescueContext<'_>,
     file: &mut PlanFile,
     record: &ProjectRecord,

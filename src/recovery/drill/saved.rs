@@ -12,7 +12,7 @@ use crate::drill::record::RecoveryRecord;
 
 pub const RECORD_MAX_BYTES: u64 = 64 << 20;
 
-pub fn directory(state_dir: &Path) -> PathBuf {
+pub(crate) fn directory(state_dir: &Path) -> PathBuf {
     state_dir.join("drills")
 }
 

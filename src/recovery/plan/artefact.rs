@@ -25,7 +25,7 @@ use crate::plan::file::model::{PlanFailurePolicy, TargetKind};
 use crate::plan::forecast::{Forecast, ObjectiveKind, ObjectiveVerdict, VerdictState};
 use crate::plan::probe::VerifyStep;
 
-pub const SCHEMA: &str = "lifeboat.plan/1";
+const SCHEMA: &str = "lifeboat.plan/1";
 const PLAN_MAX_BYTES: u64 = 256 << 20;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -272,14 +272,14 @@ pub enum RootState {
 
 impl PlanContent {
     /// How the version that built the plan compares with `version`.
-    pub fn compare_version(&self, version: &str) -> std::cmp::Ordering {
+    pub(crate) fn compare_version(&self, version: &str) -> std::cmp::Ordering {
         let number = |part: &str| part.parse().unwrap_or(u64::MAX);
         self.tool.split('.').map(number).cmp(version.split('.').map(number))
     }
 
     /// Whether the plan and its components meet `objective`. `time` returns the expected and worst-case
     /// seconds for a component or, given `None`, for the whole plan.
-    pub fn verdicts(
+    pub(crate) fn verdicts(
         &self,
         objective: ObjectiveKind,
         time: impl Fn(Option<&PlanComponent>) -> (f64, f64),
@@ -358,13 +358,13 @@ impl BuiltPlan {
         &self.id[..12.min(self.id.len())]
     }
 
-    pub fn step(&self, id: &str) -> Option<&PlanStep> {
+    pub(crate) fn step(&self, id: &str) -> Option<&PlanStep> {
         self.content.steps.iter().find(|step| step.id == id)
     }
 }
 
 impl PlanStep {
-    pub fn packs(&self) -> impl Iterator<Item = &PackUse> {
+    pub(crate) fn packs(&self) -> impl Iterator<Item = &PackUse> {
         let files = match &self.work {
             StepWork::Files(files) => files.packs.as_slice(),
             _ => &[],
@@ -380,7 +380,7 @@ impl PlanStep {
     }
 
     /// The existing files that this step overwrites: the first 1,000, plus all databases.
-    pub fn overwritten(&self) -> Vec<ExactPath> {
+    pub(crate) fn overwritten(&self) -> Vec<ExactPath> {
         match &self.work {
             StepWork::Files(files) => files.overwritten.clone(),
             StepWork::Action(action) if self.amount().replaced > 0 => {
@@ -400,7 +400,7 @@ impl PlanStep {
     }
 
     /// The snapshot files that this step's commands read.
-    pub fn entries(&self) -> Vec<&str> {
+    pub(crate) fn entries(&self) -> Vec<&str> {
         let StepWork::Action(action) = &self.work else { return Vec::new() };
         let commands = match &action.operation {
             ActionOperation::Run { commands } => commands,
@@ -420,7 +420,7 @@ impl PlanStep {
 }
 
 /// The plan's id: the hash of `content`.
-pub fn id_of(content: &PlanContent) -> Result<String, PlanError> {
+fn id_of(content: &PlanContent) -> Result<String, PlanError> {
     Ok(hex::encode(blake3::hash(&canonical(content)?).as_bytes()))
 }
 

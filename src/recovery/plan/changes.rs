@@ -17,7 +17,7 @@ const NAMED_MAX: usize = 10;
 const DELETED_MAX: usize = 3;
 
 /// The changes, one per line; empty if no confirmation is needed.
-pub fn changes(plan: &BuiltPlan) -> Vec<String> {
+pub(crate) fn changes(plan: &BuiltPlan) -> Vec<String> {
     let content = &plan.content;
     let has_actions = content.steps.iter().any(|step| matches!(step.work, StepWork::Action(_)));
     let loses = |step: &PlanStep| {

@@ -23,7 +23,7 @@ pub trait PasswordLookup: std::fmt::Debug + Send + Sync {
 }
 
 /// Adds the password for `dump`, unless the user has given one.
-pub struct JobEnvironment<'a> {
+pub(crate) struct JobEnvironment<'a> {
     pub inner: &'a dyn CommandEnvironment,
     pub dump: Option<&'a Attachment>,
     pub passwords: &'a dyn PasswordLookup,

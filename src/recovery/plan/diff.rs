@@ -7,7 +7,7 @@ use serde_json::Value;
 use crate::plan::artefact::{PlanContent, PlanStep};
 use crate::plan::error::PlanError;
 
-pub const SCHEMA: &str = "lifeboat.plan-diff/1";
+const SCHEMA: &str = "lifeboat.plan-diff/1";
 /// Maximum characters of a value to show.
 const SHOWN_MAX: usize = 120;
 

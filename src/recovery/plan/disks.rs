@@ -28,7 +28,7 @@ const NOTHING_FOUND: ExitReason = ExitReason::Exited(2);
 
 /// The identity of a disk at the moment this run started to overwrite it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ClaimedDisk {
+pub(crate) struct ClaimedDisk {
     /// The disk's identity; empty for an image.
     pub identity: DiskIdentity,
     /// The boot id at the time. A disk without a serial number cannot be recognised after a reboot.
@@ -84,18 +84,21 @@ pub fn identity_of(disk: &DiskInfo) -> DiskIdentity {
 }
 
 /// Whether `wanted` identifies `disk`. A path may be any symlink to the device node.
-pub fn is_same(wanted: &DiskIdentity, disk: &DiskInfo) -> bool {
+pub(crate) fn is_same(wanted: &DiskIdentity, disk: &DiskInfo) -> bool {
     let node =
         |path: &String| std::fs::canonicalize(path).map_or(path.clone(), |node| node.display().to_string());
     DiskIdentity { path: wanted.path.as_ref().map(node), ..wanted.clone() }.identifies(&identity_of(disk))
 }
 
-pub fn find(wanted: &DiskIdentity) -> Result<DiskInfo, PlanError> {
+pub(crate) fn find(wanted: &DiskIdentity) -> Result<DiskInfo, PlanError> {
     pick(wanted, &disk::disks().map_err(PlanError::Inspect)?)
 }
 
 /// Finds the disk with this identity, and checks that it is the one this run started to overwrite.
-pub fn find_claimed(wanted: &DiskIdentity, begun: Option<&ClaimedDisk>) -> Result<DiskInfo, PlanError> {
+pub(crate) fn find_claimed(
+    wanted: &DiskIdentity,
+    begun: Option<&ClaimedDisk>,
+) -> Result<DiskInfo, PlanError> {
     let disk = find(wanted)?;
     if let Some(begun) = begun {
         let own = identity_of(&disk);
@@ -128,7 +131,7 @@ fn pick(wanted: &DiskIdentity, all: &[DiskInfo]) -> Result<DiskInfo, PlanError> 
 /// Decides whether the target may be overwritten. `begun` is set if this run has already started to overwrite
 /// it, in which case its contents are the run's own. `is_ours` means that this run attached the image but has
 /// not written to it yet.
-pub fn check_overwritable(
+pub(crate) fn check_overwritable(
     content: &PlanContent,
     target: &PlanDisk,
     holds: &[PathBuf],
@@ -205,7 +208,7 @@ fn is_foreign_use(user: &DiskUse, root: &str) -> bool {
 }
 
 /// Checks that the disk is still at `node`, which commands use. Reconnecting can change the node.
-pub fn ensure_at_node(candidate: &DiskToOverwrite, node: &str) -> Result<(), PlanError> {
+pub(crate) fn ensure_at_node(candidate: &DiskToOverwrite, node: &str) -> Result<(), PlanError> {
     let refused = |why: String| PlanError::Refused { disk: candidate.describe(), why };
     if !candidate.is_image {
         return if candidate.device == node {

@@ -25,13 +25,13 @@ pub const LOAD_EXPANSION_FACTOR: u64 = 3;
 const IMAGE_USABLE_FRACTION: f64 = 0.92;
 
 /// The major version of a database: `15` for `15.18 (Debian…)`.
-pub fn major_version(version: &str) -> Option<u32> {
+pub(crate) fn major_version(version: &str) -> Option<u32> {
     let digits = version.trim_start_matches(|c: char| !c.is_ascii_digit());
     digits.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok()
 }
 
 /// The hash of every program that the steps run outside the root; `None` if it is missing.
-pub fn tool_hashes(steps: &[PlanStep]) -> BTreeMap<String, Option<String>> {
+pub(crate) fn tool_hashes(steps: &[PlanStep]) -> BTreeMap<String, Option<String>> {
     let mut found = BTreeMap::new();
     let mut add = |command: &CommandLine| {
         let mut names: Vec<&str> = Vec::new();
@@ -82,7 +82,7 @@ fn hash(path: &Path) -> Option<String> {
 }
 
 /// The current state of the root directory.
-pub fn root_state(path: &str) -> Result<RootState, PlanError> {
+pub(crate) fn root_state(path: &str) -> Result<RootState, PlanError> {
     let failed = |error| PlanError::Inspect(SysError::at("look at", Path::new(path), error));
     match std::fs::read_dir(path) {
         Ok(mut entries) => match entries.next() {
@@ -95,7 +95,7 @@ pub fn root_state(path: &str) -> Result<RootState, PlanError> {
 }
 
 /// The required and available space on each file system.
-pub fn space_requirements(content: &PlanContent) -> Result<Vec<SpaceRequirement>, PlanError> {
+pub(crate) fn space_requirements(content: &PlanContent) -> Result<Vec<SpaceRequirement>, PlanError> {
     let mut needs: BTreeMap<PathBuf, (u64, u64)> = BTreeMap::new();
     for step in &content.steps {
         if let StepWork::Files(files) = &step.work {

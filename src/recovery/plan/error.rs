@@ -104,7 +104,7 @@ impl PlanError {
 
 /// The reason why a step has not succeeded.
 #[derive(Clone, Debug, PartialEq)]
-pub enum StepError {
+pub(crate) enum StepError {
     Failed {
         why: String,
         /// Whether the failure needs user intervention.
@@ -121,12 +121,12 @@ impl<E: std::error::Error> From<E> for StepError {
 }
 
 impl StepError {
-    pub fn failed(why: String) -> Self {
+    pub(crate) fn failed(why: String) -> Self {
         StepError::Failed { why, needs_person: false, cause: None }
     }
 
     /// An error for a step that is waiting for the user; `why` says what they must do.
-    pub fn waiting(why: String) -> Self {
+    pub(crate) fn waiting(why: String) -> Self {
         StepError::Failed { why, needs_person: true, cause: None }
     }
 }

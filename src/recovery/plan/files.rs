@@ -38,46 +38,46 @@ pub fn reading<'a>(indexed: &'a IndexedRepository, interrupt: &'a Interrupt) -> 
 }
 
 /// What `snapshot` has at `path`, if that can be read.
-pub fn entry_at(reading: &BrowseContext<'_>, snapshot: &Snapshot, path: &Path) -> Option<TreeEntry> {
+pub(crate) fn entry_at(reading: &BrowseContext<'_>, snapshot: &Snapshot, path: &Path) -> Option<TreeEntry> {
     look_up(reading, &root_of(snapshot).ok()?, &SnapPath::parse(bytes_of(path)).ok()?).ok()?
 }
 
 /// The directory below `root` to which `files` are restored.
-pub fn directory(root: &str, files: &FilesStep) -> PathBuf {
+pub(crate) fn directory(root: &str, files: &FilesStep) -> PathBuf {
     below(root, &files.to)
 }
 
 /// Converts `path`, absolute within `root`, to a path on this machine.
-pub fn below(root: &str, path: impl AsRef<Path>) -> PathBuf {
+pub(crate) fn below(root: &str, path: impl AsRef<Path>) -> PathBuf {
     let names = bytes_of(path.as_ref()).split(|byte| *byte == b'/');
     let names: Vec<&[u8]> = names.filter(|name| !name.is_empty() && *name != b".").collect();
     Path::new(root).join(path_of(names.join(&b'/')))
 }
 
 /// `paths` on one line, for a message.
-pub fn join_paths(paths: &[ExactPath]) -> String {
+pub(crate) fn join_paths(paths: &[ExactPath]) -> String {
     paths.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ")
 }
 
 /// Like [`join_paths`], for a title: a long list is abbreviated with a count.
-pub fn abbreviate_paths(paths: &[ExactPath]) -> String {
+pub(crate) fn abbreviate_paths(paths: &[ExactPath]) -> String {
     format::paths(&paths.iter().map(ToString::to_string).collect::<Vec<_>>())
 }
 
 /// False if the file system at `root`, or the isolation of this process, does not allow device nodes.
-pub fn supports_devices(root: &Path) -> SysResult<bool> {
+pub(crate) fn supports_devices(root: &Path) -> SysResult<bool> {
     Ok(TargetRoot::create(root)?.dir(&[])?.supports_devices())
 }
 
 /// Creates the directory below `root` to which `files` are restored, refusing links in its path.
-pub fn make_directory(root: &str, files: &FilesStep) -> SysResult<()> {
+pub(crate) fn make_directory(root: &str, files: &FilesStep) -> SysResult<()> {
     let names: Vec<&[u8]> =
         files.to.split('/').filter(|name| !name.is_empty() && *name != ".").map(str::as_bytes).collect();
     TargetRoot::create(Path::new(root))?.make_dirs(&names).map(drop)
 }
 
 /// The options for restoring `files` from `indexed`.
-pub fn options(
+pub(crate) fn options(
     root: &str,
     files: &FilesStep,
     state_dir: &Path,
@@ -117,13 +117,13 @@ pub fn options(
 }
 
 /// The exclude patterns of `files` that a person wrote, as opposed to those that Lifeboat adds to plans.
-pub fn user_excludes(files: &FilesStep) -> Vec<String> {
+pub(crate) fn user_excludes(files: &FilesStep) -> Vec<String> {
     let is_ours = |pattern: &str| NEVER_RESTORED.contains(&pattern) || CONVERGE_EXCLUDES.contains(&pattern);
     files.exclude.iter().filter(|pattern| !is_ours(pattern)).cloned().collect()
 }
 
 /// Sets the owner policy in `options` to suit the system installed at `root`.
-pub fn configure_owners(
+pub(crate) fn configure_owners(
     root: &str,
     source: &dyn RestoreSource,
     origin: &SnapshotToRestore,
@@ -167,7 +167,7 @@ fn parse_name_and_id(line: &str) -> Option<(String, String)> {
 }
 
 /// The files that `plan` overwrites: the first `OVERWRITTEN_NAMED_MAX`, plus all databases.
-pub fn overwritten(plan: &RestorePlan, target: &Path) -> Vec<ExactPath> {
+pub(crate) fn overwritten(plan: &RestorePlan, target: &Path) -> Vec<ExactPath> {
     let below = |path: Vec<u8>| ExactPath(target.join(path_of(path.strip_prefix(b"/").unwrap_or(&path))));
     let paths = plan.overwritten().map(below).enumerate();
     let named = paths.filter(|(at, path)| *at < OVERWRITTEN_NAMED_MAX || is_database(path));
@@ -175,12 +175,12 @@ pub fn overwritten(plan: &RestorePlan, target: &Path) -> Vec<ExactPath> {
 }
 
 /// The first `OVERWRITTEN_NAMED_MAX` files and directories that `plan` deletes.
-pub fn deleted(plan: &RestorePlan) -> Vec<ExactPath> {
+pub(crate) fn deleted(plan: &RestorePlan) -> Vec<ExactPath> {
     plan.deleted().take(OVERWRITTEN_NAMED_MAX).map(ExactPath).collect()
 }
 
 /// The amount of work in `plan`, and the packs that it reads.
-pub fn amount(plan: &RestorePlan) -> (WorkSize, Vec<PackUse>) {
+pub(crate) fn amount(plan: &RestorePlan) -> (WorkSize, Vec<PackUse>) {
     let counts = plan.counts();
     let amount = WorkSize {
         files: counts.files,

@@ -115,7 +115,7 @@ impl SpaceRequirement {
             && self.free_inodes.is_none_or(|free| self.needed_inodes <= free);
     }
 
-    pub fn describe(&self) -> String {
+    pub(crate) fn describe(&self) -> String {
         let inodes = self.free_inodes.map_or(String::new(), |free| {
             format!("; {} inodes, and {} are free", format::count(self.needed_inodes), format::count(free))
         });

@@ -18,7 +18,7 @@ use machine::rebuild::survivors::DeviceSignature;
 const TIME_LIMIT: Duration = Duration::from_secs(120);
 
 /// `nodes` are the device nodes of the disks to overwrite; empty if all targets are images.
-pub fn detect_hardware(nodes: BTreeMap<String, String>, interrupt: &Interrupt) -> TargetMachine {
+pub(crate) fn detect_hardware(nodes: BTreeMap<String, String>, interrupt: &Interrupt) -> TargetMachine {
     let help = [("xfs", "mkfs.xfs 2>&1"), ("btrfs", "{ mkfs.btrfs -O list-all; mkfs.btrfs --help; } 2>&1")];
     let mkfs_help = help.map(|(kind, script)| (kind.to_owned(), output(Invocation::shell(script)))).into();
     if nodes.is_empty() {

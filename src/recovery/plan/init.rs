@@ -1,6 +1,6 @@
 //! Generates a commented, ready-to-use plan file for a snapshot.
 
-pub mod databases;
+pub(crate) mod databases;
 
 use database::sqlite::torn_files;
 use engine::repo::snapshot::Snapshot;
@@ -13,7 +13,7 @@ use crate::plan::file::model::{ComponentSpec, DiskName, DiskSpec, PlanFile, Targ
 use crate::plan::file::render::{PlanLayout, PlanTable, quoted, render};
 
 /// Files that belong to the running machine or its packages, and must not be overwritten.
-pub const CONVERGE_EXCLUDES: &[&str] = &[
+pub(crate) const CONVERGE_EXCLUDES: &[&str] = &[
     "/.lifeboat",
     "/dev/*",
     "/proc/*",
@@ -198,7 +198,7 @@ fn disks(state: &SystemState, draft: &mut PlanFileDraft) {
 }
 
 /// Whether the disk belongs to the machine: it is in fstab, or mounted at a permanent location.
-pub fn is_permanent_disk(state: &SystemState, disk: &str) -> bool {
+pub(crate) fn is_permanent_disk(state: &SystemState, disk: &str) -> bool {
     let storage = &state.storage;
     let transient = ["/run/", "/mnt", "/media"];
     let is_permanent = |target: &str| !transient.iter().any(|place| target.starts_with(place));

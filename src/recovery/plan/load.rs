@@ -43,7 +43,7 @@ use crate::plan::safeguards::Safeguards;
 const READ_BYTES: usize = 64 << 10;
 
 impl StepError {
-    pub fn from_load(error: LoadError) -> Self {
+    pub(crate) fn from_load(error: LoadError) -> Self {
         if error.kind == ErrorKind::Interrupted {
             StepError::Interrupted
         } else {
@@ -110,7 +110,7 @@ impl<'a> DumpLoader<'a> {
     }
 
     /// Whether the action's check shows that an earlier attempt has done it.
-    pub fn is_done(
+    pub(crate) fn is_done(
         &self,
         action: &PlanAction,
         surroundings: &dyn CommandEnvironment,
@@ -121,7 +121,7 @@ impl<'a> DumpLoader<'a> {
     }
 
     /// The generation marker of the live data that the action would overwrite; `None` if the action cannot query one.
-    pub fn generation(
+    pub(crate) fn generation(
         &self,
         action: &PlanAction,
         surroundings: &dyn CommandEnvironment,

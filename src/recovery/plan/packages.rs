@@ -13,7 +13,7 @@ const MANAGERS: [(&str, &str); 4] = [
 ];
 
 /// The pseudo program name for QEMU's UEFI firmware.
-pub const UEFI_FIRMWARE: &str = "OVMF";
+pub(crate) const UEFI_FIRMWARE: &str = "OVMF";
 
 /// The package with `program`, for each of `MANAGERS`.
 fn packages(program: &str) -> Option<[&'static str; 4]> {

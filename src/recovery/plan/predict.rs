@@ -46,7 +46,7 @@ pub struct Workload {
 }
 
 /// A step's timing category. Steps in one category are assumed to work at the same rate.
-pub fn timing_category(step: &PlanStep) -> String {
+pub(crate) fn timing_category(step: &PlanStep) -> String {
     if let Some(dump) = step.dump() {
         // Load time depends on the dump's size, unlike starting the server or comparing.
         return format!("database-{}", dump.task.keyword());
@@ -73,7 +73,7 @@ pub fn timing_category(step: &PlanStep) -> String {
 }
 
 /// The seconds that `load` takes on the reference machine.
-pub fn reference_seconds(method: &str, load: Workload) -> f64 {
+pub(crate) fn reference_seconds(method: &str, load: Workload) -> f64 {
     let start = match method {
         "files" | "verify-checksum" => 0.02,
         "partition" => 3.0,
@@ -93,7 +93,7 @@ pub fn reference_seconds(method: &str, load: Workload) -> f64 {
 
 /// Estimates a step's duration from the timings in `seen`, oldest first. `measured` is this machine's
 /// slowdown against the reference machine in a short measurement; it is used only if there are no past runs.
-pub fn estimate(
+pub(crate) fn estimate(
     seen: &[StepTiming],
     method: &str,
     place: &str,
@@ -124,7 +124,7 @@ pub fn estimate(
 
 /// Simulates running `steps`, `parallel` at a time, and returns their start and end times in seconds. `steps`
 /// must be in dependency order.
-pub fn simulate(steps: &[PlanStep], seconds: &[f64], parallel: usize) -> Vec<(f64, f64)> {
+pub(crate) fn simulate(steps: &[PlanStep], seconds: &[f64], parallel: usize) -> Vec<(f64, f64)> {
     let numbers: BTreeMap<&str, usize> =
         steps.iter().enumerate().map(|(number, step)| (step.id.as_str(), number)).collect();
     let mut times: Vec<Option<(f64, f64)>> = vec![None; steps.len()];
@@ -156,7 +156,7 @@ pub fn simulate(steps: &[PlanStep], seconds: &[f64], parallel: usize) -> Vec<(f6
 }
 
 /// The time until every step selected by `counts` is done, allowing for parallelism.
-pub fn total(
+pub(crate) fn total(
     steps: &[PlanStep],
     estimates: &BTreeMap<String, Estimate>,
     parallel: usize,

@@ -24,13 +24,17 @@ pub struct Safeguards {
 
 impl Safeguards {
     /// The trust level of `snapshot`, without any overrides from a plan.
-    pub fn trust<'a>(&self, indexed: &'a IndexedRepository, snapshot: &'a Snapshot) -> AuthorTrust<'a> {
+    pub(crate) fn trust<'a>(
+        &self,
+        indexed: &'a IndexedRepository,
+        snapshot: &'a Snapshot,
+    ) -> AuthorTrust<'a> {
         self.trust_for_files(indexed, snapshot, &FilesStep::default())
     }
 
     /// Refuses an operation that gives the author of `snapshot` control over this machine, unless the author is
     /// trusted. The last argument describes that control for the error message.
-    pub fn authorize_author(
+    pub(crate) fn authorize_author(
         &self,
         indexed: &IndexedRepository,
         snapshot: &Snapshot,
@@ -45,7 +49,7 @@ impl Safeguards {
     }
 
     /// The trust level of `snapshot` for restoring `files`. The plan's settings take precedence.
-    pub fn trust_for_files<'a>(
+    pub(crate) fn trust_for_files<'a>(
         &self,
         indexed: &'a IndexedRepository,
         snapshot: &'a Snapshot,
@@ -61,7 +65,7 @@ impl Safeguards {
 }
 
 /// What the actions of `stage` let the snapshot's author do, if they need trust. Dumps are checked by their loader.
-pub fn privilege_of(stage: RestoreStage) -> Option<&'static str> {
+pub(crate) fn privilege_of(stage: RestoreStage) -> Option<&'static str> {
     match stage {
         RestoreStage::Users => Some("its author chose the accounts that the plan creates"),
         RestoreStage::Packages => Some("its author chose the packages that the plan installs"),

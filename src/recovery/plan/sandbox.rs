@@ -26,7 +26,7 @@ use crate::plan::artefact::{PlanTarget, SandboxImage};
 use crate::plan::error::PlanError;
 
 /// The component whose steps create a sandbox.
-pub const COMPONENT: &str = "sandbox";
+pub(crate) const COMPONENT: &str = "sandbox";
 
 /// A script that sets up the namespaces, prints `ready`, and waits until its stdin closes. Its arguments are
 /// temporary directories that stay readable.
@@ -41,7 +41,7 @@ const DROPPED_CAPABILITIES: &str =
 
 /// The namespaces in which commands run. They are destroyed on drop.
 #[derive(Debug)]
-pub struct SandboxNamespaces {
+pub(crate) struct SandboxNamespaces {
     holder: Child,
     /// The holder's stdin, which closes when this process exits, for whatever reason.
     _stdin: ChildStdin,
@@ -62,7 +62,7 @@ fn hidden_install_dirs(dir: &str) -> Vec<PathBuf> {
 impl SandboxNamespaces {
     /// Creates namespaces in which only `root` can be written and nothing outside can be reached. The
     /// directories of `programs` can be read, also if they were installed in a temporary directory.
-    pub fn start<'p>(root: &str, programs: impl Iterator<Item = &'p str>) -> Result<Self, PlanError> {
+    pub(crate) fn start<'p>(root: &str, programs: impl Iterator<Item = &'p str>) -> Result<Self, PlanError> {
         let failed = |what: String| PlanError::Sandbox {
             what: format!("cannot isolate commands: {what}; this needs root and util-linux"),
         };
@@ -99,7 +99,7 @@ impl SandboxNamespaces {
     }
 
     /// The prefix that runs a command in the sandbox. With `chroot`, it also mounts `/dev`, `/proc` etc.
-    pub fn command_prefix(&self, chroot: Option<&str>) -> Vec<String> {
+    pub(crate) fn command_prefix(&self, chroot: Option<&str>) -> Vec<String> {
         let inside = self.init_pid.to_string();
         let mut words = vec!["nsenter", "--target", &inside];
         words.extend(["--mount", "--net", "--pid", "--uts", "--ipc", "--wd=/", "--"]);
@@ -117,12 +117,12 @@ impl SandboxNamespaces {
     }
 
     /// The PID of a process in the sandbox's network namespace.
-    pub fn network_pid(&self) -> u32 {
+    pub(crate) fn network_pid(&self) -> u32 {
         self.init_pid
     }
 
     /// Kills every process in the sandbox; returns whether that succeeded.
-    pub fn terminate(mut self) -> bool {
+    pub(crate) fn terminate(mut self) -> bool {
         let inside = self.init_pid;
         // Killing the holder kills the namespace's PID 1, and the kernel then kills the rest.
         let _ = self.holder.kill();
@@ -136,7 +136,7 @@ impl SandboxNamespaces {
 }
 
 /// The actions that create an image's file system and mount it at the root.
-pub fn image_actions(image: &SandboxImage, root: &str) -> Vec<PlanAction> {
+pub(crate) fn image_actions(image: &SandboxImage, root: &str) -> Vec<PlanAction> {
     let size = image.size_bytes.to_string();
     let make = PlanAction::new(
         "mkfs:sandbox",
@@ -176,7 +176,7 @@ pub struct SandboxRemoval {
 
 /// Removes the sandbox at `target`, and verifies that it is gone. `was_there` means that its empty root
 /// existed before, and is kept; `ended` means that all programs in it have ended.
-pub fn remove(target: &PlanTarget, was_there: bool, ended: Option<bool>) -> SandboxRemoval {
+pub(crate) fn remove(target: &PlanTarget, was_there: bool, ended: Option<bool>) -> SandboxRemoval {
     let mut removal = SandboxRemoval::default();
     let mut record =
         |what: String, gone: bool| if gone { removal.verified.push(what) } else { removal.left.push(what) };

@@ -38,7 +38,7 @@ const QUEUE_LEN: usize = 128;
 const NAMED_MAX: usize = 1000;
 
 /// A set of restored files to compare.
-pub struct RestoredTree<'a> {
+pub(crate) struct RestoredTree<'a> {
     pub snapshot: &'a Snapshot,
     /// The snapshot directory that was restored to `root`; `None` if files kept their full paths.
     pub from: Option<&'a Path>,
@@ -60,7 +60,7 @@ pub struct RestoredTree<'a> {
 
 /// Entries that differ from what was expected.
 #[derive(Clone, Debug, Default)]
-pub struct MismatchList {
+pub(crate) struct MismatchList {
     /// The first `NAMED_MAX` differences, as (path in the snapshot, reason).
     pub named: Vec<(PathBuf, String)>,
     pub count: u64,
@@ -83,7 +83,7 @@ impl MismatchList {
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct CompareSummary {
+pub(crate) struct CompareSummary {
     /// Regular files whose contents were read.
     pub files: u64,
     pub bytes: u64,
@@ -108,7 +108,10 @@ struct FileToCompare {
 }
 
 /// Compares `part` with its snapshot, using `reading.threads` threads.
-pub fn compare(reading: &BrowseContext<'_>, part: &RestoredTree<'_>) -> Result<CompareSummary, BrowseError> {
+pub(crate) fn compare(
+    reading: &BrowseContext<'_>,
+    part: &RestoredTree<'_>,
+) -> Result<CompareSummary, BrowseError> {
     let (sender, receiver) = bounded::<FileToCompare>(QUEUE_LEN);
     thread::scope(|scope| {
         let start = |_| {

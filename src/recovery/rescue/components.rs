@@ -54,12 +54,12 @@ fn dumps(snapshot: &Snapshot) -> impl Iterator<Item = (usize, &Attachment)> {
 }
 
 /// Whether `snapshot` has files or dumps to restore.
-pub fn has_data(snapshot: &Snapshot) -> bool {
+pub(crate) fn has_data(snapshot: &Snapshot) -> bool {
     !paths(snapshot).is_empty() || dumps(snapshot).next().is_some()
 }
 
 /// The components that restore all of one snapshot, each with its name.
-pub struct SnapshotComponents<'a> {
+pub(crate) struct SnapshotComponents<'a> {
     pub files: Option<(String, ComponentSpec)>,
     /// One for each dump; they wait for the files.
     pub dumps: Vec<(String, ComponentSpec, &'a Attachment)>,
@@ -67,7 +67,7 @@ pub struct SnapshotComponents<'a> {
 
 impl<'a> SnapshotComponents<'a> {
     /// The names of the components end with `suffix`.
-    pub fn of(snapshot: &'a Snapshot, suffix: &str) -> Self {
+    pub(crate) fn of(snapshot: &'a Snapshot, suffix: &str) -> Self {
         let new = |kind: &str, needs: Option<&String>| ComponentSpec {
             snapshot: Some(snapshot.id.to_string()),
             ..ComponentSpec::new(kind, needs)
@@ -111,7 +111,7 @@ pub fn fingerprint(snapshot: &Snapshot) -> String {
 
 /// Records the caveats of `attachment`, and the data that the backup left out. That finding belongs to the
 /// backup rather than to the database, because loading the dump again would not help.
-pub fn report_incomplete(attachment: &Attachment, rehearsal: &mut JobRecovery) {
+pub(crate) fn report_incomplete(attachment: &Attachment, rehearsal: &mut JobRecovery) {
     rehearsal.not_compared.extend(caveats::of(attachment).cloned());
     for gap in attachment.fault.iter().chain(&attachment.omissions) {
         rehearsal.report(

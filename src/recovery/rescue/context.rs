@@ -31,7 +31,7 @@ pub struct RescueContext<'a> {
 }
 
 impl RescueContext<'_> {
-    pub fn plan(&self, file: &PlanFile, source: &str) -> Result<BuiltPlan, PlanError> {
+    pub(crate) fn plan(&self, file: &PlanFile, source: &str) -> Result<BuiltPlan, PlanError> {
         build(&build::BuildContext {
             file,
             source,
@@ -48,7 +48,7 @@ impl RescueContext<'_> {
 
     /// Builds `file` without the dumps that cannot be loaded here, each of which becomes a finding of its job
     /// in `jobs`. Returns `None` if nothing is left to restore.
-    pub fn plan_best_effort(
+    pub(crate) fn plan_best_effort(
         &self,
         mut file: PlanFile,
         jobs: &mut [JobRecovery],

@@ -43,7 +43,7 @@ use crate::rescue::record::{JobRecovery, RecoveryVerdict};
 /// The name of the check that the machine can start, and of the component that prepares it for that.
 pub const BOOT: &str = "boot";
 /// The name of the check that the new machine has what the old one used.
-pub const HARDWARE: &str = "hardware";
+pub(crate) const HARDWARE: &str = "hardware";
 
 /// A host that has a full system backup.
 pub struct OriginalHost<'a> {

@@ -34,19 +34,19 @@ use crate::rescue::record::{
 use crate::rescue::state::DumpKey;
 
 /// Metadata that is never compared.
-pub const NEVER_COMPARED: &str = "access times, inode flags and hard links";
+pub(crate) const NEVER_COMPARED: &str = "access times, inode flags and hard links";
 
 /// Parts of a server database that are never compared with its dump.
 const NOT_COMPARED: &str = "views, functions, triggers and privileges";
 /// Appended when a database's rows were counted but not compared.
 const ONLY_COUNTED: &str = "(only its tables and row counts were compared)";
 
-pub fn data_age_seconds(rehearsal: &JobRecovery, now: Timestamp) -> u64 {
+pub(crate) fn data_age_seconds(rehearsal: &JobRecovery, now: Timestamp) -> u64 {
     let oldest = rehearsal.snapshots.iter().map(|tested| tested.time.seconds).min();
     oldest.map_or(0, |time| now.seconds.saturating_sub(time).max(0) as u64)
 }
 
-pub fn apply_plan(
+pub(crate) fn apply_plan(
     context: &RescueContext<'_>,
     plan: &BuiltPlan,
     options: &ApplyOptions,
@@ -67,7 +67,7 @@ pub fn apply_plan(
 }
 
 /// Compares the files that `step` restored.
-pub fn compare_restored_files(
+pub(crate) fn compare_restored_files(
     context: &RescueContext<'_>,
     plan: &BuiltPlan,
     (step, files): (&PlanStep, &FilesStep),
@@ -126,7 +126,11 @@ pub fn compare_restored_files(
 }
 
 /// Adds the result of a comparison.
-pub fn record_comparison(part: &RestoredTree<'_>, compared: CompareSummary, rehearsal: &mut JobRecovery) {
+pub(crate) fn record_comparison(
+    part: &RestoredTree<'_>,
+    compared: CompareSummary,
+    rehearsal: &mut JobRecovery,
+) {
     if !part.is_root {
         rehearsal.not_compared.push("owners and extended attributes, which only root restores".into());
     }
@@ -178,14 +182,14 @@ pub fn record_comparison(part: &RestoredTree<'_>, compared: CompareSummary, rehe
     }
 }
 
-pub fn record_times(record: &RunRecord, rehearsal: &mut JobRecovery) {
+pub(crate) fn record_times(record: &RunRecord, rehearsal: &mut JobRecovery) {
     rehearsal.machine_seconds = record.machine_seconds;
     rehearsal.waited_seconds = record.waited_seconds + record.warm_up_seconds;
     rehearsal.rto_seconds = rehearsal.machine_seconds + rehearsal.waited_seconds;
 }
 
 /// Evaluates all steps except the file restores, and records the times.
-pub fn evaluate_run(plan: &BuiltPlan, record: &RunRecord, rehearsal: &mut JobRecovery) {
+pub(crate) fn evaluate_run(plan: &BuiltPlan, record: &RunRecord, rehearsal: &mut JobRecovery) {
     record_times(record, rehearsal);
     for (step, step_record) in plan.content.steps.iter().zip(&record.steps) {
         match &step.work {
@@ -207,7 +211,7 @@ pub fn evaluate_run(plan: &BuiltPlan, record: &RunRecord, rehearsal: &mut JobRec
     evaluate_dumps(plan, record, rehearsal);
 }
 
-pub fn evaluate_dumps(plan: &BuiltPlan, record: &RunRecord, rehearsal: &mut JobRecovery) {
+pub(crate) fn evaluate_dumps(plan: &BuiltPlan, record: &RunRecord, rehearsal: &mut JobRecovery) {
     for ((snapshot, dump), steps) in by_dump(plan, record) {
         if rehearsal.uses(snapshot) {
             if steps.iter().all(|one| one.record.is_done()) {
@@ -220,14 +224,17 @@ pub fn evaluate_dumps(plan: &BuiltPlan, record: &RunRecord, rehearsal: &mut JobR
 }
 
 /// A step that works on a dump, with its result.
-pub struct DumpStepResult<'a> {
+pub(crate) struct DumpStepResult<'a> {
     pub step: &'a PlanStep,
     pub task: &'a LoadTask,
     pub record: &'a StepRecord,
 }
 
 /// The steps of `plan` that work on each dump.
-pub fn by_dump<'a>(plan: &'a BuiltPlan, record: &'a RunRecord) -> BTreeMap<DumpKey, Vec<DumpStepResult<'a>>> {
+pub(crate) fn by_dump<'a>(
+    plan: &'a BuiltPlan,
+    record: &'a RunRecord,
+) -> BTreeMap<DumpKey, Vec<DumpStepResult<'a>>> {
     let mut dumps: BTreeMap<DumpKey, Vec<DumpStepResult<'a>>> = BTreeMap::new();
     for (step, record) in plan.content.steps.iter().zip(&record.steps) {
         let Some(DumpTask { name, task }) = step.dump() else { continue };
@@ -318,7 +325,7 @@ fn count_loaded(dump: &str, steps: &[DumpStepResult<'_>], is_rebuild: bool, rehe
 }
 
 /// Describes which parts of a database were not compared, prefixed with `check`.
-pub fn describe_uncompared(check: &str, has_rows: bool) -> String {
+pub(crate) fn describe_uncompared(check: &str, has_rows: bool) -> String {
     if has_rows {
         format!("{check}: {NOT_COMPARED}")
     } else {

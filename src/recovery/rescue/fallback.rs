@@ -30,7 +30,7 @@ const NAMED_MAX: usize = 100;
 
 /// Finds the newest undamaged versions of everything that is `lost`. Returns the snapshots that have them,
 /// each reduced to what is restored from it.
-pub fn fallback_snapshots(
+pub(crate) fn fallback_snapshots(
     context: &RescueContext<'_>,
     jobs: &[JobToRestore<'_>],
     lost: &[DamagedPath],

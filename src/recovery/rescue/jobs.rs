@@ -191,7 +191,7 @@ impl<'a> JobToRestore<'a> {
     }
 
     /// The result of the job before anything is restored.
-    pub fn initial_result(&self) -> JobRecovery {
+    pub(crate) fn initial_result(&self) -> JobRecovery {
         let mut rehearsal = empty_result(self.newest);
         for part in self.parts.iter().rev().skip(1) {
             let (id, host, time) = (part.id, part.host.clone(), part.time);

@@ -10,19 +10,19 @@
 //! snapshots are used, and which databases did not exist before. A rescue that is repeated loads the databases that an
 //! earlier one did not, and only compares the others.
 
-pub mod compare;
+pub(crate) mod compare;
 pub mod components;
 pub mod context;
 pub mod disks;
 pub mod error;
-pub mod evaluate;
+pub(crate) mod evaluate;
 mod fallback;
 pub mod host;
 pub mod jobs;
 pub mod modified;
 mod package_defaults;
 pub mod plan_file;
-pub mod project;
+pub(crate) mod project;
 pub mod record;
 mod resume;
 pub mod run;

@@ -29,10 +29,11 @@ use crate::rescue::state::{DumpKey, dump_key_of};
 const MARKERS_FILE: &str = "restored.json";
 const MARKERS_MAX_BYTES: u64 = 16 << 20;
 /// The finding about a database file that no rescue is known to have restored.
-pub const EXISTING_DATABASE: &str = "a database is there already, and may have newer data; it stays as it is";
+pub(crate) const EXISTING_DATABASE: &str =
+    "a database is there already, and may have newer data; it stays as it is";
 
 /// A database that is left untouched.
-pub struct PreservedDatabase {
+pub(crate) struct PreservedDatabase {
     /// `HOST/JOB`.
     pub job: String,
     /// The dump that would have replaced the file; `None` if the snapshot has only the file.
@@ -134,7 +135,7 @@ fn last_changed(file: &Path) -> Option<Timestamp> {
 }
 
 /// The database files that `plan` would overwrite even though they may have been used.
-pub fn find(
+pub(crate) fn find(
     plan: &BuiltPlan,
     jobs: &[JobRecovery],
     state_dir: &Path,
@@ -184,12 +185,12 @@ pub fn target_path(root: impl AsRef<Path>, below: &Path) -> PathBuf {
 }
 
 /// The path in a snapshot of `file`, which is under `root`.
-pub fn snapshot_path(root: &Path, file: &Path) -> Option<PathBuf> {
+pub(crate) fn snapshot_path(root: &Path, file: &Path) -> Option<PathBuf> {
     file.strip_prefix(root).ok().map(|below| Path::new("/").join(below))
 }
 
 /// The dumps that `plan` would write to one of the `used` files.
-pub fn dumps(plan: &BuiltPlan, used: &BTreeMap<PathBuf, PreservedDatabase>) -> BTreeSet<DumpKey> {
+pub(crate) fn dumps(plan: &BuiltPlan, used: &BTreeMap<PathBuf, PreservedDatabase>) -> BTreeSet<DumpKey> {
     let writes = |step: &&PlanStep| match &step.work {
         StepWork::Action(action) => {
             action.writes.as_ref().is_some_and(|file| used.contains_key(Path::new(file)))
@@ -201,7 +202,7 @@ pub fn dumps(plan: &BuiltPlan, used: &BTreeMap<PathBuf, PreservedDatabase>) -> B
 }
 
 /// The paths in a snapshot, restored to `root`, of the database `file` and everything that belongs to it.
-pub fn paths(file: &Path, root: &Path) -> Vec<PathBuf> {
+pub(crate) fn paths(file: &Path, root: &Path) -> Vec<PathBuf> {
     let Some(below) = snapshot_path(root, file) else { return Vec::new() };
     let ends = ["", "-wal", "-shm", "-journal"].map(|end| with_suffix(&below, end));
     let logs = ["appendonlydir", "appendonly.aof"].map(|name| below.with_file_name(name));

@@ -18,7 +18,7 @@ use crate::rescue::servers::list_entries;
 const UNLINK: &str = r#"for link; do [ ! -L "$link" ] || rm -- "$link" || exit; done"#;
 
 /// The step for the running system that follows the files of `part`, if there is anything to adapt.
-pub fn adapt_defaults_step(
+pub(crate) fn adapt_defaults_step(
     reading: &BrowseContext<'_>,
     part: &Snapshot,
 ) -> Result<Option<ComponentSpec>, BrowseError> {

@@ -26,7 +26,7 @@ use crate::rescue::state::{DumpKey, RescueState, RestoredDatabases};
 const MOUNTED: [&str; 5] = ["/dev", "/proc", "/run", "/sys", "/tmp"];
 
 /// Input for the plan file.
-pub struct RescuePlanInput<'a> {
+pub(crate) struct RescuePlanInput<'a> {
     pub rescue: &'a RescueState,
     pub host: &'a str,
     pub root: &'a Path,
@@ -60,7 +60,7 @@ fn system_snapshot<'a>(context: &RescuePlanInput<'a>) -> Option<&'a Snapshot> {
 
 /// The plan: accounts and packages, then the files of one snapshot after the other, then services, database
 /// servers and dumps.
-pub fn compose(context: &RescuePlanInput<'_>) -> Result<PlanFile, RescueError> {
+pub(crate) fn compose(context: &RescuePlanInput<'_>) -> Result<PlanFile, RescueError> {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
     let host: String = context.host.chars().map(|c| if is_plain(c) { c } else { '_' }).collect();
     let root = Some(target_root(context.root)?);
@@ -129,7 +129,7 @@ pub fn compose(context: &RescuePlanInput<'_>) -> Result<PlanFile, RescueError> {
 }
 
 /// Removes the components of which every path is excluded, because restoring nothing is an error.
-pub fn drop_empty_components(file: &mut PlanFile) {
+pub(crate) fn drop_empty_components(file: &mut PlanFile) {
     let is_idle = |one: &ComponentSpec| {
         let rule = EntryPatterns::new(&one.exclude).unwrap_or_default();
         !one.paths.is_empty()
@@ -216,7 +216,7 @@ fn configure_load(
 }
 
 /// Patterns of files that are left alone on a running system, except those that the job names itself.
-pub fn system_excludes(sources: &[PathBuf]) -> Vec<String> {
+pub(crate) fn system_excludes(sources: &[PathBuf]) -> Vec<String> {
     let is_named = |pattern: &str| {
         // The patterns are built in, so they are valid.
         let rule = EntryPatterns::new(&[pattern.to_owned()]).unwrap_or_default();
@@ -230,7 +230,7 @@ pub fn system_excludes(sources: &[PathBuf]) -> Vec<String> {
 }
 
 /// Patterns that match the `directories` below `root`, expressed as snapshot paths.
-pub fn patterns_below<'a>(root: &Path, directories: impl Iterator<Item = &'a Path>) -> Vec<String> {
+pub(crate) fn patterns_below<'a>(root: &Path, directories: impl Iterator<Item = &'a Path>) -> Vec<String> {
     let inside = directories.filter_map(|path| path.strip_prefix(root).ok());
     inside.filter(|path| *path != Path::new("")).map(literal_pattern).collect()
 }

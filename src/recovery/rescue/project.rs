@@ -6,9 +6,9 @@
 
 mod components;
 mod files;
-pub mod mode;
+mod mode;
 mod sharing;
-pub mod steps;
+pub(crate) mod steps;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -38,10 +38,10 @@ use crate::rescue::project::steps::to_argv;
 use crate::rescue::record::{FindingCause, JobRecovery, RecoveryFinding, RecoveryVerdict};
 
 /// The id of the action that stops a project for `--replace`.
-pub const STOP: &str = "stop";
+pub(crate) const STOP: &str = "stop";
 
 /// The project of `snapshot`, if it has one and may be run here. Otherwise the reason is added to `job` as a finding.
-pub fn read(
+pub(crate) fn read(
     context: &RescueContext<'_>,
     snapshot: &Snapshot,
     job: &mut JobRecovery,
@@ -68,7 +68,7 @@ pub fn read(
 }
 
 /// The file `name` of the project's attachment.
-pub fn read_attachment_file(
+pub(crate) fn read_attachment_file(
     context: &RescueContext<'_>,
     snapshot: &Snapshot,
     name: &str,
@@ -81,7 +81,7 @@ pub fn read_attachment_file(
 }
 
 /// What `snapshot` has at `path`, if that lies in its sources.
-pub fn kind_in(context: &RescueContext<'_>, snapshot: &Snapshot, path: &Path) -> Option<EntryKind> {
+pub(crate) fn kind_in(context: &RescueContext<'_>, snapshot: &Snapshot, path: &Path) -> Option<EntryKind> {
     Some(entry_in(context, snapshot, path)?.map_or(EntryKind::Dir, |entry| entry.kind))
 }
 
@@ -95,7 +95,7 @@ fn entry_in(context: &RescueContext<'_>, snapshot: &Snapshot, path: &Path) -> Op
 
 /// Reports the containers that are not started: those that compose cannot create, and those that did not run at the
 /// backup. Their files are restored.
-pub fn report_unstarted(record: &ProjectRecord, job: &mut JobRecovery) {
+pub(crate) fn report_unstarted(record: &ProjectRecord, job: &mut JobRecovery) {
     for one in record
         .containers
         .iter()
@@ -121,7 +121,7 @@ pub fn report_unstarted(record: &ProjectRecord, job: &mut JobRecovery) {
 
 /// What a rescue was asked to do with projects.
 #[derive(Clone, Copy)]
-pub struct ProjectOptions {
+pub(crate) struct ProjectOptions {
     /// Whether data that a project has on this machine may be lost.
     pub replaces: bool,
     /// Whether the rescue installs the packages of the lost machine first.
@@ -131,7 +131,7 @@ pub struct ProjectOptions {
 }
 
 /// A compose project to restore, with its current state on this machine.
-pub struct ProjectRescue {
+pub(crate) struct ProjectRescue {
     record: ProjectRecord,
     /// `None` if only the files can be restored.
     runtime: Option<ContainerRuntime>,
@@ -154,7 +154,7 @@ pub struct ProjectRescue {
 
 impl ProjectRescue {
     /// Inspects the project's state on this machine. What cannot be done here becomes a finding of `job`.
-    pub fn inspect(
+    pub(crate) fn inspect(
         context: &RescueContext<'_>,
         mut record: ProjectRecord,
         part: &Snapshot,
@@ -356,7 +356,7 @@ impl ProjectRescue {
 
     /// Where the project's own data lie in snapshots. No other job may restore them, because its copy is from a
     /// different point in time. A project that is left alone keeps its compose files and the mounts beside them too.
-    pub fn own_data(&self) -> Vec<PathBuf> {
+    pub(crate) fn own_data(&self) -> Vec<PathBuf> {
         let (record, mut own) = (&self.record, self.layout.own.clone());
         if matches!(self.start, ProjectMode::Keep | ProjectMode::Refuse) {
             let is_beside =
@@ -367,12 +367,12 @@ impl ProjectRescue {
     }
 
     /// Whether `path` only happens to lie in one of its folders.
-    pub fn merely_contains(&self, path: &Path) -> bool {
+    pub(crate) fn merely_contains(&self, path: &Path) -> bool {
         self.record.saves_incidentally(path)
     }
 
     /// Whether the rescue may write the file `path` of this machine, even if it is a database.
-    pub fn overwrites(&self, path: &Path) -> bool {
+    pub(crate) fn overwrites(&self, path: &Path) -> bool {
         match self.start {
             ProjectMode::Restore => self.layout.has_file(&self.record, &self.layout.own, path),
             ProjectMode::Replace => self.layout.has_file(&self.record, &self.record.writable_paths(), path),
@@ -381,7 +381,7 @@ impl ProjectRescue {
     }
 
     /// Whether the project's programs are stopped before its files are written.
-    pub fn is_stopped(&self) -> bool {
+    pub(crate) fn is_stopped(&self) -> bool {
         self.start == ProjectMode::Replace
     }
 }

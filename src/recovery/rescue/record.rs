@@ -231,7 +231,7 @@ pub enum FindingCause {
 }
 
 /// The name of the check that loads and compares `dump`.
-pub fn dump_check_name(dump: &str) -> String {
+pub(crate) fn dump_check_name(dump: &str) -> String {
     format!("database {dump}")
 }
 
@@ -246,12 +246,12 @@ impl RecoveryFinding {
         Self { verdict, check: check.to_owned(), what: what.into(), why: why.into(), ..Self::default() }
     }
 
-    pub fn of_path(verdict: RecoveryVerdict, path: &Path, why: impl Into<String>) -> Self {
+    pub(crate) fn of_path(verdict: RecoveryVerdict, path: &Path, why: impl Into<String>) -> Self {
         let subject = FindingSubject::Path(path.to_owned());
         Self { subject, ..Self::new(verdict, FILES, show(bytes_of(path)), why) }
     }
 
-    pub fn of_dump(verdict: RecoveryVerdict, dump: &str, why: impl Into<String>) -> Self {
+    pub(crate) fn of_dump(verdict: RecoveryVerdict, dump: &str, why: impl Into<String>) -> Self {
         Self {
             subject: FindingSubject::Dump(dump.to_owned()),
             ..Self::new(verdict, &dump_check_name(dump), dump, why)
@@ -307,7 +307,7 @@ impl JobRecovery {
     }
 
     /// The result of each check. Records of earlier releases have only the names and the findings.
-    pub fn results(&self) -> Vec<CheckRecord> {
+    pub(crate) fn results(&self) -> Vec<CheckRecord> {
         let of = |name: &String| {
             let own = || self.findings.iter().filter(|finding| finding.check == *name);
             let result = match own().max_by_key(|finding| (!finding.is_not_checked, finding.verdict)) {
@@ -327,7 +327,7 @@ impl JobRecovery {
     }
 
     /// Records that `dump` is not loaded at all.
-    pub fn skip_dump(&mut self, dump: &str, why: &str, problem: FindingCause) {
+    pub(crate) fn skip_dump(&mut self, dump: &str, why: &str, problem: FindingCause) {
         self.not_compared.push(dump_check_name(dump));
         self.add_finding(
             RecoveryFinding::of_dump(RecoveryVerdict::Partial, dump, why)
@@ -337,7 +337,7 @@ impl JobRecovery {
     }
 
     /// Records that files which match `patterns` were neither restored nor compared.
-    pub fn exclude(&mut self, patterns: &[&str]) {
+    pub(crate) fn exclude(&mut self, patterns: &[&str]) {
         let whole = format!("what matches {}", patterns.join(" "));
         if patterns.len() > PATTERNS_NAMED_MAX {
             let short = format!("what matches {} patterns, which the report lists", patterns.len());
@@ -347,19 +347,19 @@ impl JobRecovery {
     }
 
     /// Records that a database file at the target was skipped because it is in use.
-    pub fn mark_file_in_use(&mut self, file: PathBuf) {
+    pub(crate) fn mark_file_in_use(&mut self, file: PathBuf) {
         self.mark_in_use(ExactPath(file.clone()).to_string());
         self.files_in_use.push(file);
     }
 
     /// Records that the database `what` was skipped because it has been used since an earlier rescue.
-    pub fn mark_in_use(&mut self, what: String) {
+    pub(crate) fn mark_in_use(&mut self, what: String) {
         self.not_compared
             .push(format!("{what}, which has been in use since an earlier rescue, and is left unchanged"));
         self.in_use.push(what);
     }
 
-    pub fn register_check(&mut self, name: &str) {
+    pub(crate) fn register_check(&mut self, name: &str) {
         if !self.checks.iter().any(|known| known == name) {
             self.checks.push(name.to_owned());
         }
@@ -370,7 +370,7 @@ impl JobRecovery {
     }
 
     /// The checks, each with its worst finding.
-    pub fn check_verdicts(&self) -> impl Iterator<Item = (&str, RecoveryVerdict)> {
+    pub(crate) fn check_verdicts(&self) -> impl Iterator<Item = (&str, RecoveryVerdict)> {
         self.checks.iter().map(|check| {
             let own = self.findings.iter().filter(|finding| finding.check == *check);
             (check.as_str(), own.map(|finding| finding.verdict).max().unwrap_or_default())
@@ -378,7 +378,7 @@ impl JobRecovery {
     }
 
     /// Compares the measured times with the objectives, and adds a finding if nothing was compared.
-    pub fn evaluate_objectives(&mut self) {
+    pub(crate) fn evaluate_objectives(&mut self) {
         if let Some(wanted) = self.rpo_wanted_seconds {
             self.register_check("recovery point");
             if self.rpo_seconds > wanted {

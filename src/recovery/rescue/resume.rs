@@ -29,7 +29,7 @@ use crate::rescue::state::{LoadedDumps, RestoredDatabases, loaded, partly_loaded
 
 /// The databases of unfinished dumps in `snapshots` that need no loading: an earlier rescue has restored
 /// them, and they are not known to be gone.
-pub fn restored_databases(context: &RescueContext<'_>, snapshots: &[&Snapshot]) -> RestoredDatabases {
+pub(crate) fn restored_databases(context: &RescueContext<'_>, snapshots: &[&Snapshot]) -> RestoredDatabases {
     let mut restored = partly_loaded(context.scratch);
     restored.retain(|(id, name), databases| {
         let mut parts = snapshots.iter().filter(|snapshot| snapshot.id == *id);
@@ -49,7 +49,7 @@ pub fn restored_databases(context: &RescueContext<'_>, snapshots: &[&Snapshot]) 
 
 /// Completes the results of `jobs` with the databases that the run of `plan` found or left in servers. Returns the
 /// dumps loaded so far.
-pub fn reconcile_loads(
+pub(crate) fn reconcile_loads(
     context: &RescueContext<'_>,
     (plan, record): (&BuiltPlan, &RunRecord),
     restored: &RestoredDatabases,

@@ -22,7 +22,10 @@ const DATA_DIR_ROOTS: [(&str, usize); 3] =
 const MARKER_FILES: [&str; 2] = ["PG_VERSION", "ibdata1"];
 
 /// The data directories in `snapshot`.
-pub fn directories(reading: &BrowseContext<'_>, snapshot: &Snapshot) -> Result<Vec<PathBuf>, BrowseError> {
+pub(crate) fn directories(
+    reading: &BrowseContext<'_>,
+    snapshot: &Snapshot,
+) -> Result<Vec<PathBuf>, BrowseError> {
     let mut found = Vec::new();
     for (place, levels) in DATA_DIR_ROOTS {
         let mut level = vec![PathBuf::from(place)];
@@ -43,7 +46,7 @@ pub fn directories(reading: &BrowseContext<'_>, snapshot: &Snapshot) -> Result<V
 }
 
 /// Whether `snapshot` has the data of a server in `dir`, from a time at which it did not run.
-pub fn was_stopped(
+pub(crate) fn was_stopped(
     reading: &BrowseContext<'_>,
     snapshot: &Snapshot,
     dir: &Path,
@@ -55,7 +58,7 @@ pub fn was_stopped(
 }
 
 /// The path and kind of each entry in `dir`, or of `dir` itself if it is a file; empty if it does not exist.
-pub fn list_entries(
+pub(crate) fn list_entries(
     reading: &BrowseContext<'_>,
     snapshot: &Snapshot,
     dir: &Path,

@@ -117,7 +117,7 @@ pub fn loaded(state_dir: &Path) -> BTreeSet<DumpKey> {
 }
 
 /// The dumps of which rescues on this machine have loaded only a part. Losing the file is safe, too.
-pub fn partly_loaded(state_dir: &Path) -> RestoredDatabases {
+pub(crate) fn partly_loaded(state_dir: &Path) -> RestoredDatabases {
     let pairs =
         read_json::<Vec<(DumpKey, BTreeSet<String>)>>(&state_dir.join(PARTLY_LOADED), RESCUE_MAX_BYTES);
     pairs.into_iter().flatten().collect()

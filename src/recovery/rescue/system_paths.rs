@@ -18,7 +18,10 @@ use crate::rescue::servers::list_entries;
 const NO_DATA: [&str; 5] = ["/.lifeboat", "/dev", "/proc", "/run", "/sys"];
 
 /// The files and directories in the sources of `part` that are left out on an installed system.
-pub fn unrestored_paths(reading: &BrowseContext<'_>, part: &Snapshot) -> Result<Vec<PathBuf>, BrowseError> {
+pub(crate) fn unrestored_paths(
+    reading: &BrowseContext<'_>,
+    part: &Snapshot,
+) -> Result<Vec<PathBuf>, BrowseError> {
     let sources = part.source_paths();
     let patterns = system_excludes(&sources);
     // The patterns are built in, so they are valid.

@@ -15,7 +15,7 @@ use engine::sys::exact_path::bytes_of;
 use crate::rescue::modified::{paths, target_path};
 
 /// The snapshots that a rescue restores below `root`.
-pub struct UnchangedCheck<'a> {
+pub(crate) struct UnchangedCheck<'a> {
     pub reading: BrowseContext<'a>,
     pub snapshots: Vec<&'a Snapshot>,
     pub root: &'a Path,
@@ -23,7 +23,7 @@ pub struct UnchangedCheck<'a> {
 
 impl UnchangedCheck<'_> {
     /// Whether the database `file` and its logs contain only data from the snapshots. False if unsure.
-    pub fn is_unchanged(&self, file: &Path) -> bool {
+    pub(crate) fn is_unchanged(&self, file: &Path) -> bool {
         let paths = paths(file, self.root);
         paths.first().is_some_and(|database| paths.iter().all(|path| self.is_backed_up(path, database)))
     }

@@ -19,7 +19,7 @@ use crate::runbook::record::{OperatorAction, OperatorAnswer, OperatorQuestion, Q
 use crate::runbook::state::{RunState, StepStatus};
 
 const ANSWER_MAX_BYTES: u64 = 256 << 10;
-pub const NOTE_MAX_CHARS: usize = 16_384;
+pub(crate) const NOTE_MAX_CHARS: usize = 16_384;
 
 impl OperatorAnswer {
     /// A new answer with a random id.
@@ -40,7 +40,7 @@ impl OperatorAnswer {
 }
 
 /// Whether `id` is a valid answer id. Ids are used in file names and object keys.
-pub fn is_answer_id(id: &str) -> bool {
+pub(crate) fn is_answer_id(id: &str) -> bool {
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
     (1..=128).contains(&id.len()) && id.bytes().all(is_plain)
 }
@@ -55,7 +55,7 @@ pub fn write_answer(inbox: &Path, answer: &OperatorAnswer) -> Result<(), SysErro
 }
 
 /// All answers that have arrived, oldest first. Files that are not answers are left where they are.
-pub fn read_inbox(inbox: &Path) -> Vec<(PathBuf, OperatorAnswer)> {
+pub(crate) fn read_inbox(inbox: &Path) -> Vec<(PathBuf, OperatorAnswer)> {
     let files = std::fs::read_dir(inbox).into_iter().flatten().flatten().map(|entry| entry.path());
     let is_json = |path: &PathBuf| path.extension().is_some_and(|extension| extension == "json");
     let read = |path: PathBuf| read_json(&path, ANSWER_MAX_BYTES).map(|answer| (path, answer));

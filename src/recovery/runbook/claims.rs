@@ -41,7 +41,7 @@ pub struct RunClaim {
 
 /// The state of the claims on a runbook.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct ClaimStatus {
+pub(crate) struct ClaimStatus {
     /// The highest claim number in sequence; 0 if there are no claims.
     pub number: u64,
     /// The last valid claim.
@@ -60,7 +60,7 @@ pub struct AcquiredClaim {
 }
 
 impl RunArchive {
-    pub fn claim_status(&self, runbook: &str) -> Result<ClaimStatus, EvidenceError> {
+    pub(crate) fn claim_status(&self, runbook: &str) -> Result<ClaimStatus, EvidenceError> {
         let keys = evidence::list(&self.client, &claim_prefix(runbook))?;
         let mut status = ClaimStatus::default();
         let mut following = Vec::new();

@@ -33,7 +33,7 @@ const PART_MAX_BYTES: usize = 1 << 20;
 
 /// A verbatim range of journal lines.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct JournalPart {
+pub(crate) struct JournalPart {
     pub first: u64,
     /// The lines, without their line feeds.
     pub lines: Vec<String>,
@@ -59,14 +59,14 @@ pub struct RunArchive {
 }
 
 /// Parses a name of exactly eight digits. Other names may come from any key slot, and are ignored.
-pub fn parse_sequence_number(name: &str) -> Option<u64> {
+pub(crate) fn parse_sequence_number(name: &str) -> Option<u64> {
     let is_ours = name.len() == 8 && name.bytes().all(|byte| byte.is_ascii_digit());
     name.parse().ok().filter(|_| is_ours)
 }
 
 impl RunArchive {
     /// Writes a record, failing if the key already exists.
-    pub fn put<T: Serialize>(
+    pub(crate) fn put<T: Serialize>(
         &self,
         key: &ObjectKey,
         audience: EvidenceAudience,

@@ -18,7 +18,7 @@ use serde_json::Value;
 /// Maximum instructions per evaluation.
 const FUEL: u64 = 20_000;
 /// Maximum size of a rendered template, in bytes.
-pub const TEXT_MAX_BYTES: usize = 1 << 20;
+const TEXT_MAX_BYTES: usize = 1 << 20;
 
 /// A string with `{{ … }}` placeholders.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -38,7 +38,7 @@ pub struct BoolExpression {
 
 /// A name in a template or expression.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct NameReference {
+pub(crate) struct NameReference {
     /// `inputs`, `vars`, `steps`, `run`, or an unknown word.
     pub root: String,
     /// The part after the first dot.
@@ -82,17 +82,17 @@ fn references(names: impl IntoIterator<Item = String>) -> BTreeSet<NameReference
 
 impl TextTemplate {
     /// A template with no position in a file.
-    pub fn of(text: impl Into<String>) -> Self {
+    pub(crate) fn of(text: impl Into<String>) -> Self {
         Self { text: text.into(), span: 0..0 }
     }
 
     /// Whether the template has no placeholders.
-    pub fn is_plain(&self) -> bool {
+    pub(crate) fn is_plain(&self) -> bool {
         !self.text.contains("{{") && !self.text.contains("{%") && !self.text.contains("{#")
     }
 
     /// Fills in all placeholders from `scope`.
-    pub fn render(&self, scope: &Value) -> Result<String, String> {
+    pub(crate) fn render(&self, scope: &Value) -> Result<String, String> {
         if self.is_plain() {
             return Ok(self.text.clone());
         }
@@ -108,7 +108,7 @@ impl TextTemplate {
     }
 
     /// Fills in the known values, and leaves other placeholders unchanged.
-    pub fn preview(&self, scope: &Value) -> String {
+    pub(crate) fn preview(&self, scope: &Value) -> String {
         self.render(scope).unwrap_or_else(|_| {
             let mut shown = String::new();
             let mut rest = self.text.as_str();
@@ -124,7 +124,7 @@ impl TextTemplate {
     }
 
     /// Every name that the template refers to.
-    pub fn references(&self) -> Result<BTreeSet<NameReference>, String> {
+    pub(crate) fn references(&self) -> Result<BTreeSet<NameReference>, String> {
         if self.is_plain() {
             return Ok(BTreeSet::new());
         }
@@ -138,7 +138,7 @@ impl TextTemplate {
 
 impl BoolExpression {
     /// Evaluates the expression in `scope`. A non-boolean result is an error.
-    pub fn evaluate(&self, scope: &Value) -> Result<bool, String> {
+    pub(crate) fn evaluate(&self, scope: &Value) -> Result<bool, String> {
         size::check_condition(&self.text).map_err(|why| error_message(&self.text, why))?;
         let environment = environment();
         let fail = |source: minijinja::Error| error(&self.text, &source);
@@ -149,7 +149,7 @@ impl BoolExpression {
     }
 
     /// Every name that the expression refers to.
-    pub fn references(&self) -> Result<BTreeSet<NameReference>, String> {
+    pub(crate) fn references(&self) -> Result<BTreeSet<NameReference>, String> {
         size::check_condition(&self.text).map_err(|why| error_message(&self.text, why))?;
         let environment = environment();
         let compiled =
@@ -158,14 +158,14 @@ impl BoolExpression {
     }
 
     /// The expression's constant value, if it refers to no names.
-    pub fn constant(&self) -> Option<bool> {
+    pub(crate) fn constant(&self) -> Option<bool> {
         let is_constant = self.references().is_ok_and(|references| references.is_empty());
         if is_constant { self.evaluate(&Value::Null).ok() } else { None }
     }
 }
 
 /// Whether expressions can use the name without quoting.
-pub fn is_name(name: &str) -> bool {
+pub(crate) fn is_name(name: &str) -> bool {
     name.len() <= 64
         && name.starts_with(|first: char| first.is_ascii_lowercase())
         && name.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'_')

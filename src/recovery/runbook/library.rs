@@ -107,7 +107,7 @@ pub fn load_with_nested(name: &str, dir: &Path) -> Result<BTreeMap<String, Strin
 }
 
 /// Versions of the runbook `name` in a repository, oldest first.
-pub fn versions(client: &Client, name: &str) -> Result<Vec<u64>, EvidenceError> {
+fn versions(client: &Client, name: &str) -> Result<Vec<u64>, EvidenceError> {
     let keys = evidence::list(client, &format!("{RUNBOOKS_PREFIX}{name}/"))?;
     Ok(keys.iter().filter_map(|key| parse_sequence_number(key.split().1)).collect())
 }

@@ -42,7 +42,7 @@ pub struct LinkGrant {
 
 /// A link that cannot be used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum LinkError {
+pub(crate) enum LinkError {
     /// The link was not signed with this machine's key.
     #[error("this link was not made on this machine, or was altered")]
     Forged,
@@ -114,7 +114,7 @@ impl LinkSigner {
     }
 
     /// The action that a token allows, if it is valid at `now`.
-    pub fn verify(&self, token: &str, now: Timestamp) -> Result<LinkGrant, LinkError> {
+    pub(crate) fn verify(&self, token: &str, now: Timestamp) -> Result<LinkGrant, LinkError> {
         if token.len() > TOKEN_MAX_BYTES {
             return Err(LinkError::Forged);
         }

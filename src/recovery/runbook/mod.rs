@@ -11,13 +11,13 @@ pub mod claims;
 pub mod engine;
 pub mod error;
 pub mod evidence;
-pub mod expr;
+mod expr;
 pub mod library;
 pub mod link;
 pub mod lint;
 pub mod model;
-pub mod order;
-pub mod partial;
+mod order;
+mod partial;
 pub mod read;
 pub mod record;
 pub mod report;
@@ -33,4 +33,4 @@ pub mod templates;
 mod fixture;
 #[cfg(test)]
 #[path = "../../engine/store/tests/memory.rs"]
-pub mod memory;
+mod memory;

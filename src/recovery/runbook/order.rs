@@ -7,7 +7,7 @@ use engine::base::order::topological_sort;
 use crate::runbook::model::RunbookStep;
 
 /// Sorts one list of steps, omitting `handlers`. The error lists the ids in a dependency cycle.
-pub fn order<'a>(
+pub(crate) fn order<'a>(
     steps: &'a [RunbookStep],
     handlers: &BTreeSet<String>,
 ) -> Result<Vec<&'a RunbookStep>, Vec<String>> {

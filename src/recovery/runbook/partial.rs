@@ -9,14 +9,14 @@ const BUILTIN_KINDS: [&str; 7] = ["recover", "backup", "restore", "rescue", "dri
 const NAMED_MAX: usize = 5;
 
 /// Why a step that counts as done was not a full success.
-pub struct PartialSuccess {
+pub(crate) struct PartialSuccess {
     pub kind: ErrorKind,
     pub why: String,
 }
 
 impl PartialSuccess {
     /// Classifies a step of `step_kind` whose command exited with `status` and printed `output`.
-    pub fn of(step_kind: &str, status: Option<i64>, output: &Value) -> Option<Self> {
+    pub(crate) fn of(step_kind: &str, status: Option<i64>, output: &Value) -> Option<Self> {
         let status = status.filter(|_| BUILTIN_KINDS.contains(&step_kind))?;
         let kind = ErrorKind::ALL.into_iter().find(|kind| i64::from(kind.exit_status()) == status)?;
         let why = match (output["summary"].as_str(), kind, step_kind) {
@@ -29,7 +29,7 @@ impl PartialSuccess {
     }
 
     /// The reason, if some of the work was not done. A late or degraded step has completed its work.
-    pub fn incomplete_reason(self) -> Option<String> {
+    pub(crate) fn incomplete_reason(self) -> Option<String> {
         matches!(self.kind, ErrorKind::Partial | ErrorKind::Damage).then_some(self.why)
     }
 }

@@ -53,7 +53,7 @@ pub struct RunHeader {
 }
 
 /// The `by` of a step that continued because nobody answered. This string is stored in journals.
-pub const BY_TIME_OUT: &str = "time-out";
+pub(crate) const BY_TIME_OUT: &str = "time-out";
 
 /// The kind of answer that a question needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -175,7 +175,7 @@ pub enum SkipReason {
 
 impl SkipReason {
     /// Decodes the `error` of a skipped step in a journal that has no `skip`. These strings are stored in journals.
-    pub fn from_legacy_error(error: &str) -> Self {
+    pub(crate) fn from_legacy_error(error: &str) -> Self {
         match error {
             "this is a drill" => SkipReason::Drill,
             _ if error.starts_with("it needs ") => SkipReason::Blocked,
@@ -185,7 +185,7 @@ impl SkipReason {
 }
 
 impl StepEnd {
-    pub fn as_str(self) -> &'static str {
+    pub(crate) fn as_str(self) -> &'static str {
         match self {
             StepEnd::Done => "done",
             StepEnd::Failed => "failed",
@@ -240,7 +240,7 @@ pub struct FinishedStep {
 }
 
 impl FinishedStep {
-    pub fn new(path: &str, end: StepEnd, error: Option<String>) -> Self {
+    pub(crate) fn new(path: &str, end: StepEnd, error: Option<String>) -> Self {
         Self { step: path.to_owned(), end, output: Value::Null, status: None, error, by: None, skip: None }
     }
 }

@@ -61,7 +61,7 @@ impl RunStore {
         url.map_or_else(|| remove_if_present(&file), |url| atomic_write(&file, url.as_bytes()))
     }
 
-    pub fn dir(&self, run: &str) -> PathBuf {
+    pub(crate) fn dir(&self, run: &str) -> PathBuf {
         self.dir.join(run)
     }
 

@@ -62,7 +62,7 @@ const NOTIFY_DRILL: ValueKind =
     });
 
 /// The value of `key`, if `value` is a table with only this key.
-pub fn sole_value<'t, 'i>(value: &'t DeValue<'i>, key: &str) -> Option<&'t DeValue<'i>> {
+pub(crate) fn sole_value<'t, 'i>(value: &'t DeValue<'i>, key: &str) -> Option<&'t DeValue<'i>> {
     let table = value.as_table().filter(|table| table.len() == 1)?;
     table.get(key).map(|value| value.get_ref())
 }
@@ -339,7 +339,7 @@ const NESTED: &[SchemaField] = &[
     field("inputs", ValueKind::Map, "Its inputs."),
 ];
 
-pub const KINDS: &[TableVariant] = &[
+pub(crate) const KINDS: &[TableVariant] = &[
     variant("notify", "Notifies people, and may wait for an acknowledgement.", &[NOTIFY]),
     variant("approval", "Waits for approval.", &[APPROVAL, ANSWER_POLICY]),
     variant("command", "Runs a program or a script.", &[PROGRAM, OUTPUT]),

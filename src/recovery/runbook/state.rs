@@ -116,7 +116,7 @@ pub fn duration_between(from: Timestamp, to: Timestamp) -> Duration {
 
 impl RunState {
     /// Computes the state from `entries`; `None` if the first one is not the beginning of a run.
-    pub fn of(entries: &[RunbookEntry]) -> Option<Self> {
+    pub(crate) fn of(entries: &[RunbookEntry]) -> Option<Self> {
         let (first, rest) = entries.split_first()?;
         let RunbookRecord::Began(header) = &first.record else { return None };
         let mut state = Self::begin(header.as_ref().clone(), first.time);
@@ -124,7 +124,7 @@ impl RunState {
         Some(state)
     }
 
-    pub fn has_failed_steps(&self) -> bool {
+    pub(crate) fn has_failed_steps(&self) -> bool {
         self.steps.values().any(|step| step.progress == StepStatus::Ended(StepEnd::Failed))
     }
 
@@ -138,7 +138,7 @@ impl RunState {
     }
 
     /// The state of a run that has just begun.
-    pub fn begin(header: RunHeader, time: Timestamp) -> Self {
+    pub(crate) fn begin(header: RunHeader, time: Timestamp) -> Self {
         Self {
             operator: header.operator.clone(),
             host: header.host.clone(),
@@ -150,7 +150,7 @@ impl RunState {
     }
 
     /// Updates the state with one more record.
-    pub fn apply(&mut self, entry: &RunbookEntry) {
+    pub(crate) fn apply(&mut self, entry: &RunbookEntry) {
         let time = entry.time;
         self.latest = self.latest.max(time);
         match &entry.record {
@@ -275,7 +275,7 @@ impl RunState {
     }
 
     /// The values of finished steps that later steps at `prefix` (empty, or ending in `/`) can use.
-    pub fn step_values(&self, prefix: &str) -> Value {
+    pub(crate) fn step_values(&self, prefix: &str) -> Value {
         let mut steps = serde_json::Map::new();
         for (path, step) in &self.steps {
             let Some(id) = path.strip_prefix(prefix).filter(|id| !id.contains('/')) else { continue };
@@ -321,19 +321,19 @@ fn declared_kind_and_phase(header: &RunHeader, path: &str) -> Option<(&'static s
 
 impl RunStepState {
     /// Whether the step was skipped because a dependency failed.
-    pub fn is_blocked(&self) -> bool {
+    pub(crate) fn is_blocked(&self) -> bool {
         self.progress == StepStatus::Ended(StepEnd::Skipped) && self.skip == Some(SkipReason::Blocked)
     }
 
     /// Whether the step continued because nobody answered. A person who answers under the name "time-out" does not
     /// count.
-    pub fn has_timed_out(&self) -> bool {
+    pub(crate) fn has_timed_out(&self) -> bool {
         let mut answers = self.asked.iter().flat_map(|asked| &asked.answers);
         self.by.as_deref() == Some(BY_TIME_OUT) && answers.all(|answer| answer.by != BY_TIME_OUT)
     }
 
     /// Why the step was not a full success, if it counts as done.
-    pub fn partial_success(&self) -> Option<PartialSuccess> {
+    pub(crate) fn partial_success(&self) -> Option<PartialSuccess> {
         let is_done = self.progress == StepStatus::Ended(StepEnd::Done);
         PartialSuccess::of(&self.kind, self.status.filter(|_| is_done), &self.output)
     }

@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 
 use chrono::{Datelike as _, NaiveDate};
 
-pub const WEEK: [&str; 7] = ["sun", "mon", "tue", "wed", "thu", "fri", "sat"];
+pub(crate) const WEEK: [&str; 7] = ["sun", "mon", "tue", "wed", "thu", "fri", "sat"];
 const MONTHS: [&str; 12] =
     ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct CronExpression {
+pub(crate) struct CronExpression {
     pub minutes: BTreeSet<u32>,
     pub hours: BTreeSet<u32>,
     days: BTreeSet<u32>,
@@ -22,7 +22,7 @@ pub struct CronExpression {
 
 /// The five fields of `text`, which is in lower case, with names replaced by numbers, because not every cron accepts
 /// names in lists.
-pub fn normalise(text: &str) -> Result<String, String> {
+pub(crate) fn normalise(text: &str) -> Result<String, String> {
     let text = match text {
         "@hourly" => "0 * * * *",
         "@daily" | "@midnight" => "0 0 * * *",
@@ -48,7 +48,7 @@ fn fields(text: &str) -> Result<[&str; 5], String> {
 
 impl CronExpression {
     /// Reads what [`normalise`] returns.
-    pub fn parse(text: &str) -> Result<Self, String> {
+    pub(crate) fn parse(text: &str) -> Result<Self, String> {
         let [minute, hour, day, month, weekday] = fields(text)?;
         Ok(Self {
             minutes: values(minute, "minute", 0, 59)?,
@@ -60,7 +60,7 @@ impl CronExpression {
         })
     }
 
-    pub fn runs_on(&self, date: NaiveDate) -> bool {
+    pub(crate) fn runs_on(&self, date: NaiveDate) -> bool {
         let by_day = self.days.contains(&date.day());
         let by_weekday = self.weekdays.contains(&date.weekday().num_days_from_sunday());
         self.months.contains(&date.month())
@@ -68,7 +68,7 @@ impl CronExpression {
     }
 
     /// The most days from one day with a run to the next; `None` if it hardly ever runs.
-    pub fn gap_days(&self) -> Option<u64> {
+    pub(crate) fn gap_days(&self) -> Option<u64> {
         // Dates fall on the same weekdays every 28 years.
         let span_days = if self.days.len() == 31 && self.months.len() == 12 { 14 } else { 29 * 366 };
         let dates = NaiveDate::default().iter_days().zip(0..span_days);
@@ -77,7 +77,7 @@ impl CronExpression {
     }
 
     /// The same times as values of `OnCalendar=`, where date and weekday must both match.
-    pub fn systemd(&self) -> Vec<String> {
+    pub(crate) fn systemd(&self) -> Vec<String> {
         let list = |values: &BTreeSet<u32>, all: usize| {
             let numbers: Vec<String> = values.iter().map(|value| format!("{value:02}")).collect();
             if numbers.len() == all { "*".to_owned() } else { numbers.join(",") }

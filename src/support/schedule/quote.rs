@@ -7,27 +7,27 @@ use std::path::Path;
 
 use engine::text::escape;
 
-pub fn is_representable(path: &Path) -> bool {
+pub(crate) fn is_representable(path: &Path) -> bool {
     path.to_str().is_some_and(|text| !text.contains(char::is_control))
 }
 
 /// Any text as a unit's description, or as a comment. A backslash at the end would continue the line.
-pub fn description(text: &str) -> String {
+pub(crate) fn description(text: &str) -> String {
     escape::text(text).replace('\\', "\\\\").replace('%', "%%")
 }
 
 /// One word of a unit's setting; see systemd.syntax(7).
-pub fn unit_word(word: &str) -> String {
+pub(crate) fn unit_word(word: &str) -> String {
     format!("\"{}\"", word.replace('\\', "\\\\").replace('"', "\\\"").replace('%', "%%"))
 }
 
 /// One argument of a unit's command, where `$` names a variable.
-pub fn unit_argument(word: &str) -> String {
+pub(crate) fn unit_argument(word: &str) -> String {
     unit_word(&word.replace('$', "$$"))
 }
 
 /// Undoes [`unit_word`], given the text between the quotes.
-pub fn unquote_unit_word(inside: &str) -> String {
+pub(crate) fn unquote_unit_word(inside: &str) -> String {
     let mut chars = inside.chars();
     std::iter::from_fn(|| {
         chars.next().and_then(|c| if matches!(c, '\\' | '%') { chars.next() } else { Some(c) })
@@ -51,7 +51,7 @@ pub fn cron_word(word: &str) -> String {
 }
 
 /// Undoes [`cron_word`].
-pub fn unquote_cron_word(quoted: &str) -> String {
+pub(crate) fn unquote_cron_word(quoted: &str) -> String {
     let (mut word, mut is_inside) = (String::new(), false);
     let quoted = quoted.replace("\\%", "%");
     let mut chars = quoted.chars();
@@ -67,6 +67,6 @@ pub fn unquote_cron_word(quoted: &str) -> String {
 
 /// The value of a variable in a crontab. Quotes cannot be escaped there, but are needed only for spaces at
 /// the ends.
-pub fn cron_value(value: &str) -> String {
+pub(crate) fn cron_value(value: &str) -> String {
     if value.contains('"') { value.to_owned() } else { format!("\"{value}\"") }
 }

@@ -115,7 +115,7 @@ impl Diagnostic {
 }
 
 /// Prefixes of the parser's messages about unclosed brackets.
-pub const UNCLOSED: [&str; 2] = ["unclosed array", "unclosed inline table"];
+pub(crate) const UNCLOSED: [&str; 2] = ["unclosed array", "unclosed inline table"];
 
 /// Adds lines and columns to the diagnostics and sorts them. Those beyond [`DIAGNOSTICS_MAX`] become one that says so, and
 /// an unclosed bracket suppresses all the others.

@@ -119,7 +119,7 @@ impl TableVariant {
         Self { former_word: Some(word), ..self }
     }
 
-    pub fn has_name(&self, word: Option<&str>) -> bool {
+    fn has_name(&self, word: Option<&str>) -> bool {
         word.is_some_and(|word| word == self.word || Some(word) == self.former_word)
     }
 }

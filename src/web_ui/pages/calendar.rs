@@ -21,7 +21,7 @@ struct SnapshotCalendar<'a> {
     href: String,
 }
 
-pub fn page<'a>(visit: &PageRequest<'a>, host: &'a str) -> Result<HtmlPage, PortalError> {
+pub(crate) fn page<'a>(visit: &PageRequest<'a>, host: &'a str) -> Result<HtmlPage, PortalError> {
     let spot = visit.query.has("s").then(|| visit.location()).transpose()?;
     let (all, href) = match &spot {
         Some(spot) => (visit.catalogue.timeline(spot.shown, &spot.path), spot.href("calendar")),

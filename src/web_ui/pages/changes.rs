@@ -18,7 +18,7 @@ struct ChangeRow {
     is_unsaved: bool,
 }
 
-pub fn page(visit: &PageRequest<'_>) -> Result<HtmlPage, PortalError> {
+pub(crate) fn page(visit: &PageRequest<'_>) -> Result<HtmlPage, PortalError> {
     let new = visit.location()?;
     let show = |body: &str| Ok(layout::location_page(visit, &new, "changes", body));
     let [Some(old), _] = visit.neighbours(&new) else {

@@ -16,7 +16,7 @@ use crate::pages::versions;
 use crate::query::field;
 use crate::request::{BrowseLocation, HtmlPage, PageRequest, PathTarget, PortalError};
 
-pub fn page(visit: &PageRequest<'_>) -> Result<HtmlPage, PortalError> {
+pub(crate) fn page(visit: &PageRequest<'_>) -> Result<HtmlPage, PortalError> {
     let spot = if visit.query.has("path") {
         visit.location()?
     } else {

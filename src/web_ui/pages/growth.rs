@@ -23,7 +23,7 @@ const DAY_SECONDS: i64 = 86_400;
 const PERIODS: [(i64, &str); 3] = [(0, "This snapshot"), (30, "30 days"), (365, "A year")];
 const BARS_MAX: usize = 20;
 
-pub fn page(visit: &PageRequest<'_>) -> Result<HtmlPage, PortalError> {
+pub(crate) fn page(visit: &PageRequest<'_>) -> Result<HtmlPage, PortalError> {
     let spot = visit.location()?;
     let days = visit.query.text("days").parse::<i64>().unwrap_or(30).clamp(0, 365);
     let end = &spot.shown.snapshot;

@@ -20,12 +20,12 @@ use crate::query::hidden;
 use crate::request::{BrowseLocation, HtmlPage, NO_CONTENTS, PageRequest, PathTarget};
 
 /// The rows of one page.
-pub const ROWS_MAX: usize = 200;
+pub(crate) const ROWS_MAX: usize = 200;
 const FAILED: &str = "its backup failed, wholly or in part";
-pub const MINUTE: &str = "%Y-%m-%d %H:%M";
-pub const DAY_AND_MINUTE: &str = "%A %Y-%m-%d %H:%M";
+pub(crate) const MINUTE: &str = "%Y-%m-%d %H:%M";
+pub(crate) const DAY_AND_MINUTE: &str = "%A %Y-%m-%d %H:%M";
 
-pub fn local_time(time: Timestamp, form: &str) -> String {
+pub(crate) fn local_time(time: Timestamp, form: &str) -> String {
     Local
         .timestamp_opt(time.seconds, 0)
         .single()
@@ -33,35 +33,35 @@ pub fn local_time(time: Timestamp, form: &str) -> String {
 }
 
 /// A name or a path as HTML, which cannot change the direction of the text around it.
-pub fn name(bytes: &[u8]) -> String {
+pub(crate) fn name(bytes: &[u8]) -> String {
     format!("<bdi>{}</bdi>", escape(&text::escape::bytes(bytes)))
 }
 
 /// `path` as HTML, from the folder `top` on.
-pub fn name_below(path: &SnapPath, top: &SnapPath) -> String {
+pub(crate) fn name_below(path: &SnapPath, top: &SnapPath) -> String {
     let rest = path.below(top).filter(|rest| !rest.is_root());
     name(&rest.as_ref().unwrap_or(path).to_bytes()[1..])
 }
 
-pub fn link(href: &str, html: &str) -> String {
+pub(crate) fn link(href: &str, html: &str) -> String {
     format!("<a href=\"{href}\">{html}</a>")
 }
 
-pub fn calendar_href(host: &str) -> String {
+pub(crate) fn calendar_href(host: &str) -> String {
     format!("calendar?host={}", percent_encode(host.as_bytes()))
 }
 
 /// Empty if the key cannot read contents.
-pub fn download_link(visit: &PageRequest<'_>, spot: &BrowseLocation<'_>) -> String {
+pub(crate) fn download_link(visit: &PageRequest<'_>, spot: &BrowseLocation<'_>) -> String {
     if visit.can_download() { link(&spot.href("download"), "Download") } else { String::new() }
 }
 
-pub fn warning(text: &str) -> String {
+pub(crate) fn warning(text: &str) -> String {
     format!("<p class=\"todo warn\">{}</p>", escape(text))
 }
 
 /// Warns that a result lacks what could not be read, and notes the damage.
-pub fn damage_warning(visit: &PageRequest<'_>, unreadable: &UnreadableDirs) -> String {
+pub(crate) fn damage_warning(visit: &PageRequest<'_>, unreadable: &UnreadableDirs) -> String {
     let Some(first) = unreadable.reasons.first() else { return String::new() };
     visit.damage.replace(Some(first.clone()));
     warning(&format!(
@@ -71,7 +71,12 @@ pub fn damage_warning(visit: &PageRequest<'_>, unreadable: &UnreadableDirs) -> S
 }
 
 /// Adds what `spot` lacks although its tree does not say so. `name` is its path among the gaps.
-pub fn gaps_at(spot: &BrowseLocation<'_>, name: &[u8], fault: Option<&str>, gaps: &mut ArchiveOmissions) {
+pub(crate) fn gaps_at(
+    spot: &BrowseLocation<'_>,
+    name: &[u8],
+    fault: Option<&str>,
+    gaps: &mut ArchiveOmissions,
+) {
     fault.iter().for_each(|why| gaps.add(name, why));
     let is_above_source = || spot.shown.sources.iter().any(|source| source.below(&spot.path).is_some());
     if !spot.shown.snapshot.records_exclusions() && !spot.shown.covers(&spot.path) && is_above_source() {
@@ -86,7 +91,7 @@ pub fn gaps_at(spot: &BrowseLocation<'_>, name: &[u8], fault: Option<&str>, gaps
     }
 }
 
-pub fn list_gaps(gaps: &ArchiveOmissions) -> String {
+pub(crate) fn list_gaps(gaps: &ArchiveOmissions) -> String {
     let item = |(path, why): &(String, String)| {
         format!("<p class=\"todo warn\"><b>{}</b><span>{}</span></p>", escape(path), escape(why))
     };
@@ -94,7 +99,7 @@ pub fn list_gaps(gaps: &ArchiveOmissions) -> String {
 }
 
 /// A table whose first cell takes a line of its own on a narrow screen. Cells are HTML.
-pub fn table(titles: &[&str], rows: impl IntoIterator<Item = Vec<String>>) -> String {
+pub(crate) fn table(titles: &[&str], rows: impl IntoIterator<Item = Vec<String>>) -> String {
     let title =
         |title: &&str| if title.is_empty() { "<td></td>".into() } else { format!("<th>{title}</th>") };
     let rows: String =
@@ -108,7 +113,7 @@ pub fn table(titles: &[&str], rows: impl IntoIterator<Item = Vec<String>>) -> St
     )
 }
 
-pub fn bar(class: &str, value: u64, most: u64) -> String {
+pub(crate) fn bar(class: &str, value: u64, most: u64) -> String {
     format!(
         "<span class=\"meter {class}\"><i style=\"width:{:.1}%\"></i></span>",
         value as f64 * 100.0 / most.max(1) as f64
@@ -116,18 +121,18 @@ pub fn bar(class: &str, value: u64, most: u64) -> String {
 }
 
 /// Links to the rows before and after these, by their addresses.
-pub fn pager(previous: Option<String>, next: Option<String>) -> String {
+pub(crate) fn pager(previous: Option<String>, next: Option<String>) -> String {
     let [previous, next] = [(previous, "← Previous"), (next, "Next →")]
         .map(|(href, text)| href.map(|href| link(&href, text)).unwrap_or_default());
     format!("<p class=\"row\">{previous}{next}</p>")
 }
 
 /// The hidden fields that carry `spot` through a form.
-pub fn fields(spot: &BrowseLocation<'_>) -> String {
+pub(crate) fn fields(spot: &BrowseLocation<'_>) -> String {
     hidden("s", spot.shown.snapshot.id.to_string().as_bytes()) + &hidden("path", &spot.path.to_bytes())
 }
 
-pub fn search_form(visit: &PageRequest<'_>, spot: &BrowseLocation<'_>) -> String {
+pub(crate) fn search_form(visit: &PageRequest<'_>, spot: &BrowseLocation<'_>) -> String {
     format!(
         "<form action=\"search\" role=\"search\">{}<input type=\"search\" name=\"q\" value=\"{}\" required \
          aria-label=\"Part of a name\" placeholder=\"Part of a name\"><button>Search</button></form>",
@@ -137,7 +142,7 @@ pub fn search_form(visit: &PageRequest<'_>, spot: &BrowseLocation<'_>) -> String
 }
 
 /// Links from the start page to `host`, and on to the parent folder of `spot`.
-pub fn breadcrumbs(
+pub(crate) fn breadcrumbs(
     visit: &PageRequest<'_>,
     host: &str,
     spot: Option<&BrowseLocation<'_>>,
@@ -162,7 +167,7 @@ pub fn breadcrumbs(
 }
 
 /// A page about `spot`. Stepping to another snapshot leads to the same `page`.
-pub fn location_page<'a>(
+pub(crate) fn location_page<'a>(
     visit: &PageRequest<'a>,
     spot: &BrowseLocation<'a>,
     page: &str,
@@ -201,7 +206,7 @@ pub fn location_page<'a>(
 
 /// The command that restores `spot`; empty if there is nothing. It overwrites files, so it belongs only below
 /// a view of `spot` itself.
-pub fn restore_command(visit: &PageRequest<'_>, spot: &BrowseLocation<'_>) -> String {
+pub(crate) fn restore_command(visit: &PageRequest<'_>, spot: &BrowseLocation<'_>) -> String {
     let path = visit.site.host_path(&spot.path);
     let (words, place) = match visit.resolve(spot) {
         Ok(PathTarget::Missing) | Err(_) => return String::new(),
@@ -228,7 +233,7 @@ pub fn restore_command(visit: &PageRequest<'_>, spot: &BrowseLocation<'_>) -> St
 }
 
 /// Adds the heading, site-wide warnings and the footer.
-pub fn full_page(visit: &PageRequest<'_>, title: &str, top: &str, body: &str) -> HtmlPage {
+pub(crate) fn full_page(visit: &PageRequest<'_>, title: &str, top: &str, body: &str) -> HtmlPage {
     let warnings = [
         (!visit.can_download(), NO_CONTENTS),
         (visit.site.is_stale(), "The snapshots cannot be listed now, so the newest may be missing."),

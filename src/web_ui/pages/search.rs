@@ -18,7 +18,7 @@ use crate::request::{BrowseLocation, HtmlPage, PageRequest, PortalError};
 
 const TYPED_MAX_BYTES: usize = 1024;
 
-pub fn page(visit: &PageRequest<'_>) -> Result<HtmlPage, PortalError> {
+pub(crate) fn page(visit: &PageRequest<'_>) -> Result<HtmlPage, PortalError> {
     let spot = visit.location()?;
     // If a path was pasted, search for its last component.
     let typed = visit.query.text("q").trim().rsplit('/').find(|name| !name.is_empty());

@@ -11,7 +11,7 @@ use monitoring::health::page::summary;
 use crate::pages::layout::{self, DAY_AND_MINUTE, calendar_href, link, local_time};
 use crate::request::{HtmlPage, PageRequest};
 
-pub fn page(visit: &PageRequest<'_>) -> HtmlPage {
+pub(crate) fn page(visit: &PageRequest<'_>) -> HtmlPage {
     // For a host whose snapshots are not loaded yet, only the name is known.
     let mut saved: BTreeMap<&str, Option<(u64, Timestamp)>> =
         visit.catalogue.unloaded_hosts.keys().map(|host| (host.as_str(), None)).collect();

@@ -10,7 +10,7 @@ use hyper::StatusCode;
 use crate::pages::layout::{self, DAY_AND_MINUTE, MINUTE, ROWS_MAX, link, local_time};
 use crate::request::{BrowseLocation, HtmlPage, PageRequest, PathTarget, PortalError};
 
-pub fn page<'a>(visit: &PageRequest<'a>, spot: &BrowseLocation<'a>) -> Result<HtmlPage, PortalError> {
+pub(crate) fn page<'a>(visit: &PageRequest<'a>, spot: &BrowseLocation<'a>) -> Result<HtmlPage, PortalError> {
     let snapshots: Vec<Snapshot> =
         visit.catalogue.of_host(&spot.shown.host).map(|one| one.snapshot.clone()).collect();
     let found = history(&visit.reading, &snapshots, &spot.path)?;

@@ -14,18 +14,18 @@ use crate::transfer::{ActiveDownloads, DownloadSender};
 const PIECE_BYTES: usize = (512 << 10) + 1;
 
 /// The connection that waits for the head of its response.
-pub struct Responder {
+pub(crate) struct Responder {
     pub reply: oneshot::Sender<PortalResponse>,
     pub _permit: OwnedSemaphorePermit,
 }
 
 impl Responder {
-    pub fn respond(self, answer: PortalResponse) -> io::Result<()> {
+    pub(crate) fn respond(self, answer: PortalResponse) -> io::Result<()> {
         self.reply.send(answer).map_err(|_| io::Error::other("the connection was closed"))
     }
 }
 
-pub struct DownloadWriter<'a> {
+pub(crate) struct DownloadWriter<'a> {
     download: &'a Download,
     transfers: &'a ActiveDownloads,
     /// `None` once the response has begun.
@@ -38,7 +38,7 @@ pub struct DownloadWriter<'a> {
 }
 
 impl<'a> DownloadWriter<'a> {
-    pub fn new(download: &'a Download, transfers: &'a ActiveDownloads, caller: Responder) -> Self {
+    pub(crate) fn new(download: &'a Download, transfers: &'a ActiveDownloads, caller: Responder) -> Self {
         Self {
             download,
             transfers,
@@ -51,12 +51,12 @@ impl<'a> DownloadWriter<'a> {
     }
 
     /// The download is about to be written from its beginning.
-    pub fn rewind(&mut self) {
+    pub(crate) fn rewind(&mut self) {
         self.repeated_bytes = self.written_bytes;
     }
 
     /// Returns the length of the download.
-    pub fn finish(&mut self) -> io::Result<u64> {
+    pub(crate) fn finish(&mut self) -> io::Result<u64> {
         let piece = std::mem::take(&mut self.piece);
         if let Some(caller) = self.caller.take() {
             caller.respond(response::attachment(self.download, Either::Left(piece.into())))?;
@@ -68,7 +68,7 @@ impl<'a> DownloadWriter<'a> {
     }
 
     /// An archive gets its last piece, so that it ends inside the member that could not be read.
-    pub fn abort(mut self) {
+    pub(crate) fn abort(mut self) {
         if let Some(transfer) = self.transfer.as_mut().filter(|_| self.download.length_bytes().is_none()) {
             // The client may be what has failed.
             let _ = transfer.send(self.piece);

@@ -16,8 +16,8 @@ use crate::download::Download;
 use crate::request::HtmlPage;
 use crate::transfer::StreamedBody;
 
-pub type PortalBody = Either<Full<Bytes>, StreamedBody>;
-pub type PortalResponse = Response<PortalBody>;
+pub(crate) type PortalBody = Either<Full<Bytes>, StreamedBody>;
+pub(crate) type PortalResponse = Response<PortalBody>;
 
 static STYLE: LazyLock<String> = LazyLock::new(|| [html::STYLE, include_str!("../pages/style.css")].concat());
 /// Inline style attributes are allowed because they size the bars; nothing can be loaded through them.
@@ -29,13 +29,13 @@ static CONTENT_SECURITY_POLICY: LazyLock<String> = LazyLock::new(|| {
     )
 });
 
-pub fn page(page: HtmlPage) -> PortalResponse {
+pub(crate) fn page(page: HtmlPage) -> PortalResponse {
     let text = html::styled(&page.title, &STYLE, &page.body);
     respond(page.status, Either::Left(text.into()), &[("content-type", "text/html; charset=utf-8")])
 }
 
 /// Takes the token out of the address bar.
-pub fn redirect_with_cookie(cookie: &str) -> PortalResponse {
+pub(crate) fn redirect_with_cookie(cookie: &str) -> PortalResponse {
     respond(
         StatusCode::SEE_OTHER,
         Either::Left(Full::default()),
@@ -43,7 +43,7 @@ pub fn redirect_with_cookie(cookie: &str) -> PortalResponse {
     )
 }
 
-pub fn attachment(download: &Download, content: PortalBody) -> PortalResponse {
+pub(crate) fn attachment(download: &Download, content: PortalBody) -> PortalResponse {
     let name = &download.file_name;
     let plain = name.replace(|c: char| !c.is_ascii_alphanumeric() && !" ._-()".contains(c), "_");
     let disposition =

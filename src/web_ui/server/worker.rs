@@ -20,7 +20,7 @@ use crate::server::response;
 use crate::site::{PortalSite, reading};
 use crate::transfer::ActiveDownloads;
 
-pub struct RequestHandler<'a> {
+pub(crate) struct RequestHandler<'a> {
     pub site: &'a Arc<PortalSite>,
     pub transfers: &'a ActiveDownloads,
     pub query: &'a RequestParams,
@@ -30,7 +30,7 @@ pub struct RequestHandler<'a> {
 }
 
 impl RequestHandler<'_> {
-    pub fn handle(&self, name: &str, caller: Responder) {
+    pub(crate) fn handle(&self, name: &str, caller: Responder) {
         let is_listing = !self.query.has("s") && !self.site.source.repository().client().is_remote();
         let entered = self.site.load_host(self.query.text("host"), snapshot_id(self.query));
         let entered = entered.inspect_err(|unread| self.site.report(unread.kind, &unread.reason));

@@ -18,7 +18,7 @@ use engine::sys::status_line::StatusAwareStdout;
 use engine::text::{escape, format};
 
 /// Prints the summary of a finished backup.
-pub fn print_result(
+pub(crate) fn print_result(
     context: &Context,
     job: Option<NamedJob<'_>>,
     report: &BackupReport,
@@ -80,7 +80,7 @@ pub fn print_result(
 }
 
 /// Walks the sources and prints what would be included and left out; stores nothing.
-pub fn dry_run(
+pub(crate) fn dry_run(
     context: &Context,
     job: Option<NamedJob<'_>>,
     options: &BackupOptions,

@@ -23,7 +23,7 @@ use engine::text::format;
 const WARNINGS_MAX: usize = 3;
 
 /// Repairs the `damaged` objects and those selected by `scope`. Warns about objects that cannot be written.
-pub fn run(
+pub(crate) fn run(
     context: &Context,
     indexed: &IndexedRepository,
     damaged: &BTreeSet<ObjectKey>,
@@ -61,7 +61,7 @@ fn warn_of_failure(context: &Context, key: &ObjectKey, error: &StoreError) {
 }
 
 /// Writes back the objects that a check found repairable, adds missing sidecars, and updates the check's report.
-pub fn after_check(
+pub(crate) fn after_check(
     context: &Context,
     indexed: &IndexedRepository,
     found: &mut CheckReport,
@@ -88,6 +88,6 @@ pub fn after_check(
 }
 
 /// The summary line for `count` new sidecars; `None` if there are none.
-pub fn sidecars_added_line(count: u64) -> Option<String> {
+pub(crate) fn sidecars_added_line(count: u64) -> Option<String> {
     (count > 0).then(|| format!("parity or a spare added to {}", format::counted(count, "object", "objects")))
 }

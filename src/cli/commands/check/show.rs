@@ -15,7 +15,7 @@ use monitoring::notify::alarm::alarm_body;
 const ALARM_FINDINGS: usize = 5;
 
 /// Prints the result; the replicas in `away` were unreachable.
-pub fn print_result(context: &Context, report: &CheckReport, away: &[&str]) -> CommandResult {
+pub(crate) fn print_result(context: &Context, report: &CheckReport, away: &[&str]) -> CommandResult {
     let style = context.output.style;
     let (mut text, next) = (String::new(), report.remedy());
     for finding in &report.findings {
@@ -109,7 +109,7 @@ fn damage_summary(report: &CheckReport) -> String {
 }
 
 /// The line that names `remedy` as the next step; empty if there is none.
-pub fn next_step(context: &Context, remedy: &Remedy) -> String {
+pub(crate) fn next_step(context: &Context, remedy: &Remedy) -> String {
     match remedy {
         Remedy::None => String::new(),
         remedy => format!("Next: {}\n", escape::text(&remedy.advice(context.global.repo.as_deref()))),
@@ -117,7 +117,7 @@ pub fn next_step(context: &Context, remedy: &Remedy) -> String {
 }
 
 /// The notification text for damage: its extent, the first findings and advice. Otherwise, what was not checked.
-pub fn alarm_text(report: &CheckReport, remedy: &Remedy, repository: &str) -> String {
+pub(crate) fn alarm_text(report: &CheckReport, remedy: &Remedy, repository: &str) -> String {
     if report.failure() != Some(ErrorKind::Damage) {
         let missed = report.checks.iter().filter(|check| check.is_not_checked() && check.is_required);
         return Vec::from_iter(missed.map(CheckRecord::to_string)).join("\n");

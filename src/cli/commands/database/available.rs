@@ -67,7 +67,7 @@ impl<'a> AvailableDump<'a> {
     }
 }
 
-pub fn show(filter: &FilterArgs, opened: &BrowseSession<'_>, context: &Context) -> CommandResult {
+pub(crate) fn show(filter: &FilterArgs, opened: &BrowseSession<'_>, context: &Context) -> CommandResult {
     let snapshots = opened.snapshots(&[], filter)?;
     opened.finish();
     let mut newest: BTreeMap<(&str, &Option<String>, &str), AvailableDump<'_>> = BTreeMap::new();

@@ -30,7 +30,7 @@ pub struct DatabaseListArgs {
     pub filter: FilterArgs,
 }
 
-pub fn run(args: &DatabaseListArgs, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &DatabaseListArgs, context: &Context) -> CommandResult {
     let opened = BrowseSession::new(context, Role::Maintainer, "listing a snapshot's dumps")?;
     let snapshot = opened.snapshot(&args.snapshot, &args.filter)?;
     let databases: Vec<&Attachment> = databases_of(&snapshot).collect();

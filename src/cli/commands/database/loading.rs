@@ -22,7 +22,7 @@ use crate::cli::commands::database::report::ActionRow;
 const RELOAD_WARNING: &str =
     "with --replace, that loads the tables again, and discards what was written to them since";
 
-pub struct LoadRunner<'a> {
+pub(crate) struct LoadRunner<'a> {
     pub loader: &'a DumpLoader<'a>,
     pub interrupt: &'a Interrupt,
     pub attachment: &'a Attachment,
@@ -35,7 +35,7 @@ pub struct LoadRunner<'a> {
 impl LoadRunner<'_> {
     /// Passes every action whose dependencies have completed to the executor. Returns the failures as `Ok` if
     /// something was restored despite them, and fails otherwise.
-    pub fn execute(
+    pub(crate) fn execute(
         &self,
         actions: &[PlanAction],
         rows: &mut [ActionRow<'_>],

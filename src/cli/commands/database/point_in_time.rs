@@ -78,7 +78,7 @@ fn parse_moment(text: &str) -> Result<RecoveryTarget, String> {
 
 /// The point that a recovery reaches, for JSON output.
 #[derive(Serialize)]
-pub struct RecoveryPointOutput {
+pub(crate) struct RecoveryPointOutput {
     timeline: u32,
     position: Lsn,
     segments: u64,
@@ -87,7 +87,7 @@ pub struct RecoveryPointOutput {
 }
 
 impl RecoveryPointOutput {
-    pub fn of(request: &ClusterRequest) -> Option<Self> {
+    pub(crate) fn of(request: &ClusterRequest) -> Option<Self> {
         let StopPoint { range: stretch, last, segments, .. } = request.stop.as_ref()?;
         let (timeline, position, archives) = (stretch.timeline, stretch.to, request.succeeds_original);
         Some(Self { timeline, position, segments: *segments, last_transaction: *last, archives })
@@ -96,12 +96,12 @@ impl RecoveryPointOutput {
 
 impl PointInTimeArgs {
     /// True if these options ask for a restore, even without the name of a dump.
-    pub fn is_given(&self) -> bool {
+    pub(crate) fn is_given(&self) -> bool {
         self.at.is_some() || self.standby
     }
     /// The snapshot to start from, and where to stop; `None` without `--at`. Unless `is_pinned`, earlier backups of
     /// `dump` may be used instead of `snapshot`.
-    pub fn choose_base_backup(
+    pub(crate) fn choose_base_backup(
         &self,
         reading: &BrowseContext<'_>,
         safeguards: &Safeguards,
@@ -132,7 +132,7 @@ impl PointInTimeArgs {
 
     /// Warns if `latest` misses WAL segments: those hidden in a bucket, and those that the original cluster, if it is
     /// on this machine, has completed but not archived. The latter are an error if the original is to be replaced.
-    pub fn check_later_segments(
+    pub(crate) fn check_later_segments(
         &self,
         reading: &BrowseContext<'_>,
         target: &LoadTarget,
@@ -199,7 +199,7 @@ impl PointInTimeArgs {
     }
 
     /// Adds these options, and the recovery to `stop`, to `target`.
-    pub fn apply_to(
+    pub(crate) fn apply_to(
         &self,
         target: LoadTarget,
         stop: Option<StopPoint>,
@@ -232,7 +232,7 @@ impl PointInTimeArgs {
 }
 
 /// Sets `restore_command` for a standby that follows the WAL archive, unless the user has set it.
-pub fn connect_standby(
+pub(crate) fn connect_standby(
     target: &LoadTarget,
     dump: &Attachment,
     reading: &BrowseContext<'_>,
@@ -261,7 +261,7 @@ pub fn connect_standby(
 }
 
 /// Prints the remaining steps after the base backup `dump` was restored.
-pub fn print_next_steps(
+pub(crate) fn print_next_steps(
     request: &ClusterRequest,
     recovered: &RecoveredCluster,
     dump: &Attachment,

@@ -19,7 +19,7 @@ use crate::cli::commands::database::point_in_time::RecoveryPointOutput;
 
 /// An action for display.
 #[derive(Serialize)]
-pub struct ActionRow<'a> {
+pub(crate) struct ActionRow<'a> {
     id: &'a str,
     #[serde(skip)]
     task: Option<&'a LoadTask>,
@@ -44,7 +44,7 @@ pub struct ActionRow<'a> {
 }
 
 /// An action for display, with commands that read from `snapshot`.
-pub fn row_of<'a>(action: &'a PlanAction, snapshot: &str) -> ActionRow<'a> {
+pub(crate) fn row_of<'a>(action: &'a PlanAction, snapshot: &str) -> ActionRow<'a> {
     let commands = match &action.operation {
         ActionOperation::Run { commands } => {
             let shown = |command: &CommandLine| command.display_with(snapshot);
@@ -72,7 +72,7 @@ pub fn row_of<'a>(action: &'a PlanAction, snapshot: &str) -> ActionRow<'a> {
     }
 }
 
-pub fn show(
+pub(crate) fn show(
     context: &Context,
     snapshot: &Snapshot,
     (attachment, manifest): (&Attachment, Option<&DumpManifest>),

@@ -164,7 +164,7 @@ pub struct DatabaseRestoreArgs {
     pub program: Vec<String>,
 }
 
-pub fn run(args: &DatabaseRestoreArgs, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &DatabaseRestoreArgs, context: &Context) -> CommandResult {
     let opened = BrowseSession::new(context, Role::Restorer, "restoring databases")?;
     let Some((name, dump)) = args.requested_dump()? else {
         return available::show(&args.filter, &opened, context);
@@ -363,7 +363,7 @@ fn find_dump<'s>(snapshot: &'s Snapshot, name: Option<&str>) -> Result<&'s Attac
     }
 }
 
-pub fn manifest_of(
+fn manifest_of(
     reading: &BrowseContext<'_>,
     snapshot: &Snapshot,
     attachment: &Attachment,

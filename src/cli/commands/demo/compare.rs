@@ -18,7 +18,7 @@ const HOLE_BYTES: u64 = 1 << 20;
 
 /// Every entry of a tree, by its path.
 #[derive(Debug, Default)]
-pub struct TreeListing {
+pub(crate) struct TreeListing {
     properties: BTreeMap<PathBuf, EntryProperties>,
     /// Bytes of all files, including holes.
     pub bytes: u64,
@@ -30,7 +30,7 @@ type EntryProperties = Vec<(&'static str, String)>;
 impl TreeListing {
     /// Records everything below `root`, or a single file. Omits the directory `root` itself, whose time
     /// changes with any new entry.
-    pub fn of(root: &Path) -> io::Result<Self> {
+    pub(crate) fn of(root: &Path) -> io::Result<Self> {
         let mut manifest = Self::default();
         // The first path seen for each inode, to detect hard links.
         let mut names: HashMap<(u64, u64), PathBuf> = HashMap::new();
@@ -59,12 +59,12 @@ impl TreeListing {
         Ok(manifest)
     }
 
-    pub fn entries(&self) -> u64 {
+    pub(crate) fn entries(&self) -> u64 {
         self.properties.len() as u64
     }
 
     /// The differences from `other`, one line per entry.
-    pub fn differences(&self, other: &Self) -> Vec<String> {
+    pub(crate) fn differences(&self, other: &Self) -> Vec<String> {
         let mut lines = Vec::new();
         for (path, properties) in &self.properties {
             match other.properties.get(path) {

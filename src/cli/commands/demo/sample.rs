@@ -13,12 +13,12 @@ const PHOTO_BYTES: usize = 6 << 20;
 /// Bytes of the sparse file, nearly all of them a hole.
 const DISK_BYTES: u64 = 64 << 20;
 
-pub const PHOTO: &str = "photo.raw";
-pub const DISK: &str = "disk.img";
+pub(crate) const PHOTO: &str = "photo.raw";
+const DISK: &str = "disk.img";
 /// An executable file.
-pub const TOOL: &str = "tool.sh";
-pub const EMPTY: &str = "empty";
-pub const LINK: &str = "current";
+pub(crate) const TOOL: &str = "tool.sh";
+pub(crate) const EMPTY: &str = "empty";
+pub(crate) const LINK: &str = "current";
 
 const WORDS: [&str; 16] = [
     "anchor", "beacon", "compass", "deck", "ebb", "flood", "gale", "helm", "keel", "lantern", "mast", "oar",
@@ -49,7 +49,7 @@ fn set_mtime(path: &Path, days: u64) -> io::Result<()> {
 }
 
 /// Creates the data in `root`, which must not exist.
-pub fn make(root: &Path) -> io::Result<()> {
+pub(crate) fn make(root: &Path) -> io::Result<()> {
     for (number, folder) in (0u64..).zip(FOLDERS) {
         let directory = root.join(folder);
         fs::create_dir_all(&directory)?;
@@ -80,7 +80,7 @@ pub fn make(root: &Path) -> io::Result<()> {
 }
 
 /// Changes the data as an hour of work would.
-pub fn change(root: &Path) -> io::Result<()> {
+pub(crate) fn change(root: &Path) -> io::Result<()> {
     for file in 0..5 {
         let name = format!("letters/new-{file}.txt");
         fs::write(root.join(&name), text(&name))?;
@@ -96,7 +96,7 @@ pub fn change(root: &Path) -> io::Result<()> {
 }
 
 /// Destroys data: deletes, overwrites and corrupts files.
-pub fn damage_files(root: &Path) -> io::Result<()> {
+pub(crate) fn damage_files(root: &Path) -> io::Result<()> {
     fs::remove_dir_all(root.join("letters"))?;
     for file in 0..FILES / 2 {
         let path = root.join(format!("accounts/{}-{file:02}.txt", WORDS[file % WORDS.len()]));

@@ -21,7 +21,7 @@ use serde_json::json;
 use crate::cli::commands::drill::{DrillReportFormat, DrillShowArgs, DrillVerifyArgs};
 
 /// Why `one` must be drilled again, if it is due. `plan` is the current plan's hash, if known.
-pub fn due_reason(
+pub(crate) fn due_reason(
     context: &Context,
     drill: &RecoveryRecord,
     one: &JobRecovery,
@@ -32,7 +32,7 @@ pub fn due_reason(
     due(drill, one, &DrillConditions { time, every, tool, system: &system, plan })
 }
 
-pub fn list(context: &Context) -> CommandResult {
+pub(crate) fn list(context: &Context) -> CommandResult {
     let drills = saved::all(&context.state_dir()?);
     let mut table = TextTable::from_header("ID  WHAT…");
     table = table
@@ -84,7 +84,7 @@ fn find(name: &str, context: &Context) -> Result<(VerifiedDrill, PathBuf), Failu
 }
 
 /// Shows or writes a drill; `--json` is the same as the format `json`.
-pub fn show(args: &DrillShowArgs, context: &Context) -> CommandResult {
+pub(crate) fn show(args: &DrillShowArgs, context: &Context) -> CommandResult {
     let (VerifiedDrill { drill, signer, fingerprint }, path) = find(&args.drill, context)?;
     let slot = signer.label;
     let report =
@@ -101,7 +101,7 @@ pub fn show(args: &DrillShowArgs, context: &Context) -> CommandResult {
     }
 }
 
-pub fn verify(args: &DrillVerifyArgs, context: &Context) -> CommandResult {
+pub(crate) fn verify(args: &DrillVerifyArgs, context: &Context) -> CommandResult {
     let bytes = read_bounded(&args.file, RECORD_MAX_BYTES)?;
     let VerifiedDrill { drill, signer, fingerprint } = evidence::read(&bytes, &escape::path(&args.file))?;
     let is_known = match &args.fingerprint {
@@ -131,7 +131,7 @@ pub fn verify(args: &DrillVerifyArgs, context: &Context) -> CommandResult {
 }
 
 /// Shows a drill or rescue that has just ended, and whose record is in `file`.
-pub fn print_finished(drill: &RecoveryRecord, file: &Path, context: &Context) -> CommandResult {
+pub(crate) fn print_finished(drill: &RecoveryRecord, file: &Path, context: &Context) -> CommandResult {
     let file = escape::shell(&file.to_string_lossy());
     let report = if drill.is_rescue || context.output.verbose > 0 {
         report(drill, &format!("to check it: lifeboat drill verify {file}"))

@@ -20,7 +20,7 @@ use operations::status::{fleet, health};
 
 use crate::cli::commands::host::{HostAddArgs, authorized_keys};
 
-pub fn run(args: &HostAddArgs, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &HostAddArgs, context: &Context) -> CommandResult {
     let (host, choice) = (args.host.as_str(), context.repository(None)?);
     let file = args.output.clone().unwrap_or_else(|| PathBuf::from(format!("{host}.join")));
     let earlier = read_existing(&file, host)?;

@@ -11,17 +11,17 @@ use crate::cli::commands::host::HostAddArgs;
 
 const KEY_MAX_BYTES: u64 = 16 << 10;
 /// Printed instead of the key if none was given.
-pub const PLACEHOLDER: &str = "PUBLIC-KEY";
+const PLACEHOLDER: &str = "PUBLIC-KEY";
 
 /// An `authorized_keys` line, and the server account that it is for.
 #[derive(Debug, serde::Serialize)]
-pub struct AuthorizedKeyLine {
+pub(crate) struct AuthorizedKeyLine {
     pub server: String,
     pub line: String,
 }
 
 /// One line for each of the host's `urls` that leads to `lifeboat serve`.
-pub fn lines(
+pub(crate) fn lines(
     args: &HostAddArgs,
     urls: impl Iterator<Item = String>,
 ) -> Result<Vec<AuthorizedKeyLine>, Failure> {
@@ -61,7 +61,7 @@ fn public_key(text: &str) -> Option<String> {
 }
 
 /// The instructions for the person who adds the host.
-pub fn instructions(lines: &[AuthorizedKeyLine]) -> String {
+pub(crate) fn instructions(lines: &[AuthorizedKeyLine]) -> String {
     let instruction = |AuthorizedKeyLine { server, line }: &AuthorizedKeyLine| {
         let key = format!(", with the host's SSH key in place of {PLACEHOLDER}");
         let key = if line.contains(PLACEHOLDER) { key.as_str() } else { "" };

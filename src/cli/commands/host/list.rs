@@ -31,7 +31,7 @@ struct HostJobRow {
     kept: String,
 }
 
-pub fn run(context: &Context) -> CommandResult {
+pub(crate) fn run(context: &Context) -> CommandResult {
     let repository = opening::with_role(context, None, Role::Maintainer, "listing hosts")?;
     let seen = health::update_view(context, &repository, &context.repository(None)?.title())?.0;
     let knowledge = health::collect_inputs(context, false)?;

@@ -32,7 +32,7 @@ impl MarkTarget<'_> {
 }
 
 /// Writes the given mark for each host or job in `args`.
-pub fn run(args: &HostMarkArgs, intended: &HostDirective, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &HostMarkArgs, intended: &HostDirective, context: &Context) -> CommandResult {
     let HostDirective { deed, until, time: now, .. } = *intended;
     if until.is_some_and(|until| until <= now) {
         return Err(Failure::usage("this pause would already have ended").hint("give a time in the future"));

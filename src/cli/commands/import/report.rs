@@ -14,7 +14,7 @@ use serde::Serialize;
 const LOST_PATHS_SHOWN: usize = 10;
 
 #[derive(Serialize)]
-pub struct ImportRow {
+pub(crate) struct ImportRow {
     /// The snapshot's id in restic, or the archive's name.
     pub name: String,
     pub host: Option<String>,
@@ -26,7 +26,7 @@ pub struct ImportRow {
     pub title: String,
 }
 
-pub struct ImportReport {
+pub(crate) struct ImportReport {
     pub from: String,
     pub dry_run: bool,
     pub read_bytes: Option<u64>,
@@ -35,7 +35,7 @@ pub struct ImportReport {
 
 impl ImportReport {
     /// Adds `row`, and shows it at once: an import may take days.
-    pub fn add(&mut self, context: &Context, row: ImportRow) -> CommandResult {
+    pub(crate) fn add(&mut self, context: &Context, row: ImportRow) -> CommandResult {
         let (output, import::ImportOutcome { result, snapshot, stored_bytes, lost, .. }) =
             (&context.output, &row.outcome);
         let (title, id) = (&row.title, snapshot.map(|id| id.short()).unwrap_or_default());
@@ -79,7 +79,7 @@ impl ImportReport {
     }
 
     /// Prints the summary, and renews the locks of the `repository` that was imported into.
-    pub fn finish(&self, context: &Context, repository: &Repository) -> CommandResult {
+    pub(crate) fn finish(&self, context: &Context, repository: &Repository) -> CommandResult {
         let Self { from, dry_run, read_bytes, rows } = self;
         let incomplete = rows.iter().filter(|row| row.outcome.lost.count > 0).count() as u64;
         let document = object! { schema: "lifeboat.import/1", from, dry_run, read_bytes, snapshots: rows };

@@ -105,7 +105,7 @@ impl Args {
     }
 }
 
-pub fn run(args: &Args, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let (interrupt, args) = (context.interrupt()?, &args.clone().with_first_id());
     let request =
         request!(args => ResticSourceOptions { from, password_file, password_command, insecure_no_password });

@@ -61,7 +61,7 @@ pub struct Args {
     pub tag: Vec<String>,
 }
 
-pub fn run(args: &Args, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let is_stdin = args.file == Path::new("-");
     let name = if is_stdin { "standard input".to_owned() } else { escape::path(&args.file) };
     let written = if is_stdin { None } else { modified_time(&args.file, &name)? };

@@ -44,7 +44,7 @@ struct AddedSlot {
 }
 
 /// `lifeboat key add`: adds a slot for each recipient that has no equivalent one. Validates all arguments first.
-pub fn add(args: &KeyAddArgs, context: &Context) -> CommandResult {
+pub(crate) fn add(args: &KeyAddArgs, context: &Context) -> CommandResult {
     let mut recipients = read_recipients(&args.recipient)?;
     let role = args.role;
     let fallback = args.host.clone().unwrap_or_else(process::host_name);
@@ -87,7 +87,7 @@ pub fn add(args: &KeyAddArgs, context: &Context) -> CommandResult {
 }
 
 /// `lifeboat key remove`: looks up all the slots first, then revokes their keys and removes them.
-pub fn remove(args: &KeyRemoveArgs, context: &Context) -> CommandResult {
+pub(crate) fn remove(args: &KeyRemoveArgs, context: &Context) -> CommandResult {
     let repository = opening::for_modification(context, None, Role::Restorer, "removing a key slot")?;
     let (client, keyring) = (repository.client(), repository.keyring());
     let mut names: Vec<String> = Vec::new();
@@ -165,7 +165,7 @@ fn revocation_advice(snapshots: usize) -> String {
 }
 
 /// `lifeboat key rotate`: new keys for everything that is stored from now on.
-pub fn rotate(context: &Context) -> CommandResult {
+pub(crate) fn rotate(context: &Context) -> CommandResult {
     let repository = opening::for_modification(context, None, Role::Restorer, "rotating the keys")?;
     let (client, keyring) = (repository.client(), repository.keyring());
     let revoked = epoch_store::newest(client, keyring)?.epoch.revoked.into_iter().collect();
@@ -187,7 +187,7 @@ pub fn rotate(context: &Context) -> CommandResult {
 /// `lifeboat key passwd`: replaces the old passphrase's slot with a slot for the new passphrase.
 ///
 /// Identity files are ignored, because the passphrase determines which slot to change.
-pub fn passwd(args: &PasswdArgs, context: &Context) -> CommandResult {
+pub(crate) fn passwd(args: &PasswdArgs, context: &Context) -> CommandResult {
     let choice = context.repository(None)?;
     let client = store(context, &choice, ExpectedContents::Repository)?;
     let paths = context.local_paths()?;

@@ -41,7 +41,7 @@ struct SlotRow {
 }
 
 /// `lifeboat key list`: lists the key slots. It only reads the store, and neither needs nor asks for a key.
-pub fn list(context: &Context) -> CommandResult {
+pub(crate) fn list(context: &Context) -> CommandResult {
     let choice = context.repository(None)?;
     let client = store(context, &choice, ExpectedContents::Repository)?;
     let config = Config::load(&client)?;
@@ -156,7 +156,7 @@ fn open_if_possible(
 ///
 /// This is the only command that reveals secrets. It writes them to a new file that only the owner can read,
 /// or to a pipe. On a terminal it asks first, because others may see the screen or the scrollback.
-pub fn export(args: &ExportArgs, context: &Context) -> CommandResult {
+pub(crate) fn export(args: &ExportArgs, context: &Context) -> CommandResult {
     let to_stdout = args.output == Path::new("-");
     if to_stdout && context.output.json {
         return Err(Failure::usage("--json and --output - both want standard output"));
@@ -198,7 +198,7 @@ pub fn export(args: &ExportArgs, context: &Context) -> CommandResult {
 }
 
 /// `lifeboat key trust`: pins the repository's fingerprint if it matches the argument.
-pub fn trust(args: &KeyTrustArgs, context: &Context) -> CommandResult {
+pub(crate) fn trust(args: &KeyTrustArgs, context: &Context) -> CommandResult {
     let choice = context.repository(None)?;
     let client = store(context, &choice, ExpectedContents::Repository)?;
     let paths = context.local_paths()?;

@@ -24,7 +24,7 @@ const OBJECTS_SHOWN: usize = 10;
 const WITHIN_DEFAULT: Duration = Duration::from_secs(7 * 86_400);
 
 /// Runs the command; shortfalls are also written to the activity, for notifications.
-pub fn run(args: &AuditArgs, context: &Context, activity: &mut Activity) -> CommandResult {
+pub(crate) fn run(args: &AuditArgs, context: &Context, activity: &mut Activity) -> CommandResult {
     let choice = context.repository(None)?;
     let places = locks::open_stores(context, &choice)?;
     let window = locks::ages(args.window.window, &choice, &places).snapshots;

@@ -39,7 +39,7 @@ struct RenewalRow {
 }
 
 /// Runs the command; objects that could not be locked are also written to `found`, for notifications.
-pub fn run(args: &ExtendArgs, context: &Context, found: &mut String) -> CommandResult {
+pub(crate) fn run(args: &ExtendArgs, context: &Context, found: &mut String) -> CommandResult {
     let choice = context.repository(None)?;
     let places = locks::open_stores(context, &choice)?;
     let locking: Vec<(&LockStore, LockPolicy)> =

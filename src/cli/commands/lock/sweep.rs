@@ -35,7 +35,7 @@ struct SweepRow {
     failures: Vec<ObjectFailure>,
 }
 
-pub fn run(args: &SweepArgs, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &SweepArgs, context: &Context) -> CommandResult {
     let choice = context.repository(None)?;
     let places = locks::open_stores(context, &choice)?;
     if !places.iter().any(|place| place.client.store().vault().is_some()) {

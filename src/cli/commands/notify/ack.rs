@@ -50,7 +50,7 @@ fn resolve_name<'h>(
     Ok((open, problems))
 }
 
-pub fn run(args: &NotifyAckArgs, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &NotifyAckArgs, context: &Context) -> CommandResult {
     let notifications = Notifications::open(context)?;
     let (notifier, health) = (notifications.notifier()?, health::health_report(context, false)?);
     let (notified, named) = resolve_name(args.event.as_deref(), &health, &notifier)?;

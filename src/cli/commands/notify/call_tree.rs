@@ -37,7 +37,7 @@ struct ContactResponse {
     error: Option<String>,
 }
 
-pub fn run(args: &CallTreeArgs, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &CallTreeArgs, context: &Context) -> CommandResult {
     let notifications = Notifications::open(context)?;
     let contacts = contacts(args, &notifications)?;
     let notifier = notifications.notifier()?;

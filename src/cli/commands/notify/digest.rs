@@ -11,7 +11,7 @@ use operations::notify::{self, Notifications};
 use crate::cli::commands::notify::{DigestArgs, outbox, outcome_of};
 use crate::cli::commands::status;
 
-pub fn run(args: &DigestArgs, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &DigestArgs, context: &Context) -> CommandResult {
     let notifications = Notifications::open(context)?;
     let notifier = notifications.notifier()?;
     let event = digest(&status::health_report(context)?, &notifier.unresolved()?);

@@ -62,13 +62,13 @@ fn failed(error: NotifyError) -> Failure {
 }
 
 /// Prints one event.
-pub fn document(context: &Context, entry: &OutboxEntry) -> CommandResult {
+pub(crate) fn document(context: &Context, entry: &OutboxEntry) -> CommandResult {
     context
         .output
         .document(&object! { schema: "lifeboat.notify-event/1", #[serde(flatten)] row: event_row(entry) })
 }
 
-pub fn run(args: &OutboxArgs, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &OutboxArgs, context: &Context) -> CommandResult {
     let notifications = Notifications::open(context)?;
     let notifier = notifications.notifier()?;
     let (found, what) = match &args.action {

@@ -25,7 +25,7 @@ struct ChannelTestResult {
     is_gone: bool,
 }
 
-pub fn run(args: &NotifyTestArgs, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &NotifyTestArgs, context: &Context) -> CommandResult {
     let notifications = Notifications::open(context)?;
     let directory = &notifications.config;
     let mut tried = Vec::new();

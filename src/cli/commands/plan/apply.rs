@@ -25,7 +25,7 @@ use crate::cli::commands::plan::PlanApplyArgs;
 use crate::cli::commands::plan::build::build_or_resume;
 
 /// Runs the command, and sends notifications as for a restore with the plan's name.
-pub fn run(args: &PlanApplyArgs, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &PlanApplyArgs, context: &Context) -> CommandResult {
     args.trust.apply(context);
     let state_dir = context.state_dir()?;
     let plan = match &args.plan {
@@ -189,7 +189,7 @@ fn warm_up_line(plan: &BuiltPlan) -> String {
 }
 
 /// The result of a run, as text.
-pub fn summary(record: &RunRecord) -> String {
+pub(crate) fn summary(record: &RunRecord) -> String {
     let done = record.steps.iter().filter(|step| step.is_done());
     let mut text = format!(
         "run       {} of {}: {}\nsteps     {} of {} done\ntook      {}, including {} waiting for people; \

@@ -21,7 +21,7 @@ use recovery::plan::saved;
 
 use crate::cli::commands::plan::PlanBuildArgs;
 
-pub fn run(args: &PlanBuildArgs, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &PlanBuildArgs, context: &Context) -> CommandResult {
     args.trust.apply(context);
     let (source, file) = read(&args.file, context)?;
     let plan = build_and_save(&source, &file, context)?;
@@ -42,7 +42,7 @@ pub fn run(args: &PlanBuildArgs, context: &Context) -> CommandResult {
 }
 
 /// Builds the plan file at `path`, or reuses the plan of an interrupted run of that file.
-pub fn build_or_resume(path: &Path, restart: bool, context: &Context) -> Result<BuiltPlan, Failure> {
+pub(crate) fn build_or_resume(path: &Path, restart: bool, context: &Context) -> Result<BuiltPlan, Failure> {
     let (source, file) = read(path, context)?;
     let state_dir = context.state_dir()?;
     let hash = hash(&source);

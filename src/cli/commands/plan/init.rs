@@ -20,7 +20,7 @@ use recovery::plan::init::{InitContext, write};
 
 use crate::cli::commands::plan::PlanInitArgs;
 
-pub fn run(args: &PlanInitArgs, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &PlanInitArgs, context: &Context) -> CommandResult {
     let repository = opening::repository(context, None, Role::Restorer)?;
     let indexed = repository.load_for_reading(OpenPurpose::Other)?;
     let interrupt = context.interrupt()?;

@@ -25,7 +25,7 @@ use crate::cli::commands::plan::apply::summary;
 const DATE_LEN: usize = 8;
 
 /// Returns `name` if it looks like a run id. Plan ids never contain a `T`.
-pub fn id_of(name: &Path) -> Option<&str> {
+pub(crate) fn id_of(name: &Path) -> Option<&str> {
     let text = name.to_str()?;
     let (date, rest) = text.split_at_checked(DATE_LEN)?;
     let is_plain = rest.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-');
@@ -33,7 +33,7 @@ pub fn id_of(name: &Path) -> Option<&str> {
     (is_run && !name.is_file()).then_some(text)
 }
 
-pub fn list(args: &PlanRunsArgs, context: &Context) -> CommandResult {
+pub(crate) fn list(args: &PlanRunsArgs, context: &Context) -> CommandResult {
     let records = if args.repository {
         signed_records(&repository(context)?, context)?
     } else {
@@ -113,7 +113,7 @@ fn repository(context: &Context) -> Result<Repository, Failure> {
 }
 
 /// Runs `plan show` for a run: from this machine if it has the record, else from the signed copy.
-pub fn show(name: &str, context: &Context) -> CommandResult {
+pub(crate) fn show(name: &str, context: &Context) -> CommandResult {
     let state_dir = context.state_dir()?;
     let run = resolve_run_id(name, context, &state_dir)?;
     let record = match read_one(&record::path_of(&state_dir, &run)) {
@@ -138,7 +138,7 @@ pub fn show(name: &str, context: &Context) -> CommandResult {
     context.output.table(&table)
 }
 
-pub fn verify(name: &str, context: &Context) -> CommandResult {
+pub(crate) fn verify(name: &str, context: &Context) -> CommandResult {
     let state_dir = context.state_dir()?;
     let run = resolve_run_id(name, context, &state_dir)?;
     let repository = repository(context)?;

@@ -14,7 +14,7 @@ use recovery::plan::{explain, saved};
 
 use crate::cli::commands::plan::{PlanDiffArgs, PlanFormat, PlanShowArgs, PlanVerifyArgs, runs};
 
-pub fn show(args: &PlanShowArgs, context: &Context) -> CommandResult {
+pub(crate) fn show(args: &PlanShowArgs, context: &Context) -> CommandResult {
     if let Some(run) = args.plan.as_deref().and_then(runs::id_of) {
         return match args.format {
             PlanFormat::Tree => runs::show(run, context),
@@ -50,7 +50,7 @@ pub fn show(args: &PlanShowArgs, context: &Context) -> CommandResult {
     }
 }
 
-pub fn diff(args: &PlanDiffArgs, context: &Context) -> CommandResult {
+pub(crate) fn diff(args: &PlanDiffArgs, context: &Context) -> CommandResult {
     let state_dir = context.state_dir()?;
     let find = |name| saved::find(&state_dir, name).map_err(Failure::from);
     let (old, new) = (find(&args.old)?, find(&args.new)?);
@@ -74,7 +74,7 @@ pub fn diff(args: &PlanDiffArgs, context: &Context) -> CommandResult {
     Ok(CommandOutcome::Done)
 }
 
-pub fn verify(args: &PlanVerifyArgs, context: &Context) -> CommandResult {
+pub(crate) fn verify(args: &PlanVerifyArgs, context: &Context) -> CommandResult {
     if let Some(run) = runs::id_of(&args.plan) {
         return runs::verify(run, context);
     }

@@ -23,7 +23,7 @@ use serde::Serialize;
 const LINES_SHOWN: usize = 10;
 const JSON_CHANGES_MAX: usize = 100_000;
 
-pub enum RecoverOutcome {
+pub(crate) enum RecoverOutcome {
     /// Nothing was changed.
     Planned,
     /// An object could not be written.
@@ -38,7 +38,7 @@ pub enum RecoverOutcome {
     },
 }
 
-pub struct RecoverReport<'a> {
+pub(crate) struct RecoverReport<'a> {
     pub plan: &'a RecoverPlan,
     pub as_of: Option<Timestamp>,
     /// The indices of the stores to repair.
@@ -50,7 +50,7 @@ pub struct RecoverReport<'a> {
 }
 
 /// A `lifeboat recover` command line with `words` and the user's options for the repository and its key.
-pub fn command(words: &[&str]) -> String {
+pub(crate) fn command(words: &[&str]) -> String {
     let mut typed = std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned());
     let mut kept = Vec::new();
     while let Some(word) = typed.next() {
@@ -68,12 +68,12 @@ pub fn command(words: &[&str]) -> String {
 }
 
 impl RecoverReport<'_> {
-    pub fn has_failures(&self) -> bool {
+    pub(crate) fn has_failures(&self) -> bool {
         self.applied.iter().any(|done| !done.failures.is_empty())
             || self.copied.as_ref().is_some_and(|(copied, _)| !copied.failures.is_empty())
     }
 
-    pub fn failure(&self) -> Option<ErrorKind> {
+    pub(crate) fn failure(&self) -> Option<ErrorKind> {
         match &self.outcome {
             RecoverOutcome::Planned => None,
             RecoverOutcome::Failed => Some(ErrorKind::Failed),
@@ -96,7 +96,7 @@ impl RecoverReport<'_> {
     }
 
     /// `--as-of`, or else one second before the earliest change that is undone.
-    pub fn time(&self) -> Timestamp {
+    pub(crate) fn time(&self) -> Timestamp {
         let changes =
             self.chosen.iter().flat_map(|at| self.plan.steps(*at)).map(|(stack, _)| stack.changed_at());
         let first = changes.chain(self.plan.revival.revived.iter().filter_map(|one| one.since)).min();
@@ -105,7 +105,7 @@ impl RecoverReport<'_> {
             .unwrap_or_else(|| SystemClock.now())
     }
 
-    pub fn print(&self, context: &Context) -> CommandResult {
+    pub(crate) fn print(&self, context: &Context) -> CommandResult {
         if context.output.json {
             return context.output.document(&self.document());
         }

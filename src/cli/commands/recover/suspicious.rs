@@ -19,7 +19,7 @@ use engine::store::kind::ObjectKind;
 use engine::text::{escape, format};
 
 /// Prints all warnings. `clean` is the last time at which the repository is assumed to be uncompromised.
-pub fn warn(
+pub(crate) fn warn(
     context: &Context,
     plan: &RecoverPlan,
     repository: &Repository,

@@ -19,7 +19,7 @@ use engine::store::replicas::compare::CompareDepth;
 use crate::cli::commands::replica::status;
 
 #[derive(Default)]
-pub struct ReplicaRepairs {
+pub(crate) struct ReplicaRepairs {
     /// Objects whose bad copies were replaced.
     pub replaced: Vec<String>,
     /// Objects that were copied to the replicas that lacked them.
@@ -29,7 +29,7 @@ pub struct ReplicaRepairs {
 
 /// Makes the replicas equal. Objects without a good copy are left to the rest of the repair, which may still
 /// rebuild them.
-pub fn repair(context: &Context, repository: &Repository, is_dry_run: bool) -> ReplicaRepairs {
+pub(crate) fn repair(context: &Context, repository: &Repository, is_dry_run: bool) -> ReplicaRepairs {
     let mut copies = ReplicaRepairs::default();
     if repository.client().store().replicas().is_none() {
         return copies;

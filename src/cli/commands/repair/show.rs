@@ -14,7 +14,7 @@ use crate::cli::commands::repair::replica_copies::ReplicaRepairs;
 const FINDINGS_SHOWN: usize = 20;
 
 /// Lists the findings that the repair will try to fix.
-pub fn print_plan(context: &Context, found: &CheckReport) -> CommandResult {
+pub(crate) fn print_plan(context: &Context, found: &CheckReport) -> CommandResult {
     if context.output.json || context.output.quiet {
         return Ok(CommandOutcome::Done);
     }
@@ -24,7 +24,7 @@ pub fn print_plan(context: &Context, found: &CheckReport) -> CommandResult {
 }
 
 /// Lists the damage that the repair leaves.
-pub fn remaining_damage(found: &CheckReport, is_dry_run: bool) -> String {
+pub(crate) fn remaining_damage(found: &CheckReport, is_dry_run: bool) -> String {
     let is_left = |one: &&CheckFinding| {
         one.severity == CheckSeverity::Damage && (!is_dry_run || one.remedy.needs_decision())
     };
@@ -45,7 +45,7 @@ fn format_findings(heading: &str, findings: Vec<&CheckFinding>) -> String {
     text
 }
 
-pub fn print_result(
+pub(crate) fn print_result(
     context: &Context,
     report: &RepairReport,
     copies: &ReplicaRepairs,

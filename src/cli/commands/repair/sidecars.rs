@@ -15,7 +15,7 @@ use crate::cli::commands::check::repair_objects;
 use crate::cli::commands::repair::Args;
 
 /// Repairs the objects in `plan`, and scans as many others as `args` request.
-pub fn repair(
+pub(crate) fn repair(
     args: &Args,
     context: &Context,
     repository: &Repository,
@@ -51,7 +51,7 @@ pub fn repair(
 }
 
 /// Repairs objects, and records the outcome for the rest of the repair.
-pub fn run(
+pub(crate) fn run(
     context: &Context,
     repository: &Repository,
     damaged: &BTreeSet<ObjectKey>,

@@ -24,7 +24,7 @@ const LOST_PATHS_SHOWN: usize = 20;
 
 /// A snapshot that has lost data.
 #[derive(Serialize)]
-pub struct DamagedSnapshot {
+pub(crate) struct DamagedSnapshot {
     snapshot: SnapshotId,
     /// Its replacement; `None` in a dry run, or if there is a `fault`.
     new: Option<SnapshotId>,
@@ -42,7 +42,7 @@ pub struct DamagedSnapshot {
 }
 
 /// Adds the damaged snapshots to `found`. After an error, it still lists the snapshots replaced so far.
-pub fn repair(
+pub(crate) fn repair(
     context: &Context,
     repository: &Repository,
     is_dry_run: bool,
@@ -103,7 +103,7 @@ pub fn repair(
 }
 
 /// Names what each snapshot has lost.
-pub fn text(found: &[DamagedSnapshot]) -> String {
+pub(crate) fn text(found: &[DamagedSnapshot]) -> String {
     let mut lines = Vec::new();
     for DamagedSnapshot { new, lost, fault, name, .. } in found {
         lines.push(match (fault, new) {

@@ -35,7 +35,7 @@ pub struct ReplicaAddArgs {
     pub weight: Option<u32>,
 }
 
-pub fn add(args: &ReplicaAddArgs, context: &Context) -> CommandResult {
+pub(crate) fn add(args: &ReplicaAddArgs, context: &Context) -> CommandResult {
     let mut choice = context.repository(None)?;
     let mut extended = choice.clone();
     let configuration = extend(args, &mut extended)?;
@@ -94,7 +94,7 @@ fn extend(args: &ReplicaAddArgs, choice: &mut RepositoryChoice) -> Result<Option
     Ok(Some(lines))
 }
 
-pub fn heal(context: &Context, metrics: &mut RunMetrics) -> CommandResult {
+pub(crate) fn heal(context: &Context, metrics: &mut RunMetrics) -> CommandResult {
     let all = ReplicaSyncArgs { names: Vec::new(), deep: true, from: None };
     sync::run_with(&all, &context.repository(None)?, context, metrics, |synced, healed| {
         let (repaired, unrepaired) = (&healed.repaired, &healed.unrepaired);
@@ -102,7 +102,7 @@ pub fn heal(context: &Context, metrics: &mut RunMetrics) -> CommandResult {
     })
 }
 
-pub fn verify(context: &Context, is_deep: bool) -> CommandResult {
+pub(crate) fn verify(context: &Context, is_deep: bool) -> CommandResult {
     let (client, config) = opening::store_and_config(context, &context.repository(None)?)?;
     let comparison = status::compare(context, &client, CompareDepth::deep_if(is_deep))?;
     if comparison.objects == 0 {

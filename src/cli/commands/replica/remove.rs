@@ -18,7 +18,7 @@ use engine::text::{escape, format};
 
 use crate::cli::commands::replica::{ReplicaRemoveArgs, status};
 
-pub fn run(args: &ReplicaRemoveArgs, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &ReplicaRemoveArgs, context: &Context) -> CommandResult {
     let choice = context.repository(None)?;
     let (client, _) = opening::store_and_config(context, &choice)?;
     let members = replicas::set_of(&client)?.members();

@@ -22,7 +22,7 @@ use serde::Serialize;
 /// Maximum number of objects listed per category in text output.
 const OBJECTS_SHOWN: usize = 5;
 
-pub fn list(context: &Context) -> CommandResult {
+pub(crate) fn list(context: &Context) -> CommandResult {
     let choice = context.repository(None)?;
     if choice.replicas.is_empty() {
         return Err(replicas::no_replicas());
@@ -58,7 +58,7 @@ fn configured(spec: &ReplicaSpec) -> impl Serialize {
     object! { name, url, zone: zone.as_deref(), role: role.as_str(), weight: *weight }
 }
 
-pub fn status(context: &Context, is_deep: bool, metrics: &mut RunMetrics) -> CommandResult {
+pub(crate) fn status(context: &Context, is_deep: bool, metrics: &mut RunMetrics) -> CommandResult {
     let choice = context.repository(None)?;
     let (client, config) = opening::store_and_config(context, &choice)?;
     let set = replicas::set_of(&client)?;
@@ -121,7 +121,7 @@ pub fn status(context: &Context, is_deep: bool, metrics: &mut RunMetrics) -> Com
     Ok(outcome)
 }
 
-pub fn compare(
+pub(crate) fn compare(
     context: &Context,
     client: &Client,
     depth: CompareDepth,
@@ -130,7 +130,7 @@ pub fn compare(
 }
 
 /// Like [`compare`], but also returns the permission to delete the objects that it classifies as garbage.
-pub fn compare_with_clearance(
+pub(crate) fn compare_with_clearance(
     context: &Context,
     client: &Client,
     depth: CompareDepth,
@@ -160,7 +160,7 @@ pub fn compare_with_clearance(
 }
 
 /// Maps a comparison to the command's outcome.
-pub fn outcome(comparison: &ReplicaComparison) -> CommandOutcome {
+pub(crate) fn outcome(comparison: &ReplicaComparison) -> CommandOutcome {
     if comparison.replicas.iter().any(ReplicaDiff::is_damaged) {
         CommandOutcome::Reported(ErrorKind::Damage)
     } else if comparison.is_in_sync() && comparison.is_classified() {
@@ -200,7 +200,7 @@ fn show(context: &Context, states: &[ReplicaState], compared: &[ReplicaDiff]) ->
 }
 
 /// A human-readable summary of the differences, with advice.
-pub fn summary(comparison: &ReplicaComparison) -> String {
+pub(crate) fn summary(comparison: &ReplicaComparison) -> String {
     let mut text = String::new();
     let away: Vec<&str> =
         comparison.replicas.iter().filter(|one| !one.is_reachable).map(|one| one.name.as_str()).collect();

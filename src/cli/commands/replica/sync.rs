@@ -46,7 +46,7 @@ pub(super) struct ReplicaSyncResult {
     failures: Vec<String>,
 }
 
-pub fn run(args: &ReplicaSyncArgs, context: &Context, metrics: &mut RunMetrics) -> CommandResult {
+pub(crate) fn run(args: &ReplicaSyncArgs, context: &Context, metrics: &mut RunMetrics) -> CommandResult {
     run_with(args, &context.repository(None)?, context, metrics, |replicas, healed| {
         let (repaired, unrepaired) = (&healed.repaired, &healed.unrepaired);
         context

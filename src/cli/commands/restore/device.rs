@@ -45,7 +45,7 @@ fn failure(error: DeviceError) -> Failure {
     }
 }
 
-pub fn run(
+pub(crate) fn run(
     args: &Args,
     context: &Context,
     reading: &BrowseContext<'_>,

@@ -14,7 +14,7 @@ use crate::cli::commands::restore::Args;
 const PATHS_SHOWN: usize = 10;
 
 /// Fails if the person declines. Without a terminal, nobody is asked.
-pub fn confirm(args: &Args, context: &Context, plan: &RestorePlan) -> Result<(), Failure> {
+pub(crate) fn confirm(args: &Args, context: &Context, plan: &RestorePlan) -> Result<(), Failure> {
     let can_ask = terminal::is_interactive() || terminal::is_run_from_prompt();
     if args.yes || context.output.json || !can_ask || !is_in_place(args) {
         return Ok(());

@@ -31,7 +31,7 @@ fn action_word(action: EntryAction) -> &'static str {
     }
 }
 
-pub fn show(context: &Context, plan: &RestorePlan) -> CommandResult {
+pub(crate) fn show(context: &Context, plan: &RestorePlan) -> CommandResult {
     if context.output.json {
         return context.output.document(plan);
     }
@@ -92,7 +92,7 @@ fn list(
     }
 }
 
-pub fn print_result(
+pub(crate) fn print_result(
     context: &Context,
     summary: &RestoreSummary,
     replicas: Option<&ReplicaSetState>,

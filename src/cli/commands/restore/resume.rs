@@ -22,11 +22,11 @@ use engine::sys::file::remove_if_present;
 use crate::cli::commands::restore::{Args, options};
 
 /// Journals of interrupted restores, each with its snapshot.
-pub type InterruptedRestores = Vec<(SnapshotId, PathBuf)>;
+pub(crate) type InterruptedRestores = Vec<(SnapshotId, PathBuf)>;
 
 /// The snapshot to restore: `chosen`, or an earlier snapshot of the same job whose restore was interrupted.
 /// Also returns any other interrupted restores.
-pub fn resumed_or_chosen(
+pub(crate) fn resumed_or_chosen(
     args: &Args,
     context: &Context,
     reading: &BrowseContext<'_>,
@@ -56,7 +56,7 @@ pub fn resumed_or_chosen(
 }
 
 /// Removes the journals in `interrupted`, and warns that files from those snapshots may remain in the target.
-pub fn discard_journals(
+pub(crate) fn discard_journals(
     interrupted: &InterruptedRestores,
     args: &Args,
     context: &Context,

@@ -84,7 +84,7 @@ pub struct AbortArgs {
 
 const FILE_MAX_BYTES: u64 = 1 << 30;
 
-pub fn approve(args: &ApproveArgs, context: &Context) -> CommandResult {
+pub(crate) fn approve(args: &ApproveArgs, context: &Context) -> CommandResult {
     let action = if args.refuse { OperatorAction::Refuse } else { OperatorAction::Approve };
     let (run, step) = resolve(args.run.as_deref(), args.step.as_deref(), context)?;
     let mut answer = new_answer(&step, action, args.name.as_ref());
@@ -92,7 +92,7 @@ pub fn approve(args: &ApproveArgs, context: &Context) -> CommandResult {
     submit(&run, answer, context)
 }
 
-pub fn ack(args: &RunbookAckArgs, context: &Context) -> CommandResult {
+pub(crate) fn ack(args: &RunbookAckArgs, context: &Context) -> CommandResult {
     let action = match (&args.choose, args.failed) {
         (Some(_), _) => OperatorAction::Choose,
         (None, true) => OperatorAction::Fail,
@@ -113,7 +113,7 @@ pub fn ack(args: &RunbookAckArgs, context: &Context) -> CommandResult {
     submit(&run, answer, context)
 }
 
-pub fn abort(args: &AbortArgs, context: &Context) -> CommandResult {
+pub(crate) fn abort(args: &AbortArgs, context: &Context) -> CommandResult {
     let mut answer = new_answer("", OperatorAction::Abort, args.name.as_ref());
     answer.note = args.reason.clone();
     let runs = RunStore::of(&context.state_dir()?);

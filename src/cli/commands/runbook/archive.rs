@@ -39,13 +39,13 @@ fn named_repository(context: &Context) -> Result<Option<String>, Failure> {
 }
 
 /// Records the repository that the steps of `run` are about to use, for [`expect_same_repository`].
-pub fn remember_repository(context: &Context, runs: &RunStore, run: &str) -> Result<(), Failure> {
+pub(crate) fn remember_repository(context: &Context, runs: &RunStore, run: &str) -> Result<(), Failure> {
     let Some(named) = named_repository(context)? else { return Ok(()) };
     Ok(runs.set_repository(run, &named)?)
 }
 
 /// Refuses to resume `run` with another repository, unless `--repo` asks for that.
-pub fn expect_same_repository(context: &Context, runs: &RunStore, run: &str) -> Result<(), Failure> {
+pub(crate) fn expect_same_repository(context: &Context, runs: &RunStore, run: &str) -> Result<(), Failure> {
     let Some(before) = runs.repository(run)? else { return Ok(()) };
     let used = format!("run {run} has used the repository {before} so far");
     match named_repository(context)? {
@@ -62,7 +62,7 @@ pub fn expect_same_repository(context: &Context, runs: &RunStore, run: &str) -> 
 }
 
 /// Opens the repository, if there is one that opens without asking for a passphrase.
-pub fn archive(context: &Context, role: Role) -> Result<Option<RunArchive>, Failure> {
+pub(crate) fn archive(context: &Context, role: Role) -> Result<Option<RunArchive>, Failure> {
     let Ok(choice) = context.repository(None) else { return Ok(None) };
     if choice.identity_files.is_empty() && choice.passphrase.is_none() {
         return Ok(None);
@@ -74,7 +74,7 @@ pub fn archive(context: &Context, role: Role) -> Result<Option<RunArchive>, Fail
 }
 
 /// Opens the repository for a command that requires it.
-pub fn require_archive(context: &Context) -> Result<RunArchive, Failure> {
+pub(crate) fn require_archive(context: &Context) -> Result<RunArchive, Failure> {
     archive(context, Role::Maintainer)?.ok_or_else(|| {
         Failure::usage("no repository can be opened without a prompt")
             .hint("name it with --repo and --identity")
@@ -82,7 +82,7 @@ pub fn require_archive(context: &Context) -> Result<RunArchive, Failure> {
 }
 
 /// Opens the archive for a run. Failure is only a warning, because the archive is optional.
-pub fn archive_of_run(context: &Context, execution: &ExecutionArgs) -> Option<RunArchive> {
+pub(crate) fn archive_of_run(context: &Context, execution: &ExecutionArgs) -> Option<RunArchive> {
     if execution.no_repository {
         return None;
     }
@@ -99,7 +99,11 @@ pub fn archive_of_run(context: &Context, execution: &ExecutionArgs) -> Option<Ru
 }
 
 /// The journal's record that another open run on this machine was ignored.
-pub fn local_override_record(runs: &RunStore, run: &str, why: Option<&String>) -> Option<RunbookRecord> {
+pub(crate) fn local_override_record(
+    runs: &RunStore,
+    run: &str,
+    why: Option<&String>,
+) -> Option<RunbookRecord> {
     let state = runs.read(run).ok()?.state;
     Some(RunbookRecord::PassedOver {
         run: run.to_owned(),
@@ -111,7 +115,7 @@ pub fn local_override_record(runs: &RunStore, run: &str, why: Option<&String>) -
 
 /// Claims the runbook in the repository. An unreachable repository does not prevent the run. If an existing
 /// claim is overridden, returns a journal record with the reason `why`.
-pub fn claim(
+pub(crate) fn claim(
     context: &Context,
     archive: Option<&RunArchive>,
     header: &RunHeader,

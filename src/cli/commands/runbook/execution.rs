@@ -69,7 +69,7 @@ const MODES: &Choices<RunMode> = &[
 /// Polling interval for the repository and for messages.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
-pub fn run(args: &RunbookRunArgs, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &RunbookRunArgs, context: &Context) -> CommandResult {
     let dir = dir(&args.place, context)?;
     let texts = library::load_with_nested(&args.runbook, &dir)?;
     let known = lint::LintContext { runbooks: texts.clone(), ..lint::LintContext::default() };
@@ -119,7 +119,7 @@ pub fn run(args: &RunbookRunArgs, context: &Context) -> CommandResult {
 }
 
 /// Executes the run, and reports how far it got.
-pub fn execute_run(
+pub(crate) fn execute_run(
     context: &Context,
     execution: &ExecutionArgs,
     runs: &RunStore,

@@ -32,7 +32,7 @@ pub struct FetchArgs {
     pub place: RunbookDirArgs,
 }
 
-pub fn publish(args: &RunbookNamesArgs, context: &Context) -> CommandResult {
+pub(crate) fn publish(args: &RunbookNamesArgs, context: &Context) -> CommandResult {
     let dir = dir(&args.place, context)?;
     let texts = library::load_all(&dir);
     let names: Vec<String> =
@@ -70,7 +70,7 @@ pub fn publish(args: &RunbookNamesArgs, context: &Context) -> CommandResult {
     Ok(CommandOutcome::Done)
 }
 
-pub fn fetch(args: &FetchArgs, context: &Context) -> CommandResult {
+pub(crate) fn fetch(args: &FetchArgs, context: &Context) -> CommandResult {
     if args.version.is_some() && args.names.len() != 1 {
         return Err(Failure::usage("--version needs the name of one runbook"));
     }

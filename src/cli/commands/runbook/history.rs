@@ -56,7 +56,7 @@ fn row(run: &str, read: Result<LoadedRun, String>, place: &'static str) -> RunHi
     }
 }
 
-pub fn run(args: &HistoryArgs, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &HistoryArgs, context: &Context) -> CommandResult {
     let runs = RunStore::of(&context.state_dir()?);
     let ids = runs.ids();
     let read = |run: &String| runs.read(run).map_err(|error| error.to_string());

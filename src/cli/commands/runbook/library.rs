@@ -72,7 +72,7 @@ const FORMATS: &Choices<RunbookFormat> = &[
     ("mermaid", RunbookFormat::Mermaid, "A Mermaid diagram"),
 ];
 
-pub fn dir(args: &RunbookDirArgs, context: &Context) -> Result<PathBuf, Failure> {
+pub(crate) fn dir(args: &RunbookDirArgs, context: &Context) -> Result<PathBuf, Failure> {
     if let Some(dir) = &args.dir {
         return Ok(dir.clone());
     }
@@ -110,7 +110,7 @@ fn lint_context(dir: &Path, context: &Context) -> lint::LintContext {
     lint::LintContext { runbooks: library::load_all(dir), jobs, recipients: runbook::recipients(context) }
 }
 
-pub fn init(args: &RunbookInitArgs, context: &Context) -> CommandResult {
+pub(crate) fn init(args: &RunbookInitArgs, context: &Context) -> CommandResult {
     let dir = dir(&args.place, context)?;
     let mut wanted = Vec::new();
     for name in &args.names {
@@ -150,7 +150,7 @@ pub fn init(args: &RunbookInitArgs, context: &Context) -> CommandResult {
     Ok(CommandOutcome::Done)
 }
 
-pub fn list(args: &RunbookDirArgs, context: &Context) -> CommandResult {
+pub(crate) fn list(args: &RunbookDirArgs, context: &Context) -> CommandResult {
     let dir = dir(args, context)?;
     let known = lint_context(&dir, context);
     let runs = RunStore::of(&context.state_dir()?);
@@ -211,7 +211,7 @@ struct LintResult {
     warnings: Vec<Diagnostic>,
 }
 
-pub fn lint(args: &RunbookNamesArgs, context: &Context) -> CommandResult {
+pub(crate) fn lint(args: &RunbookNamesArgs, context: &Context) -> CommandResult {
     let dir = dir(&args.place, context)?;
     let known = lint_context(&dir, context);
     let mut linted = Vec::new();
@@ -257,7 +257,7 @@ pub fn lint(args: &RunbookNamesArgs, context: &Context) -> CommandResult {
     Ok(outcome)
 }
 
-pub fn show(args: &RunbookShowArgs, context: &Context) -> CommandResult {
+pub(crate) fn show(args: &RunbookShowArgs, context: &Context) -> CommandResult {
     let dir = dir(&args.place, context)?;
     let texts = library::load_with_nested(&args.name, &dir)?;
     let runbooks = read::read_all(&texts);
@@ -281,7 +281,7 @@ pub fn show(args: &RunbookShowArgs, context: &Context) -> CommandResult {
 }
 
 /// Writes text to a file, or to standard output.
-pub fn write_output(text: &str, file: Option<&Path>, context: &Context) -> CommandResult {
+pub(crate) fn write_output(text: &str, file: Option<&Path>, context: &Context) -> CommandResult {
     match file {
         None => context.output.text(text),
         Some(file) => {

@@ -77,7 +77,7 @@ fn parse_base_url(text: &str) -> Result<String, String> {
     }
 }
 
-pub fn run(args: &LinkArgs, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &LinkArgs, context: &Context) -> CommandResult {
     let state_dir = context.state_dir()?;
     let runs = RunStore::of(&state_dir);
     let run = runs.find(&args.run)?;
@@ -111,7 +111,7 @@ pub fn run(args: &LinkArgs, context: &Context) -> CommandResult {
     context.output.text(&text)
 }
 
-pub fn serve(args: &RunbookServeArgs, context: &Context) -> CommandResult {
+pub(crate) fn serve(args: &RunbookServeArgs, context: &Context) -> CommandResult {
     if !args.listen.ip().to_canonical().is_loopback() && !args.behind_proxy {
         let message = format!(
             "links to {} would be sent unencrypted, and anybody who sees one can answer with it",

@@ -12,7 +12,7 @@ use recovery::runbook::record::RunHeader;
 use serde_json::Value;
 
 /// Collects the inputs from the command line, and prompts for missing ones if `may_ask`.
-pub fn inputs(
+pub(crate) fn inputs(
     runbook: &Runbook,
     typed: &[String],
     may_ask: bool,
@@ -64,7 +64,7 @@ pub fn inputs(
     }
 }
 
-pub fn dry_run(header: &RunHeader, context: &Context) -> CommandResult {
+pub(crate) fn dry_run(header: &RunHeader, context: &Context) -> CommandResult {
     let runbooks = read::read_all(&header.texts);
     let steps = plan(header, &runbooks)?;
     if context.output.json {

@@ -68,7 +68,7 @@ fn compare(run: &str, runs: &RunStore, context: &Context) -> Result<usize, Failu
     Err(Failure::new(ErrorKind::Damage, message).hint("the copy in the repository is the signed one"))
 }
 
-pub fn run(args: &ReportArgs, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &ReportArgs, context: &Context) -> CommandResult {
     let runs = RunStore::of(&context.state_dir()?);
     let (run, found) = find(&args.run, &runs, context)?;
     let copied = if args.repository { Some(compare(&run, &runs, context)?) } else { None };

@@ -45,7 +45,7 @@ pub struct ResumeArgs {
     pub execution: ExecutionArgs,
 }
 
-pub fn resume(args: &ResumeArgs, context: &Context) -> CommandResult {
+pub(crate) fn resume(args: &ResumeArgs, context: &Context) -> CommandResult {
     let runs = RunStore::of(&context.state_dir()?);
     let by = operator_name(args.execution.name.as_ref());
     let archive = if args.take_over {
@@ -176,7 +176,7 @@ fn take_over(
 }
 
 /// Warns about invalid records beside a run's journal in the repository.
-pub fn warn_of_ignored(ignored: &[String], context: &Context) {
+pub(crate) fn warn_of_ignored(ignored: &[String], context: &Context) {
     for what in ignored {
         let what = escape::text(what);
         context.output.warn(&format!("warning: ignored while reading the run's journal: {what}"));

@@ -38,7 +38,7 @@ const LOCAL_POLL_INTERVAL: Duration = Duration::from_millis(500);
 const REPOSITORY_POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Finds a run on this machine, or else in the repository.
-pub fn find(spec: &str, runs: &RunStore, context: &Context) -> Result<(String, LoadedRun), Failure> {
+pub(crate) fn find(spec: &str, runs: &RunStore, context: &Context) -> Result<(String, LoadedRun), Failure> {
     match runs.find(spec) {
         Ok(run) => {
             let read = runs.read(&run)?;
@@ -52,7 +52,10 @@ pub fn find(spec: &str, runs: &RunStore, context: &Context) -> Result<(String, L
     }
 }
 
-pub fn find_in_repository(spec: &str, context: &Context) -> Result<Option<(String, LoadedRun)>, Failure> {
+pub(crate) fn find_in_repository(
+    spec: &str,
+    context: &Context,
+) -> Result<Option<(String, LoadedRun)>, Failure> {
     let Some(archive) = archive(context, Role::Maintainer)? else { return Ok(None) };
     let known = archive.runs()?;
     let fits: Vec<&String> = known.iter().filter(|run| run.starts_with(spec)).collect();
@@ -138,7 +141,7 @@ fn text_of(run: &str, state: &RunState, is_active: bool) -> String {
     text
 }
 
-pub fn run(args: &RunbookStatusArgs, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &RunbookStatusArgs, context: &Context) -> CommandResult {
     let runs = RunStore::of(&context.state_dir()?);
     let Some(spec) = &args.run else { return show_open_runs(&runs, context) };
     if args.watch {

@@ -25,7 +25,7 @@ use recovery::runbook::services::RunObserver;
 use recovery::runbook::state::{RunState, StepStatus, duration_between};
 use unicode_width::UnicodeWidthStr as _;
 
-pub struct RunView {
+pub(crate) struct RunView {
     output: Output,
     bar: Option<StatusLine>,
     state: Mutex<RunState>,
@@ -39,12 +39,12 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 impl RunView {
     /// Shows a run that this process executes.
-    pub fn begin(output: &Output, state: &RunState) -> Self {
+    pub(crate) fn begin(output: &Output, state: &RunState) -> Self {
         Self::show(output, state, true, output.shows_progress && !output.json)
     }
 
     /// Shows a run that another process executes. The status area is drawn only if stdout is a terminal.
-    pub fn watch(output: &Output, state: &RunState) -> Self {
+    pub(crate) fn watch(output: &Output, state: &RunState) -> Self {
         let is_live = output.shows_progress && !output.json && std::io::stdout().is_terminal();
         Self::show(output, state, false, is_live)
     }
@@ -60,17 +60,17 @@ impl RunView {
     }
 
     /// True if people can answer at this terminal.
-    pub fn accepts_input(&self) -> bool {
+    pub(crate) fn accepts_input(&self) -> bool {
         self.is_own && self.bar.is_some() && std::io::stdin().is_terminal()
     }
 
     /// True if the status area is drawn.
-    pub fn is_live(&self) -> bool {
+    pub(crate) fn is_live(&self) -> bool {
         self.bar.is_some()
     }
 
     /// Redraws the status area every second until `over` is set.
-    pub fn tick(&self, over: &AtomicBool) {
+    pub(crate) fn tick(&self, over: &AtomicBool) {
         if self.bar.is_none() {
             return;
         }
@@ -125,12 +125,12 @@ impl RunView {
     }
 
     /// The most recently displayed state of the run.
-    pub fn state(&self) -> RunState {
+    pub(crate) fn state(&self) -> RunState {
         self.state.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// Clears the status area.
-    pub fn finish(&self) {
+    pub(crate) fn finish(&self) {
         if let Some(bar) = &self.bar {
             bar.close();
         }
@@ -138,7 +138,7 @@ impl RunView {
 }
 
 /// The questions that a run waits for, with the commands that answer them.
-pub fn waiting_lines(state: &RunState) -> Vec<String> {
+pub(crate) fn waiting_lines(state: &RunState) -> Vec<String> {
     let run = &state.header.run;
     let mut lines = Vec::new();
     for (path, step) in state.waiting() {
@@ -208,7 +208,7 @@ impl RunObserver for RunView {
 }
 
 /// Accepts answers at the terminal, in a thread that ends with the process.
-pub fn listen(runs: &RunStore, run: &str, by: String) -> thread::JoinHandle<()> {
+pub(crate) fn listen(runs: &RunStore, run: &str, by: String) -> thread::JoinHandle<()> {
     let (runs, run) = (runs.clone(), run.to_owned());
     thread::spawn(move || {
         for typed in std::io::stdin().lock().lines().map_while(Result::ok) {

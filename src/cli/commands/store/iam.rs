@@ -17,9 +17,9 @@ use engine::store::vault::LockMode;
 use serde_json::{Value, json};
 
 /// The locks that a role may set: the mode (`None` for any) and the maximum number of days.
-pub type LockLimits = (Option<LockMode>, u64);
+pub(crate) type LockLimits = (Option<LockMode>, u64);
 
-pub struct BucketPolicyBuilder<'a> {
+pub(crate) struct BucketPolicyBuilder<'a> {
     pub maker: S3Vendor,
     pub arn: String,
     /// Empty, or ending in `/`.
@@ -53,7 +53,7 @@ fn denied_patterns(grants: &[ObjectGrant], act: ObjectAction) -> Vec<String> {
 }
 
 impl BucketPolicyBuilder<'_> {
-    pub fn statements(&self, role: Role, host: &str) -> Vec<Value> {
+    pub(crate) fn statements(&self, role: Role, host: &str) -> Vec<Value> {
         let (grants, all) = (permissions::grants(role, host), ["*".to_owned()]);
         let mut statements = vec![self.list(role)];
         if role == Role::Writer {
@@ -122,7 +122,7 @@ impl BucketPolicyBuilder<'_> {
         statement
     }
 
-    pub fn on_objects(&self, name: &str, effect: &str, actions: &[&str], keys: &[String]) -> Value {
+    pub(crate) fn on_objects(&self, name: &str, effect: &str, actions: &[&str], keys: &[String]) -> Value {
         let resources: Vec<String> =
             keys.iter().map(|key| format!("{}/{}{key}", self.arn, self.prefix)).collect();
         json!({ "Sid": name, "Effect": effect, "Action": actions, "Resource": resources })

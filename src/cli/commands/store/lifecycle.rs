@@ -39,7 +39,7 @@ pub struct Args {
     pub after_days: u16,
 }
 
-pub fn run(args: &Args, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let url = match &args.url {
         Some(url) => url.clone(),
         None => context.repository(None)?.url,

@@ -24,7 +24,7 @@ const INLINE_MAX: usize = 2048;
 /// Lock limits for a bucket of which only the name is known: the default of `lock-for`, in either mode.
 const ANY_LOCKS: LockLimits = (None, 30);
 
-pub fn run(args: &PolicyArgs, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &PolicyArgs, context: &Context) -> CommandResult {
     let (options, is_whole_address) = options(args, context)?;
     let store = Arc::new(S3Store::new(context.store_options(None).apply_to(options.clone()), false));
     let client = Client::new(store.clone())?;

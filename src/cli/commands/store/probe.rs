@@ -55,7 +55,7 @@ impl StoreProbeReport {
     }
 }
 
-pub fn run(args: &ProbeArgs, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &ProbeArgs, context: &Context) -> CommandResult {
     let url = match &args.url {
         Some(url) => url.clone(),
         None => context.repository(None)?.url,

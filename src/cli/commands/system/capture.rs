@@ -46,7 +46,7 @@ pub struct CaptureArgs {
     pub timeout: Option<Duration>,
 }
 
-pub fn capture_state(args: &CaptureArgs, context: &Context) -> CommandResult {
+pub(crate) fn capture_state(args: &CaptureArgs, context: &Context) -> CommandResult {
     let mut captured = system_state::live(&args.root, args.timeout, args.with_luks_headers, context)?;
     if !args.with_secrets {
         captured.state.redact();
@@ -121,7 +121,7 @@ pub struct SystemDiffArgs {
     pub format: SystemReportFormat,
 }
 
-pub fn compare(args: &SystemDiffArgs, context: &Context) -> CommandResult {
+pub(crate) fn compare(args: &SystemDiffArgs, context: &Context) -> CommandResult {
     let (old, old_name) = system_state::load(&args.old, &args.filter, context)?;
     let (new, new_name) = system_state::load(&args.new, &args.filter, context)?;
     let mut found = diff(&old, &new, (&old_name, &new_name))?;

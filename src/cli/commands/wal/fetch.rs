@@ -21,7 +21,7 @@ use engine::sys::file::absolute;
 use operations::setup::archiver;
 
 /// The exit status that makes the server abort recovery.
-pub const FATAL: u8 = 200;
+pub(crate) const FATAL: u8 = 200;
 
 /// Fetch a WAL file: PostgreSQL's restore_command
 ///
@@ -57,16 +57,16 @@ pub struct Args {
 }
 
 /// True if the raw arguments, which may be invalid, appear to invoke this command.
-pub fn is_invoked(typed: &[OsString]) -> bool {
+pub(crate) fn is_invoked(typed: &[OsString]) -> bool {
     typed.iter().skip_while(|word| *word != "wal").any(|word| word == "fetch")
 }
 
 /// The exit status for the `result` of [`run`].
-pub fn status(result: &CommandResult) -> u8 {
+pub(crate) fn status(result: &CommandResult) -> u8 {
     result.as_ref().map_or(FATAL, |outcome| outcome.exit_status())
 }
 
-pub fn run(args: &Args, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     if WalFile::parse(&args.name).is_none() {
         return Err(Failure::usage(format!("{:?} is not the name of a WAL file", args.name)));
     }

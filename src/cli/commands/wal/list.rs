@@ -40,7 +40,7 @@ struct WalArchiveRow {
     pending: Vec<String>,
 }
 
-pub fn run(_: &Args, context: &Context) -> CommandResult {
+pub(crate) fn run(_: &Args, context: &Context) -> CommandResult {
     let repository = opening::with_role(context, None, Role::Maintainer, "finding base backups")?;
     let snapshots = SnapshotList::read(repository.client(), repository.keyring())?.snapshots;
     let (bases, now) = (BaseBackup::all(&snapshots), context.clock.now());

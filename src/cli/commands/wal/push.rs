@@ -53,7 +53,7 @@ pub struct Args {
     pub check: bool,
 }
 
-pub fn run(args: &Args, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let choice = context.repository(None)?;
     let receipts = PushReceipts::new(&context.cache_dir()?, &choice.url);
     let pushed = match &args.path {

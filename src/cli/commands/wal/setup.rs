@@ -77,7 +77,7 @@ struct WalSetupRow<'a> {
     segment: Option<String>,
 }
 
-pub fn run(args: &Args, context: &Context) -> CommandResult {
+pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let mut rows = Vec::new();
     for (name, job) in &context.settings()?.job {
         let is_named = |one: &DatabaseSettings| {

@@ -19,10 +19,10 @@ use crate::error::{LoadError, cannot};
 use crate::manifest::layout::EXCLUDED_PREFIX;
 
 const STAGING_NAME: &str = "lifeboat-restore";
-pub const REPLACED_PREFIX: &str = "replaced-";
+pub(crate) const REPLACED_PREFIX: &str = "replaced-";
 
 #[derive(Clone, Debug)]
-pub struct ClusterDirectory {
+pub(crate) struct ClusterDirectory {
     pub dir: PathBuf,
     /// `dir` itself for a delta.
     pub staging: PathBuf,
@@ -31,44 +31,44 @@ pub struct ClusterDirectory {
 }
 
 /// `path` with links resolved, as far as it exists.
-pub fn resolve_existing(path: &Path) -> PathBuf {
+pub(crate) fn resolve_existing(path: &Path) -> PathBuf {
     let existing = path
         .ancestors()
         .find_map(|above| Some(above.canonicalize().ok()?.join(path.strip_prefix(above).ok()?)));
     existing.map_or_else(|| path.to_owned(), |real| real.components().collect())
 }
 
-pub fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
+pub(crate) fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
     let mut name = path.file_name().unwrap_or_default().to_owned();
     name.push(format!(".{suffix}"));
     path.with_file_name(name)
 }
 
-pub fn exists(path: &Path) -> bool {
+pub(crate) fn exists(path: &Path) -> bool {
     path.symlink_metadata().is_ok()
 }
 
-pub fn entry_names(dir: &Path) -> Vec<OsString> {
+pub(crate) fn entry_names(dir: &Path) -> Vec<OsString> {
     let mut names: Vec<OsString> =
         fs::read_dir(dir).into_iter().flatten().flatten().map(|it| it.file_name()).collect();
     names.sort();
     names
 }
 
-pub fn is_mount_point(dir: &Path) -> bool {
+pub(crate) fn is_mount_point(dir: &Path) -> bool {
     let stat = |path: &Path| Stat::of_fd(fs::File::open(path)?);
     let both = stat(dir).and_then(|own| Ok((own, stat(&dir.join(".."))?)));
     !dir.is_symlink() && both.is_ok_and(|(own, above)| !own.is_same_mount(&above) || own.dev != above.dev)
 }
 
 /// Makes the private directory `path`, whose parent `owner` may not be allowed to write.
-pub fn make_private(path: &Path, owner: AccountIds) -> io::Result<()> {
+pub(crate) fn make_private(path: &Path, owner: AccountIds) -> io::Result<()> {
     DirBuilder::new().mode(0o700).create(path)?;
     if process::is_root() { lchown(path, Some(owner.uid), Some(owner.gid)) } else { Ok(()) }
 }
 
 /// Makes the missing directories above `path`, so that anybody can pass through them.
-pub fn create_parents(path: &Path) -> io::Result<()> {
+pub(crate) fn create_parents(path: &Path) -> io::Result<()> {
     let missing: Vec<&Path> = path.ancestors().skip(1).take_while(|above| !exists(above)).collect();
     missing.into_iter().rev().try_for_each(|dir| {
         fs::create_dir(dir)?;
@@ -76,7 +76,7 @@ pub fn create_parents(path: &Path) -> io::Result<()> {
     })
 }
 
-pub fn remove(path: &Path) -> io::Result<()> {
+pub(crate) fn remove(path: &Path) -> io::Result<()> {
     match path.symlink_metadata() {
         Ok(stat) if stat.is_dir() => fs::remove_dir_all(path),
         Ok(_) => fs::remove_file(path),
@@ -84,13 +84,13 @@ pub fn remove(path: &Path) -> io::Result<()> {
     }
 }
 
-pub fn relink(link: &Path, to: &Path) -> io::Result<()> {
+pub(crate) fn relink(link: &Path, to: &Path) -> io::Result<()> {
     remove(link)?;
     symlink(to, link)
 }
 
 impl ClusterDirectory {
-    pub fn new(dir: PathBuf, only: Option<String>) -> Self {
+    pub(crate) fn new(dir: PathBuf, only: Option<String>) -> Self {
         Self { staging: dir.clone(), dir, own_entry: only }
     }
 
@@ -103,12 +103,12 @@ impl ClusterDirectory {
     }
 
     /// The possible paths of a staging directory, including one left by a killed attempt.
-    pub fn staging_paths(&self) -> [PathBuf; 2] {
+    pub(crate) fn staging_paths(&self) -> [PathBuf; 2] {
         [self.beside(STAGING_NAME), self.inside(STAGING_NAME)]
     }
 
     /// The entries that belong to a cluster.
-    pub fn contents(&self) -> Vec<OsString> {
+    pub(crate) fn contents(&self) -> Vec<OsString> {
         let is_ours = |name: &OsString| {
             let name = name.to_string_lossy();
             let is_scratch = [STAGING_NAME, REPLACED_PREFIX]
@@ -120,7 +120,7 @@ impl ClusterDirectory {
     }
 
     /// Makes the directory, and gives it to `owner` unless another cluster has something there.
-    pub fn make(&self, owner: AccountIds) -> Result<(), LoadError> {
+    pub(crate) fn make(&self, owner: AccountIds) -> Result<(), LoadError> {
         let make = || match self.dir.metadata() {
             Err(_) => create_parents(&self.dir).and_then(|()| make_private(&self.dir, owner)),
             Ok(stat) if stat.uid() == owner.uid || !process::is_root() => Ok(()),
@@ -136,7 +136,7 @@ impl ClusterDirectory {
     }
 
     /// Creates an empty staging directory.
-    pub fn make_staging(&mut self, owner: AccountIds) -> Result<(), LoadError> {
+    pub(crate) fn make_staging(&mut self, owner: AccountIds) -> Result<(), LoadError> {
         let [beside, inside] = self.staging_paths();
         let fits_beside = !self.contents().is_empty() && !is_mount_point(&self.dir);
         if fits_beside && make_private(&beside, owner).is_ok() {
@@ -148,12 +148,12 @@ impl ClusterDirectory {
         Ok(())
     }
 
-    pub fn is_direct(&self) -> bool {
+    pub(crate) fn is_direct(&self) -> bool {
         self.staging == self.dir
     }
 
     /// Makes the directory in which the old contents are kept.
-    pub fn make_replaced_dir(&self, owner: AccountIds) -> Result<PathBuf, LoadError> {
+    pub(crate) fn make_replaced_dir(&self, owner: AccountIds) -> Result<PathBuf, LoadError> {
         let first = |place: fn(&Self, &str) -> PathBuf| {
             let mut numbered = (1..).map(|number: u64| place(self, &format!("{REPLACED_PREFIX}{number}")));
             // An attempt that was killed may have left an empty one.
@@ -168,7 +168,7 @@ impl ClusterDirectory {
     }
 
     /// Removes all staging directories. The account may fill one with links, which this does not follow.
-    pub fn clear(&self) -> Result<(), LoadError> {
+    pub(crate) fn clear(&self) -> Result<(), LoadError> {
         self.staging_paths().iter().try_for_each(|stage| remove(stage).map_err(cannot("remove", stage)))
     }
 }

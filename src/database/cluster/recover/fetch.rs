@@ -39,7 +39,7 @@ use crate::manifest::{self, DumpManifest};
 const MANIFEST_SINCE: u32 = 13;
 
 /// Metadata read from the staged base backup.
-pub struct StagedBackup {
+pub(crate) struct StagedBackup {
     pub control: ControlFile,
     /// Its `postgresql.auto.conf`, which the staging directory replaces with one that prevents a server from starting.
     pub auto_conf: Vec<u8>,
@@ -61,7 +61,7 @@ fn tar<'a>(context: &RecoveryContext<'a>) -> Option<&'a str> {
     context.dump.files.iter().find(|file| file.role == TAR_ROLE).map(|file| file.path.as_str())
 }
 
-pub fn layout(context: &RecoveryContext<'_>) -> Result<ClusterLayout, LoadError> {
+pub(crate) fn layout(context: &RecoveryContext<'_>) -> Result<ClusterLayout, LoadError> {
     let described =
         read(context, manifest::FILE).map(|text| serde_json::from_slice::<DumpManifest>(&text).ok()?.cluster);
     match described {
@@ -77,7 +77,7 @@ pub fn layout(context: &RecoveryContext<'_>) -> Result<ClusterLayout, LoadError>
 }
 
 /// Replaces the private file `path`, as `owner`.
-pub fn write(owner: AccountIds, path: &Path, contents: &[u8]) -> Result<(), LoadError> {
+pub(crate) fn write(owner: AccountIds, path: &Path, contents: &[u8]) -> Result<(), LoadError> {
     let draft = path.with_file_name(format!("{EXCLUDED_PREFIX}.lifeboat-file"));
     let write = || {
         remove(&draft)?;
@@ -95,7 +95,7 @@ fn forbid_start(target: &TargetCluster<'_>) -> Result<(), LoadError> {
     )
 }
 
-pub fn files(
+pub(crate) fn files(
     target: &mut TargetCluster<'_>,
     server: &mut RecoveryServer<'_>,
     context: &RecoveryContext<'_>,
@@ -150,7 +150,7 @@ fn link(target: &TargetCluster<'_>, link: &Path, to: &Path) -> Result<(), LoadEr
 }
 
 /// Links the tablespace `oid` into the staged data directory.
-pub fn link_tablespace(
+pub(crate) fn link_tablespace(
     target: &TargetCluster<'_>,
     oid: u32,
     home: &TablespaceLocation,

@@ -12,22 +12,22 @@ use engine::sys::owner::AccountIds;
 use crate::cluster::recover::directory::{ClusterDirectory, REPLACED_PREFIX, exists, remove};
 use crate::error::{LoadError, cannot};
 
-pub const VERSION_FILE: &str = "PG_VERSION";
+pub(crate) const VERSION_FILE: &str = "PG_VERSION";
 /// A directory in the staged data directory, for the journal and the old cluster's new links.
-pub const WORK_DIR: &str = "pgsql_tmp.lifeboat-moves";
+pub(crate) const WORK_DIR: &str = "pgsql_tmp.lifeboat-moves";
 
-pub type RenameStep = (ExactPath, ExactPath);
+pub(crate) type RenameStep = (ExactPath, ExactPath);
 
-pub fn journal(stage: &Path) -> PathBuf {
+pub(crate) fn journal(stage: &Path) -> PathBuf {
     stage.join(WORK_DIR).join("journal")
 }
 
-pub fn is_incomplete(data: &ClusterDirectory) -> bool {
+pub(crate) fn is_incomplete(data: &ClusterDirectory) -> bool {
     !exists(&data.dir.join(VERSION_FILE)) && data.staging_paths().iter().any(|stage| exists(&journal(stage)))
 }
 
 /// Rolls back the renames of an unfinished attempt.
-pub fn undo(data: &ClusterDirectory, owner: AccountIds) -> Result<(), LoadError> {
+pub(crate) fn undo(data: &ClusterDirectory, owner: AccountIds) -> Result<(), LoadError> {
     for path in data.staging_paths().iter().filter(|_| is_incomplete(data)).map(|stage| journal(stage)) {
         let moves: Vec<RenameStep> =
             fs::read(&path).ok().and_then(|text| serde_json::from_slice(&text).ok()).unwrap_or_default();

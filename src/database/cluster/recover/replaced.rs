@@ -15,14 +15,14 @@ use crate::manifest::layout::ConfigurationPaths;
 const SECRET_KEYWORDS: [&str; 5] = ["conninfo", "command", "password", "secret", "key"];
 
 #[derive(Default)]
-pub struct ReplacedCluster {
+pub(crate) struct ReplacedCluster {
     slots: BTreeSet<String>,
     settings: BTreeMap<String, String>,
 }
 
 impl ReplacedCluster {
     /// If the cluster is lost, its base backup says which slots it had.
-    pub fn read(target: &TargetCluster<'_>) -> Self {
+    pub(crate) fn read(target: &TargetCluster<'_>) -> Self {
         if !target.is_in_place || target.recovery.purpose == ClusterRole::Throwaway {
             return Self::default();
         }
@@ -36,7 +36,7 @@ impl ReplacedCluster {
     }
 
     /// Describes the lost slots and settings. Call this once the recovered cluster is in place.
-    pub fn losses(self, target: &TargetCluster<'_>) -> Vec<String> {
+    pub(crate) fn losses(self, target: &TargetCluster<'_>) -> Vec<String> {
         let now = settings(target);
         let shown = |(name, value): (String, String)| {
             if SECRET_KEYWORDS.iter().any(|word| name.contains(word)) {
@@ -99,7 +99,7 @@ fn settings(target: &TargetCluster<'_>) -> BTreeMap<String, String> {
 }
 
 /// The server's log files in the replaced data directory. They show what led to the recovery.
-pub fn server_logs(target: &TargetCluster<'_>) -> Vec<PathBuf> {
+pub(crate) fn server_logs(target: &TargetCluster<'_>) -> Vec<PathBuf> {
     let (data, named) =
         (&target.data.dir, Path::new(target.layout.setting("log_directory").unwrap_or("log")));
     let named = named.strip_prefix(&target.layout.data).unwrap_or(named);
@@ -119,7 +119,7 @@ pub fn server_logs(target: &TargetCluster<'_>) -> Vec<PathBuf> {
 
 /// Hard-links the server logs into the new cluster; a delta leaves them in place. If a link fails, the file remains in
 /// the old cluster.
-pub fn keep_logs(target: &TargetCluster<'_>) {
+pub(crate) fn keep_logs(target: &TargetCluster<'_>) {
     for path in
         server_logs(target).iter().filter(|_| !target.is_delta() && target.data.staging != target.data.dir)
     {

@@ -40,10 +40,10 @@ use crate::manifest::layout::EXCLUDED_PREFIX;
 /// Segments that wait on disk for the server.
 const PREFETCH_SEGMENTS: usize = 2;
 /// The WAL does not record the limit on replication origins, and a high one costs little.
-pub const REPLICATION_ORIGINS: u64 = 4096;
+pub(crate) const REPLICATION_ORIGINS: u64 = 4096;
 
 /// The outcome of a replay.
-pub struct ReplayOutcome {
+pub(crate) struct ReplayOutcome {
     /// The limits at its end.
     pub limits: ServerLimits,
     /// False if the backup's own WAL is left for the first real start to replay.
@@ -73,12 +73,12 @@ struct StagedSegment {
 }
 
 /// The setting that limits replication origins.
-pub fn origins_setting(major: u32) -> &'static str {
+pub(crate) fn origins_setting(major: u32) -> &'static str {
     if major < 18 { "max_replication_slots" } else { "max_active_replication_origins" }
 }
 
 /// Settings that isolate a server and keep it from changing any data.
-pub fn isolation_settings(major: u32) -> BTreeMap<String, String> {
+pub(crate) fn isolation_settings(major: u32) -> BTreeMap<String, String> {
     let mut options =
         vec![("listen_addresses", ""), ("unix_socket_directories", "."), ("unix_socket_group", "")];
     options.extend([
@@ -147,7 +147,7 @@ struct WalReplayer<'r, 'a> {
     needs_restart: bool,
 }
 
-pub fn replay(
+pub(crate) fn replay(
     target: &mut TargetCluster<'_>,
     server: &mut RecoveryServer<'_>,
     fetched: &StagedBackup,

@@ -35,7 +35,7 @@ const SERVE: &str = script!("server/serve.sh");
 /// The most lines of a server's log that a message quotes.
 const QUOTED_MAX: usize = 12;
 
-pub struct RecoveryServer<'a> {
+pub(crate) struct RecoveryServer<'a> {
     context: &'a RecoveryContext<'a>,
     recovery: &'a ClusterRecovery,
     pub major: u32,
@@ -49,7 +49,7 @@ pub struct RecoveryServer<'a> {
 }
 
 /// How a server's run has ended.
-pub struct ServerRun {
+pub(crate) struct ServerRun {
     pub was_ready: bool,
     pub is_clean: bool,
     pub log: String,
@@ -57,7 +57,7 @@ pub struct ServerRun {
 
 impl ServerRun {
     /// The end of the log, without the lines that every start has.
-    pub fn log_excerpt(&self) -> String {
+    pub(crate) fn log_excerpt(&self) -> String {
         let is_usual =
             |line: &&str| ["starting PostgreSQL", "listening on"].iter().any(|usual| line.contains(usual));
         let lines: Vec<&str> = self.log.lines().filter(|line| !is_usual(line)).collect();
@@ -67,7 +67,7 @@ impl ServerRun {
 
 impl<'a> RecoveryServer<'a> {
     /// Chooses the account that will own the cluster. No server runs as root.
-    pub fn choose(
+    pub(crate) fn choose(
         recovery: &'a ClusterRecovery,
         layout: &ClusterLayout,
         context: &'a RecoveryContext<'a>,
@@ -102,7 +102,7 @@ impl<'a> RecoveryServer<'a> {
     }
 
     /// Finds the server of the cluster's major version.
-    pub fn find_programs(&mut self) -> Result<&str, LoadError> {
+    pub(crate) fn find_programs(&mut self) -> Result<&str, LoadError> {
         if self.programs.is_none() {
             let major = self.major.to_string();
             let usual = [format!("/usr/lib/postgresql/{major}/bin"), format!("/usr/pgsql-{major}/bin")];
@@ -151,7 +151,7 @@ impl<'a> RecoveryServer<'a> {
     }
 
     /// The path by which a server gets to `dir`.
-    pub fn access_path(&self, dir: &Path) -> String {
+    pub(crate) fn access_path(&self, dir: &Path) -> String {
         if self.image.is_none() && self.needs_dir_fd(dir) {
             DIR_FD_PATH.to_owned()
         } else {
@@ -201,14 +201,14 @@ impl<'a> RecoveryServer<'a> {
     }
 
     /// Unpacks the tar `input` into `dir`.
-    pub fn unpack(&self, dir: &Path, input: ChildInput<'_>) -> Result<(), LoadError> {
+    pub(crate) fn unpack(&self, dir: &Path, input: ChildInput<'_>) -> Result<(), LoadError> {
         let path = if self.needs_dir_fd(dir) { DIR_FD_PATH.to_owned() } else { dir.display().to_string() };
         let command = self.as_owner(script(r#"exec tar --extract --file=- --directory "$1""#, [path]), dir);
         self.run_checked(&(self.context.prepare)(&command)?, &command, input).map(drop)
     }
 
     /// Compares the files in `dir` with their `backup_manifest`.
-    pub fn verify(&mut self, dir: &Path) -> Result<(), LoadError> {
+    pub(crate) fn verify(&mut self, dir: &Path) -> Result<(), LoadError> {
         let program = format!("{}/pg_verifybackup", self.find_programs()?);
         let command = self.wrap_command(
             script(r#"cd / && exec "$1" --quiet "$2""#, [program, self.access_path(dir)]),
@@ -219,7 +219,7 @@ impl<'a> RecoveryServer<'a> {
 
     /// Runs a server on the data directory `dirs[0]` with `options`, until it is ready or has ended. Its
     /// `restore_command` may ask us for a file, and exits with the status that `provide` gives.
-    pub fn run(
+    pub(crate) fn run(
         &mut self,
         dirs: &[PathBuf],
         options: &[(String, String)],
@@ -262,10 +262,10 @@ impl<'a> RecoveryServer<'a> {
 }
 
 /// The `restore_command` for [`RecoveryServer::run`].
-pub const RESTORE_COMMAND: &str = "echo %f >&4 && read -r status <&3 && exit $status; exit 200";
+pub(crate) const RESTORE_COMMAND: &str = "echo %f >&4 && read -r status <&3 && exit $status; exit 200";
 /// Exit statuses of that command: the first aborts the recovery, the second makes the server look in `pg_wal`.
-pub const FATAL: u8 = 200;
-pub const NOT_ARCHIVED: u8 = 1;
+pub(crate) const FATAL: u8 = 200;
+pub(crate) const NOT_ARCHIVED: u8 = 1;
 
 fn script(text: &str, words: impl IntoIterator<Item = String>) -> CommandLine {
     CommandLine::new(["sh", "-c", text, "sh"].map(String::from).into_iter().chain(words))

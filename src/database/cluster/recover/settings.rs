@@ -37,7 +37,7 @@ const MINIMAL_CONFIG_FILES: [&str; 3] =
 
 /// The configuration written for a recovered cluster.
 #[derive(Default)]
-pub struct AppliedConfig {
+pub(crate) struct AppliedConfig {
     /// Its three main files, if any lies elsewhere than a server looks for it.
     pub paths: Option<ConfigurationPaths>,
     /// What was added to `postgresql.auto.conf`.
@@ -87,7 +87,7 @@ fn debian_directory(data: &Path, major: u32) -> Option<PathBuf> {
     entry_names(&above).into_iter().map(|name| above.join(name)).find(is_for_data)
 }
 
-pub fn configure(
+pub(crate) fn configure(
     target: &TargetCluster<'_>,
     fetched: &StagedBackup,
     replayed: &ReplayOutcome,
@@ -326,7 +326,7 @@ impl AppliedConfig {
     }
 
     /// Replaces the files that differ, once the cluster is in place. Returns the paths where old files are kept.
-    pub fn finish(&mut self, target: &TargetCluster<'_>) -> Result<Vec<PathBuf>, LoadError> {
+    pub(crate) fn finish(&mut self, target: &TargetCluster<'_>) -> Result<Vec<PathBuf>, LoadError> {
         let mut kept = Vec::from_iter(self.kept.take());
         for (path, text) in std::mem::take(&mut self.differing) {
             let mut numbered = (1..).map(|number: u64| with_suffix(&path, &format!("replaced-{number}")));

@@ -33,7 +33,7 @@ const OPTIONAL_FEATURES: [(&[&str], &str, &str); 3] = [
 
 type ServerOptions = BTreeMap<String, String>;
 
-pub fn complete(
+pub(crate) fn complete(
     mut recovered: RecoveredCluster,
     target: &TargetCluster<'_>,
     server: &mut RecoveryServer<'_>,

@@ -43,7 +43,7 @@ fn finish_links(target: &mut TargetCluster<'_>) -> Result<(), LoadError> {
 }
 
 /// Returns the directories in which the old cluster is kept.
-pub fn put_in_place(target: &mut TargetCluster<'_>) -> Result<Vec<PathBuf>, LoadError> {
+pub(crate) fn put_in_place(target: &mut TargetCluster<'_>) -> Result<Vec<PathBuf>, LoadError> {
     finish_links(target)?;
     let mode = fs::Permissions::from_mode(target.layout.mode.map_or(0o700, |mode| mode & 0o750 | 0o700));
     target

@@ -17,21 +17,21 @@ use crate::cluster::recover::{RecoveryContext, journal};
 use crate::error::{LoadError, cannot};
 use crate::manifest::layout::{ClusterLayout, TABLESPACES};
 
-pub const AUTO_CONF: &str = "postgresql.auto.conf";
-pub const WAL_DIR: &str = "pg_wal";
+pub(crate) const AUTO_CONF: &str = "postgresql.auto.conf";
+pub(crate) const WAL_DIR: &str = "pg_wal";
 /// In `postgresql.auto.conf` of a cluster that is not finished.
-pub const UNFINISHED_MARKER: &str = "lifeboat-has-not-finished-this-recovery";
+pub(crate) const UNFINISHED_MARKER: &str = "lifeboat-has-not-finished-this-recovery";
 
 /// Where a tablespace goes.
 #[derive(Clone, Debug)]
-pub struct TablespaceLocation {
+pub(crate) struct TablespaceLocation {
     /// Its directory on this machine.
     pub dir: PathBuf,
     /// What its link in `pg_tblspc` says.
     pub link: PathBuf,
 }
 
-pub struct TargetCluster<'a> {
+pub(crate) struct TargetCluster<'a> {
     pub recovery: &'a ClusterRecovery,
     pub layout: ClusterLayout,
     pub owner: AccountIds,
@@ -60,7 +60,7 @@ impl Drop for TargetCluster<'_> {
 
 impl<'a> TargetCluster<'a> {
     /// Checks and locks the target directories, and creates their staging directories.
-    pub fn claim(
+    pub(crate) fn claim(
         recovery: &'a ClusterRecovery,
         layout: ClusterLayout,
         owner: AccountIds,
@@ -111,26 +111,26 @@ impl<'a> TargetCluster<'a> {
         Ok(target)
     }
 
-    pub fn is_delta(&self) -> bool {
+    pub(crate) fn is_delta(&self) -> bool {
         self.recovery.occupant == ExistingClusterPolicy::Overwrite
     }
 
     /// The data directory first.
-    pub fn cluster_dirs(&self) -> impl Iterator<Item = &ClusterDirectory> {
+    pub(crate) fn cluster_dirs(&self) -> impl Iterator<Item = &ClusterDirectory> {
         [&self.data].into_iter().chain(self.wal.iter().map(|(place, _)| place)).chain(self.external.values())
     }
 
-    pub fn directories(&self) -> Vec<PathBuf> {
+    pub(crate) fn directories(&self) -> Vec<PathBuf> {
         self.cluster_dirs().map(|place| place.dir.clone()).collect()
     }
 
     /// The staging directory for the WAL.
-    pub fn wal_staging(&self) -> PathBuf {
+    pub(crate) fn wal_staging(&self) -> PathBuf {
         self.wal.as_ref().map_or_else(|| self.data.staging.join(WAL_DIR), |(place, _)| place.staging.clone())
     }
 
     /// Where the tablespace that goes to `home` is prepared.
-    pub fn staging_of(&self, home: &TablespaceLocation) -> PathBuf {
+    pub(crate) fn staging_of(&self, home: &TablespaceLocation) -> PathBuf {
         match (self.external.get(&home.dir), home.dir.strip_prefix(&self.data.dir)) {
             (Some(place), _) => place.staging.clone(),
             (None, inner) => self.data.staging.join(inner.unwrap_or(Path::new(TABLESPACES))),
@@ -138,7 +138,7 @@ impl<'a> TargetCluster<'a> {
     }
 
     /// Adds a tablespace that the WAL creates at `location`. Returns true if that adds an external directory.
-    pub fn add_tablespace(
+    pub(crate) fn add_tablespace(
         &mut self,
         oid: u32,
         location: &Path,

@@ -31,7 +31,7 @@ const QUERY: &str = "SELECT json_build_object('version', current_setting('server
     FROM pg_control_system(), pg_control_init(), pg_roles WHERE rolname = current_user";
 
 #[derive(Debug, Deserialize)]
-pub struct ClusterFacts {
+pub(crate) struct ClusterFacts {
     pub version: String,
     pub major: u32,
     pub system: String,
@@ -53,16 +53,16 @@ pub struct ClusterFacts {
 }
 
 impl ClusterFacts {
-    pub fn query(session: &mut PsqlSession) -> Result<Self, ContributeError> {
+    pub(crate) fn query(session: &mut PsqlSession) -> Result<Self, ContributeError> {
         session.query_json(QUERY)
     }
 
-    pub fn size_bits(&self) -> u32 {
+    pub(crate) fn size_bits(&self) -> u32 {
         self.segment_bytes.trailing_zeros()
     }
 
     /// The layout, except for the parts that must be read from the file system.
-    pub fn layout(&self, container: Option<&DatabaseContainer>) -> ClusterLayout {
+    pub(crate) fn layout(&self, container: Option<&DatabaseContainer>) -> ClusterLayout {
         let mut settings = self.settings.clone();
         let [data, main, hba, ident] = ["data_directory", "config_file", "hba_file", "ident_file"]
             .map(|name| settings.remove(name).map(PathBuf::from));

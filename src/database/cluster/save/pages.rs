@@ -24,7 +24,7 @@ const LOG_MAX_BYTES: u64 = 1 << 42;
 
 /// What the name of a file of a table or index says, such as `16384_fsm.2` or `t3_16384`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct RelationFile {
+pub(crate) struct RelationFile {
     pub number: u32,
     /// The fork that an unlogged relation is reset to.
     pub is_init: bool,
@@ -33,7 +33,7 @@ pub struct RelationFile {
 }
 
 impl RelationFile {
-    pub fn parse(name: &[u8]) -> Option<Self> {
+    pub(crate) fn parse(name: &[u8]) -> Option<Self> {
         let name = str::from_utf8(name).ok()?;
         let session = name.strip_prefix('t').and_then(|rest| rest.split_once('_'));
         let temporary = session.filter(|(session, _)| session.parse::<u32>().is_ok()).map(|(_, rest)| rest);
@@ -46,20 +46,20 @@ impl RelationFile {
     }
 
     /// Its pages, for a backup that has begun at `start`.
-    pub fn pages(self, facts: &ClusterFacts, start: Lsn) -> PageLayout {
+    pub(crate) fn pages(self, facts: &ClusterFacts, start: Lsn) -> PageLayout {
         PageLayout { bytes: facts.page_bytes, first: self.part.wrapping_mul(facts.pages_per_file), start }
     }
 }
 
 #[derive(Clone, Copy, Debug)]
-pub struct PageLayout {
+pub(crate) struct PageLayout {
     bytes: usize,
     /// The block number of the file's first page.
     first: u32,
     start: Lsn,
 }
 
-pub struct PageVerifier {
+pub(crate) struct PageVerifier {
     file: File,
     at: u64,
     /// The length when it was opened; the WAL has what is added later.
@@ -69,12 +69,12 @@ pub struct PageVerifier {
 }
 
 impl PageVerifier {
-    pub fn new(file: File, size: u64, pages: Option<PageLayout>) -> Self {
+    pub(crate) fn new(file: File, size: u64, pages: Option<PageLayout>) -> Self {
         Self { file, at: 0, size, pages, damaged: Vec::new() }
     }
 
     /// A description of the damaged blocks.
-    pub fn damage(&self) -> Option<String> {
+    pub(crate) fn damage(&self) -> Option<String> {
         match self.damaged[..] {
             [] => None,
             [block] => Some(format!("block {block}")),

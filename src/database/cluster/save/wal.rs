@@ -33,7 +33,7 @@ impl ContentSource for SliceFill<'_> {
 }
 
 /// Stores `bytes` as a file of the data directory whose metadata are `top`.
-pub fn put_bytes(
+pub(crate) fn put_bytes(
     sink: &mut dyn AttachmentSink,
     path: &str,
     top: &Stat,
@@ -44,7 +44,7 @@ pub fn put_bytes(
     sink.put_live(path.as_bytes(), &stat, &mut SliceFill(bytes)).map_err(io_context(path))
 }
 
-pub struct WalCollector {
+pub(crate) struct WalCollector {
     directory: PathBuf,
     top: Stat,
     /// The number of the first segment that is not stored yet.
@@ -56,7 +56,11 @@ pub struct WalCollector {
 }
 
 impl WalCollector {
-    pub fn new(writer: &BaseBackupWriter<'_>, start: Lsn, top: &Stat) -> Result<Self, ContributeError> {
+    pub(crate) fn new(
+        writer: &BaseBackupWriter<'_>,
+        start: Lsn,
+        top: &Stat,
+    ) -> Result<Self, ContributeError> {
         let layout = &writer.layout;
         let inside = layout.log.clone().unwrap_or_else(|| layout.data.join("pg_wal"));
         let directory = layout.to_host_path(&inside).ok_or_else(|| {
@@ -67,7 +71,10 @@ impl WalCollector {
     }
 
     /// Stores the segments that the server has finished, if the poll interval has passed.
-    pub fn store_finished(&mut self, writer: &mut BaseBackupWriter<'_>) -> Result<(), ContributeError> {
+    pub(crate) fn store_finished(
+        &mut self,
+        writer: &mut BaseBackupWriter<'_>,
+    ) -> Result<(), ContributeError> {
         if self.last_poll.elapsed() < POLL_INTERVAL {
             return Ok(());
         }
@@ -88,7 +95,11 @@ impl WalCollector {
     }
 
     /// Stores the rest, up to `end`, and the histories of timelines. Returns the size of all.
-    pub fn finish(&mut self, writer: &mut BaseBackupWriter<'_>, end: Lsn) -> Result<u64, ContributeError> {
+    pub(crate) fn finish(
+        &mut self,
+        writer: &mut BaseBackupWriter<'_>,
+        end: Lsn,
+    ) -> Result<u64, ContributeError> {
         self.store_before(writer, end.segment_before(writer.facts.size_bits()) + 1)?;
         for (name, _) in self.files()?.into_iter().filter(|(_, file)| matches!(file, WalFile::History(_))) {
             let text =

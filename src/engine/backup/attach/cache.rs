@@ -19,10 +19,10 @@ const CHECKSUM_BYTES: usize = 8;
 
 /// Identifies one version of one file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct FileFingerprint([u8; 16]);
+pub(crate) struct FileFingerprint([u8; 16]);
 
 impl FileFingerprint {
-    pub fn of(path: &[u8], stat: &Stat) -> Self {
+    pub(crate) fn of(path: &[u8], stat: &Stat) -> Self {
         let mut hasher = blake3::Hasher::new();
         let times =
             [stat.mtime, stat.ctime].into_iter().flat_map(|time| [time.seconds as u64, time.nanos.into()]);
@@ -37,7 +37,7 @@ impl FileFingerprint {
     }
 }
 
-pub struct AttachmentCache {
+pub(crate) struct AttachmentCache {
     path: PathBuf,
     old: Option<File>,
     /// Where each record's ids begin in `old`, and their length in bytes.
@@ -47,7 +47,7 @@ pub struct AttachmentCache {
 
 impl AttachmentCache {
     /// With `is_ignored`, old records are not used, but new ones are written.
-    pub fn open(path: PathBuf, is_ignored: bool) -> Self {
+    pub(crate) fn open(path: PathBuf, is_ignored: bool) -> Self {
         let old = open_own(&path).ok().filter(|_| !is_ignored);
         let mut offsets = HashMap::new();
         // The records before a damaged one are still usable.
@@ -57,7 +57,7 @@ impl AttachmentCache {
         Self { path, old, offsets, new: new.ok().map(BufWriter::new) }
     }
 
-    pub fn get(&self, fingerprint: FileFingerprint) -> Option<Vec<ChunkId>> {
+    pub(crate) fn get(&self, fingerprint: FileFingerprint) -> Option<Vec<ChunkId>> {
         let (at, length) = *self.offsets.get(&fingerprint)?;
         let mut bytes = vec![0; length + CHECKSUM_BYTES];
         self.old.as_ref()?.read_exact_at(&mut bytes, at).ok()?;
@@ -66,7 +66,7 @@ impl AttachmentCache {
             .then(|| ids.as_chunks().0.iter().copied().map(ChunkId).collect())
     }
 
-    pub fn insert(&mut self, fingerprint: FileFingerprint, ids: &[ChunkId]) {
+    pub(crate) fn insert(&mut self, fingerprint: FileFingerprint, ids: &[ChunkId]) {
         let ids: Vec<u8> = ids.iter().flat_map(|id| id.0).collect();
         let parts: [&[u8]; 4] =
             [&fingerprint.0, &(ids.len() as u64).to_le_bytes(), &ids, &fingerprint.checksum(&ids)];
@@ -74,7 +74,7 @@ impl AttachmentCache {
     }
 
     /// Replaces the previous backup's records with the new ones.
-    pub fn finish(mut self) {
+    pub(crate) fn finish(mut self) {
         if self.new.take().is_some_and(|mut file| file.flush().is_ok()) {
             let _ = fs::rename(temp_path(&self.path), &self.path);
         }

@@ -25,7 +25,7 @@ use crate::text::escape;
 
 /// A directory being built: its files, and its directories by name.
 #[derive(Default)]
-pub struct DirTree {
+pub(crate) struct DirTree {
     pub files: BTreeMap<Vec<u8>, TreeEntry>,
     pub folders: BTreeMap<Vec<u8>, DirTree>,
     /// Its metadata, if it is a copy of a live directory.
@@ -39,7 +39,7 @@ struct PendingFile {
     fingerprint: Option<FileFingerprint>,
 }
 
-pub struct AttachmentDir<'t, 'f, 'w> {
+pub(crate) struct AttachmentDir<'t, 'f, 'w> {
     feeder: &'t mut StreamFeeder<'f, 'w>,
     backup: &'t AttachContext<'t>,
     base: String,
@@ -53,7 +53,7 @@ pub struct AttachmentDir<'t, 'f, 'w> {
 }
 
 impl<'t, 'f, 'w> AttachmentDir<'t, 'f, 'w> {
-    pub fn new(
+    pub(crate) fn new(
         feeder: &'t mut StreamFeeder<'f, 'w>,
         backup: &'t AttachContext<'t>,
         base: &str,
@@ -74,7 +74,7 @@ impl<'t, 'f, 'w> AttachmentDir<'t, 'f, 'w> {
     }
 
     /// Waits for the last files, and completes `attachment`.
-    pub fn finish(mut self, attachment: &mut Attachment) -> Result<(), BackupError> {
+    pub(crate) fn finish(mut self, attachment: &mut Attachment) -> Result<(), BackupError> {
         // A fatal error is kept, and any other was returned when the file was put.
         let _ = self.collect(true);
         self.cache.into_iter().for_each(AttachmentCache::finish);

@@ -10,7 +10,7 @@ use crate::browse::walk::WalkControl;
 use crate::repo::tree::links::{FileIdentity, identity};
 use crate::repo::tree::{ChunkList, EntryKind, TreeEntry};
 
-pub struct ArchiveMember {
+pub(crate) struct ArchiveMember {
     /// Without a leading `/`.
     pub path: Vec<u8>,
     pub entry: TreeEntry,
@@ -18,7 +18,7 @@ pub struct ArchiveMember {
     pub link_to: Option<Vec<u8>>,
 }
 
-pub struct MemberFeeder<'a, 'f> {
+pub(crate) struct MemberFeeder<'a, 'f> {
     context: &'a BrowseContext<'a>,
     feeder: &'a mut ChunkFeeder<'f, ArchiveMember>,
     has_hard_links: bool,
@@ -28,7 +28,7 @@ pub struct MemberFeeder<'a, 'f> {
 
 impl<'a, 'f> MemberFeeder<'a, 'f> {
     /// Unless the format `has_hard_links`, each name of a file gets the contents.
-    pub fn new(
+    pub(crate) fn new(
         context: &'a BrowseContext<'a>,
         feeder: &'a mut ChunkFeeder<'f, ArchiveMember>,
         has_hard_links: bool,
@@ -36,7 +36,7 @@ impl<'a, 'f> MemberFeeder<'a, 'f> {
         Self { context, feeder, has_hard_links, first_names: HashMap::new() }
     }
 
-    pub fn feed(&mut self, path: &[u8], entry: &mut TreeEntry) -> Result<WalkControl, BrowseError> {
+    pub(crate) fn feed(&mut self, path: &[u8], entry: &mut TreeEntry) -> Result<WalkControl, BrowseError> {
         let sent = |sent: bool| if sent { Ok(()) } else { Err(BrowseError::Interrupted) };
         let name = path.strip_prefix(b"/").unwrap_or(path).to_vec();
         let identity = identity(entry).filter(|_| self.has_hard_links);

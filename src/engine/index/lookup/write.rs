@@ -19,7 +19,7 @@ use crate::store::key::ObjectKey;
 use crate::store::kind::ObjectKind;
 
 #[derive(Debug, thiserror::Error)]
-pub enum LookupWriteError {
+pub(crate) enum LookupWriteError {
     #[error(transparent)]
     Store(#[from] StoreError),
     #[error(transparent)]
@@ -35,7 +35,7 @@ impl From<BrokenSource> for LookupWriteError {
 }
 
 /// Stores a table of all that `index` has from segments. Its head comes last, and makes it visible.
-pub fn write(index: &Index, client: &Client, recipient: &Recipient) -> Result<(), LookupWriteError> {
+pub(crate) fn write(index: &Index, client: &Client, recipient: &Recipient) -> Result<(), LookupWriteError> {
     let key_prefix = format!("{}{}", ObjectKind::Lookup.prefix(), hex::encode(&random_bytes::<16>()));
     let mut pages =
         PageWriter { client, recipient, key_prefix, page: Vec::new(), part: Vec::new(), count: 0 };

@@ -20,7 +20,7 @@ use crate::text::format;
 
 /// Collects and publishes the packs that a check has verified.
 #[derive(Debug)]
-pub struct PackAttester {
+pub(crate) struct PackAttester {
     /// Packs that some hosts do not rely on yet.
     wanted: HashSet<PackName>,
     pending: Mutex<PendingAttestations>,
@@ -36,7 +36,7 @@ struct PendingAttestations {
 }
 
 impl PackAttester {
-    pub fn new(context: &CheckContext<'_>) -> Self {
+    pub(crate) fn new(context: &CheckContext<'_>) -> Self {
         let is_able = context.repository.repository().keyring().role() == Role::Restorer;
         let wanted = if is_able && !context.is_historical {
             context.repository.index().unshared_packs()
@@ -47,7 +47,7 @@ impl PackAttester {
     }
 
     /// Adds a pack whose chunks have all been verified against their ids.
-    pub fn add(&self, context: &CheckContext<'_>, pack: &PackRow, directory: &PackDirectory) {
+    pub(crate) fn add(&self, context: &CheckContext<'_>, pack: &PackRow, directory: &PackDirectory) {
         if !self.wanted.contains(&pack.name) {
             return;
         }
@@ -60,7 +60,7 @@ impl PackAttester {
     }
 
     /// Publishes the remaining packs, and reports what was published.
-    pub fn finish(self, context: &CheckContext<'_>, findings: &mut FindingCollector) {
+    pub(crate) fn finish(self, context: &CheckContext<'_>, findings: &mut FindingCollector) {
         let mut pending = self.pending.into_inner().unwrap_or_else(PoisonError::into_inner);
         pending.publish(context);
         let count = format::counted(pending.packs, "pack", "packs");

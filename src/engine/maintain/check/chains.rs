@@ -17,7 +17,7 @@ use crate::store::kind::ObjectKind;
 use crate::text::format;
 
 /// Reads every snapshot and reports problems with its status; returns the visible snapshots, oldest first.
-pub fn check_snapshots(
+pub(crate) fn check_snapshots(
     context: &CheckContext<'_>,
     published: &PublishedSegments,
     findings: &mut FindingCollector,

@@ -17,7 +17,7 @@ use crate::repo::read::{IndexedRepository, pack_row};
 
 /// Damaged locations, with the finding for each.
 #[derive(Debug, Default)]
-pub struct DamageMap {
+pub(crate) struct DamageMap {
     packs: HashMap<PackName, FindingId>,
     blocks: HashMap<(PackName, u32), FindingId>,
     chunks: HashMap<(PackName, ChunkId), FindingId>,
@@ -27,7 +27,7 @@ pub struct DamageMap {
 
 /// Chunks that are stored only in damaged locations.
 #[derive(Debug, Default)]
-pub struct LostChunks {
+pub(crate) struct LostChunks {
     lost: HashMap<ChunkId, FindingId>,
     /// Chunks that are still readable and match their ids.
     salvaged: HashMap<ChunkId, FindingId>,
@@ -35,31 +35,31 @@ pub struct LostChunks {
 
 impl DamageMap {
     /// Records that nothing in `pack` can be read.
-    pub fn add_pack(&mut self, pack: PackName, finding: FindingId) {
+    pub(crate) fn add_pack(&mut self, pack: PackName, finding: FindingId) {
         self.packs.insert(pack, finding);
     }
 
     /// Records that the block at `offset` of `pack` cannot be read.
-    pub fn add_block(&mut self, pack: PackName, offset: u32, finding: FindingId) {
+    pub(crate) fn add_block(&mut self, pack: PackName, offset: u32, finding: FindingId) {
         self.blocks.insert((pack, offset), finding);
     }
 
     /// Records that `pack` has other data in place of `chunk`.
-    pub fn add_chunk(&mut self, pack: PackName, chunk: ChunkId, finding: FindingId) {
+    pub(crate) fn add_chunk(&mut self, pack: PackName, chunk: ChunkId, finding: FindingId) {
         self.chunks.insert((pack, chunk), finding);
     }
 
-    pub fn mark_read(&mut self, pack: PackName) {
+    pub(crate) fn mark_read(&mut self, pack: PackName) {
         self.read.insert(pack);
     }
 
     /// Records that some part of `pack` is damaged.
-    pub fn mark_damaged(&mut self, pack: PackName) {
+    pub(crate) fn mark_damaged(&mut self, pack: PackName) {
         self.damaged_packs.insert(pack);
     }
 
     /// Adopts the results of an earlier check for a pack that this one has not read.
-    pub fn add_known(&mut self, pack: PackName, bad: &BadPack, finding: FindingId) {
+    pub(crate) fn add_known(&mut self, pack: PackName, bad: &BadPack, finding: FindingId) {
         if bad.is_lost {
             self.add_pack(pack, finding);
         }
@@ -67,12 +67,12 @@ impl DamageMap {
         bad.chunks.iter().for_each(|chunk| self.add_chunk(pack, *chunk, finding));
     }
 
-    pub fn has_read(&self, pack: &PackName) -> bool {
+    pub(crate) fn has_read(&self, pack: &PackName) -> bool {
         self.read.contains(pack)
     }
 
     /// Merges this check's results with the damage known `before`. `stored` lists the existing packs.
-    pub fn merge_known(&self, before: &KnownDamage, stored: &HashMap<PackName, u64>) -> KnownDamage {
+    pub(crate) fn merge_known(&self, before: &KnownDamage, stored: &HashMap<PackName, u64>) -> KnownDamage {
         let mut known = before.clone();
         known.packs.retain(|pack, _| stored.contains_key(pack) && !self.read.contains(pack));
         for pack in &self.damaged_packs {
@@ -85,11 +85,11 @@ impl DamageMap {
     }
 
     /// The finding about `pack`, if it is damaged as a whole.
-    pub fn pack_finding(&self, pack: &PackName) -> Option<FindingId> {
+    pub(crate) fn pack_finding(&self, pack: &PackName) -> Option<FindingId> {
         self.packs.get(pack).copied()
     }
 
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.packs.is_empty() && self.blocks.is_empty() && self.chunks.is_empty()
     }
 
@@ -101,7 +101,7 @@ impl DamageMap {
 
     /// The chunks of the index that are lost to this damage. If several findings affect a chunk, one that is
     /// not `accepted` takes precedence, so that the loss is reported as new.
-    pub fn lost_chunks(
+    pub(crate) fn lost_chunks(
         &self,
         context: &CheckContext<'_>,
         accepted: &HashSet<FindingId>,
@@ -157,12 +157,12 @@ fn may_be_readable(repository: &IndexedRepository, location: &ChunkLocation) -> 
 
 impl LostChunks {
     /// The finding that explains the loss of `id`, if it is lost.
-    pub fn get(&self, id: &ChunkId) -> Option<FindingId> {
+    pub(crate) fn get(&self, id: &ChunkId) -> Option<FindingId> {
         self.lost.get(id).copied()
     }
 
     /// The finding for the damaged location that `id` must be salvaged from, if there is no intact copy.
-    pub fn salvaged(&self, id: &ChunkId) -> Option<FindingId> {
+    pub(crate) fn salvaged(&self, id: &ChunkId) -> Option<FindingId> {
         self.salvaged.get(id).copied()
     }
 }

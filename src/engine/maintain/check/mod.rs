@@ -5,22 +5,22 @@
 //! the current role cannot check is reported, never skipped silently.
 
 mod attest;
-pub mod chains;
-pub mod damage;
+mod chains;
+mod damage;
 pub mod error;
-pub mod objects;
-pub mod packs;
+mod objects;
+mod packs;
 mod races;
 mod records;
 mod reindex;
 mod replication;
 pub mod report;
 mod rows;
-pub mod segments;
-pub mod selection;
+mod segments;
+mod selection;
 mod sidecars;
 mod spares;
-pub mod trees;
+mod trees;
 mod wal;
 
 use std::time::{Duration, Instant};
@@ -107,7 +107,7 @@ pub struct CheckContext<'a> {
 
 impl CheckContext<'_> {
     /// Fails if an interrupt was requested.
-    pub fn check_interrupt(&self) -> Result<(), CheckError> {
+    fn check_interrupt(&self) -> Result<(), CheckError> {
         if self.interrupt.is_set() { Err(CheckError::Interrupted) } else { Ok(()) }
     }
 }

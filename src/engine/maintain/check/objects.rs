@@ -40,7 +40,7 @@ const STALE_SECONDS: i64 = 7 * 24 * 3600;
 const UNKNOWN_MAX: u64 = 100;
 
 #[derive(Debug, Default)]
-pub struct ObjectListing {
+pub(crate) struct ObjectListing {
     /// Size of each pack.
     pub packs: HashMap<PackName, u64>,
     pub segments: Vec<(SegmentName, u64)>,
@@ -54,7 +54,7 @@ pub struct ObjectListing {
 }
 
 /// Lists all objects, and checks those that are not packs, segments or snapshots.
-pub fn check_objects(
+pub(crate) fn check_objects(
     context: &CheckContext<'_>,
     findings: &mut FindingCollector,
 ) -> Result<ObjectListing, CheckError> {
@@ -101,7 +101,7 @@ pub fn check_objects(
 
 /// Repairs packs that most replicas have with a wrong length, if one has an intact copy. Returns true if it
 /// repaired any: the index that was loaded counts them as lost.
-pub fn repair_wrong_size_packs(context: &CheckContext<'_>) -> Result<bool, CheckError> {
+pub(crate) fn repair_wrong_size_packs(context: &CheckContext<'_>) -> Result<bool, CheckError> {
     let (client, keyring) =
         (context.repository.repository().client(), context.repository.repository().keyring());
     if !has_replicas(client) {
@@ -226,7 +226,7 @@ fn check_epoch(context: &CheckContext<'_>, listing: &mut ObjectListing, findings
 
 /// Compares the packs in the index with those in the store. A pack that can be reconstructed from its sidecar is
 /// treated as stored from here on.
-pub fn check_packs(
+pub(crate) fn check_packs(
     context: &CheckContext<'_>,
     listing: &mut ObjectListing,
     findings: &mut FindingCollector,
@@ -275,7 +275,7 @@ fn describe_wrong_size(context: &CheckContext<'_>, pack: &PackRow, size: u64) ->
 
 /// Reports packs that no segment describes: as damage if they are in `used`, otherwise as a warning.
 /// Re-indexes the used packs if `may_reindex`. Returns true if snapshots need any of the reported packs.
-pub fn check_unindexed_packs(
+pub(crate) fn check_unindexed_packs(
     context: &CheckContext<'_>,
     listing: &ObjectListing,
     described: &HashSet<PackName>,

@@ -73,7 +73,7 @@ struct PackResult {
 
 /// The results that a check keeps when it starts over.
 #[derive(Default)]
-pub struct CheckProgress {
+pub(crate) struct CheckProgress {
     /// Packs that were read, with their numbers of chunks and their faults. There may be no time left to find
     /// the faults again.
     read: HashMap<PackName, (u64, Vec<PackFault>)>,
@@ -104,7 +104,7 @@ const FALSE_INDEX_ADVICE: &str = "readers work around that; if a key was stolen,
     remove`; the next `lifeboat prune` after this check cleans the index";
 
 /// Reads the packs selected by `options` and `verified`; returns the intact ones.
-pub fn read_packs(
+pub(crate) fn read_packs(
     context: &CheckContext<'_>,
     options: &CheckOptions,
     listing: &ObjectListing,
@@ -260,7 +260,7 @@ impl PackResult {
 }
 
 /// Reports packs that an earlier check found damaged and this one has not read.
-pub fn report_known_damage(
+pub(crate) fn report_known_damage(
     context: &CheckContext<'_>,
     listing: &ObjectListing,
     findings: &mut FindingCollector,

@@ -13,7 +13,7 @@ use crate::store::kind::ObjectKind;
 const RETRIES_MAX: u32 = 5;
 
 /// An order-independent digest of the names of all packs and segments.
-pub fn listing_digest(listed: &[ObjectMeta]) -> [u8; 32] {
+pub(crate) fn listing_digest(listed: &[ObjectMeta]) -> [u8; 32] {
     let data = listed.iter().filter(|meta| matches!(meta.key.kind(), ObjectKind::Pack | ObjectKind::Segment));
     data.map(|meta| blake3::hash(meta.key.as_str().as_bytes()))
         .fold([0; 32], |sum, hash| std::array::from_fn(|at| sum[at] ^ hash.as_bytes()[at]))
@@ -21,14 +21,14 @@ pub fn listing_digest(listed: &[ObjectMeta]) -> [u8; 32] {
 
 /// Tracks the objects that looked damaged in earlier passes.
 #[derive(Default)]
-pub struct RaceDetector {
+pub(crate) struct RaceDetector {
     seen: BTreeSet<String>,
     retries: u32,
 }
 
 impl RaceDetector {
     /// True if one of `found` is new, and the repository's listing digest is no longer `contents`.
-    pub fn need_another_pass(
+    pub(crate) fn need_another_pass(
         &mut self,
         context: &CheckContext<'_>,
         contents: [u8; 32],

@@ -23,7 +23,7 @@ const READERS: usize = 16;
 const NOTES_PREFIX: &str = "checks/";
 
 /// Reads and verifies all runbooks and, if `reads_evidence`, every other record.
-pub fn check_records(
+pub(crate) fn check_records(
     context: &CheckContext<'_>,
     reads_evidence: bool,
     findings: &mut FindingCollector,

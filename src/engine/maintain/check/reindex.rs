@@ -19,7 +19,7 @@ use crate::sys::process;
 
 /// Verifies and re-indexes `packs`, skipping damaged and cold ones. Returns the number re-indexed, or 0 if
 /// publishing fails, as it does in a read-only repository.
-pub fn reindex(context: &CheckContext<'_>, packs: &[PackName]) -> Result<usize, CheckError> {
+pub(crate) fn reindex(context: &CheckContext<'_>, packs: &[PackName]) -> Result<usize, CheckError> {
     let known: HashMap<PackName, PackRow> =
         context.repository.index().packs().into_iter().map(|pack| (pack.name, pack)).collect();
     let mut rows = SegmentRows::default();

@@ -15,7 +15,7 @@ use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::kind::ObjectKind;
 
-pub fn check_replication(
+pub(crate) fn check_replication(
     context: &CheckContext<'_>,
     findings: &mut FindingCollector,
 ) -> Result<(), CheckError> {

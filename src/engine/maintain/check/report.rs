@@ -18,9 +18,9 @@ use crate::repo::snapshot::Snapshot;
 use crate::store::key::ObjectKey;
 use crate::text::format;
 
-pub const CHECK_SCHEMA: &str = "lifeboat.check/1";
+const CHECK_SCHEMA: &str = "lifeboat.check/1";
 /// Consequence text for a harmless finding. Says "by this" because other findings may involve losses.
-pub const NO_LOSS: &str = "nothing is lost by this";
+pub(crate) const NO_LOSS: &str = "nothing is lost by this";
 const SALVAGEABLE: &str = "what snapshots need of it can still be read, and should be stored anew";
 const UNPROVEN: &str = "too few replicas have answered to tell whether anything is lost";
 /// Maximum snapshots and paths listed per finding; the rest are only counted.
@@ -283,7 +283,7 @@ impl CheckReport {
     }
 }
 
-pub type FindingId = u32;
+pub(crate) type FindingId = u32;
 
 /// How much of the repository was read completely, and when.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
@@ -298,7 +298,7 @@ pub struct ReadCoverage {
 }
 
 #[derive(Debug, Default)]
-pub struct FindingCollector {
+pub(crate) struct FindingCollector {
     list: Vec<CheckFinding>,
     last_snapshot: Vec<Option<String>>,
     damage_count: u64,
@@ -325,7 +325,7 @@ pub struct FindingCollector {
 }
 
 impl FindingCollector {
-    pub fn damage(
+    pub(crate) fn damage(
         &mut self,
         code: &'static str,
         object: impl Into<String>,
@@ -337,7 +337,7 @@ impl FindingCollector {
     }
 
     /// Reports a damaged object that nothing needs.
-    pub fn unneeded_damage(&mut self, code: &'static str, object: &str, what: String) -> FindingId {
+    pub(crate) fn unneeded_damage(&mut self, code: &'static str, object: &str, what: String) -> FindingId {
         let id = self.damage(code, object, what, Remedy::Repair);
         if let Some(finding) = self.list.get_mut(id as usize).filter(|finding| finding.object == object) {
             finding.is_useless = true;
@@ -346,7 +346,7 @@ impl FindingCollector {
     }
 
     /// Reports something that is worth knowing, and needs no remedy.
-    pub fn warning(
+    pub(crate) fn warning(
         &mut self,
         code: &'static str,
         object: impl Into<String>,
@@ -389,34 +389,34 @@ impl FindingCollector {
         self.list.len() as u32 - 1
     }
 
-    pub fn explain(&mut self, finding: FindingId, text: impl Into<String>) {
+    pub(crate) fn explain(&mut self, finding: FindingId, text: impl Into<String>) {
         if let Some(finding) = self.list.get_mut(finding as usize) {
             finding.consequence.text = text.into();
         }
     }
 
     /// Records which parts of the object `finding` covers. Each part needs a unique name.
-    pub fn add_parts(&mut self, finding: FindingId, parts: impl IntoIterator<Item = String>) {
+    pub(crate) fn add_parts(&mut self, finding: FindingId, parts: impl IntoIterator<Item = String>) {
         if let Some(finding) = self.list.get_mut(finding as usize) {
             finding.parts.extend(parts);
         }
     }
 
     /// Adds notes to be saved if `finding` is accepted.
-    pub fn add_witnesses(&mut self, finding: FindingId, witnesses: impl IntoIterator<Item = String>) {
+    pub(crate) fn add_witnesses(&mut self, finding: FindingId, witnesses: impl IntoIterator<Item = String>) {
         if let Some(finding) = self.list.get_mut(finding as usize) {
             finding.witnesses.extend(witnesses);
         }
     }
 
     /// The findings that somebody has accepted.
-    pub fn accepted(&self, known: &KnownDamage) -> HashSet<FindingId> {
+    pub(crate) fn accepted(&self, known: &KnownDamage) -> HashSet<FindingId> {
         let accepted = self.list.iter().enumerate().filter(|(_, finding)| finding.is_accepted(known));
         accepted.map(|(at, _)| at as FindingId).collect()
     }
 
     /// Records that `finding` affects `snapshot`. Finish each snapshot before the next, or it counts twice.
-    pub fn add_affected_snapshot(&mut self, finding: FindingId, snapshot: &str) {
+    pub(crate) fn add_affected_snapshot(&mut self, finding: FindingId, snapshot: &str) {
         let Some(last) = self.last_snapshot.get_mut(finding as usize) else { return };
         if last.as_deref() == Some(snapshot) {
             return;
@@ -432,7 +432,7 @@ impl FindingCollector {
 
     /// Records which `snapshots` are damaged, and ends the acceptance of lost records that are back.
     /// An acceptance that outlived its loss would cover the next one.
-    pub fn update_known(&self, known: &mut KnownDamage, snapshots: &[Snapshot]) {
+    pub(crate) fn update_known(&self, known: &mut KnownDamage, snapshots: &[Snapshot]) {
         known.snapshots =
             snapshots.iter().map(|one| one.id).filter(|id| self.affected.contains(id)).collect();
         let found: HashSet<String> = self.list.iter().map(CheckFinding::acceptance_key).collect();
@@ -443,14 +443,14 @@ impl FindingCollector {
     }
 
     /// Records that `snapshot` is completely lost because of `finding`.
-    pub fn add_lost_snapshot(&mut self, finding: FindingId, snapshot: &str) {
+    pub(crate) fn add_lost_snapshot(&mut self, finding: FindingId, snapshot: &str) {
         self.add_affected_snapshot(finding, snapshot);
         self.explain(finding, "the snapshot cannot be restored");
         self.lost_snapshots.insert(snapshot.to_owned());
     }
 
     /// Records that the entry at `path` is wholly or partly lost because of `finding`.
-    pub fn add_affected_path(&mut self, finding: FindingId, path: &str) {
+    pub(crate) fn add_affected_path(&mut self, finding: FindingId, path: &str) {
         let Some(found) = self.list.get_mut(finding as usize) else { return };
         found.consequence.path_count += 1;
         if found.consequence.paths.len() < LISTED_MAX {
@@ -459,12 +459,12 @@ impl FindingCollector {
     }
 
     /// Records that a snapshot needs a chunk that can only be salvaged from the location of `finding`.
-    pub fn needs_salvage(&mut self, finding: FindingId) {
+    pub(crate) fn needs_salvage(&mut self, finding: FindingId) {
         self.salvaged.insert(finding);
     }
 
     /// Adds a file that cannot be restored completely.
-    pub fn add_lost_file(&mut self, snapshot: &str, path: &str, finding: FindingId) {
+    pub(crate) fn add_lost_file(&mut self, snapshot: &str, path: &str, finding: FindingId) {
         self.lost_file_count += 1;
         if self.lost_files.len() < LOST_MAX {
             let why = self
@@ -475,25 +475,25 @@ impl FindingCollector {
         }
     }
 
-    pub fn remark(&mut self, text: String) {
+    pub(crate) fn remark(&mut self, text: String) {
         self.remarks.push(text);
     }
 
-    pub fn record(&mut self, check: CheckRecord) {
+    pub(crate) fn record(&mut self, check: CheckRecord) {
         self.checks.push(check);
     }
 
     /// Adds a part that could not be checked, although it was asked for.
-    pub fn not_checked(&mut self, subject: &str, why: impl Into<String>) {
+    pub(crate) fn not_checked(&mut self, subject: &str, why: impl Into<String>) {
         self.record(CheckRecord::required(subject, CheckResult::not_checked(why)));
     }
 
     /// Adds a part that could not be checked, and that no restore needs.
-    pub fn not_checked_optional(&mut self, subject: &str, why: impl Into<String>) {
+    pub(crate) fn not_checked_optional(&mut self, subject: &str, why: impl Into<String>) {
         self.record(CheckRecord::optional(subject, CheckResult::not_checked(why)));
     }
 
-    pub fn damaged_objects(&self) -> impl Iterator<Item = String> {
+    pub(crate) fn damaged_objects(&self) -> impl Iterator<Item = String> {
         self.list
             .iter()
             .filter(|finding| finding.severity == CheckSeverity::Damage)
@@ -503,7 +503,12 @@ impl FindingCollector {
     /// Downgrades harmless damage to warnings; call after checking all trees. Applies to missing or `known`
     /// damaged packs whose contents were stored again. Also applies to segments, unless the index lacks
     /// entries that snapshots need (`lacks_index`).
-    pub fn downgrade_harmless(&mut self, known: &KnownDamage, used: &HashSet<PackName>, lacks_index: bool) {
+    pub(crate) fn downgrade_harmless(
+        &mut self,
+        known: &KnownDamage,
+        used: &HashSet<PackName>,
+        lacks_index: bool,
+    ) {
         let lacks_index = lacks_index || self.list.iter().any(|finding| finding.code == "chunk-missing");
         let costly = self.list.iter().filter(|finding| finding.consequence.snapshot_count > 0);
         let costly: HashSet<String> = costly.map(|finding| finding.object.clone()).collect();
@@ -540,7 +545,7 @@ impl FindingCollector {
 
     /// Adjusts the findings while `replica` is unreachable: it may have what the others lack, so no remedy discards
     /// anything until it is back. If `is_unsure`, too few replicas have answered to call anything missing.
-    pub fn allow_for_offline_replica(&mut self, replica: &str, is_unsure: bool) {
+    pub(crate) fn allow_for_offline_replica(&mut self, replica: &str, is_unsure: bool) {
         for finding in self.list.iter_mut().filter(|finding| finding.severity == CheckSeverity::Damage) {
             let is_unproven = is_unsure && finding.is_missing_object();
             if is_unproven || finding.remedy.needs_decision() {
@@ -561,7 +566,7 @@ impl FindingCollector {
     }
 
     /// The report; `known` is the damage known after this check.
-    pub fn finish(self, known: KnownDamage, readings: PackVerification) -> CheckReport {
+    pub(crate) fn finish(self, known: KnownDamage, readings: PackVerification) -> CheckReport {
         CheckReport {
             schema: CHECK_SCHEMA,
             mendable_count: self.repairable_objects().count() as u64,

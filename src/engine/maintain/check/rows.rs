@@ -10,18 +10,18 @@ use crate::maintain::check::CheckContext;
 use crate::pack::directory::PackDirectory;
 
 /// A checksum of each pack's rows in the index: their number, and the sum of their hashes.
-pub type RowChecksums = HashMap<PackName, (u64, u64)>;
+pub(crate) type RowChecksums = HashMap<PackName, (u64, u64)>;
 
 /// A mismatch between the index and a pack.
 #[derive(Clone, Debug)]
-pub struct IndexMismatch {
+pub(crate) struct IndexMismatch {
     /// Number of the pack's chunks that the index omits or lists at the wrong position.
     pub missing: usize,
     /// Chunks that the index lists for the pack, but the pack does not contain.
     pub spurious: Vec<ChunkId>,
 }
 
-pub fn index_checksums(context: &CheckContext<'_>) -> RowChecksums {
+pub(crate) fn index_checksums(context: &CheckContext<'_>) -> RowChecksums {
     let mut sums = RowChecksums::new();
     context.repository.index().for_each(|id, location| {
         let (count, sum) = sums.entry(location.pack).or_default();
@@ -42,7 +42,7 @@ fn row_hash(id: &ChunkId, block: u32, offset: u32, len: u32) -> u64 {
 }
 
 /// Compares the rows of `pack` with its directory; `None` if they agree.
-pub fn compare(
+pub(crate) fn compare(
     context: &CheckContext<'_>,
     pack: &PackName,
     directory: &PackDirectory,

@@ -22,7 +22,7 @@ use crate::store::key::ObjectKey;
 use crate::store::refetch::{VerifiedReadError, get_verified};
 
 #[derive(Clone, Debug)]
-pub struct SegmentLink {
+pub(crate) struct SegmentLink {
     pub name: SegmentName,
     pub number: u32,
     /// The hash of the preceding segment, according to this segment's header.
@@ -31,11 +31,11 @@ pub struct SegmentLink {
 }
 
 /// The segments of each session, by number.
-pub type SessionSegments = HashMap<SnapshotId, Vec<SegmentLink>>;
+pub(crate) type SessionSegments = HashMap<SnapshotId, Vec<SegmentLink>>;
 
 /// The published segments that still exist.
 #[derive(Debug, Default)]
-pub struct PublishedSegments {
+pub(crate) struct PublishedSegments {
     pub sessions: SessionSegments,
     /// Packs that these segments describe. Excludes packs known only to this machine's cache.
     pub described: HashSet<PackName>,
@@ -44,7 +44,7 @@ pub struct PublishedSegments {
     pub is_merged: bool,
 }
 
-pub fn check_segments(
+pub(crate) fn check_segments(
     context: &CheckContext<'_>,
     listing: &ObjectListing,
     findings: &mut FindingCollector,

@@ -18,7 +18,7 @@ use crate::repo::read::verified::VerifiedPacks;
 const CLOCK_SKEW_MAX_SECONDS: i64 = 24 * 60 * 60;
 
 /// The packs to read, least recently read first.
-pub fn choose_packs(
+pub(crate) fn choose_packs(
     context: &CheckContext<'_>,
     options: &CheckOptions,
     listing: &ObjectListing,
@@ -35,7 +35,7 @@ pub fn choose_packs(
 }
 
 /// Computes the read coverage of all packs, or only of this shard's packs.
-pub fn measure_coverage(
+pub(crate) fn measure_coverage(
     context: &CheckContext<'_>,
     options: &CheckOptions,
     listing: &ObjectListing,

@@ -21,7 +21,7 @@ use crate::sys::parallel;
 
 /// Must run last. Returns the history of repaired objects, updated with this check's results. `used` has the packs that
 /// snapshots need, if that is known.
-pub fn check_sidecars(
+pub(crate) fn check_sidecars(
     context: &CheckContext<'_>,
     options: &CheckOptions,
     listing: &ObjectListing,

@@ -13,7 +13,7 @@ use crate::store::ObjectMeta;
 use crate::store::kind::ObjectKind;
 use crate::text::format;
 
-pub fn check_spares(
+pub(crate) fn check_spares(
     context: &CheckContext<'_>,
     listed: &[ObjectMeta],
     findings: &mut FindingCollector,

@@ -55,7 +55,7 @@ struct TreeChecker<'a, 'f> {
 }
 
 /// Walks the trees of all `snapshots`; returns the packs that they need.
-pub fn check_trees(
+pub(crate) fn check_trees(
     context: &CheckContext<'_>,
     snapshots: &[Snapshot],
     damage: &mut DamageMap,

@@ -27,7 +27,7 @@ type DamagedWalFiles = BTreeMap<String, String>;
 const WAL: &str = "the archived WAL";
 
 /// `snapshots` is `None` if this key, or this shard, does not read them. Returns the objects that are damaged.
-pub fn check_logs(
+pub(crate) fn check_logs(
     context: &CheckContext<'_>,
     options: &CheckOptions,
     snapshots: Option<&[Snapshot]>,

@@ -27,11 +27,11 @@ const REMOTE_SPAN_BYTES: u32 = 1 << 20;
 const DOWNLOADS: usize = 8;
 
 /// A chunk to copy, with its current location.
-pub type LocatedChunk = (ChunkId, ChunkLocation);
+pub(crate) type LocatedChunk = (ChunkId, ChunkLocation);
 
 /// Copies the chunks `moved`, which are in storage order, until `is_past_deadline`, and publishes the new packs.
 /// Returns their names.
-pub fn copy(
+pub(crate) fn copy(
     survey: &IndexAndPacks,
     moved: &[LocatedChunk],
     monitor: &dyn Monitor,

@@ -119,7 +119,7 @@ impl From<SnapshotError> for CollectError {
 
 impl CollectError {
     /// True if something is missing that may be there a moment later, or on an unreachable replica.
-    pub fn is_missing_data(&self) -> bool {
+    pub(crate) fn is_missing_data(&self) -> bool {
         self.kind() == ErrorKind::Damage || self.is_quorum_failure()
     }
 

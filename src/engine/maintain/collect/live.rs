@@ -22,7 +22,7 @@ pub(super) struct LiveSnapshots {
 
 impl LiveSnapshots {
     /// Reads the status of all snapshots, reusing the records of an `earlier` listing. Fails unless deleting is safe.
-    pub fn load(
+    pub(crate) fn load(
         repository: &Repository,
         options: &CollectOptions,
         earlier: Vec<StoredSnapshot>,
@@ -54,29 +54,29 @@ impl LiveSnapshots {
     }
 
     /// True if a visible snapshot lacks data that a forgotten version of it refers to.
-    pub fn has_replaced(&self, repository: &Repository) -> bool {
+    pub(crate) fn has_replaced(&self, repository: &Repository) -> bool {
         let forgotten = || self.statuses.snapshots(SnapshotStatus::Forgotten);
         let mut incomplete = self.kept.visible.iter().filter(|one| one.is_incomplete_version());
         incomplete.any(|new| forgotten().any(|old| new.has_lost_more_than(old, repository.id())))
     }
 
     /// The number of stored snapshots that are not visible.
-    pub fn hidden_count(&self) -> usize {
+    pub(crate) fn hidden_count(&self) -> usize {
         self.statuses.stored().count() - self.kept.visible.len()
     }
 
-    pub fn ids(&self) -> Vec<SnapshotId> {
+    pub(crate) fn ids(&self) -> Vec<SnapshotId> {
         let mut ids: Vec<SnapshotId> = self.kept.visible.iter().map(|snapshot| snapshot.id).collect();
         ids.sort_unstable();
         ids
     }
 
-    pub fn stored_ids(&self) -> HashSet<SnapshotId> {
+    pub(crate) fn stored_ids(&self) -> HashSet<SnapshotId> {
         self.statuses.stored().map(|(entry, _)| entry.id).collect()
     }
 
     /// The signing keys that were removed.
-    pub fn revoked(&self) -> HashSet<[u8; 32]> {
+    pub(crate) fn revoked(&self) -> HashSet<[u8; 32]> {
         self.statuses.visibility().epoch.revoked.iter().map(|key| key.0).collect()
     }
 }

@@ -30,7 +30,7 @@ use crate::sys::parallel;
 const READERS: usize = 16;
 
 #[derive(Debug, Default)]
-pub struct MarkResult {
+pub(crate) struct MarkResult {
     /// Packs that are needed, with the stored bytes that are in use.
     pub needed: HashMap<PackName, u64>,
     locations: LocationTable,
@@ -72,7 +72,7 @@ impl PackTrust {
 
 impl MarkResult {
     /// Whether a needed pack in `stored` that every host may rely on has the chunk. Packs in `going` are ignored.
-    pub fn has_other_copy(
+    pub(crate) fn has_other_copy(
         &self,
         id: &ChunkId,
         stored: &HashMap<PackName, u64>,
@@ -89,7 +89,7 @@ impl MarkResult {
 
     /// Reads the copies that stay before another copy of a chunk is deleted; `fresh` packs need no reading.
     /// If they are damaged, keeps another copy. Returns the damaged packs that no check has reported yet.
-    pub fn keep_intact_copies(
+    pub(crate) fn keep_intact_copies(
         &mut self,
         survey: &IndexAndPacks,
         fresh: &HashSet<PackName>,
@@ -162,7 +162,7 @@ impl MarkResult {
     }
 
     /// Calls `visit` for every location of every needed chunk.
-    pub fn for_each_needed(
+    pub(crate) fn for_each_needed(
         &self,
         visit: &mut dyn FnMut(&ChunkId, &ChunkLocation),
     ) -> Result<(), CollectError> {
@@ -228,7 +228,7 @@ impl MarkResult {
     }
 
     /// Packs with at least one chunk that no snapshot needs, or that is kept elsewhere.
-    pub fn partly_unused_packs(&self) -> Result<HashSet<PackName>, CollectError> {
+    pub(crate) fn partly_unused_packs(&self) -> Result<HashSet<PackName>, CollectError> {
         let mut wasteful = &self.redundant - &self.trust.suspect;
         let seen = self.locations.for_each(&mut |row, _, location| {
             if !self.seen.is_set(row) {
@@ -261,7 +261,7 @@ fn first_damage(
 
 /// The inputs of a marking, other than the snapshots and the index.
 #[derive(Debug)]
-pub struct MarkOptions<'a> {
+pub(crate) struct MarkOptions<'a> {
     /// These are not chosen if there is another copy.
     pub condemned: &'a HashSet<PackName>,
     /// These count as deleted.
@@ -275,7 +275,7 @@ pub struct MarkOptions<'a> {
 }
 
 /// Finds the packs that `snapshots` need.
-pub fn mark(
+pub(crate) fn mark(
     survey: &IndexAndPacks,
     snapshots: &[Snapshot],
     options: &MarkOptions<'_>,

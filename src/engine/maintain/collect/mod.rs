@@ -9,7 +9,7 @@ pub(super) mod copier;
 pub mod error;
 mod live;
 mod lookup;
-pub mod mark;
+pub(crate) mod mark;
 mod orphans;
 mod output;
 pub mod regroup;

@@ -21,7 +21,7 @@ use crate::store::sidecar;
 use crate::sys::parallel;
 
 /// Orphans do no harm, so a failure is only a warning.
-pub fn sweep(repository: &Repository, permit: &PrunePermit) {
+pub(crate) fn sweep(repository: &Repository, permit: &PrunePermit) {
     if let Err(error) = find(repository).and_then(|orphans| Ok(permit.delete(repository.client(), &orphans)?))
     {
         repository

@@ -69,18 +69,18 @@ impl Drop for PendingPacks {
 }
 
 impl<'a> PackOutput<'a> {
-    pub fn new(survey: &'a IndexAndPacks) -> Self {
+    pub(crate) fn new(survey: &'a IndexAndPacks) -> Self {
         let pack_bytes = (survey.stored.values().sum::<u64>() / PACKS_MIN).max(PACK_MIN_BYTES);
         let pack_bytes = pack_bytes.min(MemoryBudget::current().pack_bytes() as u64) as usize;
         Self { indexed: &survey.indexed, reads_back: false, pack_bytes, unpublished: Mutex::default() }
     }
 
     /// Like [`Self::new`], but publishes a pack only after reading it back from the store and verifying every chunk.
-    pub fn with_read_back(survey: &'a IndexAndPacks) -> Self {
+    pub(crate) fn with_read_back(survey: &'a IndexAndPacks) -> Self {
         Self { reads_back: true, ..Self::new(survey) }
     }
 
-    pub fn push(
+    pub(crate) fn push(
         &self,
         class: PackClass,
         frame: &[u8],
@@ -139,7 +139,7 @@ impl<'a> PackOutput<'a> {
         read.map(drop).map_err(|error| pack_error(pack.name, error))
     }
 
-    pub fn finish(&self) -> Result<Vec<PackName>, CollectError> {
+    pub(crate) fn finish(&self) -> Result<Vec<PackName>, CollectError> {
         let mut state = lock(&self.unpublished);
         while let Some(class) = state.open.keys().next().copied() {
             self.upload(&mut state, class)?;

@@ -24,7 +24,7 @@ pub struct RepackLimits {
 
 /// Chooses the packs to rewrite, the most wasteful first, from those that hold anything unneeded: the others would come
 /// out as large as they are.
-pub fn choose(
+pub(crate) fn choose(
     stored: &HashMap<PackName, u64>,
     needed: &HashMap<PackName, u64>,
     wasteful: &HashSet<PackName>,
@@ -64,7 +64,7 @@ pub fn choose(
 
 /// Copies the needed chunks of the packs `chosen` to new packs until `is_past_deadline`, and publishes them. Returns their
 /// names. Copies in the packs `going`, which are about to be deleted, are not relied on.
-pub fn repack(
+pub(crate) fn repack(
     survey: &IndexAndPacks,
     marked: &MarkResult,
     (chosen, going): (&HashSet<PackName>, &HashSet<PackName>),

@@ -23,7 +23,7 @@ pub fn require_all(client: &Client) -> Result<(), CollectError> {
 }
 
 /// Replaces an `error` about missing data with a more precise one if the replicas are the cause.
-pub fn explain(repository: &Repository, error: CollectError) -> CollectError {
+pub(crate) fn explain(repository: &Repository, error: CollectError) -> CollectError {
     let specific = if repository.client().unreachable_replicas().is_empty() {
         under_replicated_error(repository, &error)
     } else {

@@ -68,7 +68,7 @@ pub struct CollectReport {
 impl CollectReport {
     /// Records what is kept, and how much of it is not needed. Only the chunks of a pack count, because
     /// repacking would not save the rest.
-    pub fn measure(
+    pub(crate) fn measure(
         &mut self,
         stored: &HashMap<PackName, u64>,
         marked: &MarkResult,
@@ -87,7 +87,7 @@ impl CollectReport {
     }
 
     /// Records what a run would delete.
-    pub fn estimate(
+    pub(crate) fn estimate(
         &mut self,
         stored: &HashMap<PackName, u64>,
         sidecars: &HashMap<PackName, u64>,
@@ -104,7 +104,7 @@ impl CollectReport {
     }
 
     /// Records that a run would rewrite a pack of `size` bytes, of which `used` are needed.
-    pub fn estimate_repack(&mut self, size: u64, used: u64, sidecar_bytes: u64) {
+    pub(crate) fn estimate_repack(&mut self, size: u64, used: u64, sidecar_bytes: u64) {
         self.packs_repacked += 1;
         self.packs_deleted += 1;
         self.bytes_freed += size + sidecar_bytes;
@@ -114,7 +114,7 @@ impl CollectReport {
     }
 
     /// Records changes to segments.
-    pub fn add_merged(&mut self, merged: MergeStats) {
+    pub(crate) fn add_merged(&mut self, merged: MergeStats) {
         self.segments_deleted += merged.deleted;
         self.segments_written += merged.written;
     }

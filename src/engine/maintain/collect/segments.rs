@@ -54,7 +54,7 @@ fn in_groups(repository: &Repository) -> Result<Vec<Vec<SegmentName>>, CollectEr
 }
 
 /// Fetches small segments from a remote store ahead of [`merge`], which reports any errors.
-pub fn prefetch(repository: &Repository) {
+pub(crate) fn prefetch(repository: &Repository) {
     let client = repository.client();
     if !client.is_remote() || !repository.config().has_exclusive_create() {
         return;
@@ -98,14 +98,14 @@ fn read(repository: &Repository, name: &SegmentName) -> Result<Option<VerifiedSe
 
 /// The segments as read from the store, not from this machine's cache.
 #[derive(Debug, Default)]
-pub struct SegmentScan {
+pub(crate) struct SegmentScan {
     /// Packs named by an intact segment.
     pub packs: HashSet<PackName>,
     pub damaged: Vec<SegmentName>,
 }
 
 /// Reads every segment, to find damaged segments and unindexed packs.
-pub fn scan(repository: &Repository) -> Result<SegmentScan, CollectError> {
+pub(crate) fn scan(repository: &Repository) -> Result<SegmentScan, CollectError> {
     let mut scanned = SegmentScan::default();
     for name in names(repository)? {
         match read(repository, &name) {
@@ -139,14 +139,14 @@ pub fn write(
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct MergeStats {
+pub(crate) struct MergeStats {
     pub deleted: u64,
     pub written: u64,
 }
 
 /// Rows to be removed from the segments.
 #[derive(Debug)]
-pub struct ObsoleteRows<'a> {
+pub(crate) struct ObsoleteRows<'a> {
     pub doomed: &'a HashSet<PackName>,
     /// Packs that a restorer has published again: other publishers' rows are not needed.
     pub attested: &'a HashSet<PackName>,
@@ -164,7 +164,7 @@ impl ObsoleteRows<'_> {
 }
 
 /// Removes needless rows from all segments, and merges small ones of sessions in `ledger`.
-pub fn merge(
+pub(crate) fn merge(
     repository: &Repository,
     permit: &PrunePermit,
     obsolete: &ObsoleteRows<'_>,

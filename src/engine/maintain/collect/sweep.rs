@@ -59,7 +59,7 @@ fn is_dead(record: &SessionRecord, now: Timestamp, timeout: Duration) -> bool {
 }
 
 /// The hosts of backups that began before `epoch` and may still be running.
-pub fn sessions_before(
+pub(crate) fn sessions_before(
     context: &CollectContext<'_>,
     epoch: &Epoch,
     timeout: Duration,
@@ -79,7 +79,7 @@ pub fn sessions_before(
 }
 
 /// Removes the session records of dead backups.
-pub fn dead_sessions(
+pub(crate) fn dead_sessions(
     context: &CollectContext<'_>,
     permit: &PrunePermit,
     timeout: Duration,
@@ -94,7 +94,7 @@ pub fn dead_sessions(
 
 /// True if `permit` covers every record while packs remain that are not `doomed`. Data without any record
 /// looks like the loss of all snapshots, so the records then wait for the collection that takes those packs.
-pub fn would_orphan_packs(
+pub(crate) fn would_orphan_packs(
     context: &CollectContext<'_>,
     statuses: &SnapshotStatuses,
     permit: &PrunePermit,
@@ -108,14 +108,17 @@ pub fn would_orphan_packs(
 }
 
 /// Deletes the snapshots that can never become valid again, and returns their number.
-pub fn void_snapshots(context: &CollectContext<'_>, permit: &PrunePermit) -> Result<u64, CollectError> {
+pub(crate) fn void_snapshots(
+    context: &CollectContext<'_>,
+    permit: &PrunePermit,
+) -> Result<u64, CollectError> {
     let void = permit.records().map(ObjectKey::new).collect::<Result<Vec<ObjectKey>, _>>()?;
     permit.delete(context.repository.client(), &void)?;
     Ok(void.len() as u64)
 }
 
 /// Deletes old epoch records, and lists that can never be used again.
-pub fn epochs(
+pub(crate) fn epochs(
     context: &CollectContext<'_>,
     permit: &PrunePermit,
     newest: &Epoch,
@@ -130,7 +133,7 @@ pub fn epochs(
 }
 
 /// Removes decisions about deleted snapshots.
-pub fn decisions(context: &CollectContext<'_>, live: &LiveSnapshots) -> Result<(), CollectError> {
+pub(crate) fn decisions(context: &CollectContext<'_>, live: &LiveSnapshots) -> Result<(), CollectError> {
     let (client, decisions) = (context.repository.client(), &live.statuses.visibility().decisions);
     if decisions.all.is_empty() {
         return Ok(());
@@ -153,7 +156,7 @@ pub fn decisions(context: &CollectContext<'_>, live: &LiveSnapshots) -> Result<(
 
 /// Removes the notes about hosts that later ones have replaced. They are small, so a failure, as with the
 /// bucket policy of an earlier release, is only a warning.
-pub fn host_notes(context: &CollectContext<'_>, live: &LiveSnapshots) {
+pub(crate) fn host_notes(context: &CollectContext<'_>, live: &LiveSnapshots) {
     let (repository, revoked) = (context.repository, &live.statuses.visibility().epoch.revoked);
     let swept = HostNotes::read(repository).and_then(|notes| match notes.obsolete(revoked).as_slice() {
         [] => Ok(()),
@@ -165,7 +168,7 @@ pub fn host_notes(context: &CollectContext<'_>, live: &LiveSnapshots) {
 }
 
 #[derive(Clone, Copy, Debug, Default)]
-pub struct SweepStats {
+pub(crate) struct SweepStats {
     pub deleted: u64,
     pub bytes: u64,
     pub left: u64,
@@ -173,7 +176,7 @@ pub struct SweepStats {
 }
 
 /// Deletes the packs `doomed` until `is_past_deadline`, and verifies that they are gone.
-pub fn packs(
+pub(crate) fn packs(
     context: &CollectContext<'_>,
     permit: &PrunePermit,
     doomed: &HashSet<PackName>,

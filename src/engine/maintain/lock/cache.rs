@@ -33,18 +33,18 @@ impl LockCache {
     }
 
     /// Reads the file for the store at `location` from `directory`; empty if it is missing or damaged.
-    pub fn open(directory: &Path, location: &str) -> Self {
+    fn open(directory: &Path, location: &str) -> Self {
         let name = blake3::hash(location.as_bytes()).to_hex();
         let path = directory.join(format!("{}.locks", &name[..16]));
         let read = read_bounded(&path, FILE_MAX_BYTES).ok().and_then(|bytes| decode(&bytes));
         Self { path: Some(path), known: read.unwrap_or_default() }
     }
 
-    pub fn get(&self, key: &str) -> Option<ObjectRetention> {
+    pub(crate) fn get(&self, key: &str) -> Option<ObjectRetention> {
         self.known.get(key).copied()
     }
 
-    pub fn set(&mut self, key: &str, retention: Option<ObjectRetention>) {
+    pub(crate) fn set(&mut self, key: &str, retention: Option<ObjectRetention>) {
         match retention {
             Some(retention) => drop(self.known.insert(key.to_owned(), retention)),
             None => drop(self.known.remove(key)),

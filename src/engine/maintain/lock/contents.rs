@@ -13,7 +13,7 @@ const FIRST_BYTES: u64 = 64 << 10;
 const PIECE_BYTES: u64 = 8 << 20;
 
 /// The versions below `prefix`. An older version has the tag of the newest if its contents are the same.
-pub fn versions(
+pub(crate) fn versions(
     store: &LockStore,
     vault: &dyn Vault,
     prefix: &str,

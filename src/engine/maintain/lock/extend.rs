@@ -142,7 +142,7 @@ pub fn execute(
 }
 
 /// An error about an object, with all its causes.
-pub fn failure(key: &ObjectKey, error: &StoreError) -> ObjectFailure {
+pub(crate) fn failure(key: &ObjectKey, error: &StoreError) -> ObjectFailure {
     let is_denied = matches!(error, StoreError::Denied { .. });
     ObjectFailure {
         is_gone: error.is_not_found(),

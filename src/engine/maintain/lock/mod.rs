@@ -11,7 +11,7 @@
 pub mod audit;
 pub mod cache;
 pub mod chosen;
-pub mod contents;
+pub(crate) mod contents;
 pub mod extend;
 pub mod hidden_wal;
 pub mod references;
@@ -120,7 +120,7 @@ pub struct LockContext<'a> {
 
 /// Calls `work` for each of `items` on several threads; returns the results in order. Only an interrupt ends
 /// it early.
-pub fn parallel_map<T: Sync, R: Send>(
+pub(crate) fn parallel_map<T: Sync, R: Send>(
     items: &[T],
     context: &LockContext<'_>,
     work: impl Fn(&T) -> R + Sync,

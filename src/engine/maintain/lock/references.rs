@@ -31,7 +31,7 @@ struct TreeRefs {
 
 /// A snapshot in the graph.
 #[derive(Clone, Debug)]
-pub struct SnapshotRoot {
+pub(crate) struct SnapshotRoot {
     pub id: SnapshotId,
     pub host: String,
     pub time: Timestamp,
@@ -39,7 +39,7 @@ pub struct SnapshotRoot {
 }
 
 /// A snapshot, the smallest value over its packs, and the reason if it cannot be read.
-pub type SnapshotMinimum<'a, V> = (&'a SnapshotRoot, Option<V>, Option<&'a str>);
+pub(crate) type SnapshotMinimum<'a, V> = (&'a SnapshotRoot, Option<V>, Option<&'a str>);
 
 /// The packs that snapshots need.
 #[derive(Debug, Default)]
@@ -92,15 +92,15 @@ impl PackReferences {
     }
 
     /// Every pack that any of the snapshots needs.
-    pub fn packs(&self) -> &[PackName] {
+    pub(crate) fn packs(&self) -> &[PackName] {
         &self.packs
     }
 
-    pub fn snapshots(&self) -> &[SnapshotRoot] {
+    pub(crate) fn snapshots(&self) -> &[SnapshotRoot] {
         &self.snapshots
     }
 
-    pub fn damaged(&self) -> &[SnapshotFault] {
+    pub(crate) fn damaged(&self) -> &[SnapshotFault] {
         &self.damaged
     }
 
@@ -133,7 +133,10 @@ impl PackReferences {
     }
 
     /// For each snapshot, the minimum `value` over the packs that it needs, plus any read fault.
-    pub fn min_by_pack<V: Ord + Copy>(&self, value: impl Fn(&PackName) -> V) -> Vec<SnapshotMinimum<'_, V>> {
+    pub(crate) fn min_by_pack<V: Ord + Copy>(
+        &self,
+        value: impl Fn(&PackName) -> V,
+    ) -> Vec<SnapshotMinimum<'_, V>> {
         let of_packs: Vec<V> = self.packs.iter().map(value).collect();
         let mut least: Vec<Option<V>> = Vec::with_capacity(self.trees.len());
         let mut faults: Vec<Option<&str>> = Vec::with_capacity(self.trees.len());

@@ -34,7 +34,7 @@ pub fn is_ours(key: &ObjectKey) -> bool {
 
 /// True if a write-once object no longer has its original contents. `versions` comes from `contents`. The
 /// oldest version is the original, because nobody else can know the name before it is first written.
-pub fn is_overwritten(versions: &[ObjectVersion]) -> bool {
+fn is_overwritten(versions: &[ObjectVersion]) -> bool {
     let (Some(newest), Some(oldest)) = (versions.first(), versions.iter().rfind(|one| !one.is_marker)) else {
         return false;
     };
@@ -45,7 +45,7 @@ pub fn is_overwritten(versions: &[ObjectVersion]) -> bool {
 
 /// True if the object is a deleted runbook, or deleted evidence written at or after `since`. `versions` lists
 /// the newest first.
-pub fn is_deleted_record(versions: &[ObjectVersion], since: Timestamp) -> bool {
+fn is_deleted_record(versions: &[ObjectVersion], since: Timestamp) -> bool {
     let Some(newest) = versions.first().filter(|newest| newest.is_marker) else { return false };
     let is_young = |one: &ObjectVersion| !one.is_marker && one.modified >= since;
     let kind = newest.key.kind();

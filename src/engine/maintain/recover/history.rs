@@ -61,7 +61,7 @@ impl VersionStack {
     }
 
     /// Whether the version `at` has the contents of the valid one.
-    pub fn is_valid(&self, at: usize) -> bool {
+    pub(crate) fn is_valid(&self, at: usize) -> bool {
         self.valid().is_some_and(|valid| are_same(valid, &self.versions[at]))
     }
 
@@ -75,7 +75,7 @@ impl VersionStack {
     }
 
     /// The versions and markers above the newest valid one.
-    pub fn newer_than_valid(&self) -> &[ObjectVersion] {
+    pub(crate) fn newer_than_valid(&self) -> &[ObjectVersion] {
         let count = (0..self.versions.len()).take_while(|at| !self.is_valid(*at)).count();
         &self.versions[..count]
     }
@@ -91,7 +91,7 @@ impl VersionStack {
     }
 
     /// The indices of the versions with different contents, oldest first.
-    pub fn distinct(&self) -> Vec<usize> {
+    pub(crate) fn distinct(&self) -> Vec<usize> {
         let mut found: Vec<usize> = Vec::new();
         for (at, version) in self.versions.iter().enumerate().rev().filter(|(_, one)| !one.is_marker) {
             if !found.iter().any(|known| are_same(&self.versions[*known], version)) {
@@ -149,7 +149,7 @@ impl VersionHistory {
     }
 
     /// The stacks of `key` that have a valid version.
-    pub fn valid_stacks<'a>(&'a self, key: &str) -> impl Iterator<Item = &'a VersionStack> + use<'a> {
+    pub(crate) fn valid_stacks<'a>(&'a self, key: &str) -> impl Iterator<Item = &'a VersionStack> + use<'a> {
         let stacks = ObjectKey::new(key).ok().and_then(|key| self.objects.get(&key));
         stacks.into_iter().flatten().filter(|stack| stack.valid.is_some())
     }
@@ -165,18 +165,18 @@ impl VersionHistory {
     }
 
     /// When the last store hid `key`; `None` while it is visible.
-    pub fn hidden_since(&self, key: &str) -> Option<Timestamp> {
+    pub(crate) fn hidden_since(&self, key: &str) -> Option<Timestamp> {
         self.valid_stacks(key).map(VersionStack::changed_at).max().filter(|_| !self.is_visible(key))
     }
 
     /// Declares that no version of the selected objects belongs to the repository.
-    pub fn reject(&mut self, is_selected: impl Fn(&ObjectKey) -> bool) {
+    pub(crate) fn reject(&mut self, is_selected: impl Fn(&ObjectKey) -> bool) {
         let selected = self.objects.iter_mut().filter(|(key, _)| is_selected(key));
         selected.flat_map(|(_, stacks)| stacks).for_each(|stack| stack.valid = None);
     }
 
     /// Reads the version `at` of `stack`.
-    pub fn read_version(&self, stack: &VersionStack, at: usize) -> Result<Bytes, StoreError> {
+    pub(crate) fn read_version(&self, stack: &VersionStack, at: usize) -> Result<Bytes, StoreError> {
         let (client, version) = (&self.stores[stack.store].client, &stack.versions[at]);
         let (location, key, size) = (client.location(), version.key.to_string(), version.size);
         if size > BODY_MAX_BYTES {
@@ -194,7 +194,7 @@ impl VersionHistory {
 
     /// A read-only store with the valid version of each object that `is_shown` accepts, even if deleted. Temporary
     /// objects are included only if they are not deleted.
-    pub fn view(&self, is_shown: impl Fn(&ObjectKey) -> bool) -> Result<Client, StoreError> {
+    pub(crate) fn view(&self, is_shown: impl Fn(&ObjectKey) -> bool) -> Result<Client, StoreError> {
         let held = |stacks: &[VersionStack]| {
             let is_over =
                 |stack: &VersionStack| stack.is_hidden() && stack.key().kind().properties().is_temporary;

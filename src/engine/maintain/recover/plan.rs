@@ -168,7 +168,7 @@ impl RecoverPlan {
     }
 
     /// Whether the recovered repository has the object `key`.
-    pub fn has(&self, key: &ObjectKey) -> bool {
+    pub(crate) fn has(&self, key: &ObjectKey) -> bool {
         !key.kind().properties().is_temporary
             && (self.history.is_visible(key.as_str()) && !self.is_hidden_anywhere(key)
                 || self.to_undelete.contains(key.as_str()))

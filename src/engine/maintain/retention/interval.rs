@@ -36,7 +36,7 @@ impl KeepRule {
         }
     }
 
-    pub fn is_none(&self) -> bool {
+    pub(crate) fn is_none(&self) -> bool {
         matches!(self, KeepRule::Count(0))
     }
 }
@@ -77,7 +77,7 @@ impl CalendarInterval {
     }
 
     /// The start of the interval that ends at `now`.
-    pub fn before(&self, now: Timestamp, zone: Zone) -> i64 {
+    pub(crate) fn before(&self, now: Timestamp, zone: Zone) -> i64 {
         let day = zone
             .to_local(now.seconds)
             .and_then(|clock| clock.checked_sub_months(Months::new(self.months.unsigned_abs())))

@@ -21,7 +21,7 @@ pub struct SequenceNumber {
 
 /// A snapshot's position in creation order.
 #[derive(Clone, Copy, Debug)]
-pub struct CreationOrder {
+pub(crate) struct CreationOrder {
     /// The earliest time at which the snapshot can have been made.
     pub created: Timestamp,
     number: u64,
@@ -30,7 +30,7 @@ pub struct CreationOrder {
 }
 
 /// The positions of all snapshots. Only the snapshots indexed by `eligible` influence others.
-pub fn creation_order(snapshots: &[RetentionCandidate], eligible: &[usize]) -> Vec<CreationOrder> {
+pub(crate) fn creation_order(snapshots: &[RetentionCandidate], eligible: &[usize]) -> Vec<CreationOrder> {
     let dated = |one: &RetentionCandidate| CreationOrder { created: one.time, number: 0, rank: 0 };
     let mut positions: Vec<CreationOrder> = snapshots.iter().map(dated).collect();
     let numbered = eligible.iter().filter_map(|at| Some((snapshots[*at].sequence?, *at)));
@@ -57,7 +57,7 @@ pub fn creation_order(snapshots: &[RetentionCandidate], eligible: &[usize]) -> V
 }
 
 /// Sorts the indices in `eligible`, newest first.
-pub fn newest_first(positions: &[CreationOrder], mut eligible: Vec<usize>) -> Vec<usize> {
+pub(crate) fn newest_first(positions: &[CreationOrder], mut eligible: Vec<usize>) -> Vec<usize> {
     eligible.sort_by_key(|at| std::cmp::Reverse((positions[*at].created, positions[*at].number, *at)));
     eligible
 }

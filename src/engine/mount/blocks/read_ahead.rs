@@ -37,7 +37,7 @@ const WAITING_MAX: usize = 64;
 
 /// The stream that has planned for a block.
 #[derive(Default)]
-pub struct ReadAheadMarker {
+pub(crate) struct ReadAheadMarker {
     stream: Weak<ReadAheadStream>,
     /// The stream and the block's position in it, until the block is read.
     unread: Option<(Arc<ReadAheadStream>, u64)>,
@@ -52,7 +52,7 @@ struct ReadAheadStream {
 }
 
 /// The position from which planning continues.
-pub struct ReadAheadCursor {
+pub(crate) struct ReadAheadCursor {
     /// The chunks of the current file, and the number of the next.
     ids: Arc<Vec<ChunkId>>,
     next_id: usize,
@@ -64,7 +64,7 @@ pub struct ReadAheadCursor {
 
 impl ReadAheadCursor {
     /// At the chunk `next_id` of the file at `index` in `dir`.
-    pub fn new(dir: &Arc<MountedDir>, index: u32, ids: &Arc<Vec<ChunkId>>, next_id: usize) -> Self {
+    pub(crate) fn new(dir: &Arc<MountedDir>, index: u32, ids: &Arc<Vec<ChunkId>>, next_id: usize) -> Self {
         let next_entry = Some((Arc::clone(dir), index.saturating_add(1)));
         Self { ids: Arc::clone(ids), next_id, next_entry, first_end: None }
     }
@@ -96,13 +96,13 @@ fn first_ids(entry: TreeEntry, repository: &IndexedRepository) -> Vec<ChunkId> {
 }
 
 /// The threads that read ahead. They end when this is dropped.
-pub struct ReadAheadPool {
+pub(crate) struct ReadAheadPool {
     waiting: Sender<Arc<ReadAheadStream>>,
     window_max_bytes: u64,
 }
 
 impl ReadAheadPool {
-    pub fn start(blocks: &Arc<MountBlockCache>, trees: &Arc<MountTreeCache>) -> Self {
+    pub(crate) fn start(blocks: &Arc<MountBlockCache>, trees: &Arc<MountTreeCache>) -> Self {
         let window_max_bytes = blocks.limit_bytes / 3;
         let (waiting, streams) = bounded(WAITING_MAX);
         let (fetchers, spans) = unbounded::<ClaimedSpan>();
@@ -123,13 +123,13 @@ impl ReadAheadPool {
     }
 
     /// Begins a stream after a block that a reader has missed.
-    pub fn begin(&self, cursor: ReadAheadCursor) {
+    pub(crate) fn begin(&self, cursor: ReadAheadCursor) {
         let (read, planned, is_waiting) = Default::default();
         self.send(Arc::new(ReadAheadStream { read, planned, is_waiting, cursor: Mutex::new(cursor) }));
     }
 
     /// Notes that a reader has come to `block`.
-    pub fn record_read(&self, block: &CachedBlock) {
+    pub(crate) fn record_read(&self, block: &CachedBlock) {
         let Some((stream, position)) = lock(&block.marker).unread.take() else { return };
         let read = stream.read.fetch_max(position, Ordering::Relaxed).max(position);
         let window = window_bytes(read, self.window_max_bytes);

@@ -13,7 +13,7 @@ use crate::repo::validity::visible::Visibility;
 
 /// The imported snapshots of a repository, by their identity.
 #[derive(Default)]
-pub struct ImportHistory {
+pub(crate) struct ImportHistory {
     /// The best import of each, and whether it is forgotten.
     imports: HashMap<String, (Snapshot, bool)>,
     protected: Protections,
@@ -21,7 +21,7 @@ pub struct ImportHistory {
 }
 
 impl ImportHistory {
-    pub fn read(repository: &Repository, now: Timestamp) -> Result<Self, RemakeError> {
+    pub(crate) fn read(repository: &Repository, now: Timestamp) -> Result<Self, RemakeError> {
         let (client, keyring) = (repository.client(), repository.keyring());
         let visibility = Visibility::read(client, keyring)?;
         let mut known =
@@ -51,7 +51,7 @@ impl ImportHistory {
     }
 
     /// Records a new import, which takes the place of any earlier one.
-    pub fn replace(&mut self, new: Snapshot) {
+    pub(crate) fn replace(&mut self, new: Snapshot) {
         let Some(identity) = new.imported.as_ref().map(|mark| mark.identity.clone()) else { return };
         if let Some((old, false)) = self.imports.insert(identity, (new, false))
             && !self.protected.contains_key(&old.id)
@@ -61,13 +61,13 @@ impl ImportHistory {
     }
 
     /// The import of `identity`, unless it is forgotten.
-    pub fn get(&self, identity: &str) -> Option<&Snapshot> {
+    pub(crate) fn get(&self, identity: &str) -> Option<&Snapshot> {
         self.imports.get(identity).filter(|(_, is_forgotten)| !is_forgotten).map(|(snapshot, _)| snapshot)
     }
 
     /// Whether `identity` is to be imported. An incomplete import is tried again, unless it was rewritten:
     /// that would bring back what was removed from it.
-    pub fn plan(&self, identity: &str) -> ImportOutcome {
+    pub(crate) fn plan(&self, identity: &str) -> ImportOutcome {
         match self.imports.get(identity) {
             None => ImportOutcome::of(ImportStatus::Planned, None),
             Some((one, true)) => ImportOutcome::of(ImportStatus::Forgotten, Some(one.id)),
@@ -79,12 +79,12 @@ impl ImportHistory {
     }
 
     /// The import of `identity`, if another one with `faults` would be no better.
-    pub fn at_least_as_good(&self, identity: &str, faults: u64) -> Option<SnapshotId> {
+    pub(crate) fn at_least_as_good(&self, identity: &str, faults: u64) -> Option<SnapshotId> {
         self.get(identity).filter(|one| one.faults <= faults).map(|one| one.id)
     }
 
     /// Incomplete imports that a better one has replaced, and which are to be forgotten.
-    pub fn take_superseded(&mut self) -> Vec<SnapshotId> {
+    pub(crate) fn take_superseded(&mut self) -> Vec<SnapshotId> {
         std::mem::take(&mut self.superseded)
     }
 }

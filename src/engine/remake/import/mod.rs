@@ -4,10 +4,10 @@
 //! came from, so nothing is imported twice, by any machine, and retention leaves it alone unless told.
 
 pub mod error;
-pub mod history;
+mod history;
 pub mod restic;
 pub mod tar;
-pub mod trees;
+mod trees;
 
 use serde::Serialize;
 

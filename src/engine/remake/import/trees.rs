@@ -18,7 +18,7 @@ const NAMED_MAX: usize = 100;
 
 /// What is below one directory.
 #[derive(Clone, Debug, Default)]
-pub struct ImportTotals {
+pub(crate) struct ImportTotals {
     files: u64,
     dirs: u64,
     specials: u64,
@@ -30,7 +30,7 @@ pub struct ImportTotals {
 }
 
 impl ImportTotals {
-    pub fn count(&mut self, entry: &TreeEntry) {
+    fn count(&mut self, entry: &TreeEntry) {
         match entry.kind {
             EntryKind::File => self.files = self.files.saturating_add(1),
             EntryKind::Dir => self.dirs = self.dirs.saturating_add(1),
@@ -39,7 +39,7 @@ impl ImportTotals {
         self.bytes = self.bytes.saturating_add(entry.size);
     }
 
-    pub fn add_loss(&mut self, path: &[u8], why: String, is_damage: bool) {
+    pub(crate) fn add_loss(&mut self, path: &[u8], why: String, is_damage: bool) {
         (self.lost, self.is_damaged) = (self.lost.saturating_add(1), self.is_damaged || is_damage);
         if self.named.len() < NAMED_MAX {
             self.named.push((path.to_vec(), why));
@@ -47,7 +47,7 @@ impl ImportTotals {
     }
 
     /// Adds the totals of the subdirectory `name`.
-    pub fn add(&mut self, name: &[u8], below: &ImportTotals) {
+    pub(crate) fn add(&mut self, name: &[u8], below: &ImportTotals) {
         let sums = [&mut self.files, &mut self.dirs, &mut self.specials, &mut self.bytes, &mut self.lost];
         for (sum, more) in
             sums.into_iter().zip([below.files, below.dirs, below.specials, below.bytes, below.lost])
@@ -60,7 +60,7 @@ impl ImportTotals {
     }
 
     /// Adds the losses of `other`, whose paths begin in the same directory.
-    pub fn take_losses(&mut self, other: ImportTotals) {
+    pub(crate) fn take_losses(&mut self, other: ImportTotals) {
         (self.lost, self.is_damaged) =
             (self.lost.saturating_add(other.lost), self.is_damaged || other.is_damaged);
         self.named.extend(other.named);
@@ -68,7 +68,7 @@ impl ImportTotals {
     }
 
     /// Completes the record of a snapshot whose top directory has these totals.
-    pub fn complete(&self, mut snapshot: Snapshot, root: &ChunkList) -> Snapshot {
+    pub(crate) fn complete(&self, mut snapshot: Snapshot, root: &ChunkList) -> Snapshot {
         (snapshot.root, snapshot.faults) = (RootChunks::encode(root), self.lost);
         let counts = &mut snapshot.statistics;
         (counts.files_new, counts.dirs, counts.specials) = (self.files, self.dirs, self.specials);
@@ -76,7 +76,7 @@ impl ImportTotals {
         snapshot
     }
 
-    pub fn outcome(
+    pub(crate) fn outcome(
         &self,
         result: ImportStatus,
         snapshot: Option<SnapshotId>,
@@ -97,7 +97,7 @@ impl ImportTotals {
 
 /// A directory that is being written.
 #[derive(Default)]
-pub struct TreeBuilder {
+pub(crate) struct TreeBuilder {
     lines: Vec<u8>,
     /// Names that belong in it and are lost.
     pub unread: Vec<Vec<u8>>,
@@ -106,13 +106,13 @@ pub struct TreeBuilder {
 
 impl TreeBuilder {
     /// Adds the next entry in the order of names.
-    pub fn push(&mut self, entry: &TreeEntry) -> Result<(), RemakeError> {
+    pub(crate) fn push(&mut self, entry: &TreeEntry) -> Result<(), RemakeError> {
         self.totals.count(entry);
         let failed = |source| BackupError::Tree { path: show(&entry.name), source };
         Ok(encode_entry(entry, &mut self.lines).map_err(failed)?)
     }
 
-    pub fn finish(self, sink: &mut ChunkSink<'_>) -> Result<(ChunkList, ImportTotals), RemakeError> {
+    pub(crate) fn finish(self, sink: &mut ChunkSink<'_>) -> Result<(ChunkList, ImportTotals), RemakeError> {
         let mut tree = Vec::with_capacity(self.lines.len() + 64);
         let mut left_out = OmittedEntries { unread: self.unread, ..OmittedEntries::everything() };
         left_out

@@ -41,7 +41,7 @@ impl Config {
         self.label().map(|label| label.id).unwrap_or_default()
     }
 
-    pub fn set_label(&mut self, label: &DiskLabel) {
+    pub(crate) fn set_label(&mut self, label: &DiskLabel) {
         self.capabilities.insert(CAPABILITY.into(), serde_json::json!(label));
     }
 }

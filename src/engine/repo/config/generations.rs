@@ -17,7 +17,7 @@ use crate::store::key::ObjectKey;
 use crate::store::kind::ObjectKind;
 use crate::store::refetch::VerifiedReadError;
 
-pub const PREFIX: &str = ObjectKind::Generation.prefix();
+pub(crate) const PREFIX: &str = ObjectKind::Generation.prefix();
 const SIGN_CONTEXT: &str = "generations";
 
 #[derive(Serialize, Deserialize)]
@@ -25,16 +25,16 @@ struct GenerationsJson {
     generations: Vec<KeyGeneration>,
 }
 
-pub fn key_of(number: u32) -> Result<ObjectKey, StoreError> {
+pub(crate) fn key_of(number: u32) -> Result<ObjectKey, StoreError> {
     ObjectKey::new(format!("{PREFIX}{number:08}"))
 }
 
-pub fn number_of(key: &str) -> Option<u32> {
+pub(crate) fn number_of(key: &str) -> Option<u32> {
     key.strip_prefix(PREFIX)?.parse().ok()
 }
 
 /// The number of the newest generation that was added; `None` if the keys were never rotated.
-pub fn newest(client: &Client) -> Result<Option<u32>, StoreError> {
+pub(crate) fn newest(client: &Client) -> Result<Option<u32>, StoreError> {
     let listed = client.list(PREFIX)?;
     let number = |key: &str| number_of(spare::original_of(key).unwrap_or(key));
     Ok(listed.iter().filter_map(|meta| number(meta.key.as_str())).max())
@@ -61,7 +61,7 @@ pub(super) fn extend(client: &Client, number: u32, public: &mut PublicParams) ->
 }
 
 /// Whether the root key `signer` has signed this list, and it is the one for `key`.
-pub fn is_valid(key: &str, body: &[u8], signer: &PublicKey) -> bool {
+pub(crate) fn is_valid(key: &str, body: &[u8], signer: &PublicKey) -> bool {
     decode(body, signer).is_some_and(|all| number_of(key).is_some_and(|number| number as usize == all.len()))
 }
 
@@ -75,7 +75,11 @@ fn decode(body: &[u8], signer: &PublicKey) -> Option<Vec<KeyGeneration>> {
 
 /// The generations of this `number` that were published once, and that are now behind a delete marker in a versioned
 /// bucket.
-pub fn hidden(client: &Client, signer: &PublicKey, number: u32) -> Result<Vec<KeyGeneration>, StoreError> {
+pub(crate) fn hidden(
+    client: &Client,
+    signer: &PublicKey,
+    number: u32,
+) -> Result<Vec<KeyGeneration>, StoreError> {
     let (key, mut found) = (key_of(number)?, Vec::new());
     let Some(vault) = client.store().vault() else { return Ok(found) };
     // Credentials that cannot list old versions could not recover them either.
@@ -87,7 +91,11 @@ pub fn hidden(client: &Client, signer: &PublicKey, number: u32) -> Result<Vec<Ke
 }
 
 /// Publishes the last of `generations` as current. Returns false if another rotation won the race.
-pub fn add(client: &Client, root: &SigningKey, generations: &[KeyGeneration]) -> Result<bool, StoreError> {
+pub(crate) fn add(
+    client: &Client,
+    root: &SigningKey,
+    generations: &[KeyGeneration],
+) -> Result<bool, StoreError> {
     let mut body = json_line(&GenerationsJson { generations: generations.to_vec() });
     let signature = signature_to_text(&root.sign(SIGN_CONTEXT, &body));
     body.extend(json_line(&SignatureLine { signature }));

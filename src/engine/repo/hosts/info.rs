@@ -81,7 +81,7 @@ impl HostNotes {
     }
 
     /// The keys of the objects that nobody needs any more.
-    pub fn obsolete(&self, revoked: &BTreeSet<PublicKey>) -> Vec<ObjectKey> {
+    pub(crate) fn obsolete(&self, revoked: &BTreeSet<PublicKey>) -> Vec<ObjectKey> {
         let spent = notes::partition_current(&self.valid, revoked).1.into_iter();
         spent.flat_map(|note| ObjectKey::new(note.key.clone())).chain(self.invalid.iter().cloned()).collect()
     }
@@ -253,7 +253,7 @@ pub(super) struct HostRegistry {
 }
 
 impl HostRegistry {
-    pub fn read(repository: &Repository) -> Result<Self, HostsError> {
+    pub(crate) fn read(repository: &Repository) -> Result<Self, HostsError> {
         let (notes, slots) =
             repository.client().join(|| HostNotes::read(repository), || SlotInventory::read(repository));
         Ok(Self { notes: notes?, slots: slots? })
@@ -264,13 +264,13 @@ impl HostRegistry {
     }
 
     /// The hosts that have a writer's key or a note.
-    pub fn hosts(&self) -> BTreeSet<String> {
+    pub(crate) fn hosts(&self) -> BTreeSet<String> {
         let noted = self.notes.valid.iter().map(|note| &note.host);
         self.writers().map(|certificate| &certificate.host).chain(noted).cloned().collect()
     }
 
     /// `signers` has the hosts with snapshots, each with the signer of its newest.
-    pub fn members(
+    pub(crate) fn members(
         &self,
         signers: &BTreeMap<&str, Option<&Certificate>>,
         revoked: &BTreeSet<PublicKey>,

@@ -152,7 +152,7 @@ impl JobReport {
 }
 
 /// The host and the number in the key of a note.
-pub fn parse_key(key: &str) -> Option<(&str, u64)> {
+pub(crate) fn parse_key(key: &str) -> Option<(&str, u64)> {
     let (host, name) = key.strip_prefix(HOSTS_PREFIX)?.split_once('/')?;
     let (number, random) = name.split_once('-')?;
     hex::decode::<8>(random).filter(|_| number.len() == 8)?;
@@ -199,7 +199,7 @@ pub fn write(
 
 /// The result of reading some notes.
 #[derive(Debug, Default)]
-pub struct LoadedNotes {
+pub(crate) struct LoadedNotes {
     pub notes: Vec<HostNote>,
     /// Objects that are damaged, or whose signer is not authorised, with the reason.
     pub invalid: Vec<(ObjectKey, String)>,
@@ -208,7 +208,11 @@ pub struct LoadedNotes {
 }
 
 /// Reads the notes `keys`. Those that have been deleted meanwhile are left out.
-pub fn read(client: &Client, keyring: &Keyring, keys: &[ObjectKey]) -> Result<LoadedNotes, EvidenceError> {
+pub(crate) fn read(
+    client: &Client,
+    keyring: &Keyring,
+    keys: &[ObjectKey],
+) -> Result<LoadedNotes, EvidenceError> {
     let found = parallel::map(client.concurrency(keys.len()), keys, |key| read_one(client, keyring, key));
     let mut read = LoadedNotes::default();
     for (key, found) in keys.iter().zip(found) {

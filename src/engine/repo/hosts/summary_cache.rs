@@ -68,12 +68,12 @@ pub(super) struct SummaryCache {
 }
 
 impl SummaryCache {
-    pub fn load(repository: &Repository) -> Self {
+    pub(crate) fn load(repository: &Repository) -> Self {
         read_cache_file(repository, FILE)
     }
 
     /// Like `listing::list_all`. `hosts` may have snapshots that the cache does not know.
-    pub fn list(
+    pub(crate) fn list(
         &mut self,
         repository: &Repository,
         mut hosts: BTreeSet<String>,
@@ -110,7 +110,7 @@ impl SummaryCache {
     }
 
     /// Keeps the intact records among `listed` for the next time.
-    pub fn save(mut self, repository: &Repository, listed: &[StoredSnapshot]) {
+    pub(crate) fn save(mut self, repository: &Repository, listed: &[StoredSnapshot]) {
         if !self.is_changed {
             return;
         }

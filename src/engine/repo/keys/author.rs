@@ -11,7 +11,7 @@ use crate::store::client::Client;
 
 /// True if the key that signed `snapshot` still has a slot or is the key in use. If the repository has no
 /// slots, keys are kept elsewhere and all are accepted. Returns false when in doubt.
-pub fn is_known(client: &Client, keyring: &Keyring, snapshot: &Snapshot) -> bool {
+pub(crate) fn is_known(client: &Client, keyring: &Keyring, snapshot: &Snapshot) -> bool {
     if snapshot.is_untrusted {
         return false;
     }

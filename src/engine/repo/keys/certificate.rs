@@ -45,12 +45,12 @@ pub struct Certificate {
 
 impl Certificate {
     /// True if the key may sign as `host`.
-    pub fn allows_host(&self, host: &str) -> bool {
+    pub(crate) fn allows_host(&self, host: &str) -> bool {
         self.host == ANY_HOST || self.host == host
     }
 
     /// This key's identity in the index, including the trust group of keys that rely on its packs.
-    pub fn publisher(&self) -> Publisher {
+    pub(crate) fn publisher(&self) -> Publisher {
         let circle = match (self.role, &self.group) {
             (Role::Restorer, _) => TrustGroup::ALL,
             (_, Some(group)) => TrustGroup::of_group(group),

@@ -104,16 +104,16 @@ impl Keyring {
         &self.origin
     }
 
-    pub fn repository(&self) -> RepositoryId {
+    pub(crate) fn repository(&self) -> RepositoryId {
         self.public.id
     }
 
     /// The public root key, which verifies certificates.
-    pub fn signer(&self) -> &PublicKey {
+    pub(crate) fn signer(&self) -> &PublicKey {
         &self.public.signer
     }
 
-    pub fn chunker(&self) -> &ChunkerSpec {
+    fn chunker(&self) -> &ChunkerSpec {
         &self.public.chunker
     }
 
@@ -140,7 +140,7 @@ impl Keyring {
     }
 
     /// Signs with the slot's own key for the purpose `context`; store the `certificate` with the signature.
-    pub fn sign(&self, context: &str, message: &[u8]) -> [u8; SIGNATURE_LEN] {
+    pub(crate) fn sign(&self, context: &str, message: &[u8]) -> [u8; SIGNATURE_LEN] {
         self.signing.sign(context, message)
     }
 
@@ -149,7 +149,7 @@ impl Keyring {
     }
 
     /// The verified contents of the certificate of the slot's signing key.
-    pub fn verified_certificate(&self) -> &Certificate {
+    pub(crate) fn verified_certificate(&self) -> &Certificate {
         &self.verified_certificate
     }
 
@@ -158,12 +158,12 @@ impl Keyring {
     }
 
     /// The slot's identity as a publisher in the index.
-    pub fn publisher(&self) -> Publisher {
+    pub(crate) fn publisher(&self) -> Publisher {
         self.verified_certificate.publisher()
     }
 
     /// The secret from which chunk ids and the chunker's seed are derived.
-    pub fn dedup_secret(&self) -> &Secret32 {
+    pub(crate) fn dedup_secret(&self) -> &Secret32 {
         &self.contents.dedup_secret.0
     }
 
@@ -171,7 +171,7 @@ impl Keyring {
         chunk_key(self.dedup_secret(), kind)
     }
 
-    pub fn chunker_seed(&self) -> Secret32 {
+    pub(crate) fn chunker_seed(&self) -> Secret32 {
         chunker_seed(self.dedup_secret())
     }
 
@@ -183,17 +183,17 @@ impl Keyring {
     }
 
     /// The recipient for new contents.
-    pub fn data_recipient(&self) -> &Recipient {
+    pub(crate) fn data_recipient(&self) -> &Recipient {
         &self.current().data
     }
 
     /// The recipient for new trees and snapshots.
-    pub fn meta_recipient(&self) -> &Recipient {
+    pub(crate) fn meta_recipient(&self) -> &Recipient {
         &self.current().meta
     }
 
     /// The recipient for new segments.
-    pub fn index_recipient(&self) -> &Recipient {
+    pub(crate) fn index_recipient(&self) -> &Recipient {
         &self.current().index
     }
 
@@ -218,7 +218,7 @@ impl Keyring {
     }
 
     /// The root key, which signs config and certificates.
-    pub fn root(&self, doing: &str) -> Result<&SigningKey, KeyError> {
+    pub(crate) fn root(&self, doing: &str) -> Result<&SigningKey, KeyError> {
         self.require_role(Role::Restorer, doing)?;
         // `from_contents` rejects a restorer's slot without a root key.
         Ok(self.root.as_ref().expect("a restorer has the root key"))

@@ -1,10 +1,10 @@
 //! Who may do what: key slots, the keyring that one opens, certificates, roles, rotation and removal.
 
-pub mod author;
+pub(crate) mod author;
 pub mod certificate;
 pub mod keyring;
 pub mod permissions;
-pub mod publisher;
+pub(crate) mod publisher;
 pub mod revoke;
 pub mod rotate;
 pub mod slots;

@@ -7,7 +7,7 @@ use crate::repo::keys::keyring::Keyring;
 
 /// The key that published the packs of a segment.
 #[derive(Clone, Debug)]
-pub struct SegmentPublisher {
+pub(crate) struct SegmentPublisher {
     pub certificate: Certificate,
     /// The certificate in its signed, stored form.
     pub signed: SignedCertificate,
@@ -15,7 +15,7 @@ pub struct SegmentPublisher {
 
 /// Verifies a segment and returns its publisher: the signer, or the original publisher if a maintainer merged
 /// the segment.
-pub fn verify_segment(keyring: &Keyring, segment: &Segment) -> Result<SegmentPublisher, String> {
+pub(crate) fn verify_segment(keyring: &Keyring, segment: &Segment) -> Result<SegmentPublisher, String> {
     let header = &segment.header;
     let signer = read(keyring, &header.certificate)?;
     if !signer.certificate.allows_host(&header.host) {

@@ -96,7 +96,7 @@ fn slots_to_rekey(
 }
 
 /// Whether `slot` lacks the keys of the last rotation. A slot created after the rotation already contains them.
-pub fn missed_rotation(
+pub(crate) fn missed_rotation(
     client: &Client,
     public: &PublicParams,
     slot: &str,
@@ -109,7 +109,7 @@ pub fn missed_rotation(
 }
 
 /// Gives `slot` the newest keys, unless it has them: a rotation skips a slot that is missing.
-pub fn catch_up(
+pub(crate) fn catch_up(
     client: &Client,
     public: &PublicParams,
     keyring: &Keyring,
@@ -152,7 +152,7 @@ fn delete_outdated(client: &Client, newest: &KeyGeneration) -> Result<(), SlotEr
 }
 
 /// True if `key` names a slot's key file from a rotation other than `newest`.
-pub fn is_outdated(key: &str, newest: &KeyGeneration) -> bool {
+pub(crate) fn is_outdated(key: &str, newest: &KeyGeneration) -> bool {
     let own = rotated_keys_key("", newest);
     is_rotated_keys_file(key)
         && own.is_ok_and(|own| !key.ends_with(own.as_str().trim_start_matches(KEYS_PREFIX)))

@@ -5,7 +5,7 @@
 //! pairs.
 
 pub mod certificates;
-pub mod companions;
+pub(crate) mod companions;
 pub mod contents;
 mod error;
 pub mod export;
@@ -76,12 +76,12 @@ pub fn list_slots(client: &Client) -> Result<Vec<SlotInfo>, SlotError> {
 }
 
 /// The key of the slot `name`.
-pub fn name_of(name: &str) -> String {
+pub(crate) fn name_of(name: &str) -> String {
     format!("{KEYS_PREFIX}{name}{SUFFIX}")
 }
 
 /// The slot that `key` is, or is a companion file of.
-pub fn owner_of(key: &str) -> Option<&str> {
+pub(crate) fn owner_of(key: &str) -> Option<&str> {
     key.strip_prefix(KEYS_PREFIX)?.rsplit_once('.').map(|(slot, _)| slot)
 }
 
@@ -92,12 +92,12 @@ pub fn slot_name(key: &str) -> Option<&str> {
 
 /// Whether `key`, which has only its redundant copy in `listed`, belongs to a deliberately removed slot. The last
 /// restorer slot cannot be removed, so if no restorer slot is left, the slot is assumed lost instead.
-pub fn is_removed(key: &str, listed: &HashSet<&str>) -> bool {
+pub(crate) fn is_removed(key: &str, listed: &HashSet<&str>) -> bool {
     let is_gone = owner_of(key).is_some_and(|slot| !listed.contains(&*name_of(slot)));
     is_gone && listed.iter().any(|key| is_restorer_slot(key))
 }
 
-pub fn is_restorer_slot(key: &str) -> bool {
+fn is_restorer_slot(key: &str) -> bool {
     slot_name(key).and_then(SlotName::parse).is_some_and(|slot| slot.is_restorer())
 }
 

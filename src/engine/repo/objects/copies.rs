@@ -35,7 +35,7 @@ use crate::store::sidecar::file::Sidecar;
 
 /// The result of verifying one copy of an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum CopyValidity {
+pub(crate) enum CopyValidity {
     Good,
     Bad,
     /// The copy cannot be verified, at least not with this key slot.
@@ -43,11 +43,11 @@ pub enum CopyValidity {
 }
 
 /// True if the store has replicas.
-pub fn has_replicas(client: &Client) -> bool {
+pub(crate) fn has_replicas(client: &Client) -> bool {
     client.store().replicas().is_some()
 }
 
-pub fn slice(key: &ObjectKey, body: &Bytes, range: Range<u64>) -> Result<Bytes, StoreError> {
+pub(crate) fn slice(key: &ObjectKey, body: &Bytes, range: Range<u64>) -> Result<Bytes, StoreError> {
     let size = body.len() as u64;
     if range.start > range.end || range.end > size {
         return Err(StoreError::ShortRead { location: "a copy".into(), key: key.to_string(), range, size });
@@ -57,7 +57,7 @@ pub fn slice(key: &ObjectKey, body: &Bytes, range: Range<u64>) -> Result<Bytes, 
 }
 
 /// Verifies `body` as the contents of `key`; a pack is compared with its row in the index.
-pub fn verify_copy(
+pub(crate) fn verify_copy(
     keyring: &Keyring,
     packs: &dyn Fn(&PackName) -> Option<PackRow>,
     key: &ObjectKey,
@@ -126,7 +126,7 @@ pub fn verify_copy(
 }
 
 /// Compares `key` with its redundant copy. An invalid object without an intact copy is `Lost`.
-pub fn compare_spare(
+pub(crate) fn compare_spare(
     client: &Client,
     keyring: &Keyring,
     key: &ObjectKey,
@@ -167,7 +167,7 @@ pub fn key_matches_repository(client: &Client, keyring: &Keyring) -> Result<bool
 }
 
 /// The directory of the pack `row`, if `body` is the complete pack and every chunk in it matches its id.
-pub fn verified_directory(
+pub(crate) fn verified_directory(
     keyring: &Keyring,
     row: &PackRow,
     key: &ObjectKey,

@@ -33,7 +33,7 @@ use crate::store::refetch::{VerifiedReadError, get_verified};
 pub const EVIDENCE_PREFIX: &str = ObjectKind::Evidence.prefix();
 /// Published runbooks: `runbooks/<name>/<version>`.
 pub const RUNBOOKS_PREFIX: &str = ObjectKind::Runbook.prefix();
-pub const SCHEMA: &str = "lifeboat.evidence/1";
+const SCHEMA: &str = "lifeboat.evidence/1";
 const SIGN_CONTEXT: &str = "evidence";
 /// Maximum invalid objects reported individually.
 const LISTED_MAX: usize = 3;
@@ -233,7 +233,7 @@ pub fn get<T: DeserializeOwned>(
 }
 
 /// Checks that `object` is a record that an enrolled host wrote under `key`.
-pub fn verify(keyring: &Keyring, key: &ObjectKey, object: &[u8]) -> Result<(), EvidenceError> {
+pub(crate) fn verify(keyring: &Keyring, key: &ObjectKey, object: &[u8]) -> Result<(), EvidenceError> {
     decode::<serde_json::Value>(keyring, key, object).map(drop)
 }
 
@@ -247,7 +247,7 @@ pub fn summarise_ignored(mut ignored: Vec<String>, place: &str) -> Vec<String> {
 }
 
 /// Rejects a record whose signer's role is below `need`.
-pub fn require_signer<T>(found: &VerifiedEvidence<T>, need: Role) -> Result<(), EvidenceError> {
+pub(crate) fn require_signer<T>(found: &VerifiedEvidence<T>, need: Role) -> Result<(), EvidenceError> {
     let (key, label, have) = (found.record.key.clone(), found.signer.label.clone(), found.signer.role);
     if have >= need { Ok(()) } else { Err(EvidenceError::Signer { key, label, have, need }) }
 }

@@ -17,7 +17,10 @@ use crate::repo::validity::{decisions, epoch, epoch_store};
 use crate::store::ObjectMeta;
 
 /// Deliberately deleted objects whose redundant copy remains. `listed` must cover the whole repository.
-pub fn leftovers(repository: &Repository, listed: &[ObjectMeta]) -> Result<BTreeSet<String>, DecisionError> {
+pub(crate) fn leftovers(
+    repository: &Repository,
+    listed: &[ObjectMeta],
+) -> Result<BTreeSet<String>, DecisionError> {
     let (client, keyring) = (repository.client(), repository.keyring());
     let names: HashSet<&str> = listed.iter().map(|meta| meta.key.as_str()).collect();
     let mut left = spare::logical_keys(names.iter().copied());

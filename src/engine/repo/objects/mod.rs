@@ -3,7 +3,7 @@
 pub mod copies;
 pub(super) mod delete;
 pub mod evidence;
-pub mod leftovers;
+pub(crate) mod leftovers;
 pub mod quarantine;
 pub mod record;
 pub mod seen_published;

@@ -14,7 +14,7 @@ use crate::store::key::ObjectKey;
 use crate::sys::file::{atomic_write, create_private_dir};
 
 /// Quarantines a copy of the object `key`, and returns its location; `None` if nothing can be read.
-pub fn save(repository: &Repository, key: &ObjectKey) -> Result<Option<String>, StoreError> {
+pub(crate) fn save(repository: &Repository, key: &ObjectKey) -> Result<Option<String>, StoreError> {
     match repository.client().get_bounded(key, limits::PACK_MAX_BYTES) {
         Ok(body) => save_body(repository, key, &body).map(Some),
         // These bytes exist, so they must not be overwritten.

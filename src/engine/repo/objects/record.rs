@@ -45,7 +45,11 @@ pub enum RecordError {
 }
 
 /// Encodes `body` as two lines, signed with the host key of `keyring` for `context`.
-pub fn encode(keyring: &Keyring, context: &str, body: &impl Serialize) -> Result<Vec<u8>, RecordError> {
+pub(crate) fn encode(
+    keyring: &Keyring,
+    context: &str,
+    body: &impl Serialize,
+) -> Result<Vec<u8>, RecordError> {
     let mut text = serde_json::to_vec(body).map_err(RecordError::Json)?;
     text.push(b'\n');
     let seal = RecordSignature {
@@ -58,7 +62,7 @@ pub fn encode(keyring: &Keyring, context: &str, body: &impl Serialize) -> Result
 }
 
 /// Signs, compresses, pads and encrypts `body` for `recipient`. Fails if the text exceeds `max_bytes`.
-pub fn seal(
+pub(crate) fn seal(
     keyring: &Keyring,
     context: &str,
     body: &impl Serialize,
@@ -75,7 +79,7 @@ pub fn seal(
 }
 
 /// Decodes the output of [`seal`], with one of `identities`.
-pub fn unseal<T: DeserializeOwned>(
+pub(crate) fn unseal<T: DeserializeOwned>(
     keyring: &Keyring,
     context: &str,
     object: &[u8],
@@ -87,7 +91,7 @@ pub fn unseal<T: DeserializeOwned>(
 }
 
 /// Decodes a record of `context`, verifies it with the root key in `keyring`, and returns its signer too.
-pub fn decode<T: DeserializeOwned>(
+pub(crate) fn decode<T: DeserializeOwned>(
     keyring: &Keyring,
     context: &str,
     text: &[u8],

@@ -9,7 +9,7 @@ use crate::sys::file::{atomic_write, create_private_dir, read_bounded};
 const FILE: &str = "published";
 const FILE_MAX_BYTES: u64 = 16 << 20;
 
-pub fn load(history_dir: &Path) -> BTreeSet<String> {
+pub(crate) fn load(history_dir: &Path) -> BTreeSet<String> {
     let bytes = read_bounded(&history_dir.join(FILE), FILE_MAX_BYTES).unwrap_or_default();
     String::from_utf8_lossy(&bytes).lines().map(str::to_owned).collect()
 }

@@ -32,7 +32,7 @@ pub const SPARE_RULES: SpareRules = SpareRules {
 };
 
 /// The key of the redundant copy of `key`.
-pub fn spare_key(key: &ObjectKey) -> Result<ObjectKey, StoreError> {
+pub(crate) fn spare_key(key: &ObjectKey) -> Result<ObjectKey, StoreError> {
     match key.as_str() {
         CONFIG_KEY => ObjectKey::new(CONFIG_SPARE),
         name => ObjectKey::new(format!("{name}{SUFFIX}")),
@@ -40,7 +40,7 @@ pub fn spare_key(key: &ObjectKey) -> Result<ObjectKey, StoreError> {
 }
 
 /// The key of the original object; `None` if `key` is not a redundant copy.
-pub fn original_of(key: &str) -> Option<&str> {
+pub(crate) fn original_of(key: &str) -> Option<&str> {
     match key {
         CONFIG_SPARE => Some(CONFIG_KEY),
         name => name.strip_suffix(SUFFIX).filter(|name| has_spare(name)),
@@ -48,7 +48,7 @@ pub fn original_of(key: &str) -> Option<&str> {
 }
 
 /// Whether the object `key` should have a redundant copy.
-pub fn has_spare(key: &str) -> bool {
+pub(crate) fn has_spare(key: &str) -> bool {
     ObjectKind::of(key).properties().has_spare && !key.ends_with(SUFFIX)
 }
 
@@ -65,12 +65,12 @@ fn encode(key: &ObjectKey, body: &[u8]) -> Bytes {
 }
 
 /// Creates an object and its copy.
-pub fn create(client: &Client, key: &ObjectKey, body: Bytes) -> Result<(), StoreError> {
+pub(crate) fn create(client: &Client, key: &ObjectKey, body: Bytes) -> Result<(), StoreError> {
     create_alongside(client, key, body, || ())
 }
 
 /// Creates an object, then creates its redundant copy in parallel with `own`.
-pub fn create_alongside<T>(
+pub(crate) fn create_alongside<T>(
     client: &Client,
     key: &ObjectKey,
     body: Bytes,
@@ -83,13 +83,13 @@ pub fn create_alongside<T>(
 }
 
 /// Creates an object and its redundant copy concurrently. Only safe if the name determines the contents.
-pub fn create_both(client: &Client, key: &ObjectKey, body: Bytes) -> Result<(), StoreError> {
+pub(crate) fn create_both(client: &Client, key: &ObjectKey, body: Bytes) -> Result<(), StoreError> {
     let (spare, at) = (encode(key, &body), spare_key(key)?);
     client.join(|| client.create(key, body.clone()), || client.create(&at, spare)).0
 }
 
 /// Writes an object and its redundant copy, overwriting both if they exist.
-pub fn replace(client: &Client, key: &ObjectKey, body: Bytes) -> Result<(), StoreError> {
+pub(crate) fn replace(client: &Client, key: &ObjectKey, body: Bytes) -> Result<(), StoreError> {
     client.put(&spare_key(key)?, encode(key, &body))?;
     client.put(key, body)
 }
@@ -101,18 +101,18 @@ pub(in crate::repo) fn delete(client: &Client, key: &ObjectKey) -> Result<(), St
 }
 
 /// Reads the object `key` from its redundant copy; `None` if the copy is unreadable or damaged.
-pub fn read(client: &Client, key: &ObjectKey, max_bytes: u64) -> Option<Bytes> {
+pub(crate) fn read(client: &Client, key: &ObjectKey, max_bytes: u64) -> Option<Bytes> {
     decode(key, &client.get_bounded(&spare_key(key).ok()?, max_bytes + HEAD_BYTES as u64).ok()?)
 }
 
 /// Extracts the object `key` from the bytes of its redundant copy; `None` if they are damaged.
-pub fn decode(key: &ObjectKey, spare: &Bytes) -> Option<Bytes> {
+pub(crate) fn decode(key: &ObjectKey, spare: &Bytes) -> Option<Bytes> {
     let (found, body) = spare.split_at_checked(HEAD_BYTES)?;
     (found == head(key, body)).then(|| spare.slice(HEAD_BYTES..))
 }
 
 /// Like [`refetch::get_verified`], but an object that is damaged or lost is read from its copy.
-pub fn get_verified<T, E>(
+pub(crate) fn get_verified<T, E>(
     client: &Client,
     key: &ObjectKey,
     max_bytes: u64,
@@ -140,7 +140,7 @@ fn is_object_error<E>(error: &VerifiedReadError<E>) -> bool {
 
 /// The state of an object and its copy.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum SparePairState {
+pub(crate) enum SparePairState {
     /// The object and its redundant copy match.
     Intact,
     /// The object has no redundant copy to be verified against.
@@ -157,7 +157,7 @@ pub enum SparePairState {
     Lost,
 }
 
-pub fn compare(client: &Client, key: &ObjectKey) -> Result<SparePairState, StoreError> {
+pub(crate) fn compare(client: &Client, key: &ObjectKey) -> Result<SparePairState, StoreError> {
     let is_list = key.kind() == ObjectKind::Epoch;
     let max_bytes = if is_list { limits::SEGMENT_MAX_BYTES } else { limits::RECORD_MAX_BYTES };
     let get = |key: &ObjectKey, max_bytes| match refetch::get_stable(client, key, max_bytes) {
@@ -198,7 +198,7 @@ fn resembles(one: &[u8], other: &[u8]) -> bool {
 
 /// Repairs the object `key`, or its copy, according to the result of [`compare`]. An object without a copy
 /// gets one, so the caller must have verified the object.
-pub fn repair(client: &Client, key: &ObjectKey, pair: &SparePairState) -> Result<(), StoreError> {
+pub(crate) fn repair(client: &Client, key: &ObjectKey, pair: &SparePairState) -> Result<(), StoreError> {
     match pair {
         SparePairState::Intact | SparePairState::Disputed(_) | SparePairState::Lost => Ok(()),
         SparePairState::NoSpare(body) | SparePairState::SpareDamaged(body) => {
@@ -209,6 +209,6 @@ pub fn repair(client: &Client, key: &ObjectKey, pair: &SparePairState) -> Result
 }
 
 /// The objects in `listed` that should have a redundant copy, including those of which only the copy remains.
-pub fn logical_keys<'a>(listed: impl Iterator<Item = &'a str>) -> BTreeSet<&'a str> {
+pub(crate) fn logical_keys<'a>(listed: impl Iterator<Item = &'a str>) -> BTreeSet<&'a str> {
     listed.filter_map(|key| original_of(key).or_else(|| has_spare(key).then_some(key))).collect()
 }

@@ -22,7 +22,7 @@ use crate::sys::process::run_concurrently;
 type StartedSession = (WriteSession, IndexedRepository, Vec<PackName>);
 
 #[derive(Debug)]
-pub struct IndexAndPacks {
+pub(crate) struct IndexAndPacks {
     pub indexed: IndexedRepository,
     /// The packs in the store, with their sizes.
     pub stored: HashMap<PackName, u64>,
@@ -31,7 +31,7 @@ pub struct IndexAndPacks {
 impl IndexAndPacks {
     /// Treats missing or truncated packs as stored if their sidecars can reconstruct them, and returns those packs.
     /// Skipped for replicas, where such a pack may just be below the quorum, which a sidecar does not fix.
-    pub fn include_repairable(&mut self, doomed: &HashSet<PackName>) -> HashSet<PackName> {
+    pub(crate) fn include_repairable(&mut self, doomed: &HashSet<PackName>) -> HashSet<PackName> {
         let (index, mut packs) = (self.indexed.index(), self.indexed.index().packs());
         let gone = &(&missing_packs(&packs, &self.stored).into_iter().collect::<HashSet<_>>()
             & &index.described())
@@ -79,12 +79,12 @@ impl Repository {
     }
 
     /// Like [`Self::load_index`], but also returns the packs present on any replica.
-    pub fn load_with_all_packs(self) -> Result<IndexAndPacks, OpenError> {
+    pub(crate) fn load_with_all_packs(self) -> Result<IndexAndPacks, OpenError> {
         self.load_with_packs(&HashSet::new(), false)
     }
 
     /// Loads the index for garbage collection, with all stored packs. Look-ups ignore `doomed` ones.
-    pub fn load_for_prune(self, doomed: &HashSet<PackName>) -> Result<IndexAndPacks, OpenError> {
+    pub(crate) fn load_for_prune(self, doomed: &HashSet<PackName>) -> Result<IndexAndPacks, OpenError> {
         // As for backups, a pack on too few replicas does not count as stored.
         self.load_with_packs(doomed, true)
     }
@@ -136,7 +136,7 @@ impl Repository {
 
     /// Like [`Self::begin_session`], but where there are many packs, a loss is noticed only when
     /// [`IndexedRepository::is_stored`] would rely on the pack.
-    pub fn begin_backup(self, host: &str, now: Timestamp) -> Result<StartedSession, OpenError> {
+    pub(crate) fn begin_backup(self, host: &str, now: Timestamp) -> Result<StartedSession, OpenError> {
         let folders = PackPresence::folders_worth_listing(&self);
         let (session, indexed, bad) = self.begin(host, now, folders.is_none())?;
         Ok((session, indexed.listing_on_demand(folders), bad))
@@ -195,7 +195,7 @@ impl Repository {
         Ok((session, indexed, bad))
     }
 
-    pub fn segments(&self) -> SegmentReader {
+    pub(crate) fn segments(&self) -> SegmentReader {
         let keyring = self.keyring().clone();
         let verify = Box::new(move |segment: &Segment| {
             verify_segment(&keyring, segment).map(|published| published.certificate.publisher())
@@ -205,7 +205,7 @@ impl Repository {
     }
 
     /// The index as the segments have it, with packs that may be gone.
-    pub fn open_index(&self) -> Result<Index, OpenError> {
+    pub(crate) fn open_index(&self) -> Result<Index, OpenError> {
         let (directory, listener) = (self.cache_dir().join("index"), self.listener().clone());
         Ok(Index::open(
             self.segments(),

@@ -68,7 +68,7 @@ impl LocationPin {
     }
 
     /// A short hash of the location, for use in directory names.
-    pub fn short_hash(&self) -> &str {
+    pub(crate) fn short_hash(&self) -> &str {
         &self.location_hash[..8]
     }
 
@@ -82,7 +82,7 @@ impl LocationPin {
     }
 
     /// Fails if the fingerprint is not the pinned one; returns false if there is no pin.
-    pub fn check(&self, found: &Fingerprint) -> Result<bool, PinError> {
+    pub(crate) fn check(&self, found: &Fingerprint) -> Result<bool, PinError> {
         let Some(pinned) = self.pinned()? else { return Ok(false) };
         match found.check_pinned(&pinned, "the state directory") {
             Ok(()) => Ok(true),
@@ -102,7 +102,7 @@ impl LocationPin {
 
     /// Fails if `found` is below the highest generation of keys that the repository `id` has shown here; otherwise
     /// records it.
-    pub fn check_generation(&self, id: RepositoryId, found: u32) -> Result<(), PinError> {
+    pub(crate) fn check_generation(&self, id: RepositoryId, found: u32) -> Result<(), PinError> {
         let noted: Option<(RepositoryId, u32)> = read_json(&self.file("generation"), FILE_MAX_BYTES);
         let known = noted.filter(|noted| noted.0 == id).map_or(1, |noted| noted.1);
         if found < known {
@@ -120,7 +120,7 @@ impl LocationPin {
         self.directory.join(format!("{}.{topic}", self.location_hash))
     }
 
-    pub fn slot(&self, role: Role) -> Option<String> {
+    fn slot(&self, role: Role) -> Option<String> {
         let bytes = read_bounded(&self.slot_path(role), FILE_MAX_BYTES).ok()?;
         let name = String::from_utf8(bytes).ok()?.trim().to_owned();
         // An invalid name would only fail later, with a worse message.
@@ -128,12 +128,12 @@ impl LocationPin {
     }
 
     /// The slot to try first for `role`: its own, or the one last used as a writer, if its role is sufficient.
-    pub fn likely_slot(&self, role: Role) -> Option<String> {
+    pub(crate) fn likely_slot(&self, role: Role) -> Option<String> {
         let suffices = |name: &String| SlotName::parse(name).is_some_and(|name| name.role >= role);
         self.slot(role).or_else(|| self.slot(Role::Writer).filter(suffices))
     }
 
-    pub fn remember_slot(&self, role: Role, name: &str) {
+    pub(crate) fn remember_slot(&self, role: Role, name: &str) {
         if SlotName::parse(name).is_none() || self.slot(role).as_deref() == Some(name) {
             return;
         }

@@ -24,7 +24,7 @@ impl IndexedRepository {
     }
 
     /// Asks the store to make `packs` readable.
-    pub fn warm_up(&self, packs: &[PackName], how: WarmUpRequest) -> Result<(), StoreError> {
+    pub(crate) fn warm_up(&self, packs: &[PackName], how: WarmUpRequest) -> Result<(), StoreError> {
         let client = self.repository().client();
         client.block_on(Box::pin(warm_up_all(Arc::clone(client.store()), keys(packs)?, how)))
     }

@@ -60,7 +60,7 @@ pub struct KnownDamage {
 }
 
 /// The part name that denotes a whole object.
-pub const WHOLE: &str = "all";
+pub(crate) const WHOLE: &str = "all";
 
 #[derive(Debug)]
 pub enum DamageSavedTo {
@@ -101,7 +101,7 @@ pub fn load(repository: &Repository) -> KnownDamage {
 }
 
 /// Like [`load`], without what only this machine knows.
-pub fn published(client: &Client, keyring: &Keyring) -> Result<KnownDamage, EvidenceError> {
+pub(crate) fn published(client: &Client, keyring: &Keyring) -> Result<KnownDamage, EvidenceError> {
     Ok(newest(client, keyring, &list(client)?)?.unwrap_or_default().1)
 }
 
@@ -207,25 +207,25 @@ impl KnownDamage {
     }
 
     /// True if all of `parts` have been accepted under `key`.
-    pub fn has_accepted(&self, key: &str, parts: &BTreeSet<String>) -> bool {
+    pub(crate) fn has_accepted(&self, key: &str, parts: &BTreeSet<String>) -> bool {
         self.accepted.get(key).is_some_and(|known| known.contains(WHOLE) || parts.is_subset(known))
     }
 }
 
 impl BadPack {
     /// The damaged parts of the pack.
-    pub fn parts(&self) -> BTreeSet<String> {
+    pub(crate) fn parts(&self) -> BTreeSet<String> {
         let blocks = self.blocks.iter().map(|offset| part_of_block(*offset));
         let chunks = self.chunks.iter().map(part_of_chunk);
         self.is_lost.then(|| WHOLE.to_owned()).into_iter().chain(blocks).chain(chunks).collect()
     }
 }
 
-pub fn part_of_block(offset: u32) -> String {
+pub(crate) fn part_of_block(offset: u32) -> String {
     format!("block {offset}")
 }
 
-pub fn part_of_chunk(chunk: &ChunkId) -> String {
+pub(crate) fn part_of_chunk(chunk: &ChunkId) -> String {
     format!("chunk {chunk}")
 }
 

@@ -11,7 +11,8 @@ use crate::repo::read::{IndexedRepository, ReadError};
 use crate::repo::tree::TreeEntry;
 
 /// Why a file cannot be read although its chunks can.
-pub const LENGTH_MISMATCH: ReadError = ReadError::Limit("the chunks of the file do not add up to its length");
+pub(crate) const LENGTH_MISMATCH: ReadError =
+    ReadError::Limit("the chunks of the file do not add up to its length");
 
 /// Data between two holes.
 #[derive(Clone, Copy, Debug)]
@@ -22,7 +23,7 @@ struct DataExtent {
 }
 
 #[derive(Debug)]
-pub struct Extents {
+pub(crate) struct Extents {
     data_extents: Vec<DataExtent>,
     ids: Arc<Vec<ChunkId>>,
     /// Where each chunk ends in the contents.
@@ -33,7 +34,7 @@ pub struct Extents {
 impl Extents {
     /// If the index does not know some chunks, those before the first and after the last of them still have known
     /// offsets. Everything between counts as one chunk, which cannot be read.
-    pub fn of(repository: &IndexedRepository, entry: &TreeEntry) -> Result<Self, ReadError> {
+    pub(crate) fn of(repository: &IndexedRepository, entry: &TreeEntry) -> Result<Self, ReadError> {
         let ids = repository.resolve(&entry.chunks)?;
         if ids.len() == 1 {
             // The common case. No index look-up is needed, because readers check the length of each chunk.
@@ -69,22 +70,22 @@ impl Extents {
         Ok(Self { data_extents: data_extents(entry), ids: Arc::new(ids), ends, has_gap: gap.is_some() })
     }
 
-    pub fn ids(&self) -> &Arc<Vec<ChunkId>> {
+    pub(crate) fn ids(&self) -> &Arc<Vec<ChunkId>> {
         &self.ids
     }
 
     /// True if the index did not know every chunk.
-    pub fn has_gap(&self) -> bool {
+    pub(crate) fn has_gap(&self) -> bool {
         self.has_gap
     }
 
     /// The part of the contents that the chunk `number` holds.
-    pub fn chunk(&self, number: usize) -> Range<u64> {
+    pub(crate) fn chunk(&self, number: usize) -> Range<u64> {
         number.checked_sub(1).map_or(0, |before| self.ends[before])..self.ends[number]
     }
 
     /// The numbers of the chunks that hold `contents`.
-    pub fn chunks_of(&self, contents: &Range<u64>) -> Range<usize> {
+    pub(crate) fn chunks_of(&self, contents: &Range<u64>) -> Range<usize> {
         let first = self.ends.partition_point(|end| *end <= contents.start);
         if contents.is_empty() {
             return first..first;
@@ -93,7 +94,7 @@ impl Extents {
     }
 
     /// The contents that lie in the range `file`.
-    pub fn contents_of(&self, file: &Range<u64>) -> Range<u64> {
+    pub(crate) fn contents_of(&self, file: &Range<u64>) -> Range<u64> {
         let before = |offset: u64| {
             let after = self.data_extents.partition_point(|one| one.in_file <= offset);
             let last = self.data_extents[..after].last();
@@ -103,7 +104,7 @@ impl Extents {
     }
 
     /// The ranges of the file in which `contents` lie, in order.
-    pub fn file_ranges_of(&self, contents: Range<u64>) -> impl Iterator<Item = Range<u64>> + '_ {
+    pub(crate) fn file_ranges_of(&self, contents: Range<u64>) -> impl Iterator<Item = Range<u64>> + '_ {
         let Range { start, end } = contents;
         let first = self.data_extents.partition_point(|one| one.in_contents + one.len <= start);
         let met = self.data_extents[first..].iter().take_while(move |one| one.in_contents.max(start) < end);

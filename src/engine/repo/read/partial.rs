@@ -231,13 +231,13 @@ impl IndexedRepository {
     }
 
     /// The segments that the store had when the index was opened.
-    pub fn listed_segments(&self) -> HashSet<SegmentName> {
+    pub(crate) fn listed_segments(&self) -> HashSet<SegmentName> {
         let listed = lock(&self.partial).as_ref().map(|partial| partial.listed.keys().copied().collect());
         listed.unwrap_or_else(|| self.index().segments())
     }
 
     /// Where a chunk is, if that is known without a request.
-    pub fn locate_cached(&self, kind: ChunkKind, id: &ChunkId) -> Option<ChunkLocation> {
+    pub(crate) fn locate_cached(&self, kind: ChunkKind, id: &ChunkId) -> Option<ChunkLocation> {
         match &*lock(&self.partial) {
             Some(partial) => partial.find_cached(self, kind, id).ok()?,
             None => Some(self.index().find(kind, id).ok()??.location),
@@ -258,7 +258,7 @@ impl IndexedRepository {
     }
 
     /// Fetches what the index lacks. Returns false if it was already complete.
-    pub fn complete_index(&self) -> Result<bool, ReadError> {
+    pub(crate) fn complete_index(&self) -> Result<bool, ReadError> {
         let mut partial = lock(&self.partial);
         if partial.is_some() {
             self.index().refresh()?;

@@ -24,7 +24,7 @@ const MANY_PAGES: usize = 5;
 const FOLDERS_MAX: usize = 64;
 
 #[derive(Debug)]
-pub struct PackPresence {
+pub(crate) struct PackPresence {
     /// The packs that the index had at first, and that have not been looked for. Sorted.
     unseen: Vec<PackRow>,
     folders_left: usize,
@@ -87,12 +87,12 @@ impl IndexedRepository {
     }
 
     /// True if all packs were listed. Otherwise a backup must also check the chunks of unchanged files.
-    pub fn knows_lost_packs(&self) -> bool {
+    pub(crate) fn knows_lost_packs(&self) -> bool {
         self.presence.is_none()
     }
 
     /// The packs that this key would rely on, and that [`Self::is_stored`] has found missing.
-    pub fn missed_packs(&self) -> Vec<PackName> {
+    pub(crate) fn missed_packs(&self) -> Vec<PackName> {
         let mut gone = self
             .presence
             .as_ref()
@@ -106,7 +106,7 @@ impl IndexedRepository {
     }
 
     /// Whether a backup may refer to the chunk `id` without storing it.
-    pub fn is_stored(&self, id: &ChunkId) -> bool {
+    pub(crate) fn is_stored(&self, id: &ChunkId) -> bool {
         let Some(presence) = &self.presence else { return self.index().contains(id) };
         loop {
             // Held from the look-up on, or another thread might find the pack missing in between.

@@ -95,7 +95,7 @@ impl ReadAhead {
 
 impl IndexedRepository {
     /// Announces that all trees of a snapshot will be read: packs of trees are fetched whole if they fit.
-    pub fn expect_all_trees(&self) {
+    pub(crate) fn expect_all_trees(&self) {
         self.ahead.wants_all.store(true, Ordering::Relaxed);
     }
 
@@ -105,7 +105,7 @@ impl IndexedRepository {
 
     /// Opens the packs of these chunks of trees all at once, if the store is remote. In a long history, the parts
     /// of one directory lie in the packs of many backups.
-    pub fn fetch_trees_ahead(&self, ids: &[ChunkId]) {
+    pub(crate) fn fetch_trees_ahead(&self, ids: &[ChunkId]) {
         if ids.len() < 2 || !self.is_remote() {
             return;
         }
@@ -124,7 +124,7 @@ impl IndexedRepository {
     }
 
     /// Like [`Self::fetch_trees_ahead`], for the directories among `entries`, if all trees will be read.
-    pub fn fetch_directories_ahead(&self, entries: &[TreeEntry]) {
+    pub(crate) fn fetch_directories_ahead(&self, entries: &[TreeEntry]) {
         if self.expects_all_trees() && self.is_remote() {
             let directories = entries.iter().filter(|entry| entry.kind == EntryKind::Dir);
             self.fetch_trees_ahead(
@@ -135,7 +135,7 @@ impl IndexedRepository {
 
     /// Frees what was kept for reading trees. Packs that were read ahead stay if memory allows, because
     /// fetching them again would cost round trips.
-    pub fn release_trees(&self) {
+    pub(crate) fn release_trees(&self) {
         self.release_blocks();
         if MemoryBudget::current().is_tight() {
             *self.ahead.kept() = PrefixCache::default();
@@ -149,7 +149,7 @@ impl IndexedRepository {
     }
 
     /// True if the store is remote, so that each request costs a round trip.
-    pub fn is_remote(&self) -> bool {
+    pub(crate) fn is_remote(&self) -> bool {
         self.repository().client().is_remote()
     }
 

@@ -23,7 +23,7 @@ use crate::store::sidecar::file::Sidecar;
 use crate::store::sidecar::patch::RepairPatch;
 
 /// Fetches a range of one pack.
-pub type FetchRange<'a> = dyn FnMut(Range<u64>) -> Result<Bytes, StoreError> + 'a;
+pub(crate) type FetchRange<'a> = dyn FnMut(Range<u64>) -> Result<Bytes, StoreError> + 'a;
 
 #[derive(Debug)]
 struct Reconstruction {
@@ -57,7 +57,7 @@ impl ReconstructionCache {
 
 impl IndexedRepository {
     /// Fetches `range` of a pack, with any reconstructed parts applied.
-    pub fn fetch(&self, pack: &PackName, range: Range<u64>) -> Result<Bytes, StoreError> {
+    pub(crate) fn fetch(&self, pack: &PackName, range: Range<u64>) -> Result<Bytes, StoreError> {
         let key = ObjectKey::new(pack_key(pack))?;
         match self.reconstructions.get(pack).as_deref() {
             Some(Reconstruction { patch: Some(patch), is_verified: true, .. }) => {
@@ -99,22 +99,22 @@ impl IndexedRepository {
 
     /// Whether the damaged `pack` passes verification after reconstruction. If so, [`Self::fetch`] returns the repaired
     /// bytes from then on.
-    pub fn can_repair(&self, pack: &PackRow) -> bool {
+    pub(crate) fn can_repair(&self, pack: &PackRow) -> bool {
         self.reconstruction(pack).is_some_and(|reconstruction| reconstruction.is_verified)
     }
 
     /// All bytes of the damaged `pack`, if it can be repaired.
-    pub fn fetch_repaired(&self, pack: &PackRow) -> Option<Bytes> {
+    pub(crate) fn fetch_repaired(&self, pack: &PackRow) -> Option<Bytes> {
         self.read_repaired(pack, |_, fetch| fetch(0..pack.sealed_len).ok())
     }
 
     /// Whether the sidecar of `pack` has a header that this key opens.
-    pub fn opens_patched(&self, pack: &PackRow) -> bool {
+    pub(crate) fn opens_patched(&self, pack: &PackRow) -> bool {
         self.read_patched(pack, |_, _| Some(())).is_some()
     }
 
     /// Like [`Self::can_repair`], but reports no damage: for a pack that may turn out to be garbage.
-    pub fn can_repair_quietly(&self, pack: &PackRow) -> bool {
+    pub(crate) fn can_repair_quietly(&self, pack: &PackRow) -> bool {
         self.quiet_reconstruction(pack).is_some_and(|reconstruction| reconstruction.is_verified)
     }
 
@@ -172,7 +172,7 @@ impl IndexedRepository {
     }
 
     /// Whether `body` is the `pack` that the index describes. That takes a pass over the index.
-    pub fn is_verified_pack(&self, pack: &PackRow, key: &ObjectKey, body: &Bytes) -> bool {
+    pub(crate) fn is_verified_pack(&self, pack: &PackRow, key: &ObjectKey, body: &Bytes) -> bool {
         body.len() as u64 == pack.sealed_len
             && self.verify_pack(pack, |range| slice(key, body, range)).unwrap_or(false)
     }

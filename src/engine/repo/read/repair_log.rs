@@ -32,7 +32,7 @@ impl RepairLog {
         self.0.len()
     }
 
-    pub fn get(&self, key: &str) -> Option<&RepairEntry> {
+    pub(crate) fn get(&self, key: &str) -> Option<&RepairEntry> {
         self.0.get(key)
     }
 
@@ -53,7 +53,7 @@ impl RepairLog {
         }
     }
 
-    pub fn record_repaired(&mut self, key: &str, time: Timestamp) {
+    pub(crate) fn record_repaired(&mut self, key: &str, time: Timestamp) {
         self.set(key, RepairEntry { time, is_repaired: true });
     }
 

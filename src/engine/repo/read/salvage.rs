@@ -72,7 +72,7 @@ impl IndexedRepository {
     }
 
     /// Calls `read` on a better copy of a damaged pack: another replica's, or the one reconstructed from its sidecar.
-    pub fn from_copies<T>(
+    pub(crate) fn from_copies<T>(
         &self,
         pack: &PackRow,
         read: impl Fn(&PackReader, &mut FetchRange<'_>) -> Option<T>,

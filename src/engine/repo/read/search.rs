@@ -52,7 +52,7 @@ impl IndexedRepository {
     }
 
     /// Adds unindexed packs, and those of the wrong length, to the index. This is slow, so it runs only once.
-    pub fn search(&self) -> Result<(), ReadError> {
+    pub(crate) fn search(&self) -> Result<(), ReadError> {
         let mut is_done = self.searched.lock().unwrap_or_else(PoisonError::into_inner);
         if *is_done {
             return Ok(());

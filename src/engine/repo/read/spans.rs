@@ -20,7 +20,7 @@ fn is_same_block(one: &ChunkLocation, other: &ChunkLocation) -> bool {
 
 impl IndexedRepository {
     /// Groups `wanted` into spans for [`Self::read_span`]. The span with the earliest item comes first.
-    pub fn spans<T>(&self, wanted: Vec<(ChunkLocation, T)>) -> Vec<Vec<(ChunkLocation, T)>> {
+    pub(crate) fn spans<T>(&self, wanted: Vec<(ChunkLocation, T)>) -> Vec<Vec<(ChunkLocation, T)>> {
         let gap_bytes = if self.is_remote() { REMOTE_GAP_BYTES } else { 0 };
         let mut wanted: Vec<_> = wanted.into_iter().enumerate().collect();
         wanted.sort_by_key(|(_, (place, _))| (place.pack, place.block_offset));
@@ -49,7 +49,7 @@ impl IndexedRepository {
     }
 
     /// The block of each item of `span`. Their chunks are not verified yet.
-    pub fn read_span<T>(&self, span: &[(ChunkLocation, T)]) -> Result<Vec<Bytes>, ReadError> {
+    pub(crate) fn read_span<T>(&self, span: &[(ChunkLocation, T)]) -> Result<Vec<Bytes>, ReadError> {
         let Some((first, _)) = span.first() else { return Ok(Vec::new()) };
         let start = u64::from(first.block_offset);
         let end = span.iter().map(|(place, _)| place.frame().end).fold(start, u64::max);

@@ -29,7 +29,7 @@ const KEY_PATH: [&str; 2] = ["checks", "verified"];
 const PACKS_MAX: usize = 1 << 19;
 
 /// Whether `key` is one of these lists, which checks merge and delete.
-pub fn is_list(key: &str) -> bool {
+pub(crate) fn is_list(key: &str) -> bool {
     key.strip_prefix(ObjectKind::Evidence.prefix()).is_some_and(|rest| rest.split('/').take(2).eq(KEY_PATH))
 }
 
@@ -57,7 +57,7 @@ struct VerifiedBatch {
 
 impl VerifiedPacks {
     /// Reads all lists, except damaged ones and those not signed by a restorer.
-    pub fn load(client: &Client, keyring: &Keyring) -> Result<Self, EvidenceError> {
+    pub(crate) fn load(client: &Client, keyring: &Keyring) -> Result<Self, EvidenceError> {
         let mut verified = Self::default();
         for key in evidence::list(client, &format!("{EVIDENCE_PREFIX}{}/", KEY_PATH.join("/")))? {
             match evidence::get::<VerifiedList>(client, keyring, &key) {
@@ -80,16 +80,16 @@ impl VerifiedPacks {
     }
 
     /// Records that `pack` was verified at `time`, unless a later time is known.
-    pub fn add(&mut self, pack: PackName, time: Timestamp) {
+    pub(crate) fn add(&mut self, pack: PackName, time: Timestamp) {
         let known = self.packs.entry(pack).or_insert(time);
         *known = time.max(*known);
     }
 
-    pub fn extend(&mut self, others: &VerifiedPacks) {
+    pub(crate) fn extend(&mut self, others: &VerifiedPacks) {
         others.packs.iter().for_each(|(pack, time)| self.add(*pack, *time));
     }
 
-    pub fn get(&self, pack: &PackName) -> Option<Timestamp> {
+    pub(crate) fn get(&self, pack: &PackName) -> Option<Timestamp> {
         self.packs.get(pack).copied()
     }
 
@@ -103,7 +103,7 @@ impl VerifiedPacks {
     }
 
     /// Forgets packs for which `is_wanted` returns false, such as deleted ones.
-    pub fn retain(&mut self, is_wanted: impl Fn(&PackName) -> bool) {
+    pub(crate) fn retain(&mut self, is_wanted: impl Fn(&PackName) -> bool) {
         self.packs.retain(|pack, _| is_wanted(pack));
     }
 

@@ -176,7 +176,7 @@ pub trait Contributor: Send {
 }
 
 /// The components of `path` below `/.lifeboat`; `None` if it lies elsewhere or a name is invalid.
-pub fn names_below(path: &str) -> Option<Vec<&str>> {
+pub(crate) fn names_below(path: &str) -> Option<Vec<&str>> {
     let rest = path.strip_prefix('/')?.strip_prefix(DIRECTORY)?.strip_prefix('/')?;
     let names: Vec<&str> = rest.split('/').collect();
     names.iter().all(|name| is_name(name)).then_some(names)

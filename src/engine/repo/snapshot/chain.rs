@@ -45,7 +45,7 @@ pub enum ChainError {
 
 /// The exclusive right to add the next snapshot, held by one process of this host at a time.
 #[derive(Debug)]
-pub struct ChainLock {
+pub(crate) struct ChainLock {
     state_dir: PathBuf,
     /// The host's name as in keys.
     host: String,
@@ -63,7 +63,7 @@ pub struct ChainLock {
 
 impl ChainLock {
     /// Finds the end of `host`'s chain and reserves it; `epoch` is the record that the backup has read.
-    pub fn acquire(repository: &Repository, host: &str, epoch: &Epoch) -> Result<Self, ChainError> {
+    pub(crate) fn acquire(repository: &Repository, host: &str, epoch: &Epoch) -> Result<Self, ChainError> {
         let (client, state_dir, host) = (repository.client(), repository.history_dir(), host_for_key(host));
         let dir = local_heads::directory(&state_dir);
         let lock = create_private_dir(&dir).ok();
@@ -119,13 +119,13 @@ impl ChainLock {
     }
 
     /// Makes `snapshot` the next in the chain.
-    pub fn link(&self, snapshot: &mut Snapshot) {
+    pub(crate) fn link(&self, snapshot: &mut Snapshot) {
         (snapshot.sequence, snapshot.previous) = (self.sequence, self.previous);
         snapshot.follows_loss = self.follows_loss;
     }
 
     /// Records the snapshot that was just committed as the new head.
-    pub fn extend(
+    pub(crate) fn extend(
         self,
         id: SnapshotId,
         hash: ObjectHash,

@@ -6,7 +6,7 @@
 mod missing;
 pub mod name;
 pub mod outline;
-pub mod partial;
+pub(crate) mod partial;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
@@ -553,6 +553,6 @@ fn future_date_warning(
 }
 
 #[cfg(test)]
-pub mod fixture;
+pub(crate) mod fixture;
 #[cfg(test)]
 mod tests;

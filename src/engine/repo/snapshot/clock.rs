@@ -14,7 +14,7 @@ const WEEK_SECONDS: i64 = 7 * 24 * 3600;
 const PAUSE_SECONDS: i64 = 365 * 24 * 3600;
 
 /// Whether `now` is certainly wrong.
-pub fn is_impossible(now: Timestamp) -> bool {
+pub(crate) fn is_impossible(now: Timestamp) -> bool {
     now.seconds < PROGRAM_EPOCH
 }
 
@@ -43,7 +43,7 @@ pub fn ahead_warning(now: Timestamp, known: impl Iterator<Item = Timestamp>) -> 
 }
 
 /// Returns a warning if `now` looks wrong, given the `known` times.
-pub fn warning(now: Timestamp, known: &[Timestamp]) -> Option<String> {
+pub(crate) fn warning(now: Timestamp, known: &[Timestamp]) -> Option<String> {
     behind_warning(now, known.iter().copied()).or_else(|| ahead_warning(now, known.iter().copied()))
 }
 

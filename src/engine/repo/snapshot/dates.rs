@@ -21,7 +21,6 @@ use crate::repo::snapshot::{Snapshot, parse_key};
 use crate::repo::validity::epoch_store;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
-use crate::store::kind::ObjectKind;
 use crate::store::sidecar;
 use crate::sys::parallel;
 use crate::text::format;
@@ -43,7 +42,7 @@ pub struct DateClaims {
 }
 
 impl DateClaims {
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         *self == Self::default()
     }
 }
@@ -68,7 +67,7 @@ pub struct EarliestCompletion {
 
 impl EarliestCompletion {
     /// A clause for messages.
-    pub fn describe(self) -> String {
+    pub(crate) fn describe(self) -> String {
         let what = match self.source {
             DateSource::Record => "it was finished at",
             DateSource::Store => "the store received it at",
@@ -92,12 +91,8 @@ pub struct DateEvidence {
 }
 
 impl DateEvidence {
-    pub fn read(client: &Client, keyring: &Keyring, snapshots: &[Snapshot]) -> Result<Self, StoreError> {
-        Self::read_in(client, keyring, snapshots, &[ObjectKind::Snapshot.prefix().to_owned()].into())
-    }
-
-    /// Like [`Self::read`], for `snapshots` whose records all lie in `folders`.
-    pub fn read_in(
+    /// Reads the evidence for `snapshots`, whose records must all lie in `folders`.
+    pub(crate) fn read_in(
         client: &Client,
         keyring: &Keyring,
         snapshots: &[Snapshot],
@@ -187,7 +182,7 @@ impl DateEvidence {
     }
 
     /// The evidence against `snapshot` having begun by `time`, if there is any.
-    pub fn begun_after(&self, snapshot: &Snapshot, time: Timestamp) -> Option<EarliestCompletion> {
+    pub(crate) fn begun_after(&self, snapshot: &Snapshot, time: Timestamp) -> Option<EarliestCompletion> {
         let complete = self.earliest_completion(snapshot);
         let began = snapshot.dating.began.unwrap_or(snapshot.time);
         if complete.source == DateSource::Rewrite {
@@ -198,7 +193,7 @@ impl DateEvidence {
     }
 
     /// The `dating` of a snapshot that is made from `snapshot`.
-    pub fn dating_for_derived(&self, snapshot: &Snapshot) -> DateClaims {
+    pub(crate) fn dating_for_derived(&self, snapshot: &Snapshot) -> DateClaims {
         let not_before =
             Some(self.earliest_completion(snapshot).time).filter(|time| *time > snapshot.finished);
         DateClaims { not_before, ..snapshot.dating }

@@ -24,7 +24,7 @@ pub fn list_all(client: &Client, keyring: &Keyring) -> Result<Vec<StoredSnapshot
 }
 
 /// Like [`list_all`], but reuses the intact records of an `earlier` listing that are still stored.
-pub fn list_again(
+pub(crate) fn list_again(
     client: &Client,
     keyring: &Keyring,
     earlier: Vec<StoredSnapshot>,
@@ -40,7 +40,7 @@ pub fn list(client: &Client, keyring: &Keyring) -> Result<Vec<StoredSnapshot>, S
 }
 
 /// Like [`list`], but also returns the host of each snapshot that is void because its key was removed.
-pub fn list_by(
+fn list_by(
     visibility: &Visibility,
     client: &Client,
     keyring: &Keyring,
@@ -54,7 +54,7 @@ pub fn find(client: &Client, keyring: &Keyring, spec: &str) -> Result<Snapshot, 
 }
 
 /// Like [`find`], but also returns a warning if a lost epoch record makes it uncertain whether the snapshot is void.
-pub fn find_despite_damage(
+pub(crate) fn find_despite_damage(
     client: &Client,
     keyring: &Keyring,
     spec: &str,
@@ -119,7 +119,7 @@ fn complete_id(visibility: &Visibility, digits: &str) -> Option<SnapshotId> {
 }
 
 /// The hosts that have records or redundant copies, named as in object keys; `None` if that needs a full listing.
-pub fn stored_hosts(client: &Client) -> Option<BTreeSet<String>> {
+pub(crate) fn stored_hosts(client: &Client) -> Option<BTreeSet<String>> {
     let records = ObjectKind::Snapshot.prefix();
     let (spared, hosts) =
         client.join(|| client.folders(&format!("{}{records}", sidecar::PREFIX)), || client.folders(records));

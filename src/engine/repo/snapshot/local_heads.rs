@@ -17,7 +17,7 @@ use crate::sys::file::{atomic_write, remove_if_present};
 
 /// The newest snapshot of a chain.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ChainHead {
+pub(crate) struct ChainHead {
     pub id: SnapshotId,
     pub sequence: u64,
     pub hash: ObjectHash,

@@ -35,9 +35,9 @@ const NAME_CHARS: usize = 4;
 /// A machine is considered replaced once its last snapshot trails its host's newest by this much.
 const REPLACED_AFTER_SECONDS: i64 = 14 * 24 * 3600;
 /// This many single-snapshot machines are treated as one machine without lasting state: a container.
-pub const EPHEMERAL_MIN: usize = 3;
+pub(crate) const EPHEMERAL_MIN: usize = 3;
 /// A container that runs several jobs and keeps its id is gone within this time, and the next has another name.
-pub const SHORT_LIVED_SECONDS: i64 = 6 * 3600;
+pub(crate) const SHORT_LIVED_SECONDS: i64 = 6 * 3600;
 /// The file with the host name under which this machine has made snapshots since that time.
 const NAME_FILE: &str = "machine-name";
 /// Separates the ids from the name.
@@ -55,7 +55,7 @@ pub struct BackupCounter {
 
 impl BackupCounter {
     /// Counts a backup of `host`; `None` if that cannot be kept in `repository_dir`.
-    pub fn next(repository_dir: &Path, host: &str) -> Option<Self> {
+    pub(crate) fn next(repository_dir: &Path, host: &str) -> Option<Self> {
         let file = repository_dir.join(format!("tally-{}", host_for_key(host)));
         let last: Option<Self> = fs::read(&file).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok());
         let Self { token, count } =
@@ -79,7 +79,7 @@ impl SnapshotMachine {
 }
 
 /// This machine's [`SnapshotMachine::identity`], if it has an id.
-pub fn own_identity(state_dir: &Path) -> Option<String> {
+pub(crate) fn own_identity(state_dir: &Path) -> Option<String> {
     let (id, name) = effective_identity(state_dir, own_id(state_dir)?, own_name());
     Some(format!("{id}{NAME_SEPARATOR}{name}"))
 }
@@ -138,7 +138,11 @@ fn own_id(state_dir: &Path) -> Option<String> {
 
 /// The record of this machine for a snapshot made at `now`. The time of its first snapshot is kept in
 /// `repository_dir`. `None` if the machine has no id and none can be saved.
-pub fn this_machine(state_dir: &Path, repository_dir: &Path, now: Timestamp) -> Option<SnapshotMachine> {
+pub(crate) fn this_machine(
+    state_dir: &Path,
+    repository_dir: &Path,
+    now: Timestamp,
+) -> Option<SnapshotMachine> {
     let write = |dir: &Path, name: &str, text: &str| {
         create_private_dir(dir).and_then(|()| atomic_write(&dir.join(name), text.as_bytes()))
     };

@@ -32,7 +32,7 @@ pub fn onsets<'s>(own: &[&'s Snapshot]) -> Vec<MassChangeOnset<'s>> {
 }
 
 /// The intact snapshots that the newest of `own` marks for retention.
-pub fn to_retain<'s>(own: &[&'s Snapshot]) -> Vec<&'s Snapshot> {
+pub(crate) fn to_retain<'s>(own: &[&'s Snapshot]) -> Vec<&'s Snapshot> {
     let Some((newest, older)) = own.split_last() else { return Vec::new() };
     let times = [newest.statistics.sound_until, newest.statistics.lost_after];
     times.into_iter().filter_map(|time| last_until(older, time?)).collect()
@@ -49,7 +49,7 @@ fn is_recent(own: &[&Snapshot], marked: &Snapshot, now: Timestamp) -> bool {
 
 /// The changes that a user may still need to review: each onset, and the last snapshot before each alarm, which still
 /// has most of the files after a slow attack.
-pub fn recent<'s>(own: &[&'s Snapshot], now: Timestamp) -> Vec<MassChangeOnset<'s>> {
+pub(crate) fn recent<'s>(own: &[&'s Snapshot], now: Timestamp) -> Vec<MassChangeOnset<'s>> {
     let before_alarms = own.windows(2).filter(|pair| !is_suspicious(pair[0]) && is_suspicious(pair[1]));
     let all = onsets(own).into_iter().chain(before_alarms.map(|pair| [pair[0], pair[1]]));
     all.filter(|[_, marked]| is_recent(own, marked, now)).collect()

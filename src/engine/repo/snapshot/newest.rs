@@ -21,10 +21,10 @@ use crate::store::kind::ObjectKind;
 const SCHEMA: &str = "lifeboat.newest/1";
 const SIGN_CONTEXT: &str = "newest";
 /// Fewer records than this are simply all read.
-pub const MANY_SNAPSHOTS: usize = 200;
+pub(crate) const MANY_SNAPSHOTS: usize = 200;
 
 #[derive(Debug, Serialize, Deserialize)]
-pub struct NewestNote {
+pub(crate) struct NewestNote {
     schema: String,
     ledger: Option<ListName>,
     /// By the host's name in keys.
@@ -33,13 +33,13 @@ pub struct NewestNote {
 
 impl NewestNote {
     /// The key of the note about the ledger of `epoch`, unless its `count` of snapshots is too small for one.
-    pub fn key(epoch: &Epoch, count: usize) -> Option<ObjectKey> {
+    pub(crate) fn key(epoch: &Epoch, count: usize) -> Option<ObjectKey> {
         let ledger = epoch.ledger.filter(|_| count >= MANY_SNAPSHOTS)?;
         ObjectKey::new(format!("{}{ledger}", ObjectKind::Lookup.prefix())).ok()
     }
 
     /// The note about that ledger, if there is a valid one.
-    pub fn read(client: &Client, keyring: &Keyring, epoch: &Epoch, count: usize) -> Option<Self> {
+    pub(crate) fn read(client: &Client, keyring: &Keyring, epoch: &Epoch, count: usize) -> Option<Self> {
         let object = client.get_bounded(&Self::key(epoch, count)?, RECORD_MAX_BYTES).ok()?;
         let identities = keyring.meta_identities("reading snapshots").ok()?;
         let (note, signer) =
@@ -49,7 +49,7 @@ impl NewestNote {
         (is_trusted && note.schema == SCHEMA && note.ledger == epoch.ledger).then_some(note)
     }
 
-    pub fn encode(
+    pub(crate) fn encode(
         keyring: &Keyring,
         epoch: &Epoch,
         hosts: BTreeMap<String, BTreeSet<SnapshotId>>,
@@ -59,7 +59,7 @@ impl NewestNote {
             .map_err(SnapshotError::Encode)
     }
 
-    pub fn host_of(&self, id: &SnapshotId) -> Option<&str> {
+    pub(crate) fn host_of(&self, id: &SnapshotId) -> Option<&str> {
         self.hosts.keys().map(String::as_str).find(|host| id_belongs_to(host, id))
     }
 }

@@ -32,18 +32,18 @@ use crate::store::key::ObjectKey;
 use crate::store::kind::ObjectKind;
 use crate::sys::process::ProcessIdentity;
 
-pub const SESSIONS_PREFIX: &str = ObjectKind::Session.prefix();
+pub(crate) const SESSIONS_PREFIX: &str = ObjectKind::Session.prefix();
 const SCHEMA: &str = "lifeboat.session/1";
 /// Appended to the key in a session's local state file once the session has announced its snapshot.
 const ANNOUNCED: &str = "\nannounced";
-pub const SESSION_CONTEXT: &str = "session";
+pub(crate) const SESSION_CONTEXT: &str = "session";
 
 /// Maximum number of restarts of a backup that concurrent prunes keep invalidating.
 const RESTARTS_MAX: usize = 5;
 
 /// Runs `attempt` again while the predicate shows that a prune has invalidated it. Each attempt begins its own session,
 /// and its argument is true for a restart.
-pub fn retry_until_valid<T, E>(
+pub(crate) fn retry_until_valid<T, E>(
     mut attempt: impl FnMut(bool) -> Result<T, E>,
     is_invalidated: impl Fn(&E) -> bool,
 ) -> Result<T, E> {
@@ -109,7 +109,10 @@ fn record_failure(
 }
 
 /// The sessions that have not ended, or have failed, each with the key of the record that says so.
-pub fn unfinished(client: &Client, keyring: &Keyring) -> Result<HashMap<SnapshotId, String>, StoreError> {
+pub(crate) fn unfinished(
+    client: &Client,
+    keyring: &Keyring,
+) -> Result<HashMap<SnapshotId, String>, StoreError> {
     let mut found = HashMap::new();
     for meta in client.list(SESSIONS_PREFIX)? {
         let key = meta.key.as_str();
@@ -128,12 +131,12 @@ pub fn unfinished(client: &Client, keyring: &Keyring) -> Result<HashMap<Snapshot
     Ok(found)
 }
 
-pub fn session_key(host: &str, id: &SnapshotId) -> String {
+fn session_key(host: &str, id: &SnapshotId) -> String {
     format!("{SESSIONS_PREFIX}{}/{id}", layout::host_for_key(host))
 }
 
 /// Parses a session record's key into host and id.
-pub fn parse_session_key(key: &str) -> Option<(&str, SnapshotId)> {
+pub(crate) fn parse_session_key(key: &str) -> Option<(&str, SnapshotId)> {
     let (host, id) = key.strip_prefix(SESSIONS_PREFIX)?.split_once('/')?;
     Some((host, SnapshotId::parse(id)?))
 }
@@ -200,7 +203,7 @@ pub struct WriteSession {
 
 /// A session whose record is stored, but which has not read the epoch record yet.
 #[derive(Debug)]
-pub struct PendingSession {
+pub(crate) struct PendingSession {
     id: SnapshotId,
     host: String,
     key: ObjectKey,
@@ -208,7 +211,7 @@ pub struct PendingSession {
 
 impl PendingSession {
     /// Stores the record of a session of `host`; fails before writing if the slot is not for that host.
-    pub fn announce(
+    pub(crate) fn announce(
         client: &Client,
         keyring: &Keyring,
         host: &str,
@@ -223,7 +226,7 @@ impl PendingSession {
     }
 
     /// Reads the newest epoch record.
-    pub fn read_epoch(self, client: &Client, keyring: &Keyring) -> Result<WriteSession, SessionError> {
+    pub(crate) fn read_epoch(self, client: &Client, keyring: &Keyring) -> Result<WriteSession, SessionError> {
         let Self { id, host, key } = self;
         match epoch_store::read_state_for_backup(client, keyring) {
             Ok((epoch_state, _))
@@ -257,7 +260,7 @@ impl PendingSession {
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct SegmentChain {
+pub(crate) struct SegmentChain {
     pub last: Option<ObjectHash>,
     /// The names of the segments, in order.
     pub names: Vec<SegmentName>,
@@ -275,22 +278,23 @@ impl WriteSession {
     }
 
     /// The session's id, which becomes the snapshot's.
-    pub fn id(&self) -> SnapshotId {
+    pub(crate) fn id(&self) -> SnapshotId {
         self.id
     }
 
-    pub fn host(&self) -> &str {
+    pub(crate) fn host(&self) -> &str {
         &self.host
     }
 
-    pub fn key(&self) -> &ObjectKey {
+    #[cfg(test)]
+    pub(crate) fn key(&self) -> &ObjectKey {
         &self.key
     }
 
     /// Keeps the key of the session's record in the file `note` for as long as the record exists. A record
     /// that the file names already was left by an interrupted run; it is deleted, so that `prune` does not wait
     /// for it. Errors are ignored: at worst `prune` has to wait.
-    pub fn track_in_file(&mut self, note: PathBuf) {
+    pub(crate) fn track_in_file(&mut self, note: PathBuf) {
         if let Ok(left) = fs::read_to_string(&note) {
             self.end_interrupted(&left);
         }
@@ -315,12 +319,12 @@ impl WriteSession {
     }
 
     /// The epoch number for the session's snapshot.
-    pub fn epoch(&self) -> u64 {
+    pub(crate) fn epoch(&self) -> u64 {
         self.epoch
     }
 
     /// The epoch record that the session uses, and the packs that it must not rely on.
-    pub fn epoch_state(&self) -> &EpochState {
+    pub(crate) fn epoch_state(&self) -> &EpochState {
         &self.epoch_state
     }
 
@@ -331,7 +335,7 @@ impl WriteSession {
 
     /// Like [`Self::publish`], for the segment that announces the snapshot. It may be empty. From here on, a
     /// snapshot that is missing counts as lost, unless the session says that it has failed.
-    pub fn publish_last(
+    pub(crate) fn publish_last(
         &self,
         keyring: &Keyring,
         rows: &mut SegmentRows,
@@ -373,12 +377,12 @@ impl WriteSession {
         Ok(name)
     }
 
-    pub fn segments(&self) -> SegmentChain {
+    pub(crate) fn segments(&self) -> SegmentChain {
         self.chain.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// Commits: creates the snapshot's object, then makes sure that it is valid. Returns its hash.
-    pub fn commit(self, keyring: &Keyring, snapshot: &Snapshot) -> Result<ObjectHash, SessionError> {
+    pub(crate) fn commit(self, keyring: &Keyring, snapshot: &Snapshot) -> Result<ObjectHash, SessionError> {
         let stored = self.store(keyring, snapshot).and_then(|(key, object)| {
             self.client.join(|| self.client.add_sidecar(&key, &object), || self.confirm(snapshot)).1?;
             Ok(ObjectHash(*blake3::hash(&object).as_bytes()))

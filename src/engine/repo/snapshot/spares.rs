@@ -19,7 +19,7 @@ use crate::store::{ObjectMeta, sidecar};
 use crate::sys::parallel;
 
 /// Lists the records below `folder`, including those of which only a spare is left. These can then be read.
-pub fn list(client: &Client, keyring: &Keyring, folder: &str) -> Result<Vec<ObjectMeta>, StoreError> {
+pub(crate) fn list(client: &Client, keyring: &Keyring, folder: &str) -> Result<Vec<ObjectMeta>, StoreError> {
     let (spares, listed) =
         client.join(|| client.list(&format!("{}{folder}", sidecar::PREFIX)), || client.list(folder));
     let mut listed = listed?;
@@ -50,7 +50,7 @@ fn orphaned(listed: &[ObjectMeta], spares: Vec<ObjectMeta>) -> Vec<ObjectMeta> {
 }
 
 /// Whether the spare of the missing record `key` takes its place. Read `records` after finding it missing.
-pub fn replaces_record(
+pub(crate) fn replaces_record(
     client: &Client,
     keyring: &Keyring,
     records: &ValidityRecords,
@@ -75,7 +75,7 @@ pub fn replaces_record(
 }
 
 /// Whether the spare of the record `key` holds the record with this `hash`.
-pub fn holds(client: &Client, key: &ObjectKey, hash: &ObjectHash) -> bool {
+pub(crate) fn holds(client: &Client, key: &ObjectKey, hash: &ObjectHash) -> bool {
     matches!(
         client.get_repaired(key, SNAPSHOT_MAX_BYTES, |body| (hash_of(body) == *hash).then_some(())),
         Ok(Some(()))

@@ -42,7 +42,7 @@ const READERS: usize = 16;
 
 /// A session that may have made a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct CommitMarker {
+pub(crate) struct CommitMarker {
     pub session: SnapshotId,
     /// In the form used in object keys.
     pub host: String,
@@ -53,7 +53,7 @@ pub struct CommitMarker {
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct CommitMarkers {
+pub(crate) struct CommitMarkers {
     pub markers: Vec<CommitMarker>,
     /// The sessions that have not ended or have failed, each with the key of the record that says so.
     pub unfinished_sessions: HashMap<SnapshotId, String>,

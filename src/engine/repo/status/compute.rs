@@ -24,7 +24,7 @@ pub fn current(repository: &Repository) -> Result<SnapshotStatuses, SnapshotErro
 }
 
 /// Like [`current`], but reuses the intact records of an `earlier` listing.
-pub fn refresh(
+pub(crate) fn refresh(
     repository: &Repository,
     earlier: Vec<StoredSnapshot>,
 ) -> Result<SnapshotStatuses, SnapshotError> {
@@ -93,7 +93,7 @@ pub fn historical(repository: &Repository) -> Result<SnapshotStatuses, SnapshotE
 
 /// The snapshot statuses in a view of all object versions, reusing the records of an `earlier` listing. Ignores the
 /// index, because this view includes segments of sessions that were cleaned up.
-pub fn of_all_versions(
+pub(crate) fn of_all_versions(
     repository: &Repository,
     earlier: Vec<StoredSnapshot>,
 ) -> Result<SnapshotStatuses, SnapshotError> {

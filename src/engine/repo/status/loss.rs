@@ -51,14 +51,14 @@ impl SnapshotLoss {
 }
 
 impl LossEvidence {
-    pub fn is_accepted(&self, known: &KnownDamage) -> bool {
+    pub(crate) fn is_accepted(&self, known: &KnownDamage) -> bool {
         // A lost head is acknowledged on its own machine, which then stops tracking it.
         !matches!(self, LossEvidence::Head { .. })
             && known.has_accepted(&format!("{} {}", self.code(), self.object()), &self.parts())
     }
 
     /// The code of its finding.
-    pub fn code(&self) -> &'static str {
+    pub(crate) fn code(&self) -> &'static str {
         match self {
             LossEvidence::Expected { .. } => "snapshot-missing",
             LossEvidence::Gap { .. } => GAP,
@@ -70,7 +70,7 @@ impl LossEvidence {
     }
 
     /// The name by which it is reported and accepted.
-    pub fn object(&self) -> String {
+    pub(crate) fn object(&self) -> String {
         match self {
             LossEvidence::Expected { id } | LossEvidence::Protection { id } => format!("snapshot {id}"),
             LossEvidence::Gap { host, next: id, .. }
@@ -81,7 +81,7 @@ impl LossEvidence {
     }
 
     /// Describes the problem. These strings are stored in accepted damage records, so they must not change.
-    pub fn description(&self) -> String {
+    pub(crate) fn description(&self) -> String {
         match self {
             LossEvidence::Expected { .. } => {
                 "the snapshot is protected, or existed at the last prune, and lifeboat has not deleted it"
@@ -128,13 +128,13 @@ impl LossEvidence {
     }
 
     /// The entries that an accepted damage record must contain to cover this loss.
-    pub fn parts(&self) -> BTreeSet<String> {
+    pub(crate) fn parts(&self) -> BTreeSet<String> {
         let grown = if let LossEvidence::Gap { grown, .. } = self { grown.as_slice() } else { &[] };
         grown.iter().map(SnapshotId::to_string).chain([self.description()]).collect()
     }
 
     /// Further entries for the accepted damage record, which keep it from covering a later loss.
-    pub fn chain_tips(&self) -> Vec<String> {
+    pub(crate) fn chain_tips(&self) -> Vec<String> {
         let LossEvidence::Gap { ends, .. } = self else { return Vec::new() };
         ends.iter().map(|(epoch, id)| format!("{CHAIN_TIP_PREFIX}{epoch} {id}")).collect()
     }

@@ -6,13 +6,13 @@
 //! counts as lost, because keeping garbage is cheap. Deleting from the repository requires a prune permit, which is
 //! refused while there is a loss.
 
-pub mod commit_markers;
+mod commit_markers;
 pub mod compute;
 mod gaps;
-pub mod loss;
+pub(crate) mod loss;
 pub mod permit;
 pub mod protections;
-pub mod records;
+pub(crate) mod records;
 pub mod retained;
 
 use std::collections::BTreeSet;
@@ -29,7 +29,7 @@ use crate::repo::status::records::ValidityRecords;
 use crate::repo::validity::visible::Visibility;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum SnapshotStatus {
+pub(crate) enum SnapshotStatus {
     /// Stored, readable and shown.
     Visible,
     /// Hidden by a decision, which can be undone until a prune makes the snapshot void.
@@ -46,7 +46,7 @@ pub enum SnapshotStatus {
 
 /// All that is known about the snapshots of a repository.
 #[derive(Debug, Default)]
-pub struct StatusInputs {
+pub(crate) struct StatusInputs {
     /// The heads that this machine remembers, by host. Read first.
     pub local_heads: Vec<(String, ChainHead)>,
     /// The snapshots that this machine has seen protected. Read first too.
@@ -66,7 +66,7 @@ pub struct SnapshotStatuses {
 }
 
 impl SnapshotStatuses {
-    pub fn of(evidence: StatusInputs) -> Self {
+    fn of(evidence: StatusInputs) -> Self {
         let stored: HashSet<SnapshotId> = evidence.listed.iter().map(|entry| entry.id).collect();
         let mut expected: Vec<SnapshotId> =
             evidence.records.expected().difference(&stored).copied().collect();
@@ -99,7 +99,7 @@ impl SnapshotStatuses {
     }
 
     /// All detected losses, accepted or not. One snapshot may appear several times.
-    pub fn losses(&self) -> &[SnapshotLoss] {
+    pub(crate) fn losses(&self) -> &[SnapshotLoss] {
         &self.losses
     }
 
@@ -109,14 +109,14 @@ impl SnapshotStatuses {
     }
 
     /// The snapshots whose protection is lost, if nobody has accepted that.
-    pub fn unprotected(&self) -> impl Iterator<Item = SnapshotId> {
+    fn unprotected(&self) -> impl Iterator<Item = SnapshotId> {
         self.unaccepted_losses().filter_map(|loss| {
             if let LossEvidence::Protection { id } = loss.evidence { Some(id) } else { None }
         })
     }
 
     /// The snapshots that the epoch record and the local state must list as protected from now on.
-    pub fn protected(&self) -> BTreeSet<SnapshotId> {
+    pub(crate) fn protected(&self) -> BTreeSet<SnapshotId> {
         let Visibility { epoch, decisions, .. } = self.visibility();
         let mut all = decisions.protected(epoch.time);
         all.retain(|id, _| !decisions.is_forgotten(id));
@@ -124,24 +124,24 @@ impl SnapshotStatuses {
     }
 
     /// The stored records with their statuses, oldest first; unreadable ones at the end.
-    pub fn stored(&self) -> impl Iterator<Item = (&StoredSnapshot, SnapshotStatus)> {
+    pub(crate) fn stored(&self) -> impl Iterator<Item = (&StoredSnapshot, SnapshotStatus)> {
         self.evidence.listed.iter().map(|entry| (entry, self.evidence.records.status_of(entry)))
     }
 
     /// The readable snapshots with this status, oldest first.
-    pub fn snapshots(&self, wanted: SnapshotStatus) -> impl Iterator<Item = &Snapshot> {
+    pub(crate) fn snapshots(&self, wanted: SnapshotStatus) -> impl Iterator<Item = &Snapshot> {
         self.stored().filter(move |(_, status)| *status == wanted).flat_map(|(entry, _)| &entry.snapshot)
     }
 
     /// True if no record is stored, and no prune is deleting packs. Any data then belongs to backups that never
     /// finished, or all records are lost.
-    pub fn has_no_records(&self) -> bool {
+    pub(crate) fn has_no_records(&self) -> bool {
         self.evidence.listed.is_empty() && self.visibility().epoch.doomed.is_none()
     }
 
     /// The next step towards discarding the unreadable snapshot `id`. A protection must be released first, because it
     /// overrides `forget`.
-    pub fn remedy_for_unreadable(&self, id: SnapshotId) -> Remedy {
+    pub(crate) fn remedy_for_unreadable(&self, id: SnapshotId) -> Remedy {
         let Visibility { epoch, decisions, .. } = self.visibility();
         if decisions.protected(epoch.time).contains_key(&id) {
             Remedy::Release { snapshot: id }
@@ -151,16 +151,16 @@ impl SnapshotStatuses {
     }
 
     /// Whether a recent prune deleted the record with this hash.
-    pub fn has_deleted(&self, record: &ObjectHash) -> bool {
+    pub(crate) fn has_deleted(&self, record: &ObjectHash) -> bool {
         self.evidence.records.has_deleted(record)
     }
 
-    pub fn visibility(&self) -> &Visibility {
+    pub(crate) fn visibility(&self) -> &Visibility {
         &self.evidence.records.visibility
     }
 
     /// Returns the records that were read, so that they can be reused.
-    pub fn into_listed(self) -> Vec<StoredSnapshot> {
+    pub(crate) fn into_listed(self) -> Vec<StoredSnapshot> {
         self.evidence.listed
     }
 }

@@ -111,7 +111,7 @@ impl SnapshotStatuses {
 
     /// The ledger and heads list for the epoch record that dooms packs. This needs a permit, because every snapshot
     /// from before the epoch floor that is not in this ledger becomes void.
-    pub fn next_ledger_and_heads(&self, _: &PrunePermit) -> (HashSet<SnapshotId>, HeadsList) {
+    pub(crate) fn next_ledger_and_heads(&self, _: &PrunePermit) -> (HashSet<SnapshotId>, HeadsList) {
         let epoch = &self.visibility().epoch;
         let mut heads = self.evidence.records.heads.clone().unwrap_or_else(|| HeadsList::begin(epoch));
         heads.advance(epoch.floor);
@@ -141,12 +141,12 @@ impl SnapshotStatuses {
 
 impl PrunePermit {
     /// The keys of the snapshots that may be deleted.
-    pub fn records(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn records(&self) -> impl Iterator<Item = &str> {
         self.records.iter().map(String::as_str)
     }
 
     /// False for the record of a snapshot or a session that has to stay.
-    pub fn allows(&self, key: &str) -> bool {
+    pub(crate) fn allows(&self, key: &str) -> bool {
         (parse_key(key).is_none() || self.records.contains(key)) && !self.protected_sessions.contains(key)
     }
 
@@ -157,7 +157,7 @@ impl PrunePermit {
     }
 
     /// Deletes a small record after its redundant copy.
-    pub fn delete_with_spare(&self, client: &Client, key: &ObjectKey) -> Result<(), StoreError> {
+    pub(crate) fn delete_with_spare(&self, client: &Client, key: &ObjectKey) -> Result<(), StoreError> {
         if self.allows(key.as_str()) { spare::delete(client, key) } else { Ok(()) }
     }
 }
@@ -170,12 +170,12 @@ fn is_data(key: &str) -> bool {
 /// A permit to delete a damaged or unneeded object, even while a snapshot is lost, because its readable bytes were
 /// quarantined first. Never covers a snapshot or a pack.
 #[derive(Debug)]
-pub struct QuarantinePermit(Vec<ObjectKey>);
+pub(crate) struct QuarantinePermit(Vec<ObjectKey>);
 
 impl QuarantinePermit {
     /// Quarantines `keys`, and appends the locations of the copies to the last argument. The keys are later deleted in
     /// this order.
-    pub fn quarantine(
+    pub(crate) fn quarantine(
         repository: &Repository,
         keys: &[&ObjectKey],
         locations: &mut Vec<String>,
@@ -188,23 +188,23 @@ impl QuarantinePermit {
         Ok(Self(keys))
     }
 
-    pub fn delete(self, client: &Client) -> Result<(), StoreError> {
+    pub(crate) fn delete(self, client: &Client) -> Result<(), StoreError> {
         self.0.iter().try_for_each(|key| delete::one(client, key))
     }
 }
 
 /// A permit to hide any object behind a delete marker. In a versioned bucket, that destroys nothing.
 #[derive(Debug)]
-pub struct DeleteMarkerPermit<'a>(&'a Client);
+pub(crate) struct DeleteMarkerPermit<'a>(&'a Client);
 
 impl<'a> DeleteMarkerPermit<'a> {
     /// `None` unless the store says that it keeps versions now.
-    pub fn of(client: &'a Client) -> Option<Self> {
+    pub(crate) fn of(client: &'a Client) -> Option<Self> {
         let guard = client.block_on(client.store().vault()?.protection()).ok()?;
         (guard.versioning == Some(true)).then_some(Self(client))
     }
 
-    pub fn hide(&self, key: &ObjectKey) -> Result<(), StoreError> {
+    pub(crate) fn hide(&self, key: &ObjectKey) -> Result<(), StoreError> {
         // Keep the redundant copy: if the object is corrupt rather than forged, that copy is the only intact one.
         delete::keeping_sidecar(self.0, key)
     }

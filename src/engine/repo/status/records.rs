@@ -14,7 +14,7 @@ use crate::repo::validity::visible::Visibility;
 use crate::store::client::Client;
 
 #[derive(Clone, Debug, Default)]
-pub struct ValidityRecords {
+pub(crate) struct ValidityRecords {
     pub visibility: Visibility,
     /// `None` if no prune has written the list, or it is lost.
     pub heads: Option<HeadsList>,
@@ -30,7 +30,7 @@ impl ValidityRecords {
     }
 
     /// Reads only the records written by `prune`, which every role can read.
-    pub fn read_gc_state(client: &Client, keyring: &Keyring) -> Result<Self, EpochError> {
+    pub(crate) fn read_gc_state(client: &Client, keyring: &Keyring) -> Result<Self, EpochError> {
         epoch_store::with_lists(client, keyring, |epoch| {
             let (ledger, heads) =
                 client.join(|| epoch_store::read_ledger(client, epoch), || HeadsList::read(client, epoch));

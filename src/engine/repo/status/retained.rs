@@ -97,13 +97,13 @@ impl RetainedSet {
     }
 
     /// Updates the set to its state after `forgotten` are forgotten and a prune has finished.
-    pub fn after_forgetting(&mut self, forgotten: &[SnapshotId]) {
+    pub(crate) fn after_forgetting(&mut self, forgotten: &[SnapshotId]) {
         self.visible.retain(|one| !forgotten.contains(&one.id));
         self.recoverable.clear();
     }
 
     /// Updates the set to its state after `snapshots` are valid again.
-    pub fn after_undeleting(&mut self, snapshots: &[Snapshot]) {
+    pub(crate) fn after_undeleting(&mut self, snapshots: &[Snapshot]) {
         let ids: HashSet<SnapshotId> = snapshots.iter().map(|one| one.id).collect();
         self.recoverable.retain(|one| !ids.contains(&one.id));
         self.visible.retain(|one| !ids.contains(&one.id));
@@ -119,27 +119,27 @@ impl RetainedSet {
 
     /// Whether everything that these snapshots do not need is garbage. False if there are no records at all, because
     /// all of them may be lost.
-    pub fn is_complete(&self) -> bool {
+    pub(crate) fn is_complete(&self) -> bool {
         self.prune_permit.is_some() && !(self.records.is_empty() && self.visibility.ledger.is_empty())
     }
 
     /// The snapshots whose data has to stay.
-    pub fn snapshots(&self) -> impl Iterator<Item = &Snapshot> {
+    pub(crate) fn snapshots(&self) -> impl Iterator<Item = &Snapshot> {
         self.visible.iter().chain(&self.recoverable)
     }
 
     /// The need for the record of a snapshot.
-    pub fn need_of_record(&self, key: &str) -> ObjectNeed {
+    pub(crate) fn need_of_record(&self, key: &str) -> ObjectNeed {
         self.records.get(key).copied().unwrap_or(ObjectNeed::Unknown)
     }
 
     /// The decisions that no longer have any effect.
-    pub fn obsolete_decisions(&self) -> Vec<&Decision> {
+    pub(crate) fn obsolete_decisions(&self) -> Vec<&Decision> {
         self.visibility.decisions.obsolete(&self.decided)
     }
 
     /// The files of `logs` that no recovery window needs.
-    pub fn expired_wal(&self, logs: Vec<WalArchive>) -> Vec<ObjectMeta> {
+    pub(crate) fn expired_wal(&self, logs: Vec<WalArchive>) -> Vec<ObjectMeta> {
         let (visible, all) = (BackupSpan::all(&self.visible), BackupSpan::all(self.snapshots()));
         let mut found = Vec::new();
         for log in
@@ -155,7 +155,7 @@ impl RetainedSet {
     }
 
     /// The files of `logs` that a recovery window is known to need.
-    pub fn needed_wal(&self, mut logs: Vec<WalArchive>) -> HashSet<ObjectKey> {
+    pub(crate) fn needed_wal(&self, mut logs: Vec<WalArchive>) -> HashSet<ObjectKey> {
         let bases = BackupSpan::all(&self.visible);
         logs.retain(|log| self.prune_permit.is_some() && bases.iter().any(|base| base.system == log.system));
         let mut needed = HashSet::new();
@@ -170,7 +170,7 @@ impl RetainedSet {
 
     /// The snapshots whose locks are renewed, oldest first: those younger than `young`, and, regardless of age,
     /// protected ones, the base backups of each recovery window, and the last good ones of each job.
-    pub fn to_lock(&self, young: Duration) -> Vec<Snapshot> {
+    pub(crate) fn to_lock(&self, young: Duration) -> Vec<Snapshot> {
         let mut all = self.visible.clone();
         machines::label_clones(all.iter_mut());
         let mut chosen: HashSet<SnapshotId> =

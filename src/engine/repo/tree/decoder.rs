@@ -6,7 +6,7 @@ use crate::base::limits;
 use crate::repo::tree::{OmittedEntries, TreeEntry, TreeError, decode_entry, left_out};
 
 #[derive(Default)]
-pub struct TreeDecoder {
+pub(crate) struct TreeDecoder {
     /// The beginning of a line whose end has not come yet.
     partial_line: Vec<u8>,
     lines: usize,
@@ -17,7 +17,7 @@ pub struct TreeDecoder {
 
 impl TreeDecoder {
     /// Returns the entries that end in `part`, sorted and checked.
-    pub fn push(&mut self, mut part: &[u8]) -> Result<Vec<TreeEntry>, TreeError> {
+    pub(crate) fn push(&mut self, mut part: &[u8]) -> Result<Vec<TreeEntry>, TreeError> {
         self.bytes += part.len() as u64;
         if self.bytes > limits::TREE_MAX_BYTES {
             return Err(TreeError::Value {
@@ -36,7 +36,7 @@ impl TreeDecoder {
     }
 
     /// Returns the names that were left out; fails if the last line is incomplete.
-    pub fn finish(mut self) -> Result<OmittedEntries, TreeError> {
+    pub(crate) fn finish(mut self) -> Result<OmittedEntries, TreeError> {
         let partial_line = std::mem::take(&mut self.partial_line);
         if !partial_line.is_empty() {
             self.line(&partial_line)?;

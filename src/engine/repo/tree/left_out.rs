@@ -24,12 +24,12 @@ pub struct OmittedEntries {
 
 impl OmittedEntries {
     /// Marks everything that is not in the tree as left out.
-    pub fn everything() -> Self {
+    pub(crate) fn everything() -> Self {
         Self { rest: true, ..Self::default() }
     }
 
     /// True if the directory was backed up completely.
-    pub fn is_empty(&self) -> bool {
+    fn is_empty(&self) -> bool {
         let names = [self.names.len(), self.unread.len(), self.removed_hashes.len()];
         !self.rest && names == [0; 3] && self.rules.is_none()
     }
@@ -41,7 +41,7 @@ impl OmittedEntries {
     }
 
     /// Records that `name` was removed from the tree.
-    pub fn record_removed(&mut self, name: &[u8]) {
+    pub(crate) fn record_removed(&mut self, name: &[u8]) {
         self.removed_hashes.push(name_hash(name));
     }
 

@@ -8,10 +8,10 @@
 use crate::repo::tree::{EntryKind, TreeEntry};
 
 /// A hash of everything that hard links to one file share. Kept short: there may be millions.
-pub type FileIdentity = [u8; 16];
+pub(crate) type FileIdentity = [u8; 16];
 
 /// The identity of a hard-linked entry; `None` if the entry has no other links.
-pub fn identity(entry: &TreeEntry) -> Option<FileIdentity> {
+pub(crate) fn identity(entry: &TreeEntry) -> Option<FileIdentity> {
     let (device, inode) = entry.hardlink.filter(|_| entry.kind != EntryKind::Dir)?;
     let mut hasher = blake3::Hasher::new();
     let mut number = |value: u64| {

@@ -63,7 +63,7 @@ pub enum MissingPath {
 }
 
 /// Completes the message "the snapshot has no PATH" with the link that led there and similar paths.
-pub fn suggestion_text(near: &[Vec<u8>], link: Option<&(Vec<u8>, Vec<u8>)>) -> String {
+pub(crate) fn suggestion_text(near: &[Vec<u8>], link: Option<&(Vec<u8>, Vec<u8>)>) -> String {
     let mut text = link.map_or_else(String::new, |(link, target)| {
         format!(" ({} is a link to {})", show_path(link), show_path(target))
     });
@@ -87,7 +87,7 @@ pub fn look_up<E>(
 }
 
 /// Like [`look_up`], but `read` gets the name that is wanted, and may return only the entries around it.
-pub fn look_up_with_name<E>(
+pub(crate) fn look_up_with_name<E>(
     root: &ChunkList,
     path: &[u8],
     mut read: impl FnMut(&[u8], &ChunkList, &[u8]) -> Result<Vec<TreeEntry>, E>,

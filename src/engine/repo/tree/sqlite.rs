@@ -14,7 +14,7 @@ const TORN: &str = "torn_files";
 pub const LOGS: [(&str, &[u8]); 2] =
     [("-journal", b"\xd9\xd5\x05\xf9\x20\xa1\x63\xd7"), ("-wal", b"\x37\x7f\x06")];
 /// Size of a log's header. A log no longer than this holds no changes.
-pub const LOG_HEADER_BYTES: u64 = 32;
+pub(crate) const LOG_HEADER_BYTES: u64 = 32;
 
 /// Whether `file` has the header of a SQLite database.
 pub fn is_sqlite(file: &Path) -> bool {
@@ -22,12 +22,12 @@ pub fn is_sqlite(file: &Path) -> bool {
 }
 
 /// The database to which a log with this path belongs.
-pub fn database_of_log(log: &[u8]) -> Option<&[u8]> {
+pub(crate) fn database_of_log(log: &[u8]) -> Option<&[u8]> {
     LOGS.iter().find_map(|(end, _)| log.strip_suffix(end.as_bytes()))
 }
 
 /// The files on this machine that `dump` makes redundant: none unless it is a complete SQLite dump.
-pub fn dumped_files(dump: &Attachment) -> Vec<Vec<u8>> {
+pub(crate) fn dumped_files(dump: &Attachment) -> Vec<Vec<u8>> {
     let is_whole = dump.engine() == Some(DatabaseEngine::Sqlite) && dump.fault.is_none();
     let Some(path) = dump.details.get("path").filter(|_| is_whole).map(Path::new) else { return Vec::new() };
     let paths = [path.to_owned()].into_iter().chain(path.canonicalize());
@@ -36,7 +36,7 @@ pub fn dumped_files(dump: &Attachment) -> Vec<Vec<u8>> {
 }
 
 /// Notes in `dump` which of the `torn` files are its own.
-pub fn record_torn(dump: &mut Attachment, torn: &[Vec<u8>]) {
+pub(crate) fn record_torn(dump: &mut Attachment, torn: &[Vec<u8>]) {
     let own = dumped_files(dump);
     let paths: Vec<_> =
         torn.iter().filter(|path| own.contains(*path)).map(|path| String::from_utf8_lossy(path)).collect();
@@ -52,6 +52,6 @@ pub fn torn_of(dump: &Attachment) -> Vec<String> {
 }
 
 /// True if a file with this name and these first bytes is a log.
-pub fn is_log(name: &[u8], start: &[u8]) -> bool {
+pub(crate) fn is_log(name: &[u8], start: &[u8]) -> bool {
     LOGS.iter().any(|(end, mark)| name.ends_with(end.as_bytes()) && start.starts_with(mark))
 }

@@ -29,7 +29,7 @@ pub struct EpochAmendment {
 }
 
 impl EpochAmendment {
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.snapshots.is_empty()
             && self.forged_records.is_empty()
             && self.gone.is_empty()
@@ -38,7 +38,7 @@ impl EpochAmendment {
 }
 
 /// Writes the next record, if there is anything to amend.
-pub fn write(
+pub(crate) fn write(
     client: &Client,
     keyring: &Keyring,
     amendment: &EpochAmendment,

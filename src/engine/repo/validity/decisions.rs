@@ -32,7 +32,7 @@ use crate::store::refetch::VerifiedReadError;
 use crate::sys::parallel;
 
 /// The value of the record's `schema` field.
-pub const SCHEMA: &str = "lifeboat.decision/1";
+const SCHEMA: &str = "lifeboat.decision/1";
 const SIGN_CONTEXT: &str = "decision";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -71,7 +71,7 @@ pub struct Decision {
 
 impl Decision {
     /// The snapshots for which this decision cancels `other`.
-    pub fn cancels<'a>(&'a self, other: &'a Decision) -> impl Iterator<Item = SnapshotId> {
+    pub(crate) fn cancels<'a>(&'a self, other: &'a Decision) -> impl Iterator<Item = SnapshotId> {
         let is_unaware = other.kind == DecisionKind::Forget && !other.after.contains(&self.name);
         let applies = self.kind == DecisionKind::Undo && (is_unaware || self.undoes.contains(&other.name));
         let theirs: HashSet<_> = if applies { other.snapshots.iter().collect() } else { HashSet::new() };
@@ -212,7 +212,7 @@ impl Decisions {
 
     /// Obsolete decisions: those that were undone, or whose snapshots are no longer `stored`. An undo stays
     /// until the decisions that it cancels are gone.
-    pub fn obsolete(&self, stored: &HashSet<SnapshotId>) -> Vec<&Decision> {
+    pub(crate) fn obsolete(&self, stored: &HashSet<SnapshotId>) -> Vec<&Decision> {
         let is_obsolete = |one: &&Decision| match one.kind {
             DecisionKind::Undo if one.is_release && one.snapshots.iter().any(|id| stored.contains(id)) => {
                 false
@@ -250,7 +250,7 @@ impl NewDecision {
     }
 
     /// Protects `snapshots` until a time, or for ever.
-    pub fn protect(snapshots: &[SnapshotId], until: Option<Timestamp>) -> Self {
+    pub(crate) fn protect(snapshots: &[SnapshotId], until: Option<Timestamp>) -> Self {
         Self { until, ..Self::of(DecisionKind::Protect, snapshots) }
     }
 
@@ -277,7 +277,7 @@ pub fn decide(
 }
 
 /// The object name of the decision `name`.
-pub fn name_of(name: &SnapshotId) -> String {
+pub(crate) fn name_of(name: &SnapshotId) -> String {
     format!("{DECISIONS_PREFIX}{name}")
 }
 
@@ -291,7 +291,7 @@ fn read_one(
 }
 
 /// Decodes the decision stored at `key`; `None` if it was not signed by a maintainer.
-pub fn decode(keyring: &Keyring, key: &ObjectKey, body: &[u8]) -> Result<Option<Decision>, String> {
+pub(crate) fn decode(keyring: &Keyring, key: &ObjectKey, body: &[u8]) -> Result<Option<Decision>, String> {
     let (decision, certificate) =
         record::decode::<Decision>(keyring, SIGN_CONTEXT, body).map_err(|error| error.to_string())?;
     if key.as_str().strip_prefix(DECISIONS_PREFIX) != Some(decision.name.to_string().as_str()) {

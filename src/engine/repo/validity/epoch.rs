@@ -18,10 +18,10 @@ use crate::crypto::sign::PublicKey;
 use crate::store::kind::ObjectKind;
 
 /// The value of the record's `schema` field.
-pub const SCHEMA: &str = "lifeboat.epoch/1";
-pub const PREFIX: &str = ObjectKind::Epoch.prefix();
+const SCHEMA: &str = "lifeboat.epoch/1";
+pub(crate) const PREFIX: &str = ObjectKind::Epoch.prefix();
 /// The highest number that a record can have: eight digits.
-pub const NUMBER_MAX: u64 = 99_999_999;
+pub(crate) const NUMBER_MAX: u64 = 99_999_999;
 
 /// One epoch record. The record with the highest number is the current one.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -63,7 +63,7 @@ pub struct Epoch {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum PruneStep {
+pub(crate) enum PruneStep {
     /// Determine the packs that no snapshot needs, and condemn them.
     Condemn,
     /// Wait for earlier backups to end, then raise the floor.
@@ -76,7 +76,7 @@ pub enum PruneStep {
 
 impl Epoch {
     /// The next step of the collection after this record.
-    pub fn next_step(&self) -> PruneStep {
+    pub(crate) fn next_step(&self) -> PruneStep {
         if self.doomed.is_some() {
             PruneStep::Delete
         } else if self.condemned.is_none() {
@@ -90,63 +90,63 @@ impl Epoch {
     }
 
     /// The next record, with the same contents.
-    pub fn successor(&self, number: u64, nonce: String, host: &str, time: Timestamp) -> Self {
+    pub(crate) fn successor(&self, number: u64, nonce: String, host: &str, time: Timestamp) -> Self {
         Self { schema: SCHEMA.into(), number, nonce, host: host.to_owned(), time, ..self.clone() }
     }
 
-    pub fn condemn(self, list: ListName) -> Self {
+    pub(crate) fn condemn(self, list: ListName) -> Self {
         Self { since: self.number, condemned: Some(list), ..self }
     }
 
     /// Raises the floor to the record that condemned packs. Call once earlier backups have ended.
-    pub fn raise_floor(self) -> Self {
+    pub(crate) fn raise_floor(self) -> Self {
         Self { floor: self.since, ..self }
     }
 
     /// Dooms the packs of `doomed`. From now on, older snapshots are only valid if they are in `ledger`.
-    pub fn doom(self, doomed: ListName, ledger: ListName) -> Self {
+    pub(crate) fn doom(self, doomed: ListName, ledger: ListName) -> Self {
         let settled = self.floor;
         Self { settled, condemned: None, doomed: Some(doomed), ledger: Some(ledger), ..self }
     }
 
     /// Stops acknowledging backups signed by `keys`.
-    pub fn begin_revocation<'a>(mut self, keys: impl IntoIterator<Item = &'a PublicKey>) -> Self {
+    pub(crate) fn begin_revocation<'a>(mut self, keys: impl IntoIterator<Item = &'a PublicKey>) -> Self {
         self.closing.extend(keys);
         self
     }
 
     /// Revokes the keys that are being removed; `ledger` contains the snapshots that they have signed so far.
-    pub fn revoke(mut self, ledger: ListName) -> Self {
+    pub(crate) fn revoke(mut self, ledger: ListName) -> Self {
         self.revoked.append(&mut self.closing);
         Self { ledger: Some(ledger), ..self }
     }
 
     /// The signing keys that were removed or are being removed.
-    pub fn removed_keys(&self) -> impl Iterator<Item = &PublicKey> {
+    pub(crate) fn removed_keys(&self) -> impl Iterator<Item = &PublicKey> {
         self.closing.iter().chain(&self.revoked)
     }
 
     /// Removes the doomed packs from the record, once they are gone from every replica.
-    pub fn clear_doomed(self) -> Self {
+    pub(crate) fn clear_doomed(self) -> Self {
         Self { doomed: None, ..self }
     }
 
     /// Whether a prune has invalidated a backup that began in epoch `number`.
-    pub fn has_invalidated(&self, number: u64) -> bool {
+    pub(crate) fn has_invalidated(&self, number: u64) -> bool {
         self.floor > number
     }
 
-    pub fn lists(&self) -> impl Iterator<Item = ListName> {
+    pub(crate) fn lists(&self) -> impl Iterator<Item = ListName> {
         [self.condemned, self.doomed, self.ledger, self.heads].into_iter().flatten()
     }
 }
 
-pub fn record_key(number: u64) -> String {
+pub(crate) fn record_key(number: u64) -> String {
     format!("{PREFIX}{number:08}")
 }
 
 /// The number of the record at `key`, if it is a record's key.
-pub fn parse_record_key(key: &str) -> Option<u64> {
+pub(crate) fn parse_record_key(key: &str) -> Option<u64> {
     parse_number(key.strip_prefix(PREFIX)?)
 }
 
@@ -167,11 +167,11 @@ pub struct ListName {
 }
 
 impl ListName {
-    pub fn key(&self) -> String {
+    pub(crate) fn key(&self) -> String {
         format!("{PREFIX}{self}")
     }
 
-    pub fn parse_key(key: &str) -> Option<Self> {
+    pub(crate) fn parse_key(key: &str) -> Option<Self> {
         Self::parse(key.strip_prefix(PREFIX)?)
     }
 

@@ -77,7 +77,7 @@ impl EpochError {
     }
 
     /// True if an object is damaged or missing, together with its spare copy.
-    pub fn is_loss(&self) -> bool {
+    pub(crate) fn is_loss(&self) -> bool {
         self.is_not_found() || matches!(self, EpochError::Damaged { .. })
     }
 
@@ -111,12 +111,12 @@ pub fn newest_intact(client: &Client, keyring: &Keyring) -> Result<Epoch, EpochE
 }
 
 /// The highest number of any record, whether or not it is valid.
-pub fn highest(client: &Client) -> Result<u64, EpochError> {
+pub(crate) fn highest(client: &Client) -> Result<u64, EpochError> {
     Ok(client.list(PREFIX).map_err(EpochError::Store)?.iter().filter_map(number_of).max().unwrap_or(0))
 }
 
 /// Like [`newest`], for callers that act on the record or write the next one: fails if it is undecided.
-pub fn newest_decided(client: &Client, keyring: &Keyring) -> Result<NewestEpoch, EpochError> {
+pub(crate) fn newest_decided(client: &Client, keyring: &Keyring) -> Result<NewestEpoch, EpochError> {
     let newest = newest(client, keyring)?;
     if is_undecided(client, &newest.epoch) {
         return Err(EpochError::Undecided { key: record_key(newest.epoch.number) });
@@ -125,7 +125,7 @@ pub fn newest_decided(client: &Client, keyring: &Keyring) -> Result<NewestEpoch,
 }
 
 /// True if `epoch` was on too few replicas when it was read, so that another record may win its number.
-pub fn is_undecided(client: &Client, epoch: &Epoch) -> bool {
+pub(crate) fn is_undecided(client: &Client, epoch: &Epoch) -> bool {
     ObjectKey::new(record_key(epoch.number)).is_ok_and(|key| client.is_undecided(&key))
 }
 
@@ -161,7 +161,7 @@ fn number_of(meta: &ObjectMeta) -> Option<u64> {
 }
 
 /// The newest record. Skips the read if that is still `known`, because records never change.
-pub fn newest_since(client: &Client, keyring: &Keyring, known: &Epoch) -> Result<Epoch, EpochError> {
+pub(crate) fn newest_since(client: &Client, keyring: &Keyring, known: &Epoch) -> Result<Epoch, EpochError> {
     if highest(client)? == known.number && !is_undecided(client, known) {
         return Ok(known.clone());
     }
@@ -169,7 +169,7 @@ pub fn newest_since(client: &Client, keyring: &Keyring, known: &Epoch) -> Result
 }
 
 /// When the record `number` was written, if it is still there.
-pub fn time_of(client: &Client, keyring: &Keyring, number: u64) -> Option<Timestamp> {
+pub(crate) fn time_of(client: &Client, keyring: &Keyring, number: u64) -> Option<Timestamp> {
     Some(read_record(client, keyring, number).ok()??.time)
 }
 
@@ -196,12 +196,12 @@ fn decode_record(keyring: &Keyring, number: u64, body: &[u8]) -> Result<Option<E
 }
 
 /// Whether `body` is a record that readers ignore, because no maintainer has signed it.
-pub fn is_ignored(keyring: &Keyring, key: &str, body: &[u8]) -> bool {
+pub(crate) fn is_ignored(keyring: &Keyring, key: &str, body: &[u8]) -> bool {
     parse_record_key(key).is_some_and(|number| matches!(decode_record(keyring, number, body), Ok(None)))
 }
 
 /// The snapshots in the ledger of any record that is stored, as far as those can be read.
-pub fn all_ledgers(client: &Client, keyring: &Keyring) -> Result<HashSet<SnapshotId>, EpochError> {
+pub(crate) fn all_ledgers(client: &Client, keyring: &Keyring) -> Result<HashSet<SnapshotId>, EpochError> {
     let numbers: HashSet<u64> =
         client.list(PREFIX).map_err(EpochError::Store)?.iter().filter_map(number_of).collect();
     let (mut found, mut names) = (HashSet::new(), HashSet::new());
@@ -219,7 +219,7 @@ pub fn all_ledgers(client: &Client, keyring: &Keyring) -> Result<HashSet<Snapsho
 }
 
 /// Whether `body` is a valid record or list for `key`.
-pub fn is_valid(keyring: &Keyring, key: &str, body: &[u8]) -> bool {
+pub(crate) fn is_valid(keyring: &Keyring, key: &str, body: &[u8]) -> bool {
     match (parse_record_key(key), ListName::parse_key(key)) {
         (Some(number), _) => decode_record(keyring, number, body).is_ok(),
         (_, Some(name)) => decode_list(&name, body).is_ok(),
@@ -242,14 +242,14 @@ fn read<T>(
 
 /// The newest record, and the packs that a backup must not rely on.
 #[derive(Clone, Debug, Default)]
-pub struct EpochState {
+pub(crate) struct EpochState {
     pub epoch: Epoch,
     /// Condemned and doomed packs.
     pub excluded: HashSet<PackName>,
 }
 
 /// Reads the newest record and its condemned and doomed packs.
-pub fn read_state(client: &Client, keyring: &Keyring) -> Result<EpochState, EpochError> {
+pub(crate) fn read_state(client: &Client, keyring: &Keyring) -> Result<EpochState, EpochError> {
     with_lists(client, keyring, |epoch| {
         let mut excluded = HashSet::new();
         for list in [epoch.condemned, epoch.doomed].into_iter().flatten() {
@@ -263,7 +263,10 @@ pub fn read_state(client: &Client, keyring: &Keyring) -> Result<EpochState, Epoc
 ///
 /// If the newest record is undecided, the backup begins as if it had read the one before as well: it avoids that
 /// record's packs too, and records its number. That is safe whichever record wins.
-pub fn read_state_for_backup(client: &Client, keyring: &Keyring) -> Result<(EpochState, u64), EpochError> {
+pub(crate) fn read_state_for_backup(
+    client: &Client,
+    keyring: &Keyring,
+) -> Result<(EpochState, u64), EpochError> {
     let mut state = read_state(client, keyring)?;
     let mut number = state.epoch.number;
     if is_undecided(client, &state.epoch) {
@@ -281,7 +284,7 @@ pub fn read_state_for_backup(client: &Client, keyring: &Keyring) -> Result<(Epoc
 }
 
 /// Calls `read` to load the newest record's lists. Starts over if a list was deleted meanwhile.
-pub fn with_lists<T>(
+pub(crate) fn with_lists<T>(
     client: &Client,
     keyring: &Keyring,
     mut read: impl FnMut(&Epoch) -> Result<T, EpochError>,
@@ -304,17 +307,21 @@ pub fn with_lists<T>(
 }
 
 /// The record after `newest`, written by this machine.
-pub fn successor(newest: &NewestEpoch, machine: &str, now: Timestamp) -> Epoch {
+pub(crate) fn successor(newest: &NewestEpoch, machine: &str, now: Timestamp) -> Epoch {
     newest.epoch.successor(newest.next, hex::encode(&random_bytes::<16>()), machine, now)
 }
 
 /// Writes `epoch`; returns false if it is not the newest record, because another collector was faster.
-pub fn write(client: &Client, keyring: &Keyring, epoch: &Epoch) -> Result<bool, EpochError> {
+pub(crate) fn write(client: &Client, keyring: &Keyring, epoch: &Epoch) -> Result<bool, EpochError> {
     Ok(advance(client, keyring, epoch)?.is_some())
 }
 
 /// Like [`write`], but returns the newest record if that is `epoch`, and otherwise `None`.
-pub fn advance(client: &Client, keyring: &Keyring, epoch: &Epoch) -> Result<Option<NewestEpoch>, EpochError> {
+pub(crate) fn advance(
+    client: &Client,
+    keyring: &Keyring,
+    epoch: &Epoch,
+) -> Result<Option<NewestEpoch>, EpochError> {
     let body = record::encode(keyring, SIGN_CONTEXT, epoch).map_err(EpochError::Encode)?;
     let key = ObjectKey::new(record_key(epoch.number)).map_err(EpochError::Store)?;
     let body = Bytes::from(body);
@@ -333,7 +340,11 @@ pub fn advance(client: &Client, keyring: &Keyring, epoch: &Epoch) -> Result<Opti
 }
 
 /// Stores a list for record `number`.
-pub fn write_list(client: &Client, number: u64, mut ids: Vec<[u8; 16]>) -> Result<ListName, EpochError> {
+pub(crate) fn write_list(
+    client: &Client,
+    number: u64,
+    mut ids: Vec<[u8; 16]>,
+) -> Result<ListName, EpochError> {
     ids.sort_unstable();
     ids.dedup();
     let body: Vec<u8> = LIST_MAGIC.iter().copied().chain(ids.into_iter().flatten()).collect();
@@ -362,18 +373,18 @@ fn decode_list(name: &ListName, body: &[u8]) -> Result<Vec<[u8; 16]>, String> {
     }
 }
 
-pub fn read_packs(client: &Client, name: &ListName) -> Result<HashSet<PackName>, EpochError> {
+pub(crate) fn read_packs(client: &Client, name: &ListName) -> Result<HashSet<PackName>, EpochError> {
     Ok(read_list(client, name)?.into_iter().map(PackName).collect())
 }
 
 /// The snapshots of a ledger; empty if there is no ledger yet.
-pub fn read_ledger(client: &Client, epoch: &Epoch) -> Result<HashSet<SnapshotId>, EpochError> {
+pub(crate) fn read_ledger(client: &Client, epoch: &Epoch) -> Result<HashSet<SnapshotId>, EpochError> {
     let Some(name) = &epoch.ledger else { return Ok(HashSet::new()) };
     Ok(read_list(client, name)?.into_iter().map(SnapshotId).collect())
 }
 
 /// Whether `key` is an old record, or a list that can never be used again.
-pub fn is_obsolete(key: &str, newest: &Epoch) -> bool {
+pub(crate) fn is_obsolete(key: &str, newest: &Epoch) -> bool {
     parse_record_key(key).is_some_and(|number| number + RECORDS_KEPT < newest.number)
         || ListName::parse_key(key)
             .is_some_and(|list| list.number <= newest.number && !newest.lists().any(|named| named == list))
@@ -383,13 +394,13 @@ pub fn is_obsolete(key: &str, newest: &Epoch) -> bool {
 const SEEN_FILE: &str = "epoch";
 
 /// The highest epoch this machine has seen. Call before reading the store: other processes may raise it.
-pub fn highest_seen(state_dir: &Path) -> u64 {
+pub(crate) fn highest_seen(state_dir: &Path) -> u64 {
     let text = std::fs::read_to_string(state_dir.join(SEEN_FILE)).ok();
     text.and_then(|text| text.trim().parse().ok()).unwrap_or(0)
 }
 
 /// Fails if `found` is older than epoch `known`; otherwise updates the highest epoch seen.
-pub fn check_rollback(state_dir: &Path, known: u64, found: &Epoch) -> Result<(), EpochError> {
+pub(crate) fn check_rollback(state_dir: &Path, known: u64, found: &Epoch) -> Result<(), EpochError> {
     if found.number < known {
         return Err(EpochError::RolledBack { known, found: found.number });
     }

@@ -26,7 +26,7 @@ const DELETED: u64 = 1 << 63;
 const DELETIONS_KEPT: u64 = 32;
 
 #[derive(Clone, Debug)]
-pub struct HeadsList {
+pub(crate) struct HeadsList {
     /// Values keyed by the hash of a name: a host name as in object keys, an unreadable snapshot's id, or one of the
     /// constants above.
     entries: HashMap<[u8; 8], u64>,
@@ -122,7 +122,7 @@ impl HeadsList {
     }
 
     /// Stores the list for the record `number`.
-    pub fn write(&self, client: &Client, number: u64) -> Result<ListName, EpochError> {
+    pub(crate) fn write(&self, client: &Client, number: u64) -> Result<ListName, EpochError> {
         let entry = |(name, value): (&[u8; 8], &u64)| {
             (u128::from(u64::from_be_bytes(*name)) << 64 | u128::from(*value)).to_be_bytes()
         };

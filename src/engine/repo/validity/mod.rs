@@ -1,8 +1,8 @@
 //! The signed records that say which snapshots are valid: epoch records and user decisions.
 
-pub mod amend;
+pub(crate) mod amend;
 pub mod decisions;
 pub mod epoch;
 pub mod epoch_store;
-pub mod heads;
+pub(crate) mod heads;
 pub mod visible;

@@ -36,7 +36,7 @@ impl Visibility {
     }
 
     /// Reads only the records about void snapshots, which every role can read.
-    pub fn read_gc_state(client: &Client, keyring: &Keyring) -> Result<Self, EpochError> {
+    pub(crate) fn read_gc_state(client: &Client, keyring: &Keyring) -> Result<Self, EpochError> {
         epoch_store::with_lists(client, keyring, |epoch| {
             let ledger = epoch_store::read_ledger(client, epoch)?;
             Ok(Self { epoch: epoch.clone(), ledger, decisions: Decisions::default() })
@@ -45,7 +45,7 @@ impl Visibility {
 
     /// Like [`Self::read`], but falls back on the newest intact record if the newest is lost, and returns a warning.
     /// Void snapshots may then appear valid, so this is only for reading them.
-    pub fn read_despite_damage(
+    pub(crate) fn read_despite_damage(
         client: &Client,
         keyring: &Keyring,
     ) -> Result<(Self, Option<String>), DecisionError> {
@@ -67,7 +67,7 @@ impl Visibility {
         Ok((Self { epoch, ledger, decisions: Decisions::read(client, keyring)? }, Some(damage)))
     }
 
-    pub fn newest_note(&self, client: &Client, keyring: &Keyring) -> Option<NewestNote> {
+    pub(crate) fn newest_note(&self, client: &Client, keyring: &Keyring) -> Option<NewestNote> {
         NewestNote::read(client, keyring, &self.epoch, self.ledger.len())
     }
 
@@ -82,12 +82,12 @@ impl Visibility {
 
     /// True if `snapshot` is certain to stay valid when the current collection ends, which is not so if the collection
     /// has invalidated its backup. The snapshot must have been stored before these records were read.
-    pub fn is_decided(&self, snapshot: &Snapshot) -> bool {
+    pub(crate) fn is_decided(&self, snapshot: &Snapshot) -> bool {
         !self.epoch.has_invalidated(snapshot.epoch) || self.ledger.contains(&snapshot.id)
     }
 
     /// Whether `snapshot` was signed by a key that had been removed.
-    pub fn is_revoked(&self, snapshot: &Snapshot) -> bool {
+    pub(crate) fn is_revoked(&self, snapshot: &Snapshot) -> bool {
         let is_theirs =
             snapshot.signer.as_ref().is_some_and(|signer| self.epoch.revoked.contains(&signer.public_key));
         is_theirs && !self.ledger.contains(&snapshot.id)
@@ -99,13 +99,13 @@ impl Visibility {
     }
 
     /// Whether a garbage collection has invalidated the backup `id`, which began at the epoch `number`.
-    pub fn is_void(&self, id: &SnapshotId, number: u64) -> bool {
+    pub(crate) fn is_void(&self, id: &SnapshotId, number: u64) -> bool {
         number < self.epoch.settled && !self.ledger.contains(id)
     }
 }
 
 /// The visible ones among `listed`, and the host of each that is void because its key was removed.
-pub fn filter_visible(
+pub(crate) fn filter_visible(
     visibility: &Visibility,
     mut listed: Vec<StoredSnapshot>,
 ) -> (Vec<StoredSnapshot>, Vec<String>) {

@@ -33,7 +33,7 @@ pub struct TimelinePath {
 
 impl TimelinePath {
     /// Reads a `.history` file; an empty one stands for a timeline whose ancestors are unknown.
-    pub fn new(timeline: u32, history: &[u8]) -> Self {
+    fn new(timeline: u32, history: &[u8]) -> Self {
         let ancestor = |line: &str| {
             let mut words = line.split_whitespace();
             Some((words.next()?.parse().ok()?, words.next()?.parse().ok()?))
@@ -54,7 +54,7 @@ impl TimelinePath {
     }
 
     /// Where this timeline and `other` diverge; `None` if they have no known common ancestor.
-    pub fn fork(&self, other: &TimelinePath) -> Option<Lsn> {
+    pub(crate) fn fork(&self, other: &TimelinePath) -> Option<Lsn> {
         let switch_points = |line: &TimelinePath| {
             line.ancestors.iter().copied().chain([(line.timeline, Lsn(u64::MAX))]).collect()
         };
@@ -64,7 +64,7 @@ impl TimelinePath {
     }
 
     /// True if a recovery along this timeline can start from `base`.
-    pub fn can_start_from(&self, base: &BackupSpan) -> bool {
+    pub(crate) fn can_start_from(&self, base: &BackupSpan) -> bool {
         self.timeline_at(base.end) == base.timeline
     }
 }
@@ -156,7 +156,7 @@ impl WalArchive {
     }
 
     /// The WAL archives of all clusters.
-    pub fn all(repository: &Repository) -> Result<Vec<Self>, WalError> {
+    pub(crate) fn all(repository: &Repository) -> Result<Vec<Self>, WalError> {
         let (listed, lost) = lost_end::list(repository.client(), PREFIX)?;
         Ok(Self::from_listing(repository, listed)?.into_iter().map(|log| log.with_lost(&lost)).collect())
     }
@@ -176,7 +176,7 @@ impl WalArchive {
     }
 
     /// The WAL archives that the objects `listed` make up. They are sorted by key.
-    pub fn from_listing(
+    pub(crate) fn from_listing(
         repository: &Repository,
         listed: impl IntoIterator<Item = ObjectMeta>,
     ) -> Result<Vec<Self>, WalError> {
@@ -233,7 +233,7 @@ impl WalArchive {
     }
 
     /// Marks the given objects as invalid, so that each is used only if no intact object has its name.
-    pub fn with_invalid(mut self, invalid: BTreeMap<String, String>) -> Self {
+    pub(crate) fn with_invalid(mut self, invalid: BTreeMap<String, String>) -> Self {
         self.invalid.extend(invalid);
         let intact = || self.files.iter().enumerate().filter(|(_, (stored, _))| self.is_intact(stored));
         let sized = intact().map(|(_, one)| one).chain(&self.files).find_map(|(stored, _)| stored.summary);
@@ -277,17 +277,17 @@ impl WalArchive {
     }
 
     /// The number of the segment with which `line` has ended, if that is lost.
-    pub fn lost_end(&self, line: &TimelinePath) -> Option<u64> {
+    pub(crate) fn lost_end(&self, line: &TimelinePath) -> Option<u64> {
         let WalFile::Segment(place) = self.lost_end? else { return None };
         (place.timeline == line.timeline).then(|| place.number(self.size_bits))
     }
 
-    pub fn is_intact(&self, stored: &WalObject) -> bool {
+    pub(crate) fn is_intact(&self, stored: &WalObject) -> bool {
         !self.invalid.contains_key(stored.key.as_str())
     }
 
     /// `files` are sorted by key; `lines` are those of the histories among them.
-    pub fn of(system: u64, files: Vec<(WalObject, ObjectMeta)>, lines: Vec<TimelinePath>) -> Self {
+    pub(crate) fn of(system: u64, files: Vec<(WalObject, ObjectMeta)>, lines: Vec<TimelinePath>) -> Self {
         let mut lines: BTreeMap<u32, TimelinePath> =
             lines.into_iter().map(|line| (line.timeline, line)).collect();
         for (stored, _) in files.iter().filter(|(stored, _)| stored.summary.is_some()) {
@@ -323,7 +323,7 @@ impl WalArchive {
     }
 
     /// The object of the file `name`; an intact one, if there is any.
-    pub fn file(&self, name: &str) -> Option<&WalObject> {
+    pub(crate) fn file(&self, name: &str) -> Option<&WalObject> {
         // No name has a hyphen, so the keys of one name lie together.
         let prefix = format!("{}{name}-", folder_of(self.system, name));
         let first = self.files.partition_point(|(stored, _)| stored.key.as_str() < prefix.as_str());
@@ -337,17 +337,17 @@ impl WalArchive {
         self.file(name).is_some_and(|stored| self.is_intact(stored))
     }
 
-    pub fn segment(&self, line: &TimelinePath, number: u64) -> Option<&WalObject> {
+    pub(crate) fn segment(&self, line: &TimelinePath, number: u64) -> Option<&WalObject> {
         let at = self.segments.get(&(line.timeline_of_segment(number, self.size_bits), number))?;
         Some(&self.files[*at].0)
     }
 
-    pub fn name(&self, line: &TimelinePath, number: u64) -> String {
+    pub(crate) fn name(&self, line: &TimelinePath, number: u64) -> String {
         segment_name(line.timeline_of_segment(number, self.size_bits), number, self.size_bits)
     }
 
     /// The stored segments of `line` from the number `first` on, in order.
-    pub fn segments_on(&self, line: &TimelinePath, first: u64) -> Vec<(u64, &WalObject, &ObjectMeta)> {
+    pub(crate) fn segments_on(&self, line: &TimelinePath, first: u64) -> Vec<(u64, &WalObject, &ObjectMeta)> {
         let is_on = |(timeline, number): (u32, u64)| {
             number >= first && line.timeline_of_segment(number, self.size_bits) == timeline
         };
@@ -361,7 +361,7 @@ impl WalArchive {
     }
 
     /// The same in the segments before the number `end`.
-    pub fn last_commit_before(&self, line: &TimelinePath, end: u64) -> Option<Timestamp> {
+    pub(crate) fn last_commit_before(&self, line: &TimelinePath, end: u64) -> Option<Timestamp> {
         let intact = self
             .segments_on(line, 0)
             .into_iter()
@@ -395,7 +395,7 @@ impl WalArchive {
     }
 
     /// The segments `numbers` of `line`; fails unless each is there, once.
-    pub fn contiguous_segments(
+    pub(crate) fn contiguous_segments(
         &self,
         line: &TimelinePath,
         numbers: RangeInclusive<u64>,

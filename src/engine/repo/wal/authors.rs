@@ -25,13 +25,13 @@ use crate::sys::clock::SystemClock;
 use crate::sys::process::host_name;
 
 /// The keys that belong to the repository now.
-pub struct EnrolledKeys {
+pub(crate) struct EnrolledKeys {
     slots: Vec<SlotInfo>,
     removed: Vec<PublicKey>,
 }
 
 impl EnrolledKeys {
-    pub fn load(repository: &Repository) -> Result<Self, WalError> {
+    pub(crate) fn load(repository: &Repository) -> Result<Self, WalError> {
         let (client, keyring) = (repository.client(), repository.keyring());
         let (slots, epoch) =
             client.join(|| list_slots(client), || epoch_store::newest_intact(client, keyring));
@@ -40,7 +40,7 @@ impl EnrolledKeys {
 
     /// True if `key` was not removed. An exported key has no slot, and neither has any in a repository whose
     /// keys are kept elsewhere.
-    pub fn has(&self, key: &PublicKey, role: Role, label: &str) -> bool {
+    pub(crate) fn has(&self, key: &PublicKey, role: Role, label: &str) -> bool {
         let mut names = self.slots.iter().filter_map(|slot| slot.parts.as_ref());
         let has_slot = names.any(|name| name.role == role && name.label == label);
         !self.removed.contains(key) && (has_slot || self.slots.is_empty() || role == Role::Restorer)

@@ -75,7 +75,7 @@ impl ServerLimits {
         self.settings().zip(is_raised).filter_map(|(setting, is_raised)| is_raised.then_some(setting))
     }
 
-    pub fn is_minimal(&self) -> bool {
+    pub(crate) fn is_minimal(&self) -> bool {
         self.0[5] == 0
     }
 

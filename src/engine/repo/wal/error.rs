@@ -68,7 +68,7 @@ pub enum WalError {
 
 impl WalError {
     /// The segment `name`, which begins at `start`, is damaged in the object `key`.
-    pub fn of_segment(key: String, what: &str, name: &str, start: Lsn) -> Self {
+    pub(crate) fn of_segment(key: String, what: &str, name: &str, start: Lsn) -> Self {
         let hint = format!("if a server still has the file, `lifeboat wal push DIR/pg_wal/{name}` mends it");
         WalError::Damaged { key, what: format!("{what}; `--at {start}` recovers up to this segment; {hint}") }
     }

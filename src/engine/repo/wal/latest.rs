@@ -11,7 +11,7 @@ use crate::repo::wal::target::format_exact;
 
 /// Another timeline that `latest` does not follow.
 #[derive(Clone, Debug)]
-pub struct RivalTimeline<'a> {
+pub(crate) struct RivalTimeline<'a> {
     pub line: &'a TimelinePath,
     /// Its last transaction in a segment of its own. In the segment of the fork, that may be one that both have.
     pub last: Option<Timestamp>,
@@ -28,7 +28,7 @@ pub fn newest<'a>(log: &'a WalArchive, bases: &[BackupSpan]) -> Option<&'a Timel
 }
 
 /// The timelines that somebody who recovers `chosen` should know of.
-pub fn rivals<'a>(
+pub(crate) fn rivals<'a>(
     log: &'a WalArchive,
     chosen: &TimelinePath,
     bases: &[BackupSpan],
@@ -56,7 +56,7 @@ pub fn rivals<'a>(
 
 impl RivalTimeline<'_> {
     /// Why `latest` is ambiguous.
-    pub fn ambiguity_message(&self, log: &WalArchive, chosen: &TimelinePath) -> String {
+    pub(crate) fn ambiguity_message(&self, log: &WalArchive, chosen: &TimelinePath) -> String {
         let until = |last: Option<Timestamp>| {
             last.map(|last| format!(" (until {})", format_exact(last))).unwrap_or_default()
         };
@@ -70,7 +70,7 @@ impl RivalTimeline<'_> {
     }
 
     /// What a recovery of `chosen` leaves out.
-    pub fn remark(&self, chosen: &TimelinePath) -> String {
+    pub(crate) fn remark(&self, chosen: &TimelinePath) -> String {
         let (own, other) = (chosen.timeline, self.line.timeline);
         let until = self
             .last

@@ -11,7 +11,7 @@ use crate::store::error::StoreError;
 use crate::store::{ObjectMeta, sidecar};
 
 /// Lists the WAL below `prefix`, and the segments that are lost at the end of each cluster's WAL.
-pub fn list(client: &Client, prefix: &str) -> Result<(Vec<ObjectMeta>, Vec<WalObject>), StoreError> {
+pub(crate) fn list(client: &Client, prefix: &str) -> Result<(Vec<ObjectMeta>, Vec<WalObject>), StoreError> {
     let (sidecars, listed) =
         client.join(|| client.list(&format!("{}{prefix}", sidecar::PREFIX)), || client.list(prefix));
     let listed = listed?;
@@ -23,7 +23,7 @@ pub fn list(client: &Client, prefix: &str) -> Result<(Vec<ObjectMeta>, Vec<WalOb
 
 /// The segments that have a sidecar in the second listing, and follow the last that is `listed`. Both may hold other
 /// objects too.
-pub fn from_listing(listed: &[ObjectMeta], sidecars: &[ObjectMeta]) -> Vec<WalObject> {
+pub(crate) fn from_listing(listed: &[ObjectMeta], sidecars: &[ObjectMeta]) -> Vec<WalObject> {
     let is_segment = |one: &WalObject| one.summary.is_some();
     let stored = listed.iter().filter_map(|meta| WalObject::parse(&meta.key)).filter(is_segment);
     let last: HashMap<u64, WalObject> = stored.map(|one| (one.system, one)).collect();

@@ -18,7 +18,7 @@ pub mod inspect;
 pub mod latest;
 pub mod local;
 pub mod locate;
-pub mod lost_end;
+pub(crate) mod lost_end;
 pub mod name;
 pub mod object;
 pub mod page;

@@ -13,9 +13,9 @@ use crate::store::error::StoreError;
 use crate::store::key::ObjectKey;
 
 /// PostgreSQL allows segments of 1 MiB to 1 GiB.
-pub const SIZE_BITS: RangeInclusive<u32> = 20..=30;
+pub(crate) const SIZE_BITS: RangeInclusive<u32> = 20..=30;
 /// The folder of the files that describe timelines.
-pub const HISTORIES: &str = "history";
+const HISTORIES: &str = "history";
 
 /// A position in the WAL, in bytes; written `0/16B3748`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -125,7 +125,7 @@ pub fn history_name(timeline: u32) -> String {
 }
 
 /// The prefix of the keys for the file `name`. A folder holds 4 GiB of WAL, so that it is quickly listed.
-pub fn folder_of(system: u64, name: &str) -> String {
+pub(crate) fn folder_of(system: u64, name: &str) -> String {
     let folder = if name.ends_with(".history") { HISTORIES } else { name.get(..16).unwrap_or(name) };
     format!("{PREFIX}{system}/{folder}/")
 }
@@ -158,7 +158,7 @@ pub struct WalObject {
 
 impl WalObject {
     /// A `copy` above 1 takes the place of a damaged object, which a writer cannot replace.
-    pub fn key_for(
+    pub(crate) fn key_for(
         system: u64,
         name: &str,
         digest: &[u8; 16],
@@ -180,7 +180,7 @@ impl WalObject {
     }
 
     /// `None` for a key that [`WalObject::key_for`] does not make.
-    pub fn parse(key: &ObjectKey) -> Option<Self> {
+    pub(crate) fn parse(key: &ObjectKey) -> Option<Self> {
         let system = key.as_str().strip_prefix(PREFIX)?.split('/').next()?.parse().ok()?;
         let (leaf, copy) = key.split().1.rsplit_once("-copy").unwrap_or((key.split().1, "1"));
         let (parts, copy): (Vec<&str>, u16) = (leaf.split('-').collect(), copy.parse().ok()?);
@@ -199,21 +199,21 @@ impl WalObject {
         is_exact.then(|| Self { key: key.clone(), system, name: name.to_owned(), file, digest, summary })
     }
 
-    pub fn is_minimal(&self) -> bool {
+    pub(crate) fn is_minimal(&self) -> bool {
         self.summary.is_some_and(|summary| summary.is_minimal)
     }
 
-    pub fn last_commit(&self) -> Option<Timestamp> {
+    pub(crate) fn last_commit(&self) -> Option<Timestamp> {
         self.summary?.last_commit
     }
 }
 
 /// The time that lies `micros` microseconds after the beginning of 1970.
-pub fn from_micros(micros: i64) -> Timestamp {
+pub(crate) fn from_micros(micros: i64) -> Timestamp {
     Timestamp { seconds: micros.div_euclid(1_000_000), nanos: micros.rem_euclid(1_000_000) as u32 * 1000 }
 }
 
-pub fn to_micros(time: Timestamp) -> i64 {
+pub(crate) fn to_micros(time: Timestamp) -> i64 {
     time.seconds.saturating_mul(1_000_000).saturating_add(i64::from(time.nanos / 1000))
 }
 

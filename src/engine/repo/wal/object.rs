@@ -33,7 +33,7 @@ const SCHEMA: &str = "lifeboat.wal/1";
 const SIGN_CONTEXT: &str = "wal";
 /// The largest segment.
 pub const FILE_MAX_BYTES: u64 = 1 << 30;
-pub const OBJECT_MAX_BYTES: u64 = FILE_MAX_BYTES + (FILE_MAX_BYTES >> 3);
+pub(crate) const OBJECT_MAX_BYTES: u64 = FILE_MAX_BYTES + (FILE_MAX_BYTES >> 3);
 /// Uncompressed bytes per frame. Frames are compressed in parallel.
 const FRAME_BYTES: usize = 4 << 20;
 /// WAL is full of short repeats, which the fastest level finds nearly as well as the default.
@@ -48,7 +48,7 @@ struct WalFileRecord {
 }
 
 /// A WAL file, with its key in one repository.
-pub struct PlainWalFile {
+pub(crate) struct PlainWalFile {
     pub stored: WalObject,
     contents: Vec<u8>,
     digest: [u8; 32],
@@ -69,7 +69,11 @@ fn auth_mark(keyring: &Keyring, key: &ObjectKey) -> [u8; 32] {
 }
 
 /// True if `stored` begins with its mark. Objects of earlier releases have none.
-pub fn has_auth_mark(repository: &Repository, stored: &WalObject, size: u64) -> Result<bool, WalError> {
+pub(crate) fn has_auth_mark(
+    repository: &Repository,
+    stored: &WalObject,
+    size: u64,
+) -> Result<bool, WalError> {
     let length = sealed::X25519_HEADER_LEN as u64;
     if size < length {
         return Ok(false);
@@ -80,7 +84,7 @@ pub fn has_auth_mark(repository: &Repository, stored: &WalObject, size: u64) -> 
 
 impl PlainWalFile {
     /// `system` is asked only for files that do not name their cluster.
-    pub fn new(
+    pub(crate) fn new(
         keyring: &Keyring,
         name: &str,
         contents: Vec<u8>,
@@ -108,7 +112,12 @@ impl PlainWalFile {
     }
 
     /// The plaintext of the object `key`, compressed on up to `threads` threads.
-    pub fn pack(&self, keyring: &Keyring, key: &ObjectKey, threads: usize) -> Result<Vec<u8>, WalError> {
+    pub(crate) fn pack(
+        &self,
+        keyring: &Keyring,
+        key: &ObjectKey,
+        threads: usize,
+    ) -> Result<Vec<u8>, WalError> {
         let failed = |what: String| WalError::Encode { name: self.stored.name.clone(), what };
         let parts: Vec<&[u8]> = self.contents.chunks(FRAME_BYTES).collect();
         let frames = parallel::try_map(threads, &parts, |part| compress::compress_record(part, LEVEL));
@@ -134,7 +143,12 @@ impl PlainWalFile {
     }
 
     /// The object, from what [`PlainWalFile::pack`] has made.
-    pub fn seal(&self, keyring: &Keyring, key: &ObjectKey, packed: Vec<u8>) -> Result<Bytes, WalError> {
+    pub(crate) fn seal(
+        &self,
+        keyring: &Keyring,
+        key: &ObjectKey,
+        packed: Vec<u8>,
+    ) -> Result<Bytes, WalError> {
         let is_history = matches!(self.stored.file, WalFile::History(_));
         let recipient = if is_history { keyring.index_recipient() } else { keyring.data_recipient() };
         let failed =
@@ -144,7 +158,7 @@ impl PlainWalFile {
 }
 
 /// The identities that open the object of `file`.
-pub fn identities(keyring: &Keyring, file: WalFile) -> Result<&[Identity], KeyError> {
+pub(crate) fn identities(keyring: &Keyring, file: WalFile) -> Result<&[Identity], KeyError> {
     match file {
         WalFile::History(_) => Ok(keyring.index_identities()),
         _ => keyring.data_identities("reading the WAL of a database"),
@@ -152,7 +166,7 @@ pub fn identities(keyring: &Keyring, file: WalFile) -> Result<&[Identity], KeyEr
 }
 
 /// The file in `object`, and who signed it; or what is wrong with it.
-pub fn open(
+pub(crate) fn open(
     keyring: &Keyring,
     identities: &[Identity],
     key: &ObjectKey,
@@ -177,7 +191,7 @@ pub fn open(
 }
 
 /// What is wrong with `stored`, if anything. A key that cannot open it relies on the damage that is `known`.
-pub fn find_damage(
+pub(crate) fn find_damage(
     repository: &Repository,
     stored: &WalObject,
     known: &KnownDamage,
@@ -195,7 +209,7 @@ pub fn find_damage(
 }
 
 /// Fetches and verifies a file; if it is damaged, tries the other replicas.
-pub fn read(repository: &Repository, stored: &WalObject) -> Result<(Vec<u8>, Certificate), WalError> {
+pub(crate) fn read(repository: &Repository, stored: &WalObject) -> Result<(Vec<u8>, Certificate), WalError> {
     let (keyring, key) = (repository.keyring(), &stored.key);
     let identities = identities(keyring, stored.file)?;
     match get_verified(repository.client(), key, OBJECT_MAX_BYTES, |body| {

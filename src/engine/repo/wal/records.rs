@@ -50,7 +50,7 @@ impl WalSegmentHeader {
     }
 
     /// The position of the byte `offset` of the record that begins at `start`; at most a page further on.
-    pub fn position_in(&self, start: Lsn, offset: u64) -> u64 {
+    pub(crate) fn position_in(&self, start: Lsn, offset: u64) -> u64 {
         let next_page = (start.0 + 1).next_multiple_of(self.page_bytes as u64);
         let is_first = next_page.trailing_zeros() >= self.size_bits;
         let header = if is_first { LONG_HEADER_BYTES } else { PAGE_HEADER_BYTES };
@@ -131,7 +131,7 @@ impl WalScanner {
     }
 
     /// Where the record begins that the last segment ends in, if it creates a tablespace.
-    pub fn unfinished_tablespace(&self) -> Option<Lsn> {
+    pub(crate) fn unfinished_tablespace(&self) -> Option<Lsn> {
         let is_creation = |head: &[u8]| matches!(head.get(16..18), Some([info, 5]) if info & 0xF0 == 0);
         self.open.as_ref().filter(|open| is_creation(&open.head)).map(|open| open.start)
     }

@@ -46,18 +46,18 @@ pub struct ReplayRange {
 mod as_text {
     use serde::{Deserialize as _, Deserializer, Serializer, de::Error as _};
 
-    pub fn serialize<S: Serializer>(number: &u64, serializer: S) -> Result<S::Ok, S::Error> {
+    pub(crate) fn serialize<S: Serializer>(number: &u64, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.collect_str(number)
     }
 
-    pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u64, D::Error> {
+    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u64, D::Error> {
         String::deserialize(deserializer)?.parse().map_err(D::Error::custom)
     }
 }
 
 impl ReplayRange {
     /// The segments that the base backup does not have whole; none if nothing is to be replayed.
-    pub fn numbers(&self, size_bits: u32) -> RangeInclusive<u64> {
+    pub(crate) fn numbers(&self, size_bits: u32) -> RangeInclusive<u64> {
         let last = self.to.segment_before(size_bits);
         (if self.to > self.from { self.from.segment_before(size_bits) } else { last + 1 })..=last
     }
@@ -81,7 +81,7 @@ impl ReplayRange {
 }
 
 /// How many files like `one` to fetch at a time.
-pub fn read_ahead_count(reader: &WalReader<'_>, one: &WalObject) -> usize {
+pub(crate) fn read_ahead_count(reader: &WalReader<'_>, one: &WalObject) -> usize {
     let most = if reader.repository.client().is_remote() { AHEAD_MAX } else { AHEAD_LOCAL };
     (AHEAD_MAX_BYTES >> one.summary.map_or(0, |summary| summary.size_bits)).clamp(1, most)
 }

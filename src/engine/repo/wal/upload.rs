@@ -25,20 +25,20 @@ pub struct PushStats {
 }
 
 impl PushStats {
-    pub fn plus(self, other: Self) -> Self {
+    pub(crate) fn plus(self, other: Self) -> Self {
         Self { files: self.files + other.files, stored_bytes: self.stored_bytes + other.stored_bytes }
     }
 }
 
 /// The key under which a file is stored, or is to be stored.
 #[derive(Clone, Debug)]
-pub enum WalDestination {
+pub(crate) enum WalDestination {
     Existing(ObjectKey),
     Free(ObjectKey),
 }
 
 /// What the repository has in the folders that are written to.
-pub struct WalUploader {
+pub(crate) struct WalUploader {
     pub files: Vec<(WalObject, ObjectMeta)>,
     /// Has the current recipients.
     pub keyring: Keyring,
@@ -46,7 +46,11 @@ pub struct WalUploader {
 
 impl WalUploader {
     /// Where `new` is, or is to be stored; an error if an enrolled key has stored other contents under its name.
-    pub fn destination(&self, repository: &Repository, new: &WalObject) -> Result<WalDestination, WalError> {
+    pub(crate) fn destination(
+        &self,
+        repository: &Repository,
+        new: &WalObject,
+    ) -> Result<WalDestination, WalError> {
         let named: Vec<_> = self.files.iter().filter(|(stored, _)| stored.name == new.name).collect();
         let known = if named.is_empty() { Default::default() } else { damage::load(repository) };
         let mut taken = None;
@@ -90,7 +94,7 @@ impl WalUploader {
     }
 
     /// Stores `plain` durably at its destination. `packed` is the plaintext for its usual key, if already computed.
-    pub fn store(
+    pub(crate) fn store(
         &self,
         repository: &Repository,
         plain: &PlainWalFile,
@@ -136,7 +140,7 @@ impl WalUploader {
     }
 
     /// Finds the destination of `plain`, and stores it there.
-    pub fn add(
+    pub(crate) fn add(
         &self,
         repository: &Repository,
         plain: &PlainWalFile,

@@ -18,14 +18,14 @@ use crate::store::ObjectMeta;
 const SETTLING_SECONDS: i64 = 600;
 
 /// When the window of `bases`, given oldest first, begins; `None` if they name none, and all is kept.
-pub fn begin(bases: &[BackupSpan], now: Timestamp) -> Option<Timestamp> {
+fn begin(bases: &[BackupSpan], now: Timestamp) -> Option<Timestamp> {
     let newest = bases.last()?;
     Some(newest.finished.min(now).minus(newest.window?))
 }
 
 /// Those of `bases` that a recovery within their window may start from, oldest first. Backups from before the job asked
 /// for a window have no WAL after them.
-pub fn in_use(bases: impl Iterator<Item = BackupSpan>, begin: Option<Timestamp>) -> Vec<BackupSpan> {
+fn in_use(bases: impl Iterator<Item = BackupSpan>, begin: Option<Timestamp>) -> Vec<BackupSpan> {
     let mut bases: Vec<BackupSpan> = bases.filter(|base| begin.is_none() || base.window.is_some()).collect();
     let anchor = bases.iter().rposition(|base| Some(base.finished) <= begin);
     bases.split_off(anchor.unwrap_or(0))
@@ -33,7 +33,7 @@ pub fn in_use(bases: impl Iterator<Item = BackupSpan>, begin: Option<Timestamp>)
 
 /// The snapshots of one job that `forget` has to keep: the base backup at which the window begins, and the
 /// first of each day since, each of which takes that place in its turn.
-pub fn anchors(snapshots: &[Snapshot], now: Timestamp) -> BTreeSet<SnapshotId> {
+pub(crate) fn anchors(snapshots: &[Snapshot], now: Timestamp) -> BTreeSet<SnapshotId> {
     let mut dumps: BTreeMap<&str, Vec<BaseBackup<'_>>> = BTreeMap::new();
     for base in BaseBackup::all(snapshots) {
         dumps.entry(&base.attachment.name).or_default().push(base);
@@ -81,7 +81,7 @@ fn windows(bases: &[BackupSpan], system: u64) -> Vec<Vec<BackupSpan>> {
 }
 
 /// The snapshots among `snapshots` with a base backup from which a recovery within a window may start.
-pub fn starting_snapshots<'a>(
+pub(crate) fn starting_snapshots<'a>(
     snapshots: impl IntoIterator<Item = &'a Snapshot>,
     now: Timestamp,
 ) -> BTreeSet<SnapshotId> {
@@ -116,7 +116,7 @@ pub fn needed<'a>(log: &'a WalArchive, bases: &[BackupSpan], now: Timestamp) -> 
 
 /// The files of `log` that no window needs. None while there is no base backup, or any doubt about the
 /// timelines; and never a history.
-pub fn expired<'a>(
+pub(crate) fn expired<'a>(
     log: &'a WalArchive,
     bases: &[BackupSpan],
     now: Timestamp,

@@ -21,7 +21,7 @@ use crate::sys::exact_path::path_of;
 use crate::text::escape::shell;
 
 /// The databases in `plan` that have a leftover log at the target.
-pub fn find(plan: &RestorePlan) -> Vec<DatabaseInUse> {
+pub(crate) fn find(plan: &RestorePlan) -> Vec<DatabaseInUse> {
     if plan.makes_target {
         return Vec::new();
     }

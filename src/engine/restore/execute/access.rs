@@ -16,7 +16,7 @@ use crate::sys::process;
 
 impl RestoreRun<'_> {
     /// Makes directories writable if their contents will change.
-    pub fn make_writable(&self) {
+    pub(crate) fn make_writable(&self) {
         let items = &self.plan.items;
         let root_refuses = self.target.root().handle().stat().is_ok_and(|stat| stat.needs_unlocking());
         if !root_refuses && items.list().iter().all(|item| !item.needs_chmod) {
@@ -56,7 +56,7 @@ impl RestoreRun<'_> {
     }
 
     /// Restores the original permissions of directories that are only ancestors of the requested paths.
-    pub fn restore_ancestor_modes(&self) {
+    pub(crate) fn restore_ancestor_modes(&self) {
         let mut opened = std::mem::take(&mut *self.opened.lock().unwrap_or_else(PoisonError::into_inner));
         while let Some(dir) = opened.pop() {
             if let Err(error) = dir.restore_permissions() {
@@ -66,7 +66,7 @@ impl RestoreRun<'_> {
     }
 
     /// Makes files immutable or append-only again. Afterwards they can be neither renamed nor linked.
-    pub fn set_immutable_flags(&self) {
+    pub(crate) fn set_immutable_flags(&self) {
         if !process::is_root() {
             // Only root can set these flags; the plan has already reported that.
             return;

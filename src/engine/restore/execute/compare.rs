@@ -34,11 +34,11 @@ const IN_PLACE_MIN_BYTES: u64 = 16 << 20;
 const RUN_CHUNKS: usize = 64;
 
 /// Marks the placements that must still be fetched; `None` means all.
-pub type FetchMask = Option<Vec<AtomicBool>>;
+pub(crate) type FetchMask = Option<Vec<AtomicBool>>;
 
 impl RestoreRun<'_> {
     /// Compares all files to be updated; returns the placements that must be fetched.
-    pub fn compare(&self) -> FetchMask {
+    pub(crate) fn compare(&self) -> FetchMask {
         let items = &self.plan.items;
         let is_update = |number: &u32| {
             let item = items.get(*number);
@@ -257,7 +257,7 @@ enum ChunkMatch {
 }
 
 /// Whether `wanted` is empty or matches the holes in `file`, which proves that those ranges are zeros.
-pub fn has_holes(file: &File, stat: &Stat, wanted: &[Hole]) -> bool {
+pub(crate) fn has_holes(file: &File, stat: &Stat, wanted: &[Hole]) -> bool {
     if wanted.is_empty() {
         return true;
     }

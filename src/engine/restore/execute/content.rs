@@ -42,7 +42,7 @@ fn name_incomplete(path: &[u8]) -> Vec<u8> {
 }
 
 /// The state of one writing thread.
-pub struct FileWriter<'r> {
+pub(crate) struct FileWriter<'r> {
     run: &'r RestoreRun<'r>,
     dirs: DirCache<'r>,
     decompressor: Decompressor,
@@ -52,7 +52,7 @@ pub struct FileWriter<'r> {
 }
 
 impl<'r> FileWriter<'r> {
-    pub fn new(run: &'r RestoreRun<'r>) -> Result<Self, SourceError> {
+    pub(crate) fn new(run: &'r RestoreRun<'r>) -> Result<Self, SourceError> {
         let decompressor = Decompressor::new().map_err(|error| SourceError {
             kind: ErrorKind::Failed,
             what: "zstd cannot be set up".into(),
@@ -64,7 +64,12 @@ impl<'r> FileWriter<'r> {
     }
 
     /// Writes the contents of a job's block; `frame` is its data, or the reason why it could not be read.
-    pub fn write_job(&mut self, schedule: &FetchSchedule, job: &BlockJob, frame: Result<Bytes, String>) {
+    pub(crate) fn write_job(
+        &mut self,
+        schedule: &FetchSchedule,
+        job: &BlockJob,
+        frame: Result<Bytes, String>,
+    ) {
         self.write_block(schedule, job, frame);
         self.run.journal.flush();
     }
@@ -220,7 +225,7 @@ impl<'r> FileWriter<'r> {
 
 impl RestoreRun<'_> {
     /// Completes the new `file` in one step: `write` gives it its contents. Removes it if that fails.
-    pub fn fill_new<T>(
+    pub(crate) fn fill_new<T>(
         &self,
         dir: &TargetDir,
         number: u32,
@@ -246,7 +251,7 @@ impl RestoreRun<'_> {
     }
 
     /// Opens a file that is written in several steps, creating it on first use.
-    pub fn open_partial(&self, dir: &TargetDir, number: u32) -> SysResult<Arc<File>> {
+    pub(crate) fn open_partial(&self, dir: &TargetDir, number: u32) -> SysResult<Arc<File>> {
         let items = &self.plan.items;
         let slot = {
             let mut slots = self.partial_files.lock().unwrap_or_else(PoisonError::into_inner);
@@ -314,7 +319,7 @@ impl RestoreRun<'_> {
         Ok(())
     }
 
-    pub fn write_mode(&self, number: u32) -> WriteMode {
+    pub(crate) fn write_mode(&self, number: u32) -> WriteMode {
         let slots = self.partial_files.lock().unwrap_or_else(PoisonError::into_inner);
         slots
             .get(&number)
@@ -322,7 +327,7 @@ impl RestoreRun<'_> {
     }
 
     /// Sets the metadata of a file written in several steps, and renames it if necessary.
-    pub fn finish_file(&self, dir: &TargetDir, number: u32) -> SysResult<()> {
+    pub(crate) fn finish_file(&self, dir: &TargetDir, number: u32) -> SysResult<()> {
         let items = &self.plan.items;
         let file = self.open_partial(dir, number)?;
         let mode = self.write_mode(number);
@@ -348,7 +353,7 @@ impl RestoreRun<'_> {
 
     /// Ensures that an incomplete file does not keep its name: a new file is removed, and a partly updated
     /// file is renamed.
-    pub fn abandon_file(&self, dir: &TargetDir, number: u32) {
+    pub(crate) fn abandon_file(&self, dir: &TargetDir, number: u32) {
         let items = &self.plan.items;
         let Some(slot) = self.partial_files.lock().unwrap_or_else(PoisonError::into_inner).remove(&number)
         else {
@@ -383,7 +388,7 @@ impl RestoreRun<'_> {
     }
 
     /// Removes the incomplete files of a restore that ends early.
-    pub fn abandon_all(&self) {
+    pub(crate) fn abandon_all(&self) {
         let open: Vec<u32> =
             self.partial_files.lock().unwrap_or_else(PoisonError::into_inner).keys().copied().collect();
         let mut dirs = self.dirs();
@@ -451,7 +456,7 @@ fn pieces<'b>(
 }
 
 /// Maps `len` content bytes at `content_at` to (offset, length) ranges in the file, skipping `holes`.
-pub fn segments(holes: &[Hole], content_at: u64, len: u64) -> impl Iterator<Item = (u64, u64)> {
+pub(crate) fn segments(holes: &[Hole], content_at: u64, len: u64) -> impl Iterator<Item = (u64, u64)> {
     let mut at = content_at;
     let end = content_at.saturating_add(len);
     std::iter::from_fn(move || {

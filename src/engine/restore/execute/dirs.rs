@@ -14,7 +14,7 @@ const OPEN_MAX: usize = 24;
 
 /// One worker's open directories.
 #[derive(Debug)]
-pub struct DirCache<'a> {
+pub(crate) struct DirCache<'a> {
     target: &'a TargetRoot,
     items: &'a PlanItems,
     linked: &'a LinkedDirs,
@@ -25,7 +25,7 @@ pub struct DirCache<'a> {
 
 impl<'a> DirCache<'a> {
     /// An empty cache for up to `open_max` directories.
-    pub fn new(
+    pub(crate) fn new(
         target: &'a TargetRoot,
         items: &'a PlanItems,
         linked: &'a LinkedDirs,
@@ -36,7 +36,7 @@ impl<'a> DirCache<'a> {
     }
 
     /// Opens the directory of item `dir`, which must exist.
-    pub fn get(&mut self, dir: u32) -> SysResult<TargetDir> {
+    pub(crate) fn get(&mut self, dir: u32) -> SysResult<TargetDir> {
         if dir == ROOT {
             return Ok(self.target.root().clone());
         }
@@ -80,7 +80,7 @@ impl<'a> DirCache<'a> {
     }
 
     /// Adds the directory `dir`, which the caller has just created.
-    pub fn put(&mut self, dir: u32, handle: TargetDir) {
+    pub(crate) fn put(&mut self, dir: u32, handle: TargetDir) {
         if self.open.len() >= self.open_max {
             self.open.remove(0);
         }
@@ -89,10 +89,10 @@ impl<'a> DirCache<'a> {
 }
 
 /// Open handles, by item, for planned directories that are symbolic links at the target.
-pub type LinkedDirs = HashMap<u32, TargetDir>;
+pub(crate) type LinkedDirs = HashMap<u32, TargetDir>;
 
 /// Opens the directories that are reached through symbolic links; also returns the failures.
-pub fn open_linked_dirs(target: &TargetRoot, items: &PlanItems) -> (LinkedDirs, Vec<(u32, SysError)>) {
+pub(crate) fn open_linked_dirs(target: &TargetRoot, items: &PlanItems) -> (LinkedDirs, Vec<(u32, SysError)>) {
     let (mut linked, mut failed) = (LinkedDirs::new(), Vec::new());
     for number in (0..items.len()).filter(|number| items.get(*number).via_symlink) {
         match target.ancestor_dir(&items.names(number)) {

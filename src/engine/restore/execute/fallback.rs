@@ -8,7 +8,7 @@ use crate::restore::plan::schedule::{BlockJob, FetchSchedule};
 
 impl RestoreRun<'_> {
     /// True if every needed chunk of a block matches its id.
-    pub fn is_block_valid(&self, schedule: &FetchSchedule, job: &BlockJob, block: &[u8]) -> bool {
+    pub(crate) fn is_block_valid(&self, schedule: &FetchSchedule, job: &BlockJob, block: &[u8]) -> bool {
         let placements = self.plan.items.placements();
         let mut known = HashMap::new();
         schedule.order[job.order.clone()].iter().all(|number| {
@@ -22,7 +22,7 @@ impl RestoreRun<'_> {
     }
 
     /// Finds a better copy of the block, with as many of the needed chunks as possible.
-    pub fn recover_block(&self, schedule: &FetchSchedule, job: &BlockJob) -> Option<Vec<u8>> {
+    pub(crate) fn recover_block(&self, schedule: &FetchSchedule, job: &BlockJob) -> Option<Vec<u8>> {
         let block = &self.plan.blocks[job.block as usize];
         let decode = |frame: &[u8]| {
             let mut plain = Vec::new();

@@ -20,7 +20,7 @@ use crate::restore::source::SourceError;
 /// A job's number, and the frame of its block, or why that is lost.
 type FetchedBlock = (usize, Result<Bytes, String>);
 
-pub fn write_all(run: &RestoreRun<'_>, schedule: &FetchSchedule) -> Result<(), RestoreError> {
+pub(crate) fn write_all(run: &RestoreRun<'_>, schedule: &FetchSchedule) -> Result<(), RestoreError> {
     let fetcher = &Fetcher { run, schedule, next: AtomicUsize::new(0) };
     let fetchers = run.options.fetchers.min(schedule.spans.len());
     // A fetching thread waits until its blocks are taken, which limits memory. A writing thread fetches only

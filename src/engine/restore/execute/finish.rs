@@ -20,20 +20,20 @@ use crate::sys::target::attributes::FileAttributes;
 type CowXattrs<'a> = Cow<'a, [(Vec<u8>, Vec<u8>)]>;
 
 /// The metadata of one entry, ready to be set.
-pub struct EntryMetadata<'a> {
+pub(crate) struct EntryMetadata<'a> {
     pairs: Option<CowXattrs<'a>>,
     plain: FileAttributes<'static>,
 }
 
 impl EntryMetadata<'_> {
-    pub fn attributes(&self) -> FileAttributes<'_> {
+    pub(crate) fn attributes(&self) -> FileAttributes<'_> {
         FileAttributes { xattrs: self.pairs.as_deref(), ..self.plain }
     }
 }
 
 impl<'a> RestoreRun<'a> {
     /// The metadata to set on entry `number`. For a new entry, only what differs from the defaults.
-    pub fn metadata_for(&self, number: u32, is_new: bool) -> EntryMetadata<'a> {
+    pub(crate) fn metadata_for(&self, number: u32, is_new: bool) -> EntryMetadata<'a> {
         let plan = self.plan;
         let item = plan.items.get(number);
         let extra = plan.items.extra(number);
@@ -88,7 +88,7 @@ impl<'a> RestoreRun<'a> {
     }
 
     /// Warns, once, if the file system of the new `file` has dropped its permissions without an error.
-    pub fn check_mode(&self, dir: &TargetDir, number: u32, file: &File) {
+    pub(crate) fn check_mode(&self, dir: &TargetDir, number: u32, file: &File) {
         if dir.handle().capabilities().keeps_metadata() || self.warned_about_modes.load(Ordering::Relaxed) {
             return;
         }
@@ -105,7 +105,7 @@ impl<'a> RestoreRun<'a> {
 
     /// Sets the metadata of every restored directory, deepest first, because work inside a directory changes
     /// its times.
-    pub fn finish_dirs(&self) {
+    pub(crate) fn finish_dirs(&self) {
         let mut dirs = self.dirs();
         for number in (0..self.plan.items.len()).rev() {
             let item = self.plan.items.get(number);
@@ -127,7 +127,7 @@ impl<'a> RestoreRun<'a> {
     }
 
     /// Denies others access to a target that we created, until it has its final metadata.
-    pub fn restrict_new_target(&self) {
+    pub(crate) fn restrict_new_target(&self) {
         if self.plan.root.is_some() && self.plan.makes_target {
             let root = self.target.root();
             self.warn_all(

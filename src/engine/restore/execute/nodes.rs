@@ -20,7 +20,7 @@ const STEP: usize = 128;
 
 impl RestoreRun<'_> {
     /// Removes entries that the snapshot does not have.
-    pub fn delete(&self) {
+    pub(crate) fn delete(&self) {
         let mut dirs = self.dirs();
         for deletion in &self.plan.deletions {
             if self.stopped() {
@@ -48,7 +48,7 @@ impl RestoreRun<'_> {
     }
 
     /// Creates the directories, and removes entries of another kind that are in the way.
-    pub fn make_dirs(&self) {
+    pub(crate) fn make_dirs(&self) {
         let items = &self.plan.items;
         let mut dirs = self.dirs();
         for number in 0..items.len() {
@@ -114,7 +114,7 @@ impl RestoreRun<'_> {
 
     /// Creates links, pipes, sockets, devices and empty files, and sets the metadata of entries that are
     /// otherwise up to date.
-    pub fn make_nodes(&self) {
+    pub(crate) fn make_nodes(&self) {
         let items = &self.plan.items;
         let start = || self.dirs();
         parallel::for_each(self.workers, items.len() as usize, STEP, start, |dirs, number| {
@@ -182,7 +182,7 @@ impl RestoreRun<'_> {
     }
 
     /// Creates hard links, once the files exist.
-    pub fn make_links(&self) {
+    pub(crate) fn make_links(&self) {
         let items = &self.plan.items;
         let mut dirs = self.dirs();
         for number in 0..items.len() {

@@ -20,7 +20,7 @@ use crate::sys::mounts::{MountEntry, MountTable};
 impl RestoreRun<'_> {
     /// Syncs the file systems that the plan wrote to: the target's, those reached through followed links, and
     /// those mounted below the target. Others are skipped, because a network file system may hang.
-    pub fn sync_file_systems(&self) -> SysResult<()> {
+    pub(crate) fn sync_file_systems(&self) -> SysResult<()> {
         self.target.root().sync_file_system()?;
         self.linked_dirs.values().try_for_each(|dir| dir.sync_file_system())?;
         let target = fs::canonicalize(&self.plan.target).unwrap_or_else(|_| self.plan.target.clone());
@@ -47,7 +47,7 @@ impl RestoreRun<'_> {
     }
 
     /// Records which files are as in the snapshot; the last change was made before `ended`.
-    pub fn write_receipt(&self, ended: KernelTime) {
+    pub(crate) fn write_receipt(&self, ended: KernelTime) {
         let (items, fingerprints) = (&self.plan.items, &self.plan.for_receipt);
         if fingerprints.is_empty() || !self.target.root().handle().capabilities().tracks_changes() {
             return;
@@ -67,7 +67,7 @@ impl RestoreRun<'_> {
     }
 
     /// Removes the journal and returns the summary.
-    pub fn finish(self, verified: Option<u64>, started: Instant) -> RestoreSummary {
+    pub(crate) fn finish(self, verified: Option<u64>, started: Instant) -> RestoreSummary {
         let plan = self.plan;
         let items = &plan.items;
         let shown = |number: u32| show_path(&items.path(number));

@@ -25,7 +25,7 @@ use crate::sys::{parallel, process};
 pub(in crate::restore) const WARNINGS_MAX: usize = 1000;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum WriteMode {
+pub(crate) enum WriteMode {
     /// Under its own name, if the file did not exist.
     #[default]
     New,
@@ -37,7 +37,7 @@ pub enum WriteMode {
 
 /// The state of a file that is written in several steps.
 #[derive(Debug, Default)]
-pub struct PartialFile {
+pub(crate) struct PartialFile {
     pub mode: WriteMode,
     /// The open file, unless too many are open.
     pub file: Option<Arc<File>>,
@@ -49,13 +49,13 @@ pub struct PartialFile {
     pub sync_error: Option<io::Error>,
 }
 
-pub type PartialFiles = Mutex<HashMap<u32, Arc<Mutex<PartialFile>>>>;
+pub(crate) type PartialFiles = Mutex<HashMap<u32, Arc<Mutex<PartialFile>>>>;
 
 /// Why each entry is incomplete; the reason is empty for entries beyond `NAMED_MAX`.
-pub type IncompleteReasons = BTreeMap<u32, String>;
+pub(crate) type IncompleteReasons = BTreeMap<u32, String>;
 
 #[derive(Debug, Default)]
-pub struct RestoreCounters {
+pub(crate) struct RestoreCounters {
     pub(in crate::restore) files: AtomicU64,
     pub dirs: AtomicU64,
     /// Links and special files created.
@@ -71,14 +71,14 @@ pub struct RestoreCounters {
 }
 
 impl RestoreCounters {
-    pub fn fetched(&self, bytes: u64) {
+    pub(crate) fn fetched(&self, bytes: u64) {
         self.fetched.fetch_add(bytes, Ordering::Relaxed);
         self.requests.fetch_add(1, Ordering::Relaxed);
     }
 }
 
 /// The state that all steps share.
-pub struct RestoreRun<'a> {
+pub(crate) struct RestoreRun<'a> {
     pub source: &'a dyn RestoreSource,
     pub plan: &'a RestorePlan,
     /// The options that the plan was made with.
@@ -180,7 +180,7 @@ impl<'a> RestoreRun<'a> {
         Ok(run)
     }
 
-    pub fn dirs(&self) -> DirCache<'_> {
+    pub(crate) fn dirs(&self) -> DirCache<'_> {
         DirCache::new(
             &self.target,
             &self.plan.items,
@@ -190,7 +190,7 @@ impl<'a> RestoreRun<'a> {
     }
 
     /// True if all work must stop.
-    pub fn stopped(&self) -> bool {
+    pub(crate) fn stopped(&self) -> bool {
         if self.halted.load(Ordering::Relaxed) {
             return true;
         }
@@ -202,14 +202,14 @@ impl<'a> RestoreRun<'a> {
     }
 
     /// Stops all work. Only the first error is reported.
-    pub fn stop(&self, error: RestoreError) {
+    pub(crate) fn stop(&self, error: RestoreError) {
         let mut why = self.why_halted.lock().unwrap_or_else(PoisonError::into_inner);
         why.get_or_insert(error);
         self.halted.store(true, Ordering::Relaxed);
     }
 
     /// Returns the error that stopped the restore, if any.
-    pub fn check_stopped(&self) -> Result<(), RestoreError> {
+    pub(crate) fn check_stopped(&self) -> Result<(), RestoreError> {
         if !self.stopped() {
             return Ok(());
         }
@@ -218,7 +218,7 @@ impl<'a> RestoreRun<'a> {
     }
 
     /// Marks an entry as failed after a system error; a full disk aborts the whole restore.
-    pub fn fail(&self, number: u32, error: &SysError) {
+    pub(crate) fn fail(&self, number: u32, error: &SysError) {
         if matches!(error.io_kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded) {
             let source = io::Error::from(error.io_kind());
             self.stop(RestoreError::Full(SysError::new(error.op, error.path.clone(), source)));
@@ -227,29 +227,29 @@ impl<'a> RestoreRun<'a> {
     }
 
     /// Marks an entry as failed, keeping the first reason. `damage` is true if the repository is at fault.
-    pub fn fail_text(&self, number: u32, why: String, damage: bool) {
+    pub(crate) fn fail_text(&self, number: u32, why: String, damage: bool) {
         self.failed[number as usize].store(true, Ordering::Release);
         let mut failures = self.failures.lock().unwrap_or_else(PoisonError::into_inner);
         failures.entry(number).or_insert((why, damage));
     }
 
-    pub fn has_failed(&self, number: u32) -> bool {
+    pub(crate) fn has_failed(&self, number: u32) -> bool {
         self.failed[number as usize].load(Ordering::Acquire)
     }
 
     /// True if the entry failed because the repository is damaged.
-    pub fn is_damage(&self, number: u32) -> bool {
+    pub(crate) fn is_damage(&self, number: u32) -> bool {
         let failures = self.failures.lock().unwrap_or_else(PoisonError::into_inner);
         failures.get(&number).is_some_and(|(_, damage)| *damage)
     }
 
     /// Adds a warning about an error that does not affect file contents.
-    pub fn warn(&self, error: &SysError) {
+    pub(crate) fn warn(&self, error: &SysError) {
         self.warn_text(chain(error));
     }
 
     /// Adds a free-text warning.
-    pub fn warn_text(&self, text: String) {
+    pub(crate) fn warn_text(&self, text: String) {
         self.monitor.event(MonitorEvent::Warning(&text));
         let mut warnings = self.warnings.lock().unwrap_or_else(PoisonError::into_inner);
         warnings.1 += 1;
@@ -258,34 +258,34 @@ impl<'a> RestoreRun<'a> {
         }
     }
 
-    pub fn warn_all(&self, errors: Vec<SysError>) {
+    pub(crate) fn warn_all(&self, errors: Vec<SysError>) {
         errors.iter().for_each(|error| self.warn(error));
     }
 
     /// The whole path of an entry, for messages.
-    pub fn path(&self, number: u32) -> Vec<u8> {
+    pub(crate) fn path(&self, number: u32) -> Vec<u8> {
         at_target(&self.plan.target, &self.plan.items.path(number))
     }
 
     /// True if the plan updates an existing entry.
-    pub fn updates(&self, number: u32) -> bool {
+    pub(crate) fn updates(&self, number: u32) -> bool {
         self.plan.items.get(number).action == EntryAction::Update
     }
 
     /// Counts and reports written files and bytes.
-    pub fn advance(&self, files: u64, bytes: u64) {
+    pub(crate) fn advance(&self, files: u64, bytes: u64) {
         self.counters.written.fetch_add(bytes, Ordering::Relaxed);
         self.monitor.event(MonitorEvent::Advance { files, bytes });
     }
 
     /// Counts a finished file and adds it to the journal.
-    pub fn finished_file(&self, number: u32) {
+    pub(crate) fn finished_file(&self, number: u32) {
         self.counters.files.fetch_add(1, Ordering::Relaxed);
         self.record_done(number);
     }
 
     /// Counts a file that was planned for update but already matched.
-    pub fn count_matching(&self, number: u32) {
+    pub(crate) fn count_matching(&self, number: u32) {
         self.matching[number as usize].store(true, Ordering::Relaxed);
         self.counters.unchanged.fetch_add(1, Ordering::Relaxed);
         self.monitor.event(MonitorEvent::Advance { files: 1, bytes: self.plan.items.content_bytes(number) });

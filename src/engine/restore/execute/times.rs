@@ -28,7 +28,7 @@ struct TimeLimits {
 impl RestoreRun<'_> {
     /// Reads back times that the file systems may not be able to store. Wrong dates make their entries
     /// incomplete; lost fractions of a second are reported once for each file system.
-    pub fn check_times(&self) {
+    pub(crate) fn check_times(&self) {
         let items = &self.plan.items;
         let systems = 1 + items.list().iter().filter(|item| item.begins_file_system).count();
         let mut known: HashMap<u32, TimeLimits> = HashMap::new();
@@ -91,7 +91,7 @@ impl RestoreRun<'_> {
 }
 
 /// The message for a date that the target stored as `found` instead of `wanted`.
-pub fn wrong_date(wanted: Timestamp, found: Timestamp) -> String {
+pub(crate) fn wrong_date(wanted: Timestamp, found: Timestamp) -> String {
     let (wanted, found) = (rfc3339(wanted), rfc3339(found));
     format!("its date is {found}, not {wanted}: its file system cannot store that date")
 }

@@ -25,7 +25,7 @@ struct ReadBackState<'a> {
 
 impl RestoreRun<'_> {
     /// Reads back all written files; returns how many are correct, including existing ones.
-    pub fn verify(&self) -> u64 {
+    pub(crate) fn verify(&self) -> u64 {
         let items = &self.plan.items;
         let is_right = |number: u32| self.matching[number as usize].load(Ordering::Relaxed);
         let is_written = |number: u32| {
@@ -90,7 +90,7 @@ impl RestoreRun<'_> {
 }
 
 /// True if `file` has the chunk of `placement` at its position; `buffer` contains what was read.
-pub fn has_chunk(
+pub(crate) fn has_chunk(
     source: &dyn RestoreSource,
     file: &File,
     placement: &Placement,

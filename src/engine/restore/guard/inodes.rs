@@ -8,7 +8,7 @@ use crate::restore::guard::{ProtectedPaths, with_bind_mounts};
 use crate::sys::stat::{FileKind, Stat};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ProtectedKind {
+pub(crate) enum ProtectedKind {
     Store,
     Local,
     Key,
@@ -18,7 +18,7 @@ pub enum ProtectedKind {
 }
 
 impl ProtectedKind {
-    pub fn why(self) -> &'static str {
+    pub(crate) fn why(self) -> &'static str {
         match self {
             ProtectedKind::Store => "it is a repository, or a part of one",
             ProtectedKind::Local => "it is Lifeboat's state or cache directory",
@@ -30,13 +30,13 @@ impl ProtectedKind {
 }
 
 /// The protected entries that exist, the most strictly protected first.
-pub struct ProtectedInodes<'a> {
+pub(crate) struct ProtectedInodes<'a> {
     pub protected: &'a ProtectedPaths,
     entries: Vec<(Stat, ProtectedKind)>,
 }
 
 impl<'a> ProtectedInodes<'a> {
-    pub fn of(protected: &'a ProtectedPaths) -> Self {
+    pub(crate) fn of(protected: &'a ProtectedPaths) -> Self {
         let ProtectedPaths { local, keys, settings, .. } = protected;
         let (stores, local) = (protected.all_stores(), with_bind_mounts(local));
         let lists = [
@@ -56,7 +56,7 @@ impl<'a> ProtectedInodes<'a> {
         Self { protected, entries }
     }
 
-    pub fn find(&self, stat: &Stat) -> Option<ProtectedKind> {
+    pub(crate) fn find(&self, stat: &Stat) -> Option<ProtectedKind> {
         self.entries.iter().find(|(own, _)| own.is_same_file(stat)).map(|(_, kind)| *kind)
     }
 }

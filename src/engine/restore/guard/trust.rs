@@ -10,7 +10,7 @@ use crate::repo::snapshot::Snapshot;
 use crate::repo::tree::{EntryKind, TreeEntry};
 
 /// The xattr for file capabilities.
-pub const CAPABILITY: &[u8] = b"security.capability";
+pub(crate) const CAPABILITY: &[u8] = b"security.capability";
 /// The warning of a restore that withholds something because of the snapshot's key.
 pub const REMOVED_KEY: &str = "the repository no longer has the key that signed this snapshot: devices, \
     setuid and setgid bits and file capabilities are left out; --trusted restores them";
@@ -57,7 +57,7 @@ impl<'a> AuthorTrust<'a> {
 
     /// The trust in a snapshot whose key is unknown.
     #[cfg(test)]
-    pub fn of_unknown_author(consent: TrustOverrides) -> Self {
+    pub(crate) fn of_unknown_author(consent: TrustOverrides) -> Self {
         Self { author: None, consent }
     }
 

@@ -17,7 +17,7 @@ use crate::sys::capabilities::names::{NameAlias, aliases, have_case_collision};
 use crate::sys::dir::{DirHandle, DirName};
 
 /// The names in `entries` that lead to the same entry of `dir` as another of them.
-pub fn collisions(dir: &DirHandle, entries: &DirEntryQueue) -> HashSet<Vec<u8>> {
+pub(crate) fn collisions(dir: &DirHandle, entries: &DirEntryQueue) -> HashSet<Vec<u8>> {
     if entries.names().len() < 2
         || dir.capabilities().has_distinct_names() && !have_case_collision(entries.names())
     {
@@ -59,7 +59,7 @@ impl RestorePlanner<'_> {
 
 impl RestoreRun<'_> {
     /// Gives entries the snapshot's spelling. One that keeps its own is still found by it.
-    pub fn apply_case_renames(&self) {
+    pub(crate) fn apply_case_renames(&self) {
         let mut dirs = self.dirs();
         for CaseRename { parent, listed, wanted } in &self.plan.respellings {
             if let Err(error) = dirs.get(*parent).and_then(|dir| dir.rename_to_alias(listed, wanted)) {

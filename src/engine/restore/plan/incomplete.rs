@@ -80,7 +80,7 @@ impl RestorePlanner<'_> {
 
 impl RestoreRun<'_> {
     /// Records metadata that could not be set on the entry `number`, or on the target itself for [`ROOT`].
-    pub fn record_metadata_errors(&self, number: u32, errors: &[SysError]) {
+    pub(crate) fn record_metadata_errors(&self, number: u32, errors: &[SysError]) {
         let mut whys: Vec<String> = errors
             .iter()
             .map(|error| format!("cannot {}: {}", error.op.trim_end_matches(" of"), error.source))
@@ -93,19 +93,19 @@ impl RestoreRun<'_> {
     }
 
     /// Records that the entry `number` was restored, but differs from the snapshot.
-    pub fn record_incomplete(&self, number: u32, why: String) {
+    pub(crate) fn record_incomplete(&self, number: u32, why: String) {
         let mut reasons = self.incomplete.lock().unwrap_or_else(PoisonError::into_inner);
         let is_named = reasons.len() < NAMED_MAX;
         reasons.entry(number).or_insert_with(|| if is_named { why } else { String::new() });
     }
 
     /// Whether the entry `number` is known to differ from the snapshot.
-    pub fn is_incomplete(&self, number: u32) -> bool {
+    pub(crate) fn is_incomplete(&self, number: u32) -> bool {
         self.incomplete.lock().unwrap_or_else(PoisonError::into_inner).contains_key(&number)
     }
 
     /// All entries that the backup could not read completely, or that differ at the target.
-    pub fn all_incomplete(&self) -> IncompleteEntries {
+    pub(crate) fn all_incomplete(&self) -> IncompleteEntries {
         let mut all = self.plan.incomplete.clone();
         let reasons = std::mem::take(&mut *self.incomplete.lock().unwrap_or_else(PoisonError::into_inner));
         for (number, why) in reasons {

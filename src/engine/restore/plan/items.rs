@@ -15,11 +15,11 @@ use crate::sys::path::join;
 use crate::sys::spill_vec::SpillVec;
 
 /// Maximum entries in a plan. Guards against trees crafted to exhaust memory by repeating subtrees.
-pub const ITEMS_MAX: usize = 1 << 27;
+pub(crate) const ITEMS_MAX: usize = 1 << 27;
 /// Maximum placements in a plan.
 const PLACEMENTS_MAX: usize = 1 << 30;
 /// The parent of entries directly in the target.
-pub const ROOT: u32 = u32::MAX;
+pub(crate) const ROOT: u32 = u32::MAX;
 const NONE: u32 = u32::MAX;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize)]
@@ -43,7 +43,7 @@ pub enum EntryAction {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub struct PlanItem {
+pub(crate) struct PlanItem {
     name_at: u64,
     pub size: u64,
     pub mtime: Timestamp,
@@ -76,14 +76,14 @@ pub struct PlanItem {
 
 impl PlanItem {
     /// True if something may have to be written to the file.
-    pub fn changes_contents(&self) -> bool {
+    pub(crate) fn changes_contents(&self) -> bool {
         matches!(self.action, EntryAction::Create | EntryAction::Update)
     }
 }
 
 /// Metadata that few entries have, stored separately to keep `PlanItem` small.
 #[derive(Clone, Debug, Default)]
-pub struct ItemExtra {
+pub(crate) struct ItemExtra {
     pub target: Option<Vec<u8>>,
     pub device: Option<(u32, u32)>,
     /// The item that this one is a hard link to.
@@ -98,7 +98,7 @@ pub struct ItemExtra {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Hole {
+pub(crate) struct Hole {
     /// Number of content bytes before this hole.
     pub content_at: u64,
     pub offset: u64,
@@ -122,7 +122,7 @@ impl EntryOwner {
 
 /// A part of a block that belongs in a file.
 #[derive(Clone, Copy, Debug)]
-pub struct Placement {
+pub(crate) struct Placement {
     pub id: ChunkId,
     pub block: u32,
     pub offset: u32,
@@ -134,7 +134,7 @@ pub struct Placement {
 
 /// All entries; each directory comes before its contents.
 #[derive(Debug, Default)]
-pub struct PlanItems {
+pub(crate) struct PlanItems {
     names: SpillVec<u8>,
     list: SpillVec<PlanItem>,
     extras: Vec<ItemExtra>,
@@ -145,34 +145,34 @@ pub struct PlanItems {
 }
 
 /// Names and values of extended attributes. Entries with identical lists share one allocation.
-pub type XattrList = Arc<[(Vec<u8>, Vec<u8>)]>;
+pub(crate) type XattrList = Arc<[(Vec<u8>, Vec<u8>)]>;
 
 impl PlanItems {
-    pub fn list(&self) -> &[PlanItem] {
+    pub(crate) fn list(&self) -> &[PlanItem] {
         &self.list
     }
 
     #[allow(clippy::len_without_is_empty)] // Not needed: an empty plan is treated like any other.
-    pub fn len(&self) -> u32 {
+    pub(crate) fn len(&self) -> u32 {
         self.list.len() as u32
     }
 
-    pub fn get(&self, item: u32) -> &PlanItem {
+    pub(crate) fn get(&self, item: u32) -> &PlanItem {
         &self.list[item as usize]
     }
 
-    pub fn get_mut(&mut self, item: u32) -> &mut PlanItem {
+    pub(crate) fn get_mut(&mut self, item: u32) -> &mut PlanItem {
         &mut self.list[item as usize]
     }
 
-    pub fn name(&self, item: u32) -> &[u8] {
+    pub(crate) fn name(&self, item: u32) -> &[u8] {
         let item = self.get(item);
         let at = item.name_at as usize;
         &self.names[at..at + usize::from(item.name_len)]
     }
 
     /// The path components of an entry, relative to the target.
-    pub fn names(&self, item: u32) -> Vec<&[u8]> {
+    pub(crate) fn names(&self, item: u32) -> Vec<&[u8]> {
         let mut names = Vec::new();
         let mut at = item;
         while at != ROOT {
@@ -184,7 +184,7 @@ impl PlanItems {
     }
 
     /// The path of an entry below the target, starting with `/`.
-    pub fn path(&self, item: u32) -> Vec<u8> {
+    pub(crate) fn path(&self, item: u32) -> Vec<u8> {
         let upwards = std::iter::successors(Some(item), |at| (*at != ROOT).then(|| self.get(*at).parent));
         let names = upwards.filter(|at| *at != ROOT).map(|at| self.name(at));
         // A restore asks for the path of every file, so this allocates only once.
@@ -198,7 +198,7 @@ impl PlanItems {
     }
 
     /// An entry's uncommon metadata, if it has any.
-    pub fn extra(&self, item: u32) -> Option<&ItemExtra> {
+    pub(crate) fn extra(&self, item: u32) -> Option<&ItemExtra> {
         match self.get(item).extra {
             NONE => None,
             extra => Some(&self.extras[extra as usize]),
@@ -206,7 +206,7 @@ impl PlanItems {
     }
 
     /// An entry's uncommon metadata, created if necessary.
-    pub fn extra_mut(&mut self, item: u32) -> &mut ItemExtra {
+    pub(crate) fn extra_mut(&mut self, item: u32) -> &mut ItemExtra {
         let at = &mut self.list[item as usize].extra;
         if *at == NONE {
             *at = self.extras.len() as u32;
@@ -215,42 +215,47 @@ impl PlanItems {
         &mut self.extras[*at as usize]
     }
 
-    pub fn owner(&self, item: u32) -> &EntryOwner {
+    pub(crate) fn owner(&self, item: u32) -> &EntryOwner {
         &self.owners[self.get(item).owner as usize]
     }
 
     /// Index of an entry's owner in [`PlanItems::owners`].
-    pub fn owner_number(&self, item: u32) -> u32 {
+    pub(crate) fn owner_number(&self, item: u32) -> u32 {
         self.get(item).owner
     }
 
-    pub fn owners(&self) -> &[EntryOwner] {
+    pub(crate) fn owners(&self) -> &[EntryOwner] {
         &self.owners
     }
 
-    pub fn holes(&self, item: u32) -> &[Hole] {
+    pub(crate) fn holes(&self, item: u32) -> &[Hole] {
         self.extra(item).map_or(&[], |extra| &extra.holes)
     }
 
     /// Bytes to write for an entry: its size minus its holes.
-    pub fn content_bytes(&self, item: u32) -> u64 {
+    pub(crate) fn content_bytes(&self, item: u32) -> u64 {
         let hole_bytes = self.holes(item).iter().map(|hole| hole.len).sum();
         self.get(item).size.saturating_sub(hole_bytes)
     }
 
     /// All placements, grouped by file and in order.
-    pub fn placements(&self) -> &[Placement] {
+    pub(crate) fn placements(&self) -> &[Placement] {
         &self.placements
     }
 
     /// The placements of one file, and the index of the first.
-    pub fn placements_of(&self, item: u32) -> (usize, &[Placement]) {
+    pub(crate) fn placements_of(&self, item: u32) -> (usize, &[Placement]) {
         let item = self.get(item);
         let at = item.chunks_at as usize;
         (at, &self.placements[at..at + item.chunk_count as usize])
     }
 
-    pub fn push(&mut self, parent: u32, entry: &TreeEntry, action: EntryAction) -> Result<u32, RestoreError> {
+    pub(crate) fn push(
+        &mut self,
+        parent: u32,
+        entry: &TreeEntry,
+        action: EntryAction,
+    ) -> Result<u32, RestoreError> {
         if self.list.len() >= ITEMS_MAX {
             return Err(RestoreError::TooLarge { what: "entries", limit: ITEMS_MAX as u64 });
         }
@@ -327,7 +332,7 @@ impl PlanItems {
     }
 
     /// Adds a placement to the last entry.
-    pub fn add_placement(&mut self, placement: Placement) -> Result<(), RestoreError> {
+    pub(crate) fn add_placement(&mut self, placement: Placement) -> Result<(), RestoreError> {
         if self.placements.len() >= PLACEMENTS_MAX {
             return Err(RestoreError::TooLarge { what: "chunks", limit: PLACEMENTS_MAX as u64 });
         }
@@ -338,14 +343,14 @@ impl PlanItems {
     }
 
     /// Removes the placements of the last entry.
-    pub fn clear_placements(&mut self, item: u32) {
+    pub(crate) fn clear_placements(&mut self, item: u32) {
         let item = &mut self.list[item as usize];
         self.placements.truncate(item.chunks_at as usize);
         item.chunk_count = 0;
     }
 
     /// Removes the entry `number` and all later ones, which must have no placements.
-    pub fn truncate(&mut self, number: u32) {
+    pub(crate) fn truncate(&mut self, number: u32) {
         if let Some(item) = self.list.get(number as usize) {
             self.names.truncate(item.name_at as usize);
             self.list.truncate(number as usize);
@@ -353,13 +358,13 @@ impl PlanItems {
     }
 }
 
-pub fn is_device(kind: EntryKind) -> bool {
+pub(crate) fn is_device(kind: EntryKind) -> bool {
     matches!(kind, EntryKind::CharDev | EntryKind::BlockDev)
 }
 
 /// An entry at the target that the snapshot does not have.
 #[derive(Clone, Debug)]
-pub struct Deletion {
+pub(crate) struct Deletion {
     /// The nearest restored directory above the entry.
     pub parent: u32,
     /// The path components from `parent` down to the entry's own directory.
@@ -369,7 +374,7 @@ pub struct Deletion {
 
 impl Deletion {
     /// The entry's path below the target.
-    pub fn path(&self, items: &PlanItems) -> Vec<u8> {
+    pub(crate) fn path(&self, items: &PlanItems) -> Vec<u8> {
         let below = self.below.iter().chain([&self.name]).map(Vec::as_slice);
         join(items.names(self.parent).into_iter().chain(below))
     }
@@ -377,7 +382,7 @@ impl Deletion {
 
 /// An entry at the target that gets the snapshot's spelling.
 #[derive(Clone, Debug)]
-pub struct CaseRename {
+pub(crate) struct CaseRename {
     pub parent: u32,
     pub listed: Vec<u8>,
     pub wanted: Vec<u8>,

@@ -45,7 +45,10 @@ pub(in crate::restore) struct PrefetchedEntry {
 impl DirEntryQueue {
     /// Reads the tree `list`, and rejects invalid, repeated or unsorted names. Also returns what the backup left
     /// out.
-    pub fn read(source: &dyn RestoreSource, list: &ChunkList) -> Result<(Self, OmittedEntries), SourceError> {
+    pub(crate) fn read(
+        source: &dyn RestoreSource,
+        list: &ChunkList,
+    ) -> Result<(Self, OmittedEntries), SourceError> {
         let mut listing = Self::default();
         let left_out = source.each_entry(list, &mut |entry| {
             let what = if check_name(&entry.name).is_err() {
@@ -61,7 +64,7 @@ impl DirEntryQueue {
     }
 
     /// Adds the next entry by name.
-    pub fn push(&mut self, entry: TreeEntry) -> Result<(), SourceError> {
+    pub(crate) fn push(&mut self, entry: TreeEntry) -> Result<(), SourceError> {
         self.bounds.push((self.names.len(), self.names.len() + entry.name.len()));
         self.names.extend_from_slice(&entry.name);
         if entry.name == IGNORE_FILE {
@@ -78,20 +81,20 @@ impl DirEntryQueue {
     }
 
     /// All names, also of the entries that were taken.
-    pub fn names(&self) -> impl DoubleEndedIterator<Item = &[u8]> + ExactSizeIterator {
+    pub(crate) fn names(&self) -> impl DoubleEndedIterator<Item = &[u8]> + ExactSizeIterator {
         self.bounds.iter().map(|(start, end)| &self.names[*start..*end])
     }
 
-    pub fn has(&self, name: &[u8]) -> bool {
+    pub(crate) fn has(&self, name: &[u8]) -> bool {
         self.bounds.binary_search_by(|(start, end)| self.names[*start..*end].cmp(name)).is_ok()
     }
 
-    pub fn ignore_file(&self) -> Option<&TreeEntry> {
+    pub(crate) fn ignore_file(&self) -> Option<&TreeEntry> {
         self.ignore_file.as_ref()
     }
 
     /// Like [`Self::read`], and looks up the chunks of the files too.
-    pub fn prefetch(source: &dyn RestoreSource, list: &ChunkList) -> Option<(Self, OmittedEntries)> {
+    pub(crate) fn prefetch(source: &dyn RestoreSource, list: &ChunkList) -> Option<(Self, OmittedEntries)> {
         let (mut listing, left_out) = Self::read(source, list).ok()?;
         let files = listing
             .decoded
@@ -104,7 +107,7 @@ impl DirEntryQueue {
     }
 
     /// Queues the next subdirectories for prefetching.
-    pub fn prefetch_subdirs(&mut self, prefetcher: &TreePrefetcher<(Self, OmittedEntries)>) {
+    pub(crate) fn prefetch_subdirs(&mut self, prefetcher: &TreePrefetcher<(Self, OmittedEntries)>) {
         while self.tickets < prefetcher.lookahead
             && let Some((entry, prefetched)) = self.decoded.get_mut(self.offered)
         {
@@ -116,7 +119,7 @@ impl DirEntryQueue {
     }
 
     /// Takes the next entry.
-    pub fn take(&mut self) -> Result<Option<(TreeEntry, PrefetchedEntry)>, SourceError> {
+    pub(crate) fn take(&mut self) -> Result<Option<(TreeEntry, PrefetchedEntry)>, SourceError> {
         if let Some((entry, prefetched)) = self.decoded.pop_front() {
             self.offered = self.offered.saturating_sub(1);
             self.tickets -= usize::from(prefetched.directory.is_some());

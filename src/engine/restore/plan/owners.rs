@@ -28,7 +28,7 @@ impl OwnerResolver {
     }
 
     /// Fails if the policy maps to a user or group that this machine does not have.
-    pub fn check(&self) -> Result<(), RestoreError> {
+    pub(crate) fn check(&self) -> Result<(), RestoreError> {
         let check = |what, table: &[(String, String)], look_up: &dyn Fn(&str) -> Option<u32>| {
             let unknown = table.iter().find(|(_, to)| to.parse::<u32>().is_err() && look_up(to).is_none());
             unknown.map_or(Ok(()), |(_, name)| Err(RestoreError::UnknownOwner { what, name: name.clone() }))
@@ -54,7 +54,7 @@ impl OwnerResolver {
 
     /// True if a file of `owner` with this mode may keep its setuid and setgid bits: it must not run as a
     /// different user than before.
-    pub fn keeps_setid(&self, owner: &EntryOwner, mode12: u32) -> bool {
+    pub(crate) fn keeps_setid(&self, owner: &EntryOwner, mode12: u32) -> bool {
         // Called for every entry, so the common case must avoid a system call.
         self.restores_owners()
             || ((mode12 & 0o4000 == 0 || process::own_ids().0 == owner.uid)
@@ -79,7 +79,7 @@ impl OwnerResolver {
     }
 
     /// Resolves all `owners`, in order.
-    pub fn resolve_all(&self, owners: &[EntryOwner]) -> Arc<[ResolvedOwner]> {
+    pub(crate) fn resolve_all(&self, owners: &[EntryOwner]) -> Arc<[ResolvedOwner]> {
         owners.iter().map(|owner| self.resolve(owner)).collect()
     }
 }

@@ -34,7 +34,7 @@ enum PrefetchState<D> {
 
 impl<D> PrefetchTicket<D> {
     /// The directory, unless prefetching has not started on it or has failed.
-    pub fn take(&self) -> Option<D> {
+    pub(crate) fn take(&self) -> Option<D> {
         match std::mem::replace(&mut *lock(&self.state), PrefetchState::Taken) {
             PrefetchState::Read(read) => Some(read),
             PrefetchState::Waiting | PrefetchState::Taken => None,
@@ -59,7 +59,7 @@ pub(in crate::restore) struct TreePrefetcher<D> {
 
 impl<D: Send> TreePrefetcher<D> {
     /// Calls `walk` with a prefetcher whose threads `read` directories until it is dropped.
-    pub fn scoped<T>(
+    pub(crate) fn scoped<T>(
         read: impl Fn(&ChunkList) -> Option<D> + Sync,
         workers: usize,
         is_remote: bool,
@@ -80,7 +80,7 @@ impl<D: Send> TreePrefetcher<D> {
     }
 
     /// Asks for the directory `list`, unless it is large.
-    pub fn send(&self, list: &ChunkList) -> Option<Arc<PrefetchTicket<D>>> {
+    pub(crate) fn send(&self, list: &ChunkList) -> Option<Arc<PrefetchTicket<D>>> {
         if list.indirect || list.ids.len() > TREE_CHUNKS_MAX {
             return None;
         }

@@ -5,7 +5,7 @@ use crate::sys::spill_vec::SpillVec;
 
 /// A plan's reference to a block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub struct BlockRef {
+pub(crate) struct BlockRef {
     pub pack: u32,
     /// Offset of the block's frame in the pack's plaintext.
     pub offset: u32,
@@ -15,21 +15,21 @@ pub struct BlockRef {
 }
 
 impl BlockRef {
-    pub fn end(&self) -> u64 {
+    pub(crate) fn end(&self) -> u64 {
         u64::from(self.offset) + u64::from(self.frame_len)
     }
 }
 
 /// The placements served by one block.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct BlockJob {
+pub(crate) struct BlockJob {
     pub block: u32,
     /// This job's range in [`FetchSchedule::order`].
     pub order: std::ops::Range<usize>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct FetchSpan {
+pub(crate) struct FetchSpan {
     pub pack: u32,
     pub plain: std::ops::Range<u64>,
     /// This span's range in [`FetchSchedule::jobs`].
@@ -38,7 +38,7 @@ pub struct FetchSpan {
 
 /// Everything that must be fetched, in order.
 #[derive(Debug, Default)]
-pub struct FetchSchedule {
+pub(crate) struct FetchSchedule {
     /// Indices of placements, ordered by block, then file, then offset in the file.
     pub order: SpillVec<u32>,
     /// The blocks, by pack and offset.
@@ -48,7 +48,7 @@ pub struct FetchSchedule {
 
 impl FetchSchedule {
     /// Schedules those `placements` for which `wanted` is true.
-    pub fn new(
+    pub(crate) fn new(
         blocks: &[BlockRef],
         placements: &[Placement],
         wanted: impl Fn(usize) -> bool,
@@ -77,18 +77,13 @@ impl FetchSchedule {
     }
 
     /// Total bytes of plaintext in all reads.
-    pub fn fetch_bytes(&self) -> u64 {
+    pub(crate) fn fetch_bytes(&self) -> u64 {
         self.spans.iter().map(|span| span.plain.end - span.plain.start).sum()
     }
 }
 
 /// Joins neighbouring blocks into one read if the gap is short and the read does not become too large.
-pub fn coalesce(
-    blocks: &[BlockRef],
-    jobs: &[BlockJob],
-    gap_bytes: u64,
-    span_max_bytes: u64,
-) -> Vec<FetchSpan> {
+fn coalesce(blocks: &[BlockRef], jobs: &[BlockJob], gap_bytes: u64, span_max_bytes: u64) -> Vec<FetchSpan> {
     let mut spans: Vec<FetchSpan> = Vec::new();
     for (number, job) in jobs.iter().enumerate() {
         let block = &blocks[job.block as usize];

@@ -5,7 +5,7 @@ use crate::restore::options::RestoreSelection;
 
 /// The compiled patterns. Paths start with `/`, the root of what is restored.
 #[derive(Debug)]
-pub struct SelectionPatterns {
+pub(crate) struct SelectionPatterns {
     include: filter::EntryPatterns,
     exclude: filter::EntryPatterns,
     /// The include patterns as they were written.
@@ -16,7 +16,7 @@ pub struct SelectionPatterns {
 
 /// The result for an entry whose parent is not excluded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum SelectionMatch {
+pub(crate) enum SelectionMatch {
     /// The entry is selected with everything below it that is not excluded.
     Selected,
     /// Something below the entry may be selected.
@@ -26,19 +26,19 @@ pub enum SelectionMatch {
 }
 
 impl SelectionPatterns {
-    pub fn new(selection: &RestoreSelection) -> Result<Self, FilterError> {
+    pub(crate) fn new(selection: &RestoreSelection) -> Result<Self, FilterError> {
         let (include, exclude) = (&selection.include, &selection.exclude);
         let (include, exclude) = (filter::EntryPatterns::new(include)?, filter::EntryPatterns::new(exclude)?);
         Ok(Self { include, exclude, texts: selection.include.clone(), prefix: Vec::new() })
     }
 
     /// Sets the path in the snapshot that becomes the target.
-    pub fn begin_at(&mut self, above: &[u8]) {
+    pub(crate) fn begin_at(&mut self, above: &[u8]) {
         self.prefix = above.to_vec();
     }
 
     /// True if there is no include pattern that could leave something out.
-    pub fn selects_all(&self) -> bool {
+    pub(crate) fn selects_all(&self) -> bool {
         self.include.is_empty()
     }
 
@@ -51,12 +51,12 @@ impl SelectionPatterns {
         }
     }
 
-    pub fn excludes(&self, path: &[u8], is_dir: bool) -> bool {
+    pub(crate) fn excludes(&self, path: &[u8], is_dir: bool) -> bool {
         self.has(&self.exclude, path, is_dir)
     }
 
     /// False if no include pattern can match below the directory `path`, because each names another place.
-    pub fn may_select_below(&self, path: &[u8]) -> bool {
+    pub(crate) fn may_select_below(&self, path: &[u8]) -> bool {
         let leads_into = |text: &str, path: &[u8]| {
             let literal = text.split('/').take_while(|name| !name.contains(['*', '?', '[', '{', '\\']));
             let names = literal.filter(|name| !name.is_empty()).map(str::as_bytes);
@@ -69,17 +69,17 @@ impl SelectionPatterns {
     }
 
     /// Include patterns that match nothing in the snapshot.
-    pub fn unmatched(&self) -> Vec<String> {
+    pub(crate) fn unmatched(&self) -> Vec<String> {
         self.include.unmatched()
     }
 
     /// Exclude patterns that match nothing, in the snapshot or at the target.
-    pub fn unmatched_excludes(&self) -> Vec<String> {
+    pub(crate) fn unmatched_excludes(&self) -> Vec<String> {
         self.exclude.unmatched()
     }
 
     /// Matches `path` against the patterns; `parent_selected` means its whole directory is selected.
-    pub fn verdict(&self, path: &[u8], is_dir: bool, parent_selected: bool) -> SelectionMatch {
+    pub(crate) fn verdict(&self, path: &[u8], is_dir: bool, parent_selected: bool) -> SelectionMatch {
         // Always evaluated, because patterns without a match are reported.
         let is_included = self.has(&self.include, path, is_dir);
         if self.excludes(path, is_dir) {

@@ -44,7 +44,7 @@ const REPORT_EVERY: u32 = 4096;
 const NAME_TOO_LONG: i32 = 36;
 
 #[derive(Debug, Default)]
-pub struct RestoreDraft {
+pub(crate) struct RestoreDraft {
     pub items: PlanItems,
     /// Packs that hold the contents.
     pub packs: Vec<PackRef>,
@@ -103,7 +103,7 @@ pub(in crate::restore) struct HardLinkedFile {
 
 /// The relation of a directory to the request, and to the backup's sources.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct DirScope {
+pub(crate) struct DirScope {
     /// True if the directory or one of its ancestors was requested.
     pub is_requested: bool,
     /// True if the directory was backed up in full: it is a source or lies below one.
@@ -135,7 +135,7 @@ pub(in crate::restore) struct PlanFrame {
     pub path_len: usize,
 }
 
-pub struct RestorePlanner<'a> {
+pub(crate) struct RestorePlanner<'a> {
     pub(in crate::restore) source: &'a dyn RestoreSource,
     pub(in crate::restore) origin: &'a SnapshotToRestore,
     /// The origin's sources without a slash at the end, for look-ups: there may be as many as files.
@@ -177,7 +177,7 @@ pub struct RestorePlanner<'a> {
 
 impl<'a> RestorePlanner<'a> {
     /// Creates a walk that compares with `root`, the target if it exists.
-    pub fn new(
+    pub(crate) fn new(
         source: &'a dyn RestoreSource,
         origin: &'a SnapshotToRestore,
         options: &'a RestoreOptions,

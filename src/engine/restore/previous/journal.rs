@@ -27,10 +27,10 @@ const MAX_BYTES: u64 = 8 << 30;
 const BUFFER_BYTES: usize = 32 << 10;
 
 /// The hash that represents a path in the journal.
-pub type PathHash = [u8; 16];
+pub(crate) type PathHash = [u8; 16];
 
 /// The hash of a path below the target.
-pub fn path_hash(path: &[u8]) -> PathHash {
+pub(crate) fn path_hash(path: &[u8]) -> PathHash {
     let mut hash = [0; 16];
     hash.copy_from_slice(&blake3::hash(path).as_bytes()[..16]);
     hash
@@ -38,7 +38,7 @@ pub fn path_hash(path: &[u8]) -> PathHash {
 
 /// Path of this restore's journal. Each selection and overwrite rule gets its own journal, because the list
 /// of pre-existing files only covers the files that were examined.
-pub fn path_of(options: &RestoreOptions, repository_id: &str, snapshot: SnapshotId) -> PathBuf {
+pub(crate) fn path_of(options: &RestoreOptions, repository_id: &str, snapshot: SnapshotId) -> PathBuf {
     directory(options).join(format!("{}-{snapshot}.journal", restore_key(options, repository_id)))
 }
 
@@ -91,7 +91,7 @@ fn texts(patterns: &[String]) -> Vec<Vec<u8>> {
 }
 
 #[derive(Debug, Default)]
-pub struct JournalState {
+pub(crate) struct JournalState {
     /// Files finished since the machine started, with size and modification time. All tables are sorted.
     done: SpillVec<(PathHash, u64, Timestamp)>,
     /// Files finished before the machine started.
@@ -108,7 +108,7 @@ pub struct JournalState {
 
 impl JournalState {
     /// Reads the journal at `path`; `None` if there is none, or it is not a journal.
-    pub fn read(path: &Path) -> Option<Self> {
+    pub(crate) fn read(path: &Path) -> Option<Self> {
         let found = fs::metadata(path).ok().filter(|found| found.is_file() && found.len() <= MAX_BYTES)?;
         let (text, written) = (BufReader::new(File::open(path).ok()?), found.modified().ok()?.into());
         Some(Self { written, ..Self::parse(text, process::boot_id().as_deref())? })
@@ -161,17 +161,17 @@ impl JournalState {
     }
 
     /// True if the file was finished and has not changed since.
-    pub fn is_done(&self, path: &[u8], size: u64, mtime: Timestamp) -> bool {
+    pub(crate) fn is_done(&self, path: &[u8], size: u64, mtime: Timestamp) -> bool {
         self.done.binary_search(&(path_hash(path), size, mtime)).is_ok()
     }
 
     /// True if the file was finished before the last reboot, which may have cost it some of its contents.
-    pub fn was_done_earlier(&self, path: &[u8]) -> bool {
+    pub(crate) fn was_done_earlier(&self, path: &[u8]) -> bool {
         self.done_earlier.binary_search(&path_hash(path)).is_ok()
     }
 
     /// True if the file existed before the restore.
-    pub fn was_kept(&self, path: &[u8]) -> bool {
+    pub(crate) fn was_kept(&self, path: &[u8]) -> bool {
         self.kept.binary_search(&path_hash(path)).is_ok()
     }
 }
@@ -179,7 +179,7 @@ impl JournalState {
 /// A journal being written. If the state directory is full or read-only, as in a rescue system, the restore
 /// continues without a journal and cannot be resumed.
 #[derive(Debug)]
-pub struct RestoreJournal {
+pub(crate) struct RestoreJournal {
     path: PathBuf,
     state: Mutex<Result<(File, Vec<u8>), SysError>>,
 }
@@ -187,7 +187,12 @@ pub struct RestoreJournal {
 impl RestoreJournal {
     /// Opens the journal at `path`, starting afresh unless `resumed` is set. `kept` lists the pre-existing
     /// files to keep.
-    pub fn open(path: &Path, resumed: bool, made_target: bool, kept: impl Iterator<Item = PathHash>) -> Self {
+    pub(crate) fn open(
+        path: &Path,
+        resumed: bool,
+        made_target: bool,
+        kept: impl Iterator<Item = PathHash>,
+    ) -> Self {
         let open = || {
             path.parent().map_or(Ok(()), file::create_private_dir)?;
             if !resumed {
@@ -214,7 +219,7 @@ impl RestoreJournal {
     }
 
     /// Records a finished file; the record may be buffered until the next [`Journal::flush`].
-    pub fn done(&self, path: &[u8], size: u64, mtime: Timestamp) {
+    pub(crate) fn done(&self, path: &[u8], size: u64, mtime: Timestamp) {
         let hash = hex::encode(&path_hash(path));
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let line = format!("done {hash} {size} {} {}\n", mtime.seconds, mtime.nanos);
@@ -226,7 +231,7 @@ impl RestoreJournal {
     }
 
     /// Writes buffered records.
-    pub fn flush(&self) {
+    pub(crate) fn flush(&self) {
         self.write(&mut self.state.lock().unwrap_or_else(PoisonError::into_inner));
     }
 
@@ -240,7 +245,7 @@ impl RestoreJournal {
     }
 
     /// Removes the journal after a successful restore. Also reports any earlier failure to write it.
-    pub fn remove(self) -> Result<(), RestoreError> {
+    pub(crate) fn remove(self) -> Result<(), RestoreError> {
         let removed = file::remove_if_present(&self.path);
         let state = self.state.into_inner().unwrap_or_else(PoisonError::into_inner);
         state.map(drop).and(removed).map_err(RestoreError::Journal)

@@ -28,10 +28,10 @@ const KEPT_MAX: usize = 32;
 /// Fingerprints per write.
 const WRITE_BATCH: usize = 4096;
 
-pub type ReceiptHash = [u8; 16];
+pub(crate) type ReceiptHash = [u8; 16];
 
 /// Identifies the name and contents of a file.
-pub fn fingerprint_of(entry: &TreeEntry) -> ReceiptHash {
+pub(crate) fn fingerprint_of(entry: &TreeEntry) -> ReceiptHash {
     let mut rest = entry.name.clone();
     rest.push(0);
     let numbers = entry.holes.iter().flat_map(|(offset, len)| [*offset, *len]).chain([entry.size]);
@@ -54,7 +54,7 @@ fn path_of(options: &RestoreOptions, repository_id: &str) -> PathBuf {
 }
 
 /// The receipt of the last restore with the same target and options.
-pub struct RestoreReceipt {
+pub(crate) struct RestoreReceipt {
     boot: String,
     ended: KernelTime,
     /// Sorted.
@@ -63,7 +63,7 @@ pub struct RestoreReceipt {
 
 impl RestoreReceipt {
     /// The file contains the end time in 12 bytes, the fingerprints, and a hash of both.
-    pub fn read(options: &RestoreOptions, repository_id: &str) -> Option<Self> {
+    pub(crate) fn read(options: &RestoreOptions, repository_id: &str) -> Option<Self> {
         let bytes = file::read_bounded(&path_of(options, repository_id), MAX_BYTES).ok()?;
         let (body, hash) = bytes.split_last_chunk::<32>()?;
         let (seconds, rest) = body.split_first_chunk::<8>()?;
@@ -79,7 +79,7 @@ impl RestoreReceipt {
     }
 
     /// Whether `file` in `directory` is as that restore left it, with the contents that `fingerprint` identifies.
-    pub fn has(&self, fingerprint: ReceiptHash, directory: &Stat, file: &Stat) -> bool {
+    pub(crate) fn has(&self, fingerprint: ReceiptHash, directory: &Stat, file: &Stat) -> bool {
         self.ended.is_after_change_of(file)
             && self
                 .fingerprints
@@ -89,7 +89,7 @@ impl RestoreReceipt {
 
     /// Writes the receipt of a restore that made its last change before `ended`. `files` come with the number of their
     /// directory, which is passed to `stat_dir`. A failure only costs time.
-    pub fn write(
+    pub(crate) fn write(
         (options, repository_id): (&RestoreOptions, &str),
         ended: KernelTime,
         files: impl Iterator<Item = (u32, ReceiptHash)>,

@@ -16,7 +16,7 @@ use crate::sys::spill_vec::SpillVec;
 
 /// Builds the record of one directory, entry by entry.
 #[derive(Debug, Default)]
-pub struct DirRecordBuilder {
+pub(crate) struct DirRecordBuilder {
     entries: SpillVec<u8>,
     count: u32,
     header: Vec<u8>,
@@ -24,14 +24,14 @@ pub struct DirRecordBuilder {
 
 /// The payload of a directory's record: `head`, then `entries`.
 #[derive(Debug)]
-pub struct DirPayload {
+pub(crate) struct DirPayload {
     head: Vec<u8>,
     entries: SpillVec<u8>,
 }
 
 impl DirRecordBuilder {
     /// Adds the next entry in name order. The next backup reads it again unless it is `trusted`.
-    pub fn push(&mut self, name: &[u8], key: &StatKey, line: &[u8], trusted: bool) {
+    pub(crate) fn push(&mut self, name: &[u8], key: &StatKey, line: &[u8], trusted: bool) {
         self.header.clear();
         key.encode(&mut self.header);
         // Names are at most NAME_MAX_BYTES and lines at most TREE_LINE_MAX_BYTES long.
@@ -44,17 +44,17 @@ impl DirRecordBuilder {
         self.count += 1;
     }
 
-    pub fn count(&self) -> usize {
+    pub(crate) fn count(&self) -> usize {
         self.count as usize
     }
 
     /// The lines of the entries so far.
-    pub fn lines(&self) -> impl Iterator<Item = &[u8]> {
+    pub(crate) fn lines(&self) -> impl Iterator<Item = &[u8]> {
         EntryRecords(&self.entries).map(|entry| entry.stored)
     }
 
     /// Completes the record of a directory whose tree is in `chunks` and begins with the line `left_out`.
-    pub fn finish(self, chunks: &ChunkList, left_out: &[u8]) -> DirPayload {
+    pub(crate) fn finish(self, chunks: &ChunkList, left_out: &[u8]) -> DirPayload {
         let mut head = Vec::with_capacity(13 + chunks.ids.len() * 32 + left_out.len());
         head.extend_from_slice(&(chunks.ids.len() as u32).to_le_bytes());
         head.push(u8::from(chunks.indirect));
@@ -81,7 +81,7 @@ pub struct FilesCacheWriter {
 
 impl FilesCacheWriter {
     /// Starts the files cache that will be renamed to `path`.
-    pub fn create(path: &Path) -> Self {
+    pub(crate) fn create(path: &Path) -> Self {
         let temp_path = path.with_extension(format!("tmp{}", std::process::id()));
         let begin = || {
             path.parent().map_or(Ok(()), create_private_dir).map_err(|error| error.source)?;
@@ -101,7 +101,7 @@ impl FilesCacheWriter {
     }
 
     /// Adds a directory, or replaces its earlier record.
-    pub fn push(&mut self, path: &[u8], DirPayload { head, entries }: &DirPayload) {
+    pub(crate) fn push(&mut self, path: &[u8], DirPayload { head, entries }: &DirPayload) {
         // A record of more than 4 GiB is left out; the next backup assembles that directory again.
         let Ok(len) = u32::try_from(head.len() + entries.len()) else { return };
         let hash = path_hash(path);
@@ -113,7 +113,7 @@ impl FilesCacheWriter {
     }
 
     /// Copies the record of an unchanged directory from the previous files cache.
-    pub fn copy(&mut self, old: &DirRecord<'_>) {
+    pub(crate) fn copy(&mut self, old: &DirRecord<'_>) {
         let (header, payload) = old.record.split_at(RECORD_HEADER_BYTES);
         let mut hash = [0; 16];
         hash.copy_from_slice(&header[4..20]);
@@ -149,7 +149,7 @@ impl FilesCacheWriter {
     }
 
     /// Completes the files cache and replaces the old one with it.
-    pub fn finish(mut self, description: &FilesCacheHeader) -> io::Result<()> {
+    pub(crate) fn finish(mut self, description: &FilesCacheHeader) -> io::Result<()> {
         let mut out = std::mem::replace(&mut self.out, Err(io::ErrorKind::NotFound.into()))?;
         let mut tail = Vec::with_capacity(self.index.len() * INDEX_ROW_BYTES);
         for (hash, offset) in &self.index {

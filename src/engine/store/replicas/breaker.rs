@@ -20,7 +20,7 @@ const TRIAL_LIMIT: Duration = Duration::from_secs(120);
 
 /// A breaker's state, which determines the requests it lets through.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum BreakerState {
+pub(crate) enum BreakerState {
     Closed,
     Open,
     /// Lets one trial request through.
@@ -28,7 +28,7 @@ pub enum BreakerState {
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct CircuitBreaker {
+pub(crate) struct CircuitBreaker {
     failures: u32,
     /// Failed trials since the breaker was last closed.
     trials: u32,
@@ -41,11 +41,11 @@ pub struct CircuitBreaker {
 
 impl CircuitBreaker {
     /// A closed breaker; `seed` drives the jitter of its pauses.
-    pub fn new(seed: u64) -> Self {
+    pub(crate) fn new(seed: u64) -> Self {
         Self { random: seed, ..Self::default() }
     }
 
-    pub fn state(&self, now: Duration) -> BreakerState {
+    pub(crate) fn state(&self, now: Duration) -> BreakerState {
         match self.until {
             None => BreakerState::Closed,
             Some(until) if now < until => BreakerState::Open,
@@ -54,7 +54,7 @@ impl CircuitBreaker {
     }
 
     /// Whether a request may be sent at `now`; a half-open breaker allows only one.
-    pub fn allow_request(&mut self, now: Duration) -> bool {
+    pub(crate) fn allow_request(&mut self, now: Duration) -> bool {
         match self.state(now) {
             BreakerState::Closed => true,
             BreakerState::Open => false,
@@ -68,7 +68,7 @@ impl CircuitBreaker {
         }
     }
 
-    pub fn record_success(&mut self) {
+    pub(crate) fn record_success(&mut self) {
         if self.opened_by_damage && self.trial_since.is_none() {
             self.failures = 0;
             return;
@@ -77,7 +77,7 @@ impl CircuitBreaker {
         (self.failures, self.trials, self.until, self.trial_since) = (0, 0, None, None);
     }
 
-    pub fn record_failure(&mut self, now: Duration) {
+    pub(crate) fn record_failure(&mut self, now: Duration) {
         let was_trial = self.trial_since.take().is_some();
         self.failures = self.failures.saturating_add(1);
         self.opened_by_damage &= self.failures < FAILURES_MAX;
@@ -89,7 +89,7 @@ impl CircuitBreaker {
     }
 
     /// Records the `times`th wrong answer. From the third on, the breaker opens even if requests succeed.
-    pub fn record_damage(&mut self, now: Duration, times: u32) {
+    pub(crate) fn record_damage(&mut self, now: Duration, times: u32) {
         if times >= FAILURES_MAX {
             let doubled = FIRST_PAUSE.saturating_mul(1 << (times - FAILURES_MAX).min(6)).min(LONGEST_PAUSE);
             (self.trial_since, self.opened_by_damage) = (None, true);

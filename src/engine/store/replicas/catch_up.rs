@@ -67,7 +67,7 @@ pub struct SyncStats {
 
 impl ReplicaSet {
     /// Processes the queue of replica `at`.
-    pub async fn drain(self: &Arc<Self>, at: usize, context: &SyncContext<'_>) -> SyncStats {
+    pub(crate) async fn drain(self: &Arc<Self>, at: usize, context: &SyncContext<'_>) -> SyncStats {
         let member = &self.members[at];
         let mut stats = SyncStats::default();
         if let Err(error) = member.queue.reload() {

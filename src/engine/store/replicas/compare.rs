@@ -135,7 +135,7 @@ pub(super) enum Liveness {
 
 impl ReplicaListings {
     /// Classifies an object by the replicas that hold it.
-    pub fn classify(&self, set: &ReplicaSet, holders: &[(usize, u64)]) -> Liveness {
+    pub(crate) fn classify(&self, set: &ReplicaSet, holders: &[(usize, u64)]) -> Liveness {
         let required = holders.iter().filter(|(at, _)| set.members[*at].is_required()).count();
         if set.is_live(required, self.empty) {
             Liveness::Live
@@ -176,7 +176,7 @@ impl ReplicaSet {
     }
 
     /// Counts snapshots held by fewer required replicas than the write quorum.
-    pub async fn count_under_replicated(&self) {
+    pub(crate) async fn count_under_replicated(&self) {
         let inventory = self.collect_listings(ObjectKind::Snapshot.prefix()).await;
         let is_under_replicated = |holders: &&Vec<(usize, u64)>| {
             holders.iter().filter(|(at, _)| self.members[*at].is_required()).count() < self.quorum()
@@ -186,7 +186,7 @@ impl ReplicaSet {
     }
 
     /// Compares listings and sizes, and the BLAKE3 hashes of the copies that `depth` includes.
-    pub async fn compare(
+    pub(crate) async fn compare(
         &self,
         depth: CompareDepth,
         monitor: &dyn Monitor,

@@ -20,7 +20,7 @@ use crate::sys::space;
 
 impl Replica {
     /// Whether the replica is a directory, local or over SFTP.
-    pub fn is_disk(&self) -> bool {
+    pub(crate) fn is_disk(&self) -> bool {
         !Scheme::of(&self.spec.url).has_policy()
     }
 
@@ -32,7 +32,7 @@ impl Replica {
 impl ReplicaSet {
     /// Copies missing objects to each `wanted` disk, and records how many are still missing. Returns the objects on
     /// those disks that no required replica has.
-    pub async fn sync_disks(
+    pub(crate) async fn sync_disks(
         self: &Arc<Self>,
         wanted: fn(&Replica) -> bool,
         context: &SyncContext<'_>,

@@ -24,7 +24,7 @@ const GRACE: Duration = Duration::from_millis(1500);
 
 /// The object that identifies which repository a replica holds.
 #[derive(Clone, Debug)]
-pub struct IdentityObject {
+pub(crate) struct IdentityObject {
     pub key: ObjectKey,
     pub max_bytes: u64,
     /// The repository that a copy belongs to; `None` if it is damaged.
@@ -35,7 +35,7 @@ impl ReplicaSet {
     /// Reads `token` from every replica. Excludes those that do not answer, hold another repository, or are empty and
     /// not explicitly allowed to be. Returns the included replicas whose repository is unverified, and the id of the
     /// repository that most hold.
-    pub async fn handshake(
+    pub(crate) async fn handshake(
         &self,
         token: &IdentityObject,
         allowed_empty: &[String],
@@ -94,7 +94,7 @@ impl ReplicaSet {
     /// Excludes each replica that has missed writes and no longer answers, unless the quorum needs it. A listing would
     /// wait minutes for it. Disks are kept: they are synced next, and on a slow link the response queues behind their
     /// data.
-    pub async fn exclude_unresponsive(&self) {
+    pub(crate) async fn exclude_unresponsive(&self) {
         let Ok(key) = ObjectKey::new(ObjectKind::Config.prefix()) else { return };
         for member in self.members.iter().filter(|one| !one.is_disk() && !one.queue.is_empty()) {
             let is_needed = member.is_required() && self.count_available() <= self.quorum();
@@ -121,7 +121,7 @@ impl ReplicaSet {
 }
 
 /// Why a replica without a repository is left out.
-pub fn no_repository_message(name: &str) -> String {
+pub(crate) fn no_repository_message(name: &str) -> String {
     format!("there is no repository in it; mount it, or fill it with `lifeboat replica sync {name}`")
 }
 

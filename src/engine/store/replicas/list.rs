@@ -20,7 +20,7 @@ const GRACE_MIN: Duration = Duration::from_secs(1);
 impl ReplicaSet {
     /// From now on, a listing fails unless every required replica answers. A quorum only sees every
     /// acknowledged object as long as no replica has been replaced or rolled back.
-    pub fn require_all(&self) {
+    pub(crate) fn require_all(&self) {
         self.requires_all.store(true, Ordering::Relaxed);
     }
 
@@ -35,12 +35,12 @@ impl ReplicaSet {
     }
 
     /// Every object held by a write quorum of the required replicas.
-    pub async fn list_stored(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError> {
+    pub(crate) async fn list_stored(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError> {
         Ok(self.merge_listings(self.list_some(prefix, self.quorum()).await?, self.quorum()))
     }
 
     /// The keys that any replica holds, even if they are queued for deletion; `None` unless all answer.
-    pub async fn list_everywhere(&self, prefix: &str) -> Option<Vec<ObjectKey>> {
+    pub(crate) async fn list_everywhere(&self, prefix: &str) -> Option<Vec<ObjectKey>> {
         let answers = self.list_all(prefix, &vec![true; self.members.len()], self.required().count()).await;
         let listings: Vec<_> = answers.into_iter().map(|answer| answer?.ok()).collect::<Option<_>>()?;
         Some(listings.into_iter().flatten().map(|meta| meta.key).collect())

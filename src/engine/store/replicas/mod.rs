@@ -32,22 +32,22 @@
 //! Deliberately left out: erasure coding, consensus beyond one decision per key, and clocks.
 
 mod archive;
-pub mod breaker;
+pub(crate) mod breaker;
 mod catch_up;
 pub mod compare;
 mod disk_sync;
 mod gather;
-pub mod handshake;
+pub(crate) mod handshake;
 mod list;
 mod pieces;
-pub mod policy;
-pub mod queue;
+mod policy;
+mod queue;
 mod read;
 mod remove;
 mod repair;
 mod replica;
 pub mod spec;
-pub mod speed;
+mod speed;
 pub mod status;
 mod vote;
 mod write;
@@ -67,7 +67,8 @@ use crate::store::key::ObjectKey;
 use crate::store::random::mix;
 pub use crate::store::replicas::catch_up::{DEEP_SYNC_HINT, SpareRules, SyncContext, SyncStats};
 use crate::store::replicas::queue::{MissedOperation, ReplicaQueue};
-pub use crate::store::replicas::replica::{Replica, is_definite_response};
+pub use crate::store::replicas::replica::Replica;
+pub(crate) use crate::store::replicas::replica::is_definite_response;
 use crate::store::replicas::spec::{ReplicaSetOptions, ReplicaSpec, majority};
 use crate::store::sidecar;
 use crate::store::ssh::address::SshAddress;
@@ -81,7 +82,7 @@ const SUSPECT_KEYS_MAX: usize = 65_536;
 
 /// A replica's configuration, with its store or the reason the store could not be opened.
 #[derive(Debug)]
-pub struct OpenedReplica {
+pub(crate) struct OpenedReplica {
     pub spec: ReplicaSpec,
     pub store: Result<Arc<dyn Store>, String>,
 }
@@ -121,7 +122,7 @@ pub enum ReplicaSetError {
 
 impl ReplicatedStore {
     /// A set of `replicas`, in order. Missed writes are queued in the directory `queues`, or else in memory.
-    pub fn new(
+    pub(crate) fn new(
         replicas: Vec<OpenedReplica>,
         options: ReplicaSetOptions,
         queues: Option<&Path>,
@@ -178,7 +179,7 @@ impl ReplicaSet {
     }
 
     /// How many required replicas must acknowledge a write.
-    pub fn quorum(&self) -> usize {
+    fn quorum(&self) -> usize {
         self.options.write_quorum.unwrap_or_else(|| self.majority())
     }
 
@@ -195,7 +196,7 @@ impl ReplicaSet {
     }
 
     /// The replicas that have refused sidecars.
-    pub fn refusing_sidecars(&self) -> impl Iterator<Item = &Arc<Replica>> {
+    pub(crate) fn refusing_sidecars(&self) -> impl Iterator<Item = &Arc<Replica>> {
         self.members.iter().filter(|one| one.refuses_sidecars.load(Ordering::Relaxed))
     }
 
@@ -247,7 +248,7 @@ impl ReplicaSet {
     }
 
     /// Records that a copy of `key` failed verification. The next read uses a single, different replica.
-    pub fn mark_suspect(&self, key: &ObjectKey) {
+    pub(crate) fn mark_suspect(&self, key: &ObjectKey) {
         let mut failures = self.failed_verifications.lock().unwrap_or_else(PoisonError::into_inner);
         if failures.len() >= SUSPECT_KEYS_MAX {
             failures.clear();

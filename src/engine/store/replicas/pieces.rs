@@ -19,9 +19,9 @@ use crate::store::replicas::ReplicaSet;
 use crate::store::replicas::breaker::BreakerState;
 
 /// The size of a piece: large enough that an additional request hardly matters.
-pub const PIECE_BYTES: u64 = 4 << 20;
+pub(crate) const PIECE_BYTES: u64 = 4 << 20;
 /// Maximum pieces in flight, per replica in the set.
-pub const PIECES_PER_REPLICA: usize = 4;
+pub(crate) const PIECES_PER_REPLICA: usize = 4;
 
 impl ReplicaSet {
     /// Whether the range is large enough, and there are replicas to share it.

@@ -10,7 +10,7 @@ const EXPLORE_EVERY: u64 = 32;
 
 /// The state of one replica when a read begins.
 #[derive(Clone, Copy, Debug)]
-pub struct ReadCandidate<'a> {
+pub(crate) struct ReadCandidate<'a> {
     pub name: &'a str,
     pub weight: u32,
     pub state: BreakerState,
@@ -23,7 +23,7 @@ pub struct ReadCandidate<'a> {
 
 /// The order in which to ask for `bytes` of the object `key`; `turn` counts reads. Open breakers and weight 0
 /// come last.
-pub fn order(
+pub(crate) fn order(
     policy: ReadPolicy,
     candidates: &[ReadCandidate<'_>],
     key: &str,

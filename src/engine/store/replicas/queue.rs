@@ -25,7 +25,7 @@ const JOURNAL_MAX_BYTES: u64 = 1 << 30;
 const SLACK_LINES: usize = 4096;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum MissedOperation {
+pub(crate) enum MissedOperation {
     /// The replica lacks the object, or its copy differs from the others.
     Put,
     /// The replica still has an object that was deleted.
@@ -33,7 +33,7 @@ pub enum MissedOperation {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct QueueEntry {
+pub(crate) struct QueueEntry {
     pub operation: MissedOperation,
     /// When the operation was missed, in Unix seconds.
     pub since: i64,
@@ -55,12 +55,12 @@ pub struct ReplicaQueue {
 }
 
 impl ReplicaQueue {
-    pub fn in_memory() -> Self {
+    pub(crate) fn in_memory() -> Self {
         Self { path: None, known: Mutex::default() }
     }
 
     /// The queue of replica `name` in `directory`, which is created if necessary.
-    pub fn open(directory: &Path, name: &str) -> SysResult<Self> {
+    pub(crate) fn open(directory: &Path, name: &str) -> SysResult<Self> {
         create_private_dir(directory)?;
         let queue = Self { path: Some(directory.join(format!("{name}.queue"))), known: Mutex::default() };
         queue.reload()?;
@@ -68,7 +68,7 @@ impl ReplicaQueue {
     }
 
     /// Records durably that `task` has to be done for `key`; `false` if that was recorded before.
-    pub fn add(&self, key: &ObjectKey, task: MissedOperation) -> SysResult<bool> {
+    pub(crate) fn add(&self, key: &ObjectKey, task: MissedOperation) -> SysResult<bool> {
         let entry = QueueEntry { operation: task, since: SystemClock.now().seconds };
         // Many reads may miss the same object at once: only the first records it.
         if self.known().insert(key.clone(), entry).is_some_and(|before| before.operation == task) {
@@ -77,14 +77,14 @@ impl ReplicaQueue {
         self.append(&entry.line(key)).map(|()| true)
     }
 
-    pub fn done(&self, key: &ObjectKey) -> SysResult<()> {
+    pub(crate) fn done(&self, key: &ObjectKey) -> SysResult<()> {
         if self.known().remove(key).is_none() {
             return Ok(());
         }
         self.append(&format!("end 0 {key}"))
     }
 
-    pub fn entries(&self) -> BTreeMap<ObjectKey, QueueEntry> {
+    pub(crate) fn entries(&self) -> BTreeMap<ObjectKey, QueueEntry> {
         self.known().clone()
     }
 
@@ -93,11 +93,11 @@ impl ReplicaQueue {
         self.known().get(key).is_some_and(|entry| entry.operation == MissedOperation::Delete)
     }
 
-    pub fn contains(&self, key: &ObjectKey) -> bool {
+    pub(crate) fn contains(&self, key: &ObjectKey) -> bool {
         self.known().contains_key(key)
     }
 
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.known().len()
     }
 
@@ -106,7 +106,7 @@ impl ReplicaQueue {
     }
 
     /// Reads what other processes have recorded, and rewrites the journal if most of it is obsolete.
-    pub fn reload(&self) -> SysResult<()> {
+    pub(crate) fn reload(&self) -> SysResult<()> {
         let Some(path) = &self.path else { return Ok(()) };
         let _lock = self.lock(path)?;
         let text = match read_bounded(path, JOURNAL_MAX_BYTES) {

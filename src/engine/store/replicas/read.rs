@@ -92,7 +92,7 @@ impl ReplicaSet {
     }
 
     /// How many reads were also sent to a second replica because the first was late.
-    pub fn hedged(&self) -> u64 {
+    pub(crate) fn hedged(&self) -> u64 {
         self.hedged.load(Ordering::Relaxed)
     }
 

@@ -41,7 +41,7 @@ impl ReplicaSet {
 
     /// The copies of `key` on all replicas, requested at once. Once `is_enough` accepts a copy, the other
     /// replicas only get their usual time to answer; `None` stands for those that have not answered by then.
-    pub async fn read_copies(
+    pub(crate) async fn read_copies(
         self: &Arc<Self>,
         key: &ObjectKey,
         max_bytes: u64,
@@ -78,7 +78,7 @@ impl ReplicaSet {
 
     /// Records that a copy could not be checked during a repair because its replica did not answer. The copy
     /// is checked when the replica's queue is drained.
-    pub fn queue_unchecked(&self, at: usize, key: &ObjectKey) {
+    pub(crate) fn queue_unchecked(&self, at: usize, key: &ObjectKey) {
         self.record_missed(&self.members[at], key, MissedOperation::Put);
         let name = &self.members[at].spec.name;
         self.warn(format!("the copy of {key} in replica {name} could not be read: queued for repair"));
@@ -86,7 +86,7 @@ impl ReplicaSet {
 
     /// Replaces the copy of `key` on replica `at` with `good`, which the caller has verified. Returns whether
     /// a write was needed. A failed repair is queued.
-    pub async fn replace(&self, at: usize, key: &ObjectKey, good: Bytes) -> Result<bool, StoreError> {
+    pub(crate) async fn replace(&self, at: usize, key: &ObjectKey, good: Bytes) -> Result<bool, StoreError> {
         let member = &self.members[at];
         let result = replace_at(member, key, good).await;
         let copy = format!("the bad or missing copy of {key} in replica {}", member.spec.name);

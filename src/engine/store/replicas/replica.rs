@@ -66,7 +66,7 @@ struct ReplicaMetrics {
 
 impl Replica {
     /// Creates a replica from its store, or from the reason the store could not be opened.
-    pub fn new(
+    pub(crate) fn new(
         spec: ReplicaSpec,
         store: Result<Arc<dyn Store>, String>,
         queue: ReplicaQueue,
@@ -104,12 +104,12 @@ impl Replica {
         self.store.read().unwrap_or_else(PoisonError::into_inner).as_ref().ok().cloned()
     }
 
-    pub fn is_cold(&self, key: &ObjectKey) -> bool {
+    pub(crate) fn is_cold(&self, key: &ObjectKey) -> bool {
         self.cold.lock().unwrap_or_else(PoisonError::into_inner).contains(key)
     }
 
     /// Records whether this replica's copy of `key` is warm.
-    pub fn set_warm(&self, key: &ObjectKey, is_warm: bool) {
+    pub(crate) fn set_warm(&self, key: &ObjectKey, is_warm: bool) {
         let mut cold = self.cold.lock().unwrap_or_else(PoisonError::into_inner);
         if is_warm {
             cold.remove(key);
@@ -118,7 +118,7 @@ impl Replica {
         }
     }
 
-    pub fn exclude(&self, why: String) {
+    pub(crate) fn exclude(&self, why: String) {
         *self.store.write().unwrap_or_else(PoisonError::into_inner) = Err(why);
     }
 
@@ -134,7 +134,7 @@ impl Replica {
         }
     }
 
-    pub fn state(&self) -> BreakerState {
+    pub(crate) fn state(&self) -> BreakerState {
         match self.store() {
             Some(_) => self.health().breaker.state(self.epoch.elapsed()),
             None => BreakerState::Open,
@@ -142,20 +142,20 @@ impl Replica {
     }
 
     /// Whether the breaker opened because of damaged data rather than failed requests.
-    pub fn is_avoided_for_damage(&self) -> bool {
+    pub(crate) fn is_avoided_for_damage(&self) -> bool {
         self.store().is_some() && self.health().breaker.opened_by_damage
     }
 
-    pub fn allow_request(&self) -> bool {
+    pub(crate) fn allow_request(&self) -> bool {
         self.store().is_some() && self.health().breaker.allow_request(self.epoch.elapsed())
     }
 
     /// Whether to include it in requests to all replicas. Returning damaged data does not exclude it.
-    pub fn is_participating(&self) -> bool {
+    pub(crate) fn is_participating(&self) -> bool {
         self.allow_request() || self.is_avoided_for_damage()
     }
 
-    pub fn candidate(&self) -> ReadCandidate<'_> {
+    pub(crate) fn candidate(&self) -> ReadCandidate<'_> {
         let state = self.state();
         let outstanding_bytes = self.outstanding_bytes.load(Ordering::Relaxed);
         let (name, weight) = (self.spec.name.as_str(), self.spec.weight);
@@ -164,12 +164,12 @@ impl Replica {
     }
 
     /// How long a read of `bytes` may take if no other replica is left to ask.
-    pub fn read_limit(&self, bytes: u64) -> Duration {
+    pub(crate) fn read_limit(&self, bytes: u64) -> Duration {
         self.timing.read_limit + Duration::from_secs(bytes / self.timing.slowest_bytes_per_second.max(1))
     }
 
     /// How long a read may take if another replica can be asked; `late` is when it counts as late.
-    pub fn failover_read_limit(&self, bytes: u64, late: Option<Duration>) -> Duration {
+    pub(crate) fn failover_read_limit(&self, bytes: u64, late: Option<Duration>) -> Duration {
         let longest = self.read_limit(bytes);
         match late {
             Some(late) => (late * 8).clamp(self.timing.read_limit / 10, longest),
@@ -180,17 +180,17 @@ impl Replica {
     }
 
     /// How long a write of `bytes` may take.
-    pub fn write_limit(&self, bytes: u64) -> Duration {
+    fn write_limit(&self, bytes: u64) -> Duration {
         self.timing.write_limit + Duration::from_secs(bytes / self.timing.slowest_bytes_per_second.max(1))
     }
 
     /// How long a read of `bytes` may take before it counts as late.
-    pub fn late_after(&self, bytes: u64) -> Option<Duration> {
+    pub(crate) fn late_after(&self, bytes: u64) -> Option<Duration> {
         self.health().speed.late_after(bytes, self.outstanding_bytes.load(Ordering::Relaxed))
     }
 
     /// Sends a request with timeout `limit`. If `bytes` is given, also measures the read speed.
-    pub async fn request<T, F: Future<Output = Result<T, StoreError>>>(
+    pub(crate) async fn request<T, F: Future<Output = Result<T, StoreError>>>(
         &self,
         limit: Duration,
         bytes: Option<u64>,
@@ -239,12 +239,17 @@ impl Replica {
     }
 
     /// Reads this replica's copy of `key` within `limit`, without measuring its speed.
-    pub async fn get(&self, key: &ObjectKey, max_bytes: u64, limit: Duration) -> Result<Bytes, StoreError> {
+    pub(crate) async fn get(
+        &self,
+        key: &ObjectKey,
+        max_bytes: u64,
+        limit: Duration,
+    ) -> Result<Bytes, StoreError> {
         self.request(limit, None, |store| async move { store.get_bounded(key, max_bytes).await }).await
     }
 
     /// Writes `body`; with `replaces`, it overwrites an existing object.
-    pub async fn write(&self, key: &ObjectKey, body: Bytes, replaces: bool) -> Result<(), StoreError> {
+    pub(crate) async fn write(&self, key: &ObjectKey, body: Bytes, replaces: bool) -> Result<(), StoreError> {
         let limit = self.write_limit(body.len() as u64);
         let request = |store: Arc<dyn Store>| async move {
             if replaces {
@@ -256,7 +261,7 @@ impl Replica {
         self.request(limit, None, request).await
     }
 
-    pub async fn delete(&self, key: &ObjectKey) -> Result<(), StoreError> {
+    pub(crate) async fn delete(&self, key: &ObjectKey) -> Result<(), StoreError> {
         self.request(self.read_limit(0), None, |store| async move {
             self.ignore_sidecar_refusal(key, store.delete(key).await)
         })
@@ -283,34 +288,34 @@ impl Replica {
     }
 
     /// Records that a write to this replica continues in the background.
-    pub fn record_background_write(&self) {
+    pub(crate) fn record_background_write(&self) {
         self.background_writes.fetch_add(1, Ordering::SeqCst);
         self.health().backgrounded_at = Some(Instant::now());
     }
 
     /// How long the replica has been silent while writes to it continue in the background.
-    pub fn silence(&self) -> Option<Duration> {
+    pub(crate) fn silence(&self) -> Option<Duration> {
         let health = self.health();
         let since = health.backgrounded_at.filter(|_| self.background_writes.load(Ordering::SeqCst) > 0)?;
         health.answered.is_none_or(|answered| answered < since).then(|| since.elapsed())
     }
 
     /// Records that a request was abandoned because enough other replicas had answered much earlier.
-    pub fn record_too_slow(&self) {
+    pub(crate) fn record_too_slow(&self) {
         let mut health = self.health();
         health.breaker.record_failure(self.epoch.elapsed());
         health.error = Some("it was too slow".into());
     }
 
     /// Records that this replica's copy of `key` is damaged, or was damaged in transit.
-    pub fn record_damage(&self, key: &ObjectKey) {
+    pub(crate) fn record_damage(&self, key: &ObjectKey) {
         let times = self.damaged_reads.fetch_add(1, Ordering::Relaxed).saturating_add(1);
         let mut health = self.health();
         health.breaker.record_damage(self.epoch.elapsed(), times);
         health.error = Some(format!("it returned a damaged copy of {key}"));
     }
 
-    pub fn excluded_error(&self) -> StoreError {
+    pub(crate) fn excluded_error(&self) -> StoreError {
         let why = self.last_error().unwrap_or_else(|| "it is left out".into());
         let source = std::io::Error::new(std::io::ErrorKind::NotConnected, why);
         let location = format!("replica {} ({})", self.spec.name, self.spec.url);
@@ -323,7 +328,7 @@ impl Replica {
 }
 
 /// Whether the error shows that the replica did answer.
-pub fn is_definite_response(error: &StoreError) -> bool {
+pub(crate) fn is_definite_response(error: &StoreError) -> bool {
     matches!(
         error,
         StoreError::AlreadyExists { .. }

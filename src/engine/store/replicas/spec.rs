@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-pub const REPLICAS_MAX: usize = 16;
+const REPLICAS_MAX: usize = 16;
 /// The name of the first replica if none is configured.
 pub const PRIMARY: &str = "primary";
-pub const WEIGHT_MAX: u32 = 1000;
+const WEIGHT_MAX: u32 = 1000;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ReplicaRole {
@@ -108,7 +108,7 @@ pub struct ReplicaSetOptions {
     pub timing: ReplicaTimeouts,
 }
 
-pub fn majority(count: usize) -> usize {
+pub(crate) fn majority(count: usize) -> usize {
     count / 2 + 1
 }
 
@@ -149,7 +149,7 @@ pub fn spec_error(specs: &[ReplicaSpec]) -> Option<String> {
 }
 
 /// Why a quorum is invalid, if it is. Below a majority, hosts seeing different replicas could both win.
-pub fn quorum_error(required: usize, write_quorum: Option<usize>) -> Option<String> {
+fn quorum_error(required: usize, write_quorum: Option<usize>) -> Option<String> {
     let (least, quorum) = (majority(required), write_quorum?);
     let wrong = quorum < least || quorum > required;
     wrong.then(|| {

@@ -12,14 +12,14 @@ const SMALL_BYTES: u64 = 64 << 10;
 const ASSUMED_BYTES_PER_SECOND: f64 = 1e9;
 
 #[derive(Clone, Copy, Debug, Default)]
-pub struct SpeedEstimate {
+pub(crate) struct SpeedEstimate {
     latency_seconds: Option<f64>,
     deviation_seconds: f64,
     bytes_per_second: Option<f64>,
 }
 
 impl SpeedEstimate {
-    pub fn record(&mut self, bytes: u64, took: Duration) {
+    pub(crate) fn record(&mut self, bytes: u64, took: Duration) {
         let seconds = took.as_secs_f64();
         if bytes <= SMALL_BYTES || self.latency_seconds.is_none() {
             match self.latency_seconds {
@@ -38,13 +38,13 @@ impl SpeedEstimate {
     }
 
     /// Expected seconds to read `bytes` when `outstanding_bytes` are queued ahead.
-    pub fn expected_seconds(&self, bytes: u64, outstanding_bytes: u64) -> f64 {
+    pub(crate) fn expected_seconds(&self, bytes: u64, outstanding_bytes: u64) -> f64 {
         let rate = self.bytes_per_second.unwrap_or(ASSUMED_BYTES_PER_SECOND);
         self.latency_seconds.unwrap_or(0.0) + bytes.saturating_add(outstanding_bytes) as f64 / rate
     }
 
     /// How long to wait for `bytes` before also asking another replica; `None` without measurements.
-    pub fn late_after(&self, bytes: u64, outstanding_bytes: u64) -> Option<Duration> {
+    pub(crate) fn late_after(&self, bytes: u64, outstanding_bytes: u64) -> Option<Duration> {
         self.latency_seconds?;
         let seconds = 2.0 * self.expected_seconds(bytes, outstanding_bytes) + 4.0 * self.deviation_seconds;
         Some(Duration::from_secs_f64(seconds.clamp(0.01, 3600.0)))

@@ -101,13 +101,13 @@ impl ReplicaSet {
     }
 
     /// True if the last read of `key` returned a body that may have lost the vote, or may still lose it.
-    pub fn is_undecided(&self, key: &ObjectKey) -> bool {
+    pub(crate) fn is_undecided(&self, key: &ObjectKey) -> bool {
         self.undecided().contains(key)
     }
 
     /// Proposes `body`, which some replica holds, to those that have not voted: its writer may have died
     /// before it reached them. Failures are ignored; the next read shows whether a body is chosen.
-    pub async fn finish_vote(&self, key: &ObjectKey, body: &Bytes) {
+    pub(crate) async fn finish_vote(&self, key: &ObjectKey, body: &Bytes) {
         for voter in self.required().filter(|voter| voter.is_participating()) {
             // Read first, because some stores would overwrite a vote.
             if matches!(read_vote(voter, key, BODY_MAX_BYTES).await, Ok(None)) {

@@ -242,7 +242,7 @@ impl ReplicaSet {
     }
 
     /// Waits up to `limit` for background writes, but not for replicas silent for half that time.
-    pub async fn await_background_writes(&self, limit: Duration) {
+    pub(crate) async fn await_background_writes(&self, limit: Duration) {
         let deadline = Instant::now() + limit;
         let may_end = |member: &Arc<Replica>| {
             let is_silent = member.silence().is_some_and(|silence| silence >= limit / 2);

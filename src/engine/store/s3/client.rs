@@ -49,7 +49,7 @@ const IDLE_MAX: Duration = Duration::from_secs(20);
 
 /// A client for `options`, and the time at which its credentials expire. Sends no request to the store, but
 /// requests credentials if the caller has none.
-pub async fn connect(
+pub(crate) async fn connect(
     options: &S3Options,
     location: &str,
     credentials: Option<Credentials>,
@@ -115,7 +115,10 @@ impl Intercept for RequesterPays {
 }
 
 /// The bucket's access key, region and any endpoint that its address lacks, in credentials-file format; `None` without a long-term key.
-pub async fn long_term_key(options: &S3Options, location: &str) -> Result<Option<SecretText>, StoreError> {
+pub(crate) async fn long_term_key(
+    options: &S3Options,
+    location: &str,
+) -> Result<Option<SecretText>, StoreError> {
     let shared = load_sdk_config(options, location, None).await?;
     let Some(provider) = shared.credentials_provider() else { return Ok(None) };
     let found = provider.provide_credentials().await.ok();

@@ -18,7 +18,7 @@ const MESSAGE_MAX_CHARS: usize = 300;
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(600);
 
 #[derive(Clone, Copy, Debug)]
-pub struct RequestContext<'a> {
+pub(crate) struct RequestContext<'a> {
     pub location: &'a str,
     pub key: &'a str,
     pub action: &'static str,
@@ -55,7 +55,7 @@ const TRANSIENT: &str = "InternalError InternalFailure ServiceUnavailable Servic
     XMinioReadQuorum XMinioWriteQuorum";
 
 /// Converts an SDK error to a store error.
-pub fn from_sdk<E>(context: RequestContext<'_>, error: &SdkError<E, HttpResponse>) -> StoreError
+pub(crate) fn from_sdk<E>(context: RequestContext<'_>, error: &SdkError<E, HttpResponse>) -> StoreError
 where
     E: ProvideErrorMetadata + Error + 'static,
 {
@@ -249,7 +249,7 @@ fn kind_of_connection(error: &(dyn Error + 'static)) -> io::ErrorKind {
 }
 
 /// Why there are no credentials, and what to do about it.
-pub fn describe_provider_error(error: &CredentialsError) -> String {
+pub(crate) fn describe_provider_error(error: &CredentialsError) -> String {
     match error {
         CredentialsError::CredentialsNotLoaded(_) => {
             "there are no credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or a profile in ~/.aws, \
@@ -276,7 +276,7 @@ fn explain_credentials_failure(why: &str) -> String {
 }
 
 /// The store error for a failed body transfer.
-pub fn from_transfer_error(
+pub(crate) fn from_transfer_error(
     context: RequestContext<'_>,
     failure: TransferError,
     max_bytes: u64,
@@ -310,13 +310,13 @@ fn transient(context: RequestContext<'_>, code: &str, message: &str) -> StoreErr
 }
 
 /// The error for a response that no S3 server would send.
-pub fn no_s3_server(location: &str) -> StoreError {
+pub(crate) fn no_s3_server(location: &str) -> StoreError {
     let why = "it does not answer as an S3 server does; check the endpoint (a web console has another port)";
     StoreError::Unsupported { location: location.to_owned(), why: why.to_owned() }
 }
 
 /// A permanent fault of the server itself: it does not behave like S3.
-pub fn protocol_violation(context: RequestContext<'_>, what: &str) -> StoreError {
+pub(crate) fn protocol_violation(context: RequestContext<'_>, what: &str) -> StoreError {
     let reply =
         ErrorResponse { code: "something else".into(), message: what.into(), ..ErrorResponse::default() };
     service(context, reply, false)
@@ -342,7 +342,7 @@ fn shortened(text: &str) -> String {
 }
 
 /// Whether the server has said that it does not implement the request, or one of its headers.
-pub fn is_not_implemented(error: &StoreError) -> bool {
+pub(crate) fn is_not_implemented(error: &StoreError) -> bool {
     matches!(error, StoreError::Service { code, .. } if matches!(&**code, "NotImplemented" | "HTTP 501"))
 }
 

@@ -19,7 +19,7 @@ const RENEWAL_MARGIN: Duration = Duration::from_secs(300);
 const RENEWAL_INTERVAL_MIN: Duration = Duration::from_secs(10);
 
 /// A value that expires and is renewed on demand.
-pub struct Lease<T> {
+pub(crate) struct Lease<T> {
     held: Mutex<Option<LeasedValue<T>>>,
     is_refused: AtomicBool,
     /// The time, location and reason of the last failure to obtain initial credentials.
@@ -34,7 +34,7 @@ struct LeasedValue<T> {
 }
 
 impl<T: Clone> Lease<T> {
-    pub fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Self {
             held: Mutex::new(None),
             is_refused: AtomicBool::new(false),
@@ -43,12 +43,12 @@ impl<T: Clone> Lease<T> {
     }
 
     /// Notes that the server has called the credentials expired.
-    pub fn mark_expired(&self) {
+    pub(crate) fn mark_expired(&self) {
         self.is_refused.store(true, Ordering::Relaxed);
     }
 
     /// The value, from `obtain` if there is none or it is due. Only the first failure is final.
-    pub async fn get(
+    pub(crate) async fn get(
         &self,
         now: SystemTime,
         obtain: impl Future<Output = Result<(T, Option<SystemTime>), StoreError>>,

@@ -19,7 +19,7 @@ mod archive;
 pub mod certificates;
 mod client;
 pub mod effective_permissions;
-pub mod errors;
+mod errors;
 pub mod features;
 mod folders;
 mod lease;
@@ -120,7 +120,7 @@ impl S3Store {
     }
 
     /// Counts the bytes that are sent in `counters`.
-    pub fn with_counters(self, counters: &Arc<StoreCounters>) -> Self {
+    pub(crate) fn with_counters(self, counters: &Arc<StoreCounters>) -> Self {
         Self { counters: Arc::clone(counters), ..self }
     }
 
@@ -132,7 +132,7 @@ impl S3Store {
 
     /// The bucket's access key in credentials-file format; `None` for temporary credentials, such as a
     /// role's.
-    pub fn long_term_key(&self) -> StoreFuture<'_, Option<SecretText>> {
+    pub(crate) fn long_term_key(&self) -> StoreFuture<'_, Option<SecretText>> {
         Box::pin(client::long_term_key(&self.options, &self.location))
     }
 
@@ -498,7 +498,7 @@ impl S3Store {
     }
 
     /// Renews locks once less than `left` remains.
-    pub fn renewed_below(mut self, left: std::time::Duration) -> Self {
+    pub(crate) fn renewed_below(mut self, left: std::time::Duration) -> Self {
         self.options.lock.iter_mut().for_each(|lock| lock.renew_below = left);
         self
     }

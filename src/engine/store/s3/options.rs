@@ -226,14 +226,14 @@ impl S3Options {
     }
 
     /// Whether the endpoint is in `domain`.
-    pub fn is_in_domain(&self, domain: &str) -> bool {
+    pub(crate) fn is_in_domain(&self, domain: &str) -> bool {
         let host = self.endpoint.as_deref().and_then(|url| url.split(':').nth(1)?.strip_suffix(domain));
         host.is_some_and(|rest| rest.ends_with(['.', '/']))
     }
 
     /// The minimum storage duration and retrieval fees of this class, from the price lists of Amazon, Google and
     /// Wasabi.
-    pub fn billing_terms(&self, class: Option<&str>, written: Timestamp) -> Option<BillingTerms> {
+    pub(crate) fn billing_terms(&self, class: Option<&str>, written: Timestamp) -> Option<BillingTerms> {
         let (days, charges_reads) = match class {
             Some("STANDARD_IA" | "ONEZONE_IA" | "NEARLINE") => (30, true),
             Some("GLACIER_IR" | "GLACIER" | "COLDLINE") => (90, true),
@@ -247,7 +247,7 @@ impl S3Options {
     }
 
     /// The storage class for `key`, if not the default. Only data packs may get a cold one.
-    pub fn class_of(&self, key: &ObjectKey) -> Option<&str> {
+    pub(crate) fn class_of(&self, key: &ObjectKey) -> Option<&str> {
         let is_content = key
             .as_str()
             .strip_prefix(ObjectKind::Pack.prefix())
@@ -256,12 +256,12 @@ impl S3Options {
     }
 
     /// How long the server may take to begin its response.
-    pub fn response_timeout(&self) -> Duration {
+    pub(crate) fn response_timeout(&self) -> Duration {
         self.first_byte_timeout.unwrap_or(self.timeout)
     }
 
     /// How long a transfer may stall.
-    pub fn transfer_timeout(&self) -> Duration {
+    pub(crate) fn transfer_timeout(&self) -> Duration {
         self.stall_timeout.unwrap_or(self.timeout)
     }
 }
@@ -383,6 +383,6 @@ fn parse_legacy_timeout(name: &str, value: &str) -> Result<Duration, String> {
     }
 }
 
-pub fn decode(text: &str) -> Option<String> {
+pub(crate) fn decode(text: &str) -> Option<String> {
     String::from_utf8(percent_decode(text)?).ok().filter(|text| !text.contains('\0'))
 }

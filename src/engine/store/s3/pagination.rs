@@ -11,24 +11,24 @@ const EMPTY_PAGES_MAX: usize = 1000;
 /// Number of objects at which the first check for duplicates runs.
 const FIRST_DEDUP_OBJECTS: usize = 1 << 14;
 /// Maximum ETag length kept; a typical ETag is about 40 bytes.
-pub const ETAG_MAX_BYTES: usize = 128;
-pub const VERSION_ID_MAX_BYTES: usize = 1024;
+pub(crate) const ETAG_MAX_BYTES: usize = 128;
+pub(crate) const VERSION_ID_MAX_BYTES: usize = 1024;
 /// Maximum continuation token length. The token goes into a URL, and the SDK panics above 64 KiB.
 const MARKER_MAX_BYTES: usize = 8 << 10;
 
 /// Whether a token from a server can be sent back in a request.
-pub fn is_safe_token(text: &str, max_bytes: usize) -> bool {
+pub(crate) fn is_safe_token(text: &str, max_bytes: usize) -> bool {
     text.len() <= max_bytes && text.bytes().all(|byte| byte.is_ascii_graphic())
 }
 
-pub fn sort_and_dedup(found: &mut Vec<ObjectMeta>) {
+pub(crate) fn sort_and_dedup(found: &mut Vec<ObjectMeta>) {
     found.sort_by(|left, right| left.key.cmp(&right.key));
     found.dedup_by(|left, right| left.key == right.key);
 }
 
 /// The pages of a listing so far, remembered because a hostile server could repeat them forever.
 #[derive(Debug, Default)]
-pub struct PaginationGuard {
+pub(crate) struct PaginationGuard {
     /// Hashes of the tokens, which may be of any length.
     seen: HashSet<[u8; 16]>,
     empty: usize,
@@ -38,13 +38,13 @@ pub struct PaginationGuard {
 
 impl PaginationGuard {
     /// Whether it is time to remove duplicate objects.
-    pub fn is_dedup_due(&self, objects: usize) -> bool {
+    pub(crate) fn is_dedup_due(&self, objects: usize) -> bool {
         objects >= self.next_dedup.max(FIRST_DEDUP_OBJECTS)
     }
 
     /// Checks that the listing may continue with `token`. `objects` is the count so far, with duplicates
     /// removed if `is_dedup_due` returned true.
-    pub fn next_page(&mut self, token: Option<&str>, objects: usize) -> Result<(), &'static str> {
+    pub(crate) fn next_page(&mut self, token: Option<&str>, objects: usize) -> Result<(), &'static str> {
         // A repeated or missing token would make the listing loop forever.
         let digest = token.map(|token| {
             let mut digest = [0; 16];

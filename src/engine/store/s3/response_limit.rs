@@ -13,10 +13,10 @@ use aws_smithy_types::config_bag::{Storable, StoreReplace};
 use http_body_util::Limited;
 
 /// Maximum size of a non-object response. A listing page has 1,000 keys of 1 KiB, plus as much metadata.
-pub const RESPONSE_MAX_BYTES: u64 = 16 << 20;
+pub(crate) const RESPONSE_MAX_BYTES: u64 = 16 << 20;
 
 #[derive(Debug)]
-pub struct ResponseLimit;
+pub(crate) struct ResponseLimit;
 
 /// Whether a successful response contains an object.
 #[derive(Debug)]

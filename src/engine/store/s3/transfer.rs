@@ -31,7 +31,7 @@ const RESERVE_MAX_BYTES: u64 = 64 << 20;
 
 /// Why a transfer was aborted.
 #[derive(Debug)]
-pub enum TransferError {
+pub(crate) enum TransferError {
     /// Nothing was transferred for this long.
     Stalled(Duration),
     /// The body exceeds the limit; this many bytes were announced or received.
@@ -42,7 +42,7 @@ pub enum TransferError {
 }
 
 #[derive(Debug)]
-pub struct UploadProgress {
+pub(crate) struct UploadProgress {
     total_bytes: u64,
     sent_bytes: AtomicU64,
     last_progress: Mutex<Instant>,
@@ -65,7 +65,7 @@ impl UploadProgress {
 }
 
 /// Turns `body` into a stream for the SDK, with a progress counter.
-pub fn upload(body: Bytes, counters: &Arc<StoreCounters>) -> (ByteStream, Arc<UploadProgress>) {
+pub(crate) fn upload(body: Bytes, counters: &Arc<StoreCounters>) -> (ByteStream, Arc<UploadProgress>) {
     let progress = Arc::new(UploadProgress {
         total_bytes: body.len() as u64,
         sent_bytes: AtomicU64::new(0),
@@ -110,7 +110,7 @@ impl Body for ProgressBody {
 }
 
 /// Waits for the response to an upload, for as long as the upload makes progress.
-pub async fn while_progressing<T>(
+pub(crate) async fn while_progressing<T>(
     request: impl Future<Output = T>,
     upload: &UploadProgress,
     limit: Duration,
@@ -130,7 +130,7 @@ pub async fn while_progressing<T>(
 }
 
 /// Waits for the beginning of the response to a request without a body.
-pub async fn until_response<T>(
+pub(crate) async fn until_response<T>(
     request: impl Future<Output = T>,
     limit: Duration,
 ) -> Result<T, TransferError> {
@@ -139,7 +139,7 @@ pub async fn until_response<T>(
 
 /// Reads a whole body of at most `max_bytes`, checking its length against `announced` if known. A failure
 /// comes with the bytes that had arrived.
-pub async fn read_all(
+pub(crate) async fn read_all(
     body: ByteStream,
     announced: Option<u64>,
     max_bytes: u64,

@@ -37,7 +37,7 @@ pub enum AuthorizedRequest {
 }
 
 impl AccessPolicy {
-    pub fn allows(&self, action: ObjectAction, key: &str) -> bool {
+    pub(crate) fn allows(&self, action: ObjectAction, key: &str) -> bool {
         self.roles.is_none() || self.grants.iter().any(|grant| grant.allows(action, key))
     }
 

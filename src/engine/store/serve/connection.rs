@@ -38,7 +38,7 @@ impl PendingReplies {
     }
 }
 
-pub struct ServeConnection {
+pub(crate) struct ServeConnection {
     pub roles: Option<Vec<Role>>,
     outgoing: mpsc::UnboundedSender<(Vec<u8>, Bytes)>,
     waiting: PendingReplies,
@@ -87,7 +87,12 @@ impl SshSession for ServeConnection {
 
 impl ServeConnection {
     /// Sends `request`, whose id is chosen here, and waits for a reply of at most `max_bytes`.
-    pub async fn request(&self, mut request: ServeRequest, body: Bytes, max_bytes: u64) -> ServeResult {
+    pub(crate) async fn request(
+        &self,
+        mut request: ServeRequest,
+        body: Bytes,
+        max_bytes: u64,
+    ) -> ServeResult {
         (request.id, request.bytes) = (self.next_id.fetch_add(1, Ordering::Relaxed), body.len() as u64);
         let (sender, answer) = oneshot::channel();
         if let Some(waiters) = self.waiting.lock().as_mut() {

@@ -33,7 +33,7 @@ pub struct HostQuota {
 
 impl HostQuota {
     /// Runs `write`, which adds `bytes` under `key`, if the host has room for them.
-    pub fn charge(
+    pub(crate) fn charge(
         &self,
         (directory, store): (&Path, &dyn BlockingStore),
         (key, bytes): (&ObjectKey, u64),

@@ -94,7 +94,7 @@ pub fn encode(message: &impl Serialize) -> Vec<u8> {
 }
 
 /// The message in a `line` that was read up to its end or the bound.
-pub fn decode<T: DeserializeOwned>(line: &[u8]) -> io::Result<T> {
+pub(crate) fn decode<T: DeserializeOwned>(line: &[u8]) -> io::Result<T> {
     let invalid = |why: String| io::Error::new(io::ErrorKind::InvalidData, why);
     match line.last() {
         Some(b'\n') => {

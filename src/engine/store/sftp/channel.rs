@@ -21,7 +21,7 @@ const VERSION: u32 = 3;
 const PACKET_MAX_BYTES: u32 = 1 << 20;
 
 #[derive(Clone, Debug)]
-pub enum SftpError {
+pub(crate) enum SftpError {
     /// The server has refused the request, with this message.
     Status(StatusCode, String),
     Ended,
@@ -32,7 +32,7 @@ pub enum SftpError {
 /// The waiter for each request id, or the reason why the session ended.
 type PendingRequests = Result<HashMap<u32, oneshot::Sender<SftpReply>>, SftpError>;
 
-pub struct SftpChannel {
+pub(crate) struct SftpChannel {
     outbox: mpsc::UnboundedSender<Vec<u8>>,
     waiting: Arc<Mutex<PendingRequests>>,
     next_id: AtomicU32,
@@ -41,7 +41,10 @@ pub struct SftpChannel {
 
 impl SftpChannel {
     /// Greets the server, and returns the names of its extensions too.
-    pub async fn begin(input: ChildStdout, mut output: ChildStdin) -> Result<(Self, Vec<String>), SftpError> {
+    pub(crate) async fn begin(
+        input: ChildStdout,
+        mut output: ChildStdin,
+    ) -> Result<(Self, Vec<String>), SftpError> {
         output
             .write_all(&SftpRequest::new(PacketType::Init).finish(VERSION))
             .await
@@ -71,12 +74,12 @@ impl SftpChannel {
     }
 
     /// Sends a request that has no result but its status.
-    pub async fn request_status(&self, request: SftpRequest) -> Result<(), SftpError> {
+    pub(crate) async fn request_status(&self, request: SftpRequest) -> Result<(), SftpError> {
         let SftpReply::Status(..) = self.request(request).await? else { return Err(SftpError::Malformed) };
         Ok(())
     }
 
-    pub async fn request_handle(&self, request: SftpRequest) -> Result<Bytes, SftpError> {
+    pub(crate) async fn request_handle(&self, request: SftpRequest) -> Result<Bytes, SftpError> {
         let SftpReply::Handle(handle) = self.request(request).await? else {
             return Err(SftpError::Malformed);
         };
@@ -84,7 +87,10 @@ impl SftpChannel {
     }
 
     /// The first `N` numbers of the reply to an extension.
-    pub async fn request_numbers<const N: usize>(&self, request: SftpRequest) -> Result<[u64; N], SftpError> {
+    pub(crate) async fn request_numbers<const N: usize>(
+        &self,
+        request: SftpRequest,
+    ) -> Result<[u64; N], SftpError> {
         let SftpReply::Numbers(numbers) = self.request(request).await? else {
             return Err(SftpError::Malformed);
         };
@@ -98,30 +104,30 @@ impl SftpChannel {
         Ok(found)
     }
 
-    pub async fn stat(&self, path: impl AsRef<[u8]>) -> Result<SftpAttributes, SftpError> {
+    pub(crate) async fn stat(&self, path: impl AsRef<[u8]>) -> Result<SftpAttributes, SftpError> {
         self.attributes(SftpRequest::new(PacketType::Stat).string(path)).await
     }
 
-    pub async fn lstat(&self, path: impl AsRef<[u8]>) -> Result<SftpAttributes, SftpError> {
+    pub(crate) async fn lstat(&self, path: impl AsRef<[u8]>) -> Result<SftpAttributes, SftpError> {
         self.attributes(SftpRequest::new(PacketType::Lstat).string(path)).await
     }
 
-    pub async fn fstat(&self, handle: Bytes) -> Result<SftpAttributes, SftpError> {
+    pub(crate) async fn fstat(&self, handle: Bytes) -> Result<SftpAttributes, SftpError> {
         self.attributes(SftpRequest::new(PacketType::Fstat).string(handle)).await
     }
 
-    pub async fn read(&self, handle: Bytes, offset: u64, length: u32) -> Result<Bytes, SftpError> {
+    pub(crate) async fn read(&self, handle: Bytes, offset: u64, length: u32) -> Result<Bytes, SftpError> {
         let request = SftpRequest::new(PacketType::Read).string(handle).offset(offset).number(length);
         let SftpReply::Data(data) = self.request(request).await? else { return Err(SftpError::Malformed) };
         Ok(data)
     }
 
-    pub async fn write(&self, handle: Bytes, offset: u64, data: &[u8]) -> Result<(), SftpError> {
+    pub(crate) async fn write(&self, handle: Bytes, offset: u64, data: &[u8]) -> Result<(), SftpError> {
         self.request_status(SftpRequest::new(PacketType::Write).string(handle).offset(offset).string(data))
             .await
     }
 
-    pub async fn readdir(&self, handle: Bytes) -> Result<Vec<SftpDirEntry>, SftpError> {
+    pub(crate) async fn readdir(&self, handle: Bytes) -> Result<Vec<SftpDirEntry>, SftpError> {
         let request = SftpRequest::new(PacketType::ReadDir).string(handle);
         let SftpReply::Names(entries) = self.request(request).await? else {
             return Err(SftpError::Malformed);
@@ -129,11 +135,11 @@ impl SftpChannel {
         Ok(entries)
     }
 
-    pub async fn close(&self, handle: Bytes) -> Result<(), SftpError> {
+    pub(crate) async fn close(&self, handle: Bytes) -> Result<(), SftpError> {
         self.request_status(SftpRequest::new(PacketType::Close).string(handle)).await
     }
 
-    pub async fn remove(&self, path: impl AsRef<[u8]>) -> Result<(), SftpError> {
+    pub(crate) async fn remove(&self, path: impl AsRef<[u8]>) -> Result<(), SftpError> {
         self.request_status(SftpRequest::new(PacketType::Remove).string(path)).await
     }
 }

@@ -19,7 +19,7 @@ impl SftpSession {
 
     /// Removes abandoned drafts, and writes the reserve if it is missing and a backup might take its room (see
     /// `reserve`). The store works without either, so failures are ignored.
-    pub async fn run_housekeeping(&self, needs_reserve: bool) {
+    pub(crate) async fn run_housekeeping(&self, needs_reserve: bool) {
         let Ok(entries) = self.entries(RESERVED_SEGMENT).await else { return };
         let abandoned = SystemClock.now().minus(ABANDONED_AFTER).seconds;
         let mut has_reserve = false;
@@ -40,7 +40,7 @@ impl SftpSession {
         }
     }
 
-    pub async fn release_reserve(&self) -> Result<(), RemoteError> {
+    pub(crate) async fn release_reserve(&self) -> Result<(), RemoteError> {
         ignore_refusal(self.raw.remove(self.in_tmp(reserve::NAME)).await).map(drop)
     }
 
@@ -51,7 +51,7 @@ impl SftpSession {
     }
 
     /// Probes whether the plain rename replaces a file.
-    pub async fn rename_overwrites(&self) -> Result<bool, RemoteError> {
+    pub(crate) async fn rename_overwrites(&self) -> Result<bool, RemoteError> {
         let (one, other) = (self.draft_path()?, self.draft_path()?);
         self.write_file(one.clone(), b"one").await?;
         self.write_file(other.clone(), b"other").await?;
@@ -62,7 +62,7 @@ impl SftpSession {
     }
 
     /// The error for a write of `bytes` that failed with `why`. The protocol has no status for a full disk.
-    pub async fn explain_failure(&self, why: &str, bytes: u64) -> RemoteError {
+    pub(crate) async fn explain_failure(&self, why: &str, bytes: u64) -> RemoteError {
         const READ_ONLY: u64 = 1;
         let asking = self.raw.request_numbers::<10>(
             SftpRequest::new(PacketType::Extended).string(STATVFS).string(self.path("")),

@@ -19,17 +19,17 @@ const RESERVED_MAX_BYTES: u64 = 64 << 20;
 /// A reply holds about a hundred entries; this many are asked for at once, at first and at most.
 const PAGES: (usize, usize) = (2, 64);
 
-pub enum ReadExtent {
+pub(crate) enum ReadExtent {
     Whole { max_bytes: u64 },
     Range(Range<u64>),
 }
 
 impl SftpSession {
-    pub async fn stat(&self, key: &ObjectKey) -> Result<ObjectMeta, RemoteError> {
+    pub(crate) async fn stat(&self, key: &ObjectKey) -> Result<ObjectMeta, RemoteError> {
         meta(key, &self.raw.lstat(self.path(key.as_str())).await?)
     }
 
-    pub async fn read(&self, key: &ObjectKey, extent: ReadExtent) -> Result<Bytes, RemoteError> {
+    pub(crate) async fn read(&self, key: &ObjectKey, extent: ReadExtent) -> Result<Bytes, RemoteError> {
         let _permit = self.permit(1).await?;
         let opening = send(self.open(self.path(key.as_str())));
         let found = self.stat(key).await;
@@ -62,7 +62,7 @@ impl SftpSession {
     }
 
     /// Whether the file at `path` begins with `body`.
-    pub async fn file_starts_with(&self, path: &str, body: &[u8]) -> Result<bool, RemoteError> {
+    pub(crate) async fn file_starts_with(&self, path: &str, body: &[u8]) -> Result<bool, RemoteError> {
         let file = self.open(path.to_owned()).await?;
         for (number, written) in body.chunks(WINDOW_BYTES).enumerate() {
             let (start, mut read) = ((number * WINDOW_BYTES) as u64, Vec::new());
@@ -114,7 +114,7 @@ impl SftpSession {
     }
 
     /// The entries of a folder; none if there is no such folder.
-    pub async fn entries(&self, folder: &str) -> Result<Vec<SftpDirEntry>, RemoteError> {
+    pub(crate) async fn entries(&self, folder: &str) -> Result<Vec<SftpDirEntry>, RemoteError> {
         match self.read_folder(folder).await {
             // A dangling symlink must not look like an empty directory.
             Err(RemoteError::NotFound) if !folder.is_empty() => {
@@ -197,7 +197,7 @@ fn meta(key: &ObjectKey, attributes: &SftpAttributes) -> Result<ObjectMeta, Remo
 }
 
 /// Lists all folders below `prefix` at the same time.
-pub async fn list(sftp: Arc<SftpSession>, prefix: &str) -> Result<Vec<ObjectMeta>, RemoteError> {
+pub(crate) async fn list(sftp: Arc<SftpSession>, prefix: &str) -> Result<Vec<ObjectMeta>, RemoteError> {
     let root_stat = send(sftp.raw.stat(sftp.path("")));
     let (mut found, mut pending, mut reading) = (Vec::new(), vec![prefix.to_owned()], JoinSet::new());
     loop {

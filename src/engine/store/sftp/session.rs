@@ -13,22 +13,22 @@ use crate::store::ssh::address::SshAddress;
 use crate::store::ssh::error::RemoteError;
 use crate::store::ssh::pool::SshSession;
 
-pub const POSIX_RENAME: &str = "posix-rename@openssh.com";
-pub const STATVFS: &str = "statvfs@openssh.com";
+pub(crate) const POSIX_RENAME: &str = "posix-rename@openssh.com";
+pub(crate) const STATVFS: &str = "statvfs@openssh.com";
 const FSYNC: &str = "fsync@openssh.com";
 const LIMITS: &str = "limits@openssh.com";
 const FOR_READING: u32 = 0x01;
 /// Write, create and truncate.
 const FOR_WRITING: u32 = 0x02 | 0x08 | 0x10;
 /// How much of one transfer is requested ahead: twice what an SSH channel carries in a round trip.
-pub const WINDOW_BYTES: usize = 4 << 20;
+pub(crate) const WINDOW_BYTES: usize = 4 << 20;
 /// The size of reads and writes that every server takes.
 const PIECE_MIN_BYTES: u64 = 32 << 10;
 const PIECE_MAX_BYTES: u64 = 252 << 10;
 /// Servers limit the open files of a session.
 const HANDLES_MAX: usize = 100;
 
-pub struct SftpSession {
+pub(crate) struct SftpSession {
     pub raw: SftpChannel,
     root: String,
     pub read_bytes: usize,
@@ -42,10 +42,10 @@ pub struct SftpSession {
 }
 
 /// A request that is on its way.
-pub type SentRequest<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
+pub(crate) type SentRequest<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 /// Sends a request now, to be awaited later or never. The server gets requests in the order of these calls.
-pub fn send<'a, T: Send + 'a>(request: impl Future<Output = T> + Send + 'a) -> SentRequest<'a, T> {
+pub(crate) fn send<'a, T: Send + 'a>(request: impl Future<Output = T> + Send + 'a) -> SentRequest<'a, T> {
     let mut request: SentRequest<'a, T> = Box::pin(request);
     match request.as_mut().poll(&mut Context::from_waker(Waker::noop())) {
         Poll::Ready(answer) => Box::pin(std::future::ready(answer)),
@@ -54,22 +54,22 @@ pub fn send<'a, T: Send + 'a>(request: impl Future<Output = T> + Send + 'a) -> S
 }
 
 /// An open file or directory, which is closed when this is dropped.
-pub struct SftpHandle<'a> {
+pub(crate) struct SftpHandle<'a> {
     raw: &'a SftpChannel,
     name: Option<Bytes>,
 }
 
 impl<'a> SftpHandle<'a> {
-    pub async fn open(raw: &'a SftpChannel, request: SftpRequest) -> Result<Self, RemoteError> {
+    pub(crate) async fn open(raw: &'a SftpChannel, request: SftpRequest) -> Result<Self, RemoteError> {
         Ok(Self { raw, name: Some(raw.request_handle(request).await?) })
     }
 
-    pub fn name(&self) -> Bytes {
+    pub(crate) fn name(&self) -> Bytes {
         self.name.clone().unwrap_or_default()
     }
 
     /// Closes the handle and waits for the result: some servers report a failed write only then.
-    pub async fn close(mut self) -> Result<(), RemoteError> {
+    pub(crate) async fn close(mut self) -> Result<(), RemoteError> {
         let name = self.name.take().unwrap_or_default();
         self.raw.close(name).await?;
         Ok(())
@@ -84,7 +84,7 @@ impl Drop for SftpHandle<'_> {
     }
 }
 
-pub fn status_of(error: &SftpError) -> Option<StatusCode> {
+pub(crate) fn status_of(error: &SftpError) -> Option<StatusCode> {
     match error {
         SftpError::Status(code, _) => Some(*code),
         _ => None,
@@ -107,7 +107,7 @@ impl From<SftpError> for RemoteError {
 }
 
 /// `None` if the server refused the request; only a connection that is lost or garbled is an error.
-pub fn ignore_refusal<T>(answer: Result<T, impl Into<RemoteError>>) -> Result<Option<T>, RemoteError> {
+pub(crate) fn ignore_refusal<T>(answer: Result<T, impl Into<RemoteError>>) -> Result<Option<T>, RemoteError> {
     match answer.map_err(Into::<RemoteError>::into) {
         Err(fault) if fault.is_lost() || fault == RemoteError::Garbled => Err(fault),
         answer => Ok(answer.ok()),
@@ -159,7 +159,7 @@ impl SshSession for SftpSession {
 
 impl SftpSession {
     /// The server's path for a key or a folder; `""` is the root.
-    pub fn path(&self, below: &str) -> String {
+    pub(crate) fn path(&self, below: &str) -> String {
         match below.trim_end_matches('/') {
             "" => self.root.clone(),
             below => format!("{}/{below}", self.root.trim_end_matches('/')),
@@ -167,7 +167,7 @@ impl SftpSession {
     }
 
     /// Acquires a permit for `count` open files.
-    pub async fn permit(&self, count: usize) -> Result<SemaphorePermit<'_>, RemoteError> {
+    pub(crate) async fn permit(&self, count: usize) -> Result<SemaphorePermit<'_>, RemoteError> {
         let count = count.min(HANDLES_MAX) as u32;
         self.handles.acquire_many(count).await.map_err(|_| RemoteError::lost("the SFTP session has ended"))
     }
@@ -177,7 +177,7 @@ impl SftpSession {
         Some(if self.is_shared { mode | (mode >> 3) } else { mode })
     }
 
-    pub async fn open(&self, path: String) -> Result<SftpHandle<'_>, RemoteError> {
+    pub(crate) async fn open(&self, path: String) -> Result<SftpHandle<'_>, RemoteError> {
         SftpHandle::open(
             &self.raw,
             SftpRequest::new(PacketType::Open).string(path).number(FOR_READING).mode(None),
@@ -186,13 +186,13 @@ impl SftpSession {
     }
 
     /// Opens an empty file for writing.
-    pub async fn open_new(&self, path: String) -> Result<SftpHandle<'_>, RemoteError> {
+    pub(crate) async fn open_new(&self, path: String) -> Result<SftpHandle<'_>, RemoteError> {
         let request =
             SftpRequest::new(PacketType::Open).string(path).number(FOR_WRITING).mode(self.mode(0o600));
         SftpHandle::open(&self.raw, request).await
     }
 
-    pub async fn make_folder(&self, path: String) -> Result<(), RemoteError> {
+    pub(crate) async fn make_folder(&self, path: String) -> Result<(), RemoteError> {
         Ok(self
             .raw
             .request_status(SftpRequest::new(PacketType::MakeDir).string(path).mode(self.mode(0o700)))
@@ -200,12 +200,12 @@ impl SftpSession {
     }
 
     /// Opens a directory like a file, which is how OpenSSH can sync it; `None` where that is impossible.
-    pub async fn open_to_sync(&self, path: String) -> Result<Option<SftpHandle<'_>>, RemoteError> {
+    pub(crate) async fn open_to_sync(&self, path: String) -> Result<Option<SftpHandle<'_>>, RemoteError> {
         if self.can_sync { ignore_refusal(self.open(path).await) } else { Ok(None) }
     }
 
     /// Writes an open file or directory to the server's disk; `false` if the server cannot do that.
-    pub async fn sync(&self, handle: Bytes) -> Result<bool, RemoteError> {
+    pub(crate) async fn sync(&self, handle: Bytes) -> Result<bool, RemoteError> {
         if !self.can_sync {
             return Ok(false);
         }

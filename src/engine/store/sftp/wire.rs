@@ -13,7 +13,7 @@ const HAS_EXTENDED: u32 = 1 << 31;
 
 /// The types of requests.
 #[derive(Clone, Copy)]
-pub enum PacketType {
+pub(crate) enum PacketType {
     Init = 1,
     Open = 3,
     Close = 4,
@@ -30,31 +30,31 @@ pub enum PacketType {
     Extended = 200,
 }
 
-pub struct SftpRequest(Vec<u8>);
+pub(crate) struct SftpRequest(Vec<u8>);
 
 impl SftpRequest {
-    pub fn new(verb: PacketType) -> Self {
+    pub(crate) fn new(verb: PacketType) -> Self {
         Self(vec![0, 0, 0, 0, verb as u8, 0, 0, 0, 0])
     }
 
-    pub fn number(mut self, number: u32) -> Self {
+    pub(crate) fn number(mut self, number: u32) -> Self {
         self.0.put_u32(number);
         self
     }
 
-    pub fn offset(mut self, offset: u64) -> Self {
+    pub(crate) fn offset(mut self, offset: u64) -> Self {
         self.0.put_u64(offset);
         self
     }
 
-    pub fn string(mut self, bytes: impl AsRef<[u8]>) -> Self {
+    pub(crate) fn string(mut self, bytes: impl AsRef<[u8]>) -> Self {
         self.0.put_u32(bytes.as_ref().len() as u32);
         self.0.put_slice(bytes.as_ref());
         self
     }
 
     /// Adds attributes that have at most a mode.
-    pub fn mode(self, mode: Option<u32>) -> Self {
+    pub(crate) fn mode(self, mode: Option<u32>) -> Self {
         match mode {
             Some(mode) => self.number(HAS_MODE).number(mode),
             None => self.number(0),
@@ -62,7 +62,7 @@ impl SftpRequest {
     }
 
     /// The packet. `Init` has the version in place of an id.
-    pub fn finish(mut self, id: u32) -> Vec<u8> {
+    pub(crate) fn finish(mut self, id: u32) -> Vec<u8> {
         let length = self.0.len() as u32 - 4;
         self.0[..4].copy_from_slice(&length.to_be_bytes());
         self.0[5..9].copy_from_slice(&id.to_be_bytes());
@@ -71,7 +71,7 @@ impl SftpRequest {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum StatusCode {
+pub(crate) enum StatusCode {
     Ok,
     Eof,
     NoSuchFile,
@@ -105,7 +105,7 @@ impl StatusCode {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum FileType {
+pub(crate) enum FileType {
     File,
     Dir,
     Symlink,
@@ -114,7 +114,7 @@ pub enum FileType {
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct SftpAttributes {
+pub(crate) struct SftpAttributes {
     pub size: Option<u64>,
     /// 0 if the server gives none.
     pub mode: u32,
@@ -122,7 +122,7 @@ pub struct SftpAttributes {
 }
 
 impl SftpAttributes {
-    pub fn file_type(&self) -> FileType {
+    pub(crate) fn file_type(&self) -> FileType {
         match self.mode & 0o170_000 {
             0o100_000 => FileType::File,
             0o040_000 => FileType::Dir,
@@ -134,14 +134,14 @@ impl SftpAttributes {
 }
 
 #[derive(Debug, PartialEq, Eq)]
-pub struct SftpDirEntry {
+pub(crate) struct SftpDirEntry {
     /// Bytes that are not UTF-8 are replaced; no object has such a name.
     pub name: String,
     pub attributes: SftpAttributes,
 }
 
 #[derive(Debug, PartialEq, Eq)]
-pub enum SftpReply {
+pub(crate) enum SftpReply {
     /// With the names of the server's extensions.
     Version(Vec<String>),
     Status(StatusCode, String),
@@ -154,7 +154,7 @@ pub enum SftpReply {
 }
 
 /// The id and the contents of `packet`, which comes without its length; `None` if it is malformed.
-pub fn parse(mut packet: Bytes) -> Option<(u32, SftpReply)> {
+pub(crate) fn parse(mut packet: Bytes) -> Option<(u32, SftpReply)> {
     let rest = &mut packet;
     let (kind, id) = (rest.try_get_u8().ok()?, number(rest)?);
     let reply = match kind {

@@ -20,11 +20,11 @@ use crate::store::ssh::error::RemoteError;
 use crate::sys::parallel::lock;
 
 /// File name prefix of unfinished writes, as in a local directory.
-pub const DRAFT: &str = "write-";
+pub(crate) const DRAFT: &str = "write-";
 
 /// State shared by all connections of a store.
 #[derive(Debug, Default)]
-pub struct SftpSharedState {
+pub(crate) struct SftpSharedState {
     /// Folders whose names are known to be durable.
     durable: Mutex<HashSet<String>>,
     /// Drafts whose connection was lost.
@@ -46,7 +46,7 @@ struct SftpWrite<'a> {
 }
 
 impl SftpSession {
-    pub async fn write(
+    pub(crate) async fn write(
         &self,
         key: &ObjectKey,
         body: &[u8],
@@ -109,7 +109,7 @@ impl SftpSession {
     }
 
     /// An unused path in `tmp/`.
-    pub fn draft_path(&self) -> Result<String, RemoteError> {
+    pub(crate) fn draft_path(&self) -> Result<String, RemoteError> {
         let mut random = [0; 16];
         SystemRandom::new().fill(&mut random).map_err(|_| RemoteError::failed("no random bytes"))?;
         Ok(self.path(&format!("{RESERVED_SEGMENT}/{DRAFT}{}", hex::encode(&random))))
@@ -162,7 +162,7 @@ impl SftpSession {
     }
 
     /// Writes `body`, syncs and closes the file; `false` if the server cannot sync.
-    pub async fn fill_file(&self, file: SftpHandle<'_>, body: &[u8]) -> Result<bool, RemoteError> {
+    pub(crate) async fn fill_file(&self, file: SftpHandle<'_>, body: &[u8]) -> Result<bool, RemoteError> {
         let (mut pending, mut offset) = (VecDeque::new(), 0);
         for piece in body.chunks(self.write_bytes) {
             pending.push_back(send(self.raw.write(file.name(), offset, piece)));
@@ -206,7 +206,7 @@ impl SftpSession {
         }
     }
 
-    pub async fn rename(&self, from: &str, to: &str, replace: bool) -> Result<(), RemoteError> {
+    pub(crate) async fn rename(&self, from: &str, to: &str, replace: bool) -> Result<(), RemoteError> {
         let request = if replace {
             SftpRequest::new(PacketType::Extended).string(POSIX_RENAME)
         } else {
@@ -226,7 +226,7 @@ impl SftpSession {
         Ok(())
     }
 
-    pub async fn delete(&self, key: &ObjectKey) -> Result<(), RemoteError> {
+    pub(crate) async fn delete(&self, key: &ObjectKey) -> Result<(), RemoteError> {
         let _permit = self.permit(1).await?;
         let removing = send(self.raw.remove(self.path(key.as_str())));
         let folder = self.open_to_sync(self.path(key.split().0)).await?;

@@ -23,7 +23,7 @@ fn checksum(bytes: &[u8]) -> [u8; CHECKSUM_BYTES] {
 
 /// Writes a sidecar. `read` fills a buffer from an offset in the object; `write` takes each byte of the result once, in
 /// any order.
-pub fn write<E>(
+pub(crate) fn write<E>(
     layout: ShardLayout,
     mut read: impl FnMut(u64, &mut [u8]) -> Result<(), E>,
     mut write: impl FnMut(u64, &[u8]) -> Result<(), E>,
@@ -128,7 +128,10 @@ impl Sidecar {
 
     /// Computes replacements for the damaged parts of the object. `read` fills a buffer from an offset in the object,
     /// with any bytes where that cannot be read.
-    pub fn patch<E>(&self, mut read: impl FnMut(u64, &mut [u8]) -> Result<(), E>) -> Result<RepairPatch, E> {
+    pub(crate) fn patch<E>(
+        &self,
+        mut read: impl FnMut(u64, &mut [u8]) -> Result<(), E>,
+    ) -> Result<RepairPatch, E> {
         let (layout, shards, mut patch) = (self.layout, self.shards(), RepairPatch::default());
         patch.insert(0, Bytes::copy_from_slice(&self.head[SUMMED_BYTES - START_BYTES..SUMMED_BYTES]));
         if layout.is_spare() {

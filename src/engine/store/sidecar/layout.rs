@@ -7,10 +7,10 @@ use crate::store::kind::SidecarKind;
 use crate::store::sidecar::ratio::ParityRatio;
 
 /// An age file's header and nonce. Without them nothing of an object decrypts, so they are stored as they are.
-pub const START_BYTES: usize = 184;
-pub const CHECKSUM_BYTES: usize = 8;
+pub(crate) const START_BYTES: usize = 184;
+pub(crate) const CHECKSUM_BYTES: usize = 8;
 /// The magic number, the layout, the object's start, and a checksum.
-pub const HEAD_BYTES: usize = 24 + START_BYTES + CHECKSUM_BYTES;
+pub(crate) const HEAD_BYTES: usize = 24 + START_BYTES + CHECKSUM_BYTES;
 const SHARD_MAX_BYTES: usize = 64 << 10;
 const SHARDS_MAX: u64 = 1 << 15;
 /// Shards are as small as this number allows: the more there are, the more scattered errors can be repaired.
@@ -44,7 +44,7 @@ impl ShardLayout {
     }
 
     /// This layout, if the format allows it.
-    pub fn checked(self) -> Option<Self> {
+    pub(crate) fn checked(self) -> Option<Self> {
         let is_valid = self.shard_bytes.is_power_of_two()
             && (SECTOR_BYTES..=SHARD_MAX_BYTES).contains(&self.shard_bytes)
             && (1..=SHARDS_MAX * self.shard_bytes as u64).contains(&self.object_bytes)
@@ -52,37 +52,37 @@ impl ShardLayout {
         is_valid.then_some(self)
     }
 
-    pub fn is_spare(self) -> bool {
+    pub(crate) fn is_spare(self) -> bool {
         self.parity_shards == 0
     }
 
-    pub fn object_shards(self) -> usize {
+    pub(crate) fn object_shards(self) -> usize {
         self.object_bytes.div_ceil(self.shard_bytes as u64) as usize
     }
 
     /// Where `count` shards from the number `first` on lie in the object. Its last shard may be short.
-    pub fn span(self, first: usize, count: usize) -> Range<usize> {
+    pub(crate) fn span(self, first: usize, count: usize) -> Range<usize> {
         first * self.shard_bytes..((first + count) * self.shard_bytes).min(self.object_bytes as usize)
     }
 
     /// The size of the table with the checksum of each shard.
-    pub fn table_bytes(self) -> usize {
+    pub(crate) fn table_bytes(self) -> usize {
         (self.object_shards() + self.parity_shards) * CHECKSUM_BYTES
     }
 
     /// Where the copy or the parity lies in the sidecar.
-    pub fn body(self) -> Range<usize> {
+    pub(crate) fn body(self) -> Range<usize> {
         let start = HEAD_BYTES + self.table_bytes();
         let parity_bytes = self.parity_shards * self.shard_bytes;
         start..start + if self.is_spare() { self.object_bytes as usize } else { parity_bytes }
     }
 
-    pub fn file_bytes(self) -> u64 {
+    pub(crate) fn file_bytes(self) -> u64 {
         (self.body().end + self.body().start) as u64
     }
 
     /// No sidecar for an object of up to `object_bytes` is larger.
-    pub fn file_max_bytes(object_bytes: u64) -> u64 {
+    pub(crate) fn file_max_bytes(object_bytes: u64) -> u64 {
         object_bytes.saturating_add(object_bytes / 64 + SECTOR_BYTES as u64)
     }
 }

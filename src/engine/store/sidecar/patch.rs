@@ -9,11 +9,11 @@ use bytes::Bytes;
 
 /// Parts that do not overlap, by their offsets.
 #[derive(Clone, Debug, Default)]
-pub struct RepairPatch(BTreeMap<u64, Bytes>);
+pub(crate) struct RepairPatch(BTreeMap<u64, Bytes>);
 
 impl RepairPatch {
     /// Replaces all of an object, which is not empty.
-    pub fn whole(object: Bytes) -> Self {
+    pub(crate) fn whole(object: Bytes) -> Self {
         Self([(0, object)].into())
     }
 
@@ -21,12 +21,12 @@ impl RepairPatch {
         self.0.insert(offset, part);
     }
 
-    pub fn held_bytes(&self) -> usize {
+    pub(crate) fn held_bytes(&self) -> usize {
         self.0.values().map(Bytes::len).sum()
     }
 
     /// The bytes of `range`. `read` fills a buffer from an offset in the stored object.
-    pub fn read<E>(
+    pub(crate) fn read<E>(
         &self,
         range: Range<u64>,
         mut read: impl FnMut(u64, &mut [u8]) -> Result<(), E>,
@@ -53,7 +53,7 @@ impl RepairPatch {
 }
 
 /// Reads from an `object` in memory, with zeros beyond its end.
-pub fn copy_from<E>(object: &[u8]) -> impl Fn(u64, &mut [u8]) -> Result<(), E> {
+pub(crate) fn copy_from<E>(object: &[u8]) -> impl Fn(u64, &mut [u8]) -> Result<(), E> {
     move |offset, buffer| {
         let rest = object.get(offset as usize..).unwrap_or_default();
         let (inside, beyond) = buffer.split_at_mut(rest.len().min(buffer.len()));

@@ -8,7 +8,7 @@ const PERCENT_MAX: u8 = 25;
 pub struct ParityRatio(u8);
 
 impl ParityRatio {
-    pub const OFF: Self = Self(0);
+    pub(crate) const OFF: Self = Self(0);
     pub const DEFAULT: Self = Self(3);
 
     /// Reads `on`, `off`, or a percentage such as `10%`.
@@ -23,7 +23,7 @@ impl ParityRatio {
         }
     }
 
-    pub fn percent(self) -> usize {
+    pub(crate) fn percent(self) -> usize {
         self.0.into()
     }
 }

@@ -11,14 +11,14 @@ use crate::store::sidecar::layout::ShardLayout;
 
 impl Client {
     /// What can be read of the sidecar of the object `key`, which has at most `max_bytes`; `None` if it has none.
-    pub fn get_sidecar(&self, key: &ObjectKey, max_bytes: u64) -> Result<Option<Bytes>, StoreError> {
+    pub(crate) fn get_sidecar(&self, key: &ObjectKey, max_bytes: u64) -> Result<Option<Bytes>, StoreError> {
         sidecar::key_of(key)
             .map_or(Ok(None), |sidecar| self.salvage_object(&sidecar, ShardLayout::file_max_bytes(max_bytes)))
     }
 
     /// Repairs the object `key` in memory, and returns the first result that `accept` takes. Replicas are damaged in
     /// different places, so each copy of the object is tried with each copy of its sidecar.
-    pub fn get_repaired<T>(
+    pub(crate) fn get_repaired<T>(
         &self,
         key: &ObjectKey,
         max_bytes: u64,

@@ -13,7 +13,7 @@ use crate::store::sidecar::transform;
 
 /// Computes the concatenated parity shards. `fill` receives a shard number and a buffer to fill with the object's bytes
 /// from that shard on.
-pub fn encode<E>(
+pub(crate) fn encode<E>(
     layout: ShardLayout,
     mut fill: impl FnMut(usize, &mut [u8]) -> Result<(), E>,
 ) -> Result<Vec<u8>, E> {
@@ -38,7 +38,7 @@ pub fn encode<E>(
 
 /// Reconstructs the shards `lost`, which are in ascending order; `None` if there are too many. `parity` has the intact
 /// parity shards with their numbers, and `rest` is what [`encode`] gives with zeros in place of the lost shards.
-pub fn decode(
+pub(crate) fn decode(
     layout: ShardLayout,
     lost: &[usize],
     parity: &[(usize, &[u8])],

@@ -27,7 +27,7 @@ impl fmt::Debug for RepairObserver {
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct RepairTracker {
+pub(crate) struct RepairTracker {
     observer: Option<RepairObserver>,
     objects: Arc<Mutex<DamagedObjects>>,
 }
@@ -41,7 +41,7 @@ struct DamagedObjects {
 }
 
 impl RepairTracker {
-    pub fn new(observer: Option<RepairObserver>) -> Self {
+    pub(crate) fn new(observer: Option<RepairObserver>) -> Self {
         Self { observer, objects: Arc::default() }
     }
 
@@ -54,13 +54,13 @@ impl RepairTracker {
     }
 
     /// Call it only once the repaired bytes are verified.
-    pub fn record_repaired(&self, key: &ObjectKey) {
+    pub(crate) fn record_repaired(&self, key: &ObjectKey) {
         let is_new = self.objects().repaired.insert(key.clone());
         self.notify(is_new, RepairEvent::Repaired(key));
     }
 
     /// The objects that had to be repaired in memory.
-    pub fn repaired(&self) -> BTreeSet<ObjectKey> {
+    pub(crate) fn repaired(&self) -> BTreeSet<ObjectKey> {
         self.objects().repaired.clone()
     }
 
@@ -70,17 +70,17 @@ impl RepairTracker {
     }
 
     /// The objects of which a replica had a damaged copy.
-    pub fn replaced(&self) -> BTreeSet<ObjectKey> {
+    pub(crate) fn replaced(&self) -> BTreeSet<ObjectKey> {
         self.objects().replaced.clone()
     }
 
     /// Declares that `key` is missing although nobody has deleted it. Only then is its spare copy used instead: older
     /// releases delete objects without their sidecars.
-    pub fn record_lost(&self, key: &ObjectKey) {
+    pub(crate) fn record_lost(&self, key: &ObjectKey) {
         self.objects().lost.insert(key.clone());
     }
 
-    pub fn is_lost(&self, key: &ObjectKey) -> bool {
+    pub(crate) fn is_lost(&self, key: &ObjectKey) -> bool {
         self.objects().lost.contains(key)
     }
 

@@ -5,10 +5,10 @@
 
 use reed_solomon_simd::engine::{DefaultEngine, Engine as _, ShardsRefMut, utils};
 
-pub type SimdLane = [u8; 64];
+pub(crate) type SimdLane = [u8; 64];
 
 /// Adds the inverse transform of `work`, which is `count` shards, to `total`. `position` follows the last of them.
-pub fn add_inverse(total: &mut [SimdLane], work: &mut [SimdLane], count: usize, position: usize) {
+pub(crate) fn add_inverse(total: &mut [SimdLane], work: &mut [SimdLane], count: usize, position: usize) {
     #[cfg(target_arch = "x86_64")]
     if let Some(processor) = crate::sys::galois::Avx2::detect() {
         return columns::add_inverse(processor, total, work, count, position);
@@ -24,7 +24,7 @@ pub fn add_inverse(total: &mut [SimdLane], work: &mut [SimdLane], count: usize, 
 }
 
 /// Turns `total`, which is `count` shards, into the parity.
-pub fn forward(total: &mut [SimdLane], count: usize) {
+pub(crate) fn forward(total: &mut [SimdLane], count: usize) {
     #[cfg(target_arch = "x86_64")]
     if let Some(processor) = crate::sys::galois::Avx2::detect() {
         return columns::forward(processor, total, count);
@@ -44,7 +44,7 @@ mod columns {
     /// The width of a column: 4 KiB, which is the smallest shard.
     const LANES: usize = 64;
 
-    pub fn add_inverse(
+    pub(crate) fn add_inverse(
         processor: Avx2,
         total: &mut [SimdLane],
         work: &mut [SimdLane],
@@ -62,7 +62,7 @@ mod columns {
         }
     }
 
-    pub fn forward(processor: Avx2, total: &mut [SimdLane], count: usize) {
+    pub(crate) fn forward(processor: Avx2, total: &mut [SimdLane], count: usize) {
         let (factors, width) = (factors(count, 0), total.len() / count);
         for column in columns(width) {
             for distance in (0..count.ilog2()).rev().map(|level| 1 << level) {

@@ -12,24 +12,24 @@ use crate::store::sidecar::layout::ShardLayout;
 
 impl Client {
     /// The sidecar layout for an object of this size; `None` if the parity setting gives it no sidecar.
-    pub fn sidecar_layout(&self, sidecar: SidecarKind, object_bytes: u64) -> Option<ShardLayout> {
+    pub(crate) fn sidecar_layout(&self, sidecar: SidecarKind, object_bytes: u64) -> Option<ShardLayout> {
         ShardLayout::choose(sidecar, self.parity_ratio?, object_bytes)
     }
 
     /// Like [`Client::layout`], for a new object.
-    pub fn sidecar_layout_of(&self, key: &ObjectKey, object_bytes: u64) -> Option<ShardLayout> {
+    pub(crate) fn sidecar_layout_of(&self, key: &ObjectKey, object_bytes: u64) -> Option<ShardLayout> {
         self.sidecar_layout(sidecar::kind_for(key)?, object_bytes)
     }
 
     /// Writes the sidecar for the stored object `key`, whose contents are `object`.
-    pub fn add_sidecar(&self, key: &ObjectKey, object: &[u8]) {
+    pub(crate) fn add_sidecar(&self, key: &ObjectKey, object: &[u8]) {
         if let Some(layout) = self.sidecar_layout_of(key, object.len() as u64) {
             self.warn_if_unprotected(self.store_sidecar(key, file::encode(layout, object)));
         }
     }
 
     /// Stores `body` as the sidecar of the object `key`, replacing any existing one.
-    pub fn store_sidecar(&self, key: &ObjectKey, body: Bytes) -> Result<(), StoreError> {
+    pub(crate) fn store_sidecar(&self, key: &ObjectKey, body: Bytes) -> Result<(), StoreError> {
         let Some(sidecar) = sidecar::key_of(key) else { return Ok(()) };
         match self.create_without_sidecar(&sidecar, body.clone()) {
             Err(StoreError::AlreadyExists { .. }) => {}
@@ -56,7 +56,7 @@ impl Client {
 
     /// The keys of the sidecars that this client would write for `objects`. In a versioned bucket, deleting others
     /// would only leave markers; `prune` finds those that exist.
-    pub fn sidecar_keys(&self, objects: &[ObjectKey]) -> Vec<ObjectKey> {
+    pub(crate) fn sidecar_keys(&self, objects: &[ObjectKey]) -> Vec<ObjectKey> {
         objects
             .iter()
             .filter(|key| self.sidecar_layout_of(key, 1).is_some())

@@ -141,7 +141,7 @@ impl SshAddress {
     }
 
     /// Whether both evidently name the same directory, by either protocol.
-    pub fn is_same(&self, other: &Self) -> bool {
+    pub(crate) fn is_same(&self, other: &Self) -> bool {
         let is_same_account = self.path.starts_with('/') || self.user == other.user;
         (&self.host, self.port.unwrap_or(22), &self.path)
             == (&other.host, other.port.unwrap_or(22), &other.path)

@@ -17,7 +17,7 @@ use crate::sys::child::SECRET_VARIABLES;
 const TIME_LIMIT: Duration = Duration::from_secs(5);
 
 /// The options for ssh; none if there is nothing to gain, or if ssh does not say.
-pub async fn options(address: &SshAddress, tuning: &SshOptions) -> Vec<OsString> {
+pub(crate) async fn options(address: &SshAddress, tuning: &SshOptions) -> Vec<OsString> {
     if !has_aes() {
         return Vec::new();
     }

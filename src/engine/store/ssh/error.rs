@@ -75,23 +75,23 @@ pub enum RemoteError {
 
 impl RemoteError {
     /// A listing found a symlink at `key`. Clients of every release show this text.
-    pub fn symlink(key: &str) -> Self {
+    pub(crate) fn symlink(key: &str) -> Self {
         RemoteError::Failed { why: format!("{key}: {SYMLINK_HINT}"), is_transient: false }
     }
 
-    pub fn lost(why: impl Into<String>) -> Self {
+    pub(crate) fn lost(why: impl Into<String>) -> Self {
         RemoteError::Lost { why: why.into(), received: Bytes::new(), announced_bytes: 0 }
     }
 
-    pub fn failed(why: impl Into<String>) -> Self {
+    pub(crate) fn failed(why: impl Into<String>) -> Self {
         RemoteError::Failed { why: why.into(), is_transient: false }
     }
 
-    pub fn is_lost(&self) -> bool {
+    pub(crate) fn is_lost(&self) -> bool {
         matches!(self, RemoteError::Lost { .. })
     }
 
-    pub fn into_error(self, location: String, key: &str, action: &'static str) -> StoreError {
+    pub(crate) fn into_error(self, location: String, key: &str, action: &'static str) -> StoreError {
         let key = key.to_owned();
         let service = |location, key, code: &str, why: &str, is_transient| {
             let (code, message) = (code.into(), sanitize(why).into());

@@ -8,7 +8,7 @@ pub mod address;
 mod cipher;
 pub mod command;
 pub mod error;
-pub mod pool;
+pub(crate) mod pool;
 mod process;
 
 use std::path::PathBuf;

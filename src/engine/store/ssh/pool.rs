@@ -48,7 +48,7 @@ const ABANDONED_MAX: u32 = 16;
 const EXIT_GRACE: Duration = Duration::from_secs(2);
 
 /// A protocol spoken over one connection.
-pub trait SshSession: Sized + Send + Sync + 'static {
+pub(crate) trait SshSession: Sized + Send + Sync + 'static {
     /// Greets the server, and finds the store, or makes it if `create` is set.
     fn begin(
         input: ChildStdout,
@@ -83,7 +83,7 @@ impl<S> PoolSlot<S> {
     }
 }
 
-pub struct SshPool<S> {
+pub(crate) struct SshPool<S> {
     address: SshAddress,
     tuning: SshOptions,
     create: bool,
@@ -125,7 +125,7 @@ impl<S: SshSession> Drop for SlotReservation<'_, S> {
 
 impl<S: SshSession> SshPool<S> {
     /// Connects to nothing yet. `create` makes the store's directory if it is missing.
-    pub fn new(address: SshAddress, tuning: SshOptions, create: bool) -> Arc<Self> {
+    pub(crate) fn new(address: SshAddress, tuning: SshOptions, create: bool) -> Arc<Self> {
         let count = address.connections.max(1);
         let slots = (0..count).map(|_| PoolSlot { connection: None, load_bytes: 0, failure: None }).collect();
         let gates = (0..count).map(|_| tokio::sync::Mutex::new(())).collect();
@@ -141,7 +141,7 @@ impl<S: SshSession> SshPool<S> {
         })
     }
 
-    pub fn location(&self) -> String {
+    pub(crate) fn location(&self) -> String {
         self.address.location()
     }
 
@@ -161,7 +161,7 @@ impl<S: SshSession> SshPool<S> {
     }
 
     /// Logs in if there is no connection. Only this login may ask the user something.
-    pub fn prepare(&self) -> Option<StoreFuture<'_, ()>> {
+    pub(crate) fn prepare(&self) -> Option<StoreFuture<'_, ()>> {
         if self.is_connected() {
             return None;
         }
@@ -174,7 +174,7 @@ impl<S: SshSession> SshPool<S> {
     }
 
     /// Runs `operation`, which moves about `bytes`, on the connection that has the least to do.
-    pub async fn run<T, F: Future<Output = Result<T, RemoteError>>>(
+    pub(crate) async fn run<T, F: Future<Output = Result<T, RemoteError>>>(
         self: &Arc<Self>,
         (action, key): (StoreOperation, &str),
         bytes: u64,

@@ -48,7 +48,7 @@ const TIMEOUT_MESSAGES: &[&str] = &["connect to host", "timed out"];
 
 /// Dropping it kills ssh.
 #[derive(Debug)]
-pub struct SshProcess {
+pub(crate) struct SshProcess {
     tail: Arc<Mutex<Vec<u8>>>,
     /// The exit status, or `None` for a signal, once ssh has ended.
     exit_status: watch::Receiver<Option<Option<i32>>>,
@@ -57,7 +57,7 @@ pub struct SshProcess {
 
 impl SshProcess {
     /// Starts ssh, with further `options`; must be called inside the runtime.
-    pub fn start(
+    pub(crate) fn start(
         address: &SshAddress,
         tuning: &SshOptions,
         options: &[OsString],
@@ -104,12 +104,12 @@ impl SshProcess {
         Ok((Self { tail, exit_status, waiter }, input, output))
     }
 
-    pub fn is_running(&self) -> bool {
+    pub(crate) fn is_running(&self) -> bool {
         !self.waiter.is_finished()
     }
 
     /// Waits for the end of ssh, and returns its status if it has one.
-    pub async fn wait(&self) -> Option<i32> {
+    pub(crate) async fn wait(&self) -> Option<i32> {
         let mut exit_status = self.exit_status.clone();
         let status = exit_status.wait_for(Option::is_some).await.map(|status| *status);
         status.ok().flatten().flatten()
@@ -126,7 +126,7 @@ impl SshProcess {
     }
 
     /// Why a connection that worked has ended; `seen` is what the protocol noticed.
-    pub async fn explain_loss(&self, seen: &str) -> String {
+    pub(crate) async fn explain_loss(&self, seen: &str) -> String {
         match self.exit_details().await {
             (_, stderr) if stderr.is_empty() => seen.to_owned(),
             (_, stderr) => format!("{seen}; ssh says: {stderr}"),
@@ -134,7 +134,7 @@ impl SshProcess {
     }
 
     /// Why the session could not be established; `seen` is what the protocol noticed.
-    pub async fn explain_refusal(
+    pub(crate) async fn explain_refusal(
         &self,
         seen: &str,
         address: &SshAddress,

@@ -1,5 +1,8 @@
 //! A store in memory: the model of the contract, and what fast tests run on.
 
+// Several crates compile this file, and each needs only some of it.
+#![allow(dead_code)]
+
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::atomic::{AtomicI64, Ordering};

@@ -11,14 +11,14 @@ use crate::sys::dir::{DirHandle, DirName};
 
 /// A name that leads to an entry which is spelled differently.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct NameAlias {
+pub(crate) struct NameAlias {
     pub requested: Vec<u8>,
     /// The entry's name in the directory; `None` if the file system does not reveal which it is.
     pub listed: Option<Vec<u8>>,
 }
 
 /// The aliases among the requested names. `listed` is everything in `dir`, sorted.
-pub fn aliases<'a>(
+pub(crate) fn aliases<'a>(
     dir: &DirHandle,
     listed: &[DirName],
     requested: impl Iterator<Item = &'a [u8]>,
@@ -46,7 +46,7 @@ pub fn aliases<'a>(
 }
 
 /// Whether any two of `names` differ in their case alone.
-pub fn have_case_collision<'a>(mut names: impl Iterator<Item = &'a [u8]>) -> bool {
+pub(crate) fn have_case_collision<'a>(mut names: impl Iterator<Item = &'a [u8]>) -> bool {
     // Hashes take a fifth of the memory. A hash collision only costs the caller an extra check.
     let (mut seen, hasher) = (HashSet::new(), RandomState::new());
     names.any(|name| !seen.insert(hasher.hash_one(fold_case(name))))

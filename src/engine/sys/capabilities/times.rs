@@ -13,7 +13,7 @@ use crate::base::time::Timestamp;
 use crate::sys::stat::Stat;
 
 /// The coarsest granularity: two seconds, on FAT.
-pub const GRANULARITY_MAX_SECONDS: u64 = 2;
+pub(crate) const GRANULARITY_MAX_SECONDS: u64 = 2;
 const SECOND_NANOS: i128 = 1_000_000_000;
 /// How far the clock that stamps files may lag behind the real one, with a margin.
 const LAG_MAX_NANOS: i128 = 50_000_000;
@@ -34,37 +34,37 @@ fn granularity_nanos(stored: Timestamp) -> i128 {
 }
 
 /// Whether `stored` may be `wanted`, rounded by the file system.
-pub fn may_be_rounded(stored: Timestamp, wanted: Timestamp) -> bool {
+pub(crate) fn may_be_rounded(stored: Timestamp, wanted: Timestamp) -> bool {
     (nanos(stored) - nanos(wanted)).abs() < granularity_nanos(stored)
 }
 
 /// Whether any change after `now` gives the file another change time.
-pub fn is_settled(now: Timestamp, stat: &Stat) -> bool {
+pub(crate) fn is_settled(now: Timestamp, stat: &Stat) -> bool {
     nanos(now) - nanos(stat.ctime) > granularity_nanos(stat.ctime) + LAG_MAX_NANOS
 }
 
 /// Whether the times say nothing about the contents. A file system without ctime reports the mtime instead, and
 /// reproducible builds (npm, Nix, images) set the mtime to the same early date in every version.
-pub fn are_synthetic(stat: &Stat) -> bool {
+pub(crate) fn are_synthetic(stat: &Stat) -> bool {
     stat.ctime == stat.mtime && stat.ctime.seconds < REAL_MIN_SECONDS
 }
 
 /// A moment on the kernel's clock, which stamps the files of local file systems.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct KernelTime(pub Timestamp);
+pub(crate) struct KernelTime(pub Timestamp);
 
 impl KernelTime {
-    pub fn now() -> Self {
+    pub(crate) fn now() -> Self {
         Self(read(ClockId::Realtime))
     }
 
     /// Whether the last change of a file was before this moment.
-    pub fn is_after_change_of(self, stat: &Stat) -> bool {
+    pub(crate) fn is_after_change_of(self, stat: &Stat) -> bool {
         nanos(stat.ctime) + granularity_nanos(stat.ctime) <= nanos(self.0)
     }
 
     /// Waits until no new change can be stamped with an earlier time: one tick of the kernel at most.
-    pub fn wait_until_past(self) {
+    pub(crate) fn wait_until_past(self) {
         for _ in 0..LAG_MAX_NANOS / 1_000_000 {
             if read(ClockId::RealtimeCoarse) >= self.0 {
                 return;

@@ -1,5 +1,8 @@
 //! A server for tests that answers as it is told and remembers what it was asked.
 
+// Several crates compile this file, and each needs only some of it.
+#![allow(dead_code)]
+
 use std::collections::{BTreeMap, VecDeque};
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};

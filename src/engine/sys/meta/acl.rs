@@ -6,15 +6,15 @@
 
 use crate::sys::meta::owners::OwnerCache;
 
-pub const ACCESS_ACL: &[u8] = b"system.posix_acl_access";
+pub(crate) const ACCESS_ACL: &[u8] = b"system.posix_acl_access";
 /// The directory attribute holding the ACL that new entries inherit.
-pub const DEFAULT_ACL: &[u8] = b"system.posix_acl_default";
+pub(crate) const DEFAULT_ACL: &[u8] = b"system.posix_acl_default";
 
 const GROUP: u16 = 0x04;
 const MASK: u16 = 0x10;
 
 /// The mode for a file that had the ACL in `pairs` and the mode `mode12`, and is restored without that ACL.
-pub fn mode_without_acl(mode12: u32, pairs: &[(Vec<u8>, Vec<u8>)]) -> u32 {
+pub(crate) fn mode_without_acl(mode12: u32, pairs: &[(Vec<u8>, Vec<u8>)]) -> u32 {
     match pairs.iter().find(|(name, _)| name == ACCESS_ACL) {
         Some((_, acl)) => mode12 & !0o070 | mode12 & owning_group_bits(acl) << 3,
         None => mode12,
@@ -22,7 +22,7 @@ pub fn mode_without_acl(mode12: u32, pairs: &[(Vec<u8>, Vec<u8>)]) -> u32 {
 }
 
 /// An ACL in acl(5) text form, one entry per line, with numeric ids; `None` if it is malformed.
-pub fn to_text(acl: &[u8]) -> Option<String> {
+pub(crate) fn to_text(acl: &[u8]) -> Option<String> {
     let mut text = String::new();
     for entry in entries(acl) {
         let id = u32::from_le_bytes([entry[4], entry[5], entry[6], entry[7]]);
@@ -43,7 +43,7 @@ pub fn to_text(acl: &[u8]) -> Option<String> {
 
 /// The ACL whose text form is `text`, with entries on lines or between commas. An entry may end with a numeric id, as
 /// star writes it. `None` if it is malformed, or if an entry has no id and `owners` does not know its name.
-pub fn parse(text: &str, owners: &OwnerCache) -> Option<Vec<u8>> {
+pub(crate) fn parse(text: &str, owners: &OwnerCache) -> Option<Vec<u8>> {
     let bare = text.lines().flat_map(|line| line.split('#').next().unwrap_or_default().split(','));
     let mut found: Vec<(u16, u32, u16)> = Vec::new();
     for entry in bare.map(str::trim).filter(|entry| !entry.is_empty()) {
@@ -71,7 +71,7 @@ pub fn parse(text: &str, owners: &OwnerCache) -> Option<Vec<u8>> {
 }
 
 /// The permission bits of the mask; an ACL without one has no named users or groups.
-pub fn mask(acl: &[u8]) -> Option<u32> {
+pub(crate) fn mask(acl: &[u8]) -> Option<u32> {
     entries(acl).iter().find(|entry| tag(entry) == MASK).map(|entry| u32::from(entry[2] & 7))
 }
 

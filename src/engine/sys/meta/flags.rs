@@ -13,18 +13,18 @@ use crate::sys::capabilities::is_unsupported;
 const SECURE_DELETION: u32 = 0x0000_0001;
 const UNDELETABLE: u32 = 0x0000_0002;
 const COMPRESSED: u32 = 0x0000_0004;
-pub const SYNC: u32 = 0x0000_0008;
-pub const IMMUTABLE: u32 = 0x0000_0010;
-pub const APPEND: u32 = 0x0000_0020;
-pub const NODUMP: u32 = 0x0000_0040;
-pub const NOATIME: u32 = 0x0000_0080;
+const SYNC: u32 = 0x0000_0008;
+pub(crate) const IMMUTABLE: u32 = 0x0000_0010;
+pub(crate) const APPEND: u32 = 0x0000_0020;
+pub(crate) const NODUMP: u32 = 0x0000_0040;
+pub(crate) const NOATIME: u32 = 0x0000_0080;
 const NOCOMPRESS: u32 = 0x0000_0400;
 const JOURNAL_DATA: u32 = 0x0000_4000;
 const NOTAIL: u32 = 0x0000_8000;
 /// Changes to the directory are synchronous.
 const DIRSYNC: u32 = 0x0001_0000;
 /// The top of a hierarchy, for the allocator.
-pub const TOPDIR: u32 = 0x0002_0000;
+pub(crate) const TOPDIR: u32 = 0x0002_0000;
 const NOCOW: u32 = 0x0080_0000;
 /// New entries inherit the directory's project.
 const PROJECT_INHERIT: u32 = 0x2000_0000;
@@ -46,11 +46,11 @@ const RESTORABLE: u32 = SECURE_DELETION
     | NOCOW
     | PROJECT_INHERIT;
 /// Flags that forbid every later change, and so are set last and cleared first.
-pub const LOCKING: u32 = IMMUTABLE | APPEND;
+pub(crate) const LOCKING: u32 = IMMUTABLE | APPEND;
 
 /// The restorable flags of an open regular file or directory; 0 if the file system has none. Never call it on
 /// a device, whose driver may interpret the request differently.
-pub fn get(file: impl AsFd) -> io::Result<u32> {
+pub(crate) fn get(file: impl AsFd) -> io::Result<u32> {
     match rustix::fs::ioctl_getflags(file) {
         Ok(flags) => Ok(flags.bits() & RESTORABLE),
         Err(error) if is_unsupported(error) => Ok(0),
@@ -60,7 +60,7 @@ pub fn get(file: impl AsFd) -> io::Result<u32> {
 
 /// Sets the restorable flags of an open regular file or directory to exactly `wanted`, leaving other flags
 /// alone. If some cannot be set, sets the rest and returns an error.
-pub fn set(file: impl AsFd, wanted: u32) -> io::Result<()> {
+pub(crate) fn set(file: impl AsFd, wanted: u32) -> io::Result<()> {
     let wanted = wanted & RESTORABLE;
     let present = match rustix::fs::ioctl_getflags(&file) {
         Err(error) if is_unsupported(error) && wanted == 0 => return Ok(()),

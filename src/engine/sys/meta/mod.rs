@@ -1,8 +1,8 @@
 //! Metadata beyond a stat: extended attributes, inode flags, holes, and the names of owners.
 
-pub mod acl;
-pub mod flags;
+pub(crate) mod acl;
+pub(crate) mod flags;
 pub mod owners;
 pub mod sparse;
-pub mod writers;
-pub mod xattrs;
+pub(crate) mod writers;
+pub(crate) mod xattrs;

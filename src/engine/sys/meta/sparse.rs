@@ -44,7 +44,7 @@ fn find_holes(file: &impl AsFd, size: u64, min_bytes: u64, max_holes: usize) -> 
 
 /// The offset of the next data in an open file, at or after `position`; `None` if only a hole follows. If the
 /// file system cannot report it, `position` itself. Moves the reading position.
-pub fn next_data(file: impl AsFd, position: u64) -> io::Result<Option<u64>> {
+pub(crate) fn next_data(file: impl AsFd, position: u64) -> io::Result<Option<u64>> {
     match rustix::fs::seek(file, SeekFrom::Data(position)) {
         Ok(data) => Ok(Some(data)),
         Err(Errno::NXIO) => Ok(None),

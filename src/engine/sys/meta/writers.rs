@@ -12,7 +12,7 @@ const F_SETSIG: i32 = 10;
 
 /// True if another process may have `file` open for writing; our own handle must be read-only. Also true if
 /// this cannot be determined: on network file systems, and for other users' files.
-pub fn may_be_written(file: &File) -> bool {
+pub(crate) fn may_be_written(file: &File) -> bool {
     // Signal lease breaks with SIGURG, which is ignored by default, unlike the usual SIGIO.
     let lease = || {
         control(file, F_SETSIG, libc::SIGURG)?;

@@ -19,7 +19,7 @@ const BUFFER_INITIAL_BYTES: usize = 1024;
 const BUFFER_MAX_BYTES: usize = 16 << 20;
 
 #[derive(Debug, Default)]
-pub struct Xattrs {
+pub(crate) struct Xattrs {
     /// Names and values, sorted by name.
     pub pairs: Vec<(Vec<u8>, Vec<u8>)>,
     /// Names of attributes that could not be read.
@@ -124,7 +124,7 @@ impl<F: AsFd> XattrTarget<'_, F> {
 }
 
 /// Whether only root may set the attribute `name` on any file.
-pub fn is_privileged(name: &[u8]) -> bool {
+pub(crate) fn is_privileged(name: &[u8]) -> bool {
     name.starts_with(b"trusted.") || name.starts_with(b"security.")
 }
 
@@ -168,17 +168,17 @@ pub(in crate::sys) fn fd_path(file: impl AsFd) -> Vec<u8> {
 }
 
 /// The attributes of an open file or directory; none if the file system does not support them.
-pub fn read(file: &impl AsFd) -> io::Result<Xattrs> {
+pub(crate) fn read(file: &impl AsFd) -> io::Result<Xattrs> {
     XattrTarget::Open(file).read()
 }
 
 /// The attributes of `name` in the directory `dir`; for a symbolic link, those of the link itself.
-pub fn read_child(dir: &impl AsFd, name: &[u8]) -> io::Result<Xattrs> {
+pub(crate) fn read_child(dir: &impl AsFd, name: &[u8]) -> io::Result<Xattrs> {
     XattrTarget::<'_, std::fs::File>::Path(child_path(dir, name)?).read()
 }
 
 /// The value of `attribute` on the entry `name` in `dir`, if it is set.
-pub fn get_child(dir: &impl AsFd, name: &[u8], attribute: &[u8]) -> io::Result<Option<Vec<u8>>> {
+pub(crate) fn get_child(dir: &impl AsFd, name: &[u8], attribute: &[u8]) -> io::Result<Option<Vec<u8>>> {
     let subject = XattrTarget::<'_, std::fs::File>::Path(child_path(dir, name)?);
     match read_growing(|buffer| subject.get(attribute, buffer)) {
         Ok(value) => Ok(Some(value)),
@@ -188,7 +188,7 @@ pub fn get_child(dir: &impl AsFd, name: &[u8], attribute: &[u8]) -> io::Result<O
 }
 
 /// Sets the attributes of an open file or directory to exactly `wanted`; returns failures with reasons.
-pub fn set_exactly(file: &impl AsFd, wanted: &[(Vec<u8>, Vec<u8>)]) -> Vec<(Vec<u8>, io::Error)> {
+pub(crate) fn set_exactly(file: &impl AsFd, wanted: &[(Vec<u8>, Vec<u8>)]) -> Vec<(Vec<u8>, io::Error)> {
     XattrTarget::Open(file).set_exactly(wanted)
 }
 

@@ -25,7 +25,7 @@ const OWNER_RWX: u32 = 0o700;
 
 /// A directory that was made writable, and its original metadata.
 #[derive(Debug)]
-pub struct UnlockedEntry {
+pub(crate) struct UnlockedEntry {
     path_fd: OwnedFd,
     path: Vec<u8>,
     mode12: Option<u32>,
@@ -34,13 +34,13 @@ pub struct UnlockedEntry {
 
 impl Stat {
     /// Whether this directory must be, and can be, made writable with [`TargetDir::make_writable`].
-    pub fn needs_unlocking(&self) -> bool {
+    pub(crate) fn needs_unlocking(&self) -> bool {
         let (uid, _) = process::own_ids();
         self.is_locked() || (uid != 0 && uid == self.uid && self.mode12 & OWNER_RWX != OWNER_RWX)
     }
 
     /// Whether the file is immutable or append-only.
-    pub fn is_locked(&self) -> bool {
+    pub(crate) fn is_locked(&self) -> bool {
         // STATX_ATTR_IMMUTABLE and STATX_ATTR_APPEND have the same values as the inode flags.
         self.attributes & u64::from(flags::LOCKING) != 0
     }
@@ -48,7 +48,7 @@ impl Stat {
 
 impl TargetDir {
     /// Makes the directory `name` writable, and drops other permissions that its final mode `mode12` lacks.
-    pub fn make_writable(&self, name: &[u8], mode12: Option<u32>) -> SysResult<UnlockedEntry> {
+    pub(crate) fn make_writable(&self, name: &[u8], mode12: Option<u32>) -> SysResult<UnlockedEntry> {
         let opened = check_name(name).and_then(|()| make_child_writable(self, name, mode12));
         let path = self.dir_path().path_of(name);
         match opened {
@@ -58,7 +58,7 @@ impl TargetDir {
     }
 
     /// Opens the regular file `name` that this process has restored, even if its mode forbids its owner to read it.
-    pub fn open_own_file(&self, name: &[u8]) -> SysResult<File> {
+    pub(crate) fn open_own_file(&self, name: &[u8]) -> SysResult<File> {
         // Otherwise another thread could mistake the temporary read permission for part of the mode.
         static TURN: Mutex<()> = Mutex::new(());
         let denied = match self.handle().open_regular_child(name) {
@@ -90,7 +90,7 @@ impl TargetDir {
     }
 
     /// Makes this directory itself writable; see [`TargetDir::make_writable`].
-    pub fn make_self_writable(&self, mode12: Option<u32>) -> SysResult<UnlockedEntry> {
+    pub(crate) fn make_self_writable(&self, mode12: Option<u32>) -> SysResult<UnlockedEntry> {
         let open = OFlags::PATH | OFlags::DIRECTORY | OFlags::CLOEXEC;
         let path = self.handle().path();
         let opened = rustix::fs::openat(self, c".", open, Mode::empty());
@@ -101,7 +101,7 @@ impl TargetDir {
     }
 
     /// Removes the default ACL that this new directory has inherited, so that its entries do not inherit it.
-    pub fn drop_default_acl(&self) -> SysResult<()> {
+    pub(crate) fn drop_default_acl(&self) -> SysResult<()> {
         match rustix::fs::fremovexattr(self, DEFAULT_ACL) {
             Ok(()) | Err(Errno::NODATA) => Ok(()),
             Err(error) if is_unsupported(error) => Ok(()),
@@ -165,7 +165,7 @@ impl UnlockedEntry {
     }
 
     /// Restores the directory's original mode and flags.
-    pub fn restore_permissions(self) -> SysResult<()> {
+    pub(crate) fn restore_permissions(self) -> SysResult<()> {
         let flags = |present| open_for_flags(&self.path_fd).and_then(|file| flags::set(&file, present));
         let closed = self.flags.map_or(Ok(()), flags);
         let closed = closed.and(self.mode12.map_or(Ok(()), |mode12| self.set_mode(mode12)));

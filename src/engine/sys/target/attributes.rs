@@ -30,7 +30,7 @@ use crate::sys::target::{TargetDir, access};
 
 /// The attributes to set; `None` leaves one unchanged.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct FileAttributes<'a> {
+pub(crate) struct FileAttributes<'a> {
     pub uid: Option<u32>,
     pub gid: Option<u32>,
     /// Permission bits, `0..=0o7777`; not for links, which have none.
@@ -47,7 +47,7 @@ pub struct FileAttributes<'a> {
 
 impl FileAttributes<'_> {
     /// Whether a file with this metadata has the wanted owner, mode and modification time.
-    pub fn matches(&self, stat: &Stat) -> bool {
+    pub(crate) fn matches(&self, stat: &Stat) -> bool {
         self.uid.is_none_or(|uid| uid == stat.uid)
             && self.gid.is_none_or(|gid| gid == stat.gid)
             && self.mode12.is_none_or(|mode| mode == stat.mode12)
@@ -65,13 +65,13 @@ enum AttributeHandle<'a> {
 
 impl TargetDir {
     /// Sets the metadata of this directory. Call it after all work in it.
-    pub fn set_attributes(&self, wanted: &FileAttributes<'_>) -> Vec<SysError> {
+    pub(crate) fn set_attributes(&self, wanted: &FileAttributes<'_>) -> Vec<SysError> {
         let path = || self.handle().path();
         apply(&AttributeHandle::Open(self), (FileKind::Dir, None), &self.adapted(wanted), &path)
     }
 
     /// Sets the metadata of the open file `name`. Call it after writing its contents.
-    pub fn set_file_attributes(
+    pub(crate) fn set_file_attributes(
         &self,
         name: &[u8],
         file: &File,
@@ -83,7 +83,7 @@ impl TargetDir {
 
     /// Sets the metadata of `name`, whatever its kind, without following or opening it: for links, pipes,
     /// sockets and devices, and for files and directories that only need new metadata.
-    pub fn set_child_attributes(&self, name: &[u8], wanted: &FileAttributes<'_>) -> Vec<SysError> {
+    pub(crate) fn set_child_attributes(&self, name: &[u8], wanted: &FileAttributes<'_>) -> Vec<SysError> {
         let path = || self.dir_path().path_of(name);
         let open = OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC;
         let opened = check_name(name).and_then(|()| {
@@ -113,13 +113,13 @@ impl TargetDir {
     }
 
     /// Clears the immutable and append-only flags of `name`, if permitted; true if any were cleared.
-    pub fn clear_locking_flags(&self, name: &[u8]) -> bool {
+    pub(crate) fn clear_locking_flags(&self, name: &[u8]) -> bool {
         check_name(name).is_ok() && access::unlock(self, name)
     }
 
     /// Sets the flags of the file `name`, including `meta::flags::LOCKING`. Call it last, because the file
     /// may then not be changed, renamed or linked any more.
-    pub fn set_file_flags(&self, name: &[u8], wanted: u32) -> SysResult<()> {
+    pub(crate) fn set_file_flags(&self, name: &[u8], wanted: u32) -> SysResult<()> {
         let (file, _) = self.handle().open_regular_child(name)?;
         flags::set(&file, wanted).map_err(|error| self.handle().error("set the flags of", name, error))
     }
@@ -283,7 +283,12 @@ fn timespec(time: Option<Timestamp>) -> Timespec {
 
 impl TargetDir {
     /// Makes `name` private before it is rewritten, if its current owner, mode or ACL could expose the data.
-    pub fn make_private(&self, name: &[u8], file: &File, wanted: &FileAttributes<'_>) -> SysResult<()> {
+    pub(crate) fn make_private(
+        &self,
+        name: &[u8],
+        file: &File,
+        wanted: &FileAttributes<'_>,
+    ) -> SysResult<()> {
         let close = || -> io::Result<()> {
             let stat = Stat::of_fd(file)?;
             let has_acl = rustix::fs::fgetxattr(file, ACCESS_ACL, &mut [0u8; 0]).is_ok_and(|len| len > 0);

@@ -11,7 +11,7 @@ use crate::sys::capabilities::{is_in_memory, is_on_btrfs, is_unsupported};
 
 /// Reserves space for the range without changing the length, so that a full disk is detected early and the
 /// file is contiguous. Does nothing if the file system does not support it.
-pub fn preallocate(file: &File, offset: u64, length_bytes: u64) -> io::Result<()> {
+fn preallocate(file: &File, offset: u64, length_bytes: u64) -> io::Result<()> {
     if length_bytes == 0 {
         return Ok(());
     }
@@ -24,7 +24,7 @@ pub fn preallocate(file: &File, offset: u64, length_bytes: u64) -> io::Result<()
 /// Like [`preallocate`], for a new file. On tmpfs, allocating is as slow as writing and contiguity is meaningless, so
 /// it is enough that the space is free now. Skipped on btrfs, which does not compress preallocated extents, so files
 /// that fitted before might no longer fit.
-pub fn preallocate_new(file: &File, size_bytes: u64) -> io::Result<()> {
+pub(crate) fn preallocate_new(file: &File, size_bytes: u64) -> io::Result<()> {
     let is_free = |found: StatVfs| found.f_bavail.saturating_mul(found.f_frsize) >= size_bytes;
     if is_on_btrfs(file) || is_in_memory(file) && rustix::fs::fstatvfs(file).is_ok_and(is_free) {
         return Ok(());
@@ -34,7 +34,7 @@ pub fn preallocate_new(file: &File, size_bytes: u64) -> io::Result<()> {
 
 /// Reserves space for overwriting `file` with `size_bytes`, where the file system can. A failure leaves the
 /// contents as they are.
-pub fn reserve(file: &File, size_bytes: u64) -> io::Result<()> {
+pub(crate) fn reserve(file: &File, size_bytes: u64) -> io::Result<()> {
     let old_bytes = file.metadata()?.len();
     preallocate(file, 0, size_bytes).inspect_err(|_| {
         // Gives back what was reserved beyond the end; the original error is reported.
@@ -43,7 +43,7 @@ pub fn reserve(file: &File, size_bytes: u64) -> io::Result<()> {
 }
 
 /// Makes the range read as zeros, as a hole if possible. The length only changes if zeros are written.
-pub fn punch_hole(file: &File, offset: u64, length_bytes: u64) -> io::Result<()> {
+pub(crate) fn punch_hole(file: &File, offset: u64, length_bytes: u64) -> io::Result<()> {
     if length_bytes == 0 {
         return Ok(());
     }

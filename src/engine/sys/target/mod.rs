@@ -5,11 +5,11 @@
 //! beyond `PATH_MAX` work because no path is ever joined.
 
 mod access;
-pub mod attributes;
-pub mod content;
-pub mod remove;
-pub mod rename;
-pub mod replace;
+pub(crate) mod attributes;
+pub(crate) mod content;
+mod remove;
+pub(crate) mod rename;
+mod replace;
 pub mod shared;
 
 use std::fs::File;
@@ -29,7 +29,7 @@ use crate::sys::open;
 use crate::sys::path::{SharedPath, check_name};
 use crate::sys::stat::{FileKind, Stat};
 use crate::sys::symlinks;
-pub use crate::sys::target::access::UnlockedEntry;
+pub(crate) use crate::sys::target::access::UnlockedEntry;
 
 /// The directory beneath which a restore writes.
 #[derive(Clone, Debug)]
@@ -41,7 +41,7 @@ pub struct TargetDir(DirHandle);
 
 /// The kind of a special file, with its device numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum SpecialFile {
+pub(crate) enum SpecialFile {
     Fifo,
     Socket,
     /// A character device, by major and minor number.
@@ -75,7 +75,7 @@ impl TargetRoot {
 
     /// The directory at the path `names` beneath the target, following links according to [`symlinks::follow`]:
     /// only for parents of the requested entries.
-    pub fn ancestor_dir(&self, names: &[&[u8]]) -> SysResult<TargetDir> {
+    pub(crate) fn ancestor_dir(&self, names: &[&[u8]]) -> SysResult<TargetDir> {
         Ok(TargetDir(symlinks::follow(&self.0.0, names)?))
     }
 
@@ -94,16 +94,16 @@ impl TargetRoot {
 }
 
 impl TargetDir {
-    pub fn handle(&self) -> &DirHandle {
+    pub(crate) fn handle(&self) -> &DirHandle {
         &self.0
     }
 
-    pub fn dir_path(&self) -> &SharedPath {
+    fn dir_path(&self) -> &SharedPath {
         self.0.dir_path()
     }
 
     /// Metadata of `name`, or `None` if there is no such entry.
-    pub fn stat_if_exists(&self, name: &[u8]) -> SysResult<Option<Stat>> {
+    pub(crate) fn stat_if_exists(&self, name: &[u8]) -> SysResult<Option<Stat>> {
         match self.0.stat_child(name) {
             Ok(stat) => Ok(Some(stat)),
             Err(error) if error.is_not_found() => Ok(None),
@@ -112,17 +112,17 @@ impl TargetDir {
     }
 
     /// Opens the directory `name`; a link is refused.
-    pub fn open_dir(&self, name: &[u8]) -> SysResult<TargetDir> {
+    pub(crate) fn open_dir(&self, name: &[u8]) -> SysResult<TargetDir> {
         Ok(Self(self.0.open_child(name)?))
     }
 
     /// Opens the directory at the path `names` below this one, without following links.
-    pub fn open_below(&self, names: &[&[u8]]) -> SysResult<TargetDir> {
+    pub(crate) fn open_below(&self, names: &[&[u8]]) -> SysResult<TargetDir> {
         Ok(Self(self.0.open_below(names)?))
     }
 
     /// Creates the directory `name`, accessible only to us until its metadata is set, and opens it.
-    pub fn make_dir(&self, name: &[u8]) -> SysResult<TargetDir> {
+    fn make_dir(&self, name: &[u8]) -> SysResult<TargetDir> {
         self.with_name("create the directory", name, |dir| {
             Ok(rustix::fs::mkdirat(dir, name, Mode::from_raw_mode(0o700))?)
         })?;
@@ -130,7 +130,7 @@ impl TargetDir {
     }
 
     /// Opens the directory `name`, or creates it if it is missing; returns whether it was created.
-    pub fn ensure_dir(&self, name: &[u8]) -> SysResult<(TargetDir, bool)> {
+    pub(crate) fn ensure_dir(&self, name: &[u8]) -> SysResult<(TargetDir, bool)> {
         match self.make_dir(name) {
             Ok(dir) => Ok((dir, true)),
             Err(error) if error.io_kind() == io::ErrorKind::AlreadyExists => {
@@ -142,7 +142,7 @@ impl TargetDir {
 
     /// Creates the regular file `name`, which must not exist, accessible only to us until its metadata is
     /// set; it is open for reading and writing.
-    pub fn create_file(&self, name: &[u8]) -> SysResult<File> {
+    pub(crate) fn create_file(&self, name: &[u8]) -> SysResult<File> {
         let flags = OFlags::RDWR | OFlags::CREATE | OFlags::EXCL | OFlags::NOFOLLOW | OFlags::CLOEXEC;
         self.with_name("create", name, |dir| {
             Ok(rustix::fs::openat(dir, name, flags, Mode::from_raw_mode(0o600))?.into())
@@ -151,14 +151,14 @@ impl TargetDir {
 
     /// Creates a private unnamed file (`O_TMPFILE`), which is deleted with its last handle unless it is linked. `None`
     /// if the file system is not known to support such files fully.
-    pub fn create_unnamed(&self) -> Option<File> {
+    pub(crate) fn create_unnamed(&self) -> Option<File> {
         let flags = OFlags::RDWR | OFlags::TMPFILE | OFlags::CLOEXEC;
         let create = || rustix::fs::openat(self, c".", flags, Mode::from_raw_mode(0o600)).ok();
         self.0.capabilities().supports_tmpfile().then(create)?.map(File::from)
     }
 
     /// Gives a file from [`Self::create_unnamed`] the name `name`, which must not exist.
-    pub fn link_unnamed(&self, file: &File, name: &[u8]) -> SysResult<()> {
+    pub(crate) fn link_unnamed(&self, file: &File, name: &[u8]) -> SysResult<()> {
         self.with_name("create", name, |dir| {
             Ok(rustix::fs::linkat(CWD, fd_path(file), dir, name, AtFlags::SYMLINK_FOLLOW)?)
         })
@@ -166,7 +166,7 @@ impl TargetDir {
 
     /// Opens `name` for an in-place update and returns its metadata too. Refuses anything but a regular file.
     /// The caller should check `nlink`, because the file may have hard links outside the target.
-    pub fn open_existing_for_update(&self, name: &[u8]) -> SysResult<(File, Stat)> {
+    pub(crate) fn open_existing_for_update(&self, name: &[u8]) -> SysResult<(File, Stat)> {
         let flags = OFlags::RDWR | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC | OFlags::NOCTTY;
         self.with_name("open for update", name, |dir| {
             // Check the type first, because merely opening a device can have side effects.
@@ -183,13 +183,13 @@ impl TargetDir {
     }
 
     /// Creates the symbolic link `name`; its target is not checked.
-    pub fn make_symlink(&self, name: &[u8], points_to: &[u8]) -> SysResult<()> {
+    pub(crate) fn make_symlink(&self, name: &[u8], points_to: &[u8]) -> SysResult<()> {
         self.with_name("create the link", name, |dir| Ok(rustix::fs::symlinkat(points_to, dir, name)?))
     }
 
     /// Creates the hard link `name` to `from_name` in `from_dir`, which is also beneath the target; for a
     /// symbolic link, to the link itself.
-    pub fn make_link(&self, name: &[u8], from_dir: &TargetDir, from_name: &[u8]) -> SysResult<()> {
+    pub(crate) fn make_link(&self, name: &[u8], from_dir: &TargetDir, from_name: &[u8]) -> SysResult<()> {
         self.with_name("create the hard link", name, |dir| {
             check_name(from_name)?;
             Ok(rustix::fs::linkat(from_dir, from_name, dir, name, AtFlags::empty())?)
@@ -197,7 +197,7 @@ impl TargetDir {
     }
 
     /// Creates a pipe, socket or device, accessible only to us until its metadata is set.
-    pub fn make_special(&self, name: &[u8], special: SpecialFile) -> SysResult<()> {
+    pub(crate) fn make_special(&self, name: &[u8], special: SpecialFile) -> SysResult<()> {
         let (file_type, device) = match special {
             SpecialFile::Fifo => (FileType::Fifo, 0),
             SpecialFile::Socket => (FileType::Socket, 0),
@@ -222,12 +222,12 @@ impl TargetDir {
     }
 
     /// Removes the file, link or special file `name`. A missing entry is not an error.
-    pub fn unlink(&self, name: &[u8]) -> SysResult<()> {
+    pub(crate) fn unlink(&self, name: &[u8]) -> SysResult<()> {
         self.unlink_with_flags(name, AtFlags::empty())
     }
 
     /// Removes the empty directory `name`. A missing entry is not an error.
-    pub fn remove_dir(&self, name: &[u8]) -> SysResult<()> {
+    pub(crate) fn remove_dir(&self, name: &[u8]) -> SysResult<()> {
         self.unlink_with_flags(name, AtFlags::REMOVEDIR)
     }
 
@@ -239,18 +239,18 @@ impl TargetDir {
     }
 
     /// Whether entries can be made in this directory.
-    pub fn is_writable(&self) -> bool {
+    pub(crate) fn is_writable(&self) -> bool {
         rustix::fs::accessat(self, c".", Access::WRITE_OK, AtFlags::EACCESS).is_ok()
     }
 
     /// Makes all changes in this directory durable. Succeeds if the file system cannot sync directories.
-    pub fn sync(&self) -> SysResult<()> {
+    pub(crate) fn sync(&self) -> SysResult<()> {
         capabilities::sync_directory(self)
             .map_err(|error| SysError::new("sync the directory", self.0.path(), error))
     }
 
     /// Makes everything written to the target's file system durable.
-    pub fn sync_file_system(&self) -> SysResult<()> {
+    pub(crate) fn sync_file_system(&self) -> SysResult<()> {
         rustix::fs::syncfs(self)
             .map_err(|error| SysError::new("sync the file system of", self.0.path(), error))
     }

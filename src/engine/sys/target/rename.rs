@@ -27,7 +27,7 @@ const ATTEMPTS: u32 = 1500;
 
 /// The mechanism that kept a rename from replacing an existing entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum RenameGuarantee {
+pub(crate) enum RenameGuarantee {
     ByFileSystem,
     /// A lock, which other machines may see too late on a network mount.
     ByLock,
@@ -36,7 +36,13 @@ pub enum RenameGuarantee {
 impl TargetDir {
     /// Renames `name` to `to_name` in `to_dir`, which is also beneath the target. Without `replace`, an
     /// existing entry is kept, and the result is an error.
-    pub fn rename(&self, name: &[u8], to_dir: &TargetDir, to_name: &[u8], replace: bool) -> SysResult<()> {
+    pub(crate) fn rename(
+        &self,
+        name: &[u8],
+        to_dir: &TargetDir,
+        to_name: &[u8],
+        replace: bool,
+    ) -> SysResult<()> {
         if !replace {
             return self.rename_new(name, to_dir, to_name).map(drop);
         }
@@ -47,7 +53,12 @@ impl TargetDir {
     }
 
     /// Renames without replacing, and returns the mechanism that ensured it.
-    pub fn rename_new(&self, name: &[u8], to_dir: &TargetDir, to_name: &[u8]) -> SysResult<RenameGuarantee> {
+    pub(crate) fn rename_new(
+        &self,
+        name: &[u8],
+        to_dir: &TargetDir,
+        to_name: &[u8],
+    ) -> SysResult<RenameGuarantee> {
         self.with_name("rename", name, |dir| {
             check_name(to_name)?;
             match rustix::fs::renameat_with(dir, name, to_dir, to_name, RenameFlags::NOREPLACE) {
@@ -58,7 +69,7 @@ impl TargetDir {
     }
 
     /// Renames `name` to `alias`, which the file system treats as the same name.
-    pub fn rename_to_alias(&self, name: &[u8], alias: &[u8]) -> SysResult<()> {
+    pub(crate) fn rename_to_alias(&self, name: &[u8], alias: &[u8]) -> SysResult<()> {
         // A direct rename would be a no-op.
         let temp_name = format!(".lifeboat-renamed-{}", short_hash(name)).into_bytes();
         self.rename(name, self, &temp_name, false)?;

@@ -53,7 +53,7 @@ impl TargetDir {
 
     /// Replaces `name` with the complete temporary file, which is open as `contents`. If `name` is a mount point,
     /// returns the overwritten file, which has yet to get the `wanted` metadata.
-    pub fn put_in_place(
+    pub(crate) fn put_in_place(
         &self,
         temp_name: &[u8],
         mut contents: &File,

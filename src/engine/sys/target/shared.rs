@@ -30,7 +30,7 @@ pub fn is_group_shared(mode: u32) -> bool {
 
 /// Who gets access to new entries in a directory.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct SharingPolicy {
+pub(crate) struct SharingPolicy {
     /// The owner and group that new files get if root creates them, so that the owner can still use them.
     owner: Option<(u32, u32)>,
     root_mode: u32,
@@ -38,17 +38,17 @@ pub struct SharingPolicy {
 
 impl SharingPolicy {
     /// The rules for a target with the metadata `root`.
-    pub fn of(root: &Stat) -> Self {
+    pub(crate) fn of(root: &Stat) -> Self {
         let has_other_owner = own_ids().0 == 0 && root.uid != 0;
         Self { owner: has_other_owner.then_some((root.uid, root.gid)), root_mode: root.mode12 }
     }
 
-    pub fn is_group_shared(&self) -> bool {
+    pub(crate) fn is_group_shared(&self) -> bool {
         is_group_shared(self.root_mode)
     }
 
     /// Opens the directory `name`, or creates and shares it if it is missing.
-    pub fn ensure_dir(&self, parent: &TargetDir, name: &[u8]) -> SysResult<TargetDir> {
+    pub(crate) fn ensure_dir(&self, parent: &TargetDir, name: &[u8]) -> SysResult<TargetDir> {
         let is_made =
             self.is_group_shared() && parent.stat_if_exists(name)?.is_none() && make_unmasked(parent, name);
         let (dir, is_new) = parent.ensure_dir(name)?;
@@ -59,7 +59,7 @@ impl SharingPolicy {
     }
 
     /// Shares a new file or directory in `parent`. A failure is only a warning, because we can still use the entry.
-    pub fn apply(&self, made: impl AsFd, parent: &TargetDir) {
+    pub(crate) fn apply(&self, made: impl AsFd, parent: &TargetDir) {
         if self.owner.is_some() || self.root_mode & GROUP_WRITES != 0 {
             let failed = |error| parent.handle().error("share an entry of", b"", error);
             warnings::record(self.share(made.as_fd()).map_err(failed), LOCKED_OUT);
@@ -68,7 +68,7 @@ impl SharingPolicy {
 
     /// Shares our own directories that the group cannot access: `name`, and those up to `depth` levels below it. Files
     /// are left alone, because another user could have moved one of ours here.
-    pub fn repair(&self, parent: &TargetDir, name: &[u8], depth: u32) {
+    pub(crate) fn repair(&self, parent: &TargetDir, name: &[u8], depth: u32) {
         // An unreadable directory is reported by the operation that needs it.
         let Ok((stat, dir)) = parent.open_dir(name).and_then(|dir| Ok((dir.handle().stat()?, dir))) else {
             return;

@@ -17,7 +17,7 @@ use crate::parse::{lvm, md};
 /// Keys by kernel name.
 type DeviceKeys = BTreeMap<String, String>;
 
-pub fn build(facts: StorageFacts) -> StorageLayout {
+pub(crate) fn build(facts: StorageFacts) -> StorageLayout {
     let keys = keys::assign(&facts);
     let is_kept = |block: &&LsblkDevice| {
         let is_snap = block.kind == "loop" && facts.content_type(block).as_deref() == Some("squashfs");

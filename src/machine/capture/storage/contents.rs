@@ -8,7 +8,7 @@ use crate::model::storage::content::FileSystem;
 use crate::parse::lsblk::LsblkDevice;
 use crate::parse::{btrfs, ext, fat, luks, xfs};
 
-pub fn read(probe: &mut SystemProbe, facts: &mut StorageFacts) {
+pub(crate) fn read(probe: &mut SystemProbe, facts: &mut StorageFacts) {
     for block in facts.blocks.clone() {
         let Some(kind) = facts.content_type(&block) else { continue };
         if kind == "crypto_LUKS" {

@@ -9,7 +9,7 @@ use crate::script;
 /// directory.
 const PRINT_GROUP: &str = script!("devices/print_group.sh").trim_ascii();
 
-pub fn read(probe: &mut SystemProbe, facts: &mut StorageFacts) {
+pub(crate) fn read(probe: &mut SystemProbe, facts: &mut StorageFacts) {
     read_links(probe, facts);
     for block in facts.blocks.clone() {
         let kname = block.kname.as_str();

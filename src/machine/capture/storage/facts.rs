@@ -11,7 +11,7 @@ use crate::parse::mounts::FsUsage;
 use crate::parse::sfdisk::SfdiskPartition;
 
 #[derive(Clone, Debug, Default)]
-pub struct StorageFacts {
+pub(crate) struct StorageFacts {
     pub blocks: Vec<LsblkDevice>,
     pub blkid: BTreeMap<String, BTreeMap<String, String>>,
     pub by_id: BTreeMap<String, Vec<String>>,
@@ -42,7 +42,7 @@ pub struct StorageFacts {
 
 impl StorageFacts {
     /// A value from lsblk, falling back to blkid: `fstype`, `uuid`, `label`, `pttype`…
-    pub fn column(&self, block: &LsblkDevice, name: &str) -> Option<String> {
+    pub(crate) fn column(&self, block: &LsblkDevice, name: &str) -> Option<String> {
         let other = match name {
             "fstype" => "TYPE".to_owned(),
             name => name.to_ascii_uppercase(),
@@ -51,7 +51,7 @@ impl StorageFacts {
     }
 
     /// Replaces what is known of the contents of the `probed` devices.
-    pub fn apply_probed(&mut self, probed: BTreeMap<String, BTreeMap<String, String>>) {
+    pub(crate) fn apply_probed(&mut self, probed: BTreeMap<String, BTreeMap<String, String>>) {
         for block in self.blocks.iter_mut().filter(|block| probed.contains_key(&block.path)) {
             block.columns.retain(|name, _| !["fstype", "uuid", "label"].contains(&name.as_str()));
         }
@@ -59,17 +59,17 @@ impl StorageFacts {
     }
 
     /// The type of a device's content, as blkid names it.
-    pub fn content_type(&self, block: &LsblkDevice) -> Option<String> {
+    pub(crate) fn content_type(&self, block: &LsblkDevice) -> Option<String> {
         self.column(block, "fstype")
     }
 
     /// True if a device can have a partition table.
-    pub fn may_hold_table(block: &LsblkDevice) -> bool {
+    pub(crate) fn may_hold_table(block: &LsblkDevice) -> bool {
         matches!(block.kind.as_str(), "disk" | "loop" | "mpath" | "dmraid") || is_raid(block)
     }
 
     /// Resolves every name that is used for a device: LVM, mdadm and fstab may use any of udev's symlinks.
-    pub fn resolve_links(&mut self, read_link: impl Fn(&str) -> Option<String>) {
+    pub(crate) fn resolve_links(&mut self, read_link: impl Fn(&str) -> Option<String>) {
         let members = self.raids.values().flat_map(|raid| &raid.members).map(|one| &one.device);
         let nodes = members
             .chain(self.physical.iter().map(|(node, _)| node))
@@ -81,7 +81,7 @@ impl StorageFacts {
     }
 
     /// Finds a device by any of its paths under `/dev`.
-    pub fn block_of(&self, node: &str) -> Option<&LsblkDevice> {
+    pub(crate) fn block_of(&self, node: &str) -> Option<&LsblkDevice> {
         let is_selected = |block: &&LsblkDevice| {
             node == block.path
                 || node.strip_prefix("/dev/").is_some_and(|name| name == block.kname)
@@ -93,14 +93,14 @@ impl StorageFacts {
     }
 
     /// The type of the file system that is mounted from a device.
-    pub fn mounted_type(&self, block: &LsblkDevice) -> Option<String> {
+    pub(crate) fn mounted_type(&self, block: &LsblkDevice) -> Option<String> {
         let here =
             |mount: &&CapturedMount| self.block_of(&mount.source).is_some_and(|one| one.kname == block.kname);
         self.mounts.iter().find(here).map(|mount| mount.fs_type.clone())
     }
 
     /// The mount point of a device, preferring a mount of the whole file system.
-    pub fn mount_point(&self, block: &LsblkDevice) -> Option<&str> {
+    pub(crate) fn mount_point(&self, block: &LsblkDevice) -> Option<&str> {
         let uuid = self.column(block, "uuid");
         // The mount of a btrfs names only one of its devices.
         let here = |mount: &&CapturedMount| {
@@ -113,7 +113,7 @@ impl StorageFacts {
     }
 }
 
-pub fn is_raid(block: &LsblkDevice) -> bool {
+pub(crate) fn is_raid(block: &LsblkDevice) -> bool {
     let is_md =
         block.kname.strip_prefix("md").is_some_and(|rest| rest.starts_with(|c: char| c.is_ascii_digit()));
     block.kind != "part" && (is_md || block.kind.starts_with("raid") || block.kind == "linear")

@@ -7,7 +7,7 @@ use crate::parse::lsblk::LsblkDevice;
 use crate::parse::md;
 
 /// The unique key of each device, by kernel name.
-pub fn assign(facts: &StorageFacts) -> BTreeMap<String, String> {
+pub(crate) fn assign(facts: &StorageFacts) -> BTreeMap<String, String> {
     let mut keys: BTreeMap<String, String> = BTreeMap::new();
     let mut taken: Vec<String> = Vec::new();
     for block in &facts.blocks {
@@ -84,7 +84,7 @@ fn disk(facts: &StorageFacts, block: &LsblkDevice) -> String {
 }
 
 /// A partition's number: from its table, from lsblk, or from the end of its name.
-pub fn number(facts: &StorageFacts, block: &LsblkDevice) -> u32 {
+pub(crate) fn number(facts: &StorageFacts, block: &LsblkDevice) -> u32 {
     let dumped = facts.tables.values().flat_map(|(_, dumped)| dumped).find(|one| one.node == block.path);
     let reported = dumped.map(|one| one.partition.number);
     let reported = reported.or_else(|| block.number("partn").and_then(|number| number.try_into().ok()));

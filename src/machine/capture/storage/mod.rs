@@ -15,12 +15,12 @@ use crate::capture::probe::SystemProbe;
 use crate::model::storage::StorageLayout;
 use crate::parse::{lsblk, mounts};
 
-pub fn collect(probe: &mut SystemProbe) -> StorageLayout {
+pub(crate) fn collect(probe: &mut SystemProbe) -> StorageLayout {
     collect_with_probed(probe, "")
 }
 
 /// `probed` is output of blkid that overrules what is cached.
-pub fn collect_with_probed(probe: &mut SystemProbe, probed: &str) -> StorageLayout {
+pub(crate) fn collect_with_probed(probe: &mut SystemProbe, probed: &str) -> StorageLayout {
     let mut facts = StorageFacts::default();
     if let Some(file) = probe.file("/etc/fstab") {
         facts.fstab = mounts::parse_fstab(&file);
@@ -42,7 +42,7 @@ pub fn collect_with_probed(probe: &mut SystemProbe, probed: &str) -> StorageLayo
 }
 
 /// Devices and mounts without the details of their contents, which take many programs to read.
-pub fn collect_summary(probe: &mut SystemProbe) -> StorageLayout {
+pub(crate) fn collect_summary(probe: &mut SystemProbe) -> StorageLayout {
     let fstab = probe.file("/etc/fstab").map(|file| mounts::parse_fstab(&file)).unwrap_or_default();
     let mut facts = StorageFacts { fstab, ..StorageFacts::default() };
     read_kernel(probe, &mut facts);

@@ -96,7 +96,7 @@ impl CapturedMount {
 
     /// False for a transient mount that a program manages. A whole disk below `/run/media` or `/var/lib` is still
     /// recorded.
-    pub fn is_recorded(&self) -> bool {
+    pub(crate) fn is_recorded(&self) -> bool {
         let is_disk = self.fs_root == "/"
             && self.source.starts_with("/dev/")
             && !self.target.contains("/devicemapper/");
@@ -105,7 +105,7 @@ impl CapturedMount {
     }
 
     /// False for the directories in which programs create transient mounts.
-    pub fn is_recorded_at(target: &str) -> bool {
+    pub(crate) fn is_recorded_at(target: &str) -> bool {
         let passing =
             ["/run/", "/var/lib/docker/", "/var/lib/containers/", "/snap/", "/proc/", "/sys/", "/dev/"];
         target.starts_with('/') && !passing.iter().any(|below| target.starts_with(below))

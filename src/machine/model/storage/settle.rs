@@ -9,7 +9,7 @@ use crate::model::storage::{StorageDevice, StorageLayout};
 
 /// Sorts devices topologically, parents first; `links` returns the names of a device and its parents. Those in a cycle,
 /// which no kernel reports, come last.
-pub fn parents_first<T>(mut left: Vec<T>, links: fn(&T) -> (&String, &Vec<String>)) -> Vec<T> {
+pub(crate) fn parents_first<T>(mut left: Vec<T>, links: fn(&T) -> (&String, &Vec<String>)) -> Vec<T> {
     let mut ordered = Vec::with_capacity(left.len());
     loop {
         let open: BTreeSet<String> = left.iter().map(|one| links(one).0.clone()).collect();
@@ -22,7 +22,7 @@ pub fn parents_first<T>(mut left: Vec<T>, links: fn(&T) -> (&String, &Vec<String
     }
 }
 
-pub fn normalized(mut storage: StorageLayout) -> StorageLayout {
+pub(crate) fn normalized(mut storage: StorageLayout) -> StorageLayout {
     // The kernel may list a volume before physical volumes of its group that it does not use.
     let (mut later, mut backwards) = (BTreeSet::new(), storage.devices.iter().rev());
     if !backwards.all(|one| later.insert(&one.key) && !one.parents.iter().any(|key| later.contains(key))) {
@@ -37,7 +37,7 @@ pub fn normalized(mut storage: StorageLayout) -> StorageLayout {
     storage
 }
 
-pub fn read<'de, D: Deserializer<'de>>(from: D) -> Result<StorageLayout, D::Error> {
+pub(crate) fn read<'de, D: Deserializer<'de>>(from: D) -> Result<StorageLayout, D::Error> {
     StorageLayout::deserialize(from).map(normalized)
 }
 

@@ -1,7 +1,7 @@
 //! The result of a comparison: how many files of a folder were lost, and in which way.
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct FileTally {
+pub(crate) struct FileTally {
     pub files: u64,
     pub bytes: u64,
 }
@@ -11,7 +11,7 @@ impl FileTally {
         Self { files: self.files + other.files, bytes: self.bytes.saturating_add(other.bytes) }
     }
 
-    pub fn add(&mut self, bytes: u64) {
+    pub(crate) fn add(&mut self, bytes: u64) {
         *self = self.plus(Self { files: 1, bytes });
     }
 }
@@ -19,7 +19,7 @@ impl FileTally {
 /// The changes in one area: a source, or a directory that is evaluated separately. Replaceable files are counted only
 /// in `encrypted`.
 #[derive(Clone, Debug, Default)]
-pub struct AreaChanges {
+pub(crate) struct AreaChanges {
     pub path: Vec<u8>,
     /// True if a symlink has replaced the directory, so that backups no longer reach its files.
     pub is_link: bool,
@@ -35,7 +35,7 @@ pub struct AreaChanges {
 }
 
 impl AreaChanges {
-    pub fn include(&mut self, inner: &Self) {
+    pub(crate) fn include(&mut self, inner: &Self) {
         self.before = self.before.plus(inner.before);
         self.encrypted = self.encrypted.plus(inner.encrypted);
         self.overwritten = self.overwritten.plus(inner.overwritten);

@@ -11,7 +11,7 @@ const SHRINK_FACTOR: u64 = 1000;
 const TRAILER_MAX_BYTES: u64 = 4096;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum FileChange {
+pub(crate) enum FileChange {
     Deleted,
     Encrypted,
     Overwritten,
@@ -22,7 +22,11 @@ pub enum FileChange {
 impl FileChange {
     /// Classifies the replacement of `was` by `is`, which has the same name, possibly with a suffix; `None` for an
     /// ordinary edit. The flag says that size and modification time are unchanged.
-    pub fn of_replaced(was: &EntryRecord<'_>, is: &EntryRecord<'_>, is_disguised: bool) -> Option<Self> {
+    pub(crate) fn of_replaced(
+        was: &EntryRecord<'_>,
+        is: &EntryRecord<'_>,
+        is_disguised: bool,
+    ) -> Option<Self> {
         let (is_renamed, bytes) = (is.name != was.name, was.key.size());
         let is_overwritten = match (was.key.content_class, is.key.content_class) {
             (_, ContentClass::HighEntropy) if !is_normally_encrypted(was) || is_disguised || is_renamed => {
@@ -45,7 +49,7 @@ impl FileChange {
 }
 
 /// Whether `file` is one that its owner keeps encrypted.
-pub fn is_normally_encrypted(file: &EntryRecord<'_>) -> bool {
+pub(crate) fn is_normally_encrypted(file: &EntryRecord<'_>) -> bool {
     !is_document(file.name)
         && (file.key.content_class == ContentClass::HighEntropy
             || file.key.content_class == ContentClass::Unknown && is_ciphertext(file.name))

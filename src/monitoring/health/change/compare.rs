@@ -55,7 +55,7 @@ struct FileContext {
     importance: Importance,
 }
 
-pub struct BackupDiff<'a> {
+pub(crate) struct BackupDiff<'a> {
     caches: FilesCachePair<'a>,
     sources: BTreeSet<Vec<u8>>,
     /// Disks and sources that the backup itself reports.
@@ -79,7 +79,7 @@ pub struct BackupDiff<'a> {
 }
 
 impl<'a> BackupDiff<'a> {
-    pub fn of(snapshot: &Snapshot, caches: FilesCachePair<'a>) -> Self {
+    pub(crate) fn of(snapshot: &Snapshot, caches: FilesCachePair<'a>) -> Self {
         let set = |paths: Vec<PathBuf>| paths.iter().map(|path| bytes_of(path).to_vec()).collect();
         let (sources, missing) = (set(snapshot.source_paths()), set(snapshot.missing_paths()));
         let (links, departed, arrived, present, before) = Default::default();
@@ -255,7 +255,7 @@ impl<'a> BackupDiff<'a> {
     }
 
     /// Counts the files of the previous backup. This takes a full pass over its files cache.
-    pub fn count_before(&mut self) {
+    pub(crate) fn count_before(&mut self) {
         let (cache, mut folders): (&FilesCache, _) = (self.caches.0, vec![Self::root()]);
         while let Some((path, location)) = folders.pop() {
             for entry in cache.directory(&path).iter().flat_map(DirRecord::entries) {
@@ -271,7 +271,7 @@ impl<'a> BackupDiff<'a> {
     }
 
     /// Looks for the deleted contents among the files that have not changed. This decodes the whole files cache.
-    pub fn find_duplicates(&mut self) {
+    pub(crate) fn find_duplicates(&mut self) {
         let deleted = self.removed.iter().filter(|one| one.change == FileChange::Deleted);
         let (sought, mut folders): (HashSet<u64>, _) =
             (deleted.map(|one| one.contents).collect(), vec![b"/".to_vec()]);
@@ -287,7 +287,7 @@ impl<'a> BackupDiff<'a> {
     }
 
     /// All areas. Each includes the counts of the areas nested in it, and precedes them. The first is the whole backup.
-    pub fn areas(&self) -> Vec<AreaChanges> {
+    pub(crate) fn areas(&self) -> Vec<AreaChanges> {
         let apart = self.areas_without_children();
         let mut areas = apart.clone();
         for inner in &apart {

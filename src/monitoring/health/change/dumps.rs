@@ -20,7 +20,7 @@ const DATABASE_THRESHOLDS: (u64, u64) = (1 << 20, 20);
 const DATE_MIN_DIGITS: usize = 6;
 
 /// The size of each database's complete dump.
-pub fn sizes(attachments: &[Attachment]) -> BTreeMap<String, u64> {
+pub(crate) fn sizes(attachments: &[Attachment]) -> BTreeMap<String, u64> {
     // A base backup does not list its files.
     let is_dump = |one: &&Attachment| {
         one.kind == KIND_DATABASE
@@ -32,7 +32,7 @@ pub fn sizes(attachments: &[Attachment]) -> BTreeMap<String, u64> {
 }
 
 /// Describes a loss between the [`sizes`] of two backups.
-pub fn shrunk(before: &BTreeMap<String, u64>, now: &BTreeMap<String, u64>) -> Option<String> {
+pub(crate) fn shrunk(before: &BTreeMap<String, u64>, now: &BTreeMap<String, u64>) -> Option<String> {
     now.iter().find_map(|(name, bytes)| {
         Some(format!(
             "the dump of {name} {}",
@@ -42,7 +42,7 @@ pub fn shrunk(before: &BTreeMap<String, u64>, now: &BTreeMap<String, u64>) -> Op
 }
 
 /// Describes a loss among the files of `folder`. A dated dump is compared with the smallest of its series.
-pub fn shrunk_in<'a>(
+pub(crate) fn shrunk_in<'a>(
     folder: &[u8],
     olds: impl Iterator<Item = EntryRecord<'a>>,
     news: impl Iterator<Item = EntryRecord<'a>>,

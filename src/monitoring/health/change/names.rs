@@ -11,7 +11,7 @@ const CIPHERTEXTS: &str = "gpg pgp asc age enc aes kdbx c9r pem crt key br 7z";
 const CIPHER_NAME_MIN_BYTES: usize = 22;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Importance {
+pub(crate) enum Importance {
     /// All changes are ignored.
     Cache,
     /// Only its encryption matters, as a sign of an attack.
@@ -21,7 +21,7 @@ pub enum Importance {
 
 impl Importance {
     /// The importance of the subdirectory `name` of a directory with this importance.
-    pub fn of_folder(self, name: &[u8]) -> Self {
+    pub(crate) fn of_folder(self, name: &[u8]) -> Self {
         if name.windows(5).any(|part| part.eq_ignore_ascii_case(b"cache")) {
             Importance::Cache
         } else if name.starts_with(b".") || is_among(name, REPLACEABLE) {
@@ -31,7 +31,7 @@ impl Importance {
         }
     }
 
-    pub fn of_file(self, name: &[u8]) -> Self {
+    pub(crate) fn of_file(self, name: &[u8]) -> Self {
         if is_among(extension(name), "log tmp o pyc class iso") {
             self.min(Importance::Replaceable)
         } else {
@@ -41,7 +41,7 @@ impl Importance {
 }
 
 /// Whether the directory `name` in `parent` is evaluated separately, however small a part of its source it is.
-pub fn is_area(parent: &[u8], name: &[u8]) -> bool {
+pub(crate) fn is_area(parent: &[u8], name: &[u8]) -> bool {
     match parent {
         b"/" => is_among(name, "etc home srv data"),
         b"/var" => name == b"www",
@@ -50,23 +50,23 @@ pub fn is_area(parent: &[u8], name: &[u8]) -> bool {
     }
 }
 
-pub fn is_archive(name: &[u8]) -> bool {
+pub(crate) fn is_archive(name: &[u8]) -> bool {
     is_among(extension(name), "tar tgz gz bz2 xz zst zip rar")
 }
 
-pub fn is_document(name: &[u8]) -> bool {
+pub(crate) fn is_document(name: &[u8]) -> bool {
     is_among(extension(name), DOCUMENTS)
 }
 
-pub fn is_dump(name: &[u8]) -> bool {
+pub(crate) fn is_dump(name: &[u8]) -> bool {
     name.split(|byte| *byte == b'.').skip(1).any(|part| is_among(part, "sql dump pgdump dmp"))
 }
 
-pub fn is_database(name: &[u8]) -> bool {
+pub(crate) fn is_database(name: &[u8]) -> bool {
     is_among(extension(name), "db sqlite sqlite3")
 }
 
-pub fn is_ciphertext(name: &[u8]) -> bool {
+pub(crate) fn is_ciphertext(name: &[u8]) -> bool {
     is_among(extension(name), CIPHERTEXTS)
         || name.split(|byte| *byte == b'.').any(|part| part.len() >= CIPHER_NAME_MIN_BYTES)
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 /// The item that receives the document.
-pub const KEY: &str = "lifeboat.status";
+const KEY: &str = "lifeboat.status";
 /// The template for hosts that receive values.
 pub const TEMPLATE: &str = include_str!("zabbix.yaml");
 /// Configuration line for Zabbix agents that run Lifeboat themselves.

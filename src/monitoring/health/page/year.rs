@@ -22,7 +22,7 @@ const CURVE_HEIGHT: i64 = 30;
 const CURVE_MIN_DAYS: i64 = 14;
 
 /// The drawing as HTML, with a legend of what it contains.
-pub fn year(job: &JobHealth, now: Timestamp) -> String {
+pub(crate) fn year(job: &JobHealth, now: Timestamp) -> String {
     let today = now.seconds.div_euclid(DAY_SECONDS);
     // Day 0 was a Thursday; each column begins on a Monday.
     let first = today - (today + 3).rem_euclid(7) - (WEEKS - 1) * 7;

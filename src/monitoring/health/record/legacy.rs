@@ -13,7 +13,7 @@ use super::{RECORD_MAX_BYTES, RunMetrics, TaskHistory, TaskRun};
 use crate::notify::event::EventOutcome;
 
 /// Their directory, in the state directory.
-pub const DIRECTORY: &str = "status";
+pub(crate) const DIRECTORY: &str = "status";
 
 #[derive(Deserialize)]
 struct LegacyRecord {
@@ -32,7 +32,7 @@ struct LegacyRecord {
     failures: u64,
 }
 
-pub fn read(path: &Path) -> Option<TaskHistory> {
+pub(crate) fn read(path: &Path) -> Option<TaskHistory> {
     let legacy: LegacyRecord = read_json(path, RECORD_MAX_BYTES)?;
     let last = legacy.began.zip(legacy.ended).zip(legacy.outcome);
     let last = last.map(|((began, ended), outcome)| attempt(began, ended, outcome, legacy.message));

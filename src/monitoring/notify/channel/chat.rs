@@ -36,7 +36,7 @@ const SLACK_PERMANENT_ERRORS: [&str; 6] = [
     "channel_not_found",
 ];
 
-pub fn slack(
+pub(crate) fn slack(
     attempt: &SendAttempt<'_>,
     url: &SecretSource,
     message: &ChannelMessage<'_>,
@@ -80,7 +80,7 @@ pub fn slack(
 }
 
 /// Posts to a Teams workflow ("When a Teams webhook request is received").
-pub fn teams(
+pub(crate) fn teams(
     attempt: &SendAttempt<'_>,
     url: &SecretSource,
     message: &ChannelMessage<'_>,
@@ -121,7 +121,7 @@ pub fn teams(
 }
 
 /// Posts to a Discord webhook. `wait=true` makes Discord return the created message.
-pub fn discord(
+pub(crate) fn discord(
     attempt: &SendAttempt<'_>,
     url: &SecretSource,
     message: &ChannelMessage<'_>,
@@ -150,7 +150,10 @@ pub fn discord(
 }
 
 /// Posts to a Telegram chat. Bold text is marked with entities, so nothing is mistaken for markup.
-pub fn telegram(attempt: &SendAttempt<'_>, message: &ChannelMessage<'_>) -> Result<SendResult, SendResult> {
+pub(crate) fn telegram(
+    attempt: &SendAttempt<'_>,
+    message: &ChannelMessage<'_>,
+) -> Result<SendResult, SendResult> {
     let ChannelKind::Telegram { url, token, chat } = &attempt.channel.kind else {
         return Ok(SendResult::Refused("not a telegram channel".into()));
     };
@@ -222,7 +225,7 @@ fn json_field(response: &HttpResponse, path: &[&str]) -> Option<Value> {
     path.iter().try_fold(&whole, |value, name| value.get(name)).cloned()
 }
 
-pub fn text_at(response: &HttpResponse, path: &[&str]) -> Option<String> {
+pub(crate) fn text_at(response: &HttpResponse, path: &[&str]) -> Option<String> {
     match json_field(response, path)? {
         Value::String(text) => Some(truncate_chars(&text, 100)),
         Value::Number(number) => Some(number.to_string()),

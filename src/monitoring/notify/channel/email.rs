@@ -30,7 +30,10 @@ const STEP_TIMEOUT: Duration = Duration::from_secs(20);
 const SUBJECT_MAX_CHARS: usize = 200;
 
 /// Sends one email, either to the contact or to the channel's own recipients.
-pub fn send(attempt: &SendAttempt<'_>, message: &ChannelMessage<'_>) -> Result<SendResult, SendResult> {
+pub(crate) fn send(
+    attempt: &SendAttempt<'_>,
+    message: &ChannelMessage<'_>,
+) -> Result<SendResult, SendResult> {
     let ChannelKind::Email { server, tls, login, from, to } = &attempt.channel.kind else {
         return Ok(SendResult::Refused("not a mail channel".into()));
     };

@@ -25,7 +25,7 @@ const OPSGENIE_ALIAS_MAX_BYTES: usize = 512;
 const OPSGENIE_TEXT_MAX_CHARS: usize = 15_000;
 
 /// Posts to PagerDuty's Events API, version 2.
-pub fn pagerduty(
+pub(crate) fn pagerduty(
     attempt: &SendAttempt<'_>,
     url: &SecretSource,
     key: &SecretSource,
@@ -72,7 +72,7 @@ pub fn pagerduty(
 }
 
 /// Posts to the alert API of Jira Service Management Operations or Opsgenie.
-pub fn opsgenie(
+pub(crate) fn opsgenie(
     attempt: &SendAttempt<'_>,
     url: &SecretSource,
     key: &SecretSource,

@@ -18,7 +18,7 @@ const SYSLOG_MAX_BYTES: usize = 8 << 10;
 const EX_TEMPFAIL: i32 = 75;
 
 /// Runs a program with the event as JSON on stdin. Exit status 0 means success, 75 "retry later".
-pub fn command(
+pub(crate) fn command(
     attempt: &SendAttempt<'_>,
     program: &[String],
     message: &ChannelMessage<'_>,
@@ -57,7 +57,7 @@ pub fn command(
 }
 
 /// Writes the event to systemd's journal as structured fields, in the native format.
-pub fn journald(socket: &Path, message: &ChannelMessage<'_>) -> SendResult {
+pub(crate) fn journald(socket: &Path, message: &ChannelMessage<'_>) -> SendResult {
     let event = message.event;
     let mut entry = Vec::new();
     let mut field = |name: &str, value: &str| {
@@ -85,7 +85,7 @@ pub fn journald(socket: &Path, message: &ChannelMessage<'_>) -> SendResult {
 }
 
 /// Writes one line to syslog, in the format of its local socket.
-pub fn syslog(socket: &Path, facility: u8, message: &ChannelMessage<'_>) -> SendResult {
+pub(crate) fn syslog(socket: &Path, facility: u8, message: &ChannelMessage<'_>) -> SendResult {
     let priority = u32::from(facility) * 8 + u32::from(priority(message));
     let whole: Vec<&str> = message.content.text.lines().filter(|line| !line.is_empty()).collect();
     let line = format!("{}; {}", message.content.title, whole.join("; "));

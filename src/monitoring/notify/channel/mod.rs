@@ -3,16 +3,16 @@
 //! A channel converts a `ChannelMessage` to its service's format, sends it once, and returns a `SendResult`. The caller decides
 //! whether to retry, based on that result and on whether the service deduplicates messages.
 
-pub mod chat;
+mod chat;
 pub mod email;
-pub mod incident;
-pub mod local;
-pub mod ntfy;
+mod incident;
+mod local;
+pub(crate) mod ntfy;
 pub mod ping;
-pub mod sms;
+mod sms;
 pub mod traces;
 pub mod url;
-pub mod webhook;
+mod webhook;
 
 #[cfg(test)]
 mod tests;
@@ -51,7 +51,7 @@ pub enum SendResult {
 
 impl SendResult {
     /// What went wrong; `None` if the message was accepted.
-    pub fn error(&self) -> Option<&str> {
+    pub(crate) fn error(&self) -> Option<&str> {
         match self {
             SendResult::Delivered(_) => None,
             SendResult::Retry(_, why)
@@ -95,7 +95,7 @@ pub struct ChannelMessage<'a> {
 
 /// The machine-readable form of an event: `lifeboat.event/1`.
 #[derive(Serialize)]
-pub struct EventDocument<'a> {
+pub(crate) struct EventDocument<'a> {
     schema: &'static str,
     #[serde(flatten)]
     event: &'a NotifyEvent,
@@ -111,7 +111,7 @@ pub struct EventDocument<'a> {
 
 impl ChannelMessage<'_> {
     /// The problem's key, limited to `max_bytes`. A longer key is truncated and suffixed with its hash.
-    pub fn problem_key(&self, max_bytes: usize) -> String {
+    fn problem_key(&self, max_bytes: usize) -> String {
         let key = &self.event.key;
         if key.len() <= max_bytes {
             return key.clone();
@@ -123,7 +123,7 @@ impl ChannelMessage<'_> {
     }
 
     /// The link or command that acknowledges the event; `None` if no acknowledgement is expected.
-    pub fn acknowledgement(&self) -> Option<String> {
+    fn acknowledgement(&self) -> Option<String> {
         let command = || format!("lifeboat notify ack {}", self.event.id);
         // A question's links already include one for acknowledging.
         let is_awaited = self.action == AlertAction::Trigger && self.event.links.is_empty();
@@ -131,7 +131,7 @@ impl ChannelMessage<'_> {
     }
 
     /// The title followed by the body text.
-    pub fn full_text(&self) -> String {
+    fn full_text(&self) -> String {
         if self.content.text.is_empty() {
             self.content.title.clone()
         } else {
@@ -140,7 +140,7 @@ impl ChannelMessage<'_> {
     }
 
     /// The event in machine-readable form.
-    pub fn document(&self) -> EventDocument<'_> {
+    fn document(&self) -> EventDocument<'_> {
         EventDocument {
             schema: "lifeboat.event/1",
             event: self.event,
@@ -154,7 +154,7 @@ impl ChannelMessage<'_> {
     }
 
     /// The event's details by name, plus its host, id and job.
-    pub fn metadata(&self) -> BTreeMap<String, String> {
+    fn metadata(&self) -> BTreeMap<String, String> {
         let mut facts = self.event.details.clone();
         facts.insert("host".into(), self.event.host.clone());
         facts.insert("event".into(), self.event.id.to_string());
@@ -164,7 +164,7 @@ impl ChannelMessage<'_> {
 }
 
 /// Truncates text to at most `max` units, measured by `width`; a truncated text ends in an ellipsis.
-pub fn truncate(text: &str, max: usize, width: impl Fn(char) -> usize) -> String {
+fn truncate(text: &str, max: usize, width: impl Fn(char) -> usize) -> String {
     if text.chars().map(&width).sum::<usize>() <= max {
         return text.to_owned();
     }
@@ -178,17 +178,17 @@ pub fn truncate(text: &str, max: usize, width: impl Fn(char) -> usize) -> String
 }
 
 /// Truncates `text` to `max` characters.
-pub fn truncate_chars(text: &str, max: usize) -> String {
+fn truncate_chars(text: &str, max: usize) -> String {
     truncate(text, max, |_| 1)
 }
 
 /// Truncates `text` to `max` UTF-16 units.
-pub fn truncate_utf16(text: &str, max: usize) -> String {
+fn truncate_utf16(text: &str, max: usize) -> String {
     truncate(text, max, char::len_utf16)
 }
 
 /// Truncates `text` to `max` bytes of UTF-8.
-pub fn truncate_bytes(text: &str, max: usize) -> String {
+fn truncate_bytes(text: &str, max: usize) -> String {
     truncate(text, max, char::len_utf8)
 }
 
@@ -225,23 +225,23 @@ impl SendAttempt<'_> {
 
     /// Reads a secret. Failures are treated as temporary: a credential may be mid-rotation, or a password
     /// manager locked.
-    pub fn secret(&self, source: &SecretSource) -> Result<SecretText, SendResult> {
+    fn secret(&self, source: &SecretSource) -> Result<SecretText, SendResult> {
         // Spaces around an address or a token can only come from pasting.
         self.password(source).map(|secret| secret.trimmed().unwrap_or(secret))
     }
 
     /// Reads a secret that may begin or end with a space.
-    pub fn password(&self, source: &SecretSource) -> Result<SecretText, SendResult> {
+    fn password(&self, source: &SecretSource) -> Result<SecretText, SendResult> {
         self.secrets.read(source).map_err(|why| SendResult::Retry(None, why))
     }
 
     /// Reads a base URL and strips trailing slashes.
-    pub fn base_url(&self, source: &SecretSource) -> Result<String, SendResult> {
+    fn base_url(&self, source: &SecretSource) -> Result<String, SendResult> {
         Ok(self.secret(source)?.expose().trim_end_matches('/').to_owned())
     }
 
     /// Sends a request; the caller interprets the response.
-    pub fn request(&self, request: &HttpRequest) -> Result<HttpResponse, SendResult> {
+    fn request(&self, request: &HttpRequest) -> Result<HttpResponse, SendResult> {
         let proxy = self.channel.proxy.as_ref().map(|source| self.secret(source)).transpose()?;
         let options = HttpOptions {
             connect_timeout: self.timeout.min(Duration::from_secs(10)),
@@ -262,7 +262,7 @@ impl SendAttempt<'_> {
 
 /// The default handling of HTTP statuses: 2xx is success; 408, 425, 429 and 5xx are retried; 3xx and other
 /// 4xx are permanent failures.
-pub fn classify_response(response: &HttpResponse, now: Timestamp) -> SendResult {
+fn classify_response(response: &HttpResponse, now: Timestamp) -> SendResult {
     let why = response_text(response);
     match response.status {
         200..=299 => SendResult::Delivered(None),
@@ -272,7 +272,7 @@ pub fn classify_response(response: &HttpResponse, now: Timestamp) -> SendResult 
 }
 
 /// The response's status and the start of its body, on one line.
-pub fn response_text(response: &HttpResponse) -> String {
+fn response_text(response: &HttpResponse) -> String {
     let text = response.text();
     let line: String = text.split_whitespace().collect::<Vec<_>>().join(" ");
     let line: String = line.chars().filter(|c| !c.is_control()).collect();
@@ -283,12 +283,12 @@ pub fn response_text(response: &HttpResponse) -> String {
     }
 }
 
-pub fn json(request: HttpRequest, body: &serde_json::Value) -> HttpRequest {
+fn json(request: HttpRequest, body: &serde_json::Value) -> HttpRequest {
     request.body("application/json", body.to_string().into_bytes())
 }
 
 /// The `authorization` header value for HTTP Basic authentication.
-pub fn basic_auth(user: &str, password: &str) -> String {
+fn basic_auth(user: &str, password: &str) -> String {
     use base64::Engine as _;
     format!("Basic {}", base64::engine::general_purpose::STANDARD.encode(format!("{user}:{password}")))
 }

@@ -21,14 +21,17 @@ const ACKS_MAX: usize = 1000;
 
 /// An acknowledgement from the topic.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct NtfyAck {
+pub(crate) struct NtfyAck {
     pub id: String,
     pub token: String,
     /// The person whose button was pressed.
     pub by: Option<String>,
 }
 
-pub fn send(attempt: &SendAttempt<'_>, message: &ChannelMessage<'_>) -> Result<SendResult, SendResult> {
+pub(crate) fn send(
+    attempt: &SendAttempt<'_>,
+    message: &ChannelMessage<'_>,
+) -> Result<SendResult, SendResult> {
     let ChannelKind::Ntfy { url, topic, ack_topic, ack_token, .. } = &attempt.channel.kind else {
         return Ok(SendResult::Refused("not an ntfy channel".into()));
     };
@@ -87,7 +90,7 @@ pub fn send(attempt: &SendAttempt<'_>, message: &ChannelMessage<'_>) -> Result<S
 }
 
 /// Fetches button acknowledgements since the Unix time `since`. Empty if there is no `ack_topic`.
-pub fn fetch_acks(attempt: &SendAttempt<'_>, since: i64) -> Result<Vec<NtfyAck>, SendResult> {
+pub(crate) fn fetch_acks(attempt: &SendAttempt<'_>, since: i64) -> Result<Vec<NtfyAck>, SendResult> {
     let ChannelKind::Ntfy { url, ack_topic: Some(ack_topic), .. } = &attempt.channel.kind else {
         return Ok(Vec::new());
     };

@@ -25,7 +25,7 @@ pub struct CheckDownReason {
 }
 
 /// Sends one ping. `rid` ties the start of a run to its end: both carry the run's id in `details.run`.
-pub fn send(
+pub(crate) fn send(
     attempt: &SendAttempt<'_>,
     url: &SecretSource,
     message: &ChannelMessage<'_>,

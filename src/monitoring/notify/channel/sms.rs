@@ -17,7 +17,10 @@ const BODY_MAX_CHARS: usize = 1600;
 const BODY_PREFERRED_CHARS: usize = 450;
 
 /// Sends one message: to the contact's phone, or else to every number of the channel.
-pub fn send(attempt: &SendAttempt<'_>, message: &ChannelMessage<'_>) -> Result<SendResult, SendResult> {
+pub(crate) fn send(
+    attempt: &SendAttempt<'_>,
+    message: &ChannelMessage<'_>,
+) -> Result<SendResult, SendResult> {
     let ChannelKind::Twilio { url, account, token, from, to } = &attempt.channel.kind else {
         return Ok(SendResult::Refused("not a twilio channel".into()));
     };

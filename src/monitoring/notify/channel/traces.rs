@@ -10,7 +10,7 @@ use crate::notify::event::{EventOutcome, NotifyEvent};
 use crate::notify::model::SecretSource;
 
 /// Sends the span of a finished run. Start events send nothing, because spans are sent whole.
-pub fn send(
+pub(crate) fn send(
     attempt: &SendAttempt<'_>,
     url: &SecretSource,
     token: Option<&SecretSource>,

@@ -52,12 +52,12 @@ pub fn is_ping_url(url: &str) -> bool {
 }
 
 /// Whether the host is an address or has a dot. Telegram accepts only such URLs for buttons.
-pub fn has_qualified_host(url: &str) -> bool {
+pub(crate) fn has_qualified_host(url: &str) -> bool {
     host(url).is_some_and(|host| host.trim_matches('.').contains('.') || host.parse::<Ipv6Addr>().is_ok())
 }
 
 /// `url` with `path` added to its path and `parameter` to its query. A fragment is left out.
-pub fn extend_url(url: &str, path: &str, parameter: Option<&str>) -> String {
+pub(crate) fn extend_url(url: &str, path: &str, parameter: Option<&str>) -> String {
     let url = url.split_once('#').map_or(url, |(url, _)| url);
     let (base, query) = url.split_once('?').unwrap_or((url, ""));
     let query: Vec<&str> = [query].into_iter().chain(parameter).filter(|part| !part.is_empty()).collect();

@@ -12,7 +12,10 @@ use crate::notify::channel::{ChannelMessage, SendAttempt, SendResult, classify_r
 use crate::notify::model::ChannelKind;
 
 /// Sends the event as JSON.
-pub fn send(attempt: &SendAttempt<'_>, message: &ChannelMessage<'_>) -> Result<SendResult, SendResult> {
+pub(crate) fn send(
+    attempt: &SendAttempt<'_>,
+    message: &ChannelMessage<'_>,
+) -> Result<SendResult, SendResult> {
     let ChannelKind::Webhook { url, key, token } = &attempt.channel.kind else {
         return Ok(SendResult::Refused("not a webhook".into()));
     };
@@ -46,7 +49,7 @@ pub fn send(attempt: &SendAttempt<'_>, message: &ChannelMessage<'_>) -> Result<S
 }
 
 /// The value of `webhook-signature`. A `whsec_…` key is base64-decoded; any other key is used as is.
-pub fn sign(key: &str, id: &str, time: &str, body: &[u8]) -> Result<String, String> {
+pub(crate) fn sign(key: &str, id: &str, time: &str, body: &[u8]) -> Result<String, String> {
     let bytes = match key.strip_prefix("whsec_") {
         Some(encoded) => {
             STANDARD.decode(encoded).map_err(|_| "the signing key after whsec_ is not base64".to_owned())?

@@ -15,7 +15,7 @@ use crate::setup::join;
 use crate::setup::restic::{format_paths, paths};
 
 /// Warns of the paths of `recent` that no job has. Returns whether there are none.
-pub fn check_sources(recent: &[&ResticSnapshot], context: &Context) -> Result<bool, Failure> {
+pub(crate) fn check_sources(recent: &[&ResticSnapshot], context: &Context) -> Result<bool, Failure> {
     let jobs = &context.settings()?.job;
     let is_covered =
         |path: &PathBuf| jobs.values().flat_map(|job| &job.sources).any(|source| path.starts_with(source));
@@ -39,7 +39,7 @@ pub fn check_sources(recent: &[&ResticSnapshot], context: &Context) -> Result<bo
 
 /// Warns of the files of `recent` that the newest backup lacks: those that still exist, and those of directories that
 /// look like the mount point of a missing disk. Returns false if a whole source looks like such a mount point.
-pub fn check_files(recent: &[&ResticSnapshot], context: &Context) -> Result<bool, Failure> {
+pub(crate) fn check_files(recent: &[&ResticSnapshot], context: &Context) -> Result<bool, Failure> {
     if join::cannot_restore(context) {
         return Ok(true);
     }

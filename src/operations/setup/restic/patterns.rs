@@ -12,7 +12,7 @@ use engine::filter::read_exclude_file;
 use engine::text::escape;
 
 /// Translates restic's exclude options to Lifeboat's. The lines of exclude files become patterns.
-pub fn translate_options(given: &ExcludeArgs, context: &Context) -> Result<ExcludeArgs, Failure> {
+pub(crate) fn translate_options(given: &ExcludeArgs, context: &Context) -> Result<ExcludeArgs, Failure> {
     let mut patterns = given.exclude.clone();
     for file in &given.exclude_file {
         let (file, text) = read_exclude_file(&context.environment.home().resolve_argument(file))
@@ -38,7 +38,7 @@ pub fn translate_options(given: &ExcludeArgs, context: &Context) -> Result<Exclu
     Ok(ExcludeArgs { exclude, iexclude, exclude_file: Vec::new(), ..given.clone() })
 }
 
-pub fn translate(patterns: &[String]) -> Vec<String> {
+pub(crate) fn translate(patterns: &[String]) -> Vec<String> {
     patterns.iter().flat_map(|pattern| translate_one(pattern)).collect()
 }
 

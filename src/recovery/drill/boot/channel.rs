@@ -23,7 +23,7 @@ use engine::sys::parallel::lock;
 const WORKERS: usize = 8;
 const RESPONSE_MAX_BYTES: u64 = 1 << 30;
 
-pub struct GuestChannel<'a> {
+pub(crate) struct GuestChannel<'a> {
     pub client: &'a Client,
     /// The last error in reaching the store. It does not count against the backup.
     pub outage: Mutex<Option<String>>,
@@ -31,7 +31,7 @@ pub struct GuestChannel<'a> {
 
 impl GuestChannel<'_> {
     /// Serves `port` until it is closed.
-    pub fn serve(&self, port: &UnixStream) -> io::Result<()> {
+    pub(crate) fn serve(&self, port: &UnixStream) -> io::Result<()> {
         let (mut input, output) = (BufReader::new(port), Mutex::new(port));
         let Some(ClientHello { .. }) = wire::read(&mut input)? else { return Ok(()) };
         lock(&output)

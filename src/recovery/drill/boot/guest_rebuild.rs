@@ -46,7 +46,7 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(3600);
 const LAST_LINES: usize = 4;
 
 /// Puts a rescue system into `place`, and describes its origin. The inner error says why there is none.
-pub fn provide_rescue_system(
+pub(crate) fn provide_rescue_system(
     context: &RescueContext<'_>,
     original: &OriginalHost<'_>,
     place: &Path,

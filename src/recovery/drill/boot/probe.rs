@@ -19,7 +19,7 @@ const UNITS: &str = "units";
 const NETWORK: &str = "network";
 
 /// The script that installs the probe in the rebuilt system.
-pub fn script(checks: &[String], network: &NetworkState) -> String {
+pub(crate) fn script(checks: &[String], network: &NetworkState) -> String {
     let cards = interfaces::used_interfaces(network).into_iter().map(|card| format!("{}\n", card.name));
     let wired = network.connected().into_iter().filter(|one| !one.name.starts_with("wl"));
     let addresses = wired.filter_map(|one| {
@@ -41,7 +41,7 @@ pub fn script(checks: &[String], network: &NetworkState) -> String {
 
 /// The probe's report.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ProbeReport {
+pub(crate) struct ProbeReport {
     /// Units that have failed or keep restarting, each with the end of its log.
     failed: BTreeMap<String, String>,
     /// Units that need a network, and so were masked or have failed.
@@ -56,7 +56,7 @@ pub struct ProbeReport {
 
 impl ProbeReport {
     /// `None` until the machine is up.
-    pub fn parse(text: &str) -> Option<Self> {
+    pub(crate) fn parse(text: &str) -> Option<Self> {
         let mut report: Option<Self> = None;
         for line in text.lines().filter_map(|line| Some(line.split_once(LINE_PREFIX)?.1)) {
             let mut words = line.splitn(3, ' ');
@@ -80,7 +80,7 @@ impl ProbeReport {
 }
 
 /// Compares the report with the state of the `original` at backup time. A machine without systemd sends no report.
-pub fn evaluate_report(
+pub(crate) fn evaluate_report(
     report: Option<&ProbeReport>,
     original: &SystemState,
     boot_checks: &BootTestSpec,
@@ -143,7 +143,7 @@ pub fn evaluate_report(
     }
 }
 
-pub fn is_probe_check(name: &str) -> bool {
+pub(crate) fn is_probe_check(name: &str) -> bool {
     [UNITS, NETWORK].contains(&name) || name.starts_with("check ")
 }
 

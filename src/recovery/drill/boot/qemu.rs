@@ -27,12 +27,12 @@ use crate::plan::packages::UEFI_FIRMWARE;
 const PROGRAM: &str = "qemu-system-x86_64";
 const RED_HAT_PROGRAM: &str = "/usr/libexec/qemu-kvm";
 /// The number of connections that a rescue system can open to the repository.
-pub const PORTS: usize = 12;
+pub(crate) const PORTS: usize = 12;
 /// Files in the machine's directory.
-pub const CONSOLE: &str = "console.txt";
-pub const CONSOLE_SOCKET: &str = "console.socket";
-pub const REPORT: &str = "report.txt";
-pub const COMBINED_INITRD: &str = "initrd.whole";
+pub(crate) const CONSOLE: &str = "console.txt";
+pub(crate) const CONSOLE_SOCKET: &str = "console.socket";
+pub(crate) const REPORT: &str = "report.txt";
+pub(crate) const COMBINED_INITRD: &str = "initrd.whole";
 const SCREEN: &str = "screen.png";
 
 const SCREEN_MAX_BYTES: u64 = 2 << 20;
@@ -48,13 +48,13 @@ const OVMF: [&str; 5] = [
 ];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum DiskBus {
+pub(crate) enum DiskBus {
     Virtio,
     Sata,
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct VmHardware {
+pub(crate) struct VmHardware {
     /// Raw images, in the order in which the firmware tries them. The machine writes to them.
     pub disks: Vec<(PathBuf, DiskBus)>,
     pub mac_addresses: Vec<String>,
@@ -65,7 +65,7 @@ pub struct VmHardware {
 }
 
 /// As much memory as the original had, but no more than half of what is free here.
-pub fn memory_for(original_bytes: u64) -> u64 {
+pub(crate) fn memory_for(original_bytes: u64) -> u64 {
     let info = std::fs::read_to_string("/proc/meminfo").unwrap_or_default();
     let free = info
         .lines()
@@ -78,12 +78,12 @@ pub fn program() -> Option<PathBuf> {
 }
 
 /// The socket of a port to the repository.
-pub fn port(number: usize) -> String {
+pub(crate) fn port(number: usize) -> String {
     format!("port{number}.socket")
 }
 
 /// Connects to the machine's socket `name`. The path of a socket must be short, and `place` may not be.
-pub fn connect(place: &Path, name: &str) -> Result<UnixStream, DrillError> {
+pub(crate) fn connect(place: &Path, name: &str) -> Result<UnixStream, DrillError> {
     File::open(place)
         .and_then(|place| UnixStream::connect(format!("/proc/self/fd/{}/{name}", place.as_raw_fd())))
         .map_err(failed)
@@ -95,7 +95,7 @@ fn firmware() -> Option<&'static str> {
 
 impl VmHardware {
     /// The programs and firmware that must be installed to run this VM.
-    pub fn missing_programs(&self) -> Vec<String> {
+    pub(crate) fn missing_programs(&self) -> Vec<String> {
         let programs = [(PROGRAM, program()), ("setpriv", find_program("setpriv"))]
             .into_iter()
             .filter_map(|(name, found)| found.is_none().then_some(name));
@@ -205,14 +205,18 @@ fn can_virtualize(cpuinfo: &str) -> bool {
 }
 
 /// A running machine. Dropping it switches it off.
-pub struct Guest {
+pub(crate) struct Guest {
     monitor: ChildSession,
     place: PathBuf,
     pub has_kvm: bool,
 }
 
 impl Guest {
-    pub fn start(hardware: &VmHardware, place: &Path, interrupt: &Interrupt) -> Result<Self, DrillError> {
+    pub(crate) fn start(
+        hardware: &VmHardware,
+        place: &Path,
+        interrupt: &Interrupt,
+    ) -> Result<Self, DrillError> {
         let has_kvm = has_kvm(place);
         let monitor = ChildSession::start(&invocation(hardware.qemu_args(has_kvm), place), interrupt)?;
         let mut guest = Self { monitor, place: place.to_owned(), has_kvm };
@@ -237,7 +241,7 @@ impl Guest {
     }
 
     /// Fails if the machine was stopped because there is no room for what it writes.
-    pub fn is_off(&mut self) -> Result<bool, DrillError> {
+    pub(crate) fn is_off(&mut self) -> Result<bool, DrillError> {
         match self.execute("query-status", json!({}))?["status"].as_str() {
             Some("io-error") => Err(DrillError::Infeasible(
                 "there is no room for what the started machine writes; name another --dir".into(),
@@ -247,18 +251,18 @@ impl Guest {
     }
 
     /// What the machine has read from its disks and written to them.
-    pub fn disk_traffic_bytes(&mut self) -> Result<u64, DrillError> {
+    pub(crate) fn disk_traffic_bytes(&mut self) -> Result<u64, DrillError> {
         let disks = self.execute("query-blockstats", json!({}))?;
         let both = |disk: &Value| ["rd_bytes", "wr_bytes"].map(|name| disk["stats"][name].as_u64());
         Ok(disks.as_array().into_iter().flatten().flat_map(both).flatten().sum())
     }
 
-    pub fn press_power_button(&mut self) -> Result<(), DrillError> {
+    pub(crate) fn press_power_button(&mut self) -> Result<(), DrillError> {
         self.execute("system_powerdown", json!({})).map(drop)
     }
 
     /// The screen as a PNG; `None` from a QEMU before 7.1.
-    pub fn screen(&mut self) -> Result<Option<Vec<u8>>, DrillError> {
+    pub(crate) fn screen(&mut self) -> Result<Option<Vec<u8>>, DrillError> {
         self.execute("screendump", json!({"filename": SCREEN, "format": "png"}))?;
         Ok(read_bounded(&self.place.join(SCREEN), SCREEN_MAX_BYTES).ok())
     }

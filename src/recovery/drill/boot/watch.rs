@@ -23,7 +23,7 @@ use crate::drill::error::DrillError;
 use crate::plan::error::PlanError;
 use crate::rescue::record::BootResult;
 
-pub const POLL_INTERVAL: Duration = Duration::from_secs(1);
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The time to come up, with KVM and without.
 const BOOT_TIMEOUTS: (Duration, Duration) = (Duration::from_secs(600), Duration::from_secs(1800));
 /// How long the screen must show nothing new before the power button is pressed.
@@ -48,7 +48,7 @@ fn asks_for_login(console: &str) -> bool {
         && !FATAL_MESSAGES.iter().any(|end| console.contains(end))
 }
 
-pub struct BootObservation {
+pub(crate) struct BootObservation {
     pub boot: BootResult,
     /// Why the machine is not up.
     pub failure: Option<String>,
@@ -71,7 +71,7 @@ struct BootWatcher<'a> {
 }
 
 /// Starts the machine with its files in `place`. It is given the `passphrases` in turn when it asks for one.
-pub fn boot(
+pub(crate) fn boot(
     hardware: &VmHardware,
     place: &Path,
     (has_probe, passphrases): (bool, &[&SecretText]),
@@ -177,7 +177,7 @@ impl BootWatcher<'_> {
 }
 
 /// The end of what a serial port has written to `file`, as plain lines.
-pub fn tail(file: &Path) -> String {
+pub(crate) fn tail(file: &Path) -> String {
     let mut bytes = Vec::new();
     // A port that has written nothing may have no file.
     let _ = File::open(file).and_then(|mut file| {

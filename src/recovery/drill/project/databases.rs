@@ -25,7 +25,7 @@ use crate::plan::files::below;
 use crate::rescue::record::JobRecovery;
 
 /// The name of the component in which the server of `container` reads its files.
-pub fn component_of(container: &Container) -> String {
+pub(crate) fn component_of(container: &Container) -> String {
     format!("read-{}", container.service())
 }
 
@@ -53,7 +53,7 @@ struct StatefulService {
     is_wanted: bool,
 }
 
-pub struct ProjectDatabases {
+pub(crate) struct ProjectDatabases {
     /// The sandbox.
     root: String,
     directories: Vec<PathBuf>,
@@ -64,7 +64,7 @@ pub struct ProjectDatabases {
 
 impl ProjectDatabases {
     /// `record` has one container for each service.
-    pub fn of(record: &ProjectRecord, snapshot: &Snapshot, root: &str) -> Self {
+    pub(crate) fn of(record: &ProjectRecord, snapshot: &Snapshot, root: &str) -> Self {
         let instant = dumps_in_instant(&snapshot.attachments).unwrap_or_default();
         let loaded = || snapshot.attachments.iter().filter(|dump| !instant.contains(&dump.name.as_str()));
         let file_of = |dump: &Attachment| {
@@ -101,7 +101,7 @@ impl ProjectDatabases {
     }
 
     /// Checks every SQLite file among the restored data, and finds the files of servers.
-    pub fn check_files(&mut self, interrupt: &Interrupt, recovery: &mut JobRecovery) {
+    pub(crate) fn check_files(&mut self, interrupt: &Interrupt, recovery: &mut JobRecovery) {
         let Ok(root) = Path::new(&self.root).canonicalize() else { return };
         let mut open = self.directories.clone();
         // A link in the snapshot could lead to this machine's own files.
@@ -164,7 +164,7 @@ impl ProjectDatabases {
     }
 
     /// The components of the services that have turned out to have no server's files.
-    pub fn needless_components(&self) -> impl Iterator<Item = &String> {
+    pub(crate) fn needless_components(&self) -> impl Iterator<Item = &String> {
         self.services
             .iter()
             .filter(|one| one.contents != ServiceDataKind::SqlServer)
@@ -172,7 +172,7 @@ impl ProjectDatabases {
     }
 
     /// Adds the result of each service, after the plan's `run`.
-    pub fn evaluate(&self, run: Option<&RunRecord>, recovery: &mut JobRecovery) {
+    pub(crate) fn evaluate(&self, run: Option<&RunRecord>, recovery: &mut JobRecovery) {
         for service in &self.services {
             let step = run.and_then(|run| run.steps.iter().find(|step| step.component == service.component));
             let why = step.and_then(|step| step.why.clone()).unwrap_or_default();

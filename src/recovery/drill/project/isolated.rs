@@ -58,7 +58,7 @@ const DEFAULT_CAPABILITIES: [&str; 14] = [
     "SYS_CHROOT",
 ];
 
-pub struct ComposeSandbox<'a> {
+pub(crate) struct ComposeSandbox<'a> {
     pub root: &'a str,
     /// Marks the copy's containers and networks.
     pub label: &'a str,
@@ -68,7 +68,7 @@ pub struct ComposeSandbox<'a> {
 }
 
 #[derive(Default)]
-pub struct IsolatedCompose {
+pub(crate) struct IsolatedCompose {
     pub text: String,
     /// The paths in the sandbox that it mounts.
     pub mounted: BTreeSet<String>,
@@ -77,7 +77,7 @@ pub struct IsolatedCompose {
 }
 
 /// `record` has one container for each service.
-pub fn compose(
+pub(crate) fn compose(
     record: &ProjectRecord,
     resolved: &Yaml,
     steps: &ComposeCommands<'_>,

@@ -20,7 +20,7 @@ use crate::plan::artefact::PlanStep;
 use crate::plan::error::PlanError;
 
 /// Warms up everything that `steps` read; returns whether that was necessary. `note` writes to the journal.
-pub fn ensure_warm<'s>(
+pub(crate) fn ensure_warm<'s>(
     indexed: &IndexedRepository,
     steps: impl Iterator<Item = &'s PlanStep>,
     warming: Option<&WarmUpOptions<'_>>,

@@ -25,17 +25,17 @@ use crate::plan::sandbox::SandboxNamespaces;
 /// Holds the plan id in the environment of each command and its child processes.
 pub const PLAN_VARIABLE: &str = "LIFEBOAT_PLAN";
 /// Holds the run id, which is the same in every session of the run.
-pub const RUN_VARIABLE: &str = "LIFEBOAT_RUN";
+pub(crate) const RUN_VARIABLE: &str = "LIFEBOAT_RUN";
 /// Holds the step id; not set during cleanup.
-pub const STEP_VARIABLE: &str = "LIFEBOAT_STEP";
+const STEP_VARIABLE: &str = "LIFEBOAT_STEP";
 
 /// The PIDs of processes started by `step` that have outlived their run.
-pub fn orphaned_processes(plan: &str, step: &str) -> Vec<u32> {
+pub(crate) fn orphaned_processes(plan: &str, step: &str) -> Vec<u32> {
     find_by_environment(&[format!("{PLAN_VARIABLE}={plan}"), format!("{STEP_VARIABLE}={step}")])
 }
 
 /// Runs commands in the right environment.
-pub struct StepRunner<'a> {
+pub(crate) struct StepRunner<'a> {
     pub shared: &'a StepContext<'a>,
     /// The step that the commands belong to; `None` at the end of a run.
     pub step: Option<&'a PlanStep>,
@@ -47,7 +47,7 @@ pub struct StepRunner<'a> {
 
 impl StepRunner<'_> {
     /// Runs `command` and returns its result, whatever its exit status.
-    pub fn run(&self, command: &CommandLine) -> Result<CommandOutput, StepError> {
+    pub(crate) fn run(&self, command: &CommandLine) -> Result<CommandOutput, StepError> {
         let context = self.shared.context;
         let invocation = self.prepare(&self.shared.bind_devices(command)?).map_err(StepError::from_load)?;
         let interrupt = self.is_interruptible.then_some(context.interrupt);
@@ -81,7 +81,7 @@ impl StepRunner<'_> {
         }
     }
 
-    pub fn run_checked(&self, command: &CommandLine) -> Result<CommandOutput, StepError> {
+    pub(crate) fn run_checked(&self, command: &CommandLine) -> Result<CommandOutput, StepError> {
         let finished = self.run(command)?;
         if command.is_accepted(&finished) {
             return Ok(finished);
@@ -93,7 +93,7 @@ impl StepRunner<'_> {
     }
 
     /// The snapshot that the step reads, or the plan's first snapshot if there is no step.
-    pub fn snapshot(&self) -> Result<Snapshot, StepError> {
+    pub(crate) fn snapshot(&self) -> Result<Snapshot, StepError> {
         let repository = self.shared.context.indexed.repository();
         Ok(listing::find(repository.client(), repository.keyring(), &self.snapshot_id())?)
     }

@@ -75,7 +75,11 @@ fn run_prefix(run: &str) -> String {
 /// Signs and stores a record and its journal. Sets `record.evidence` to the location, even on failure.
 ///
 /// Anybody who can write to the store may have taken the session's number. If so, the next is used.
-pub fn put(context: &ApplyContext<'_>, record: &mut RunRecord, lines: &[u8]) -> Result<(), EvidenceError> {
+pub(crate) fn put(
+    context: &ApplyContext<'_>,
+    record: &mut RunRecord,
+    lines: &[u8],
+) -> Result<(), EvidenceError> {
     let repository = context.indexed.repository();
     let keyring = repository.keyring();
     let host = keyring.host_or(context.host);

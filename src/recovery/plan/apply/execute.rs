@@ -46,14 +46,14 @@ const LISTED_MAX: usize = 5;
 static FILE_EDIT_LOCK: Mutex<()> = Mutex::new(());
 
 /// How a step was completed and how much work it took.
-pub struct StepResult {
+pub(crate) struct StepResult {
     pub completion: Completion,
     pub observation: Option<StepTiming>,
 }
 
 impl StepContext<'_> {
     /// Executes `step`, or its fallback `instead`. `in_doubt` means an earlier attempt was interrupted.
-    pub fn execute_step(
+    pub(crate) fn execute_step(
         &self,
         step: &PlanStep,
         instead: Option<&PlanAction>,
@@ -249,7 +249,7 @@ impl StepContext<'_> {
     }
 
     /// A runner for the commands of `step` or of the cleanup, inside the sandbox if there is one.
-    pub fn runner<'s>(&'s self, step: Option<&'s PlanStep>) -> Result<StepRunner<'s>, StepError> {
+    pub(crate) fn runner<'s>(&'s self, step: Option<&'s PlanStep>) -> Result<StepRunner<'s>, StepError> {
         let makes_it = step.is_some_and(|step| step.component == sandbox::COMPONENT);
         let confinement = if makes_it { None } else { self.confinement()? };
         Ok(StepRunner { confinement, ..self.host_runner(step) })
@@ -261,7 +261,7 @@ impl StepContext<'_> {
     }
 
     /// A runner for undoing volatile steps. It ignores interrupts and runs outside any sandbox.
-    pub fn teardown_runner(&self) -> StepRunner<'_> {
+    pub(crate) fn teardown_runner(&self) -> StepRunner<'_> {
         StepRunner { is_interruptible: false, ..self.host_runner(None) }
     }
 

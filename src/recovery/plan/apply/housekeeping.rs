@@ -25,12 +25,12 @@ const RUNS_KEPT: usize = 50;
 pub const PLANS_KEPT: usize = 100;
 /// Maximum size of a built plan that is read to find its name.
 const PLAN_MAX_BYTES: u64 = 256 << 20;
-pub const ID_LEN: usize = 64;
+pub(crate) const ID_LEN: usize = 64;
 /// How many digits of the plan id are used to name the directory of restore journals.
 const SHORT_LEN: usize = 12;
 
 /// The directory for the restore journals of a run in progress.
-pub fn restore_journal_dir(state_dir: &Path, plan: &str) -> PathBuf {
+pub(crate) fn restore_journal_dir(state_dir: &Path, plan: &str) -> PathBuf {
     directory(state_dir).join(&plan[..SHORT_LEN.min(plan.len())])
 }
 
@@ -40,7 +40,7 @@ pub fn active_journal_path(state_dir: &Path, plan: &str) -> PathBuf {
 }
 
 /// Removes files that only an unfinished run needs.
-pub fn remove_run_files(state_dir: &Path, plan: &str) -> Result<(), PlanError> {
+pub(crate) fn remove_run_files(state_dir: &Path, plan: &str) -> Result<(), PlanError> {
     ignore_not_found(
         fs::remove_dir_all(restore_journal_dir(state_dir, plan)),
         &restore_journal_dir(state_dir, plan),
@@ -48,7 +48,7 @@ pub fn remove_run_files(state_dir: &Path, plan: &str) -> Result<(), PlanError> {
 }
 
 /// Removes all but the newest runs of the plan `name`.
-pub fn prune_runs(state_dir: &Path, name: &str) -> Result<(), PlanError> {
+pub(crate) fn prune_runs(state_dir: &Path, name: &str) -> Result<(), PlanError> {
     let mut own: Vec<PathBuf> = Vec::new();
     for path in runs(state_dir)? {
         if read_one(&path).is_some_and(|record: RunRecord| record.name == name) {
@@ -77,7 +77,7 @@ struct PlanNameContent {
 
 /// Removes old built plans called `name`, and returns their ids. Keeps the newest plans, plans with a
 /// recorded or unfinished run, and unreadable files.
-pub fn prune_plans(state_dir: &Path, name: &str) -> Result<Vec<String>, PlanError> {
+pub(crate) fn prune_plans(state_dir: &Path, name: &str) -> Result<Vec<String>, PlanError> {
     let mut plans: BTreeMap<(SystemTime, String), PathBuf> = BTreeMap::new();
     for path in list_plan_files(state_dir)? {
         let Some(id) = plan_id_of(&path).map(str::to_owned) else { continue };
@@ -114,7 +114,7 @@ fn applied_plan_ids(state_dir: &Path) -> Result<BTreeSet<String>, PlanError> {
 }
 
 /// Extracts a built plan's id from its file name.
-pub fn plan_id_of(path: &Path) -> Option<&str> {
+pub(crate) fn plan_id_of(path: &Path) -> Option<&str> {
     let id = path.file_name()?.to_str()?.strip_suffix(".json")?;
     (id.len() == ID_LEN && id.bytes().all(|byte| byte.is_ascii_hexdigit())).then_some(id)
 }

@@ -16,7 +16,7 @@ use crate::plan::predict::StepTiming;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "line", rename_all = "kebab-case")]
-pub enum RunEvent {
+pub(crate) enum RunEvent {
     Begin {
         plan: String,
         run: String,
@@ -98,7 +98,7 @@ pub enum Completion {
 }
 
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct StepHistory {
+pub(crate) struct StepHistory {
     /// How the step was completed, and its duration in seconds.
     pub done: Option<(Completion, f64)>,
     /// Whether the step was started but has no recorded result.
@@ -111,7 +111,7 @@ pub struct StepHistory {
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct RunHistory {
+pub(crate) struct RunHistory {
     pub run: String,
     pub began: Timestamp,
     pub sessions: u32,
@@ -135,7 +135,7 @@ pub struct RunHistory {
 
 impl RunHistory {
     /// Replays the `records` of the journal at `path`, which must belong to `plan`.
-    pub fn read(records: &[JournalRecord], plan: &str, path: &Path) -> Result<Self, PlanError> {
+    pub(crate) fn read(records: &[JournalRecord], plan: &str, path: &Path) -> Result<Self, PlanError> {
         let broken = |why: String| PlanError::PastRun { path: path.to_owned(), why };
         let mut past = RunHistory::default();
         let mut session: Option<(Timestamp, Timestamp)> = None;
@@ -202,7 +202,7 @@ fn seconds_between(begin: Timestamp, end: Timestamp) -> f64 {
 }
 
 /// Opens or creates the journal at `path`, and returns the earlier sessions of `plan` in it.
-pub fn open(path: &Path, plan: &str) -> Result<(Journal, Option<RunHistory>), PlanError> {
+pub(crate) fn open(path: &Path, plan: &str) -> Result<(Journal, Option<RunHistory>), PlanError> {
     if !path.exists() {
         return Ok((Journal::create(path).map_err(journal_error)?, None));
     }
@@ -216,14 +216,18 @@ pub fn open(path: &Path, plan: &str) -> Result<(Journal, Option<RunHistory>), Pl
 }
 
 /// Appends `line`; it is durable when this returns.
-pub fn append_event(journal: &Mutex<Journal>, clock: &dyn Clock, line: &RunEvent) -> Result<(), PlanError> {
+pub(crate) fn append_event(
+    journal: &Mutex<Journal>,
+    clock: &dyn Clock,
+    line: &RunEvent,
+) -> Result<(), PlanError> {
     // The journal stays valid even if a thread panicked, because it removes incomplete lines itself.
     let mut journal = journal.lock().unwrap_or_else(PoisonError::into_inner);
     journal.append(clock.now(), line).map(drop).map_err(journal_error)
 }
 
 /// Archives the journal at `from` alongside the journals of past runs.
-pub fn archive_journal(from: &Path, run: &str) -> Result<PathBuf, PlanError> {
+pub(crate) fn archive_journal(from: &Path, run: &str) -> Result<PathBuf, PlanError> {
     let directory = from.parent().unwrap_or(Path::new(".")).to_owned();
     let to = directory.join(format!("run-{run}.journal"));
     std::fs::rename(from, &to).map_err(|error| PlanError::Journal(SysError::at("put away", from, error)))?;
@@ -231,7 +235,7 @@ pub fn archive_journal(from: &Path, run: &str) -> Result<PathBuf, PlanError> {
     Ok(to)
 }
 
-pub fn journal_error(error: JournalError) -> PlanError {
+fn journal_error(error: JournalError) -> PlanError {
     match error {
         JournalError::Sys(error) => PlanError::Journal(error),
         other => PlanError::Log(other),

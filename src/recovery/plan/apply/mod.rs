@@ -6,11 +6,11 @@
 //! doubt, and its own check decides whether to repeat it. At the end, cleanup commands run, mounts and devices are
 //! released, any sandbox is verifiably removed, and a record is written.
 
-pub mod cold_storage;
+mod cold_storage;
 pub mod commands;
 pub mod context;
 pub mod evidence;
-pub mod execute;
+mod execute;
 pub mod housekeeping;
 pub mod interrupted;
 pub mod log;
@@ -18,14 +18,14 @@ pub mod outcome;
 mod overwrite;
 pub mod predecessors;
 mod preflight;
-pub mod prepare;
-pub mod probes;
+mod prepare;
+mod probes;
 mod rebuild_steps;
 pub mod record;
-pub mod release;
-pub mod scheduler;
+mod release;
+mod scheduler;
 pub mod select;
-pub mod session;
+mod session;
 mod shared;
 
 use engine::restore::cold::warming::WarmUpOptions;

@@ -18,7 +18,10 @@ use crate::plan::load::DumpLoader;
 use crate::plan::safeguards::privilege_of;
 
 /// Refuses the plan if any pending step would be refused.
-pub fn check_plan(context: &ApplyContext<'_>, is_pending: impl Fn(&str) -> bool) -> Result<(), PlanError> {
+pub(crate) fn check_plan(
+    context: &ApplyContext<'_>,
+    is_pending: impl Fn(&str) -> bool,
+) -> Result<(), PlanError> {
     let (content, repository) = (&context.plan.content, context.indexed.repository());
     let root = context.safeguards.protected.check_path(Path::new(&content.target.root));
     root.map_err(|refusal| refused(&content.name, refusal))?;

@@ -13,7 +13,7 @@ use crate::plan::file::model::TargetKind;
 
 /// Finds an earlier successful run with the same `--once` name. If that run was killed after writing its
 /// record but before archiving its journal, the journal is archived now.
-pub fn find_completed_run(
+pub(crate) fn find_completed_run(
     context: &ApplyContext<'_>,
     journal: &Path,
 ) -> Result<Option<RunRecord>, PlanError> {
@@ -31,7 +31,7 @@ pub fn find_completed_run(
 }
 
 /// A run's id: its start time plus a hash that distinguishes runs started in the same second.
-pub fn run_id(context: &ApplyContext<'_>) -> String {
+pub(crate) fn run_id(context: &ApplyContext<'_>) -> String {
     let now = context.clock.now();
     let salt = format!("{} {} {}", context.plan.id, now.nanos, std::process::id());
     let hash = blake3::hash(salt.as_bytes());
@@ -41,7 +41,7 @@ pub fn run_id(context: &ApplyContext<'_>) -> String {
 }
 
 /// Refuses to create a sandbox where files already exist.
-pub fn ensure_sandbox_unused(context: &ApplyContext<'_>) -> Result<(), PlanError> {
+pub(crate) fn ensure_sandbox_unused(context: &ApplyContext<'_>) -> Result<(), PlanError> {
     let target = &context.plan.content.target;
     if target.kind != TargetKind::Sandbox {
         return Ok(());

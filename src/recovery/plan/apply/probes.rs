@@ -39,7 +39,7 @@ const COMPARE_BUFFER_BYTES: usize = 64 << 10;
 const LISTED_MAX: usize = 5;
 
 /// Repeats a check until it succeeds or times out.
-pub fn verify(runner: &StepRunner<'_>, verify: &VerifyStep) -> Result<(), StepError> {
+pub(crate) fn verify(runner: &StepRunner<'_>, verify: &VerifyStep) -> Result<(), StepError> {
     let context = runner.shared.context;
     let until = Instant::now() + Duration::from_secs(verify.within_seconds);
     loop {

@@ -15,7 +15,7 @@ use crate::plan::forecast::{Estimate, ObjectiveVerdict};
 use crate::plan::predict::StepTiming;
 use crate::plan::sandbox::SandboxRemoval;
 
-pub const SCHEMA: &str = "lifeboat.plan-run/1";
+pub(crate) const SCHEMA: &str = "lifeboat.plan-run/1";
 const RECORD_MAX_BYTES: u64 = 64 << 20;
 /// How many of the newest records are used for predictions.
 const PREDICTION_RECORDS_MAX: usize = 200;
@@ -149,7 +149,7 @@ impl StepRecord {
 }
 
 impl RunRecord {
-    pub fn write(&self, state_dir: &Path) -> Result<PathBuf, PlanError> {
+    pub(crate) fn write(&self, state_dir: &Path) -> Result<PathBuf, PlanError> {
         let path = path_of(state_dir, &self.run);
         let mut bytes = serde_json::to_vec(self).map_err(PlanError::Encode)?;
         bytes.push(b'\n');
@@ -164,7 +164,7 @@ pub fn directory(state_dir: &Path) -> PathBuf {
 }
 
 /// The newest records of runs, oldest first. Unreadable ones are skipped: this is only for predictions.
-pub fn read_all(state_dir: &Path) -> Result<Vec<RunRecord>, PlanError> {
+fn read_all(state_dir: &Path) -> Result<Vec<RunRecord>, PlanError> {
     let mut paths = runs(state_dir)?;
     let newest = paths.split_off(paths.len().saturating_sub(PREDICTION_RECORDS_MAX));
     Ok(newest.iter().filter_map(|path| read_one(path)).collect())
@@ -182,7 +182,11 @@ pub fn path_of(state_dir: &Path, run: &str) -> PathBuf {
 
 /// The newest successful run of `plan` with this `--once` name. The requesting command may have been killed
 /// while the run carried on to completion; without this lookup, everything would be done twice.
-pub fn find_once_run(state_dir: &Path, plan: &str, once: &str) -> Result<Option<RunRecord>, PlanError> {
+pub(crate) fn find_once_run(
+    state_dir: &Path,
+    plan: &str,
+    once: &str,
+) -> Result<Option<RunRecord>, PlanError> {
     let is_it = |record: &RunRecord| {
         // A partly successful run does not count, so that it is repeated.
         let succeeded = matches!(record.outcome, PlanOutcome::Done | PlanOutcome::Unfinished);
@@ -207,7 +211,7 @@ pub fn runs(state_dir: &Path) -> Result<Vec<PathBuf>, PlanError> {
 }
 
 /// The sorted contents of the plans directory; empty if it does not exist.
-pub fn list_plan_files(state_dir: &Path) -> Result<Vec<PathBuf>, PlanError> {
+pub(crate) fn list_plan_files(state_dir: &Path) -> Result<Vec<PathBuf>, PlanError> {
     let root = directory(state_dir);
     let failed = |error| PlanError::Inspect(SysError::at("list", &root, error));
     let entries = match fs::read_dir(&root) {

@@ -20,7 +20,7 @@ const DETACH_TIMEOUT: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Releases the run's volatile steps in reverse order, and detaches images. Returns failures.
-pub fn release(shared: &StepContext<'_>, progress: &RunProgress) -> Vec<String> {
+pub(crate) fn release(shared: &StepContext<'_>, progress: &RunProgress) -> Vec<String> {
     let mut warnings = Vec::new();
     let runner = shared.teardown_runner();
     let steps = &shared.context.plan.content.steps;
@@ -65,7 +65,7 @@ fn image_of(device: &str) -> Option<PathBuf> {
 }
 
 /// Describes the failure of `what`, if it failed.
-pub fn describe_failure<T>(result: Result<T, StepError>, what: &str) -> Option<String> {
+pub(crate) fn describe_failure<T>(result: Result<T, StepError>, what: &str) -> Option<String> {
     match result.err()? {
         StepError::Failed { why, .. } => Some(format!("{what}: {why}")),
         StepError::Interrupted => Some(format!("{what}: interrupted")),

@@ -35,7 +35,7 @@ impl fmt::Display for StepSkipReason {
 }
 
 #[derive(Debug, Default)]
-pub struct RunProgress {
+pub(crate) struct RunProgress {
     pub steps: BTreeMap<String, StepHistory>,
     /// Results of the steps that were not completed in this session.
     pub outcomes: BTreeMap<String, PlanStepOutcome>,
@@ -49,7 +49,7 @@ pub struct RunProgress {
 }
 
 impl RunProgress {
-    pub fn new(history: BTreeMap<String, StepHistory>) -> Self {
+    pub(crate) fn new(history: BTreeMap<String, StepHistory>) -> Self {
         Self { steps: history, ..Self::default() }
     }
 }
@@ -63,7 +63,7 @@ struct AttemptResult {
 }
 
 /// Runs the steps in `chosen` that are not done, at most `parallel` at once.
-pub struct StepScheduler<'a> {
+pub(crate) struct StepScheduler<'a> {
     pub context: &'a ApplyContext<'a>,
     pub shared: &'a StepContext<'a>,
     pub chosen: &'a BTreeSet<String>,
@@ -72,7 +72,7 @@ pub struct StepScheduler<'a> {
 
 impl StepScheduler<'_> {
     /// Runs the selected steps, and keeps `progress` up to date.
-    pub fn run(&self, progress: &mut RunProgress) -> Result<(), PlanError> {
+    pub(crate) fn run(&self, progress: &mut RunProgress) -> Result<(), PlanError> {
         let (sender, results) = mpsc::channel::<AttemptResult>();
         let mut error: Option<PlanError> = None;
         thread::scope(|scope| {
@@ -270,11 +270,11 @@ impl StepScheduler<'_> {
 }
 
 /// Whether the step is done. The effects of a volatile step end with its session.
-pub fn is_done(progress: &RunProgress, id: &str) -> bool {
+pub(crate) fn is_done(progress: &RunProgress, id: &str) -> bool {
     progress.steps.get(id).is_some_and(|history| history.done.is_some())
 }
 
 /// Whether the effects of the step end with the session.
-pub fn is_volatile(step: &PlanStep) -> bool {
+pub(crate) fn is_volatile(step: &PlanStep) -> bool {
     matches!(&step.work, StepWork::Action(action) if action.volatile)
 }

@@ -35,13 +35,13 @@ pub fn select_steps(plan: &BuiltPlan, options: &ApplyOptions) -> Result<BTreeSet
 }
 
 /// The ids of the steps that any of `names` selects.
-pub fn steps_matching_any(plan: &BuiltPlan, names: &[String]) -> Result<BTreeSet<String>, PlanError> {
+pub(crate) fn steps_matching_any(plan: &BuiltPlan, names: &[String]) -> Result<BTreeSet<String>, PlanError> {
     let named: Result<Vec<_>, PlanError> = names.iter().map(|name| steps_matching(plan, name)).collect();
     Ok(named?.into_iter().flatten().collect())
 }
 
 /// The ids of the steps that `name` selects: a step, a component, or a group.
-pub fn steps_matching(plan: &BuiltPlan, name: &str) -> Result<BTreeSet<String>, PlanError> {
+fn steps_matching(plan: &BuiltPlan, name: &str) -> Result<BTreeSet<String>, PlanError> {
     let group = |component: &str| {
         let part = plan.content.components.iter().find(|part| part.name == component);
         part.and_then(|part| part.group.as_deref()) == Some(name)

@@ -36,7 +36,7 @@ use crate::plan::sandbox::{self, SandboxNamespaces, SandboxRemoval};
 use crate::plan::verify;
 
 /// A session of a run. Holds the plan's lock.
-pub struct RunSession<'a> {
+pub(crate) struct RunSession<'a> {
     context: &'a ApplyContext<'a>,
     chosen: BTreeSet<String>,
     journal: Arc<Mutex<Journal>>,
@@ -49,7 +49,7 @@ pub struct RunSession<'a> {
 }
 
 /// The result of opening a session.
-pub enum SessionStart<'a> {
+pub(crate) enum SessionStart<'a> {
     /// There is work to do.
     Session(Box<RunSession<'a>>),
     /// The run was requested with `--once` and has succeeded before.
@@ -58,7 +58,7 @@ pub enum SessionStart<'a> {
 
 impl<'a> RunSession<'a> {
     /// Takes the lock, checks that the plan is still valid, and reads what earlier sessions did.
-    pub fn open(context: &'a ApplyContext<'a>) -> Result<SessionStart<'a>, PlanError> {
+    pub(crate) fn open(context: &'a ApplyContext<'a>) -> Result<SessionStart<'a>, PlanError> {
         let begun = Instant::now();
         let plans = directory(context.state_dir);
         create_private_dir(&plans).map_err(PlanError::Journal)?;
@@ -110,7 +110,7 @@ impl<'a> RunSession<'a> {
     }
 
     /// Runs the steps; `warming` is the user's consent to warm up cold storage.
-    pub fn run(mut self, warming: Option<&WarmUpOptions<'_>>) -> Result<RunRecord, PlanError> {
+    pub(crate) fn run(mut self, warming: Option<&WarmUpOptions<'_>>) -> Result<RunRecord, PlanError> {
         let context = self.context;
         let line = RunEvent::Begin {
             plan: context.plan.id.clone(),

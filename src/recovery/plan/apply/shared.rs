@@ -14,7 +14,7 @@ use crate::plan::error::PlanError;
 use crate::plan::sandbox::SandboxNamespaces;
 
 /// State and services that all steps of a run share.
-pub struct StepContext<'a> {
+pub(crate) struct StepContext<'a> {
     pub context: &'a ApplyContext<'a>,
     pub run: String,
     /// The namespaces that isolate a sandbox's commands, created when the first command runs.
@@ -36,12 +36,12 @@ pub struct StepContext<'a> {
 }
 
 impl StepContext<'_> {
-    pub fn append_event(&self, line: &RunEvent) -> Result<(), PlanError> {
+    pub(crate) fn append_event(&self, line: &RunEvent) -> Result<(), PlanError> {
         log::append_event(&self.journal, self.context.clock, line)
     }
 
     /// Replaces the names of target disks in `command` with their device nodes.
-    pub fn bind_devices(&self, command: &CommandLine) -> Result<CommandLine, UnboundDiskError> {
+    pub(crate) fn bind_devices(&self, command: &CommandLine) -> Result<CommandLine, UnboundDiskError> {
         lock(&self.bindings).resolve_command(command)
     }
 }

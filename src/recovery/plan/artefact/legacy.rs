@@ -19,7 +19,7 @@ fn files_steps(plan: &mut Value) -> impl Iterator<Item = &mut Map<String, Value>
 }
 
 /// The document that `--json` prints for `plan`. It can be read as a plan, like the file.
-pub fn document(plan: &BuiltPlan) -> Result<Value, PlanError> {
+pub(crate) fn document(plan: &BuiltPlan) -> Result<Value, PlanError> {
     let mut document =
         plan.as_built.clone().map_or_else(|| serde_json::to_value(plan), Ok).map_err(PlanError::Encode)?;
     for files in files_steps(&mut document) {
@@ -47,12 +47,12 @@ fn as_built(bytes: &[u8]) -> Option<(Value, bool)> {
 }
 
 /// True if `bytes` hold a plan, in either format, whose content does not match its id.
-pub fn is_changed(bytes: &[u8]) -> bool {
+pub(crate) fn is_changed(bytes: &[u8]) -> bool {
     as_built(bytes).is_some_and(|(plan, is_intact)| !is_intact && plan["schema"] == SCHEMA)
 }
 
 /// The plan in `bytes`; `None` if it is invalid or its content does not match its id.
-pub fn read(bytes: &[u8]) -> Option<BuiltPlan> {
+pub(crate) fn read(bytes: &[u8]) -> Option<BuiltPlan> {
     let (as_built, _) = as_built(bytes).filter(|(_, is_intact)| *is_intact)?;
     let mut plan = as_built.clone();
     for files in files_steps(&mut plan) {

@@ -29,7 +29,7 @@ fn is_cluster(dump: &Attachment) -> bool {
 }
 
 /// Fails if the component has base backup keys that are invalid or do not fit its `dumps`.
-pub fn check_base_backup_keys<'a>(
+pub(crate) fn check_base_backup_keys<'a>(
     own: &ComponentContext<'_>,
     dumps: impl Iterator<Item = &'a Attachment>,
 ) -> Result<(), PlanError> {
@@ -49,7 +49,7 @@ pub fn check_base_backup_keys<'a>(
 }
 
 /// Completes `target` for a base backup; `server` is the one that a sandbox starts on it.
-pub fn configure_target(
+pub(crate) fn configure_target(
     context: &BuildContext<'_>,
     own: &ComponentContext<'_>,
     (snapshot, dump): (&Snapshot, &Attachment),

@@ -7,7 +7,7 @@ use crate::plan::error::PlanError;
 use crate::plan::file::model::{ComponentSpec, PlanCommand, PlanFile};
 
 /// Values that all steps of one component share.
-pub struct ComponentContext<'a> {
+pub(crate) struct ComponentContext<'a> {
     pub file: &'a PlanFile,
     pub root: &'a str,
     pub name: &'a str,
@@ -19,7 +19,7 @@ pub struct ComponentContext<'a> {
 
 impl ComponentContext<'_> {
     /// Converts a command from the plan file into a runnable command line.
-    pub fn command_line(&self, words: &PlanCommand, inside: bool) -> CommandLine {
+    pub(crate) fn command_line(&self, words: &PlanCommand, inside: bool) -> CommandLine {
         CommandLine {
             argv: words.0.clone(),
             chroot: (inside && self.root != "/").then(|| self.root.to_owned()),
@@ -29,7 +29,7 @@ impl ComponentContext<'_> {
     }
 
     /// An error about this component.
-    pub fn error(&self, why: impl Into<String>) -> PlanError {
+    pub(crate) fn error(&self, why: impl Into<String>) -> PlanError {
         PlanError::Component { component: self.name.to_owned(), why: why.into() }
     }
 }

@@ -37,7 +37,7 @@ use crate::plan::load::DumpLoader;
 const REPLACE: &str = "replace";
 
 /// The steps of a `databases` component, one for each selected dump. Servers to start go into `servers`.
-pub fn steps(
+pub(crate) fn steps(
     context: &BuildContext<'_>,
     component_context: &ComponentContext<'_>,
     snapshot: &Snapshot,
@@ -277,7 +277,7 @@ fn manifest_of(
 }
 
 /// The results that were recorded with `dump`; `None` if there are none.
-pub fn read_manifest(
+pub(crate) fn read_manifest(
     reading: &BrowseContext<'_>,
     snapshot: &Snapshot,
     dump: &Attachment,

@@ -28,7 +28,7 @@ const MEASURED_MIN_BYTES: u64 = 512 << 10;
 const MEASURED_PACKS_MAX: usize = 8;
 
 /// The forecast for `content`; `missing` are programs that are not installed.
-pub fn forecast(
+pub(crate) fn forecast(
     context: &BuildContext<'_>,
     content: &PlanContent,
     missing: Vec<String>,
@@ -104,7 +104,7 @@ fn cold_packs(
 }
 
 /// A key made of the repository and target kind, which together determine restore speed.
-pub fn timing_key(content: &PlanContent) -> String {
+pub(crate) fn timing_key(content: &PlanContent) -> String {
     let kind = match content.target.kind {
         TargetKind::BareMetal => "bare-metal",
         TargetKind::RunningSystem => "running-system",
@@ -115,7 +115,7 @@ pub fn timing_key(content: &PlanContent) -> String {
 }
 
 /// The amount of work in a step.
-pub fn workload_of(step: &PlanStep, content: &PlanContent) -> Workload {
+pub(crate) fn workload_of(step: &PlanStep, content: &PlanContent) -> Workload {
     let of = |files: &FilesStep| Workload {
         bytes: files.amount.bytes,
         entries: files.amount.entries,

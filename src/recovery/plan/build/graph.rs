@@ -10,7 +10,7 @@ use crate::plan::file::model::ComponentSpec;
 
 /// The dependencies of each component: its own `needs`, members of its group with a lower `order`, and, for a
 /// bare-metal restore (`is_bare`), the underlying disks and file systems.
-pub fn needs(
+pub(crate) fn needs(
     components: &BTreeMap<String, ComponentSpec>,
     is_bare: bool,
 ) -> BTreeMap<String, BTreeSet<String>> {
@@ -39,7 +39,7 @@ pub fn needs(
 }
 
 /// The components in dependency order, with ties broken by name.
-pub fn order(needs: &BTreeMap<String, BTreeSet<String>>) -> Result<Vec<String>, PlanError> {
+pub(crate) fn order(needs: &BTreeMap<String, BTreeSet<String>>) -> Result<Vec<String>, PlanError> {
     let all: Vec<_> = needs.iter().collect();
     let ordered =
         topological_sort(&all, |(name, _)| name.as_str(), |(_, needs)| needs.iter().map(String::as_str));
@@ -51,7 +51,7 @@ pub fn order(needs: &BTreeMap<String, BTreeSet<String>>) -> Result<Vec<String>, 
 }
 
 /// A component's final steps, which none of its other steps needs. Dependent components wait for them.
-pub fn final_steps_of(steps: &[PlanStep], component: &str) -> Vec<String> {
+pub(crate) fn final_steps_of(steps: &[PlanStep], component: &str) -> Vec<String> {
     final_steps(&steps.iter().filter(|step| step.component == component).collect::<Vec<_>>())
 }
 
@@ -61,7 +61,7 @@ fn final_steps(own: &[&PlanStep]) -> Vec<String> {
 }
 
 /// The steps that `component` waits for. A dependency without steps passes on its own dependencies.
-pub fn prerequisite_steps(
+pub(crate) fn prerequisite_steps(
     steps: &[PlanStep],
     needs: &BTreeMap<String, BTreeSet<String>>,
     component: &str,
@@ -81,7 +81,7 @@ pub fn prerequisite_steps(
 }
 
 /// Sorts `steps` into dependency order, otherwise preserving their order.
-pub fn sort(steps: Vec<PlanStep>) -> Result<Vec<PlanStep>, PlanError> {
+pub(crate) fn sort(steps: Vec<PlanStep>) -> Result<Vec<PlanStep>, PlanError> {
     let ids: BTreeSet<&str> = steps.iter().map(|step| step.id.as_str()).collect();
     let lacking = steps.iter().find(|step| step.needs.iter().any(|need| !ids.contains(need.as_str())));
     let fault = |component: String, why: &str| PlanError::Component { component, why: why.into() };

@@ -45,7 +45,7 @@ const NO_STATE: &str = "the snapshot has no system state; back up with `lifeboat
 const IMAGE_SECTOR_BYTES: u32 = 512;
 
 #[derive(Debug, Default)]
-pub struct MachinePlan {
+pub(crate) struct MachinePlan {
     /// The captured state, if the snapshot has one.
     pub state: Option<SystemState>,
     /// All actions of a rebuild, in order.
@@ -64,7 +64,7 @@ pub struct MachinePlan {
 }
 
 /// The stage for a component kind, if that kind consists of actions.
-pub fn stage_of(kind: &str) -> Option<RestoreStage> {
+pub(crate) fn stage_of(kind: &str) -> Option<RestoreStage> {
     Some(match kind {
         "disks" => RestoreStage::Disks,
         "file-systems" => RestoreStage::FileSystems,
@@ -77,7 +77,7 @@ pub fn stage_of(kind: &str) -> Option<RestoreStage> {
 }
 
 /// The system state that `snapshot` captured, if any.
-pub fn state_of(
+pub(crate) fn state_of(
     indexed: &IndexedRepository,
     interrupt: &Interrupt,
     snapshot: &Snapshot,
@@ -102,7 +102,7 @@ fn component_error(component: &str, why: impl Into<String>) -> PlanError {
 
 impl MachinePlan {
     /// Loads the machine captured in `snapshot`, and plans the actions that recreate it at `target`.
-    pub fn plan(
+    pub(crate) fn plan(
         context: &BuildContext<'_>,
         snapshot: &Snapshot,
         target: &PlanTarget,
@@ -236,7 +236,7 @@ impl MachinePlan {
     }
 
     /// The steps of a component that consists of actions.
-    pub fn steps(
+    pub(crate) fn steps(
         &self,
         component_context: &ComponentContext<'_>,
         stage: RestoreStage,
@@ -278,7 +278,7 @@ impl MachinePlan {
     }
 
     /// Makes each chroot step depend on the mounts of /dev and /proc, unless those mounts depend on the step.
-    pub fn add_bind_dependencies(&self, steps: &mut [PlanStep]) {
+    pub(crate) fn add_bind_dependencies(&self, steps: &mut [PlanStep]) {
         let is_bind = |step: &&PlanStep| matches!(&step.work, StepWork::Action(action) if self.bind_action_ids.contains(&action.id));
         let binds: Vec<String> = steps.iter().filter(is_bind).map(|step| step.id.clone()).collect();
         let (mut earlier, mut open) = (BTreeSet::new(), binds.clone());
@@ -298,7 +298,10 @@ impl MachinePlan {
     }
 
     /// The steps that pull the images of captured containers, each by its digest.
-    pub fn containers(&self, component_context: &ComponentContext<'_>) -> Result<Vec<PlanStep>, PlanError> {
+    pub(crate) fn containers(
+        &self,
+        component_context: &ComponentContext<'_>,
+    ) -> Result<Vec<PlanStep>, PlanError> {
         let Some(state) = &self.state else {
             return Err(
                 component_context.error("the snapshot has no system state, so its containers are unknown")
@@ -483,7 +486,7 @@ fn options(file: &PlanFile, protected: &[DiskIdentity]) -> RebuildOptions {
 }
 
 /// The disks that the plan protects. Connected disks are resolved to their full identity.
-pub fn protected_disks(file: &PlanFile) -> Result<Vec<DiskIdentity>, PlanError> {
+pub(crate) fn protected_disks(file: &PlanFile) -> Result<Vec<DiskIdentity>, PlanError> {
     // Most plans need no disks, and must work where /sys is not mounted, as in a chroot.
     let here =
         if file.protect.is_empty() { Vec::new() } else { disk::disks().map_err(PlanError::Inspect)? };
@@ -504,7 +507,7 @@ pub fn protected_disks(file: &PlanFile) -> Result<Vec<DiskIdentity>, PlanError> 
 }
 
 /// The snapshot of the machine to rebuild, taken from the first component that needs system state.
-pub fn snapshot_of_machine<'s>(
+pub(crate) fn snapshot_of_machine<'s>(
     file: &PlanFile,
     snapshots: &'s BTreeMap<String, Snapshot>,
     spec_of: impl Fn(&ComponentSpec) -> String,

@@ -2,14 +2,14 @@
 
 mod cluster;
 mod component;
-pub mod databases;
-pub mod forecast;
-pub mod graph;
-pub mod machine_plan;
-pub mod placement;
-pub mod sql;
-pub mod steps;
-pub mod unfilled;
+pub(crate) mod databases;
+pub(crate) mod forecast;
+mod graph;
+pub(crate) mod machine_plan;
+pub(crate) mod placement;
+mod sql;
+mod steps;
+pub(crate) mod unfilled;
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -406,6 +406,6 @@ fn inexact_entries(id: &str, planned: &RestorePlan) -> (u64, String) {
     (lost + incomplete, warning)
 }
 
-pub fn pinned_of(content: &PlanContent, id: SnapshotId) -> Option<&PinnedSnapshot> {
+fn pinned_of(content: &PlanContent, id: SnapshotId) -> Option<&PinnedSnapshot> {
     content.snapshots.iter().find(|pinned| pinned.id == id)
 }

@@ -21,14 +21,14 @@ use crate::plan::file::model::ComponentSpec;
 use crate::plan::files::{entry_at, reading};
 
 /// Whether the database of `dump` is on a file system that has survived.
-pub fn has_survived(dump: &Attachment, hardware: &HardwareComparison) -> bool {
+pub(crate) fn has_survived(dump: &Attachment, hardware: &HardwareComparison) -> bool {
     resident::directory(dump)
         .or(dump.details.get("path").map(String::as_str))
         .is_some_and(|path| hardware.is_on_surviving_fs(path))
 }
 
 /// `component` without what must not be restored; `None` if nothing is left.
-pub fn without_surviving(
+pub(crate) fn without_surviving(
     context: &BuildContext<'_>,
     machine: &MachinePlan,
     snapshot: &Snapshot,
@@ -99,7 +99,7 @@ fn exclude_patterns_below(top: &str, points: &[String]) -> Vec<String> {
 }
 
 /// The steps that restore the volumes which `snapshot` contains as disk images.
-pub fn volume_steps(
+pub(crate) fn volume_steps(
     context: &BuildContext<'_>,
     machine: &MachinePlan,
     snapshot: &Snapshot,
@@ -127,14 +127,14 @@ pub fn volume_steps(
 }
 
 /// The path and the new node of the disk that `step` restores.
-pub fn disk_of(step: &PlanStep) -> Option<(&String, &String)> {
+pub(crate) fn disk_of(step: &PlanStep) -> Option<(&String, &String)> {
     let StepWork::Action(action) = &step.work else { return None };
     let ActionOperation::RestoreDisk { path, node } = &action.operation else { return None };
     Some((path, node))
 }
 
 /// Warnings about the new devices that none of `steps` fills.
-pub fn empty_device_warnings(machine: &MachinePlan, steps: &[PlanStep]) -> Vec<String> {
+pub(crate) fn empty_device_warnings(machine: &MachinePlan, steps: &[PlanStep]) -> Vec<String> {
     let empty = machine
         .unmounted
         .iter()

@@ -13,7 +13,7 @@ use crate::plan::files::below;
 use crate::plan::probe::VerifyProbe;
 
 /// The probe for `verify`. `servers` lists the temporary servers that the run starts.
-pub fn probe(
+pub(crate) fn probe(
     context: &ComponentContext<'_>,
     verify: &VerifySpec,
     servers: &[ThrowawayServer],

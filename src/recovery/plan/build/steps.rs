@@ -22,7 +22,7 @@ const DEFAULT_RETRY_DELAY: Duration = Duration::from_secs(5);
 const ATTACHMENTS: &str = "/.lifeboat";
 
 impl ComponentContext<'_> {
-    pub fn step(&self, what: &str, title: String, work: StepWork, needs: Vec<String>) -> PlanStep {
+    fn step(&self, what: &str, title: String, work: StepWork, needs: Vec<String>) -> PlanStep {
         let (file, component) = (self.file, self.component);
         let on_failure = component.on_failure.or(file.on_failure).unwrap_or_default();
         let retries = component.retries.or(file.retries).unwrap_or(DEFAULT_RETRIES);
@@ -42,13 +42,13 @@ impl ComponentContext<'_> {
         }
     }
 
-    pub fn action(&self, action: PlanAction, needs: Vec<String>) -> PlanStep {
+    pub(crate) fn action(&self, action: PlanAction, needs: Vec<String>) -> PlanStep {
         let (id, title) = (action.id.clone(), action.title.clone());
         self.step(&id, title, StepWork::Action(Box::new(action)), needs)
     }
 
     /// The step that restores files; its size is added later.
-    pub fn files(&self) -> PlanStep {
+    pub(crate) fn files(&self) -> PlanStep {
         let component = self.component;
         let whole = component.paths.iter().any(|path| bytes_of(path).iter().all(|byte| *byte == b'/'));
         let paths = if whole { Vec::new() } else { component.paths.clone() };
@@ -83,7 +83,7 @@ impl ComponentContext<'_> {
         self.step("restore", title, StepWork::Files(Box::new(files)), self.after.clone())
     }
 
-    pub fn command(&self) -> Result<PlanStep, PlanError> {
+    pub(crate) fn command(&self) -> Result<PlanStep, PlanError> {
         let component = self.component;
         let words = component.run.as_ref().ok_or_else(|| self.error("it has no `run`"))?;
         let mut command = self.command_line(words, component.inside);
@@ -115,7 +115,7 @@ impl ComponentContext<'_> {
 
     /// The verification steps, which run after this component's `steps`. `servers` lists the temporary
     /// servers that the run starts.
-    pub fn verifications(
+    pub(crate) fn verifications(
         &self,
         steps: &[PlanStep],
         servers: &[ThrowawayServer],

@@ -15,14 +15,14 @@ use crate::plan::error::PlanError;
 
 /// The file systems that stay empty.
 #[derive(Debug, Default)]
-pub struct EmptyFileSystems {
+pub(crate) struct EmptyFileSystems {
     pub warnings: Vec<String>,
     /// How many of them were not deliberately excluded.
     pub missing: u64,
 }
 
 /// The sources and exclusion rules of the backup that made `snapshot`.
-pub fn scope_of(indexed: &IndexedRepository, snapshot: &Snapshot) -> Result<BackupScope, PlanError> {
+pub(crate) fn scope_of(indexed: &IndexedRepository, snapshot: &Snapshot) -> Result<BackupScope, PlanError> {
     let (_, left_out) =
         indexed.read_directory(&root_of(snapshot)?).map_err(|error| read_error(b"", error))?;
     let spared = snapshot.attachments.iter().filter_map(|one| one.details.get(EMPTY_MOUNTS_KEY));
@@ -36,7 +36,7 @@ pub fn scope_of(indexed: &IndexedRepository, snapshot: &Snapshot) -> Result<Back
 
 /// Finds the file systems that stay empty. Those not deliberately excluded are recorded in the step that restores `/`,
 /// which makes that step incomplete.
-pub fn mark_empty(
+pub(crate) fn mark_empty(
     context: &BuildContext<'_>,
     machine: &MachinePlan,
     snapshots: &BTreeMap<String, Snapshot>,

@@ -13,7 +13,7 @@ use serde::{Deserialize, Deserializer, de::Error as _};
 use support::schema::values::{duration, list, size};
 
 /// The required value of a plan file's `schema` key.
-pub const SCHEMA: &str = "lifeboat.plan-file/1";
+pub(crate) const SCHEMA: &str = "lifeboat.plan-file/1";
 
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -138,7 +138,7 @@ impl DiskName {
     }
 
     /// The text that `parse` reads, with the most reliable part of a device's identity.
-    pub fn to_spec(&self) -> String {
+    pub(crate) fn to_spec(&self) -> String {
         match self {
             DiskName::Image(path) => format!("image:{path}"),
             DiskName::Device(DiskIdentity { wwn: Some(wwn), .. }) => format!("wwn:{}", wwn.trim()),
@@ -255,12 +255,12 @@ pub struct ComponentSpec {
 
 impl ComponentSpec {
     /// A component of this `kind` that waits for the components `needs`.
-    pub fn new<N: Into<String>>(kind: &str, needs: impl IntoIterator<Item = N>) -> Self {
+    pub(crate) fn new<N: Into<String>>(kind: &str, needs: impl IntoIterator<Item = N>) -> Self {
         Self { kind: kind.into(), needs: needs.into_iter().map(Into::into).collect(), ..Self::default() }
     }
 
     /// Whether `only` and `exclude` select an item. `matches` tells whether a name refers to that item.
-    pub fn selects(&self, matches: impl Fn(&str) -> bool) -> bool {
+    pub(crate) fn selects(&self, matches: impl Fn(&str) -> bool) -> bool {
         let lists = |names: &[String]| names.iter().any(|name| matches(name));
         (self.only.is_empty() || lists(&self.only)) && !lists(&self.exclude)
     }

@@ -121,7 +121,7 @@ fn key(name: &str) -> String {
 }
 
 /// `text` as a TOML string on one line, in which invisible characters are escaped.
-pub fn quoted(text: &str) -> String {
+pub(crate) fn quoted(text: &str) -> String {
     let escaped = |c: char| match c {
         '"' | '\\' => format!("\\{c}"),
         '\n' => "\\n".to_owned(),

@@ -8,7 +8,8 @@ use support::schema::{PATTERNS, SchemaField, TableVariant, ValueKind, field, for
 use crate::plan::file::model::{DiskName, SCHEMA};
 
 /// A name that is used in ids and file names.
-pub const NAME: ValueKind = ValueKind::Checked("a name in quotes: letters, digits, `.`, `_` and `-`", name);
+pub(crate) const NAME: ValueKind =
+    ValueKind::Checked("a name in quotes: letters, digits, `.`, `_` and `-`", name);
 const PATH: ValueKind = ValueKind::Checked("an absolute path in quotes, without `..`", path);
 const PATHS: ValueKind =
     ValueKind::CheckedList("a list of absolute paths, such as [\"/etc\", \"/home\"]", stored_path);

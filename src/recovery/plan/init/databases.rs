@@ -23,7 +23,7 @@ fn dumps(snapshot: &Snapshot) -> Vec<&Attachment> {
 }
 
 /// True if the plan has nothing to restore but databases. Their dumps are streamed, not written as files.
-pub fn is_databases_only(context: &InitContext<'_>) -> bool {
+pub(crate) fn is_databases_only(context: &InitContext<'_>) -> bool {
     context.kind == TargetKind::RunningSystem
         && context.state.is_none()
         && context.snapshot.sources.iter().all(|path| path.starts_with("/.lifeboat/"))
@@ -38,29 +38,29 @@ fn directory(dump: &Attachment) -> Option<&str> {
 }
 
 /// Patterns that exclude the files of database servers that have dumps, but not their settings.
-pub fn data_dir_excludes(snapshot: &Snapshot) -> Vec<String> {
+pub(crate) fn data_dir_excludes(snapshot: &Snapshot) -> Vec<String> {
     let directories = dumps(snapshot).into_iter().filter_map(directory).map(escape::glob);
     directories.flat_map(|dir| [format!("{dir}/*"), format!("!{dir}/*.conf")]).collect()
 }
 
 /// Whether `snapshot` has a dump of the server whose data directory is `dir`.
-pub fn is_dumped(snapshot: &Snapshot, dir: &Path) -> bool {
+pub(crate) fn is_dumped(snapshot: &Snapshot, dir: &Path) -> bool {
     dumps(snapshot).into_iter().filter_map(directory).any(|own| Path::new(own) == dir)
 }
 
 /// Like `torn`, for a machine that is rebuilt.
-pub fn rebuild_excludes(snapshot: &Snapshot) -> Vec<String> {
+pub(crate) fn rebuild_excludes(snapshot: &Snapshot) -> Vec<String> {
     dumps(snapshot).into_iter().flat_map(resident::inconsistent_files).collect()
 }
 
 /// Whether a rebuild loads `dump`. The others need programs that only run once the machine has started.
-pub fn is_loaded_in_rebuild(dump: &Attachment) -> bool {
+pub(crate) fn is_loaded_in_rebuild(dump: &Attachment) -> bool {
     let is_file = dump.engine().is_some_and(DatabaseEngine::is_file) && dump.details.contains_key("path");
     is_file || ResidentServer::of(dump, "/").is_some()
 }
 
 /// The options with which `database restore` loads `dump` after the rebuilt machine has booted.
-pub fn options_after_rebuild(dump: &Attachment) -> String {
+pub(crate) fn options_after_rebuild(dump: &Attachment) -> String {
     match resident::directory(dump).filter(|_| dump.engine().is_some_and(DatabaseEngine::is_base_backup)) {
         _ if has_window(dump) => "--at latest --replace".into(),
         Some(directory) => format!("--to {}", escape::shell(directory)),

@@ -16,7 +16,7 @@ use crate::rescue::project::{ProjectRescue, STOP};
 impl ProjectRescue {
     /// Adds the project to `file`, in which the components of its snapshot `part` end with `suffix`. `inner` are the data
     /// of other projects in its folders.
-    pub fn add(&self, file: &mut PlanFile, part: &Snapshot, suffix: &str, inner: &[PathBuf]) {
+    pub(crate) fn add(&self, file: &mut PlanFile, part: &Snapshot, suffix: &str, inner: &[PathBuf]) {
         let runtime = self.runtime.unwrap_or(self.record.runtime);
         let steps =
             ComposeCommands::new(&self.record, runtime, self.compose.clone(), "", self.is_runtime_pending);

@@ -21,7 +21,7 @@ use crate::rescue::project::steps::to_argv;
 use crate::rescue::project::{entry_in, kind_in};
 
 #[derive(Default)]
-pub struct ProjectLayout {
+pub(crate) struct ProjectLayout {
     /// Where the files of each volume go, in the order of the record.
     volumes: Vec<VolumeDestination>,
     /// The paths of the project that are restored from its snapshot.
@@ -49,7 +49,7 @@ struct VolumeDestination {
 impl ProjectLayout {
     /// `store` is the runtime's volume directory, if the runtime responds; `kept` are the existing containers that are
     /// reused.
-    pub fn find(
+    pub(crate) fn find(
         context: &RescueContext<'_>,
         record: &ProjectRecord,
         part: &Snapshot,
@@ -96,7 +96,7 @@ impl ProjectLayout {
 
     /// Prepares `--replace` on a machine with the containers `all`. Returns the folders that stay as they are, or why
     /// the project cannot be replaced.
-    pub fn resolve_sharing(
+    pub(crate) fn resolve_sharing(
         &mut self,
         context: &RescueContext<'_>,
         record: &ProjectRecord,
@@ -129,18 +129,18 @@ impl ProjectLayout {
     }
 
     /// Whether the file `path` of this machine lies in one of the project's folders `tops`, and is not preserved.
-    pub fn has_file(&self, record: &ProjectRecord, tops: &[PathBuf], path: &Path) -> bool {
+    pub(crate) fn has_file(&self, record: &ProjectRecord, tops: &[PathBuf], path: &Path) -> bool {
         let in_snapshot =
             |top: &PathBuf| Some(top.join(path.strip_prefix(self.destination_of(record, top)).ok()?));
         tops.iter().filter_map(in_snapshot).any(|path| !self.sharing.preserves(&path))
     }
 
-    pub fn has_data(&self) -> bool {
+    pub(crate) fn has_data(&self) -> bool {
         self.has_data
     }
 
     /// Whether the data directory `path` of a dumped server comes back as files.
-    pub fn has_server(&self, path: &Path) -> bool {
+    pub(crate) fn has_server(&self, path: &Path) -> bool {
         self.servers.1 && self.servers.0.iter().any(|own| own == path)
     }
 
@@ -157,7 +157,7 @@ impl ProjectLayout {
     }
 
     /// Maps `path` on the old machine to its destination on this one.
-    pub fn destination_of(&self, record: &ProjectRecord, path: &Path) -> PathBuf {
+    pub(crate) fn destination_of(&self, record: &ProjectRecord, path: &Path) -> PathBuf {
         let moved = |(_, top, place): (_, &RootDirectory, &VolumeDestination)| {
             Some(place.path.join(path.strip_prefix(&top.path).ok()?))
         };
@@ -165,7 +165,7 @@ impl ProjectLayout {
     }
 
     /// The title of each volume that has its own storage, and what the user may do about it in the job `job`.
-    pub fn external_volume_hints(&self, record: &ProjectRecord, job: &str) -> Vec<(String, String)> {
+    pub(crate) fn external_volume_hints(&self, record: &ProjectRecord, job: &str) -> Vec<(String, String)> {
         let tell = |(saved, top, place): (&SavedVolume, &RootDirectory, &VolumeDestination)| {
             let [path, now] = [&top.path, &place.path].map(|path| shell(&path.to_string_lossy()));
             let why = format!(
@@ -181,7 +181,7 @@ impl ProjectLayout {
     }
 
     /// Excludes the project's paths from its snapshot's files component, and returns that component's name.
-    pub fn exclude_project(&self, file: &mut PlanFile, suffix: &str) -> Vec<String> {
+    pub(crate) fn exclude_project(&self, file: &mut PlanFile, suffix: &str) -> Vec<String> {
         let name = format!("files{suffix}");
         let Some(files) = file.component.get_mut(&name) else { return Vec::new() };
         self.saved.iter().for_each(|path| exclude_path(files, path));
@@ -190,7 +190,7 @@ impl ProjectLayout {
 
     /// Restores the project's files after the component `first`, with numeric owners (the ids that the containers use),
     /// and each volume to its new location. Returns the components after which all files are there.
-    pub fn add(
+    pub(crate) fn add(
         &self,
         record: &ProjectRecord,
         file: &mut PlanFile,
@@ -252,7 +252,7 @@ impl ProjectLayout {
     }
 
     /// The calls that make the volumes which are missing.
-    pub fn create_volume_calls(&self, record: &ProjectRecord) -> Vec<Vec<String>> {
+    pub(crate) fn create_volume_calls(&self, record: &ProjectRecord) -> Vec<Vec<String>> {
         let mut calls = Vec::new();
         for (SavedVolume { volume, .. }, place) in record.volumes.iter().zip(&self.volumes) {
             if volume.is_anonymous() && !(place.is_staged && place.is_restored) {
@@ -270,7 +270,7 @@ impl ProjectLayout {
     }
 
     /// The calls that follow the creation of the containers.
-    pub fn post_create_calls(&self, record: &ProjectRecord) -> Vec<Vec<String>> {
+    pub(crate) fn post_create_calls(&self, record: &ProjectRecord) -> Vec<Vec<String>> {
         let owning = |top: &RootDirectory| top.script_call("own", &self.destination_of(record, &top.path));
         let dumped = record.dumped.iter().map(|(_, top)| top);
         let mut calls: Vec<Vec<String>> = dumped.clone().map(owning).collect();
@@ -295,7 +295,11 @@ impl ProjectLayout {
 
     /// The call that restores the owner of the project's directory, whose uid may differ here. Container mounts and
     /// other projects' data (`inner`) keep their numeric owners.
-    pub fn restore_owner_call(&self, record: &ProjectRecord, inner: &[PathBuf]) -> Option<Vec<String>> {
+    pub(crate) fn restore_owner_call(
+        &self,
+        record: &ProjectRecord,
+        inner: &[PathBuf],
+    ) -> Option<Vec<String>> {
         let (path, entry) = self.directory.as_ref().filter(|(_, entry)| entry.uid != 0)?;
         let kept = record.mounted_paths().chain(inner.iter().chain(&self.sharing.preserved).cloned());
         let kept = kept.filter(|kept| kept.starts_with(path)).map(|kept| glob(&kept.to_string_lossy()));
@@ -310,7 +314,7 @@ impl ProjectLayout {
     }
 
     /// Whether the server in `container` will start without any data of this machine, so that none can be lost.
-    pub fn is_new(&self, record: &ProjectRecord, container: &Container) -> bool {
+    pub(crate) fn is_new(&self, record: &ProjectRecord, container: &Container) -> bool {
         let volumes = container.mounts.iter().filter(|mount| mount.kind == "volume");
         let dumped = record.dumped.iter().filter(|(name, _)| *name == container.name);
         let paths: Vec<PathBuf> = volumes

@@ -16,7 +16,7 @@ use crate::rescue::project::steps::to_argv;
 const MARKER_MAX_BYTES: u64 = 1 << 10;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ProjectMode {
+pub(crate) enum ProjectMode {
     /// It has no data here, or only what an unfinished rescue has written.
     Restore,
     /// Its containers are removed, and its data become those of the snapshot.
@@ -28,13 +28,13 @@ pub enum ProjectMode {
 }
 
 /// The file that says how far a rescue of one snapshot has got with its project.
-pub struct ProjectMarker {
+pub(crate) struct ProjectMarker {
     file: PathBuf,
     snapshot: SnapshotId,
 }
 
 impl ProjectMarker {
-    pub fn of(state_dir: &Path, project: &str, snapshot: SnapshotId) -> Self {
+    pub(crate) fn of(state_dir: &Path, project: &str, snapshot: SnapshotId) -> Self {
         Self {
             file: state_dir.join("projects").join(&blake3::hash(project.as_bytes()).to_hex()[..32]),
             snapshot,
@@ -42,7 +42,7 @@ impl ProjectMarker {
     }
 
     /// The path of another file of the project, with the name's `ending`.
-    pub fn sibling_path(&self, ending: &str) -> PathBuf {
+    pub(crate) fn sibling_path(&self, ending: &str) -> PathBuf {
         self.file.with_extension(ending)
     }
 
@@ -56,7 +56,7 @@ impl ProjectMarker {
     }
 
     /// The call that writes the marker, so that a repeated rescue continues in mode `next`.
-    pub fn call(&self, next: ProjectMode) -> Vec<String> {
+    pub(crate) fn call(&self, next: ProjectMode) -> Vec<String> {
         to_argv(["mark", &self.file.to_string_lossy(), &self.text(next)])
     }
 
@@ -70,7 +70,7 @@ impl ProjectMarker {
 
 impl ProjectMode {
     /// `present` are the project's containers on this machine.
-    pub fn decide(
+    pub(crate) fn decide(
         marker: &ProjectMarker,
         record: &ProjectRecord,
         present: &[Container],

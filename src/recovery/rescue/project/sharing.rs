@@ -12,7 +12,7 @@ use machine::model::containers::Container;
 
 /// What `--replace` does with the paths of a project, as its snapshot names them.
 #[derive(Default)]
-pub struct ReplaceScope {
+pub(crate) struct ReplaceScope {
     /// These become equal to the snapshot.
     pub cleared: Vec<PathBuf>,
     /// These stay as they are.
@@ -50,7 +50,7 @@ impl ReplaceScope {
     /// `own` are the folders that may hold the project's own data, and `all` are this machine's containers. A folder
     /// for which `has_files` is false has nothing to preserve. Fails if a database cannot be rolled back without
     /// affecting others.
-    pub fn find(
+    pub(crate) fn find(
         record: &ProjectRecord,
         own: &[PathBuf],
         all: &[Container],
@@ -107,7 +107,7 @@ impl ReplaceScope {
     }
 
     /// Whether `path` stays as it is.
-    pub fn preserves(&self, path: &Path) -> bool {
+    pub(crate) fn preserves(&self, path: &Path) -> bool {
         let nearest = |all: &BTreeSet<PathBuf>| all.iter().rfind(|top| path.starts_with(top)).cloned();
         nearest(&self.preserved) > nearest(&self.needed)
     }

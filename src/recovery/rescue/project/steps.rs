@@ -13,7 +13,7 @@ use crate::plan::file::model::ComponentSpec;
 
 const SCRIPT: &str = include_str!("steps.sh");
 /// The id of the action in which a database server reads all its data files, to check them.
-pub const EXAMINE: &str = "examine";
+pub(crate) const EXAMINE: &str = "examine";
 
 /// How this machine gets an image.
 #[derive(PartialEq, Eq)]
@@ -33,7 +33,7 @@ struct RequiredImage<'r> {
     source: ImageSource,
 }
 
-pub struct ComposeCommands<'r> {
+pub(crate) struct ComposeCommands<'r> {
     record: &'r ProjectRecord,
     runtime: ContainerRuntime,
     /// The compose command; without one, the existing containers are started.
@@ -45,7 +45,7 @@ pub struct ComposeCommands<'r> {
 
 impl<'r> ComposeCommands<'r> {
     /// The last argument is true if the runtime is not installed yet.
-    pub fn new(
+    pub(crate) fn new(
         record: &'r ProjectRecord,
         runtime: ContainerRuntime,
         compose: Option<Vec<String>>,
@@ -73,13 +73,13 @@ impl<'r> ComposeCommands<'r> {
     }
 
     /// A call of one function of the script.
-    pub fn call<W: AsRef<str>>(&self, call: impl IntoIterator<Item = W>) -> CommandLine {
+    pub(crate) fn call<W: AsRef<str>>(&self, call: impl IntoIterator<Item = W>) -> CommandLine {
         let fixed = to_argv(["sh", "-c", SCRIPT, "sh", self.runtime.program()]);
         let call = call.into_iter().map(|word| word.as_ref().to_owned());
         CommandLine { unconfined: true, ..CommandLine::new(fixed.into_iter().chain(call)) }
     }
 
-    pub fn component(
+    pub(crate) fn component(
         &self,
         id: &str,
         title: String,
@@ -93,23 +93,23 @@ impl<'r> ComposeCommands<'r> {
     }
 
     /// The name of `container` on this machine.
-    pub fn name_of(&self, container: &Container) -> String {
+    pub(crate) fn name_of(&self, container: &Container) -> String {
         format!("{}{}", self.name_prefix, container.name)
     }
 
     /// The name under which this machine will have exactly the image of `container`.
-    pub fn image_of<'s>(&'s self, container: &'s Container) -> &'s str {
+    pub(crate) fn image_of<'s>(&'s self, container: &'s Container) -> &'s str {
         let known = self.images.iter().find(|image| image.id == container.image_id);
         known.map_or(&container.image_id, |image| &image.name)
     }
 
     /// Whether this machine has the image of `container`, or can get it.
-    pub fn is_known(&self, container: &Container) -> bool {
+    fn is_known(&self, container: &Container) -> bool {
         self.images.iter().any(|image| image.id == container.image_id && image.source != ImageSource::Unknown)
     }
 
     /// The images that `fetch_images` adds to this machine.
-    pub fn fetched(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn fetched(&self) -> impl Iterator<Item = &str> {
         let fetched = self
             .images
             .iter()
@@ -117,7 +117,7 @@ impl<'r> ComposeCommands<'r> {
         fetched.map(|image| image.name.as_str())
     }
 
-    pub fn fetch_images(&self) -> Vec<CommandLine> {
+    pub(crate) fn fetch_images(&self) -> Vec<CommandLine> {
         let fetch = |image: &RequiredImage<'_>| match &image.source {
             ImageSource::Load(file) => {
                 Some(CommandLine { stdin: StdinSource::Entry(file.clone()), ..self.call(["load_image"]) })
@@ -129,7 +129,7 @@ impl<'r> ComposeCommands<'r> {
     }
 
     /// Gives each image the name that the compose file has for it, so that a later `compose up` keeps it too.
-    pub fn tag_images(&self) -> Vec<CommandLine> {
+    pub(crate) fn tag_images(&self) -> Vec<CommandLine> {
         let is_tag = |one: &&Container| !one.image.contains('@') && !one.image_id.contains(&one.image);
         let containers = self.record.containers.iter().filter(|one| self.is_known(one)).filter(is_tag);
         containers.map(|one| self.call(["name_image", self.image_of(one), &one.image])).collect()
@@ -149,12 +149,12 @@ impl<'r> ComposeCommands<'r> {
         Some(self.call(call.into_iter().chain(to_argv(BTreeSet::from_iter(services)))))
     }
 
-    pub fn create_containers(&self) -> Option<CommandLine> {
+    pub(crate) fn create_containers(&self) -> Option<CommandLine> {
         self.up("--no-start", self.record.containers.iter())
     }
 
     /// The calls that fail unless the new `container` has the image and the mounts that the old one had.
-    pub fn verify_container(&self, container: &Container) -> Vec<CommandLine> {
+    pub(crate) fn verify_container(&self, container: &Container) -> Vec<CommandLine> {
         let image = ["expect_image", &container.name, self.image_of(container), &container.image];
         let mut calls = Vec::from_iter(self.is_known(container).then(|| self.call(image)));
         for mount in &container.mounts {
@@ -175,12 +175,12 @@ impl<'r> ComposeCommands<'r> {
     }
 
     /// Starts the server of `engine` in `container`, and waits until it answers.
-    pub fn start_server(&self, container: &Container, engine: &str) -> CommandLine {
+    pub(crate) fn start_server(&self, container: &Container, engine: &str) -> CommandLine {
         self.call(["serve", &self.name_of(container), engine])
     }
 
     /// Starts the containers that ran at backup time, and waits until they are stable and healthy.
-    pub fn start_services(&self) -> Vec<CommandLine> {
+    pub(crate) fn start_services(&self) -> Vec<CommandLine> {
         let names = || self.record.containers_to_start().map(|one| self.name_of(one));
         let start = self.up("-d", self.record.containers_to_start());
         let start = start.unwrap_or_else(|| self.call(to_argv(["start"]).into_iter().chain(names())));
@@ -205,6 +205,6 @@ fn digest_for(image: &SavedImage) -> &str {
     image.digests.iter().find(is_own).or(image.digests.first()).map_or(&image.id, String::as_str)
 }
 
-pub fn to_argv<'w>(words: impl IntoIterator<Item = &'w str>) -> Vec<String> {
+pub(crate) fn to_argv<'w>(words: impl IntoIterator<Item = &'w str>) -> Vec<String> {
     words.into_iter().map(str::to_owned).collect()
 }

@@ -20,7 +20,7 @@ use crate::runbook::record::StepEnd;
 use crate::runbook::services::RunMessage;
 
 /// The result of an action.
-pub enum ActionResult {
+pub(crate) enum ActionResult {
     /// The action succeeded.
     Succeeded {
         output: Value,
@@ -43,22 +43,22 @@ pub enum ActionResult {
 }
 
 impl ActionResult {
-    pub fn succeeded(output: impl Into<Value>) -> Self {
+    fn succeeded(output: impl Into<Value>) -> Self {
         Self::Succeeded { output: output.into(), status: None, by: None }
     }
 
     /// A success that a person or a timeout decided.
-    pub fn decided(output: impl Into<Value>, by: &str) -> Self {
+    pub(crate) fn decided(output: impl Into<Value>, by: &str) -> Self {
         Self::Succeeded { output: output.into(), status: None, by: Some(by.to_owned()) }
     }
 
     /// A retryable failure.
-    pub fn failed(error: impl Into<String>) -> Self {
+    fn failed(error: impl Into<String>) -> Self {
         Self::Failed { error: error.into(), status: None, by: None, may_retry: true }
     }
 
     /// A permanent failure.
-    pub fn failed_permanently(error: impl Into<String>) -> Self {
+    pub(crate) fn failed_permanently(error: impl Into<String>) -> Self {
         Self::Failed { error: error.into(), status: None, by: None, may_retry: false }
     }
 }
@@ -74,7 +74,7 @@ const TAIL_MAX_BYTES: usize = 500;
 
 impl RunbookEngine<'_> {
     /// Executes the action once.
-    pub fn run_action(
+    pub(crate) fn run_action(
         &self,
         scope: &RunbookScope<'_>,
         step: &RunbookStep,

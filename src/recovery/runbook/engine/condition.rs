@@ -24,7 +24,7 @@ const SERVER_ERROR_MIN: u16 = 500;
 
 /// Why a condition is not satisfied.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum UnmetCondition {
+pub(crate) enum UnmetCondition {
     /// The condition is false; the text describes the actual state.
     False(String),
     /// The condition could not be evaluated; the text says why.
@@ -32,7 +32,7 @@ pub enum UnmetCondition {
 }
 
 impl UnmetCondition {
-    pub fn into_text(self) -> String {
+    pub(crate) fn into_text(self) -> String {
         match self {
             UnmetCondition::False(why) | UnmetCondition::Unknown(why) => why,
         }
@@ -41,7 +41,7 @@ impl UnmetCondition {
 
 impl RunbookEngine<'_> {
     /// Tests a condition. The inner error says why it is unmet; the outer one means the run must stop.
-    pub fn condition(
+    pub(crate) fn condition(
         &self,
         scope: &RunbookScope<'_>,
         step: &RunbookStep,

@@ -25,7 +25,7 @@ use crate::runbook::state::RunState;
 type Renderer<'a> = &'a dyn Fn(&TextTemplate) -> Result<String, String>;
 
 /// The lifeboat subcommand and arguments that carry out `action`.
-pub fn lifeboat_arguments(
+pub(crate) fn lifeboat_arguments(
     action: &StepAction,
     values: &Value,
     text: Renderer<'_>,
@@ -140,7 +140,7 @@ fn list(templates: &[TextTemplate], values: &Value) -> String {
 }
 
 /// The details of a step, line by line.
-pub fn describe(step: &RunbookStep, values: &Value) -> Vec<String> {
+pub(crate) fn describe(step: &RunbookStep, values: &Value) -> Vec<String> {
     let text = |template: &TextTemplate| template.preview(values);
     let mut lines = Vec::new();
     match &step.action {
@@ -313,7 +313,7 @@ pub fn plan(
 }
 
 /// Plans a runbook for printing. Values known only at run time are shown as templates.
-pub fn plan_scope(
+pub(crate) fn plan_scope(
     scope: &RunbookScope<'_>,
     runbooks: &std::collections::BTreeMap<String, Runbook>,
 ) -> Vec<PlannedStep> {

@@ -12,7 +12,7 @@ use crate::runbook::services::RunObserver;
 use crate::runbook::state::RunState;
 
 /// A run's journal and state, kept consistent with each other.
-pub struct RunLog<'a> {
+pub(crate) struct RunLog<'a> {
     inner: Mutex<LogState>,
     changed: Condvar,
     clock: &'a dyn Clock,
@@ -26,7 +26,7 @@ struct LogState {
 
 impl<'a> RunLog<'a> {
     /// Combines a journal with the state computed from it.
-    pub fn new(
+    pub(crate) fn new(
         journal: Journal,
         state: RunState,
         clock: &'a dyn Clock,
@@ -41,7 +41,7 @@ impl<'a> RunLog<'a> {
     }
 
     /// Writes a record; it is durable when this returns.
-    pub fn write(&self, record: RunbookRecord) -> Result<(), RunbookError> {
+    pub(crate) fn write(&self, record: RunbookRecord) -> Result<(), RunbookError> {
         let time = self.clock.now();
         let mut inner = self.lock();
         inner.journal.append(time, &record)?;
@@ -53,22 +53,22 @@ impl<'a> RunLog<'a> {
         Ok(())
     }
 
-    pub fn with_state<T>(&self, read: impl FnOnce(&RunState) -> T) -> T {
+    pub(crate) fn with_state<T>(&self, read: impl FnOnce(&RunState) -> T) -> T {
         read(&self.lock().state)
     }
 
     /// Waits until a record is written or `longest` has elapsed.
-    pub fn wait(&self, longest: Duration) {
+    pub(crate) fn wait(&self, longest: Duration) {
         let inner = self.lock();
         // The caller rechecks the state whether or not the wait timed out.
         drop(self.changed.wait_timeout(inner, longest).unwrap_or_else(PoisonError::into_inner));
     }
 
-    pub fn wake(&self) {
+    pub(crate) fn wake(&self) {
         self.changed.notify_all();
     }
 
-    pub fn into_state(self) -> RunState {
+    pub(crate) fn into_state(self) -> RunState {
         self.inner.into_inner().unwrap_or_else(PoisonError::into_inner).state
     }
 }

@@ -25,9 +25,10 @@ use engine::sys::journal::Journal;
 use serde_json::{Map, Value};
 
 use crate::runbook::answer::{read_inbox, validate_answer};
-pub use crate::runbook::engine::describe::{PlannedStep, plan, plan_scope};
+pub(crate) use crate::runbook::engine::describe::plan_scope;
+pub use crate::runbook::engine::describe::{PlannedStep, plan};
 use crate::runbook::engine::log::RunLog;
-pub use crate::runbook::engine::scope::RunbookScope;
+pub(crate) use crate::runbook::engine::scope::RunbookScope;
 use crate::runbook::error::RunbookError;
 use crate::runbook::model::{NestedRunbook, Runbook, RunbookFailurePolicy, RunbookStep, StepAction};
 use crate::runbook::order::order;

@@ -17,12 +17,12 @@ use crate::runbook::model::{Executable, NamedValue, ProgramSpec, TextOrSecret};
 use crate::runbook::services::RunServices;
 
 /// Maximum bytes of output that a step keeps.
-pub const OUTPUT_MAX_BYTES: usize = 64 << 10;
+pub(crate) const OUTPUT_MAX_BYTES: usize = 64 << 10;
 /// The placeholder that replaces secrets in output.
 const REDACTED: &str = "[secret]";
 
 /// A program that is ready to run.
-pub struct PreparedProgram {
+pub(crate) struct PreparedProgram {
     pub invocation: Invocation,
     pub stdin: Option<String>,
     /// Secrets to redact from the program's output.
@@ -30,12 +30,12 @@ pub struct PreparedProgram {
 }
 
 /// Holds the run id in the environment of each program and its children; see `orphaned_processes`.
-pub const RUN_VARIABLE: &str = "LIFEBOAT_RUN";
+pub(crate) const RUN_VARIABLE: &str = "LIFEBOAT_RUN";
 /// Holds the step's path.
-pub const STEP_VARIABLE: &str = "LIFEBOAT_STEP";
+pub(crate) const STEP_VARIABLE: &str = "LIFEBOAT_STEP";
 
 /// Prepares a program, rendering its templates with `values`.
-pub fn prepare(
+pub(crate) fn prepare(
     program: &ProgramSpec,
     scope: &RunbookScope<'_>,
     values: &Value,
@@ -99,7 +99,7 @@ fn variables(
 }
 
 /// Resolves a variable or header. If the value is a secret, it is also added to `secrets`.
-pub fn resolve(
+pub(crate) fn resolve(
     setting: &NamedValue<TextOrSecret>,
     scope: &RunbookScope<'_>,
     values: &Value,
@@ -132,7 +132,7 @@ fn ids(user: &str, group: Option<&str>) -> Result<(u32, u32), String> {
     Ok((uid, gid))
 }
 
-pub fn run(
+pub(crate) fn run(
     prepared: &PreparedProgram,
     limit: Option<Duration>,
     stop: &Interrupt,
@@ -147,7 +147,7 @@ pub fn run(
 }
 
 /// Redacts every secret in `text`.
-pub fn redact(text: &str, secrets: &[SecretText]) -> String {
+pub(crate) fn redact(text: &str, secrets: &[SecretText]) -> String {
     secrets
         .iter()
         .filter(|secret| !secret.expose().is_empty())
@@ -155,7 +155,7 @@ pub fn redact(text: &str, secrets: &[SecretText]) -> String {
 }
 
 /// Processes that a step has left running, identified by their inherited environment variables.
-pub fn orphaned_processes(run: &str, step: &str) -> Vec<u32> {
+pub(crate) fn orphaned_processes(run: &str, step: &str) -> Vec<u32> {
     let marks = [format!("{RUN_VARIABLE}={run}"), format!("{STEP_VARIABLE}={step}")];
     find_by_environment(&marks)
 }

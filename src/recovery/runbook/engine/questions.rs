@@ -21,7 +21,7 @@ use crate::runbook::state::{QuestionState, duration_between};
 impl RunbookEngine<'_> {
     /// Asks the step's question, unless already asked, and waits for the answer. If the message reached nobody,
     /// escalates at once.
-    pub fn await_answer(
+    pub(crate) fn await_answer(
         &self,
         scope: &RunbookScope<'_>,
         step: &RunbookStep,
@@ -84,7 +84,7 @@ impl RunbookEngine<'_> {
 
     /// Records the question of `step`, unless already recorded. Answers are valid only after this, so call it
     /// before sending any message with a link. Returns the step's failure if the question cannot be rendered.
-    pub fn record_question(
+    pub(crate) fn record_question(
         &self,
         step: &RunbookStep,
         path: &str,
@@ -178,18 +178,18 @@ impl RunbookEngine<'_> {
     }
 
     /// The question that `record_question` has recorded, for inclusion in a message.
-    pub fn open_question(&self, path: &str) -> Option<OpenQuestion> {
+    pub(crate) fn open_question(&self, path: &str) -> Option<OpenQuestion> {
         let run = self.log.with_state(|state| state.header.run.clone());
         Some(OpenQuestion { run, step: path.to_owned(), ask: self.question_state(path)?.ask })
     }
 
     /// A deterministic message id, which stays the same when the run is resumed.
-    pub fn message_id(&self, path: &str, what: &str) -> String {
+    pub(crate) fn message_id(&self, path: &str, what: &str) -> String {
         self.log.with_state(|state| format!("{}/{path}/{what}", state.header.run))
     }
 
     /// Submits a message. In a drill, it is marked, and may be redirected or suppressed.
-    pub fn submit(
+    pub(crate) fn submit(
         &self,
         step: &RunbookStep,
         mut message: RunMessage,
@@ -224,7 +224,7 @@ fn kind_of(action: &StepAction) -> QuestionKind {
     }
 }
 
-pub fn render_question(
+fn render_question(
     step: &RunbookStep,
     asking: &AnswerPolicy,
     values: &Value,

@@ -9,7 +9,7 @@ use crate::runbook::state::RunState;
 
 /// A runbook that is being run.
 #[derive(Clone, Debug)]
-pub struct RunbookScope<'a> {
+pub(crate) struct RunbookScope<'a> {
     pub runbook: &'a Runbook,
     /// The prefix of step paths: the calling step's path plus `/`, or empty at the top level.
     pub prefix: String,
@@ -18,12 +18,12 @@ pub struct RunbookScope<'a> {
 }
 
 impl RunbookScope<'_> {
-    pub fn path(&self, step: &RunbookStep) -> String {
+    pub(crate) fn path(&self, step: &RunbookStep) -> String {
         format!("{}{}", self.prefix, step.id)
     }
 
     /// The values for the templates of `step`.
-    pub fn values(&self, state: &RunState, step: Option<&RunbookStep>) -> Value {
+    pub(crate) fn values(&self, state: &RunState, step: Option<&RunbookStep>) -> Value {
         let header = &state.header;
         let run = json!({
             "id": header.run,
@@ -45,7 +45,7 @@ impl RunbookScope<'_> {
     }
 
     /// Resolves the inputs of a nested runbook, filling in its defaults.
-    pub fn inputs_of(
+    pub(crate) fn inputs_of(
         inner: &Runbook,
         given: &[crate::runbook::model::NamedValue<TextTemplate>],
         values: &Value,

@@ -24,7 +24,7 @@ const ORPHAN_TIMEOUT: Duration = Duration::from_secs(60);
 
 impl RunbookEngine<'_> {
     /// Runs or resumes a step, and returns how the run continues.
-    pub fn step(
+    pub(crate) fn step(
         &self,
         scope: &RunbookScope<'_>,
         step: &RunbookStep,
@@ -34,7 +34,7 @@ impl RunbookEngine<'_> {
     }
 
     /// Like `step`; `retries` says whether to try again if the step failed before the run was resumed.
-    pub fn step_or_retry(
+    pub(crate) fn step_or_retry(
         &self,
         scope: &RunbookScope<'_>,
         step: &RunbookStep,

@@ -10,11 +10,11 @@ const DEPTH_MAX: usize = 20;
 /// Maximum `{% … %}` tags in one template.
 const TAGS_MAX: usize = 100;
 
-pub fn check_condition(text: &str) -> Result<(), String> {
+pub(crate) fn check_condition(text: &str) -> Result<(), String> {
     expression(text, None).map(drop)
 }
 
-pub fn check_template(mut text: &str) -> Result<(), String> {
+pub(crate) fn check_template(mut text: &str) -> Result<(), String> {
     let mut tags = 0;
     while let Some((_, rest)) = text.split_once('{') {
         tags += usize::from(rest.starts_with('%'));

@@ -37,7 +37,7 @@ impl Evaluable<'_> {
     }
 }
 
-pub fn check(runbook: &Runbook) -> Vec<Diagnostic> {
+pub(crate) fn check(runbook: &Runbook) -> Vec<Diagnostic> {
     let mut findings = Vec::new();
     let mut used = BTreeSet::new();
     for variable in &runbook.variables {
@@ -186,7 +186,7 @@ impl VisibleNames<'_> {
     }
 }
 
-pub fn programs(step: &RunbookStep) -> Vec<&ProgramSpec> {
+pub(crate) fn programs(step: &RunbookStep) -> Vec<&ProgramSpec> {
     let mut programs = Vec::new();
     if let StepAction::Command(command) = &step.action {
         programs.push(&command.program);
@@ -220,7 +220,7 @@ fn conditions(step: &RunbookStep) -> Vec<&StepCondition> {
     own.into_iter().chain(&step.check).collect()
 }
 
-pub fn secrets(step: &RunbookStep) -> Vec<&NamedValue<()>> {
+fn secrets(step: &RunbookStep) -> Vec<&NamedValue<()>> {
     settings(step)
         .into_iter()
         .filter_map(|setting| match &setting.value {
@@ -231,7 +231,7 @@ pub fn secrets(step: &RunbookStep) -> Vec<&NamedValue<()>> {
 }
 
 /// The environment variables and HTTP headers of a step.
-pub fn settings(step: &RunbookStep) -> Vec<&NamedValue<TextOrSecret>> {
+pub(crate) fn settings(step: &RunbookStep) -> Vec<&NamedValue<TextOrSecret>> {
     let environments = programs(step).into_iter().flat_map(|program| &program.environment);
     environments.chain(calls(step).into_iter().flat_map(|call| &call.headers)).collect()
 }

@@ -44,7 +44,7 @@ fn is_secret_name(name: &str) -> bool {
 }
 
 /// Everything that looks like a secret.
-pub fn check(runbook: &Runbook, source: &str) -> Vec<Diagnostic> {
+pub(crate) fn check(runbook: &Runbook, source: &str) -> Vec<Diagnostic> {
     let mut findings: Vec<Diagnostic> =
         SECRET_PREFIXES.iter().flat_map(|(mark, what)| find_prefix(source, mark, what)).collect();
     findings.extend(credentials_in_urls(source));

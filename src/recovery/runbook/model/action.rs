@@ -33,7 +33,7 @@ pub enum StepAction {
 
 impl StepAction {
     /// The value of `kind` in the file.
-    pub fn kind(&self) -> &'static str {
+    pub(crate) fn kind(&self) -> &'static str {
         match self {
             StepAction::Notify(_) => "notify",
             StepAction::Approval(_) => "approval",
@@ -58,7 +58,7 @@ impl StepAction {
     /// Whether the action is safe to repeat by default. The outbox deduplicates messages; `restore`, `rescue`
     /// and `plan` resume an interrupted run; a second backup just adds a snapshot. A database that is replaced a second
     /// time loses what was written since the first.
-    pub fn is_idempotent(&self) -> bool {
+    pub(crate) fn is_idempotent(&self) -> bool {
         match self {
             StepAction::Command(_) => false,
             StepAction::Database(database) => !database.replace || database.dry_run,
@@ -68,7 +68,7 @@ impl StepAction {
     }
 
     /// Who is asked and what happens if they do not answer; `None` if the action asks nobody.
-    pub fn answer_policy(&self) -> Option<&AnswerPolicy> {
+    pub(crate) fn answer_policy(&self) -> Option<&AnswerPolicy> {
         match self {
             StepAction::Notify(notify) => notify.acknowledge.as_ref(),
             StepAction::Approval(approval) => Some(&approval.answer_policy),

@@ -22,7 +22,7 @@ pub use crate::runbook::model::action::{
 };
 
 /// The required value of a runbook's `schema` key.
-pub const SCHEMA: &str = "lifeboat.runbook/1";
+pub(crate) const SCHEMA: &str = "lifeboat.runbook/1";
 
 #[derive(Clone, Debug, Default)]
 pub struct Runbook {
@@ -91,18 +91,18 @@ pub enum Phase {
 }
 
 impl Phase {
-    pub const ALL: [Phase; 3] = [Phase::Activation, Phase::Recovery, Phase::Reconstitution];
-    pub const WORDS: &'static [&'static str] = &["activation", "recovery", "reconstitution"];
+    pub(crate) const ALL: [Phase; 3] = [Phase::Activation, Phase::Recovery, Phase::Reconstitution];
+    pub(crate) const WORDS: &'static [&'static str] = &["activation", "recovery", "reconstitution"];
 
-    pub fn as_str(self) -> &'static str {
+    pub(crate) fn as_str(self) -> &'static str {
         Self::WORDS[self as usize]
     }
 
-    pub fn parse(word: &str) -> Option<Self> {
+    pub(crate) fn parse(word: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|phase| phase.as_str() == word)
     }
 
-    pub fn title(self) -> &'static str {
+    pub(crate) fn title(self) -> &'static str {
         match self {
             Phase::Activation => "Activation and notification",
             Phase::Recovery => "Recovery",
@@ -188,17 +188,17 @@ pub enum DrillPolicy {
 
 impl RunbookStep {
     /// The step's title, with all known values filled in.
-    pub fn title_with(&self, values: &serde_json::Value) -> String {
+    pub(crate) fn title_with(&self, values: &serde_json::Value) -> String {
         TextTemplate::of(self.title.as_str()).preview(values)
     }
 
     /// Whether the step may be repeated after a crash has left it in doubt.
-    pub fn may_repeat(&self) -> bool {
+    pub(crate) fn may_repeat(&self) -> bool {
         self.idempotent.unwrap_or_else(|| self.action.is_idempotent())
     }
 
     /// The child steps of a `parallel` step; empty for other kinds.
-    pub fn children(&self) -> &[RunbookStep] {
+    pub(crate) fn children(&self) -> &[RunbookStep] {
         match &self.action {
             StepAction::Parallel(steps) => steps,
             _ => &[],
@@ -206,7 +206,7 @@ impl RunbookStep {
     }
 
     /// The steps that this step can trigger: its failure handler, escalation and rollback.
-    pub fn handlers(&self) -> impl Iterator<Item = &NamedValue<()>> {
+    pub(crate) fn handlers(&self) -> impl Iterator<Item = &NamedValue<()>> {
         let failure = match &self.on_failure {
             RunbookFailurePolicy::Step(step) => Some(step),
             _ => None,
@@ -230,17 +230,17 @@ impl Runbook {
         all
     }
 
-    pub fn step(&self, id: &str) -> Option<&RunbookStep> {
+    pub(crate) fn step(&self, id: &str) -> Option<&RunbookStep> {
         self.all_steps().into_iter().find(|step| step.id == id)
     }
 
     /// The ids of steps that run only when another step triggers them.
-    pub fn handler_ids(&self) -> BTreeSet<String> {
+    pub(crate) fn handler_ids(&self) -> BTreeSet<String> {
         self.all_steps().iter().flat_map(|step| step.handlers()).map(|name| name.name.clone()).collect()
     }
 
     /// The runbooks that this one runs as steps.
-    pub fn nested(&self) -> Vec<&NestedRunbook> {
+    pub(crate) fn nested(&self) -> Vec<&NestedRunbook> {
         let nested = |step: &&'_ RunbookStep| matches!(step.action, StepAction::Nested(_));
         let steps = self.all_steps().into_iter().filter(nested);
         steps

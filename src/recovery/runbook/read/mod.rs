@@ -149,7 +149,8 @@ fn secret(
 
 impl InputKind {
     /// The names of all types.
-    pub const WORDS: &'static [&'static str] = &["text", "integer", "boolean", "path", "duration", "choice"];
+    pub(crate) const WORDS: &'static [&'static str] =
+        &["text", "integer", "boolean", "path", "duration", "choice"];
 
     /// A description of the type.
     pub fn expected(&self) -> String {
@@ -180,7 +181,7 @@ impl InputKind {
     }
 
     /// Returns the value if it has this type.
-    pub fn validate(&self, value: Json) -> Result<Json, String> {
+    fn validate(&self, value: Json) -> Result<Json, String> {
         let fits = match (self, &value) {
             (InputKind::Integer, Json::Number(number)) => number.is_i64(),
             (InputKind::Boolean, Json::Bool(_)) => true,

@@ -26,7 +26,7 @@ const DEFAULT_POLL_INTERVAL: Duration = Duration::from_secs(5);
 type DiagnosticSink<'m> = &'m mut Vec<Diagnostic>;
 
 /// Parses the `[[step]]` tables in `parent`. `phase` is the default for the first step.
-pub fn steps(
+pub(crate) fn steps(
     parent: &TableReader<'_, '_>,
     mut phase: Phase,
     depth: u32,

@@ -88,7 +88,7 @@ fn input(input: &NamedValue<RunbookInput>) -> (String, String) {
 }
 
 /// An input's description, and its default value.
-pub fn describe_input(input: &NamedValue<RunbookInput>) -> String {
+pub(crate) fn describe_input(input: &NamedValue<RunbookInput>) -> String {
     let value = &input.value;
     let help = if value.help.is_empty() { value.kind.expected() } else { value.help.clone() };
     let default = value.default.as_ref().map(|default| {

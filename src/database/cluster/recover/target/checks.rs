@@ -137,7 +137,7 @@ impl TargetCluster<'_> {
     }
 
     /// True if a cluster is there that has been in use.
-    pub fn has_used_cluster(&self) -> bool {
+    pub(crate) fn has_used_cluster(&self) -> bool {
         self.has_cluster() && !self.is_unused() && !self.is_unfinished()
     }
 
@@ -150,7 +150,7 @@ impl TargetCluster<'_> {
     }
 
     /// The entries of the data directory that are replaced; a mount point for the WAL stays.
-    pub fn old_contents(&self) -> Vec<std::ffi::OsString> {
+    pub(crate) fn old_contents(&self) -> Vec<std::ffi::OsString> {
         let mut contents = self.data.contents();
         contents.retain(|name| name != WAL_DIR || !is_mount_point(&self.data.dir.join(WAL_DIR)));
         contents
@@ -202,7 +202,7 @@ impl TargetCluster<'_> {
     }
 
     /// Fails if a server was started in any target directory since it was claimed.
-    pub fn ensure_stopped(&self) -> Result<(), LoadError> {
+    pub(crate) fn ensure_stopped(&self) -> Result<(), LoadError> {
         let mut occupied =
             self.cluster_dirs().filter(|place| !place.is_direct() && !place.contents().is_empty());
         occupied

@@ -11,23 +11,23 @@ fn repairable(findings: &[CheckFinding]) -> impl Iterator<Item = &str> {
 }
 
 impl FindingCollector {
-    pub fn repairable(&mut self, code: &'static str, object: &str, what: &str) {
+    pub(crate) fn repairable(&mut self, code: &'static str, object: &str, what: &str) {
         let id = self.damage(code, object, what, Remedy::Repair);
         if let Some(finding) = self.list.get_mut(id as usize).filter(|finding| finding.object == object) {
             (finding.is_mendable, finding.consequence.text) = (true, NO_LOSS.into());
         }
     }
 
-    pub fn repairable_objects(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn repairable_objects(&self) -> impl Iterator<Item = &str> {
         repairable(&self.list)
     }
 
-    pub fn has_lost_snapshot(&self, id: &str) -> bool {
+    pub(crate) fn has_lost_snapshot(&self, id: &str) -> bool {
         self.lost_snapshots.contains(id)
     }
 
     /// Whether there is any finding about `object`.
-    pub fn mentions(&self, object: &str) -> bool {
+    pub(crate) fn mentions(&self, object: &str) -> bool {
         self.list.iter().any(|finding| finding.object == object)
     }
 }

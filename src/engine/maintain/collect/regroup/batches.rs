@@ -16,12 +16,12 @@ use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::choose::series;
 
 /// A pack is rewritten only if at least 1/N of its needed bytes can be regrouped.
-pub const SIMILAR_SHARE_DIVISOR: u64 = 3;
+pub(crate) const SIMILAR_SHARE_DIVISOR: u64 = 3;
 /// A run of digits in a name is a date if it has this many.
 const DATE_DIGITS: usize = 8;
 
 #[derive(Clone, Copy, Debug)]
-pub struct CandidatePack {
+pub(crate) struct CandidatePack {
     pub pack: PackRow,
     /// The rank of a snapshot that needs it; older ones have lower ranks.
     pub age: usize,
@@ -32,7 +32,7 @@ pub struct CandidatePack {
 }
 
 /// The newest of each job among `snapshots`, which come oldest first: by its date, by its number, and with all its dumps.
-pub fn newest(snapshots: &[Snapshot]) -> HashSet<SnapshotId> {
+pub(crate) fn newest(snapshots: &[Snapshot]) -> HashSet<SnapshotId> {
     let mut jobs: HashMap<String, Vec<&Snapshot>> = HashMap::new();
     snapshots.iter().for_each(|one| jobs.entry(series(one)).or_default().push(one));
     let mut ids = HashSet::new();
@@ -45,7 +45,7 @@ pub fn newest(snapshots: &[Snapshot]) -> HashSet<SnapshotId> {
 }
 
 /// Returns the batches, each ordered by path and offset. Includes only packs for which `may_move` is true.
-pub fn find(
+pub(crate) fn find(
     marked: &MarkResult,
     snapshots: &[Snapshot],
     may_move: impl Fn(&PackName) -> bool,

@@ -21,20 +21,20 @@ use crate::sys::parallel::{self, lock};
 const DOWNLOAD_BYTES: usize = 12 << 20;
 
 /// The chunks of a new block.
-pub type PlannedBlock = (PackGrouping, Vec<LocatedChunk>);
+pub(crate) type PlannedBlock = (PackGrouping, Vec<LocatedChunk>);
 /// Takes a block's frame and its rows.
 type FrameCallback<'a> =
     dyn Fn(PackGrouping, &[u8], Vec<(ChunkId, u32)>) -> Result<(), CollectError> + Sync + 'a;
 
 #[derive(Clone, Copy)]
-pub struct BatchReader<'a> {
+pub(crate) struct BatchReader<'a> {
     pub indexed: &'a IndexedRepository,
     pub interrupt: &'a Interrupt,
 }
 
 impl BatchReader<'_> {
     /// The chunks of `pack` in storage order, by its own directory. That saves a pass over the index for each batch.
-    pub fn chunks_of(&self, pack: &PackRow) -> Result<Vec<LocatedChunk>, ReadError> {
+    pub(crate) fn chunks_of(&self, pack: &PackRow) -> Result<Vec<LocatedChunk>, ReadError> {
         let mut rows = SegmentRows::default();
         rows.add_pack(*pack, &self.indexed.pack_directory(pack)?);
         let chunks = rows.chunks.iter();
@@ -46,7 +46,7 @@ impl BatchReader<'_> {
     }
 
     /// False for a pack from before a rotation: keys that were exported then must go on opening its data.
-    pub fn has_newest_key(&self, pack: &PackRow) -> bool {
+    pub(crate) fn has_newest_key(&self, pack: &PackRow) -> bool {
         let newest = self.indexed.repository().keyring().pack_recipient(pack.kind).to_string();
         let mut identities = self.indexed.identities(pack.kind).unwrap_or_default().to_vec();
         let older = identities.extract_if(.., |one| one.to_recipient().to_string() != newest).count();
@@ -56,7 +56,7 @@ impl BatchReader<'_> {
     }
 
     /// Applies `make` to the unverified contents of each of `chunks`.
-    pub fn map<T: Send>(
+    pub(crate) fn map<T: Send>(
         &self,
         chunks: impl Iterator<Item = ChunkLocation>,
         make: impl Fn(&[u8]) -> T + Sync,
@@ -86,7 +86,7 @@ impl BatchReader<'_> {
     }
 
     /// Verifies and compresses `blocks`, as many at a time as memory allows.
-    pub fn compress(
+    pub(crate) fn compress(
         &self,
         mut blocks: &[PlannedBlock],
         take: &FrameCallback<'_>,

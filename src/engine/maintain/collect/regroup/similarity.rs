@@ -20,10 +20,10 @@ const MEMBERS_CLOSED: usize = 7;
 const BLOCK_MIN_BYTES: usize = 512 << 10;
 
 #[derive(Clone, Debug, Default)]
-pub struct Sketch(Vec<u32>);
+pub(crate) struct Sketch(Vec<u32>);
 
 impl Sketch {
-    pub fn of(chunk: &[u8]) -> Self {
+    pub(crate) fn of(chunk: &[u8]) -> Self {
         let (mut smallest, mut bound) = (Vec::with_capacity(SKETCH_HASHES + 1), u64::MAX);
         for window in chunk.windows(WINDOW_BYTES) {
             let word = |at: usize| u64::from_le_bytes(window.as_chunks().0[at]);
@@ -45,13 +45,13 @@ impl Sketch {
 /// The indices of the chunks that started a cluster and a branch of it. Highly self-similar data forms one large
 /// cluster; its branches still keep true versions together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct ClusterId {
+pub(crate) struct ClusterId {
     pub root: u32,
     pub branch: u32,
 }
 
 #[derive(Debug, Default)]
-pub struct Clusterer {
+pub(crate) struct Clusterer {
     /// For each hash, the branch that had it first.
     branches: HashMap<u32, u32>,
     clusters: Vec<ClusterId>,
@@ -59,7 +59,7 @@ pub struct Clusterer {
 
 impl Clusterer {
     /// Adds the next chunk.
-    pub fn add(&mut self, Sketch(hashes): &Sketch) -> ClusterId {
+    pub(crate) fn add(&mut self, Sketch(hashes): &Sketch) -> ClusterId {
         let own = self.clusters.len() as u32;
         let mut votes: Vec<u32> = hashes.iter().filter_map(|hash| self.branches.get(hash)).copied().collect();
         votes.sort_unstable();
@@ -81,7 +81,7 @@ impl Clusterer {
 }
 
 /// Splits `clusters` into blocks. A large cluster gives several of about equal length.
-pub fn blocks<'a, T: Copy + 'a>(
+pub(crate) fn blocks<'a, T: Copy + 'a>(
     clusters: impl Iterator<Item = &'a [T]>,
     bytes_of: impl Fn(&T) -> usize,
 ) -> Vec<(PackGrouping, Vec<T>)> {

@@ -60,7 +60,7 @@ impl BlobLocation {
     }
 }
 
-pub struct BlobIndex<'a> {
+pub(crate) struct BlobIndex<'a> {
     pub files: &'a ResticRepository,
     /// Each pack, with the end of its last blob.
     packs: Vec<(ResticId, u64)>,
@@ -72,7 +72,7 @@ pub struct BlobIndex<'a> {
 
 /// What one thread keeps between reads.
 #[derive(Default)]
-pub struct BlobReader {
+pub(crate) struct BlobReader {
     zstd: Option<zstd::bulk::Decompressor<'static>>,
     /// Parts of packs with trees, by pack and offset.
     windows: HashMap<(u32, u64), Bytes>,
@@ -81,7 +81,7 @@ pub struct BlobReader {
 
 impl<'a> BlobIndex<'a> {
     /// Reads the index. A damaged index file causes a warning; the blobs that it listed are reported later as missing.
-    pub fn load(
+    pub(crate) fn load(
         files: &'a ResticRepository,
         monitor: &dyn Monitor,
         threads: usize,
@@ -124,7 +124,7 @@ impl<'a> BlobIndex<'a> {
     }
 
     /// The length of a blob's plaintext; `None` if the index lacks it.
-    pub fn len_of(&self, id: &ResticId) -> Option<u32> {
+    pub(crate) fn len_of(&self, id: &ResticId) -> Option<u32> {
         let row = self.locations(id).next()?;
         Some(if row.unpacked_len > 0 { row.unpacked_len } else { row.sealed_len - OVERHEAD_BYTES })
     }
@@ -156,14 +156,14 @@ impl<'a> BlobIndex<'a> {
     }
 
     /// Reads a part of a file's contents.
-    pub fn read_data(&self, id: &ResticId, reader: &mut BlobReader) -> ReadOutcome<Bytes> {
+    pub(crate) fn read_data(&self, id: &ResticId, reader: &mut BlobReader) -> ReadOutcome<Bytes> {
         let read = self.read(id, reader)?;
         self.read_bytes.fetch_add(read.as_ref().map_or(0, |plain| plain.len() as u64), Ordering::Relaxed);
         Ok(read)
     }
 
     /// Like [`Self::read_data`] for each of `ids`, with one request for neighbours.
-    pub fn read_all(
+    pub(crate) fn read_all(
         &self,
         ids: &[ResticId],
         reader: &mut BlobReader,
@@ -196,7 +196,7 @@ impl<'a> BlobIndex<'a> {
         ids.iter().zip(plain).map(settle).collect()
     }
 
-    pub fn read_tree(&self, id: &ResticId, reader: &mut BlobReader) -> ReadOutcome<Bytes> {
+    pub(crate) fn read_tree(&self, id: &ResticId, reader: &mut BlobReader) -> ReadOutcome<Bytes> {
         if let Some(row) = self.locations(id).next().filter(|_| self.files.concurrency() > 1)
             && let Some(sealed) = self.in_window(row, reader)?
             && let Some(plain) = self.open(row, &sealed, reader)
@@ -230,7 +230,7 @@ impl<'a> BlobIndex<'a> {
     }
 }
 
-pub fn not_indexed(id: &ResticId) -> String {
+pub(crate) fn not_indexed(id: &ResticId) -> String {
     format!("restic's index lacks the blob {}", id.short())
 }
 

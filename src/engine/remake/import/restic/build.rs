@@ -24,12 +24,12 @@ use crate::text::format;
 
 /// Maps restic's trees and blobs to stored chunks. Valid until a garbage collection begins.
 #[derive(Default)]
-pub struct ConversionCache {
+pub(crate) struct ConversionCache {
     pub trees: HashMap<ResticId, (ChunkList, ImportTotals)>,
     pub cuts: CutCache,
 }
 
-pub struct TreeConverter<'b, 's> {
+pub(crate) struct TreeConverter<'b, 's> {
     pub blobs: &'b BlobIndex<'b>,
     pub cache: &'b mut ConversionCache,
     pub sink: &'b mut ChunkSink<'s>,
@@ -39,7 +39,7 @@ pub struct TreeConverter<'b, 's> {
 }
 
 #[derive(Default)]
-pub struct ConverterState {
+pub(crate) struct ConverterState {
     /// The innermost open directory.
     current: TreeBuilder,
     /// The entry of each open directory, with the directory that it is in.
@@ -65,11 +65,11 @@ struct OpenResticFile {
 
 impl TreeConverter<'_, '_> {
     /// The top directory, once the walk has ended.
-    pub fn finish(self) -> Result<(ChunkList, ImportTotals), RemakeError> {
+    pub(crate) fn finish(self) -> Result<(ChunkList, ImportTotals), RemakeError> {
         self.state.current.finish(self.sink)
     }
 
-    pub fn apply(&mut self, step: ImportStep) -> Result<(), RemakeError> {
+    pub(crate) fn apply(&mut self, step: ImportStep) -> Result<(), RemakeError> {
         let state = &mut self.state;
         match step {
             ImportStep::Enter(entry) => state.parents.push((entry, std::mem::take(&mut state.current))),

@@ -10,17 +10,17 @@ use std::collections::{HashMap, HashSet};
 use crate::base::ids::ChunkId;
 use crate::remake::import::restic::node::FileBlob;
 
-pub type CutKey = [u8; 16];
+pub(crate) type CutKey = [u8; 16];
 
 #[derive(Default)]
-pub struct CutCache {
+pub(crate) struct CutCache {
     /// Where the chunks begin in `ids`, their number, and the length of the carry after them.
     cuts: HashMap<CutKey, (usize, u32, u32)>,
     ids: Vec<ChunkId>,
 }
 
 /// The last of `pieces` that together hold a carry of `len` bytes.
-pub fn carry_pieces(pieces: &[FileBlob], len: usize) -> &[FileBlob] {
+pub(crate) fn carry_pieces(pieces: &[FileBlob], len: usize) -> &[FileBlob] {
     let (mut from, mut held) = (pieces.len(), 0);
     while held < len && from > 0 {
         from -= 1;
@@ -30,7 +30,7 @@ pub fn carry_pieces(pieces: &[FileBlob], len: usize) -> &[FileBlob] {
 }
 
 /// The key of the piece `at` of a file, after a carry of `carry_len` bytes.
-pub fn key(pieces: &[FileBlob], at: usize, carry_len: usize) -> CutKey {
+pub(crate) fn key(pieces: &[FileBlob], at: usize, carry_len: usize) -> CutKey {
     let mut key = [0; 16];
     if carry_len == 0 && at + 1 == pieces.len() {
         // Most files are one blob, whose id is a hash already.
@@ -48,12 +48,12 @@ pub fn key(pieces: &[FileBlob], at: usize, carry_len: usize) -> CutKey {
 
 impl CutCache {
     /// The chunks, and the length of the carry after them.
-    pub fn get(&self, key: &CutKey) -> Option<(&[ChunkId], usize)> {
+    pub(crate) fn get(&self, key: &CutKey) -> Option<(&[ChunkId], usize)> {
         let (start, count, carry_len) = *self.cuts.get(key)?;
         Some((&self.ids[start..start + count as usize], carry_len as usize))
     }
 
-    pub fn insert(&mut self, key: CutKey, ids: &[ChunkId], carry_len: usize) {
+    pub(crate) fn insert(&mut self, key: CutKey, ids: &[ChunkId], carry_len: usize) {
         self.cuts.entry(key).or_insert_with(|| {
             self.ids.extend_from_slice(ids);
             (self.ids.len() - ids.len(), ids.len() as u32, carry_len as u32)
@@ -62,7 +62,7 @@ impl CutCache {
 
     /// Learns from a file that was imported earlier as `ids` with the lengths `lens`. The chunker cuts as soon
     /// as it has `max_bytes`, so the lengths tell which blob each chunk came with.
-    pub fn learn(&mut self, pieces: &[FileBlob], ids: &[ChunkId], lens: &[u32], max_bytes: usize) {
+    pub(crate) fn learn(&mut self, pieces: &[FileBlob], ids: &[ChunkId], lens: &[u32], max_bytes: usize) {
         let (mut next, mut carry_len) = (0, 0);
         for (at, piece) in pieces.iter().enumerate() {
             let (key, first) = (key(pieces, at, carry_len), next);
@@ -79,11 +79,11 @@ impl CutCache {
 /// Predicts which blobs [`CutCache`] will not know, so that they can be fetched ahead: those that have never followed the
 /// blob before them. A wrong guess costs time only.
 #[derive(Default)]
-pub struct FetchPredictor(HashSet<u64>);
+pub(crate) struct FetchPredictor(HashSet<u64>);
 
 impl FetchPredictor {
     /// Records the pieces of a file, and returns for each whether it will be needed.
-    pub fn needs(&mut self, pieces: &[FileBlob]) -> Vec<bool> {
+    pub(crate) fn needs(&mut self, pieces: &[FileBlob]) -> Vec<bool> {
         let mut needs = vec![false; pieces.len()];
         let mut before = 0u64;
         for (at, piece) in pieces.iter().enumerate() {

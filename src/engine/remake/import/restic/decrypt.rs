@@ -10,15 +10,15 @@ use serde::Deserialize;
 use zeroize::Zeroizing;
 
 /// Bytes of IV and tag.
-pub const OVERHEAD_BYTES: u32 = 32;
+pub(crate) const OVERHEAD_BYTES: u32 = 32;
 /// The most memory that a key file may ask for, and the most work: that much memory, filled four times.
 const SCRYPT_MAX_BYTES: u64 = 4 << 30;
 
 /// 32 bytes for AES-256, then `k` and `r` of Poly1305-AES.
-pub struct ResticKey(Zeroizing<[u8; 64]>);
+pub(crate) struct ResticKey(Zeroizing<[u8; 64]>);
 
 #[derive(Deserialize)]
-pub struct ResticKeyFile {
+pub(crate) struct ResticKeyFile {
     kdf: String,
     #[serde(rename = "N")]
     n: u32,
@@ -43,7 +43,7 @@ struct MacKeyJson<'a> {
 
 impl ResticKeyFile {
     /// The repository's key; `None` if `password` does not open this file.
-    pub fn open(&self, password: &[u8]) -> Option<ResticKey> {
+    pub(crate) fn open(&self, password: &[u8]) -> Option<ResticKey> {
         let memory = u64::from(self.n).checked_mul(128 * u64::from(self.r))?;
         let is_bounded =
             memory <= SCRYPT_MAX_BYTES && memory * u64::from(self.p.min(1 << 20)) <= 4 * SCRYPT_MAX_BYTES;
@@ -66,7 +66,7 @@ impl ResticKeyFile {
 
 impl ResticKey {
     /// The plaintext of `sealed`; `None` if it does not verify.
-    pub fn open(&self, sealed: &[u8]) -> Option<Vec<u8>> {
+    pub(crate) fn open(&self, sealed: &[u8]) -> Option<Vec<u8>> {
         let (iv, rest) = sealed.split_first_chunk::<16>()?;
         let (cipher, tag) = rest.split_last_chunk::<16>()?;
         let mut once = Zeroizing::new([0; 32]);

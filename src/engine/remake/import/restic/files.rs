@@ -23,14 +23,14 @@ use crate::store::key::ObjectKey;
 
 const KEY_MAX_BYTES: u64 = 1 << 20;
 /// The largest file or blob, sealed or not.
-pub const OBJECT_MAX_BYTES: usize = 1 << 30;
+pub(crate) const OBJECT_MAX_BYTES: usize = 1 << 30;
 
 /// The SHA-256 of a file or of a blob's plaintext, which is its name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct ResticId(pub [u8; 32]);
 
 impl ResticId {
-    pub fn of(bytes: &[u8]) -> Self {
+    pub(crate) fn of(bytes: &[u8]) -> Self {
         let mut id = [0; 32];
         id.copy_from_slice(ring::digest::digest(&ring::digest::SHA256, bytes).as_ref());
         Self(id)
@@ -55,7 +55,7 @@ impl<'de> Deserialize<'de> for ResticId {
 }
 
 /// What was read, or what is wrong with it. The outer error ends the import.
-pub type ReadOutcome<T> = Result<Result<T, String>, ImportError>;
+pub(crate) type ReadOutcome<T> = Result<Result<T, String>, ImportError>;
 
 /// A restic repository that has not been unlocked yet.
 pub struct LockedRestic(Client);

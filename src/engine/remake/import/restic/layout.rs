@@ -14,7 +14,7 @@ use crate::remake::import::restic::node::{ResticNode, ResticTreeReader};
 use crate::sys::error::show_path;
 use crate::sys::path::absolute;
 
-pub struct RootLayout {
+pub(crate) struct RootLayout {
     /// The path components of the directory that restic's root tree represents.
     pub top: Vec<Vec<u8>>,
     /// The sources, as a snapshot's record has them.
@@ -34,7 +34,7 @@ struct LayoutSearch<'s> {
     read: HashMap<ResticId, Option<DirNames>>,
 }
 
-pub fn find(
+pub(crate) fn find(
     blobs: &BlobIndex<'_>,
     trees: &mut ResticTreeReader,
     root: ResticId,

@@ -79,7 +79,7 @@ pub enum ResticNode {
 }
 
 impl ResticNode {
-    pub fn name(&self) -> &[u8] {
+    pub(crate) fn name(&self) -> &[u8] {
         match self {
             ResticNode::Directory(entry, _) | ResticNode::Leaf(entry, _) => &entry.name,
             ResticNode::Lost { name, .. } => name,
@@ -216,7 +216,7 @@ fn pieces(
 }
 
 /// A time in the form of RFC 3339.
-pub fn time(text: &str) -> Option<Timestamp> {
+pub(crate) fn time(text: &str) -> Option<Timestamp> {
     let time = chrono::DateTime::parse_from_rfc3339(text).ok()?;
     Some((time.timestamp(), time.timestamp_subsec_nanos()).into())
 }

@@ -15,7 +15,7 @@ use crate::remake::import::restic::walk::WalkCache;
 use crate::remake::target::RemakeSession;
 use crate::repo::tree::{ChunkList, EntryKind, TreeEntry};
 
-pub struct CutLearner<'l> {
+pub(crate) struct CutLearner<'l> {
     pub blobs: &'l BlobIndex<'l>,
     pub session: &'l RemakeSession<'l>,
     pub seen: &'l mut WalkCache,
@@ -26,7 +26,7 @@ pub struct CutLearner<'l> {
 
 impl CutLearner<'_> {
     /// Learns from restic's tree `theirs`, which was imported as `ours`.
-    pub fn learn(
+    pub(crate) fn learn(
         &mut self,
         theirs: ResticId,
         ours: ChunkList,

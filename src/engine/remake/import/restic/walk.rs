@@ -21,7 +21,7 @@ const LOCAL_BATCH: (u64, usize) = (1 << 20, 256);
 const REMOTE_BATCH: (u64, usize) = (4 << 20, 4096);
 
 /// One step of a walk, in the order of names.
-pub enum ImportStep {
+pub(crate) enum ImportStep {
     Enter(TreeEntry),
     /// The directory ends; it was this tree.
     Leave(ResticId),
@@ -41,7 +41,7 @@ pub enum ImportStep {
 
 /// State kept from earlier walks.
 #[derive(Default)]
-pub struct WalkCache {
+pub(crate) struct WalkCache {
     pub reader: ResticTreeReader,
     pub trees: HashSet<ResticId>,
     pub predictor: FetchPredictor,
@@ -56,7 +56,7 @@ struct StepBatch {
 }
 
 /// Calls `take` for each step below the directory with the `nodes`.
-pub fn run(
+pub(crate) fn run(
     blobs: &BlobIndex<'_>,
     seen: &mut WalkCache,
     nodes: Vec<ResticNode>,

@@ -23,7 +23,7 @@ pub enum ParsedMember {
     Label,
 }
 
-pub fn path(member: &TarMember) -> Vec<u8> {
+pub(crate) fn path(member: &TarMember) -> Vec<u8> {
     let recorded = member.records.get("GNU.sparse.name").or(member.records.get("path"));
     recorded.map_or_else(|| member.header.path(), <[u8]>::to_vec)
 }

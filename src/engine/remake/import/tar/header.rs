@@ -4,18 +4,18 @@ use std::ops::Range;
 
 use crate::base::time::Timestamp;
 
-pub const BLOCK_BYTES: usize = 512;
+pub(crate) const BLOCK_BYTES: usize = 512;
 const CHECKSUM: Range<usize> = 148..156;
 
 pub struct TarHeader(pub [u8; BLOCK_BYTES]);
 
 impl TarHeader {
-    pub fn is_zeros(&self) -> bool {
+    pub(crate) fn is_zeros(&self) -> bool {
         self.0.iter().all(|byte| *byte == 0)
     }
 
     /// Whether the checksum is right. Some old programs added the bytes up as signed numbers.
-    pub fn is_valid(&self) -> bool {
+    pub(crate) fn is_valid(&self) -> bool {
         let sum = |value: fn(u8) -> i64| -> i64 {
             self.0
                 .iter()
@@ -27,16 +27,16 @@ impl TarHeader {
             .is_some_and(|given| given == sum(i64::from) || given == sum(|byte| i64::from(byte as i8)))
     }
 
-    pub fn kind(&self) -> u8 {
+    pub(crate) fn kind(&self) -> u8 {
         self.0[156]
     }
 
-    pub fn text(&self, field: Range<usize>) -> &[u8] {
+    pub(crate) fn text(&self, field: Range<usize>) -> &[u8] {
         until_nul(&self.0[field])
     }
 
     /// A number in octal digits, or in GNU's base 256 if the first bit is set.
-    pub fn number(&self, field: Range<usize>) -> Option<i64> {
+    pub(crate) fn number(&self, field: Range<usize>) -> Option<i64> {
         if let [first @ 0x80..=0xff, rest @ ..] = &self.0[field.clone()] {
             let top = i64::from((first << 1) as i8 >> 1);
             return rest
@@ -50,11 +50,11 @@ impl TarHeader {
     }
 
     /// Whether it has the fields that came after Version 7: owners' names and devices.
-    pub fn is_ustar(&self) -> bool {
+    pub(crate) fn is_ustar(&self) -> bool {
         self.0[257..].starts_with(b"ustar")
     }
 
-    pub fn path(&self) -> Vec<u8> {
+    pub(crate) fn path(&self) -> Vec<u8> {
         // GNU's format, whose magic ends with a space, has other fields in the place of the prefix.
         match self.text(345..500) {
             prefix if self.0[257..].starts_with(b"ustar\0") && !prefix.is_empty() => {
@@ -65,7 +65,7 @@ impl TarHeader {
     }
 }
 
-pub fn until_nul(bytes: &[u8]) -> &[u8] {
+pub(crate) fn until_nul(bytes: &[u8]) -> &[u8] {
     bytes.split(|byte| *byte == 0).next().unwrap_or_default()
 }
 
@@ -75,7 +75,7 @@ pub struct PaxRecords(pub Vec<(Vec<u8>, Vec<u8>)>);
 
 impl PaxRecords {
     /// Adds the records in `data`, each `LENGTH KEY=VALUE` and a line feed; `None` if they are malformed.
-    pub fn add(&mut self, mut data: &[u8]) -> Option<()> {
+    pub(crate) fn add(&mut self, mut data: &[u8]) -> Option<()> {
         while data.first().is_some_and(|byte| *byte != 0) {
             let space = data.iter().position(|byte| *byte == b' ')?;
             let (record, rest) = data.split_at_checked(decimal(&data[..space])?.try_into().ok()?)?;
@@ -88,18 +88,18 @@ impl PaxRecords {
     }
 
     /// The last value of `key`; an empty one means that the header's field applies.
-    pub fn get(&self, key: &str) -> Option<&[u8]> {
+    pub(crate) fn get(&self, key: &str) -> Option<&[u8]> {
         let found = self.0.iter().rfind(|(known, _)| known == key.as_bytes());
         found.map(|(_, value)| value.as_slice()).filter(|value| !value.is_empty())
     }
 }
 
-pub fn decimal(digits: &[u8]) -> Option<u64> {
+pub(crate) fn decimal(digits: &[u8]) -> Option<u64> {
     str::from_utf8(digits).ok()?.parse().ok()
 }
 
 /// Seconds with a fraction, such as `-5.25`.
-pub fn time(text: &[u8]) -> Option<Timestamp> {
+pub(crate) fn time(text: &[u8]) -> Option<Timestamp> {
     let text = str::from_utf8(text).ok()?;
     // Python writes very small numbers with an exponent.
     let plain =

@@ -6,7 +6,7 @@ use crate::repo::tree::{EntryKind, TreeEntry, TreeError, decode_entry, encode_en
 use crate::sys::spill_vec::SpillVec;
 
 /// The number of `/`. That is nobody's child, so in a link it stands for none.
-pub const ROOT: usize = 0;
+pub(crate) const ROOT: usize = 0;
 
 const TAG_BITS: u32 = 24;
 
@@ -25,7 +25,7 @@ struct TarNode {
 }
 
 /// Each node has a higher number than its directory.
-pub struct TarNodes {
+pub(crate) struct TarNodes {
     rows: SpillVec<TarNode>,
     text: SpillVec<u8>,
     /// The nodes by parent and name, with linear probing: each number with [`TAG_BITS`] of its hash below it. They are
@@ -35,7 +35,7 @@ pub struct TarNodes {
 }
 
 impl TarNodes {
-    pub fn new() -> Self {
+    pub(crate) fn new() -> Self {
         let mut nodes = Self {
             rows: SpillVec::default(),
             text: SpillVec::default(),
@@ -47,32 +47,32 @@ impl TarNodes {
         nodes
     }
 
-    pub fn count(&self) -> usize {
+    pub(crate) fn count(&self) -> usize {
         self.rows.len()
     }
 
-    pub fn name(&self, at: usize) -> &[u8] {
+    pub(crate) fn name(&self, at: usize) -> &[u8] {
         &self.text[self.rows[at].name.0..self.rows[at].name.1]
     }
 
-    pub fn is_directory(&self, at: usize) -> bool {
+    pub(crate) fn is_directory(&self, at: usize) -> bool {
         !self.rows[at].is_leaf
     }
 
-    pub fn is_member(&self, at: usize) -> bool {
+    pub(crate) fn is_member(&self, at: usize) -> bool {
         self.rows[at].line != TextRange::default()
     }
 
-    pub fn has_children(&self, at: usize) -> bool {
+    pub(crate) fn has_children(&self, at: usize) -> bool {
         self.rows[at].last_child != ROOT
     }
 
-    pub fn entry(&self, at: usize) -> Result<Option<TreeEntry>, TreeError> {
+    pub(crate) fn entry(&self, at: usize) -> Result<Option<TreeEntry>, TreeError> {
         let line = &self.text[self.rows[at].line.0..self.rows[at].line.1];
         self.is_member(at).then(|| decode_entry(line, 1)).transpose()
     }
 
-    pub fn set_entry(&mut self, at: usize, entry: &TreeEntry) -> Result<(), TreeError> {
+    pub(crate) fn set_entry(&mut self, at: usize, entry: &TreeEntry) -> Result<(), TreeError> {
         let mut line = Vec::new();
         encode_entry(entry, &mut line)?;
         self.rows[at].line = self.keep(&line);
@@ -81,7 +81,7 @@ impl TarNodes {
     }
 
     /// In the order of their names.
-    pub fn children(&self, at: usize) -> Vec<usize> {
+    pub(crate) fn children(&self, at: usize) -> Vec<usize> {
         let all = std::iter::successors(Some(self.rows[at].last_child), |child| {
             Some(self.rows[*child].earlier_sibling)
         });
@@ -90,11 +90,11 @@ impl TarNodes {
         children
     }
 
-    pub fn find(&self, parent: usize, name: &[u8]) -> Option<usize> {
+    pub(crate) fn find(&self, parent: usize, name: &[u8]) -> Option<usize> {
         self.search(parent, name).ok()
     }
 
-    pub fn find_or_add(&mut self, parent: usize, name: &[u8]) -> usize {
+    pub(crate) fn find_or_add(&mut self, parent: usize, name: &[u8]) -> usize {
         let (slot, tag) = match self.search(parent, name) {
             Ok(known) => return known,
             Err(free) => free,

@@ -22,7 +22,7 @@ const SOURCES_MAX: usize = 10_000;
 
 const UNFIT: &str = "its attributes do not fit into a snapshot";
 
-pub struct TarTree {
+pub(crate) struct TarTree {
     nodes: TarNodes,
     /// The node that the archive's root maps to.
     top: usize,
@@ -32,7 +32,7 @@ pub struct TarTree {
 }
 
 impl TarTree {
-    pub fn new(top: &[u8]) -> Self {
+    pub(crate) fn new(top: &[u8]) -> Self {
         let top_names: Vec<Vec<u8>> = names_in(top).map(<[u8]>::to_vec).collect();
         let mut nodes = TarNodes::new();
         let top = top_names.iter().fold(ROOT, |at, name| nodes.find_or_add(at, name));
@@ -40,13 +40,13 @@ impl TarTree {
     }
 
     /// The path of a member in the snapshot, without the first slash.
-    pub fn shown(&self, path: &[u8]) -> Vec<u8> {
+    pub(crate) fn shown(&self, path: &[u8]) -> Vec<u8> {
         let top = self.top_names.iter().map(Vec::as_slice);
         absolute(&top.chain(names_in(path)).collect::<Vec<_>>()).split_off(1)
     }
 
     /// Puts `entry` at `path`, in the place of an earlier member of that name, as unpacking would.
-    pub fn insert(&mut self, path: &[u8], mut entry: TreeEntry) -> Result<(), &'static str> {
+    pub(crate) fn insert(&mut self, path: &[u8], mut entry: TreeEntry) -> Result<(), &'static str> {
         let names: Vec<&[u8]> = names_in(path).collect();
         if names.contains(&&b".."[..]) {
             return Err("its path has `..`, which could lead out of the archive");
@@ -74,12 +74,12 @@ impl TarTree {
     }
 
     /// The node of the member with this path.
-    pub fn find(&self, path: &[u8]) -> Option<usize> {
+    pub(crate) fn find(&self, path: &[u8]) -> Option<usize> {
         names_in(path).try_fold(self.top, |at, name| self.nodes.find(at, name))
     }
 
     /// Gives the member `target` the further name `path`.
-    pub fn link(&mut self, path: &[u8], target: &[u8]) -> Result<(), &'static str> {
+    pub(crate) fn link(&mut self, path: &[u8], target: &[u8]) -> Result<(), &'static str> {
         let found = self.find(target).filter(|at| !self.nodes.is_directory(*at));
         let (at, mut entry) = found
             .and_then(|at| Some((at, self.nodes.entry(at).ok()??)))
@@ -93,7 +93,7 @@ impl TarTree {
     }
 
     /// The topmost members. Directories above them only lead there, so a restore leaves them as they are.
-    pub fn sources(&self) -> Vec<String> {
+    pub(crate) fn sources(&self) -> Vec<String> {
         let (mut sources, mut open) = (Vec::new(), vec![(Vec::new(), 0)]);
         while let Some((path, at)) = open.pop()
             && sources.len() <= SOURCES_MAX
@@ -118,7 +118,7 @@ impl TarTree {
     }
 
     /// Stores all directories. Those that are no members get the time `time`.
-    pub fn store(
+    pub(crate) fn store(
         &self,
         time: Timestamp,
         sink: &mut ChunkSink<'_>,

@@ -14,7 +14,7 @@ const OTHERS: [(&[u8], &str); 4] =
     [(b"\xfd7zXZ\0", "xz"), (b"BZh", "bzip2"), (b"\x04\x22\x4d\x18", "lz4"), (b"LZIP", "lzip")];
 
 /// The tar stream in `input`, which is called `name`.
-pub fn open<'i>(input: Box<dyn Read + 'i>, name: &str) -> Result<Box<dyn Read + 'i>, ImportError> {
+pub(crate) fn open<'i>(input: Box<dyn Read + 'i>, name: &str) -> Result<Box<dyn Read + 'i>, ImportError> {
     let failed = |source| ImportError::Archive { name: name.to_owned(), source };
     let (head, input) = peek(input).map_err(failed)?;
     if is_tar(&head) {

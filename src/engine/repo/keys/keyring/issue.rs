@@ -23,7 +23,7 @@ impl Keyring {
 
     /// Generates keys for a new repository with the same chunk boundaries and ids as this one, so that copies
     /// between the two need no rechunking. The repositories share nothing else.
-    pub fn create_with_same_chunking(&self, label: &str, created: Timestamp) -> (Config, Keyring) {
+    pub(crate) fn create_with_same_chunking(&self, label: &str, created: Timestamp) -> (Config, Keyring) {
         Self::create_with(self.dedup_secret().clone(), self.chunker().clone(), label, created)
     }
 
@@ -72,12 +72,12 @@ impl Keyring {
     }
 
     /// True if the slot is older than key rotation, and so has no recipient of its own.
-    pub fn is_legacy(&self) -> bool {
+    pub(crate) fn is_legacy(&self) -> bool {
         self.contents.identity.is_none()
     }
 
     /// The slot's contents, with a recipient if it lacks one and can certify it: a restorer's slot can.
-    pub fn completed_contents(&self) -> SlotContents {
+    pub(crate) fn completed_contents(&self) -> SlotContents {
         let mut contents = self.contents.clone();
         if let Some(root) = self.root.as_ref().filter(|_| self.is_legacy()) {
             let identity = contents.own_identity();
@@ -91,13 +91,13 @@ impl Keyring {
 
 impl GenerationKeys {
     /// Generates a full set of keys, as held by a restorer.
-    pub fn generate(number: u32) -> Self {
+    pub(crate) fn generate(number: u32) -> Self {
         let new = || IdentityField(Identity::generate());
         Self { number, index: new(), meta: Some(new()), data: Some(new()) }
     }
 
     /// The public keys, if all three private ones are present.
-    pub fn recipients(&self) -> Option<KeyGeneration> {
+    pub(crate) fn recipients(&self) -> Option<KeyGeneration> {
         Some(KeyGeneration {
             number: self.number,
             data: self.data.as_ref()?.0.to_recipient(),

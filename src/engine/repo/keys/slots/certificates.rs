@@ -24,13 +24,13 @@ use crate::store::refetch::VerifiedReadError;
 pub(super) const SUFFIX: &str = ".json";
 
 /// True if `key` names a file of rotated keys for a slot.
-pub fn is_rotated_keys_file(key: &str) -> bool {
+pub(crate) fn is_rotated_keys_file(key: &str) -> bool {
     let parts = key.strip_prefix(KEYS_PREFIX).and_then(|name| name.rsplit_once('.'));
     parts.is_some_and(|(slot, digits)| SlotName::parse(slot).is_some() && hex::decode::<4>(digits).is_some())
 }
 
 /// The key of the certificate of `slot`.
-pub fn name_of(slot: &str) -> String {
+pub(crate) fn name_of(slot: &str) -> String {
     format!("{KEYS_PREFIX}{slot}{SUFFIX}")
 }
 

@@ -16,7 +16,7 @@ use crate::store::error::StoreError;
 use crate::store::key::ObjectKey;
 
 /// True if `key` names a slot's companion file or a list of key generations.
-pub fn is_companion(key: &str) -> bool {
+pub(crate) fn is_companion(key: &str) -> bool {
     let Some(name) = key.strip_prefix(KEYS_PREFIX) else { return false };
     let of_slot = |suffix| name.strip_suffix(suffix).is_some_and(|slot| SlotName::parse(slot).is_some());
     name.starts_with("generations/")
@@ -26,7 +26,7 @@ pub fn is_companion(key: &str) -> bool {
 }
 
 /// The slot that does not work without the object `key`: itself, its certificate, or its `newest` keys.
-pub fn needed_by<'a>(key: &'a str, newest: &KeyGeneration) -> Option<&'a str> {
+pub(crate) fn needed_by<'a>(key: &'a str, newest: &KeyGeneration) -> Option<&'a str> {
     let (slot, _) = key.strip_prefix(KEYS_PREFIX)?.rsplit_once('.')?;
     let is_newest = rotated_keys_key(slot, newest).is_ok_and(|renewal| renewal.as_str() == key);
     let is_needed = key.ends_with(".age") || key.ends_with(certificates::SUFFIX) || is_newest;
@@ -34,12 +34,12 @@ pub fn needed_by<'a>(key: &'a str, newest: &KeyGeneration) -> Option<&'a str> {
 }
 
 /// Whether `body` is valid for the object `key` below `keys/`; `None` if only its owner can verify it.
-pub fn is_valid(keyring: &Keyring, key: &str, body: &[u8]) -> Option<bool> {
+pub(crate) fn is_valid(keyring: &Keyring, key: &str, body: &[u8]) -> Option<bool> {
     is_valid_for(keyring.signer(), keyring.repository(), key, body)
 }
 
 /// Like [`is_valid`], for the repository `id` with this `root` key.
-pub fn is_valid_for(root: &PublicKey, id: RepositoryId, key: &str, body: &[u8]) -> Option<bool> {
+pub(crate) fn is_valid_for(root: &PublicKey, id: RepositoryId, key: &str, body: &[u8]) -> Option<bool> {
     if key.starts_with(generations::PREFIX) {
         return Some(generations::is_valid(key, body, root));
     }

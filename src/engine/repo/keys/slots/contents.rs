@@ -19,7 +19,7 @@ use crate::repo::config::PublicParams;
 use crate::repo::keys::certificate::SignedCertificate;
 
 /// The schema version that this release reads and writes.
-pub const SCHEMA_VERSION: u32 = 1;
+pub(crate) const SCHEMA_VERSION: u32 = 1;
 
 /// A slot's JSON object. The order of the fields is part of the format.
 #[derive(Clone, Serialize, Deserialize)]
@@ -64,7 +64,7 @@ pub struct GenerationKeys {
 
 /// The plaintext of the age file that a rotation writes for a slot: the keys of all generations so far.
 #[derive(Serialize, Deserialize)]
-pub struct RotatedKeys {
+pub(crate) struct RotatedKeys {
     pub keys: Vec<GenerationKeys>,
 }
 
@@ -82,7 +82,7 @@ pub enum SlotDecodeError {
 
 impl SlotContents {
     /// The identity that opens later generations of `keys`.
-    pub fn own_identity(&self) -> Identity {
+    pub(crate) fn own_identity(&self) -> Identity {
         match &self.identity {
             Some(field) => field.0.clone(),
             None => Identity::derive("lifeboat v1 slot identity", &self.signing_seed.0),
@@ -106,7 +106,7 @@ impl SlotContents {
 
 impl GenerationKeys {
     /// A copy with only the keys that `role` may hold.
-    pub fn of_role(&self, role: Role) -> Self {
+    pub(crate) fn of_role(&self, role: Role) -> Self {
         let mut keys = self.clone();
         keys.data = keys.data.filter(|_| role >= Role::Restorer);
         keys.meta = keys.meta.filter(|_| role >= Role::Maintainer);
@@ -115,11 +115,11 @@ impl GenerationKeys {
 }
 
 impl RotatedKeys {
-    pub fn encode(&self) -> Zeroizing<Vec<u8>> {
+    pub(crate) fn encode(&self) -> Zeroizing<Vec<u8>> {
         encode(self, self.keys.len())
     }
 
-    pub fn decode(bytes: &[u8]) -> Result<Self, SlotDecodeError> {
+    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, SlotDecodeError> {
         serde_json::from_slice(bytes).map_err(|_| SlotDecodeError::Malformed)
     }
 }
@@ -151,7 +151,7 @@ impl<'de> Deserialize<'de> for HexSecret {
 }
 
 /// Parses 64 hexadecimal digits.
-pub fn secret_from_hex(text: &str) -> Option<Secret32> {
+pub(crate) fn secret_from_hex(text: &str) -> Option<Secret32> {
     let mut bytes = hex::decode::<32>(text)?;
     let secret = Secret32::new(bytes);
     bytes.zeroize();

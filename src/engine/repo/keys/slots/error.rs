@@ -91,7 +91,7 @@ pub enum SlotError {
 }
 
 impl SlotError {
-    pub fn store(slot: &str, source: StoreError) -> Self {
+    pub(crate) fn store(slot: &str, source: StoreError) -> Self {
         SlotError::Store { slot: slot.into(), source: Box::new(source) }
     }
 

@@ -21,7 +21,7 @@ pub struct SlotName {
 
 impl SlotName {
     /// Creates a new unique name; `label` must be valid.
-    pub fn fresh(role: Role, label: &str) -> Self {
+    pub(crate) fn fresh(role: Role, label: &str) -> Self {
         Self { role, label: label.into(), id: random_bytes() }
     }
 

@@ -284,7 +284,11 @@ fn add_rotated_keys(
 }
 
 /// `keyring` with the keys that its slot has been given since it was opened.
-pub fn with_rotated_keys(client: &Client, config: &Config, keyring: &Keyring) -> Result<Keyring, SlotError> {
+pub(crate) fn with_rotated_keys(
+    client: &Client,
+    config: &Config,
+    keyring: &Keyring,
+) -> Result<Keyring, SlotError> {
     let mut contents = keyring.contents().clone();
     // An exported key has no slot.
     if rotated_keys_key(keyring.origin(), config.current()).is_ok() {

@@ -25,7 +25,7 @@ use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::key::ObjectKey;
 
-pub const SUFFIX: &str = ".removed";
+pub(crate) const SUFFIX: &str = ".removed";
 const SCHEMA: &str = "lifeboat.removal/1";
 const SIGN_CONTEXT: &str = "removal";
 
@@ -36,7 +36,7 @@ struct SlotRemovalRecord {
 }
 
 /// The key of the record that `slot` was removed.
-pub fn name_of(slot: &str) -> String {
+pub(crate) fn name_of(slot: &str) -> String {
     format!("{KEYS_PREFIX}{slot}{SUFFIX}")
 }
 
@@ -59,7 +59,7 @@ pub(super) fn decode(root: &PublicKey, id: RepositoryId, slot: &str, body: &[u8]
 }
 
 /// Maps each removed slot that still has objects in `listed` to the names of those objects.
-pub fn leftover_objects<'a>(
+pub(crate) fn leftover_objects<'a>(
     client: &Client,
     listed: impl Iterator<Item = &'a str> + Clone,
 ) -> BTreeMap<String, BTreeSet<String>> {

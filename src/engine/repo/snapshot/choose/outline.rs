@@ -17,7 +17,7 @@ use crate::store::ObjectMeta;
 use crate::store::client::Client;
 
 /// From this many snapshots on, a history is long: its listing takes more than one request.
-pub const LONG_HISTORY_MIN: usize = 1000;
+pub(crate) const LONG_HISTORY_MIN: usize = 1000;
 
 /// The hosts whose snapshots a reader needs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

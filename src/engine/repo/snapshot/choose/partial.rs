@@ -23,7 +23,7 @@ use crate::store::kind::ObjectKind;
 use crate::sys::parallel;
 
 /// Those of one host's `snapshots`, which come oldest first, that `latest` means under some [`SnapshotFilter`].
-pub fn may_be_latest(snapshots: &[&Snapshot]) -> BTreeSet<SnapshotId> {
+pub(crate) fn may_be_latest(snapshots: &[&Snapshot]) -> BTreeSet<SnapshotId> {
     let mut newest = HashMap::new();
     for one in snapshots {
         let dumps: Vec<_> =
@@ -105,7 +105,7 @@ pub(super) struct RecordReader<'a> {
 }
 
 impl<'a> RecordReader<'a> {
-    pub fn begin(client: &'a Client, keyring: &'a Keyring) -> Result<Self, SnapshotError> {
+    pub(crate) fn begin(client: &'a Client, keyring: &'a Keyring) -> Result<Self, SnapshotError> {
         keyring.meta_identities("listing snapshots")?;
         let (visibility, epoch_damage) = Visibility::read_despite_damage(client, keyring)?;
         let (unread, listed, only, outlined) = Default::default();
@@ -119,7 +119,7 @@ impl<'a> RecordReader<'a> {
     }
 
     /// Lists at least the records of `hosts`, or of every host if `hosts` is empty.
-    pub fn list(&mut self, hosts: &[String]) -> Result<(), SnapshotError> {
+    pub(crate) fn list(&mut self, hosts: &[String]) -> Result<(), SnapshotError> {
         let (client, keyring) = (self.client, self.keyring);
         let hosts: BTreeSet<String> =
             hosts.iter().map(|host| host_for_key(name::strip_machine_suffix(host))).collect();
@@ -143,11 +143,11 @@ impl<'a> RecordReader<'a> {
     }
 
     /// The intact records that were read so far.
-    pub fn snapshots(&self) -> Vec<Snapshot> {
+    pub(crate) fn snapshots(&self) -> Vec<Snapshot> {
         self.listed.iter().flat_map(|entry| &entry.snapshot).cloned().collect()
     }
 
-    pub fn read_selected(
+    pub(crate) fn read_selected(
         &mut self,
         now: Timestamp,
         select: impl FnOnce(Vec<Snapshot>) -> Vec<String>,
@@ -204,7 +204,7 @@ impl<'a> RecordReader<'a> {
         })
     }
 
-    pub fn finish(mut self) -> SnapshotList {
+    pub(crate) fn finish(mut self) -> SnapshotList {
         snapshot::sort(&mut self.listed);
         let named = || self.unread.iter().filter_map(|meta| parse_key(meta.key.as_str()));
         let unread: HashSet<SnapshotId> = named().map(|(_, id)| id).collect();
