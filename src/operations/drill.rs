@@ -33,11 +33,11 @@ use engine::text::{escape, format};
 use monitoring::health::objectives::Objectives;
 use recovery::drill::error::DrillError;
 use recovery::drill::prepare::{PreparedDrill, of_plan, of_snapshot};
-use recovery::drill::record::RecoveryRecord;
 use recovery::drill::run::execute;
 use recovery::drill::scratch::DrillDirectory;
 use recovery::drill::tool_less::{self, RESTORE_SCRIPT, ScriptInputs};
 use recovery::plan::file::model::PlanFile;
+use recovery::record::RecoveryRecord;
 use recovery::rescue;
 use recovery::rescue::components::{is_selected, name_of};
 use recovery::rescue::record::{FILES, JobRecovery, RECOVERY_TIME, RecoveryVerdict};
@@ -88,7 +88,7 @@ pub fn run(request: &DrillRequest, context: &Context, show: ShowRecord) -> Comma
     match drill(request, context, &choice, show) {
         Ok(drill) => {
             notify::resolve(context, &activity, None);
-            drill.rehearsals.iter().for_each(|one| record_and_notify(one, &drill.id, &activity, context));
+            drill.jobs.iter().for_each(|one| record_and_notify(one, &drill.id, &activity, context));
             Ok(drill.result.kind().map_or(CommandOutcome::Done, CommandOutcome::Reported))
         }
         Err(failure) => {
@@ -127,14 +127,14 @@ fn drill(
     let rehearsed = run_subjects(request, context, choice, (repository, subjects), &scratch.dir);
     let has_ended = rehearsed.as_ref().map_or(true, |(.., has_ended)| *has_ended);
     let removal = scratch.remove(has_ended);
-    let (repository, mut rehearsals, _) = rehearsed?;
-    rehearsals.iter_mut().for_each(|one| set_objectives(one, request, context, (&repository, &others)));
-    rehearsals.extend(missing.into_iter().map(|(_, job)| job));
+    let (repository, mut recoveries, _) = rehearsed?;
+    recoveries.iter_mut().for_each(|one| set_objectives(one, request, context, (&repository, &others)));
+    recoveries.extend(missing.into_iter().map(|(_, job)| job));
     let ran_by = operator_name(request.by.as_ref());
     let mut drill = RecoveryRecord {
         approved_by: request.approved_by.clone(),
         scenario: scenario(request),
-        rehearsals,
+        jobs: recoveries,
         elsewhere,
         removed: removal.verified,
         left: removal.left,
@@ -143,7 +143,7 @@ fn drill(
     };
     drill.conclude(request.owner.as_ref().unwrap_or(&ran_by), context.clock.now());
     store_record(&mut drill, &repository, &state_dir, context, show)?;
-    explain_predecessors(&drill.rehearsals, context);
+    explain_predecessors(&drill.jobs, context);
     Ok(drill)
 }
 
@@ -161,11 +161,11 @@ fn of_other_machines(subjects: &[DrillSubject], repository: &Repository, context
 }
 
 /// Explains a missed RPO of a machine whose host name another machine has used since.
-fn explain_predecessors(rehearsals: &[JobRecovery], context: &Context) {
+fn explain_predecessors(recoveries: &[JobRecovery], context: &Context) {
     let is_late = |one: &JobRecovery| one.rpo_wanted_seconds.is_some_and(|limit| one.rpo_seconds > limit);
     let key = |one: &JobRecovery| Some((one.snapshots.first()?.host.clone(), one.job.clone()?));
-    for old in rehearsals.iter().filter(|one| is_late(one) && key(one).is_some()) {
-        if let Some(new) = rehearsals.iter().find(|new| !is_late(new) && key(new) == key(old)) {
+    for old in recoveries.iter().filter(|one| is_late(one) && key(one).is_some()) {
+        if let Some(new) = recoveries.iter().find(|new| !is_late(new) && key(new) == key(old)) {
             context.output.note(&format!(
                 "{} shares its host name with a newer machine. A replaced machine is drilled until 14 days \
                  after its last backup; to drill only the newer one: lifeboat drill {}",
@@ -342,8 +342,8 @@ fn run_subjects(
         clock: context.clock,
         host: &host,
     };
-    let (mut rehearsals, has_ended) = if request.tool_less {
-        run_with_script(&rescue_context, context, choice, &subjects).map(|rehearsals| (rehearsals, true))
+    let (mut recoveries, has_ended) = if request.tool_less {
+        run_with_script(&rescue_context, context, choice, &subjects).map(|recoveries| (recoveries, true))
     } else if request.boot {
         let snapshots = subjects.iter().map(|subject| match subject {
             DrillSubject::Snapshot(snapshot) => Ok(snapshot.as_ref()),
@@ -351,16 +351,16 @@ fn run_subjects(
         });
         let snapshots: Vec<&Snapshot> = snapshots.collect::<Result<_, _>>()?;
         boot::run_boot_drills(request, &rescue_context, context, &snapshots)
-            .map(|rehearsals| (rehearsals, true))
+            .map(|recoveries| (recoveries, true))
     } else {
         run_with_plans(&rescue_context, context, &subjects)
     }?;
     progress.finish();
-    for recovery in rehearsals.iter_mut().filter(|_| !request.tool_less) {
+    for recovery in recoveries.iter_mut().filter(|_| !request.tool_less) {
         recovery.machine_seconds += opening_seconds;
         recovery.rto_seconds += opening_seconds;
     }
-    Ok((repository, rehearsals, has_ended))
+    Ok((repository, recoveries, has_ended))
 }
 
 /// Sets the RPO and RTO limits from the options, or else the objectives of the job on its own host.
@@ -404,13 +404,13 @@ fn run_with_plans(
         prepared.iter().map(PreparedDrill::ensure_space).collect::<Result<Vec<u64>, DrillError>>()?;
     let (needed, place) = (needed.into_iter().max().unwrap_or(0), escape::path(rescue_context.scratch));
     context.output.detail(&format!("restoring into {place}, which takes up to {}", format::size(needed)));
-    let (mut rehearsals, mut all_ended) = (Vec::new(), true);
+    let (mut recoveries, mut all_ended) = (Vec::new(), true);
     for prepared in prepared {
         let (recovery, has_ended) = execute(rescue_context, prepared)?;
-        rehearsals.push(recovery);
+        recoveries.push(recovery);
         all_ended &= has_ended;
     }
-    Ok((rehearsals, all_ended))
+    Ok((recoveries, all_ended))
 }
 
 fn run_with_script(
@@ -425,7 +425,7 @@ fn run_with_script(
     let identity = choice.identity_files.first().ok_or_else(|| unfit("an age identity file (--identity)"))?;
     let (repository, identity) = (absolute(&repository), absolute(identity));
     let tools = ScriptInputs { repository: &repository, identity: &identity, script: RESTORE_SCRIPT };
-    let mut rehearsals = Vec::new();
+    let mut recoveries = Vec::new();
     for (number, subject) in subjects.iter().enumerate() {
         let DrillSubject::Snapshot(snapshot) = subject else {
             return Err(unfit("a job or a host, not a plan"));
@@ -434,7 +434,7 @@ fn run_with_script(
         context
             .output
             .note(&format!("restoring {} with restore.py, which takes {needed}", name_of(snapshot)));
-        rehearsals.push(tool_less::run_script_drill(rescue_context, &tools, snapshot, number)?);
+        recoveries.push(tool_less::run_script_drill(rescue_context, &tools, snapshot, number)?);
     }
-    Ok(rehearsals)
+    Ok(recoveries)
 }

@@ -15,9 +15,9 @@ use monitoring::health::record::TaskRun;
 use monitoring::notify::alarm::alarm_body;
 use monitoring::notify::event::EventOutcome;
 use recovery::drill::boot::has_failed_to_boot;
-use recovery::drill::record::{RecoveryRecord, SCHEMA};
 use recovery::drill::report::summary;
 use recovery::drill::{evidence, saved};
+use recovery::record::{RecoveryRecord, SCHEMA};
 use recovery::rescue::disks::BOOT;
 use recovery::rescue::record::{JobRecovery, RecoveryFinding, RecoveryVerdict};
 
@@ -102,27 +102,27 @@ pub(crate) fn new_record(id: String, started: Timestamp, repository: &Repository
     }
 }
 
-/// Signs `drill`, stores it on this machine and in the repository, and shows it.
+/// Signs `record`, stores it on this machine and in the repository, and shows it.
 pub(crate) fn store_record(
-    drill: &mut RecoveryRecord,
+    record: &mut RecoveryRecord,
     repository: &Repository,
     state_dir: &Path,
     context: &Context,
     show: ShowRecord,
 ) -> Result<(), Failure> {
-    drill.summary = summary(drill);
-    let envelope = evidence::sign(repository, drill)?;
-    let file = saved::put(state_dir, drill, &envelope)?;
+    record.summary = summary(record);
+    let envelope = evidence::sign(repository, record)?;
+    let file = saved::put(state_dir, record, &envelope)?;
     if context.global.as_of.is_some() {
         context.output.note("the evidence is kept on this machine only, because --as-of changes nothing");
-    } else if let Err(error) = evidence::publish(repository, drill, &envelope) {
+    } else if let Err(error) = evidence::publish(repository, record, &envelope) {
         let failure = Failure::from(&error);
         let message = escape::text(failure.message());
         // The store's advice to try again would repeat the whole rescue.
         let why = message.split("; ").next().unwrap_or_default();
         context.output.warn(&format!("the evidence is kept on this machine only: {why}"));
     }
-    show(drill, &file, context).map(drop)
+    show(record, &file, context).map(drop)
 }
 
 /// The operating system of this machine.

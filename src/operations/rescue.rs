@@ -1,41 +1,45 @@
 //! Begins or continues a rescue: into a directory, onto the running system, or onto new disks.
+//!
+//! The steps, in order: `session` finds an unfinished rescue, and `scope` chooses hosts and snapshots. Then `plan` and
+//! `execute` restore them, or `disks` rebuilds one. The record is signed and stored, and `advice` says what is left to do.
 
 mod advice;
 mod damaged;
 mod database_space;
 mod disks;
-mod hosts;
+mod execute;
 mod pick;
+mod plan;
 mod scope;
+mod session;
 mod show;
 mod unhealthy;
 
 use std::path::{Path, PathBuf};
 
-use context::Context;
 use context::exit::{CommandOutcome, CommandResult, Failure};
-use context::opening;
-use context::operator::operator_name;
+use context::operator::{ConsoleOperator, operator_name};
 use context::published::mark_recovered;
+use context::safeguards::safeguards;
+use context::{Context, opening, selection};
 use engine::base::error_kind::ErrorKind;
 use engine::base::role::Role;
 use engine::repo::open::prefetch::OpenPurpose;
 use engine::repo::read::IndexedRepository;
 use engine::repo::snapshot::Snapshot;
 use engine::repo::snapshot::choose::host_of;
-use engine::sys::file::absolute;
-use engine::text::{escape, format};
 use monitoring::health::record::TaskHistoryStore;
-use recovery::drill::record::RecoveryRecord;
-use recovery::rescue::record::{FindingCause, RecoveryVerdict};
-use recovery::rescue::state::{RescueState, unfinished};
+use recovery::record::RecoveryRecord;
+use recovery::rescue::context::RescueContext;
+use recovery::rescue::host::HostRescue;
+use recovery::rescue::record::{FindingCause, JobRecovery, RecoveryVerdict};
+use recovery::rescue::state::RescueState;
 
-use crate::bootstrap;
-use crate::finish;
-use crate::finish::ShowRecord;
+use crate::finish::{ShowRecord, new_record, objectives};
 use crate::notify::{self, Activity};
 use crate::rescue::scope::RescueScope;
 use crate::status::host_rename;
+use crate::{bootstrap, finish};
 
 /// The options of `lifeboat rescue`, whose help explains them.
 #[derive(Clone, Debug)]
@@ -58,6 +62,12 @@ pub struct RescueRequest {
 /// Makes this machine take over the identity of the snapshot's host; returns whether that is complete.
 pub type TakeOver = fn(&Snapshot, &Context) -> Result<bool, Failure>;
 
+struct RescueResult {
+    record: RecoveryRecord,
+    /// The snapshots that the rescue chose from.
+    snapshots: Vec<Snapshot>,
+}
+
 pub fn run(
     request: &RescueRequest,
     context: &Context,
@@ -71,17 +81,14 @@ pub fn run(
     let choice = context.repository(None)?;
     let activity = Activity::of_repository("restore", &choice);
     match rescue(request, take_over.is_some(), context, show) {
-        Ok(Some((drill, snapshots))) => {
-            drill
-                .rehearsals
-                .iter()
-                .for_each(|one| finish::record_and_notify(one, &drill.id, &activity, context));
+        Ok(Some(RescueResult { record, snapshots })) => {
+            record.jobs.iter().for_each(|one| finish::record_and_notify(one, &record.id, &activity, context));
             let is_complete =
-                take_over.map_or(Ok(true), |step| take_over_host((&drill, &snapshots), step, context))?;
-            if advice::needs_restart(&drill, &request.names) {
+                take_over.map_or(Ok(true), |step| take_over_host((&record, &snapshots), step, context))?;
+            if advice::needs_restart(&record, &request.names) {
                 context.output.note("restart this machine, so that all services run with what was restored");
             }
-            Ok(drill
+            Ok(record
                 .result
                 .kind()
                 .or((!is_complete).then_some(ErrorKind::Partial))
@@ -99,14 +106,14 @@ pub fn run(
 /// Takes over from the rescued host, unless data are missing: the next backup would lack them too, and become the
 /// newest.
 fn take_over_host(
-    (drill, snapshots): (&RecoveryRecord, &[Snapshot]),
+    (record, snapshots): (&RecoveryRecord, &[Snapshot]),
     step: TakeOver,
     context: &Context,
 ) -> Result<bool, Failure> {
-    let mut findings = drill.rehearsals.iter().flat_map(|job| &job.findings);
+    let mut findings = record.jobs.iter().flat_map(|job| &job.findings);
     let lacks_data = findings
         .any(|one| one.verdict >= RecoveryVerdict::Partial && one.problem != FindingCause::SystemSetup);
-    let used = snapshots.iter().filter(|one| drill.rehearsals.iter().any(|job| job.uses(one.id)));
+    let used = snapshots.iter().filter(|one| record.jobs.iter().any(|job| job.uses(one.id)));
     match used.max_by_key(|one| one.time).filter(|_| !lacks_data) {
         Some(newest) => step(newest, context),
         None => {
@@ -119,37 +126,19 @@ fn take_over_host(
     }
 }
 
-/// Runs the rescue and returns its record with the snapshots that it chose from, or `None` for a dry run.
+/// Runs the rescue; `None` for a dry run.
 fn rescue(
     request: &RescueRequest,
     takes_over: bool,
     context: &Context,
     show: ShowRecord,
-) -> Result<Option<(RecoveryRecord, Vec<Snapshot>)>, Failure> {
+) -> Result<Option<RescueResult>, Failure> {
     context.interrupt()?;
     let state_dir = context.state_dir()?;
-    let _lock = hosts::lock(&state_dir)?;
+    let _lock = session::lock(&state_dir)?;
     let repository =
         opening::with_role(context, None, Role::Restorer, "restoring files")?.with_snapshot_cache();
-    let is_selected = |names: &[String], target: &PathBuf| {
-        (request.names.is_empty() || request.names == names)
-            && request.target.as_ref().is_none_or(|wanted| absolute(wanted) == *target)
-    };
-    let mut open = unfinished(&state_dir);
-    open.retain(|rescue| is_selected(&rescue.names, &rescue.target) && rescue.disks == request.to_disk);
-    // A rebuild that was refused before its first step has nothing to continue.
-    for idle in
-        open.extract_if(.., |one| !one.disks.is_empty() && disks::unfinished_plan(one, &state_dir).is_none())
-    {
-        idle.remove(&state_dir)?;
-    }
-    if request.restart && !request.dry_run {
-        open.drain(..).try_for_each(|rescue| {
-            hosts::end_session(&rescue, &state_dir)?;
-            Ok::<_, Failure>(rescue.remove(&state_dir)?)
-        })?;
-    }
-    let begun = open.pop().filter(|_| !request.restart);
+    let begun = session::find_unfinished(request, &state_dir)?;
     let mut scope = scope::resolve_scope(request, begun.as_ref(), context, &repository)?;
     let is_host =
         |one: &Snapshot| request.names.iter().any(|name| *name == one.host || *name == host_of(one));
@@ -162,43 +151,35 @@ fn rescue(
         .iter()
         .any(|one| one.kind == "backup" && one.done.is_some());
     let is_new = begun.is_none();
-    let mut rescue = begun.unwrap_or_else(|| hosts::begin(&scope));
+    let mut rescue = begun.unwrap_or_else(|| session::begin(&scope));
     rescue.before = scope.before;
     rescue.replaces = request.replace;
-    let began = format::timestamp(rescue.began);
-    if !is_new && rescue.disks.is_empty() {
-        context.output.note(&format!(
-            "continuing the rescue to {} that was begun at {began}: restored data is compared again; \
-             --restart takes newer snapshots",
-            escape::path(&rescue.target)
-        ));
-    } else if !is_new {
-        context
-            .output
-            .note(&format!("continuing the rebuild that was begun at {began}; --restart --wipe starts over"));
+    if !is_new {
+        session::note_continuation(&rescue, context);
     }
     if !request.dry_run && rescue.disks.is_empty() {
-        hosts::end_session(&rescue, &state_dir)?;
+        session::end_session(&rescue, &state_dir)?;
     }
     let indexed = repository.load_for_reading(OpenPurpose::Other)?;
     // Read before the rescue, which may bring back a configuration with an outdated address.
     let url = context.repository(None)?.url;
     let is_configured =
         context.settings()?.repository.values().any(|one| Path::new(&one.url) == Path::new(&url));
-    let drill = if rescue.disks.is_empty() {
+    let hosts = if rescue.disks.is_empty() {
         restore(request, (&mut scope, &mut rescue), is_new, context, &indexed)?
     } else {
         disks::rebuild(request, (&mut scope, &mut rescue), context, &indexed)?
     };
-    let Some(mut drill) = drill else {
+    let Some(hosts) = hosts else {
         context.output.note("nothing was done");
         return Ok(None);
     };
-    drill.rehearsals.iter_mut().for_each(|job| advice::annotate(job, &scope.snapshot_list));
-    drill.conclude(&operator_name(None), context.clock.now());
-    finish::store_record(&mut drill, indexed.repository(), &state_dir, context, show)?;
+    let mut record = record_of(&rescue, hosts, context, &indexed);
+    record.jobs.iter_mut().for_each(|job| advice::annotate(job, &scope.snapshot_list));
+    record.conclude(&operator_name(None), context.clock.now());
+    finish::store_record(&mut record, indexed.repository(), &state_dir, context, show)?;
     rescue.remove(&state_dir)?;
-    let tested = drill.rehearsals.iter().flat_map(|job| &job.snapshots).next();
+    let tested = record.jobs.iter().flat_map(|job| &job.snapshots).next();
     if let Some(tested) = tested.filter(|_| scope.target == Path::new("/") && !has_backups) {
         host_rename::remember(indexed.repository(), &tested.host);
     }
@@ -206,27 +187,76 @@ fn rescue(
         bootstrap::keep_repository_url(&url, context)?;
     }
     if rescue.disks.is_empty() {
-        advice::print_next_steps(&drill, rescue.before, &scope.snapshot_list, context, &indexed)?;
+        advice::print_next_steps(&record, rescue.before, &scope.snapshot_list, context, &indexed)?;
     } else if request.then.is_none() {
-        advice::after_rebuild(&drill, rescue.before, &scope.snapshot_list, context);
+        advice::after_rebuild(&record, rescue.before, &scope.snapshot_list, context);
     }
-    Ok(Some((drill, scope.snapshot_list.snapshots)))
+    Ok(Some(RescueResult { record, snapshots: scope.snapshot_list.snapshots }))
 }
 
-/// Restores the hosts below the target. Returns the record, or `None` for a dry run.
+/// Restores the hosts below the target. Returns their results, or `None` for a dry run.
 fn restore(
     request: &RescueRequest,
     (scope, rescue): (&mut RescueScope, &mut RescueState),
     is_new: bool,
     context: &Context,
     indexed: &IndexedRepository,
-) -> Result<Option<RecoveryRecord>, Failure> {
-    let hosts = hosts::prepare(scope, rescue, context, indexed)?;
+) -> Result<Option<Vec<HostRescue>>, Failure> {
+    let mut hosts = plan::prepare(scope, rescue, context, indexed)?;
     if request.dry_run {
         return Ok(None);
     }
     if scope.target == Path::new("/") {
         mark_recovered(context)?;
     }
-    hosts::execute(rescue, (hosts, is_new), &request.confirm, context, indexed).map(Some)
+    execute::execute(rescue, &mut hosts, is_new, &request.confirm, context, indexed)?;
+    Ok(Some(hosts))
+}
+
+fn record_of(
+    rescue: &RescueState,
+    hosts: Vec<HostRescue>,
+    context: &Context,
+    indexed: &IndexedRepository,
+) -> RecoveryRecord {
+    let mut jobs: Vec<JobRecovery> = hosts.into_iter().flat_map(|host| host.jobs).collect();
+    for one in &mut jobs {
+        let wanted = objectives(context, one.job.as_deref());
+        // With `--before`, the user wants older data, so the RPO does not apply.
+        one.rpo_wanted_seconds =
+            wanted.rpo.filter(|_| rescue.before.is_none()).map(|wanted| wanted.as_secs());
+        one.rto_wanted_seconds = wanted.rto.map(|wanted| wanted.as_secs());
+    }
+    RecoveryRecord {
+        is_rescue: true,
+        scenario: vec!["a real recovery".into()],
+        jobs,
+        ran_by: operator_name(None),
+        ..new_record(rescue.id.clone(), rescue.began, indexed.repository())
+    }
+}
+
+/// Calls `act` with the context for building and running a rescue's plans.
+fn with_rescue_context<T>(
+    context: &Context,
+    indexed: &IndexedRepository,
+    secrets: &[(String, PathBuf)],
+    act: impl FnOnce(&RescueContext<'_>) -> Result<T, Failure>,
+) -> Result<T, Failure> {
+    let (state_dir, host) = (context.state_dir()?, selection::event_host(context));
+    let operator = ConsoleOperator::new(context.output, secrets.into());
+    let progress = context.output.progress();
+    let done = act(&RescueContext {
+        indexed,
+        scratch: &state_dir,
+        safeguards: &safeguards(&context.repository(None)?, context)?,
+        sample: None,
+        operator: &operator,
+        monitor: &*progress,
+        interrupt: context.interrupt()?,
+        clock: context.clock,
+        host: &host,
+    });
+    progress.finish();
+    done
 }

@@ -4,6 +4,7 @@
 pub mod boot_image;
 pub mod drill;
 pub mod plan;
+pub mod record;
 pub mod rescue;
 pub mod runbook;
 

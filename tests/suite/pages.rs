@@ -1,8 +1,8 @@
 //! Pages open with their verdict, and claim only what is so.
 
 use engine::base::time::Timestamp;
-use recovery::drill::record::RecoveryRecord;
 use recovery::drill::report::report;
+use recovery::record::RecoveryRecord;
 use recovery::rescue::record::{ComparedTotals, JobRecovery, RecoveryVerdict};
 
 use crate::kit::Site;
@@ -19,11 +19,11 @@ fn a_report_claims_a_control_only_if_the_drill_has_met_it() {
     let cases: [(Change, &[&str], &str); 6] = [
         (|_| {}, &["SOC", "ISO", "NIST", "DORA"], "good"),
         (|drill| drill.elsewhere.clear(), &["SOC", "ISO"], "good"),
-        (|drill| drill.rehearsals[0].is_sample = true, &["ISO", "NIST"], "good"),
-        (|drill| drill.rehearsals[0].rto_wanted_seconds = None, &["SOC", "ISO", "NIST"], "good"),
-        (|drill| drill.rehearsals[0].rpo_seconds = 61, &["SOC", "ISO", "NIST"], "bad"),
+        (|drill| drill.jobs[0].is_sample = true, &["ISO", "NIST"], "good"),
+        (|drill| drill.jobs[0].rto_wanted_seconds = None, &["SOC", "ISO", "NIST"], "good"),
+        (|drill| drill.jobs[0].rpo_seconds = 61, &["SOC", "ISO", "NIST"], "bad"),
         (
-            |drill| drill.rehearsals[0].report(RecoveryVerdict::Damage, "files", "/a", "it is missing"),
+            |drill| drill.jobs[0].report(RecoveryVerdict::Damage, "files", "/a", "it is missing"),
             &["ISO"],
             "bad",
         ),
@@ -38,7 +38,7 @@ fn a_report_claims_a_control_only_if_the_drill_has_met_it() {
         };
         let mut drill = RecoveryRecord {
             elsewhere: vec![one.name.clone()],
-            rehearsals: vec![one],
+            jobs: vec![one],
             ..RecoveryRecord::default()
         };
         change(&mut drill);

@@ -30,7 +30,7 @@ const LAYERS: &[(&str, &[&[&str]])] = &[
     ),
     ("support", &[&["schedule", "schema", "web"]]),
     ("monitoring", &[&["notify"], &["health"]]),
-    ("recovery", &[&["plan", "runbook"], &["boot_image", "rescue"], &["drill"]]),
+    ("recovery", &[&["plan", "runbook"], &["boot_image", "rescue"], &["record"], &["drill"]]),
     (
         "operations",
         &[
@@ -562,7 +562,7 @@ fn the_rules_find_what_they_are_for() {
         ("src/engine/text/a.rs", "use crate::base::ids;", 0),
         ("src/engine/text/a.rs", "use crate::text::style; // crate::cli", 0),
         ("src/engine/text/a.rs", "use crate::repo::config;", 1),
-        ("src/recovery/plan/a.rs", "use crate::drill::record;", 1),
+        ("src/recovery/plan/a.rs", "use crate::record;", 1),
         ("src/engine/store/a.rs", "let x = crate::crypto::seal();", 1),
         ("src/engine/store/a.rs", "use crate::{base, repo, sys};", 1),
         ("src/engine/attic/a.rs", "", 1),

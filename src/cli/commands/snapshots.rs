@@ -15,8 +15,8 @@ use engine::repo::snapshot::{Snapshot, Suspicion, mass_change};
 use engine::text::table::{TextTable, Truncation};
 use engine::text::{escape, format};
 use recovery::drill::due::last;
-use recovery::drill::record::RecoveryRecord;
 use recovery::drill::saved;
+use recovery::record::RecoveryRecord;
 use recovery::rescue::components::{fingerprint, name_of};
 use recovery::rescue::record::{JobRecovery, RecoveryVerdict};
 
@@ -136,7 +136,7 @@ fn due(context: &Context, drills: &[RecoveryRecord], snapshots: &[Snapshot]) -> 
 fn drilled(drills: &[RecoveryRecord], snapshot: &Snapshot) -> Option<String> {
     drills.iter().rev().find_map(|drill| {
         let of_it = |one: &&JobRecovery| one.snapshots.iter().any(|tested| tested.id == snapshot.id);
-        let rehearsal = drill.rehearsals.iter().find(of_it)?;
+        let rehearsal = drill.jobs.iter().find(of_it)?;
         Some(match rehearsal.verdict() {
             RecoveryVerdict::Passed => minute(drill.finished).chars().take(10).collect(),
             verdict => verdict.as_str().to_owned(),

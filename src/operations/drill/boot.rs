@@ -41,10 +41,10 @@ pub(crate) fn run_boot_drills(
     snapshot_list.snapshots.retain(is_chosen);
     let limits = VmOptions { memory_bytes: request.memory, boot_timeout: request.boot_timeout, before: None };
     let mut by_host: BTreeMap<String, Vec<JobToRestore<'_>>> = BTreeMap::new();
-    let (mut rehearsals, mut skipped) = (Vec::new(), Vec::new());
+    let (mut recoveries, mut skipped) = (Vec::new(), Vec::new());
     let reading = reading(rescue_context.indexed, rescue_context.interrupt);
     for job in jobs(&snapshot_list, &reading, context.clock.now(), |_| true) {
-        let (disks, number) = (disk_images::disks_of(rescue_context, job.newest), rehearsals.len());
+        let (disks, number) = (disk_images::disks_of(rescue_context, job.newest), recoveries.len());
         if disks.is_empty() || is_full_system(job.newest) {
             by_host.entry(host_of(job.newest)).or_default().push(job);
             continue;
@@ -63,9 +63,9 @@ pub(crate) fn run_boot_drills(
             );
         }
         release(recovery.target.as_ref());
-        rehearsals.push(recovery);
+        recoveries.push(recovery);
     }
-    let is_alone = by_host.len() == 1 && rehearsals.is_empty();
+    let is_alone = by_host.len() == 1 && recoveries.is_empty();
     for (name, jobs) in &by_host {
         if !jobs.iter().flat_map(|job| &job.parts).any(is_full_system) {
             skipped.extend(jobs.iter().map(|job| name_of(job.newest)));
@@ -75,7 +75,7 @@ pub(crate) fn run_boot_drills(
         // The store's clock may be a little ahead.
         let stored = jobs.iter().map(|job| job.newest.finished.plus(Duration::from_secs(300))).max();
         let limits = VmOptions { before: stored.filter(|_| request.random), ..limits.clone() };
-        let place = rescue_context.scratch.join(rehearsals.len().to_string());
+        let place = rescue_context.scratch.join(recoveries.len().to_string());
         match boot::run_boot_drill(
             rescue_context,
             &original,
@@ -89,21 +89,21 @@ pub(crate) fn run_boot_drills(
                 let mut jobs = original.host(rescue_context, "", None).jobs;
                 jobs.iter_mut()
                     .for_each(|job| job.report(RecoveryVerdict::Partial, BOOT, name, error.to_string()));
-                rehearsals.extend(jobs);
+                recoveries.extend(jobs);
             }
-            result => rehearsals.extend(result?),
+            result => recoveries.extend(result?),
         }
         release(&place);
     }
     let skipped = escape::text(&skipped.join(", ")).into_owned();
-    if rehearsals.is_empty() {
+    if recoveries.is_empty() {
         return Err(Failure::usage(format!("there is nothing to boot in {skipped}"))
             .hint("that takes a backup of / with --system, or of a disk; see `lifeboat man rebuild`"));
     } else if !skipped.is_empty() {
         context.output.warning(&format!("not drilled, because there is nothing to boot in them: {skipped}"));
-        rehearsals[0].skip(skipped, "there is nothing to boot");
+        recoveries[0].skip(skipped, "there is nothing to boot");
     }
-    Ok(rehearsals)
+    Ok(recoveries)
 }
 
 /// The job's checks for the booted machine: from the current configuration on its own host, otherwise from the

@@ -27,7 +27,7 @@ use engine::sys::error::show_path;
 use engine::sys::exact_path::{ExactPath, bytes_of};
 use engine::text::escape::{self, shell};
 use machine::container::record::KIND as KIND_PROJECT;
-use recovery::drill::record::RecoveryRecord;
+use recovery::record::RecoveryRecord;
 use recovery::rescue::components::name_of;
 use recovery::rescue::disks::is_full_system;
 use recovery::rescue::modified::target_path;
@@ -60,7 +60,7 @@ pub(crate) fn annotate(job: &mut JobRecovery, snapshot_list: &SnapshotList) {
 
 /// Prints commands for everything that could not be restored or compared completely.
 pub(crate) fn print_next_steps(
-    drill: &RecoveryRecord,
+    record: &RecoveryRecord,
     before: Option<Timestamp>,
     snapshot_list: &SnapshotList,
     context: &Context,
@@ -72,7 +72,7 @@ pub(crate) fn print_next_steps(
     let reading = BrowseContext { repository: indexed, monitor: &NullMonitor, interrupt, threads: 1 };
     let mut files: BTreeMap<(String, &str), BTreeSet<String>> = BTreeMap::new();
     let (mut servers, mut databases) = (BTreeSet::new(), BTreeSet::new());
-    for job in &drill.rehearsals {
+    for job in &record.jobs {
         for finding in job.findings.iter().filter(|finding| finding.verdict >= RecoveryVerdict::Partial) {
             let holder_of = |path: &Path| {
                 newest_snapshot_with(snapshot_list, job, |one| has_intact_copy(&reading, one, path))
@@ -117,13 +117,13 @@ pub(crate) fn print_next_steps(
         }
     }
     commands.extend(servers.into_iter().chain(databases));
-    print_advice((commands, repeats), drill, (&at, before), snapshot_list, &reading, context);
+    print_advice((commands, repeats), record, (&at, before), snapshot_list, &reading, context);
     Ok(())
 }
 
 /// Says what to do once a rebuilt machine has started.
 pub(crate) fn after_rebuild(
-    drill: &RecoveryRecord,
+    record: &RecoveryRecord,
     before: Option<Timestamp>,
     snapshot_list: &SnapshotList,
     context: &Context,
@@ -133,7 +133,7 @@ pub(crate) fn after_rebuild(
         own.any(|one| one.attachments.iter().any(|one| one.kind == KIND_PROJECT))
     };
     let mut text = "start the machine from its new disks. There, `lifeboat setup` gives it a key, and resumes its backups".to_owned();
-    for job in &drill.rehearsals {
+    for job in &record.jobs {
         for finding in &job.findings {
             let (id, options) = match (&finding.problem, job.snapshots.first()) {
                 (FindingCause::AfterBoot { snapshot, options }, _) => (snapshot, options.as_str()),
@@ -149,12 +149,10 @@ pub(crate) fn after_rebuild(
             text.extend((!text.contains(&line)).then_some(line));
         }
     }
-    for job in
-        drill.rehearsals.iter().filter(|job| job.snapshots.first().is_some_and(|own| has_project(own.id)))
-    {
+    for job in record.jobs.iter().filter(|job| job.snapshots.first().is_some_and(|own| has_project(own.id))) {
         text.push_str(&format!("\n  lifeboat rescue {} --target / --replace", shell(&job.name)));
     }
-    if text.contains('\n') && drill.rehearsals.iter().any(|job| !job.survived.is_empty()) {
+    if text.contains('\n') && record.jobs.iter().any(|job| !job.survived.is_empty()) {
         text.push_str(
             "\nLeave out what is on a disk that has survived: these commands would replace its newer data.",
         );
@@ -214,7 +212,7 @@ fn shell_path(path: &Path) -> String {
 /// Prints the commands and `remarks` for `missing` data, and the commands that replace existing databases.
 fn print_advice(
     (missing, remarks): (Vec<String>, Vec<String>),
-    drill: &RecoveryRecord,
+    record: &RecoveryRecord,
     (at, before): (&str, Option<Timestamp>),
     snapshot_list: &SnapshotList,
     reading: &BrowseContext<'_>,
@@ -229,16 +227,16 @@ fn print_advice(
     };
     print("to restore what is missing", missing, remarks);
     let commands =
-        drill.rehearsals.iter().flat_map(|job| replace_commands(job, at, snapshot_list, reading)).collect();
+        record.jobs.iter().flat_map(|job| replace_commands(job, at, snapshot_list, reading)).collect();
     print("to replace a database by its backup, and LOSE what it has now", commands, Vec::new());
     let is_refused =
         |job: &&JobRecovery| job.findings.iter().any(|one| one.problem == FindingCause::ProjectExists);
     let before = before.map(|time| format!(" --before {}", shell(&format_exact(time)))).unwrap_or_default();
     let command =
         |job: &JobRecovery| format!("lifeboat rescue {} --target /{before} --replace", shell(&job.name));
-    let commands = drill.rehearsals.iter().filter(is_refused).map(command).collect();
+    let commands = record.jobs.iter().filter(is_refused).map(command).collect();
     print("to replace a project by its backup, and LOSE what it has now", commands, Vec::new());
-    let commands = drill.rehearsals.iter().filter_map(restore_elsewhere_command).collect();
+    let commands = record.jobs.iter().filter_map(restore_elsewhere_command).collect();
     print(
         "to get the paths that the system has kept, and copy your own files from them",
         commands,
@@ -247,13 +245,13 @@ fn print_advice(
 }
 
 /// Whether a host's files or databases were restored to the running system, whose services may not have picked them up.
-pub(crate) fn needs_restart(drill: &RecoveryRecord, names: &[String]) -> bool {
+pub(crate) fn needs_restart(record: &RecoveryRecord, names: &[String]) -> bool {
     let is_whole =
         |job: &JobRecovery| names.is_empty() || job.snapshots.iter().any(|one| names.contains(&one.host));
     let has_restored = |job: &JobRecovery| job.compared.files + job.compared.databases > 0;
     let is_project = |job: &JobRecovery| job.checks.iter().any(|check| check.starts_with("project"));
-    drill
-        .rehearsals
+    record
+        .jobs
         .iter()
         .any(|job| job.target == "/" && has_restored(job) && (is_whole(job) || !is_project(job)))
 }

@@ -9,7 +9,6 @@ use engine::base::error_kind::ErrorKind;
 use engine::repo::read::IndexedRepository;
 use engine::text::{escape, format};
 use machine::action::DiskLocation;
-use recovery::drill::record::RecoveryRecord;
 use recovery::plan::apply::interrupted::interrupted_runs;
 use recovery::plan::artefact::BuiltPlan;
 use recovery::plan::error::PlanError;
@@ -19,11 +18,12 @@ use recovery::rescue;
 use recovery::rescue::disks::run::{RebuildOutcome, execute};
 use recovery::rescue::disks::{OriginalHost, mapping};
 use recovery::rescue::error::RescueError;
+use recovery::rescue::host::HostRescue;
 use recovery::rescue::record::RecoveryVerdict;
 use recovery::rescue::state::RescueState;
 
 use crate::rescue::scope::RescueScope;
-use crate::rescue::{RescueRequest, damaged, hosts, pick, show};
+use crate::rescue::{RescueRequest, damaged, pick, plan, show, with_rescue_context};
 
 /// The plan of `rescue`, if its run has begun and is not over.
 pub(crate) fn unfinished_plan(rescue: &RescueState, state_dir: &Path) -> Option<BuiltPlan> {
@@ -37,12 +37,12 @@ pub(crate) fn rebuild(
     (scope, rescue): (&mut RescueScope, &mut RescueState),
     context: &Context,
     indexed: &IndexedRepository,
-) -> Result<Option<RecoveryRecord>, Failure> {
+) -> Result<Option<Vec<HostRescue>>, Failure> {
     let (state_dir, damaged) = (context.state_dir()?, damaged::remove_unrestorable(scope, context, indexed)?);
-    let Some((name, jobs)) = hosts::by_host(scope, context, indexed)?.pop_first() else {
+    let Some((name, jobs)) = plan::by_host(scope, context, indexed)?.pop_first() else {
         return Err(Failure::new(ErrorKind::Damage, "no snapshot of that host can be read"));
     };
-    let (original, host) = hosts::with_rescue_context(context, indexed, &[], |preparing| {
+    let (original, host) = with_rescue_context(context, indexed, &[], |preparing| {
         let original = OriginalHost::find(preparing, &name, &jobs)?;
         let host = match unfinished_plan(rescue, &state_dir) {
             Some(plan) => original.host(preparing, &rescue.disks.join(", "), Some(plan)),
@@ -71,14 +71,14 @@ pub(crate) fn rebuild(
         .jobs
         .iter_mut()
         .take(1)
-        .for_each(|job| job.not_backed_up = hosts::not_backed_up(&jobs, &rescue.target));
+        .for_each(|job| job.not_backed_up = plan::not_backed_up(&jobs, &rescue.target));
     all[0].jobs.extend(scope.missing.iter().map(|(_, job)| job.clone()));
     damaged::add_findings(&mut all, &damaged, scope);
     let Some(plan) = &all[0].plan else { return Err(Failure::usage("there is nothing to restore")) };
     show::plan(&targets(plan), &all, &[plan], context)?;
     show::hardware(&plan.forecast.hardware, context)?;
     plan.forecast.warnings.iter().for_each(|warning| context.output.warning(&escape::text(warning)));
-    hosts::ensure_space(&[plan])
+    plan::ensure_space(&[plan])
         .map_err(|failure| failure.hint("take a larger disk, or for an image another directory"))?;
     saved::put(&state_dir, plan)?;
     if request.dry_run {
@@ -97,7 +97,7 @@ pub(crate) fn rebuild(
         execute(running, &original, &mut all[0], &confirmed).map_err(with_hint)
     };
     let again = "the same command continues from there";
-    match hosts::with_rescue_context(context, indexed, &request.secret, run)? {
+    match with_rescue_context(context, indexed, &request.secret, run)? {
         RebuildOutcome::Built => {}
         RebuildOutcome::Failed(why) => return Err(Failure::new(ErrorKind::Failed, why).hint(again)),
         RebuildOutcome::Waiting(why) => return Err(Failure::new(ErrorKind::Waiting, why).hint(again)),
@@ -111,7 +111,7 @@ pub(crate) fn rebuild(
     }
     let all_seconds = context.clock.now().seconds.saturating_sub(rescue.began.seconds) as f64;
     all[0].jobs.iter_mut().for_each(|job| job.rto_seconds = job.rto_seconds.max(all_seconds));
-    Ok(Some(hosts::record(rescue, all, context, indexed)))
+    Ok(Some(all))
 }
 
 /// Each new disk, with the one that it replaces.

@@ -1,6 +1,6 @@
 //! The requirements of standards that a drill is evidence for. One is claimed only if the drill has met it.
 
-use crate::drill::record::RecoveryRecord;
+use crate::record::RecoveryRecord;
 use crate::rescue::record::{JobRecovery, RecoveryVerdict};
 
 /// A condition that a drill must meet.
@@ -85,9 +85,9 @@ impl ControlCondition {
 impl ComplianceControl {
     /// Why `drill` is no evidence for this control; empty if it is.
     pub(crate) fn unmet(&self, drill: &RecoveryRecord) -> Vec<String> {
-        let all = drill.rehearsals.len();
+        let all = drill.jobs.len();
         let why = |condition: &ControlCondition| match drill
-            .rehearsals
+            .jobs
             .iter()
             .filter(|one| !condition.holds(one, drill))
             .count()

@@ -6,7 +6,7 @@ use std::time::Duration;
 use engine::base::time::Timestamp;
 use engine::text::format;
 
-use crate::drill::record::RecoveryRecord;
+use crate::record::RecoveryRecord;
 use crate::rescue::record::{JobRecovery, RecoveryVerdict};
 
 /// How long a drill is valid by default: a quarter of a year.
@@ -43,7 +43,7 @@ pub fn due(drill: &RecoveryRecord, recovery: &JobRecovery, now: &DrillConditions
 
 pub fn last<'a>(drills: &'a [RecoveryRecord], name: &str) -> Option<(&'a RecoveryRecord, &'a JobRecovery)> {
     drills.iter().rev().find_map(|drill| {
-        let recovery = drill.rehearsals.iter().find(|recovery| recovery.name == name)?;
+        let recovery = drill.jobs.iter().find(|recovery| recovery.name == name)?;
         Some((drill, recovery))
     })
 }
@@ -51,7 +51,7 @@ pub fn last<'a>(drills: &'a [RecoveryRecord], name: &str) -> Option<(&'a Recover
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::drill::record::tests::drill;
+    use crate::record::tests::drill;
 
     #[test]
     fn time_the_tool_the_system_the_job_and_a_failure_make_a_new_drill_due() {

@@ -27,7 +27,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use crate::drill::error::DrillError;
-use crate::drill::record::RecoveryRecord;
+use crate::record::RecoveryRecord;
 use crate::rescue::record::RecoveryVerdict;
 
 const PAYLOAD_TYPE: &str = "application/vnd.in-toto+json";
@@ -103,14 +103,14 @@ pub fn sign(repository: &Repository, drill: &RecoveryRecord) -> Result<DsseEnvel
     let keyring = repository.keyring();
     let signing = keyring.signing_key();
     let mut subject = Vec::new();
-    for tested in drill.rehearsals.iter().flat_map(|rehearsal| &rehearsal.snapshots) {
+    for tested in drill.jobs.iter().flat_map(|rehearsal| &rehearsal.snapshots) {
         let name = snapshot_key(&host_for_key(&tested.host), &tested.id);
         let digest = record_digest(repository, &tested.host, &tested.id).map_err(DrillError::Store)?;
         subject.push(json!({"name": name, "digest": {"sha256": digest}}));
     }
     let tests = |wanted: &[RecoveryVerdict]| -> Vec<String> {
         let judged =
-            drill.rehearsals.iter().flat_map(|one| one.check_verdicts().map(move |test| (&one.name, test)));
+            drill.jobs.iter().flat_map(|one| one.check_verdicts().map(move |test| (&one.name, test)));
         let meant = judged.filter(|(_, (_, verdict))| wanted.contains(verdict));
         meant.map(|(name, (check, _))| format!("{name}: {check}")).collect()
     };

@@ -12,7 +12,7 @@ use engine::text::html::escape;
 use engine::text::report::{ReportDocument, SectionBody};
 
 use crate::drill::controls::CONTROLS;
-use crate::drill::record::RecoveryRecord;
+use crate::record::RecoveryRecord;
 use crate::rescue::disks::HARDWARE;
 use crate::rescue::record::{JobRecovery, RecoveryFinding, RecoveryVerdict};
 
@@ -30,7 +30,7 @@ fn format_objective(seconds: Option<u64>) -> String {
 
 /// The result in one sentence, for messages and the head of a report.
 pub fn summary(drill: &RecoveryRecord) -> String {
-    let all = &drill.rehearsals;
+    let all = &drill.jobs;
     let is_short = |one: &&JobRecovery| one.verdict() >= RecoveryVerdict::Partial;
     let short: Vec<String> = all.iter().filter(is_short).map(|one| one.name.clone()).collect();
     let jobs = counted(all.len() as u64, "job", "jobs");
@@ -98,7 +98,7 @@ pub fn summary(drill: &RecoveryRecord) -> String {
 fn is_only_unchecked(drill: &RecoveryRecord) -> bool {
     let is_no_failure =
         |finding: &RecoveryFinding| finding.verdict < RecoveryVerdict::Partial || finding.is_not_checked;
-    !drill.is_rescue && drill.rehearsals.iter().flat_map(|one| &one.findings).all(is_no_failure)
+    !drill.is_rescue && drill.jobs.iter().flat_map(|one| &one.findings).all(is_no_failure)
 }
 
 /// A sentence with the databases whose own files were found intact; empty if there are none.
@@ -144,7 +144,7 @@ fn not_compared(all: &[JobRecovery]) -> String {
 pub fn brief(drill: &RecoveryRecord) -> ReportDocument {
     let mut report = ReportDocument::new(format!("Recovery drill {}: {}", drill.id, drill.result.as_str()));
     report.continue_section(SectionBody::Text(drill.summary.clone()));
-    let passed = drill.rehearsals.iter().filter(|one| one.verdict() == RecoveryVerdict::Passed);
+    let passed = drill.jobs.iter().filter(|one| one.verdict() == RecoveryVerdict::Passed);
     let passed: Vec<String> =
         passed.map(|one| format!("{} in {}", one.name, format::seconds(one.rto_seconds))).collect();
     if !passed.is_empty() {
@@ -153,7 +153,7 @@ pub fn brief(drill: &RecoveryRecord) -> ReportDocument {
     if drill.result != RecoveryVerdict::Passed {
         findings(drill, &mut report);
     }
-    drill.rehearsals.iter().for_each(|one| boot(one, &mut report));
+    drill.jobs.iter().for_each(|one| boot(one, &mut report));
     let left = drill.left.iter().map(|what| format!("LEFT: {what}"));
     report.continue_section(SectionBody::Lines(
         left.chain([format!("The whole report: lifeboat drill report {}", drill.id)]).collect(),
@@ -169,7 +169,7 @@ pub fn report(drill: &RecoveryRecord, signature: &str) -> ReportDocument {
     report.continue_section(SectionBody::Text(drill.summary.clone()));
     let pair = |name: &str, value: &str| (name.to_owned(), value.to_owned());
     let scenario = drill.scenario.join("; ");
-    let mut targets: Vec<&str> = drill.rehearsals.iter().map(|one| one.target.as_str()).collect();
+    let mut targets: Vec<&str> = drill.jobs.iter().map(|one| one.target.as_str()).collect();
     targets.dedup();
     let targets = match targets.as_slice() {
         [first, _, _, .., last] => format!("{} places, from {first} to {last}", targets.len()),
@@ -191,16 +191,16 @@ pub fn report(drill: &RecoveryRecord, signature: &str) -> ReportDocument {
         ]),
     );
     let titles = vec!["RESULT", "WHAT", "SNAPSHOT", "DATA OF (UTC)", "FILES", "SIZE", "DUMPS"];
-    let rows = drill.rehearsals.iter().map(recovered_row).collect();
+    let rows = drill.jobs.iter().map(recovered_row).collect();
     report.add("What was recovered and compared", SectionBody::Records { titles, rows });
     let titles = vec!["WHAT", "RPO", "DATA'S AGE", "RTO", "RECOVERY", "MACHINE", "WAITING", "COMPARING"];
-    let rows = drill.rehearsals.iter().map(times_row).collect();
+    let rows = drill.jobs.iter().map(times_row).collect();
     report.add("Times", SectionBody::Records { titles, rows });
     findings(drill, &mut report);
     checks(drill, &mut report);
-    drill.rehearsals.iter().for_each(|one| boot(one, &mut report));
+    drill.jobs.iter().for_each(|one| boot(one, &mut report));
     let lines = drill
-        .rehearsals
+        .jobs
         .iter()
         .flat_map(|one| one.not_compared.iter().map(move |what| format!("{}: {what}", one.name)));
     report.add("Not compared", SectionBody::Lines(lines.collect()));
@@ -217,7 +217,7 @@ pub fn report(drill: &RecoveryRecord, signature: &str) -> ReportDocument {
 /// The result of every check. The reasons for failures are listed with the findings.
 fn checks(drill: &RecoveryRecord, report: &mut ReportDocument) {
     let mut rows = Vec::new();
-    for one in &drill.rehearsals {
+    for one in &drill.jobs {
         let row = |check: CheckRecord| {
             let why = check.result.why().filter(|_| !check.prevents_success()).unwrap_or_default().to_owned();
             vec![check.result.label().to_owned(), one.name.clone(), check.subject, why]
@@ -273,7 +273,7 @@ fn tone(verdict: RecoveryVerdict) -> Tone {
 
 /// The head of the page: the verdict, the totals, and each recovery against its objectives.
 fn at_a_glance(drill: &RecoveryRecord, report: &mut ReportDocument) {
-    let all = &drill.rehearsals;
+    let all = &drill.jobs;
     let headline = match drill.result {
         RecoveryVerdict::Passed if all.iter().any(|one| one.is_sample) => {
             "A sample of the backups was restored"
@@ -371,7 +371,7 @@ fn times_row(one: &JobRecovery) -> Vec<String> {
 
 fn findings(drill: &RecoveryRecord, report: &mut ReportDocument) {
     let mut rows = Vec::new();
-    for one in &drill.rehearsals {
+    for one in &drill.jobs {
         rows.extend(one.findings.iter().map(|finding| {
             let (what, why) = (finding.what.clone(), finding.why.clone());
             let word =
@@ -386,7 +386,7 @@ fn findings(drill: &RecoveryRecord, report: &mut ReportDocument) {
         "Findings",
         SectionBody::Records { titles: vec!["RESULT", "WHERE", "WHAT", "WHY", "OWNER", "DUE"], rows },
     );
-    let more: u64 = drill.rehearsals.iter().map(|one| one.more_findings).sum();
+    let more: u64 = drill.jobs.iter().map(|one| one.more_findings).sum();
     if more > 0 {
         report
             .continue_section(SectionBody::Text(format!("And {} more.", counted(more, "entry", "entries"))));
@@ -397,7 +397,7 @@ fn findings(drill: &RecoveryRecord, report: &mut ReportDocument) {
 pub fn junit(drill: &RecoveryRecord) -> String {
     let mut text =
         String::from("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites name=\"lifeboat drill\">\n");
-    for one in &drill.rehearsals {
+    for one in &drill.jobs {
         let judged: Vec<(&str, RecoveryVerdict)> = one.check_verdicts().collect();
         let failed = judged.iter().filter(|(_, verdict)| *verdict != RecoveryVerdict::Passed).count();
         // A check that is required and has not run is a failure, so that the pipeline shows why it is red.

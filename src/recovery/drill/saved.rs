@@ -8,7 +8,7 @@ use engine::sys::file::{atomic_write, create_private_dir, read_bounded};
 
 use crate::drill::error::DrillError;
 use crate::drill::evidence::{DsseEnvelope, read};
-use crate::drill::record::RecoveryRecord;
+use crate::record::RecoveryRecord;
 
 pub const RECORD_MAX_BYTES: u64 = 64 << 20;
 

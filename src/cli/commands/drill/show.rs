@@ -12,9 +12,9 @@ use engine::text::{escape, format};
 use operations::finish::{objectives, os_name};
 use recovery::drill::due::{DEFAULT_INTERVAL, DrillConditions, due, last};
 use recovery::drill::evidence::{self, VerifiedDrill};
-use recovery::drill::record::RecoveryRecord;
 use recovery::drill::report::{brief, junit, report};
 use recovery::drill::saved::{self, RECORD_MAX_BYTES};
+use recovery::record::RecoveryRecord;
 use recovery::rescue::record::JobRecovery;
 use serde_json::json;
 
@@ -40,7 +40,7 @@ pub(crate) fn list(context: &Context) -> CommandResult {
         .number_column("RECOVERY")
         .text_column("STATE", Truncation::End);
     let mut rows = Vec::new();
-    for (drill, one) in drills.iter().flat_map(|drill| drill.rehearsals.iter().map(move |one| (drill, one))) {
+    for (drill, one) in drills.iter().flat_map(|drill| drill.jobs.iter().map(move |one| (drill, one))) {
         let is_last = last(&drills, &one.name).is_some_and(|(newest, _)| newest.id == drill.id);
         let due = due_reason(context, drill, one, None).filter(|_| is_last);
         let state = match &due {

@@ -29,11 +29,11 @@ use crate::drill::boot::qemu::{self, COMBINED_INITRD, CONSOLE, Guest, PORTS, REP
 use crate::drill::boot::watch::{POLL_INTERVAL, tail};
 use crate::drill::boot::{RebuildResult, RebuildSpec};
 use crate::drill::error::DrillError;
-use crate::drill::record::RecoveryRecord;
 use crate::drill::saved::RECORD_MAX_BYTES;
 use crate::plan::error::PlanError;
 use crate::plan::files::{entry_at, reading};
 use crate::plan::forecast::SpaceRequirement;
+use crate::record::RecoveryRecord;
 use crate::rescue::context::RescueContext;
 use crate::rescue::disks::OriginalHost;
 use crate::rescue::disks::run::RebuildOutcome;
@@ -110,13 +110,12 @@ pub(super) fn rebuild(
     let record = report.lines().find_map(|line| {
         serde_json::from_str::<RecoveryRecord>(line.split_once("lifeboat: record ")?.1).ok()
     });
-    let record = record.filter(|record| {
-        jobs.iter().all(|job| record.rehearsals.iter().any(|reported| reported.name == job.name))
-    });
+    let record = record
+        .filter(|record| jobs.iter().all(|job| record.jobs.iter().any(|reported| reported.name == job.name)));
     let end = match (record, lock(&channel.outage).take()) {
         (Some(record), outage) if outage.is_none() || record.result < RecoveryVerdict::Damage => {
             record
-                .rehearsals
+                .jobs
                 .into_iter()
                 .for_each(|reported| merge_guest_result(reported, &mut jobs, begun.elapsed()));
             RebuildOutcome::Built

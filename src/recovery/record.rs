@@ -35,7 +35,8 @@ pub struct RecoveryRecord {
     pub finished: Timestamp,
     /// The simulated circumstances, such as a lost replica; empty for an ordinary restore.
     pub scenario: Vec<String>,
-    pub rehearsals: Vec<JobRecovery>,
+    #[serde(rename = "rehearsals")]
+    pub jobs: Vec<JobRecovery>,
     /// The names of the jobs whose data is known to come from another machine than this one.
     #[serde(default)]
     pub elsewhere: Vec<String>,
@@ -48,7 +49,7 @@ impl RecoveryRecord {
     /// Determines the result, and gives each finding its `owner` and a date.
     pub fn conclude(&mut self, owner: &str, finished: Timestamp) {
         self.finished = finished;
-        for recovery in &mut self.rehearsals {
+        for recovery in &mut self.jobs {
             recovery.evaluate_objectives();
             for finding in &mut recovery.findings {
                 let days = if finding.verdict == RecoveryVerdict::Damage { DUE_DAYS.0 } else { DUE_DAYS.1 };
@@ -56,7 +57,7 @@ impl RecoveryRecord {
                 finding.due = Timestamp { seconds: finished.seconds + days * 86_400, nanos: 0 };
             }
         }
-        let worst = self.rehearsals.iter().map(JobRecovery::verdict).max();
+        let worst = self.jobs.iter().map(JobRecovery::verdict).max();
         self.result = worst.unwrap_or(RecoveryVerdict::Partial);
         if !self.left.is_empty() {
             self.result = self.result.max(RecoveryVerdict::Partial);
@@ -71,13 +72,13 @@ pub mod tests {
     use super::*;
     use crate::rescue::record::ComparedTotals;
 
-    pub fn drill(rehearsals: Vec<JobRecovery>) -> RecoveryRecord {
+    pub fn drill(jobs: Vec<JobRecovery>) -> RecoveryRecord {
         let empty = serde_json::json!({
             "schema": SCHEMA, "id": "", "result": "passed", "host": "", "system": "", "tool": "",
             "repository": "", "ran_by": "", "approved_by": null, "started": [0, 0], "finished": [0, 0],
             "scenario": [], "rehearsals": [], "removed": [], "left": []
         });
-        let mut drill = RecoveryRecord { rehearsals, ..serde_json::from_value(empty).unwrap() };
+        let mut drill = RecoveryRecord { jobs, ..serde_json::from_value(empty).unwrap() };
         drill.conclude("anna", Timestamp { seconds: 100, nanos: 0 });
         drill
     }
@@ -98,9 +99,9 @@ pub mod tests {
             let drill = drill(vec![one.clone()]);
             let stored: RecoveryRecord =
                 serde_json::from_value(serde_json::to_value(&drill).unwrap()).unwrap();
-            assert_eq!(stored.rehearsals[0].results(), drill.rehearsals[0].results);
+            assert_eq!(stored.jobs[0].results(), drill.jobs[0].results);
             let words =
-                drill.rehearsals[0].results.iter().map(|it| format!("{} {}", it.subject, it.result.label()));
+                drill.jobs[0].results.iter().map(|it| format!("{} {}", it.subject, it.result.label()));
             (drill.result, Vec::from_iter(words).join(", "))
         };
         one.record_check(CheckRecord::optional("a", CheckResult::Passed));
@@ -124,7 +125,7 @@ pub mod tests {
         late.report(RecoveryVerdict::Damage, "files", "/a", "it is missing");
         let drill = drill(vec![late]);
         assert_eq!(drill.result, RecoveryVerdict::Damage);
-        let findings = &drill.rehearsals[0].findings;
+        let findings = &drill.jobs[0].findings;
         assert!(findings.iter().all(|finding| finding.owner == "anna" && finding.due.seconds > 100));
     }
 }

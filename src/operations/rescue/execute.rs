@@ -1,0 +1,67 @@
+//! Runs the plans of a rescue, host by host, and saves its progress so that it can be continued.
+
+use std::collections::BTreeSet;
+
+use context::Context;
+use context::exit::Failure;
+use engine::base::error_kind::ErrorKind;
+use engine::base::warnings;
+use engine::repo::read::IndexedRepository;
+use recovery::plan::artefact::BuiltPlan;
+use recovery::rescue::host::HostRescue;
+use recovery::rescue::state::{DumpKey, RescueState};
+use recovery::rescue::{self, modified};
+
+use crate::rescue::with_rescue_context;
+
+/// Runs the plans of `hosts`, and adds the results to their jobs.
+pub(crate) fn execute(
+    rescue: &mut RescueState,
+    hosts: &mut [HostRescue],
+    is_new: bool,
+    confirmed: &[String],
+    context: &Context,
+    indexed: &IndexedRepository,
+) -> Result<(), Failure> {
+    let state_dir = context.state_dir()?;
+    rescue.save(&state_dir)?;
+    let mut is_begun = !is_new;
+    for host in hosts {
+        let marks = modified::begin(&host.jobs, &state_dir)?;
+        let result = with_rescue_context(context, indexed, &[], |rescue_context| {
+            let mut begins = |loading: BTreeSet<DumpKey>| {
+                rescue.loading.extend(loading);
+                rescue.save(&state_dir)
+            };
+            Ok(rescue::run::execute(rescue_context, host, confirmed, &mut begins)?)
+        });
+        if matches!(&result, Ok(None)) || matches!(&result, Err(one) if one.kind() == ErrorKind::Waiting) {
+            modified::write(&marks, &state_dir)?;
+        }
+        let loads = result.inspect_err(|failure| {
+            // An unconfirmed rescue never started, so discard it and let the next one use newer snapshots.
+            if !is_begun && failure.kind() == ErrorKind::Waiting {
+                warnings::record(rescue.remove(&state_dir), "the next rescue will take the same snapshots");
+            }
+        })?;
+        if let Some(plan) = host.plan.as_ref().filter(|_| loads.is_none()) {
+            return Err(waiting_failure(plan));
+        }
+        rescue.record_loaded(&loads.unwrap_or_default(), &state_dir)?;
+        modified::end(&host.jobs, context.clock.now(), &state_dir)?;
+        is_begun = true;
+        if !is_new {
+            let all_seconds = context.clock.now().seconds.saturating_sub(rescue.began.seconds) as f64;
+            host.jobs.iter_mut().for_each(|job| job.rto_seconds = job.rto_seconds.max(all_seconds));
+        }
+    }
+    Ok(())
+}
+
+fn waiting_failure(plan: &BuiltPlan) -> Failure {
+    let what = format!("a step of the plan {} waits for a person", plan.content.name);
+    Failure::new(ErrorKind::Waiting, what).hint(format!(
+        "`lifeboat plan apply {}` shows which and why; then repeat this command",
+        plan.short_id()
+    ))
+}
