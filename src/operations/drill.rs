@@ -395,11 +395,13 @@ fn run_with_plans(
     context: &Context,
     subjects: &[DrillSubject],
 ) -> Result<(Vec<JobRecovery>, bool), Failure> {
-    let prepare = |(number, subject): (usize, &DrillSubject)| match subject {
-        DrillSubject::Snapshot(snapshot) => of_snapshot(rescue_context, snapshot, number),
-        DrillSubject::Plan(file, source) => of_plan(rescue_context, (**file).clone(), source, number),
-    };
-    let prepared: Vec<PreparedDrill> = subjects.iter().enumerate().map(prepare).collect::<Result<_, _>>()?;
+    let mut prepared = Vec::new();
+    for (number, subject) in subjects.iter().enumerate() {
+        prepared.push(match subject {
+            DrillSubject::Snapshot(snapshot) => of_snapshot(rescue_context, snapshot, number)?,
+            DrillSubject::Plan(file, source) => of_plan(rescue_context, (**file).clone(), source, number)?,
+        });
+    }
     let needed =
         prepared.iter().map(PreparedDrill::ensure_space).collect::<Result<Vec<u64>, DrillError>>()?;
     let (needed, place) = (needed.into_iter().max().unwrap_or(0), escape::path(rescue_context.scratch));

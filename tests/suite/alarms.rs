@@ -1,6 +1,5 @@
 //! Alarms arrive once, in the form that their service takes; and what is not an alarm stays quiet.
 
-#[allow(dead_code)] // The library's own tests use the rest.
 #[path = "../../src/engine/sys/http/fixture.rs"]
 mod http;
 

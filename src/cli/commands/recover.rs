@@ -305,7 +305,7 @@ fn warn_of_key(context: &Context, why: UnopenedReason<Failure>) {
 
 pub(super) fn survey_failure(error: SurveyError<Failure>) -> Failure {
     match error {
-        SurveyError::Recover(error) => recover_failure(error),
+        SurveyError::Recover(error) => recover_failure(*error),
         SurveyError::Open(failure) => failure,
     }
 }

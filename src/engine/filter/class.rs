@@ -29,7 +29,7 @@ pub(super) fn translate(
     let mut ahead = chars.clone();
     let Some(class) = CharClass::parse(&mut ahead)? else { return Ok(None) };
     *chars = ahead;
-    class.to_glob(ignore_case).map(Some)
+    class.into_glob(ignore_case).map(Some)
 }
 
 impl CharClass {
@@ -103,7 +103,7 @@ impl CharClass {
     }
 
     /// Renders the class for globset, using `{a,b}` alternatives where a class cannot express it.
-    fn to_glob(mut self, ignore_case: bool) -> Result<String, String> {
+    fn into_glob(mut self, ignore_case: bool) -> Result<String, String> {
         if self.negated {
             if !self.non_ascii.is_empty() {
                 return Err("a negated class can only name ASCII characters".to_owned());

@@ -150,7 +150,7 @@ fn parse_interpretations(
             name
         }
     };
-    let others: Vec<FilterRule> = literals.map(|literal| literal.as_variant_of(&first)).collect();
+    let others: Vec<FilterRule> = literals.map(|literal| literal.into_variant_of(&first)).collect();
     Ok([first].into_iter().chain(others).collect())
 }
 

@@ -138,7 +138,7 @@ impl FilterRule {
     }
 
     /// This rule as another spelling of `first`: a match of either counts for both.
-    pub(crate) fn as_variant_of(self, first: &Self) -> Self {
+    pub(crate) fn into_variant_of(self, first: &Self) -> Self {
         Self { matched: Arc::clone(&first.matched), ..self }
     }
 

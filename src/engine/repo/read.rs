@@ -276,7 +276,7 @@ impl IndexedRepository {
         };
         // Another replica or the sidecar may give a better copy of the pack.
         let key = (location.pack, location.block_offset);
-        let copied = self.from_copies(&pack_row(location), |reader, fetch| {
+        let copied = self.read_better_copy(&pack_row(location), |reader, fetch| {
             let block = Bytes::from(block_of(reader, location, &mut |range| fetch(range)).ok()?);
             of(block.clone()).filter(&valid).map(|chunk| (block, chunk))
         });
@@ -353,7 +353,7 @@ impl IndexedRepository {
         plain: Range<u64>,
         is_right: &dyn Fn(&[u8]) -> bool,
     ) -> Option<Vec<u8>> {
-        self.from_copies(pack, |reader, fetch| {
+        self.read_better_copy(pack, |reader, fetch| {
             let read = reader.read_range(plain.clone(), &mut |range| fetch(range)).ok();
             read.filter(|bytes| is_right(bytes))
         })

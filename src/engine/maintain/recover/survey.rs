@@ -55,16 +55,18 @@ pub struct VersionSurvey {
 /// A survey, and why no key has opened its view, if none has.
 pub type SurveyResult<E> = (VersionSurvey, Option<UnopenedReason<E>>);
 
+type OpenedView<E> = Result<Repository, UnopenedReason<E>>;
+
 #[derive(Debug)]
 pub enum SurveyError<E> {
-    Recover(RecoverError),
+    Recover(Box<RecoverError>),
     /// The error of the [`ViewOpener`].
     Open(E),
 }
 
 impl<E> From<RecoverError> for SurveyError<E> {
     fn from(error: RecoverError) -> Self {
-        Self::Recover(error)
+        Self::Recover(Box::new(error))
     }
 }
 
@@ -98,10 +100,7 @@ impl VersionSurvey {
         Ok((survey, None))
     }
 
-    fn open<O: ViewOpener>(
-        &mut self,
-        opener: &O,
-    ) -> Result<Result<Repository, UnopenedReason<O::Error>>, SurveyError<O::Error>> {
+    fn open<O: ViewOpener>(&mut self, opener: &O) -> Result<OpenedView<O::Error>, SurveyError<O::Error>> {
         let open = |history: &VersionHistory, is_shown: &dyn Fn(&ObjectKey) -> bool| {
             opener.open(history.view(is_shown).map_err(RecoverError::from)?).map_err(SurveyError::Open)
         };

@@ -207,9 +207,12 @@ fn of_several_repositories_in_one_place_a_time_or_a_fingerprint_chooses() {
     other.keys("").iter().for_each(|key| bucket.owner.client.put(key, other.get(key)).unwrap());
     let survey = |request: RecoverOptions| {
         let history = VersionHistory::read(vec![bucket.owner.clone()], None).unwrap();
-        VersionSurvey::take(history, &request, &bucket, &context())
-            .map(|(survey, _)| survey.opened)
-            .map_err(|(SurveyError::Recover(error) | SurveyError::Open(error))| error)
+        VersionSurvey::take(history, &request, &bucket, &context()).map(|(survey, _)| survey.opened).map_err(
+            |error| match error {
+                SurveyError::Recover(error) => *error,
+                SurveyError::Open(error) => error,
+            },
+        )
     };
     assert!(
         matches!(survey(RecoverOptions::default()), Err(RecoverError::Several { found, .. }) if found.len() == 2)

@@ -72,7 +72,7 @@ impl IndexedRepository {
     }
 
     /// Calls `read` on a better copy of a damaged pack: another replica's, or the one reconstructed from its sidecar.
-    pub(crate) fn from_copies<T>(
+    pub(crate) fn read_better_copy<T>(
         &self,
         pack: &PackRow,
         read: impl Fn(&PackReader, &mut FetchRange<'_>) -> Option<T>,

@@ -114,7 +114,7 @@ impl IndexedRepository {
                 Ok(_) | Err(ReadError::Key(_) | ReadError::Fetch { source: StoreError::Cold { .. }, .. }) => {
                 }
                 Err(error) if error.kind() == ErrorKind::Damage => {
-                    let copied = self.from_copies(&row, |reader, fetch| {
+                    let copied = self.read_better_copy(&row, |reader, fetch| {
                         reader.read_directory(&mut |range| fetch(range)).ok()
                     });
                     if let Some(directory) = copied.filter(|directory| directory.kind == kind) {
