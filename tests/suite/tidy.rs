@@ -53,7 +53,7 @@ const STORES: &[(&str, &str)] = &[
     ("SftpStore", "tests/suite/sftp.rs"),
 ];
 /// It takes no writes, and so cannot run a contract of writes; its own tests compare it with what it shows.
-const READ_ONLY_STORES: &[&str] = &["PastStore"];
+const READ_ONLY_STORES: &[&str] = &["AsOfStore"];
 
 /// One source file.
 #[derive(Clone)]
@@ -314,7 +314,7 @@ fn nothing_goes_round_the_permit_to_delete() {
 /// Exempt are the keys that the first release reads, the slots below `aside/`, and the folders of restic.
 #[test]
 fn one_file_spells_the_prefixes_of_a_repository() {
-    let exempt = ["store/kind.rs", "repo/early.rs", "repo/keys/rights.rs", "import/restic/"];
+    let exempt = ["store/kind.rs", "repo/legacy.rs", "repo/keys/permissions.rs", "import/restic/"];
     let folders = ObjectKind::ALL.iter().map(|kind| kind.prefix()).filter(|prefix| prefix.ends_with('/'));
     let literals: Vec<String> = folders.map(|prefix| format!("\"{prefix}")).collect();
     let mut complaints = Vec::new();

@@ -203,10 +203,19 @@ mod tests {
 
     #[test]
     fn scripts_and_the_executor_mean_the_same_by_a_status() {
-        for pair in EXIT_STATUS_VARIABLES.split_whitespace() {
+        let causes = EXIT_STATUS_VARIABLES.split_whitespace().map(|pair| {
             let (name, status) = pair.split_once('=').unwrap();
-            let cause = FailureCause::from_status(status.parse().unwrap()).unwrap();
-            assert_eq!(format!("{cause:?}").to_uppercase(), name.replace('_', ""));
-        }
+            (name, FailureCause::from_status(status.parse().unwrap()).unwrap())
+        });
+        let expected = [
+            ("EXISTS", FailureCause::Exists),
+            ("DIFFERS", FailureCause::Differs),
+            ("TABLE_ABSENT", FailureCause::TableAbsent),
+            ("FLAWED", FailureCause::StatementsFailed),
+            ("OLD_PROGRAMS", FailureCause::ClientTooOld),
+            ("NO_EXTENSION", FailureCause::MissingExtension),
+            ("NOT_CHECKED", FailureCause::NotChecked),
+        ];
+        assert_eq!(Vec::from_iter(causes), expected);
     }
 }

@@ -243,7 +243,7 @@ fn opsgenie_deduplicates_by_alias_and_closes_by_it() {
 fn twilio_texts_every_number_and_retries_only_if_none_was_reached() {
     let mut sample = Sample::new();
     sample.contact.phone = None;
-    for (statuses, expected) in [([201, 201], "Delivered"), ([201, 503], "InDoubt"), ([400, 503], "Later")] {
+    for (statuses, expected) in [([201, 201], "Delivered"), ([201, 503], "InDoubt"), ([400, 503], "Retry")] {
         let server = Receiver::start(statuses.map(Reply::status));
         let verdict = sample.send(ChannelKind::Twilio {
             url: plain(&server.url("")),
