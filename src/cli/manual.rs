@@ -162,7 +162,7 @@ fn files(roff: &mut Roff) {
 }
 
 fn see_also(command: &clap::Command, is_root: bool, name: &str, roff: &mut Roff) {
-    let parent = name.rsplit_once('-').map_or("lifeboat", |(parent, _)| parent);
+    let parent = name.strip_suffix(&format!("-{}", command.get_name())).unwrap_or("lifeboat");
     let own = visible_subcommands(command).filter_map(|command| command.get_display_name());
     let mut names: Vec<&str> = own.collect();
     if !is_root {
@@ -193,6 +193,18 @@ mod tests {
             let text = &page.roff;
             for section in ["NAME", "SYNOPSIS", "\"EXIT STATUS\"", "ENVIRONMENT", "FILES", "\"SEE ALSO\""] {
                 assert!(text.contains(&format!(".SH {section}\n")), "{} lacks {section}", page.name);
+            }
+        }
+    }
+
+    #[test]
+    fn see_also_names_pages_that_exist() {
+        let pages = pages(Cli::command());
+        for page in pages.iter().filter(|page| page.section == 1) {
+            let (_, section) = page.roff.rsplit_once("SEE ALSO").unwrap();
+            for rest in section.replace("\\-", "-").split("\\fB").skip(1) {
+                let (name, _) = rest.split_once("\\fR").unwrap();
+                assert!(pages.iter().any(|other| other.name == name), "{} names {name}", page.name);
             }
         }
     }
