@@ -172,7 +172,7 @@ class Life:
         while not self.acknowledged and not self.over.wait(0.1):
             pass
         while not self.over.is_set():
-            patience = ["--patience", "0s"] if generator.random() < 0.5 else []
+            patience = ["--grace-period", "0s"] if generator.random() < 0.5 else []
             repack = ["--max-unused", "5%"] if generator.random() < 0.5 else []
             for words in (["forget", "--keep-last", KEEP, "--force"], ["prune", *patience, *repack]):
                 kill_within = usual[words[0]] * 1.5 if generator.random() < KILLED else 0
@@ -233,7 +233,7 @@ class Life:
             self.must("owner", "replica", "sync")
         self.allowed = {0}
         self.must("owner", "forget", "--keep-last", KEEP, "--force")
-        self.must("owner", "prune", "--patience", "0s", "--max-unused", "5%")
+        self.must("owner", "prune", "--grace-period", "0s", "--max-unused", "5%")
         listed = json.loads(self.must("owner", "snapshots", "--json") or '{"snapshots": []}')["snapshots"]
         # A backup that a collection overtook may leave two snapshots, which both count.
         ids = {one["id"] for one in listed}

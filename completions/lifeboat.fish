@@ -102,13 +102,13 @@ complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "version" -d 'Prin
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l from-restic -d 'Take over from restic: import its snapshots, and back up the paths that it has lately saved here' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l restic-password-file -d 'Read restic\'s password from a file (default: from its variables, or ask)' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l join -d 'Join a repository with the file that `lifeboat host add` wrote' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l tell -d 'Who is notified of failures: a mail address, the URL of a webhook or of Healthchecks, or `nobody`' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l tell-as -d 'The kind of that URL, if its host does not show it' -r -f -a "webhook\t''
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l notify -d 'Who is notified of failures: a mail address, the URL of a webhook or of Healthchecks, or `nobody`' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l notify-as -d 'The kind of that URL, if its host does not show it' -r -f -a "webhook\t''
 healthchecks\t''
 slack\t''
 discord\t''
 teams\t''"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l mail-server -d 'The mail server for --tell, as HOST or HOST:PORT' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l mail-server -d 'The mail server for --notify, as HOST or HOST:PORT' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l schedule -d 'When to back up, such as `daily 02:17` or cron\'s `17 2 * * *`; `never` installs no schedule' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l kit -d 'The kit\'s archive (default: lifeboat-kit-HOST.tar, here unless that is in a source)' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l point-in-time -d 'Archive the WAL of PostgreSQL, so that it can be recovered to any second of this long a time' -r
@@ -1534,7 +1534,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -l no-progres
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -s t -l target -d 'Restore below this directory, with a separate one for each of several hosts; `/` is this system' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l to-disk -d 'Rebuild the machine on this disk: SERIAL, wwn:WWN, /dev/NODE or image:FILE; once for each of its disks' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l card -d 'Let this network card, given by name or hardware address, replace that one, as in eno1=enp3s0; repeatable' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l interface -d 'Let this network interface, given by name or hardware address, replace that one, as in eno1=enp3s0; repeatable' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l then -d 'A script to run in the rebuilt system, by which a drill adds its probe' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l size -d 'The size of each image (default: that of the old disk)' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l secret -d 'Read the passphrase of a LUKS container from a file, as in luks-root=FILE; repeatable' -r
@@ -2370,7 +2370,7 @@ never\t'Never'"
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l read-data -d 'Read every pack, and verify every chunk in it'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l replicas -d 'Compare the replicas as well: listings and sizes, and with --read-data the contents of all copies'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l merge -d 'Read no packs, but make sure that others have read all of them within --max-age'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l mend -d 'Write back what parity and spares can mend, and add those that are missing, as scheduled checks do'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l repair -d 'Write back what parity and spares can repair, and add those that are missing, as scheduled checks do'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l json -d 'Print one JSON document on standard output, and nothing else there'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -s q -l quiet -d 'Print only warnings and errors'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -s v -l verbose -d 'More detail; repeat for more'
@@ -2968,7 +2968,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -s h -l help
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l max-time -d 'Stop after this time, such as 2h; the next run continues' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l max-unused -d 'Rewrite wasteful packs until at most this share of the repository is unneeded data' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l max-repack -d 'Rewrite at most this much in one run, such as 50G; without --max-unused, 5% may stay unused' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l patience -d 'Do not wait for backups that began longer ago than this' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l grace-period -d 'Do not wait for backups that began longer ago than this' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F

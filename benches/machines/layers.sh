@@ -96,7 +96,7 @@ protect() {
   # The tools that a capture needs, in a file system that is not saved.
   mount -t overlay tools -o lowerdir=/usr:/opt /new/usr
   mount -o remount,exec /new/run && cp /lifeboat /run
-  chroot /new /run/lifeboat setup --whole-machine --config "$PWD/lifeboat.toml" --repo "$PWD/repo" --tell nobody --schedule never --no-kit --yes
+  chroot /new /run/lifeboat setup --whole-machine --config "$PWD/lifeboat.toml" --repo "$PWD/repo" --notify nobody --schedule never --no-kit --yes
   cp -a repo usual
   chroot /new /run/lifeboat --config "$PWD/lifeboat.toml" backup files --with-luks-headers
 }

@@ -17,7 +17,7 @@ PATH=$PATH:$PWD
 echo 'a long passphrase for the kit' > kit.pass
 [ ! -d /data ] || echo yesterday > /data/orders
 setup() {
-  lifeboat setup --whole-machine --repo /run/work/repo --tell nobody --schedule never --kit kit.tar --new-passphrase-file kit.pass --yes
+  lifeboat setup --whole-machine --repo /run/work/repo --notify nobody --schedule never --kit kit.tar --new-passphrase-file kit.pass --yes
 }
 if [ -e kit.iso ]; then
   # A drill finds these in the backup.

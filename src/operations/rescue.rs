@@ -47,7 +47,7 @@ pub struct RescueRequest {
     pub names: Vec<String>,
     pub target: Option<PathBuf>,
     pub to_disk: Vec<String>,
-    pub card: Vec<String>,
+    pub interface: Vec<String>,
     pub then: Option<String>,
     pub size: Option<u64>,
     pub wipe: bool,

@@ -54,7 +54,7 @@ set_up() {
   install "$LB" "$root/usr/local/bin/lifeboat"
   # Below /run, so that no snapshot can bring back the passphrase or the kit.
   on "install -d -o $user /run/stick; echo '$passphrase' >/run/stick/passphrase"
-  typed "lifeboat setup --repo /mnt/backup/repo --tell http://127.0.0.1:$port/hook \
+  typed "lifeboat setup --repo /mnt/backup/repo --notify http://127.0.0.1:$port/hook \
 --new-passphrase-file /run/stick/passphrase --kit /run/stick/kit.tar --yes ${setup_options[*]}"
   on 'cat /run/stick/kit.tar' >"$work/kit.tar"
   check_timers

@@ -40,7 +40,7 @@ fn set_up(fake: &Fake, options: &str) -> Sandbox {
     ends(
         &machine,
         &format!(
-            "setup data --repo s3://{}{options} --tell nobody --schedule never --no-kit --yes",
+            "setup data --repo s3://{}{options} --notify nobody --schedule never --no-kit --yes",
             fake.url()
         ),
         0,

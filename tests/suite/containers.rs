@@ -181,7 +181,7 @@ fn a_server_that_runs_below_a_source_is_named_until_it_is_dumped() {
     said(&["drill"]);
     assert!(said(&["drill", "show"]).contains("no dump for it"));
     let setup =
-        ["setup", "source", "--tell", "nobody", "--schedule", "never", "--no-kit", "--yes", "--config"];
+        ["setup", "source", "--notify", "nobody", "--schedule", "never", "--no-kit", "--yes", "--config"];
     let text = said(&[&setup[..], &["dumps.toml"]].concat());
     assert!(!text.contains("was running"), "{text}");
     assert!(fs::read_to_string(world.path("dumps.toml")).unwrap().contains("engine = \"postgres\""));

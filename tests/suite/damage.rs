@@ -642,7 +642,7 @@ fn backups_on_a_full_disk_leave_room_to_prune_after_a_forget() {
     fill();
     let forget = world.run(&["forget", "--keep-last", "1", "--force", "--max-forget", "100%"]);
     fill();
-    let prune = world.run(&["prune", "--delete-only", "--patience", "0s"]);
+    let prune = world.run(&["prune", "--delete-only", "--grace-period", "0s"]);
     assert!(Command::new("umount").arg(&repo).status().unwrap().success());
     assert_eq!((forget.status, prune.status), (Some(0), Some(0)), "{forget:?} {prune:?}");
 }

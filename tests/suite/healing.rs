@@ -190,7 +190,7 @@ fn play(seed: u64, class: &[&str], harm: Harm) {
         let report = json(&site, 4, "check --read-data");
         assert_eq!(report["findings"][0]["object"], key, "{report}");
         assert_eq!([&report["damage_count"], &report["mendable_count"]], [1, 1], "{report}");
-        site.ok(["repair --quick", "check --mend"][below(2)]);
+        site.ok(["repair --quick", "check --repair"][below(2)]);
     } else {
         site.ok("repair");
     }

@@ -159,7 +159,7 @@ fn former_spellings_are_accepted_and_hidden() {
             (SettingScope::CommandLine, Some((command, option))) => {
                 let name = format!("lifeboat-{}.1", command.replace(' ', "-"));
                 let line = format!("option lifeboat {command} --{}", option.replace(' ', " = "));
-                (line, has(&name, option.rsplit(' ').next().unwrap()))
+                (line, has(&name, option.split_once(' ').map_or(&format!("--{option}"), |(_, value)| value)))
             }
             (SettingScope::PlanFile, _) => (
                 format!("plan {spelling}"),

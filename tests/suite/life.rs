@@ -277,7 +277,7 @@ fn backups_forgetting_and_pruning_go_on_side_by_side() {
                 let run = world.run(&["forget", "--keep-last", "1", "--force"]);
                 assert_eq!(run.status, Some(0), "{run:?}");
                 // Without patience, so that backups are overtaken and have to start over.
-                let run = world.run(&["prune", "--patience", "0s"]);
+                let run = world.run(&["prune", "--grace-period", "0s"]);
                 assert_eq!(run.status, Some(0), "{run:?}");
             }
         });
@@ -294,7 +294,7 @@ fn backups_forgetting_and_pruning_go_on_side_by_side() {
         assert_same(&world.path(name), Path::new(&target));
     }
     world.run(&["forget", "--keep-last", "1", "--force"]);
-    assert_eq!(world.json(&["prune", "--patience", "0s", "--json"])["ending"], "done");
+    assert_eq!(world.json(&["prune", "--grace-period", "0s", "--json"])["ending"], "done");
     let check = world.run(&["check", "--read-data"]);
     assert_eq!(check.status, Some(0), "{check:?}");
     assert_eq!(world.objects("snapshots").len(), hosts.len());
@@ -715,7 +715,7 @@ fn a_replaced_snapshot_returns_beside_a_protected_replacement_and_in_a_resumed_p
     world.run(&["repair", "--snapshots"]);
     assert_eq!(world.run(&["protect", &ids(&world)[0]]).status, Some(0));
     fs::rename(world.path("away"), &pack).unwrap();
-    let run = world.run(&["prune", "--patience", "0s"]);
+    let run = world.run(&["prune", "--grace-period", "0s"]);
     assert!(run.status == Some(0) && before[..2].iter().all(|id| ids(&world).contains(id)), "{run:?}");
     assert_eq!(world.run(&["restore", &before[0], "--target", "out"]).status, Some(0));
 }

@@ -157,7 +157,7 @@ fn a_machine_is_set_up_lives_through_bad_nights_and_begins_again_from_its_kit() 
         printf '[Timer]\\nOnCalendar=\\nOnCalendar=2099-01-01\\n' > $timers/never.conf
         echo 'correct horse' > /root/pass; cd /root
         clock '2035-05-31 12:00:00'
-        lifeboat setup /home/alice --repo /backup/repo --tell nobody --new-passphrase-file pass --yes",
+        lifeboat setup /home/alice --repo /backup/repo --notify nobody --new-passphrase-file pass --yes",
     );
     let timers = old.succeed("systemctl list-timers --all --no-legend 'lifeboat-*'");
     assert_eq!(timers.lines().count(), 4, "{timers}");

@@ -112,8 +112,8 @@ fn a_new_card_takes_the_place_of_the_old_or_the_rescue_says_that_none_does() {
         echo '[{"ifname":"ens3","link_type":"ether","address":"'$old'",
             "addr_info":[{"family":"inet","local":"192.0.2.10","prefixlen":24,"scope":"global"}]}]' > root/cards
         stand_in /bin/ip 'case "$*" in *address*) cat /cards ;; esac'; protect; burn; blank new 200M
-        cards; onto 2 --card ens4=$new; told 'old cards are .ens3'; onto 3; told 'no network card takes the place of ens3'
-        cards eno1=52:54:00:00:00:01 eno2=$new; onto 0 --wipe --card ens3=eno2
+        cards; onto 2 --interface ens4=$new; told 'old cards are .ens3'; onto 3; told 'no network card takes the place of ens3'
+        cards eno1=52:54:00:00:00:01 eno2=$new; onto 0 --wipe --interface ens3=eno2
         told "^card *ens3 $old, 192.0.2.10/24 *eno2 $new"; told '/etc/licence still names'
         mount ${disk}p1 seen; grep $new seen/etc/netplan/50*; grep $new seen/etc/systemd/network/10-lifeboat-ens3.link
         for n in $(seq 20); do grep -x ". $n $new" seen/etc/netplan/$n.yaml; done"#,

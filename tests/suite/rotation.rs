@@ -38,7 +38,7 @@ impl Office {
         let office = Self(Sandbox::new());
         fs::create_dir(office.0.path("data")).unwrap();
         fs::write(office.0.path("data/file"), noise(200_000, 1)).unwrap();
-        office.ends("setup data --repo ./usb --tell nobody --schedule never --no-kit --yes", 0);
+        office.ends("setup data --repo ./usb --notify nobody --schedule never --no-kit --yes", 0);
         office
     }
 
@@ -218,7 +218,7 @@ fn with_mirrors(setting: &str, script: &str) {
         ends() {{ wanted=$1; shift; status=0; $LB \"$@\" || status=$?; test $status = $wanted; }}
         alone() {{ rm -rf new; $LB cat $1:$PWD/source/file --config /dev/null --identity *.key --repo usb/repo --state-dir new/s --cache-dir new/c; }}
         grow() {{ head -c $1 /dev/urandom >source/file; }}
-        grow 2000000; $LB setup source --repo ./repo --tell nobody --schedule never --no-kit --yes
+        grow 2000000; $LB setup source --repo ./repo --notify nobody --schedule never --no-kit --yes
         sed -i '/^system =/d; s|^.repository.main.$|&\\n{setting}\\nreplica = [{{name=\"usb\", url=\"usb/repo\", role=\"mirror\"}}]|' c.toml
         for disk in a b; do
             mount -t tmpfs -o size=12m none $disk; umount usb || true; mount --bind $disk usb; $LB disk add; $LB backup files
@@ -289,7 +289,7 @@ fn the_damage_on_a_mirror_is_not_repaired_while_it_is_away() {
         umount usb; mount --bind a usb; ends 0 backup files; ends 0 repair
         umount usb; mount --bind b usb
         # The check may have read that copy first, and replaced it at once.
-        $LB backup files || { $LB disk list | grep damaged; ends 0 check --mend; ends 0 backup files; }
+        $LB backup files || { $LB disk list | grep damaged; ends 0 check --repair; ends 0 backup files; }
         alone latest | cmp - source/file",
     );
 }
@@ -300,7 +300,7 @@ fn what_was_pruned_while_a_mirror_was_away_raises_no_alarm() {
     with_mirrors(
         "",
         "sed -i 's/role=/weight=0, role=/' c.toml
-        for command in 'backup files' prune 'forget --keep-last 1 --prune' 'check --mend' 'replica sync'; do
+        for command in 'backup files' prune 'forget --keep-last 1 --prune' 'check --repair' 'replica sync'; do
             grow 1000; ends 0 backup files; ends 0 forget --keep-last 1 --force --max-forget 100%
             umount usb; mount --bind a usb
             grow 1000; ends 0 backup files; ends 0 forget --keep-last 1 --prune; ends 0 prune

@@ -117,7 +117,7 @@ fn a_host_backs_up_with_the_line_that_host_add_prints_and_its_thief_can_harm_not
         admin.must(&url, &["host", "add", "web1", "--ssh-key", key, "--url", &as_web1, "-o", join]).stdout;
     sshd.authorize(added.lines().find(|line| line.contains("command=")).unwrap().trim());
     make_sample(&web1.path("www"));
-    for words in ["setup --join web1.join www --tell nobody --schedule never -y", "backup files"] {
+    for words in ["setup --join web1.join www --notify nobody --schedule never -y", "backup files"] {
         let run = web1.run(&words.split(' ').collect::<Vec<_>>());
         assert_eq!(run.status, Some(0), "{run:?}");
     }

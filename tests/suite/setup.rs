@@ -20,7 +20,7 @@ fn machine() -> Sandbox {
 
 /// What a tool for setting up machines calls.
 fn set_up(machine: &Sandbox, repo: &str) -> Run {
-    let options = ["--tell", "nobody", "--schedule", "never", "--new-passphrase-file", "kit.pass", "--yes"];
+    let options = ["--notify", "nobody", "--schedule", "never", "--new-passphrase-file", "kit.pass", "--yes"];
     machine.run(&[&["setup", "data", "--repo", repo], &options[..]].concat())
 }
 
@@ -90,7 +90,7 @@ fn a_repository_that_is_there_is_opened_by_the_passphrase_file_that_was_given() 
     fs::write(machine.path("pass"), "of the repository").unwrap();
     let run = machine.run(&["init", "--repo", "repo", "--passphrase-file", "pass"]);
     assert_eq!(run.status, Some(0), "{run:?}");
-    let words = ["setup", "data", "--repo", "repo", "--passphrase-file", "pass", "--tell", "nobody"];
+    let words = ["setup", "data", "--repo", "repo", "--passphrase-file", "pass", "--notify", "nobody"];
     let run = machine.run(&[&words[..], &["--schedule", "never", "--yes"]].concat());
     assert_eq!(run.status, Some(0), "{run:?}");
     let run = machine.run(&["kit", "test", "--passphrase-file", "pass"]);
@@ -167,7 +167,7 @@ fn a_wrong_path_is_asked_for_again_and_paths_may_have_spaces_and_a_tilde() {
     }
     let machine = machine();
     fs::create_dir(machine.path("my files")).unwrap();
-    let command = machine.command(&["setup", "--tell", "nobody", "--schedule", "mon,thu 03:00"]);
+    let command = machine.command(&["setup", "--notify", "nobody", "--schedule", "mon,thu 03:00"]);
     let run = on_a_terminal(&command, "What to back up", &["nowhere\ndata 'my files'\n~/repo\nn"]);
     for part in ["/my files\"]", &format!("url = {:?}", machine.path("repo")), "rpo = \"98h\""] {
         assert!(run.stdout.contains(part), "{part}: {run:?}");
@@ -195,7 +195,7 @@ fn an_interrupted_init_is_repeated_but_a_repository_that_lost_its_config_is_not_
 #[test]
 fn the_operator_gets_a_test_message_and_hears_of_checks_and_prunes() {
     let (machine, hook) = (machine(), Hook::start());
-    let line = format!("setup data --repo repo --tell {} --schedule never --no-kit --yes", hook.url());
+    let line = format!("setup data --repo repo --notify {} --schedule never --no-kit --yes", hook.url());
     hook.say(404);
     assert!(said(&machine, &line, 1).contains("cannot send a test message"));
     hook.say(200);
@@ -248,7 +248,7 @@ fn a_recovered_machine_gets_a_key_of_its_own() {
 #[test]
 fn a_mail_address_gives_a_valid_configuration_whose_server_is_tried() {
     let machine = machine();
-    let tell = "--tell anna@example.com --mail-server 127.0.0.1:1";
+    let tell = "--notify anna@example.com --mail-server 127.0.0.1:1";
     let line = format!("setup data --repo repo {tell} --schedule never --no-kit --yes");
     for _ in 0..2 {
         assert!(said(&machine, &line, 1).contains("cannot send a test message"));
@@ -258,21 +258,21 @@ fn a_mail_address_gives_a_valid_configuration_whose_server_is_tried() {
 #[test]
 fn a_replacement_machine_needs_its_data_and_its_webhook() {
     let (machine, hook) = (machine(), Hook::start());
-    let tell = format!("--tell {} --yes", hook.url());
+    let tell = format!("--notify {} --yes", hook.url());
     let line = format!("setup data --repo repo --schedule never --kit kit.tar --key-inside {tell}");
     assert!(said(&machine, &line, 0).contains("on the same disk"));
     [".config", ".local"].iter().for_each(|dir| fs::remove_dir_all(machine.path(dir)).unwrap());
     fs::rename(machine.path("data"), machine.path("lost")).unwrap();
     fs::create_dir(machine.path("data")).unwrap();
     tar::Archive::new(fs::File::open(machine.path("kit.tar")).unwrap()).unpack(machine.path("")).unwrap();
-    assert!(said(&machine, "kit open", 0).contains("setup --tell URL"));
+    assert!(said(&machine, "kit open", 0).contains("setup --notify URL"));
     for _ in 0..2 {
         assert!(said(&machine, "setup --yes --no-kit", 1).contains("lifeboat rescue"));
     }
     assert_eq!(files_below(&machine.path("repo/snapshots")).len(), 1);
     fs::rename(machine.path("lost"), machine.path("data")).unwrap();
-    assert!(said(&machine, "setup --yes --no-kit", 1).contains("setup --tell URL"));
-    assert!(machine.run(&["status"]).stdout.contains("setup --tell URL"));
+    assert!(said(&machine, "setup --yes --no-kit", 1).contains("setup --notify URL"));
+    assert!(machine.run(&["status"]).stdout.contains("setup --notify URL"));
     said(&machine, &format!("setup --no-kit {tell}"), 0);
 }
 
@@ -375,7 +375,7 @@ fn a_source_of_only_large_files_is_set_up() {
     for (name, seed) in [("data/a [1].jpg", 1), ("data/b:c.mov", 2)] {
         fs::write(machine.path(name), crate::world::noise(5 << 20, seed)).unwrap();
     }
-    let line = "setup data --repo repo --tell nobody --schedule never --no-kit --yes";
+    let line = "setup data --repo repo --notify nobody --schedule never --no-kit --yes";
     let run = machine.run(&line.split(' ').collect::<Vec<_>>());
     assert!(run.status == Some(0) && run.stderr.contains("2 files restored and compared"), "{run:?}");
 }
@@ -389,7 +389,7 @@ fn a_link_in_the_job_does_not_pass_for_the_directory_that_it_leads_to() {
     }
     std::os::unix::fs::symlink("photos", machine.path("link")).unwrap();
     for (source, status) in [("link", 0), ("link/", 2)] {
-        let line = format!("setup data {source} --repo repo --tell nobody --schedule never --no-kit --yes");
+        let line = format!("setup data {source} --repo repo --notify nobody --schedule never --no-kit --yes");
         let run = machine.run(&line.split(' ').collect::<Vec<_>>());
         assert_eq!((run.status, run.stderr.contains("PATH differs")), (Some(status), status == 2), "{run:?}");
     }
@@ -429,7 +429,7 @@ fn init_does_not_send_the_jobs_below_the_mount_point_of_a_disk_that_is_away() {
         return;
     }
     let script = "mkdir disk mnt; mount -t tmpfs none disk; mount --bind disk mnt
-        $0 setup data --repo mnt/repo --tell nobody --schedule never --no-kit --yes
+        $0 setup data --repo mnt/repo --notify nobody --schedule never --no-kit --yes
         umount mnt; if setsid -w $0 init; then exit 1; fi
         mount --bind disk mnt; $0 backup files
         umount mnt; mount -t tmpfs none mnt; $0 init; $0 backup files";

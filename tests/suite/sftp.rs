@@ -230,7 +230,7 @@ fn a_kit_reaches_a_server_that_only_the_lost_machine_knew() {
     make_sample(&lost.path("source"));
     fs::write(lost.path("words"), "correct horse battery staple").unwrap();
     let setup =
-        "setup source --tell nobody --schedule never --kit kit.tar --new-passphrase-file words -y --repo";
+        "setup source --notify nobody --schedule never --kit kit.tar --new-passphrase-file words -y --repo";
     let run = lost.sandbox.run(&[&setup.split(' ').collect::<Vec<_>>()[..], &[url.as_str()]].concat());
     assert_eq!(run.status, Some(0), "{run:?}");
 

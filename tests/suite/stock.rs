@@ -123,7 +123,7 @@ const ARCHIVING: &str = r#"
 set -ex; cd /root; cp /shared/lifeboat /usr/local/bin/; systemctl start postgresql; mkdir /backup; echo text > /srv/file
 timers=/etc/systemd/system/lifeboat-.timer.d; mkdir $timers
 printf '[Timer]\nOnCalendar=\nOnCalendar=2099-01-01\n' > $timers/never.conf
-lifeboat setup /srv --repo /backup/repo --tell nobody --no-kit --yes
+lifeboat setup /srv --repo /backup/repo --notify nobody --no-kit --yes
 printf '%s\n' '[[job.log.database]]' 'name = "log"' 'engine = "postgres"' 'run_as = "postgres"' 'point_in_time = "14d"' \
   >> .config/lifeboat/lifeboat.toml
 lifeboat wal setup --apply 2>&1 | sed -n 's/.*repository: //p' | sh -e

@@ -144,7 +144,7 @@ fn a_guessed_kind_of_channel_is_told() {
         make_sample(&machine.path("data"));
         let mut setup =
             machine.command(&["setup", "data", "--repo=repo", "--schedule=never", "--no-kit", "-y"]);
-        setup.arg(format!("--tell=http://127.0.0.1:{}/{}", hook.port, path.replace("ID", id)));
+        setup.arg(format!("--notify=http://127.0.0.1:{}/{}", hook.port, path.replace("ID", id)));
         let run = finish(setup);
         assert!(run.status == Some(0) && run.stderr.contains("is assumed to be"), "{run:?}");
         let written = fs::read_to_string(machine.path(".config/lifeboat/lifeboat.toml")).unwrap();
@@ -214,7 +214,7 @@ fn a_check_stays_down_while_anything_fails_that_was_reported_to_it() {
     };
     last_ping(
         &format!(
-            "setup data --repo=repo --schedule=never --no-kit -y --tell-as=healthchecks --tell={}",
+            "setup data --repo=repo --schedule=never --no-kit -y --notify-as=healthchecks --notify={}",
             hook.url()
         ),
         0,

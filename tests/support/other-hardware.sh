@@ -26,7 +26,7 @@ protect() {
   echo 'linux /boot/vmlinuz-1' > root/boot/grub/grub.cfg
   rm -r repo
   unset LIFEBOAT_IDENTITY_FILE
-  ends 0 inside setup --whole-machine --config "$PWD/own/lifeboat.toml" --repo "$PWD/repo" --tell nobody --schedule never --no-kit --yes "$@"
+  ends 0 inside setup --whole-machine --config "$PWD/own/lifeboat.toml" --repo "$PWD/repo" --notify nobody --schedule never --no-kit --yes "$@"
   export LIFEBOAT_IDENTITY_FILE="$PWD/own/lifeboat.key"
 }
 

@@ -62,7 +62,7 @@ class Mail(Receiver):
     A resolution ends the mail that it replies to, the one from when the problem began, and those with like subjects.
     """
 
-    protocol, options = Smtp, "--tell anna@example.org --mail-server 127.0.0.1:8025"
+    protocol, options = Smtp, "--notify anna@example.org --mail-server 127.0.0.1:8025"
 
     def receive(self, mail):
         text = f"{mail['subject']}\n{mail.get_content()}"
@@ -79,7 +79,7 @@ class Mail(Receiver):
 
 
 class Webhook(Receiver):
-    options = "--tell http://127.0.0.1:8025/hook --tell-as webhook"
+    options = "--notify http://127.0.0.1:8025/hook --notify-as webhook"
 
     def receive(self, _url, body):
         event = json.loads(body)
@@ -92,7 +92,7 @@ class Webhook(Receiver):
 class Healthchecks(Receiver):
     """Follows Check.ping and Check.get_status in Healthchecks' hc/api/models.py. Only a flip alerts."""
 
-    options = "--tell http://127.0.0.1:8025/ping/0b7e4c52-1d3a-4f60-8c19-52aa7d0e6f31 --tell-as healthchecks"
+    options = "--notify http://127.0.0.1:8025/ping/0b7e4c52-1d3a-4f60-8c19-52aa7d0e6f31 --notify-as healthchecks"
     grace, pinged, started, run_id, cleared = 2 * HOUR, None, None, None, None
 
     def down(self, text):

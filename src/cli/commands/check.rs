@@ -51,7 +51,7 @@ use crate::cli::values::{PackSubset, parse_subset};
 /// the key cannot read snapshots, so that none was checked.
 ///
 /// Damage that parity or a spare can mend is listed as mendable. It loses nothing, and gives status 4 until
-/// --mend or `lifeboat repair` has written the object back.
+/// --repair or `lifeboat repair` has written the object back.
 ///
 /// The repository also records which packs were completely read, and when, for checks on every machine.
 ///
@@ -108,9 +108,9 @@ pub struct Args {
           conflicts_with_all = ["read_data", "read_data_subset", "max_time", "shard"])]
     pub merge: bool,
 
-    /// Write back what parity and spares can mend, and add those that are missing, as scheduled checks do
-    #[arg(long, conflicts_with = "shard")]
-    pub mend: bool,
+    /// Write back what parity and spares can repair, and add those that are missing, as scheduled checks do
+    #[arg(long, alias = "mend", conflicts_with = "shard")]
+    pub repair: bool,
     /// Accept the present damage of this object, named as in the output, for every host and all later checks;
     /// `none` withdraws everything accepted; `mended` resets the count of mended objects, for a new disk
     #[arg(long, value_name = "OBJECT")]
@@ -228,7 +228,7 @@ impl Args {
             max_age: self.max_age,
             until,
             is_shard: self.shard.is_some(),
-            reads_all_disks: self.mend,
+            reads_all_disks: self.repair,
             ..Default::default()
         }
     }
@@ -241,15 +241,15 @@ fn check_and_report(
     activity: &mut Activity,
 ) -> Result<(CommandOutcome, bool), Failure> {
     let mut options = args.options();
-    if args.mend && context.global.as_of.is_some() {
-        return Err(Failure::usage("--mend writes to the repository, which --as-of only shows"));
+    if args.repair && context.global.as_of.is_some() {
+        return Err(Failure::usage("--repair writes to the repository, which --as-of only shows"));
     }
     context.lists_damage.set(true);
     let repository = opening::repository(context, None, Role::Restorer)?;
     if options.read_data != ReadData::None {
         let keyring = repository.keyring();
         keyring.require_role(Role::Restorer, "reading packs")?;
-    } else if args.mend && !args.merge && repository.keyring().role() == Role::Restorer {
+    } else if args.repair && !args.merge && repository.keyring().role() == Role::Restorer {
         options.read_data = ReadData::Damaged;
     }
     if !args.accept.is_empty() {
@@ -260,7 +260,7 @@ fn check_and_report(
         rotation::rotations(context, &context.repository(None)?).iter().any(RotationStatus::is_rotating);
     let indexed = repository.load_index()?;
     let mut report = run_check(context, &indexed, &options)?;
-    if args.mend && !report.lacks_key {
+    if args.repair && !report.lacks_key {
         repair_objects::after_check(context, &indexed, &mut report, options.until)?;
     }
     let is_accepted = record_damage(args, context, &indexed, &mut report)?;

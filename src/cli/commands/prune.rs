@@ -93,8 +93,8 @@ pub struct Args {
     /// Do not wait for backups that began longer ago than this
     ///
     /// Such a backup is not lost if it is still running: it notices and starts over.
-    #[arg(long, value_name = "DURATION", value_parser = parse_duration, default_value = "7d")]
-    pub patience: Duration,
+    #[arg(long, alias = "patience", value_name = "DURATION", value_parser = parse_duration, default_value = "7d")]
+    pub grace_period: Duration,
 
     /// Snapshots that a dry run takes for forgotten.
     #[arg(skip)]
@@ -121,7 +121,7 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
 
 /// Prunes the open repository of `job`, after another command.
 pub(crate) fn run_in(context: &Context, job: Option<&JobSettings>, repository: &Repository) -> CommandResult {
-    prune_and_notify(&Args { patience: BACKUP_GRACE_PERIOD, ..Args::default() }, context, job, || {
+    prune_and_notify(&Args { grace_period: BACKUP_GRACE_PERIOD, ..Args::default() }, context, job, || {
         Ok(repository.clone())
     })
 }
@@ -132,8 +132,12 @@ pub(crate) fn dry_run_in(
     repository: &Repository,
     forgotten: &[SnapshotId],
 ) -> CommandResult {
-    let args =
-        Args { patience: BACKUP_GRACE_PERIOD, dry_run: true, assumed: forgotten.to_vec(), ..Args::default() };
+    let args = Args {
+        grace_period: BACKUP_GRACE_PERIOD,
+        dry_run: true,
+        assumed: forgotten.to_vec(),
+        ..Args::default()
+    };
     prune_repository(context, repository, &args, &mut RunMetrics::default())
 }
 
@@ -181,7 +185,7 @@ fn prune_repository(
     let options = CollectOptions {
         is_dry_run: args.dry_run,
         only_deletes: args.delete_only,
-        session_timeout: args.patience,
+        session_timeout: args.grace_period,
         max_time: args.max_time,
         repack: args.repack(),
         regroup: (!args.no_regroup).then(|| RegroupLimits {

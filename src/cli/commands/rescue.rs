@@ -70,9 +70,9 @@ pub struct Args {
     #[arg(long, value_name = "DISK", conflicts_with = "target", value_parser = mapping::normalize)]
     pub to_disk: Vec<String>,
 
-    /// Let this network card, given by name or hardware address, replace that one, as in eno1=enp3s0; repeatable
-    #[arg(long, value_name = "OLD=NEW", requires = "to_disk")]
-    pub card: Vec<String>,
+    /// Let this network interface, given by name or hardware address, replace that one, as in eno1=enp3s0; repeatable
+    #[arg(long, value_name = "OLD=NEW", alias = "card", requires = "to_disk")]
+    pub interface: Vec<String>,
 
     /// A script to run in the rebuilt system, by which a drill adds its probe
     #[arg(long, hide = true, requires = "to_disk")]
@@ -129,7 +129,7 @@ pub struct Args {
 pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     args.trust.apply(context);
     let request = request!(args => RescueRequest {
-        names, target, to_disk, card, then, size, wipe, secret, before, replace, dry_run, confirm, restart
+        names, target, to_disk, interface, then, size, wipe, secret, before, replace, dry_run, confirm, restart
     });
     rescue::run(&request, context, print_finished, args.take_over.then_some(take_over))
 }

@@ -31,9 +31,9 @@ use operations::setup::{SetupOptions, SetupOutcome, prompt, set_up};
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = examples! {
     "lifeboat setup": "Ask what to back up, where to, and who is notified; then do the rest.",
-    "lifeboat setup /etc /home --repo s3://bucket/web1 --tell https://hooks.slack.com/services/…":
+    "lifeboat setup /etc /home --repo s3://bucket/web1 --notify https://hooks.slack.com/services/…":
         "Ask only when, for the passphrase of the kit, and whether to go ahead.",
-    "lifeboat setup /srv --repo /backup/repo --tell nobody --new-passphrase-file kit.pass --yes":
+    "lifeboat setup /srv --repo /backup/repo --notify nobody --new-passphrase-file kit.pass --yes":
         "Ask nothing: for tools that set up machines.",
     "lifeboat setup --from-restic sftp:backup@nas:restic --exclude-file /etc/restic/excludes --keep-daily 7":
         "Take over from restic: its snapshots, and the paths that it saves.",
@@ -70,14 +70,14 @@ pub struct Args {
     pub join: Option<PathBuf>,
 
     /// Who is notified of failures: a mail address, the URL of a webhook or of Healthchecks, or `nobody`
-    #[arg(long, value_name = "ADDRESS|URL")]
-    pub tell: Option<String>,
+    #[arg(long, alias = "tell", value_name = "ADDRESS|URL")]
+    pub notify: Option<String>,
 
     /// The kind of that URL, if its host does not show it
-    #[arg(long, value_name = "TYPE", requires = "tell", value_parser = prompt::HOOK_TYPES)]
-    pub tell_as: Option<String>,
+    #[arg(long, alias = "tell-as", value_name = "TYPE", requires = "notify", value_parser = prompt::HOOK_TYPES)]
+    pub notify_as: Option<String>,
 
-    /// The mail server for --tell, as HOST or HOST:PORT
+    /// The mail server for --notify, as HOST or HOST:PORT
     #[arg(long, value_name = "HOST")]
     pub mail_server: Option<String>,
 
@@ -127,7 +127,7 @@ fn parse_window(text: &str) -> Result<String, String> {
 
 pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let mut request = request!(args => SetupOptions {
-        sources, whole_machine, from_restic, restic_password_file, join, notify: args.tell.clone(), notify_as: args.tell_as.clone(), mail_server, schedule,
+        sources, whole_machine, from_restic, restic_password_file, join, notify, notify_as, mail_server, schedule,
         kit, dump_databases, point_in_time, laptop, no_kit, yes, key, excludes, retention
     });
     request.yes |= args.join.is_some() && !terminal::stderr_is_terminal();

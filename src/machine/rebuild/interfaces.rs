@@ -184,7 +184,7 @@ fn compare(
         }
         None if stack.targets_only_images() => {
             rebuild.warnings.push(format!(
-                "the system expects its network card {name}; for a machine with another, add --card {name}=HARDWARE-ADDRESS"
+                "the system expects its network card {name}; for a machine with another, add --interface {name}=HARDWARE-ADDRESS"
             ));
             "not known".into()
         }

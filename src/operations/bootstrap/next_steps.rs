@@ -65,7 +65,7 @@ pub(crate) fn missing_secrets(settings: &Settings) -> Vec<String> {
                 format!("password of the database {name} in job {job}")
             }
             (SecretPurpose::Channel(name), SecretSource::File(path)) if path.ends_with(HOOK_FILE) => {
-                format!("for the channel {name}; after the rescue, run `lifeboat setup --tell URL`")
+                format!("for the channel {name}; after the rescue, run `lifeboat setup --notify URL`")
             }
             (SecretPurpose::Channel(name), _) => format!("for the channel {name}"),
         };

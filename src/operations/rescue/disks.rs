@@ -49,7 +49,7 @@ pub(crate) fn rebuild(
             None => {
                 let (state, here) = (&original.state, hardware::network_interfaces(preparing.interrupt));
                 let mut cards = request
-                    .card
+                    .interface
                     .iter()
                     .map(|typed| mapping::parse_interface(state, typed, &here))
                     .collect::<Result<Vec<_>, _>>()?;

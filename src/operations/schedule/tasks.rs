@@ -131,6 +131,7 @@ fn maintenance_tasks(
         // Re-read packs after half the allowed time, so that none becomes overdue before the next check.
         let age =
             read.map(|all| words(&format!("--max-age {}", format_duration(all / 2)))).unwrap_or_default();
+        // With `--repair`, the tasks that earlier releases have installed would count as outdated.
         found.push(("check", [words("check --mend"), age].concat(), schedule_within(every, 5, 10)));
     }
     let mut urls = repository.replica.iter().map(|replica| &replica.url).chain([&repository.url]);

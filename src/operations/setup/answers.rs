@@ -330,7 +330,7 @@ pub(crate) fn source_beside<'a>(
     sources.find(|source| device(source) == Some(repository) && !has_only_stores(source, &stores))
 }
 
-/// The webhook's secret file and its new contents, if the file is missing and --tell gives a URL.
+/// The webhook's secret file and its new contents, if the file is missing and --notify gives a URL.
 pub(crate) fn replacement_hook(request: &SetupOptions, settings: &Settings) -> Option<(PathBuf, String)> {
     let Ok(NotifyTarget::Hook { url, .. }) = NotifyTarget::parse(request.notify.as_ref()?) else {
         return None;
@@ -376,7 +376,7 @@ pub(crate) fn refuse_changes(request: &SetupOptions, path: &Path, context: &Cont
         ("PATH", sources.iter().all(has_source)),
         ("--whole-machine", !request.whole_machine || jobs().any(JobSettings::is_whole_machine)),
         ("--repo", context.global.repo.as_ref().is_none_or(has_repository)),
-        ("--tell", request.notify.as_ref().is_none_or(notifies)),
+        ("--notify", request.notify.as_ref().is_none_or(notifies)),
         (
             "--exclude",
             rules::exclude_lines(&excludes).is_empty()
@@ -387,7 +387,7 @@ pub(crate) fn refuse_changes(request: &SetupOptions, path: &Path, context: &Cont
             request.retention == RetentionSettings::default()
                 || jobs().any(|job| job.retention == request.retention),
         ),
-        ("--tell-as", request.notify_as.as_ref().is_none_or(|kind| mentions(&quoted(kind)))),
+        ("--notify-as", request.notify_as.as_ref().is_none_or(|kind| mentions(&quoted(kind)))),
         ("--mail-server", request.mail_server.as_ref().is_none_or(mentions)),
         (
             "--point-in-time",
@@ -403,7 +403,7 @@ pub(crate) fn refuse_changes(request: &SetupOptions, path: &Path, context: &Cont
     ];
     let Some((option, _)) = options.iter().find(|(_, is_same)| !is_same) else { return Ok(()) };
     let hook = path.with_file_name(HOOK_FILE);
-    let path = if *option == "--tell" && hook.exists() { &hook } else { path };
+    let path = if *option == "--notify" && hook.exists() { &hook } else { path };
     Err(Failure::usage(format!("{} already exists, and is not changed", escape::path(path)))
         .hint(format!("{option} differs from that file: edit the file, or leave out {option}")))
 }

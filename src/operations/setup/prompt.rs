@@ -48,9 +48,9 @@ impl SetupPrompter<'_> {
         let (guess, all) = (if is_ping_url(url) { "healthchecks" } else { "webhook" }, HOOK_TYPES.join(", "));
         if given.is_none() && self.uses_defaults {
             self.context.output.warning(match guess {
-"webhook" => "the address of --tell is assumed to be a webhook, which gets alarms as JSON. A heartbeat service \
-                     would count those as successes; --tell-as names the kind",
-_ => "the address of --tell is assumed to be a ping address of Healthchecks; --tell-as names the kind",
+"webhook" => "the address of --notify is assumed to be a webhook, which gets alarms as JSON. A heartbeat service \
+                     would count those as successes; --notify-as names the kind",
+_ => "the address of --notify is assumed to be a ping address of Healthchecks; --notify-as names the kind",
 });
         }
         self.ask(given, &format!("What kind of address is that: {all}"), guess, |typed| {

@@ -219,7 +219,7 @@ pub(crate) fn missing_secret_problems(settings: &Settings) -> Vec<HealthProblem>
     let problem = |(channel, file): (String, PathBuf)| {
         let path = shell(&file.to_string_lossy());
         let command = if file.ends_with(HOOK_FILE) {
-            "lifeboat setup --tell URL".into()
+            "lifeboat setup --notify URL".into()
         } else {
             format!("(umask 077; cat > {path})")
         };

@@ -36,7 +36,7 @@ release() {
 # set_up ARGUMENT…: the first setup, which makes the repository.
 set_up() {
   rm -rf "$LIFEBOAT_REPO"
-  ends 0 "$LB" setup --tell nobody --schedule never --no-kit --yes "$@"
+  ends 0 "$LB" setup --notify nobody --schedule never --no-kit --yes "$@"
 }
 
 # failing VERB COMMAND…: runs it with a runtime that fails at that verb, and notes all its calls in `calls`.

@@ -1,4 +1,4 @@
-//! Repairs objects from parity or redundant copies, for `repair` and `check --mend`.
+//! Repairs objects from parity or redundant copies, for `repair` and `check --repair`.
 
 use std::collections::BTreeSet;
 use std::io::ErrorKind;

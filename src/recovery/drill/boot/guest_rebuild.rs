@@ -180,7 +180,7 @@ fn overlay(
         (0..spec.disks.len())
             .flat_map(|number| ["to-disk", "confirm"].map(|flag| format!("--{flag}=drill{number}"))),
     );
-    words.extend(spec.interfaces.iter().map(|card| format!("--card={}={}", card.name, card.mac)));
+    words.extend(spec.interfaces.iter().map(|card| format!("--interface={}={}", card.name, card.mac)));
     for (number, (name, passphrase)) in spec.passphrases.iter().enumerate() {
         overlay.file(&format!("root/secret{number}"), passphrase.expose());
         words.push(format!("--secret={name}=/root/secret{number}"));

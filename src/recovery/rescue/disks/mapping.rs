@@ -108,7 +108,7 @@ pub fn parse_interface(
     mac.filter(|_| had.contains(&old)).map(|mac| InterfaceSpec { name: old.into(), mac }).ok_or_else(|| {
         let has: String = here.iter().map(|one| format!(", or {}", one.name)).collect();
         RescueError::Infeasible(format!(
-            "--card {typed} is not OLD=NEW: the old cards are [{}]; a new one is a hardware address{has}",
+            "--interface {typed} is not OLD=NEW: the old cards are [{}]; a new one is a hardware address{has}",
             had.join(", ")
         ))
     })
