@@ -46,6 +46,13 @@ pub struct Journal {
     is_broken: bool,
 }
 
+impl Drop for Journal {
+    /// Unlocks explicitly, for the same reason as [`FileLock`](crate::sys::lock::FileLock).
+    fn drop(&mut self) {
+        let _ = self.file.unlock();
+    }
+}
+
 #[derive(Clone, Debug)]
 pub struct JournalRecord {
     /// Zero-based sequence number.

@@ -17,7 +17,14 @@ const HOLDER_MAX_BYTES: u64 = 32;
 #[derive(Debug)]
 pub struct FileLock {
     /// The kernel's lock belongs to this open file.
-    _file: File,
+    file: File,
+}
+
+impl Drop for FileLock {
+    /// Closing the file is not enough: a child that another thread is starting shares it until `exec`.
+    fn drop(&mut self) {
+        let _ = self.file.unlock();
+    }
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -74,7 +81,7 @@ impl FileLock {
             .set_len(0)
             .and_then(|()| file.rewind())
             .and_then(|()| writeln!(file, "{}", std::process::id()));
-        Ok(Self { _file: file })
+        Ok(Self { file })
     }
 }
 
@@ -83,7 +90,7 @@ pub fn acquire_waiting(path: &Path) -> Result<FileLock, FileLockError> {
     let failed = |error| FileLockError::Sys(SysError::at("lock", path, error));
     let file = open(path).map_err(failed)?;
     file.lock().map_err(failed)?;
-    Ok(FileLock { _file: file })
+    Ok(FileLock { file })
 }
 
 #[cfg(test)]
@@ -99,6 +106,16 @@ mod tests {
         let error = FileLock::acquire(&path).unwrap_err();
         assert_eq!(error.kind(), ErrorKind::Busy);
         assert!(error.to_string().ends_with(&format!("is locked by process {}", std::process::id())));
+        drop(held);
+        FileLock::acquire(&path).unwrap();
+    }
+
+    #[test]
+    fn a_dropped_lock_is_free_although_a_child_still_has_its_file() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("lock");
+        let held = FileLock::acquire(&path).unwrap();
+        let _inherited = held.file.try_clone().unwrap();
         drop(held);
         FileLock::acquire(&path).unwrap();
     }
